@@ -3,9 +3,9 @@
 #![expect(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
 use serde::{Deserialize, Serialize};
-use tidemill_broker::{Broker, BrokerConfig};
 use tidemill_registry::{Registry, RegistryConfig};
 use tidemill_registry_client::{SchemaDefinition, SchemaSerde, SchemaType, SerdeConfig, Side};
+use tidemill_testkit::{TestBroker, properties};
 
 const PROTO: &str = "syntax = \"proto3\"; message Order { int64 id = 1; string item = 2; }";
 
@@ -24,13 +24,11 @@ struct Order {
 }
 
 fn with_registry(test: impl FnOnce(Registry, SerdeConfig)) {
-    let folder = tempfile::tempdir().unwrap();
-    let broker = Broker::start(BrokerConfig::for_tests(folder.path())).unwrap();
+    let broker = TestBroker::start();
     let registry =
         Registry::start(RegistryConfig::new(&broker.bootstrap_servers(), "127.0.0.1:0").unwrap()).unwrap();
-    let properties = [("schema.registry.url", registry.url()), ("max.retries", "0")];
-    let properties = properties.map(|(key, value)| (key.to_owned(), value.to_owned()));
-    test(registry, SerdeConfig::from_properties(&properties.into()).unwrap());
+    let config = properties(&[("schema.registry.url", registry.url()), ("max.retries", "0")]);
+    test(registry, SerdeConfig::from_properties(&config).unwrap());
 }
 
 #[test]

@@ -5,8 +5,9 @@ use tidemill_protocol::messages::metadata::MetadataRequest;
 use tidemill_protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use tidemill_protocol::records::{BatchOptions, Compression};
 use tidemill_protocol::{ApiKey, ErrorCode, Message, Reader, ResponseHeader};
+use tidemill_testkit::{TestBroker, encode_request, fetch_request, produce_request};
 
-use crate::wire::{TestBroker, batch, batch_with, encode, fetch_request, produce_request, records};
+use crate::batches::{batch, batch_with, records};
 
 /// Where fields of a batch lie (Kafka documentation, "Record Batch").
 const BATCH_LENGTH: usize = 8;
@@ -32,7 +33,7 @@ fn assert_serves(broker: &TestBroker) {
 fn an_unknown_api_or_version_closes_the_connection() {
     let broker = TestBroker::start();
     let request = |key: i16, version: i16| {
-        let mut bytes = encode(&MetadataRequest::default(), 1, 1);
+        let mut bytes = encode_request(&MetadataRequest::default(), 1, 1);
         bytes[4..6].copy_from_slice(&key.to_be_bytes());
         bytes[6..8].copy_from_slice(&version.to_be_bytes());
         bytes
@@ -47,7 +48,7 @@ fn an_unknown_api_or_version_closes_the_connection() {
 fn an_unknown_version_of_api_versions_is_answered_in_version_0() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
-    let mut bytes = encode(&named_client(), 3, 77);
+    let mut bytes = encode_request(&named_client(), 3, 77);
     bytes[6..8].copy_from_slice(&99_i16.to_be_bytes());
     wire.send_raw(&bytes);
     let mut reader = Reader::new(wire.receive_raw().unwrap().unwrap());
@@ -85,9 +86,9 @@ fn a_request_cut_at_any_byte_closes_the_connection_and_harms_nobody() {
     let broker = TestBroker::start();
     broker.connect().create_topic("orders", 1, &[]);
     let whole = [
-        encode(&produce_request("orders", batch(&["a"]), -1), 12, 1),
-        encode(&fetch_request("orders", 0, 0), 12, 1),
-        encode(&named_client(), 3, 1),
+        encode_request(&produce_request("orders", batch(&["a"]), -1), 12, 1),
+        encode_request(&fetch_request("orders", 0, 0), 12, 1),
+        encode_request(&named_client(), 3, 1),
     ];
     for request in whole {
         for length in 0..request.len() - 4 {
@@ -108,7 +109,7 @@ fn a_request_cut_at_any_byte_closes_the_connection_and_harms_nobody() {
 #[test]
 fn bytes_behind_a_request_are_ignored_as_kafka_does() {
     let broker = TestBroker::start();
-    let mut request = encode(&fetch_request("orders", 0, 0), 12, 1);
+    let mut request = encode_request(&fetch_request("orders", 0, 0), 12, 1);
     request.push(0);
     let size = i32::try_from(request.len() - 4).unwrap();
     request[..4].copy_from_slice(&size.to_be_bytes());

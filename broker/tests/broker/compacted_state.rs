@@ -15,8 +15,7 @@ use tidemill_protocol::messages::txn_offset_commit::{
 };
 use tidemill_protocol::records::RecordBatch;
 use tidemill_protocol::{ErrorCode, Records};
-
-use crate::wire::{TestBroker, Wire, fetch_request};
+use tidemill_testkit::{TestBroker, Wire, eventually, fetch_request};
 
 const GROUP: &str = "group";
 const TOPIC: &str = "seats";
@@ -44,18 +43,16 @@ struct Producer {
 
 /// Calls until the coordinator has loaded and no markers are being written.
 fn when_ready<T>(mut call: impl FnMut() -> (i16, T)) -> T {
-    loop {
-        let (error, answer) = call();
-        let waits = [
-            ErrorCode::CoordinatorLoadInProgress,
-            ErrorCode::ConcurrentTransactions,
-            ErrorCode::UnstableOffsetCommit,
-        ];
-        if !waits.map(|wait| wait.code()).contains(&error) {
-            assert_eq!(error, 0);
-            return answer;
+    eventually(|| {
+        let (code, response) = call();
+        match ErrorCode::from_code(code) {
+            ErrorCode::None => Ok(response),
+            error @ (ErrorCode::CoordinatorLoadInProgress
+            | ErrorCode::ConcurrentTransactions
+            | ErrorCode::UnstableOffsetCommit) => Err(format!("{error:?}")),
+            error => panic!("{error:?}"),
         }
-    }
+    })
 }
 
 fn find_coordinators(wire: &mut Wire) {
@@ -191,7 +188,7 @@ fn assert_every_transaction_ends(batches: &[RecordBatch]) {
 fn restart_from_batches(broker: &mut TestBroker) -> Wire {
     broker.stop();
     for topic in [OFFSETS, TRANSACTIONS] {
-        for entry in std::fs::read_dir(broker.dir.path().join(format!("{topic}-0"))).unwrap() {
+        for entry in std::fs::read_dir(broker.data_dir().join(format!("{topic}-0"))).unwrap() {
             let path = entry.unwrap().path();
             if path.extension().is_some_and(|ending| ending == "snapshot") {
                 std::fs::remove_file(path).unwrap();

@@ -6,8 +6,7 @@ use std::path::{Path, PathBuf};
 
 use tidemill_protocol::messages::api_versions::ApiVersionsRequest;
 use tidemill_protocol::{ApiKey, unlisted};
-
-use crate::wire::TestBroker;
+use tidemill_testkit::TestBroker;
 
 const STATES: [&str; 4] = ["supported", "partial", "not applicable", "unsupported"];
 

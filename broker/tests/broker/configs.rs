@@ -7,8 +7,9 @@ use tidemill_protocol::messages::describe_configs::{
 use tidemill_protocol::messages::incremental_alter_configs::{
     AlterConfigsResource, AlterConfigsResourceResponse, AlterableConfig, IncrementalAlterConfigsRequest,
 };
+use tidemill_testkit::{TestBroker, Wire};
 
-use crate::wire::{TestBroker, Wire, batch};
+use crate::batches::batch;
 
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;

@@ -7,9 +7,10 @@ use tidemill_config::{Key, Status};
 use tidemill_environment::{Clock, SystemClock};
 use tidemill_protocol::Records;
 use tidemill_protocol::records::{BatchBuilder, BatchOptions, ProducerIdentity};
+use tidemill_testkit::{TestBroker, Wire};
 
+use crate::batches::records;
 use crate::configs::alter;
-use crate::wire::{TestBroker, Wire, records};
 
 const NAME: &str = "orders";
 const DAY_MS: i64 = 86_400_000;
@@ -221,7 +222,7 @@ fn observe(case: &Case, resource: (i8, &str), key: &str) {
     let Case(_, [before, after], topic_keys, _) = case;
     let broker = TestBroker::with(BUSY);
     let start_ms = SystemClock::new().now().wall_ms - 4 * DAY_MS;
-    let directory = broker.dir.path().join(format!("{NAME}-0"));
+    let directory = broker.data_dir().join(format!("{NAME}-0"));
     let mut probe = Probe { wire: broker.connect(), directory, start_ms, round: 0 };
     probe.wire.create_topic("idle", 1, &[]);
     probe.wire.create_topic(NAME, 1, topic_keys);

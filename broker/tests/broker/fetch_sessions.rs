@@ -7,8 +7,9 @@ use tidemill_protocol::messages::fetch::{
     FetchPartition, FetchRequest, FetchResponse, FetchTopic, ForgottenTopic,
 };
 use tidemill_protocol::{ErrorCode, Uuid};
+use tidemill_testkit::{TestBroker, Wire, produce_request};
 
-use crate::wire::{TestBroker, Wire, batch, records};
+use crate::batches::{batch, records};
 
 /// The newest version that names topics by name.
 const BY_NAME: i16 = 12;
@@ -44,7 +45,7 @@ fn open(wire: &mut Wire, partitions: &[(i32, i64)]) -> i32 {
 }
 
 fn produce(wire: &mut Wire, partition: i32, values: &[&str]) {
-    let mut request = crate::wire::produce_request("orders", batch(values), -1);
+    let mut request = produce_request("orders", batch(values), -1);
     request.topic_data[0].partition_data[0].index = partition;
     let response = wire.call(&request, 12);
     assert_eq!(response.responses[0].partition_responses[0].error_code, 0);

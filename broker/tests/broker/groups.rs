@@ -15,8 +15,7 @@ use tidemill_protocol::messages::offset_commit::{
 };
 use tidemill_protocol::messages::offset_fetch::{OffsetFetchRequest, OffsetFetchRequestGroup};
 use tidemill_protocol::messages::sync_group::{SyncGroupRequest, SyncGroupRequestAssignment};
-
-use crate::wire::{TestBroker, Wire};
+use tidemill_testkit::{TestBroker, Wire, wait_for, wait_until};
 
 const GROUP: &str = "flights";
 const NONE: i16 = 0;
@@ -29,7 +28,7 @@ fn find_coordinator(wire: &mut Wire) -> i32 {
     };
     let found = wire.call(&request, 6).coordinators.remove(0);
     assert_eq!(found.error_code, NONE);
-    while wire.call(&ListGroupsRequest::default(), 5).error_code != NONE {}
+    wait_until("the groups are loaded", || wire.call(&ListGroupsRequest::default(), 5).error_code == NONE);
     found.port
 }
 
@@ -160,7 +159,8 @@ fn a_member_that_waits_in_a_rebalance_does_not_hold_up_the_stop() {
     let mut other = broker.connect();
     let given = join(&mut other, "").member_id;
     let waiting = std::thread::spawn(move || join(&mut other, &given));
-    while wire.call(&ListGroupsRequest::default(), 5).groups[0].group_state != "PreparingRebalance" {}
+    let state = || wire.call(&ListGroupsRequest::default(), 5).groups.remove(0).group_state;
+    wait_for("a rebalance", state, |state| state == "PreparingRebalance");
     broker.stop();
     let answer = waiting.join().unwrap();
     assert_eq!(answer.error_code, ErrorCode::CoordinatorNotAvailable.code());
@@ -191,10 +191,7 @@ fn a_per_commit_retention_expires_the_offset_permanently() {
         assert_eq!(wire.call(&request, version).topics[0].partitions[0].error_code, NONE);
     }
     let lasting = [("lasting".to_owned(), 7)];
-    let deadline = std::time::Instant::now() + std::time::Duration::from_secs(20);
-    while committed(&mut wire) != lasting {
-        assert!(std::time::Instant::now() < deadline, "{:?}", committed(&mut wire));
-    }
+    wait_for("the expiry of offsets", || committed(&mut wire), |offsets| *offsets == lasting);
     broker.restart();
     let mut wire = broker.connect();
     find_coordinator(&mut wire);

@@ -8,9 +8,10 @@ use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::create_partitions::{CreatePartitionsRequest, CreatePartitionsTopic};
 use tidemill_protocol::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
 use tidemill_protocol::messages::metadata::MetadataRequest;
+use tidemill_testkit::{TestBroker, encode_request, produce_request};
 
+use crate::batches::batch;
 use crate::configs::alter;
-use crate::wire::{TestBroker, batch, encode, produce_request};
 
 const MIB: usize = 1 << 20;
 /// A request that is not answered in this time counts as waiting.
@@ -29,7 +30,7 @@ fn max_connections_can_be_lowered_and_raised_while_the_broker_runs() {
     let mut set_limit = |limit| alter(&mut first, (4, "1"), ("max.connections", 0, Some(limit))).error_code;
     assert_eq!(set_limit("1"), 0);
     let mut second = TcpStream::connect(broker.address()).unwrap();
-    second.write_all(&encode(&MetadataRequest::default(), 12, 1)).unwrap();
+    second.write_all(&encode_request(&MetadataRequest::default(), 12, 1)).unwrap();
     assert!(!is_answered(&mut second, SILENCE));
     assert_eq!(set_limit("2"), 0);
     assert!(is_answered(&mut second, PATIENCE));
@@ -79,7 +80,7 @@ fn a_large_request_waits_for_memory_while_ordinary_ones_are_served() {
     stalled.write_all(&vec![0; 50 * MIB]).unwrap();
     let mut large = TcpStream::connect(broker.address()).unwrap();
     let mut sender = large.try_clone().unwrap();
-    let request = encode(&produce_request("orders", batch(&[&"x".repeat(5 * MIB)]), -1), 12, 1);
+    let request = encode_request(&produce_request("orders", batch(&[&"x".repeat(5 * MIB)]), -1), 12, 1);
     let sending = std::thread::spawn(move || sender.write_all(&request).unwrap());
     assert_eq!(broker.connect().produce("orders", batch(&[&"x".repeat(MIB)]), -1).base_offset, 0);
     assert!(!is_answered(&mut large, SILENCE));

@@ -1,17 +1,12 @@
 //! Tests that each listener advertises its own address.
 
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 
-use tidemill_broker::{Broker, BrokerConfig};
+use tidemill_broker::BrokerConfig;
 use tidemill_protocol::messages::describe_cluster::DescribeClusterRequest;
 use tidemill_protocol::messages::find_coordinator::FindCoordinatorRequest;
 use tidemill_protocol::messages::metadata::MetadataRequest;
-
-use crate::wire::Wire;
-
-fn free_address() -> SocketAddr {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap()
-}
+use tidemill_testkit::{TestBroker, Wire, free_address};
 
 /// The broker's address in Metadata, which FindCoordinator and DescribeCluster must repeat.
 fn advertised_on(address: SocketAddr) -> String {
@@ -26,25 +21,19 @@ fn advertised_on(address: SocketAddr) -> String {
 
 #[test]
 fn clients_get_the_advertised_address_of_the_listener_they_use() {
-    let dir = tempfile::tempdir().unwrap();
     let [controller, inside, outside, hostless, unlisted] = [(); 5].map(|()| free_address());
     let listeners = format!(
         "CONTROLLER://{controller},INSIDE://{inside},OUTSIDE://{outside},HOSTLESS://{hostless},UNLISTED://{unlisted}"
     );
-    let mut fixed = BrokerConfig::for_tests(dir.path()).fixed;
-    fixed.extend(
-        [
-            ("listeners", listeners.as_str()),
-            ("advertised.listeners", "OUTSIDE://localhost:29092,INSIDE://kafka:9092,HOSTLESS://:39092"),
-            (
-                "listener.security.protocol.map",
-                "INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT,HOSTLESS:PLAINTEXT,UNLISTED:PLAINTEXT",
-            ),
-            ("controller.listener.names", "CONTROLLER"),
-        ]
-        .map(|(key, value)| (key.to_owned(), value.to_owned())),
-    );
-    let broker = Broker::start(BrokerConfig::from_properties(fixed).unwrap()).unwrap();
+    let broker = TestBroker::with(&[
+        ("listeners", listeners.as_str()),
+        ("advertised.listeners", "OUTSIDE://localhost:29092,INSIDE://kafka:9092,HOSTLESS://:39092"),
+        (
+            "listener.security.protocol.map",
+            "INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT,HOSTLESS:PLAINTEXT,UNLISTED:PLAINTEXT",
+        ),
+        ("controller.listener.names", "CONTROLLER"),
+    ]);
     assert_eq!(broker.address(), inside, "the controller listener does not serve clients");
     assert_eq!(advertised_on(inside), "kafka:9092");
     assert_eq!(advertised_on(outside), "localhost:29092");

@@ -8,8 +8,9 @@ use tidemill_protocol::messages::incremental_alter_configs::{
 };
 use tidemill_protocol::records::{BatchBuilder, BatchOptions, Compression, RecordBatch, TimestampType};
 use tidemill_protocol::{ErrorCode, Records};
+use tidemill_testkit::{TestBroker, Wire, wait_for, wait_for_some, wait_until};
 
-use crate::wire::{TestBroker, Wire, batch, batch_with, records};
+use crate::batches::{batch, batch_with, records};
 
 /// A broker that cleans, scrubs and deletes as often as it can.
 const BUSY: &[(&str, &str)] = &[
@@ -32,18 +33,6 @@ fn keyed(key: &str, value: &str) -> Bytes {
 fn produce(wire: &mut Wire, topic: &str, batch: Bytes) {
     let answer = wire.produce(topic, batch, -1);
     assert_eq!(answer.error_code, 0, "{answer:?}");
-}
-
-/// Looks again until `found` says something; a fetch at the end of a topic is the pause between two looks.
-fn eventually<T>(wire: &mut Wire, topic: &str, mut found: impl FnMut(&mut Wire) -> Option<T>) -> T {
-    for _ in 0..1_000 {
-        if let Some(found) = found(wire) {
-            return found;
-        }
-        let end_offset = wire.fetch(topic, 0, 0).high_watermark.max(0);
-        wire.fetch(topic, end_offset, 20);
-    }
-    panic!("nothing came of it in 20 seconds");
 }
 
 fn alter(wire: &mut Wire, topic: &str, key: &str, value: &str) {
@@ -90,12 +79,8 @@ fn a_compacted_topic_keeps_the_last_value_of_each_key_and_its_offsets() {
     for round in 0..20 {
         produce(&mut wire, "table", keyed(&format!("key {}", round % 2), &format!("value {round}")));
     }
-    let compacted = |wire: &mut Wire| {
-        let found = all(wire, "table", 0);
-        // The segment being written is never compacted, and the one before it has its last batch.
-        (found.len() <= 4).then_some(found)
-    };
-    let found = eventually(&mut wire, "table", compacted);
+    // The active segment is never compacted, and the segment before it keeps its last batch.
+    let found = wait_for("compaction", || all(&mut wire, "table", 0), |found| found.len() <= 4);
     // A later pass may drop more of what is superseded, and nothing else.
     let still_holds = |read: &[(i64, String)]| {
         assert!(read.ends_with(&[(18, "value 18".into()), (19, "value 19".into())]), "{read:?}");
@@ -104,8 +89,8 @@ fn a_compacted_topic_keeps_the_last_value_of_each_key_and_its_offsets() {
     };
     still_holds(&found);
     still_holds(&all(&mut wire, "table", 3));
-    let checkpoint = broker.dir.path().join("cleaner-offset-checkpoint");
-    let text = eventually(&mut wire, "table", |_| std::fs::read_to_string(&checkpoint).ok());
+    let checkpoint = broker.data_dir().join("cleaner-offset-checkpoint");
+    let text = wait_for_some("the cleaner's checkpoint", || std::fs::read_to_string(&checkpoint).ok());
     assert!(text.starts_with("1\n1\n"), "{text}");
     broker.restart();
     let mut wire = broker.connect();
@@ -126,13 +111,12 @@ fn a_log_that_cannot_be_compacted_does_not_stop_the_others() {
             produce(&mut wire, topic, keyed("key", &format!("value {round}")));
         }
     }
-    flip(&segment_files(&broker.dir.path().join("damaged-0"))[0]);
+    flip(&segment_files(&broker.data_dir().join("damaged-0"))[0]);
     for topic in ["damaged", "intact"] {
         alter(&mut wire, topic, "min.cleanable.dirty.ratio", "0.01");
     }
-    let compacted = |wire: &mut Wire| (all(wire, "intact", 0).len() <= 3).then_some(());
-    eventually(&mut wire, "intact", compacted);
-    assert!(segment_files(&broker.dir.path().join("damaged-0")).len() > 5);
+    wait_until("the intact topic is compacted", || all(&mut wire, "intact", 0).len() <= 3);
+    assert!(segment_files(&broker.data_dir().join("damaged-0")).len() > 5);
     produce(&mut wire, "damaged", keyed("key", "still served"));
 }
 
@@ -144,17 +128,14 @@ fn a_bit_that_flips_is_found_by_the_scrub_and_refused_and_nothing_else_is() {
     for round in 0..9 {
         produce(&mut wire, "facts", batch(&[&format!("fact {round}")]));
     }
-    let files = segment_files(&broker.dir.path().join("facts-0"));
+    let files = segment_files(&broker.data_dir().join("facts-0"));
     assert!(files.len() > 3, "{files:?}");
     // The last batch of the second segment.
     flip(&files[1]);
     let base = |path: &Path| path.file_stem().unwrap().to_str().unwrap().parse::<i64>().unwrap();
     let damaged = base(&files[2]) - 1;
-    let refused = |wire: &mut Wire| {
-        let data = wire.fetch("facts", damaged, 0);
-        (data.error_code == ErrorCode::CorruptMessage.code()).then_some(data)
-    };
-    eventually(&mut wire, "facts", refused);
+    let error = || ErrorCode::from_code(wire.fetch("facts", damaged, 0).error_code);
+    wait_for("the scrubber", error, |error| *error == ErrorCode::CorruptMessage);
     let offsets = |wire: &mut Wire, from: i64| {
         records(&wire.fetch("facts", from, 0)).into_iter().map(|(offset, _)| offset).collect::<Vec<_>>()
     };
@@ -175,15 +156,12 @@ fn retention_that_is_changed_takes_effect_at_once() {
     let start = |wire: &mut Wire| wire.fetch("events", 9, 0).log_start_offset;
     assert_eq!(start(&mut wire), 0);
     alter(&mut wire, "events", "retention.bytes", "300");
-    let begun = eventually(&mut wire, "events", |wire| Some(start(wire)).filter(|start| *start > 0));
+    let begun = wait_for("retention by size", || start(&mut wire), |start| *start > 0);
     assert!(begun < 9, "{begun}");
     assert_eq!(records(&wire.fetch("events", begun, 0)).first().map(|(offset, _)| *offset), Some(begun));
     // The records are of the year 1970.
     alter(&mut wire, "events", "retention.ms", "1000");
-    eventually(&mut wire, "events", |wire| {
-        let data = wire.fetch("events", 10, 0);
-        (data.log_start_offset == 10).then_some(())
-    });
+    wait_for("retention by time", || wire.fetch("events", 10, 0).log_start_offset, |start| *start == 10);
 }
 
 #[test]
@@ -233,7 +211,7 @@ fn segments_close_by_a_size_or_age_that_is_changed() {
     let broker = TestBroker::with(BUSY);
     let mut wire = broker.connect();
     wire.create_topic("events", 1, &[("retention.ms", "-1")]);
-    let directory = broker.dir.path().join("events-0");
+    let directory = broker.data_dir().join("events-0");
     for round in 0..5 {
         produce(&mut wire, "events", untimed(&format!("event {round}")));
     }
@@ -243,5 +221,5 @@ fn segments_close_by_a_size_or_age_that_is_changed() {
     let by_size = segment_files(&directory).len();
     assert_eq!(by_size, 4);
     alter(&mut wire, "events", "segment.ms", "1");
-    eventually(&mut wire, "events", |_| (segment_files(&directory).len() > by_size).then_some(()));
+    wait_until("the segment is rolled", || segment_files(&directory).len() > by_size);
 }

@@ -4,6 +4,7 @@
 #![expect(clippy::disallowed_methods, reason = "these tests wait for a real broker in real time")]
 
 mod bad_input;
+mod batches;
 mod compacted_state;
 mod compatibility;
 mod configs;
@@ -22,4 +23,3 @@ mod restart;
 mod topics;
 mod transactional_offsets;
 mod transactions;
-mod wire;

@@ -6,8 +6,9 @@ use std::fs;
 use tidemill_broker::Broker;
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
+use tidemill_testkit::TestBroker;
 
-use crate::wire::{TestBroker, batch, records};
+use crate::batches::{batch, records};
 
 /// A stopped broker whose topics `orders` and `payments` have one record each.
 fn stopped_with_records() -> TestBroker {
@@ -55,7 +56,7 @@ fn a_missing_directory_or_only_segment_stops_the_start_until_it_is_restored() {
         ("__cluster_metadata-0", "__cluster_metadata-0"),
     ] {
         let (mut broker, backup) = (stopped_with_records(), tempfile::tempdir().unwrap());
-        let (path, backup) = (broker.dir.path().join(missing), backup.path().join("backup"));
+        let (path, backup) = (broker.data_dir().join(missing), backup.path().join("backup"));
         fs::rename(&path, &backup).unwrap();
         assert_start_fails(&broker, &[named, "restore"]);
         // A failed start creates an empty metadata log.
@@ -69,7 +70,7 @@ fn a_missing_directory_or_only_segment_stops_the_start_until_it_is_restored() {
 #[test]
 fn a_lost_partition_starts_empty_once_the_loss_is_accepted() {
     let mut broker = stopped_with_records();
-    let directory = broker.dir.path().join("orders-0");
+    let directory = broker.data_dir().join("orders-0");
     fs::remove_dir_all(&directory).unwrap();
     assert_start_fails(&broker, &["orders-0", "accept-data-loss"]);
     fs::create_dir(&directory).unwrap();
@@ -84,7 +85,7 @@ fn a_lost_partition_starts_empty_once_the_loss_is_accepted() {
 fn a_directory_of_another_topic_stops_the_start_and_is_kept() {
     let broker = stopped_with_records();
     let [orders, payments, spare] =
-        ["orders-0", "payments-0", "spare"].map(|name| broker.dir.path().join(name));
+        ["orders-0", "payments-0", "spare"].map(|name| broker.data_dir().join(name));
     for (from, to) in [(&orders, &spare), (&payments, &orders), (&spare, &payments)] {
         fs::rename(from, to).unwrap();
     }
@@ -97,12 +98,12 @@ fn a_directory_of_another_topic_stops_the_start_and_is_kept() {
 #[test]
 fn a_topic_whose_directory_cannot_be_created_does_not_exist() {
     let mut broker = TestBroker::start();
-    let obstacle = broker.dir.path().join("orders-1");
+    let obstacle = broker.data_dir().join("orders-1");
     fs::write(&obstacle, "").unwrap();
     let refused = broker.connect().try_create_topic("orders", 2, &[]).topics.remove(0);
     assert_eq!(refused.error_code, ErrorCode::KafkaStorageError.code());
     assert!(refused.error_message.unwrap().contains("orders-1"));
-    assert!(!broker.dir.path().join("orders-0").exists());
+    assert!(!broker.data_dir().join("orders-0").exists());
     fs::remove_file(obstacle).unwrap();
     broker.connect().create_topic("orders", 2, &[]);
     broker.restart();
@@ -112,7 +113,7 @@ fn a_topic_whose_directory_cannot_be_created_does_not_exist() {
 #[test]
 fn a_loss_of_metadata_cannot_be_accepted() {
     let broker = stopped_with_records();
-    let directory = broker.dir.path().join("__cluster_metadata-0");
+    let directory = broker.data_dir().join("__cluster_metadata-0");
     fs::remove_file(directory.join("00000000000000000000.log")).unwrap();
     fs::write(directory.join("accept-data-loss"), "").unwrap();
     assert_start_fails(&broker, &["must be complete", "restore __cluster_metadata-0"]);

@@ -1,33 +1,19 @@
 //! Tests of the HTTP metrics and health endpoints.
 
-use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpStream};
-
-use tidemill_broker::{Broker, BrokerConfig};
 use tidemill_protocol::messages::fetch::FetchRequest;
+use tidemill_testkit::{HttpClient, TestBroker, fetch_request};
 
-use crate::wire::{Wire, batch, fetch_request, records};
-
-fn get(address: SocketAddr, path: &str) -> String {
-    let mut stream = TcpStream::connect(address).unwrap();
-    write!(stream, "GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n").unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).unwrap();
-    answer
-}
+use crate::batches::{batch, records};
 
 #[test]
 fn metrics_count_what_was_produced_and_fetched() {
-    let dir = tempfile::tempdir().unwrap();
-    let mut fixed = BrokerConfig::for_tests(dir.path()).fixed;
-    fixed.insert("http.listener".into(), "127.0.0.1:0".into());
-    let broker = Broker::start(BrokerConfig::from_properties(fixed).unwrap()).unwrap();
-    let mut wire = Wire::connect(broker.address());
+    let broker = TestBroker::with(&[("http.listener", "127.0.0.1:0")]);
+    let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);
     wire.produce("orders", batch(&["a", "b", "c"]), -1);
     assert_eq!(records(&wire.fetch("orders", 0, 0)).len(), 3);
-    let http = broker.http_address().unwrap();
-    let metrics = get(http, "/metrics");
+    let http = HttpClient::new(broker.embedded().http_address().unwrap());
+    let metrics = http.get("/metrics").body;
     assert!(
         metrics.contains("kafka_server_brokertopicmetrics_messagesin_total{topic=\"orders\"} 3"),
         "{metrics}"
@@ -40,12 +26,12 @@ fn metrics_count_what_was_produced_and_fetched() {
     assert!(metrics.contains("kafka_server_fetchsessioncache_numincrementalfetchsessions 0"), "{metrics}");
     let full = FetchRequest { session_epoch: 0, ..fetch_request("orders", 0, 0) };
     assert!(wire.call(&full, 12).session_id != 0);
-    let metrics = get(http, "/metrics");
+    let metrics = http.get("/metrics").body;
     assert!(metrics.contains("kafka_server_fetchsessioncache_numincrementalfetchsessions 1"), "{metrics}");
     assert!(
         metrics.contains("kafka_server_fetchsessioncache_numincrementalfetchpartitionscached 1"),
         "{metrics}"
     );
-    assert!(get(http, "/health/live").starts_with("HTTP/1.1 200"));
-    assert!(get(http, "/health/ready").starts_with("HTTP/1.1 200"));
+    assert_eq!(http.get("/health/live").status, 200);
+    assert_eq!(http.get("/health/ready").status, 200);
 }

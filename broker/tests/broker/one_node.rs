@@ -21,8 +21,7 @@ use tidemill_protocol::messages::elect_leaders::{ElectLeadersRequest, TopicParti
 use tidemill_protocol::messages::list_config_resources::ListConfigResourcesRequest;
 use tidemill_protocol::messages::list_partition_reassignments::ListPartitionReassignmentsRequest;
 use tidemill_protocol::messages::metadata::MetadataRequest;
-
-use crate::wire::{TestBroker, Wire};
+use tidemill_testkit::{TestBroker, Wire};
 
 fn node_id(wire: &mut Wire) -> i32 {
     wire.newest(&MetadataRequest::default()).brokers[0].node_id
@@ -70,7 +69,7 @@ fn a_partition_stays_in_the_only_data_directory() {
         let dirs = vec![AlterReplicaLogDir { path: path.into(), topics }];
         wire.newest(&AlterReplicaLogDirsRequest { dirs }).results[0].partitions[0].error_code
     };
-    let here = broker.dir.path().display().to_string();
+    let here = broker.data_dir().display().to_string();
     assert_eq!(moved(&here, 0), ErrorCode::None.code());
     assert_eq!(moved(&here, 7), ErrorCode::ReplicaNotAvailable.code());
     assert_eq!(moved("/somewhere/else", 0), ErrorCode::LogDirNotFound.code());

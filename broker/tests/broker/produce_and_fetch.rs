@@ -7,8 +7,9 @@ use tidemill_protocol::messages::fetch::FetchTopic;
 use tidemill_protocol::messages::init_producer_id::InitProducerIdRequest;
 use tidemill_protocol::messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use tidemill_protocol::records::{BatchOptions, ProducerIdentity};
+use tidemill_testkit::{TestBroker, encode_request, fetch_request, produce_request};
 
-use crate::wire::{TestBroker, batch, batch_with, encode, fetch_request, produce_request, records};
+use crate::batches::{batch, batch_with, records};
 
 #[test]
 fn what_was_acknowledged_is_fetched_in_order() {
@@ -108,8 +109,8 @@ fn a_flood_of_small_requests_in_one_piece_is_answered_to_the_last() {
     client.create_topic("orders", 1, &[]);
     // More than one read takes, and more requests than a task may answer in one turn of its thread.
     let request = produce_request("orders", batch(&["a"]), 1);
-    let frames: Vec<u8> = (0..5_000).flat_map(|id| encode(&request, 12, id)).collect();
-    let mut sender = client.clone();
+    let frames: Vec<u8> = (0..5_000).flat_map(|id| encode_request(&request, 12, id)).collect();
+    let mut sender = client.duplicate();
     let sending = std::thread::spawn(move || sender.send_raw(&frames));
     for id in 0..5_000_i32 {
         let frame = client.receive_raw().unwrap().unwrap();

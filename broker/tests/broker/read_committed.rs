@@ -18,8 +18,9 @@ use tidemill_protocol::messages::list_offsets::{ListOffsetsPartition, ListOffset
 use tidemill_protocol::messages::produce::ProduceRequest;
 use tidemill_protocol::records::{BatchOptions, ProducerIdentity, RecordBatch};
 use tidemill_protocol::{Records, Request};
+use tidemill_testkit::{TestBroker, Wire, fetch_request, produce_request, wait_for, wait_for_some};
 
-use crate::wire::{TestBroker, Wire, batch, batch_with, fetch_request, produce_request};
+use crate::batches::{batch, batch_with};
 
 const TOPIC: &str = "seats";
 
@@ -38,14 +39,14 @@ fn when_ready<R: Request>(
     version: i16,
     code: impl Fn(&R::Response) -> i16,
 ) -> R::Response {
-    loop {
+    wait_for_some("the coordinator", || {
         let response = wire.call(request, version);
         match ErrorCode::from_code(code(&response)) {
-            ErrorCode::CoordinatorLoadInProgress | ErrorCode::ConcurrentTransactions => {}
-            ErrorCode::None => return response,
+            ErrorCode::CoordinatorLoadInProgress | ErrorCode::ConcurrentTransactions => None,
+            ErrorCode::None => Some(response),
             error => panic!("{error:?}"),
         }
-    }
+    })
 }
 
 impl Producer {
@@ -144,9 +145,7 @@ fn latest(wire: &mut Wire, isolation_level: i8) -> i64 {
 
 /// Waits until the marker that ends the last transaction is visible.
 fn wait_for_end(wire: &mut Wire, end_offset: i64) {
-    while latest(wire, 1) != end_offset {
-        std::thread::yield_now();
-    }
+    wait_for("the marker", || latest(wire, 1), |offset| *offset == end_offset);
 }
 
 fn describe(wire: &mut Wire, topic: &str, index: i32) -> PartitionResponse {
@@ -182,9 +181,7 @@ fn only_overlapping_aborted_transactions_are_returned_in_offset_order() {
     second.produce(&mut wire, "b");
     // The one that began last is aborted first.
     second.end(&mut wire, false);
-    while latest(&mut wire, 0) != 3 {
-        std::thread::yield_now();
-    }
+    wait_for("the abort marker", || latest(&mut wire, 0), |offset| *offset == 3);
     first.end(&mut wire, false);
     wait_for_end(&mut wire, 4);
     let data = read_committed(&mut wire, 0);

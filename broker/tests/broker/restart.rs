@@ -3,8 +3,9 @@
 use std::net::TcpListener;
 
 use tidemill_broker::{Broker, BrokerConfig};
+use tidemill_testkit::{TestBroker, fetch_request};
 
-use crate::wire::{TestBroker, batch, records};
+use crate::batches::{batch, records};
 
 #[test]
 fn topics_records_and_ids_survive_a_restart() {
@@ -24,7 +25,7 @@ fn topics_records_and_ids_survive_a_restart() {
 fn a_clean_restart_keeps_the_leader_epoch_and_an_unclean_one_raises_it() {
     let mut broker = TestBroker::start();
     let epoch = |broker: &TestBroker| {
-        let fetched = broker.connect().call(&crate::wire::fetch_request("orders", 0, 0), 12);
+        let fetched = broker.connect().call(&fetch_request("orders", 0, 0), 12);
         assert_eq!(fetched.responses[0].partitions[0].error_code, 0);
         let request =
             tidemill_protocol::messages::metadata::MetadataRequest { topics: None, ..Default::default() };
@@ -35,9 +36,9 @@ fn a_clean_restart_keeps_the_leader_epoch_and_an_unclean_one_raises_it() {
     broker.restart();
     assert_eq!(epoch(&broker), first);
     broker.stop();
-    std::fs::remove_file(broker.dir.path().join(".kafka_cleanshutdown")).unwrap();
-    let restarted = Broker::start(broker.config()).unwrap();
-    let mut wire = crate::wire::Wire::connect(restarted.address());
+    std::fs::remove_file(broker.data_dir().join(".kafka_cleanshutdown")).unwrap();
+    broker.start_again();
+    let mut wire = broker.connect();
     let request =
         tidemill_protocol::messages::metadata::MetadataRequest { topics: None, ..Default::default() };
     assert_eq!(wire.newest(&request).topics[0].partitions[0].leader_epoch, first + 1);
@@ -50,11 +51,9 @@ fn a_directory_in_use_a_port_in_use_and_a_foreign_directory_are_refused_by_name(
     assert!(refused.contains("in use by another broker"), "{refused}");
 
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
-    let dir = tempfile::tempdir().unwrap();
-    let mut fixed = BrokerConfig::for_tests(dir.path()).fixed;
     let address = taken.local_addr().unwrap();
-    fixed.insert("listeners".into(), format!("PLAINTEXT://{address}"));
-    let refused = Broker::start(BrokerConfig::from_properties(fixed).unwrap()).err().unwrap().to_string();
+    let blocked = TestBroker::stopped(&[("listeners", &format!("PLAINTEXT://{address}"))]);
+    let refused = Broker::start(blocked.config()).err().unwrap().to_string();
     assert!(refused.contains(&address.to_string()), "{refused}");
 
     let dir = tempfile::tempdir().unwrap();
@@ -70,7 +69,7 @@ fn a_stop_is_quick_even_while_fetches_wait() {
     let mut broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);
-    wire.send(&crate::wire::fetch_request("orders", 0, 60_000), 12);
+    wire.send(&fetch_request("orders", 0, 60_000), 12);
     let started = std::time::Instant::now();
     broker.stop();
     // The fetch wanted to wait for a minute; it is answered now, or not at all if it had not been read yet.

@@ -11,8 +11,9 @@ use tidemill_protocol::messages::describe_topic_partitions::{
     DescribeTopicPartitionsRequest, DescribeTopicPartitionsRequestCursor, TopicRequest,
 };
 use tidemill_protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse};
+use tidemill_testkit::{TestBroker, Wire};
 
-use crate::wire::{TestBroker, Wire, batch, records};
+use crate::batches::{batch, records};
 
 fn metadata(wire: &mut Wire, names: Option<&[&str]>, create: bool, version: i16) -> MetadataResponse {
     let topics = names.map(|names| {

@@ -1,5 +1,8 @@
 //! End-to-end tests of transactional offset commits, and of transactions whose partitions are deleted.
 
+use std::io;
+use std::path::Path;
+
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::add_offsets_to_txn::AddOffsetsToTxnRequest;
 use tidemill_protocol::messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
@@ -9,12 +12,12 @@ use tidemill_protocol::messages::offset_fetch::{OffsetFetchRequest, OffsetFetchR
 use tidemill_protocol::messages::txn_offset_commit::{
     TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
+use tidemill_testkit::{TestBroker, Wire, wait_until};
 
 use crate::transactions::{
     END_V1, END_V2, ID, PRODUCE_V1, PRODUCE_V2, Producer, TOPIC, add, broker, code, committed, describe, end,
     init, produce, produce_of, read, until_state, when_ready,
 };
-use crate::wire::Wire;
 
 const GROUP: &str = "passengers";
 /// The newest version of TxnOffsetCommit of the first protocol, and that of the second (KIP-890).
@@ -27,7 +30,7 @@ fn find_group_coordinator(wire: &mut Wire) {
     let keys = vec![GROUP.to_owned()];
     let request = FindCoordinatorRequest { coordinator_keys: keys, ..FindCoordinatorRequest::default() };
     assert_eq!(wire.call(&request, 6).coordinators[0].error_code, 0);
-    while wire.call(&ListGroupsRequest::default(), 5).error_code != 0 {}
+    wait_until("the groups are loaded", || wire.call(&ListGroupsRequest::default(), 5).error_code == 0);
 }
 
 fn add_offsets(wire: &mut Wire, producer: Producer) -> i16 {
@@ -134,6 +137,34 @@ fn offsets_of_an_open_transaction_survive_a_restart_and_those_of_a_decided_one_c
     assert_eq!(offsets(&mut wire), (Ok(10), 10));
 }
 
+/// Starts a broker on a copy of a running broker's files, which is the state that a crash would leave.
+fn crashed_copy(broker: &TestBroker) -> TestBroker {
+    let mut copy = TestBroker::stopped(&[]);
+    std::fs::create_dir(copy.data_dir()).unwrap();
+    let entries = std::fs::read_dir(broker.data_dir()).unwrap();
+    let mut names: Vec<_> = entries.map(|entry| entry.unwrap().file_name()).collect();
+    // The transaction log is copied first, so that it is never ahead of the markers in the partitions.
+    names.sort_by_key(|name| !name.to_string_lossy().starts_with("__transaction_state"));
+    for name in names {
+        copy_all(&broker.data_dir().join(&name), &copy.data_dir().join(&name));
+    }
+    copy.start_again();
+    copy
+}
+
+/// Copies a file or a directory, and skips files that the broker deletes meanwhile.
+fn copy_all(from: &Path, to: &Path) {
+    if from.is_dir() {
+        std::fs::create_dir(to).unwrap();
+        for entry in std::fs::read_dir(from).unwrap() {
+            let path = entry.unwrap().path();
+            copy_all(&path, &to.join(path.file_name().unwrap()));
+        }
+    } else if let Err(error) = std::fs::copy(from, to) {
+        assert_eq!(error.kind(), io::ErrorKind::NotFound);
+    }
+}
+
 #[test]
 fn a_decided_transaction_is_finished_after_a_crash_wherever_its_markers_were() {
     let (broker, mut wire) = broker(&[]);
@@ -144,7 +175,7 @@ fn a_decided_transaction_is_finished_after_a_crash_wherever_its_markers_were() {
         assert_eq!(when_ready(|| (produce(&mut wire, PRODUCE_V2, &produce_of(producer, 0, "x")), ())).0, 0);
         assert_eq!(commit_offset(&mut wire, COMMIT_V2, producer, round), 0);
         producer = end(&mut wire, END_V2, producer, is_committed);
-        let crashed = broker.crashed_copy("__transaction_state");
+        let crashed = crashed_copy(&broker);
         let mut wire = crashed.connect();
         find_group_coordinator(&mut wire);
         until_state(&mut wire, if is_committed { "CompleteCommit" } else { "CompleteAbort" });

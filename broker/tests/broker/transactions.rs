@@ -16,8 +16,9 @@ use tidemill_protocol::messages::write_txn_markers::{
     WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
 };
 use tidemill_protocol::records::{BatchOptions, ProducerIdentity};
+use tidemill_testkit::{TestBroker, Wire, fetch_request, produce_request, wait_for, wait_for_some};
 
-use crate::wire::{TestBroker, Wire, batch_with, fetch_request, produce_request, records};
+use crate::batches::{batch_with, records};
 
 pub(crate) const ID: &str = "flights";
 pub(crate) const TOPIC: &str = "seats";
@@ -40,13 +41,8 @@ pub(crate) fn code(error: ErrorCode) -> i16 {
 
 /// Calls until the coordinator has loaded and no markers are being written.
 pub(crate) fn when_ready<T>(mut call: impl FnMut() -> (i16, T)) -> (i16, T) {
-    loop {
-        let (error, answer) = call();
-        let waits = [ErrorCode::CoordinatorLoadInProgress, ErrorCode::ConcurrentTransactions].map(code);
-        if !waits.contains(&error) {
-            return (error, answer);
-        }
-    }
+    let retriable = [ErrorCode::CoordinatorLoadInProgress, ErrorCode::ConcurrentTransactions].map(code);
+    wait_for_some("the coordinator", || Some(call()).filter(|response| !retriable.contains(&response.0)))
 }
 
 pub(crate) fn broker(properties: &[(&'static str, &'static str)]) -> (TestBroker, Wire) {
@@ -144,7 +140,7 @@ pub(crate) fn read(wire: &mut Wire, committed_only: bool) -> PartitionData {
 pub(crate) fn committed(wire: &mut Wire) -> Vec<String> {
     let data = read(wire, true);
     assert_eq!(data.error_code, 0);
-    crate::wire::committed_records(&data)
+    crate::batches::committed_records(&data)
 }
 
 pub(crate) fn describe(wire: &mut Wire) -> TransactionState {
@@ -158,12 +154,7 @@ pub(crate) fn describe(wire: &mut Wire) -> TransactionState {
 
 /// Waits until every partition has its marker.
 pub(crate) fn until_state(wire: &mut Wire, state: &str) -> TransactionState {
-    loop {
-        let described = describe(wire);
-        if described.transaction_state == state {
-            return described;
-        }
-    }
+    wait_for(state, || describe(wire), |described| described.transaction_state == state)
 }
 
 #[test]

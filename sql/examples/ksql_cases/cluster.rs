@@ -7,15 +7,13 @@ use std::thread;
 use std::time::Duration;
 
 use regex::Regex;
-use tempfile::TempDir;
-use tidemill_broker::{Broker, BrokerConfig};
 use tidemill_client::{
-    Admin, AdminConfig, BlockingAdmin, NewTopic, OffsetSpec, Producer, ProducerConfig, ProducerRecord,
+    BlockingAdmin, Consumer, ConsumerConfig, NewTopic, Producer, ProducerConfig, ProducerRecord,
     TopicPartition,
 };
 use tidemill_sql::{SqlServer, SqlServerConfig};
 use tidemill_streams::{Header, Headers};
-use ureq::Agent;
+use tidemill_testkit::{HttpClient, HttpResponse, TestBroker, end_offsets, properties};
 
 use crate::case::Case;
 use crate::run::TopicRecord;
@@ -31,55 +29,33 @@ const PROTOBUF: &str = "application/vnd.ksql.v1+protobuf";
 
 /// A broker and a server.
 pub(crate) struct Cluster {
-    url: String,
-    bootstrap: String,
-    agent: Agent,
+    http: HttpClient,
     admin: BlockingAdmin,
     producer: Producer,
     /// Stopped before the broker.
     _server: SqlServer,
-    _broker: Broker,
-    _folder: TempDir,
-}
-
-/// An HTTP response.
-pub(crate) struct Response {
-    pub(crate) status: u16,
-    pub(crate) body: String,
+    broker: TestBroker,
 }
 
 impl Cluster {
     pub(crate) fn start(settings: &[(&str, &str)]) -> Result<Self, String> {
-        let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
-        let broker = Broker::start(BrokerConfig::for_tests(&folder.path().join("broker")))
-            .map_err(|error| error.to_string())?;
-        let bootstrap = broker.bootstrap_servers();
-        let state = folder.path().join("state").display().to_string();
-        let properties = [
-            ("bootstrap.servers", &*bootstrap),
+        let broker = TestBroker::start();
+        let mut config = properties(&[
+            ("bootstrap.servers", &broker.bootstrap_servers()),
             ("listeners", "http://127.0.0.1:0"),
-            ("ksql.streams.state.dir", &state),
-        ];
-        let properties: BTreeMap<_, _> = properties
-            .iter()
-            .chain(settings)
-            .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
-            .collect();
-        let config = SqlServerConfig::from_properties(&properties).map_err(|error| error.to_string())?;
+            ("ksql.streams.state.dir", &broker.path("state").display().to_string()),
+        ]);
+        config.extend(properties(settings));
+        let config = SqlServerConfig::from_properties(&config).map_err(|error| error.to_string())?;
         let server = SqlServer::start(config).map_err(|error| error.to_string())?;
-        let agent = Agent::config_builder().http_status_as_error(false).timeout_global(Some(TIMEOUT)).build();
+        let http = HttpClient::with_timeout(server.address(), TIMEOUT);
+        let producer = Producer::connect(ProducerConfig::new(&broker.bootstrap_servers()));
         Ok(Self {
-            url: format!("http://{}", server.address()),
-            agent: agent.into(),
-            admin: Admin::connect(AdminConfig::new(&bootstrap))
-                .map_err(|error| error.to_string())?
-                .blocking(),
-            producer: Producer::connect(ProducerConfig::new(&bootstrap))
-                .map_err(|error| error.to_string())?,
-            bootstrap,
+            http: http.with_header("Content-Type", "application/json"),
+            admin: broker.admin(),
+            producer: producer.map_err(|error| error.to_string())?,
             _server: server,
-            _broker: broker,
-            _folder: folder,
+            broker,
         })
     }
 
@@ -90,7 +66,7 @@ impl Cluster {
         statements: &str,
         case: &Case,
         begun: impl FnOnce(),
-    ) -> Result<Response, String> {
+    ) -> Result<HttpResponse, String> {
         let text = serde_json::Value::from(statements);
         let properties: Vec<String> = case
             .properties
@@ -98,20 +74,22 @@ impl Cluster {
             .map(|(name, value)| format!("{}:{value}", serde_json::Value::from(name.as_str())))
             .collect();
         let body = format!("{{\"ksql\":{text},\"streamsProperties\":{{{}}}}}", properties.join(","));
-        let request =
-            self.agent.post(format!("{}{path}", self.url)).header("Content-Type", "application/json");
-        let request = request.header("Accept", if path == "/query-stream" { PROTOBUF } else { JSON });
-        let mut answer = request.send(body).map_err(|error| error.to_string())?;
-        let status = answer.status().as_u16();
-        let (mut reader, mut bytes, mut part) = (answer.body_mut().as_reader(), Vec::new(), [0; 4096]);
+        let http = self.http.with_header("Accept", if path == "/query-stream" { PROTOBUF } else { JSON });
+        let mut response = http.stream("POST", path, &body)?;
+        let mut bytes = Vec::new();
+        let mut part = [0; 4096];
         let mut begun = Some(begun);
         loop {
-            let length = reader
+            let length = response
+                .body
                 .read(&mut part)
                 .map_err(|error| format!("{error} after {}", String::from_utf8_lossy(&bytes)))?;
             begun.take().into_iter().for_each(|begun| begun());
             if length == 0 {
-                return Ok(Response { status, body: String::from_utf8_lossy(&bytes).into_owned() });
+                return Ok(HttpResponse {
+                    status: response.status,
+                    body: String::from_utf8_lossy(&bytes).into_owned(),
+                });
             }
             bytes.extend_from_slice(&part[..length]);
         }
@@ -167,17 +145,7 @@ impl Cluster {
     }
 
     pub(crate) fn ends(&self, topic: &str) -> Result<BTreeMap<TopicPartition, i64>, String> {
-        let failed = |error: tidemill_client::AdminError| error.to_string();
-        let described = self.admin.describe_topics(&[topic]).map_err(failed)?.remove(0).1.map_err(failed)?;
-        let wanted = described
-            .partitions
-            .iter()
-            .map(|found| (TopicPartition::new(topic, found.partition), OffsetSpec::Latest));
-        let found = self.admin.list_offsets(&wanted.collect()).map_err(failed)?;
-        found
-            .into_iter()
-            .map(|(partition, end)| Ok((partition, end.map_err(failed)?.map_or(0, |end| end.offset))))
-            .collect()
+        end_offsets(&self.admin, topic).map_err(|error| error.to_string())
     }
 
     /// Waits until a query has committed the end offsets of its source topics.
@@ -211,10 +179,8 @@ impl Cluster {
     /// Reads all records of a topic.
     pub(crate) fn read(&self, topic: &str) -> Result<Vec<TopicRecord>, String> {
         let ends = self.ends(topic)?;
-        let consumer =
-            tidemill_client::Consumer::connect(tidemill_client::ConsumerConfig::new(&self.bootstrap))
-                .map_err(|error| error.to_string())?;
-        let consumer = consumer.blocking();
+        let config = ConsumerConfig::new(&self.broker.bootstrap_servers());
+        let consumer = Consumer::connect(config).map_err(|error| error.to_string())?.blocking();
         let partitions: Vec<TopicPartition> = ends.keys().cloned().collect();
         consumer.assign(partitions.clone()).map_err(|error| error.to_string())?;
         consumer.seek_to_beginning(&partitions).map_err(|error| error.to_string())?;

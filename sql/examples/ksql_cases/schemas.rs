@@ -3,16 +3,14 @@
 use std::error::Error;
 use std::sync::Arc;
 
-use tempfile::TempDir;
-use tidemill_broker::{Broker, BrokerConfig};
 use tidemill_converters::{Decoder, Encoder, Options};
 use tidemill_registry::{Registry, RegistryConfig};
 use tidemill_registry_client::{
     CompatibilityLevel, ParsedSchema, Reference, RegistryClient, SchemaDefinition, SchemaType, Side, Version,
     wire,
 };
-
 use tidemill_sql::Session;
+use tidemill_testkit::{HttpClient, TestBroker};
 
 use crate::case::{Case, CaseReference, CaseTopic};
 use crate::connect::{json_of, value_of};
@@ -31,8 +29,7 @@ pub(crate) struct Schemas {
     client: RegistryClient,
     /// Stopped before the broker.
     server: Registry,
-    _broker: Broker,
-    _folder: TempDir,
+    _broker: TestBroker,
 }
 
 /// A schema that a case gives for a topic.
@@ -76,14 +73,13 @@ fn options() -> Options {
 impl Schemas {
     /// Starts a registry with the schemas of a case. Like ksqlDB's mock registry, it checks no compatibility.
     pub(crate) fn start(case: &Case) -> Fallible<Self> {
-        let folder = tempfile::tempdir()?;
-        let broker = Broker::start(BrokerConfig::for_tests(folder.path()))?;
+        let broker = TestBroker::start();
         let server = Registry::start(RegistryConfig::new(&broker.bootstrap_servers(), "127.0.0.1:0")?)?;
         let client = RegistryClient::from_properties(
             &[("schema.registry.url".to_owned(), server.url().to_owned())].into(),
         )?;
         client.set_compatibility(None, CompatibilityLevel::None)?;
-        let schemas = Self { client, server, _broker: broker, _folder: folder };
+        let schemas = Self { client, server, _broker: broker };
         let sides = case.topics.iter().flat_map(|topic| [given(topic, Side::Key), given(topic, Side::Value)]);
         let (fixed, others): (Vec<_>, Vec<_>) = sides.flatten().partition(|given| given.id.is_some());
         fixed.iter().try_for_each(|given| schemas.register(given))?;
@@ -111,15 +107,18 @@ impl Schemas {
         let Some(id) = given.id else {
             return Ok(self.client.register(&given.subject, &given.definition, false).map(drop)?);
         };
-        let (mode, versions) = (
-            format!("{}/mode/{}", self.url(), given.subject),
-            format!("{}/subjects/{}/versions", self.url(), given.subject),
-        );
+        let http = HttpClient::new(self.url()).with_header("Content-Type", "application/json");
+        let send = |method: &str, path: &str, body: &str| {
+            let response = http.try_send(method, path, body)?;
+            if response.status == 200 { Ok(()) } else { Err(format!("{method} {path}: {response:?}")) }
+        };
+        let mode = format!("/mode/{}", given.subject);
         let mut body = serde_json::to_value(&given.definition)?;
-        (body["id"], body["version"]) = (id.into(), 1.into());
-        ureq::put(&mode).content_type("application/json").send(r#"{"mode":"IMPORT"}"#)?;
-        ureq::post(&versions).content_type("application/json").send(body.to_string())?;
-        ureq::delete(&mode).call()?;
+        body["id"] = id.into();
+        body["version"] = 1.into();
+        send("PUT", &mode, r#"{"mode":"IMPORT"}"#)?;
+        send("POST", &format!("/subjects/{}/versions", given.subject), &body.to_string())?;
+        send("DELETE", &mode, "")?;
         Ok(())
     }
 

@@ -2,8 +2,9 @@
 
 use serde_json::{Value as Json, json};
 use tidemill_sql::{Operation, Resource};
+use tidemill_testkit::{HttpClient, wait_until};
 
-use crate::cluster::{ACCOUNTANT, Cluster, eventually};
+use crate::cluster::{ACCOUNTANT, Cluster};
 use crate::rest::frames;
 
 /// Returns the method and path of every REST route, extracted from the router's source.
@@ -85,10 +86,10 @@ fn forwarded_requests_carry_the_callers_credentials() {
     let addresses = servers.each_ref().map(|server| server.address().to_string());
     for server in &servers {
         // One of the servers does not hold the row and must forward the query.
-        eventually("the row is returned", || {
+        wait_until("the row is returned", || {
             server.post("/query", &json!({ "ksql": "SELECT * FROM T;" })).1.contains("[\"a\",1]")
         });
-        eventually("both servers are alive", || {
+        wait_until("both servers are alive", || {
             let hosts = server.get("/clusterStatus")["clusterStatus"].clone();
             addresses.iter().all(|host| hosts[host]["hostAlive"] == true)
         });
@@ -105,8 +106,8 @@ fn a_caller_without_alter_can_close_only_its_own_queries() {
     let mut lines = server.lines("SELECT V FROM S EMIT CHANGES;");
     let head: Json = serde_json::from_str(&lines.next().unwrap()).unwrap();
     let query = json!({ "queryId": head["queryId"] });
-    let stranger = ureq::post(format!("http://{}/close-query", server.address())).send(query.to_string());
-    assert!(matches!(stranger, Err(ureq::Error::StatusCode(403))));
+    let anonymous = HttpClient::new(server.address());
+    assert_eq!(anonymous.send_json("POST", "/close-query", Some(&query)).status, 403);
     assert_eq!(server.post("/close-query", &query).0, 200);
     assert_eq!(lines.count(), 0);
 }

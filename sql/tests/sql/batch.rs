@@ -98,6 +98,16 @@ fn a_query_that_needs_too_much_memory_is_refused_and_others_are_not() {
 }
 
 #[test]
+fn like_rejects_an_escape_that_is_not_a_literal() {
+    let cluster = Cluster::start();
+    let server = cluster.server("a");
+    server.execute(&TABLE.replace("V INT", "V STRING"));
+    let query = "SELECT ID FROM T WHERE V LIKE 'a%' ESCAPE V ORDER BY ID;";
+    let (status, body) = server.post("/query", &json!({ "ksql": query }));
+    assert!(status == 400 && body.contains("ESCAPE takes a string literal"), "{status} {body}");
+}
+
+#[test]
 fn batch_queries_can_be_disabled() {
     let cluster = Cluster::start();
     let server = cluster.server_with("a", &[("tidemill.history.enabled", "false")]);

@@ -1,36 +1,24 @@
 //! The test harness: one broker, SQL servers, and an HTTP client for them.
 
-use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use serde_json::{Value as Json, json};
-use tempfile::TempDir;
-use tidemill_broker::{Broker, BrokerConfig};
 use tidemill_client::{Producer, ProducerConfig, ProducerRecord};
 use tidemill_registry::{Registry, RegistryConfig};
 use tidemill_sql::{Access, SqlServer, SqlServerConfig};
-use ureq::config::ConfigBuilder;
-use ureq::http::{HeaderValue, Request, Response, header};
-use ureq::middleware::MiddlewareNext;
-use ureq::typestate::AgentScope;
-use ureq::{Agent, Body, SendBody};
+use tidemill_testkit::{HttpClient, TestBroker, properties, wait_for};
 
-/// The number of attempts when polling for an eventual result.
-const ATTEMPTS: u32 = 600;
-const PAUSE: Duration = Duration::from_millis(50);
 /// The `Authorization` header of requests to servers with an authorizer.
 pub(crate) const ACCOUNTANT: &str = "Bearer accountant";
 
 pub(crate) struct Cluster {
-    broker: Broker,
-    folder: TempDir,
+    broker: TestBroker,
 }
 
 pub(crate) struct Server {
     server: SqlServer,
-    agent: Agent,
+    http: HttpClient,
 }
 
 impl Cluster {
@@ -40,9 +28,7 @@ impl Cluster {
     }
 
     pub(crate) fn start() -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let broker = Broker::start(BrokerConfig::for_tests(&folder.path().join("broker"))).unwrap();
-        Self { broker, folder }
+        Self { broker: TestBroker::start() }
     }
 
     /// Starts a server. Successive servers with the same name share a state directory.
@@ -52,14 +38,14 @@ impl Cluster {
 
     /// Starts a server with additional properties.
     pub(crate) fn server_with(&self, name: &str, more: &[(&str, &str)]) -> Server {
-        let server = SqlServer::start(self.config(name, more)).unwrap();
-        Server { server, agent: agent().build().into() }
+        Server::new(SqlServer::start(self.config(name, more)).unwrap())
     }
 
     /// Starts a server with an authorizer. Requests to it carry the header [`ACCOUNTANT`].
     pub(crate) fn server_with_authorizer(&self, name: &str, allows: fn(&Access<'_>) -> bool) -> Server {
         let server = SqlServer::builder(self.config(name, &[])).authorizer(allows).start().unwrap();
-        Server { server, agent: agent().middleware(as_accountant).build().into() }
+        let http = HttpClient::new(server.address()).with_header("Authorization", ACCOUNTANT);
+        Server { server, http }
     }
 
     /// Returns the error of a server that must fail to start.
@@ -69,24 +55,17 @@ impl Cluster {
 
     /// Writes a record without a key to a topic.
     pub(crate) fn write(&self, topic: &str, value: &str) {
-        let config = ProducerConfig::new(&self.broker.bootstrap_servers());
-        let producer = Producer::connect(config).unwrap().blocking();
-        let record = ProducerRecord::new(topic).value(value.to_owned());
-        producer.send(record).unwrap().wait().unwrap();
+        self.write_all([ProducerRecord::new(topic).value(value.to_owned())]);
     }
 
     /// Writes records in order.
     pub(crate) fn write_all(&self, records: impl IntoIterator<Item = ProducerRecord>) {
-        let producer =
-            Producer::connect(ProducerConfig::new(&self.broker.bootstrap_servers())).unwrap().blocking();
-        let deliveries: Vec<_> = records.into_iter().map(|record| producer.send(record).unwrap()).collect();
-        deliveries.into_iter().for_each(|delivery| drop(delivery.wait().unwrap()));
+        self.broker.produce_all(records);
     }
 
     /// Starts a server with default settings.
     pub(crate) fn plain_server(&self, name: &str) -> Server {
-        let server = SqlServer::start(self.config_of(name, &[])).unwrap();
-        Server { server, agent: agent().build().into() }
+        Server::new(SqlServer::start(self.config_of(name, &[])).unwrap())
     }
 
     /// Writes a record without a key in a transaction, and aborts the transaction.
@@ -105,69 +84,41 @@ impl Cluster {
     }
 
     fn config_of(&self, name: &str, more: &[(&str, &str)]) -> SqlServerConfig {
-        let properties = [
-            ("bootstrap.servers", self.broker.bootstrap_servers()),
-            ("listeners", "http://127.0.0.1:0".to_owned()),
-            ("ksql.streams.state.dir", self.folder.path().join(name).display().to_string()),
-        ];
-        let mut properties: BTreeMap<_, _> = properties.map(|(key, value)| (key.to_owned(), value)).into();
-        properties.extend(more.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())));
-        SqlServerConfig::from_properties(&properties).unwrap()
+        let mut config = properties(&[
+            ("bootstrap.servers", &self.broker.bootstrap_servers()),
+            ("listeners", "http://127.0.0.1:0"),
+            ("ksql.streams.state.dir", self.broker.path(name).to_str().unwrap()),
+        ]);
+        config.extend(properties(more));
+        SqlServerConfig::from_properties(&config).unwrap()
     }
-}
-
-fn agent() -> ConfigBuilder<AgentScope> {
-    Agent::config_builder().http_status_as_error(false).timeout_global(Some(Duration::from_secs(60)))
-}
-
-fn as_accountant(
-    mut request: Request<SendBody<'_>>,
-    next: MiddlewareNext<'_>,
-) -> Result<Response<Body>, ureq::Error> {
-    request.headers_mut().insert(header::AUTHORIZATION, HeaderValue::from_static(ACCOUNTANT));
-    next.handle(request)
-}
-
-/// Polls until a condition holds.
-pub(crate) fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
-    for _ in 0..ATTEMPTS {
-        if holds() {
-            return;
-        }
-        std::thread::sleep(PAUSE);
-    }
-    panic!("timed out waiting until {what}");
 }
 
 impl Server {
+    fn new(server: SqlServer) -> Self {
+        Self { http: HttpClient::new(server.address()), server }
+    }
+
     pub(crate) fn address(&self) -> SocketAddr {
         self.server.address()
     }
 
     pub(crate) fn get(&self, path: &str) -> Json {
-        let mut answer = self.agent.get(format!("http://{}{path}", self.server.address())).call().unwrap();
-        serde_json::from_str(&answer.body_mut().read_to_string().unwrap()).unwrap()
+        self.http.get(path).json()
     }
 
     /// Posts a request with an `Accept` header, and returns the JSON response.
     pub(crate) fn post_for(&self, path: &str, accept: &str, body: &Json) -> Json {
-        let request = self.agent.post(format!("http://{}{path}", self.server.address()));
-        let mut answer = request.header("Accept", accept).send(body.to_string()).unwrap();
-        serde_json::from_str(&answer.body_mut().read_to_string().unwrap()).unwrap()
+        self.http.with_header("Accept", accept).send_json("POST", path, Some(body)).json()
     }
 
     pub(crate) fn post(&self, path: &str, body: &Json) -> (u16, String) {
-        self.send(path, &body.to_string())
+        let response = self.http.send_json("POST", path, Some(body));
+        (response.status, response.body)
     }
 
     pub(crate) fn post_text(&self, path: &str, body: &str) -> String {
-        self.send(path, body).1
-    }
-
-    fn send(&self, path: &str, body: &str) -> (u16, String) {
-        let request = self.agent.post(format!("http://{}{path}", self.server.address()));
-        let mut answer = request.send(body).unwrap();
-        (answer.status().as_u16(), answer.body_mut().read_to_string().unwrap())
+        self.http.send("POST", path, body).body
     }
 
     /// Executes statements that must succeed.
@@ -186,15 +137,7 @@ impl Server {
 
     /// Executes statements repeatedly until the response satisfies the predicate.
     pub(crate) fn wait_for(&self, statements: &str, is_right: impl Fn(&Json) -> bool) {
-        let mut answer = Json::Null;
-        for _ in 0..ATTEMPTS {
-            answer = self.execute(statements);
-            if is_right(&answer) {
-                return;
-            }
-            std::thread::sleep(PAUSE);
-        }
-        panic!("timed out: {statements} returned {answer}");
+        wait_for(statements, || self.execute(statements), is_right);
     }
 
     /// Returns the rows of a query.
@@ -216,12 +159,8 @@ impl Server {
 
     /// Returns the inline warnings of a query.
     pub(crate) fn warnings(&self, query: &str) -> String {
-        let request = self
-            .agent
-            .post(format!("http://{}/query", self.server.address()))
-            .header("Tidemill-Warnings", "inline");
-        let body =
-            request.send(json!({ "ksql": query }).to_string()).unwrap().body_mut().read_to_string().unwrap();
+        let http = self.http.with_header("Tidemill-Warnings", "inline");
+        let body = http.send_json("POST", "/query", Some(&json!({ "ksql": query }))).body;
         let parts: Vec<Json> = serde_json::from_str(&body).unwrap();
         parts.iter().filter_map(|part| part["warning"].as_str()).collect::<Vec<_>>().join("\n")
     }
@@ -237,26 +176,22 @@ impl Server {
     }
 
     fn expect_arranged(&self, query: &str, expected: &Json, arrange: fn(&mut [Json])) {
-        let mut found = Vec::new();
         let mut expected = expected.as_array().unwrap().clone();
         arrange(&mut expected);
-        for _ in 0..ATTEMPTS {
-            found = self.rows(query);
-            arrange(&mut found);
-            if found == expected {
-                return;
-            }
-            std::thread::sleep(PAUSE);
-        }
-        panic!("{query} returned {found:?}, expected {expected:?}");
+        let rows = || {
+            let mut rows = self.rows(query);
+            arrange(&mut rows);
+            rows
+        };
+        wait_for(&format!("{query} to return {expected:?}"), rows, |rows| *rows == expected);
     }
 
     /// Starts a query on `/query-stream`, and returns its lines as they arrive.
     pub(crate) fn lines(&self, query: &str) -> impl Iterator<Item = String> {
-        let request = self.agent.post(format!("http://{}/query-stream", self.server.address()));
-        let answer = request.send(json!({ "sql": query }).to_string()).unwrap();
-        assert_eq!(answer.status().as_u16(), 200);
-        BufReader::new(answer.into_body().into_reader()).lines().map(Result::unwrap)
+        let response =
+            self.http.stream("POST", "/query-stream", &json!({ "sql": query }).to_string()).unwrap();
+        assert_eq!(response.status, 200);
+        BufReader::new(response.body).lines().map(Result::unwrap)
     }
 
     pub(crate) fn stop(self) {

@@ -3,8 +3,9 @@
 
 use serde_json::json;
 use tidemill_client::ProducerRecord;
+use tidemill_testkit::wait_until;
 
-use crate::cluster::{Cluster, eventually};
+use crate::cluster::Cluster;
 
 #[test]
 fn unambiguous_values_are_read_and_others_are_reported() {
@@ -60,7 +61,7 @@ fn late_records_reach_the_client_and_the_processing_log() {
          INSERT INTO s (ROWTIME, k, v) VALUES (61000, 'a', 1); CREATE TABLE w AS {select};"
     ));
     let late = "late records, dropped from closed windows: 1";
-    eventually("a pull query warns", || server.warnings("SELECT * FROM w;").contains(late));
+    wait_until("a pull query warns", || server.warnings("SELECT * FROM w;").contains(late));
     server.expect("SELECT COUNT(*) AS n FROM KSQL_PROCESSING_LOG WHERE message->recordProcessingError->errorMessage LIKE '%is late%';", &json!([[1]]));
     assert!(server.warnings(&format!("{select} EMIT CHANGES LIMIT 2;")).contains(late));
 }
@@ -93,7 +94,7 @@ fn a_decimal_sum_is_null_while_it_overflows_and_exact_afterwards() {
          INSERT INTO s VALUES ('a', 6000); INSERT INTO s VALUES ('a', 5000); INSERT INTO s VALUES ('a', 1);",
     );
     server.expect("SELECT total, mean FROM t;", &json!([[null, 3667.0]]));
-    eventually("the overflow is reported", || server.warnings("SELECT * FROM t;").contains("overflow"));
+    wait_until("the overflow is reported", || server.warnings("SELECT * FROM t;").contains("overflow"));
     server.execute("INSERT INTO s VALUES ('a', -2000);");
     server.expect("SELECT total FROM t;", &json!([[9001.0]]));
 }

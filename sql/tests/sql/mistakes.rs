@@ -1,8 +1,9 @@
 //! Tests user errors and conflicting concurrent statements: each is reported, and the server keeps working.
 
 use serde_json::{Value as Json, json};
+use tidemill_testkit::wait_until;
 
-use crate::cluster::{Cluster, Server, eventually};
+use crate::cluster::{Cluster, Server};
 
 /// Asserts that statements fail with this status and a message that contains `words`.
 fn expect_refused(server: &Server, statements: &str, status: u16, words: &str) {
@@ -117,7 +118,7 @@ fn a_query_reports_a_rejected_row_and_skips_it_if_configured() {
     let log = format!(
         "SELECT LOGGER, {error}->ERRORMESSAGE AS REASON FROM KSQL_PROCESSING_LOG WHERE {error} IS NOT NULL;"
     );
-    eventually("the processing log has the error", || {
+    wait_until("the processing log has the error", || {
         let rows = server.rows(&log);
         rows.iter().any(|row| row[0] == "processing.CSAS_COPY_4" && row[1].to_string().contains(reason))
     });

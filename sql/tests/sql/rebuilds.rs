@@ -4,8 +4,9 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value as Json, json};
+use tidemill_testkit::wait_until;
 
-use crate::cluster::{Cluster, Server, eventually};
+use crate::cluster::{Cluster, Server};
 
 const ORDERS: &str = "CREATE STREAM ORDERS (ID STRING KEY, ITEM STRING, AMOUNT INT)
         WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='JSON', PARTITIONS=2);
@@ -20,7 +21,7 @@ fn names(queries: &Json) -> Vec<&str> {
 /// Queries the table until its rows have this many columns, and returns them.
 fn rows_of(server: &Server, columns: usize) -> Vec<Json> {
     let mut rows = Vec::new();
-    eventually("the table has cut over", || {
+    wait_until("the table has cut over", || {
         // Pull and batch queries succeed throughout the rebuild.
         rows = server.rows("SELECT * FROM TOTALS;");
         server.rows("SELECT * FROM TOTALS ORDER BY ITEM;");
@@ -99,11 +100,11 @@ fn servers_change_over_to_a_rebuild_without_mixing_its_rows_with_those_before() 
         Some((widths.len(), widths.into_iter().collect()))
     };
     for server in &servers {
-        eventually("the table has all rows", || widths(server) == Some((20, BTreeSet::from([2]))));
+        wait_until("the table has all rows", || widths(server) == Some((20, BTreeSet::from([2]))));
     }
     servers[0].execute(&format!("{REBUILD} {REPLACE}"));
     for server in &servers {
-        eventually("the table has cut over", || {
+        wait_until("the table has cut over", || {
             let found = widths(server);
             assert!(found.as_ref().is_none_or(|(_, widths)| widths.len() < 2), "{found:?}");
             found == Some((20, BTreeSet::from([3])))

@@ -2,6 +2,7 @@
 
 use serde_json::json;
 use tidemill_client::ProducerRecord;
+use tidemill_testkit::wait_until;
 
 use crate::cluster::{Cluster, Server};
 
@@ -74,9 +75,7 @@ fn tasks_on_several_threads_and_servers_stay_aligned() {
         count_by(&servers[0], "w", "h", STRICT);
         let request = json!({ "ksql": "SELECT SUM(n) AS n FROM w;" });
         // A server refuses while the tasks move.
-        crate::cluster::eventually("all records are counted", || {
-            servers[0].post("/query", &request).1.contains("[2000]")
-        });
+        wait_until("all records are counted", || servers[0].post("/query", &request).1.contains("[2000]"));
     }
 }
 

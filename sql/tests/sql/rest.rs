@@ -9,10 +9,11 @@ use bytes::Bytes;
 use h2::client::ResponseFuture;
 use h2::{RecvStream, SendStream};
 use serde_json::{Value as Json, json};
+use tidemill_testkit::wait_until;
 use tokio::runtime::Runtime;
 use tungstenite::Message;
 
-use crate::cluster::{Cluster, Server, eventually};
+use crate::cluster::{Cluster, Server};
 
 const STREAM: &str =
     "CREATE STREAM S (ID INT KEY, V STRING) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);";
@@ -135,7 +136,7 @@ fn rows_are_encoded_as_protobuf_on_request() {
     // Either server returns the row, wherever it is stored. The message has the fields 1: "a" and 2: 1.
     let row = json!({ "row": { "protobufBytes": "CgFhEAE=" } });
     for server in [&one, &other] {
-        eventually("the row is returned", || server.post_for("/query-stream", FORM, &body)[1] == row);
+        wait_until("the row is returned", || server.post_for("/query-stream", FORM, &body)[1] == row);
     }
     let answer = one.post_for("/query-stream", FORM, &body);
     let declared =
@@ -155,8 +156,8 @@ fn a_disconnect_closes_a_push_query_and_frees_its_slot() {
     let (status, body) = server.post("/query", &other);
     assert!(status == 400 && body.contains("40003"), "{body}");
     drop(lines);
-    eventually("another push query can start", || server.post("/query", &other).0 == 200);
-    eventually("no query is running", || server.execute("SHOW QUERIES;")[0]["queries"] == json!([]));
+    wait_until("another push query can start", || server.post("/query", &other).0 == 200);
+    wait_until("no query is running", || server.execute("SHOW QUERIES;")[0]["queries"] == json!([]));
 }
 
 #[test]
@@ -166,7 +167,7 @@ fn a_truncated_result_ends_with_an_error() {
     server.execute(STREAM);
     server.execute("CREATE TABLE T AS SELECT ID, COUNT(*) AS N FROM S GROUP BY ID;");
     server.execute(&(0..30).map(|id| format!("INSERT INTO S VALUES ({id}, 'x');")).collect::<String>());
-    eventually("all rows are there", || server.rows("SELECT * FROM T;").len() == 30);
+    wait_until("all rows are there", || server.rows("SELECT * FROM T;").len() == 30);
     // The rows exceed the socket buffers.
     let mut lines = server.lines("SELECT ID, RPAD('x', 1000000, 'x') AS PADDED FROM T;");
     let head: Json = serde_json::from_str(&lines.next().unwrap()).unwrap();
@@ -194,7 +195,7 @@ fn a_server_reports_its_cluster_ids_and_its_peers() {
     one.execute(&STREAM.replace("PARTITIONS=1", "PARTITIONS=2"));
     one.execute("CREATE TABLE T AS SELECT ID, COUNT(*) AS N FROM S GROUP BY ID;");
     let both = [&one, &other].map(|server| server.address().to_string());
-    eventually("both servers are alive", || {
+    wait_until("both servers are alive", || {
         let hosts = one.get("/clusterStatus")["clusterStatus"].clone();
         both.iter().all(|host| hosts[host]["hostAlive"] == true)
     });
@@ -259,7 +260,7 @@ fn a_headless_server_rejects_statements_and_resumes_after_a_restart() {
         assert_eq!(server.post("/ksql", &json!({ "ksql": "SHOW STREAMS;" })).0, 404);
         assert_eq!(server.get("/healthcheck")["isHealthy"], true);
         watching.execute("INSERT INTO S VALUES (7, 'x');");
-        eventually("the count has increased", || {
+        wait_until("the count has increased", || {
             watching.rows("SELECT * FROM TOTALS;").last() == Some(&json!([7, count]))
         });
         server.stop();

@@ -1,8 +1,9 @@
 //! Tests server restarts, and services with several servers.
 
 use serde_json::{Value as Json, json};
+use tidemill_testkit::wait_until;
 
-use crate::cluster::{Cluster, Server, eventually};
+use crate::cluster::{Cluster, Server};
 
 const ORDERS: &str = "CREATE STREAM ORDERS (ID STRING KEY, AMOUNT INT) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='JSON', PARTITIONS=2);
     CREATE TABLE TOTALS AS SELECT ID, SUM(AMOUNT) AS TOTAL FROM ORDERS GROUP BY ID;";
@@ -44,7 +45,7 @@ fn a_command_of_a_later_version_makes_a_server_unhealthy_and_reject_statements()
     let later = json!({ "version": 99, "statement": "REWIND ALL;", "properties": {} });
     cluster.write("_tidemill-sql-default_-commands", &later.to_string());
     let health = || server.get("/healthcheck");
-    eventually("the command runner is unhealthy", || {
+    wait_until("the command runner is unhealthy", || {
         health()["details"]["commandRunner"]["isHealthy"] == false
     });
     assert_eq!(health()["isHealthy"], false);
@@ -92,9 +93,9 @@ fn a_table_returns_each_row_once_while_partitions_move_to_a_new_server() {
         let (status, body) = server.post("/query", &query);
         (status == 200 && !body.contains("errorMessage")).then(|| body.matches("{\"row\":").count())
     };
-    eventually("all rows are there", || count(&one, json!({})) == Some(ROWS));
+    wait_until("all rows are there", || count(&one, json!({})) == Some(ROWS));
     let other = cluster.server("other");
-    eventually("the new server holds a partition", || {
+    wait_until("the new server holds a partition", || {
         for server in [&one, &other] {
             // A retriable error is acceptable, but a wrong count is not.
             let found = count(server, json!({}));
@@ -103,7 +104,7 @@ fn a_table_returns_each_row_once_while_partitions_move_to_a_new_server() {
         count(&other, json!({ "ksql.query.pull.skip.forwarding": "TOTALS" })).is_some_and(|own| own > 0)
     });
     for server in [&one, &other] {
-        eventually("each server returns all rows", || count(server, json!({})) == Some(ROWS));
+        wait_until("each server returns all rows", || count(server, json!({})) == Some(ROWS));
         server.expect("SELECT COUNT(*) AS N, SUM(TOTAL) AS TOTAL FROM TOTALS;", &json!([[ROWS, 7 * ROWS]]));
     }
 }

@@ -80,9 +80,8 @@ fn as_in_a_server(test: impl FnOnce() + Send + 'static) {
 
 /// Executes the configured number of statements. Returns that number and how many were accepted.
 fn tried(name: &str, statement: impl Fn(&mut SeededRandom) -> String) -> (u64, u64) {
-    let number =
-        |variable: &str, usual: u64| std::env::var(variable).map_or(usual, |text| text.parse().unwrap());
-    let (first, count) = (number("TIDEMILL_SEED", 1), number("TIDEMILL_STATEMENTS", COUNT));
+    let first = tidemill_testkit::seed(1);
+    let count = tidemill_testkit::setting("TIDEMILL_STATEMENTS", COUNT);
     let trial = Trial::new(name);
     let accepted = (first..first + count).filter(|seed| {
         let text = statement(&mut SeededRandom::new(*seed));

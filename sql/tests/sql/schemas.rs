@@ -4,6 +4,7 @@ use serde_json::{Value as Json, json};
 use tidemill_client::ProducerRecord;
 use tidemill_registry::Registry;
 use tidemill_registry_client::{SchemaDefinition, SchemaSerde, SchemaType, SerdeConfig, Side};
+use tidemill_testkit::wait_until;
 
 use crate::cluster::{Cluster, Server};
 
@@ -155,7 +156,7 @@ fn a_table_warns_when_its_key_schema_changes() {
     let scan = "SELECT * FROM orders ORDER BY rowkey;";
     assert_eq!(server.warnings(scan), "");
     cluster.write_all(rows("long"));
-    crate::cluster::eventually("the processing log has the warning", || {
+    wait_until("the processing log has the warning", || {
         json!(server.rows("SELECT * FROM ksql_processing_log;")).to_string().contains("more than one schema")
     });
 }

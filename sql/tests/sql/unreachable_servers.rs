@@ -2,8 +2,9 @@
 //! advertises an address on which nothing listens.
 
 use serde_json::{Value as Json, json};
+use tidemill_testkit::wait_until;
 
-use crate::cluster::{Cluster, Server, eventually};
+use crate::cluster::{Cluster, Server};
 
 const NOWHERE: (&str, &str) = ("ksql.advertised.listener", "http://127.0.0.1:1");
 const KEYS: usize = 20;
@@ -39,7 +40,7 @@ fn share_tables(servers: &[&Server]) {
     ));
     servers[0].execute(&orders.collect::<String>());
     for table in ["TOTALS", "AMOUNTS"] {
-        eventually("each server holds a partition", || {
+        wait_until("each server holds a partition", || {
             let parts: Vec<usize> = servers.iter().map(|server| own_rows(server, table).len()).collect();
             parts.iter().sum::<usize>() == KEYS && !parts.contains(&0)
         });
@@ -90,7 +91,7 @@ fn standby_replicas_serve_an_unreachable_servers_partitions_if_enabled() {
     // One server has the standby replica of the unreachable partition, and the other forwards to it.
     for server in [&one, &other] {
         let query = "SELECT * FROM TOTALS;";
-        eventually("replicas have all rows", || answer(server, query, &may).as_ref() == Ok(&all));
+        wait_until("replicas have all rows", || answer(server, query, &may).as_ref() == Ok(&all));
         for row in &all {
             let query = format!("SELECT * FROM TOTALS WHERE ID = '{}';", row[0].as_str().unwrap());
             assert_eq!(answer(server, &query, &may), Ok(vec![row.clone()]));

@@ -6,9 +6,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use tidemill_client::{BlockingAdmin, OffsetSpec, Producer, ProducerConfig, ProducerRecord, TopicPartition};
 use tidemill_streams::{Emission, StreamsConfig, Topology};
+use tidemill_testkit::{TIMEOUT, wait_for};
 
 use super::case::{Case, Row};
-use super::cluster::{Cluster, TIMEOUT, eventually};
+use super::cluster::Cluster;
 
 const APPLICATION: &str = "joins";
 const INPUTS: [&str; 2] = ["left", "right"];
@@ -32,7 +33,7 @@ pub(crate) fn one_by_one(topology: &Topology, case: &Case, emission: Emission) -
         });
         producer.flush().unwrap();
         sent.unwrap().wait().unwrap();
-        eventually("a commit of all inputs", || is_committed(&admin), |is_committed| *is_committed);
+        wait_for("a commit of all inputs", || is_committed(&admin), |is_committed| *is_committed);
     }
     application.close(TIMEOUT);
     let key = |key: Vec<u8>| i64::from_be_bytes(key.try_into().unwrap());

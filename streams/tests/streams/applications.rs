@@ -10,8 +10,9 @@ use tidemill_streams::{
     Application, ApplicationState, BufferConfig, Consumed, Grouped, Materialized, Produced, StateError,
     StreamsBuilder, ThreadError, TimeWindows, Topology,
 };
+use tidemill_testkit::{TIMEOUT, wait_for};
 
-use crate::cluster::{Cluster, TIMEOUT, eventually};
+use crate::cluster::Cluster;
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -54,7 +55,7 @@ fn expected_counts(rounds: i64) -> BTreeMap<String, i64> {
 
 fn wait_for_counts(application: &Application, rounds: i64) {
     let expected = expected_counts(rounds);
-    eventually("the counts of all words", || counts(application), |counts| *counts == expected);
+    wait_for("the counts of all words", || counts(application), |counts| *counts == expected);
 }
 
 #[test]
@@ -217,7 +218,7 @@ fn a_panic_ends_the_application_and_not_the_process_and_its_work_is_done_again()
     drop(application);
     poisoned.store(false, Ordering::Relaxed);
     let application = cluster.start_application(&topology, &config);
-    eventually(
+    wait_for(
         "every word counted, at least once each time",
         || counts(&application),
         |counts| counts.len() == 10 && counts.values().all(|count| *count >= 4),
@@ -275,7 +276,7 @@ fn a_second_instance_takes_over_half_of_the_tasks_and_all_when_the_first_leaves(
         together.extend(counts(&second));
         together
     };
-    eventually(
+    wait_for(
         "two owners of a part each",
         || (counts(&first), counts(&second)),
         |(first, second)| {
@@ -283,7 +284,7 @@ fn a_second_instance_takes_over_half_of_the_tasks_and_all_when_the_first_leaves(
         },
     );
     produce_words(&cluster);
-    eventually("the counts of both", together, |counts| *counts == expected_counts(2));
+    wait_for("the counts of both", together, |counts| *counts == expected_counts(2));
     assert_eq!(first.close(TIMEOUT), ApplicationState::Stopped);
     wait_for_counts(&second, 2);
     produce_words(&cluster);
@@ -309,7 +310,7 @@ fn partition_time_survives_a_restart() {
     for (word, expected) in [("noon", vec![7]), ("timeless", vec![7, 7])] {
         let application = cluster.start_application(&topology, &config);
         cluster.produce("words", [(word, 7)]);
-        eventually("the word", || application.metrics().processed_records, |count| *count == 1);
+        wait_for("the word", || application.metrics().processed_records, |count| *count == 1);
         assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
         assert_eq!(times(), expected);
     }
@@ -347,7 +348,7 @@ fn suppressed_results_survive_restarts_and_are_emitted_once() {
         let application = cluster.start_application(&topology, &config);
         cluster.produce_keyed("words", words.iter().map(|(word, time)| (Some(*word), *word, *time)));
         let processed = u64::try_from(words.len()).unwrap();
-        eventually("all words", || application.metrics().processed_records, |count| *count == processed);
+        wait_for("all words", || application.metrics().processed_records, |count| *count == processed);
         assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped, "{:?}", application.failure());
         assert_eq!(final_counts(), expected);
     }

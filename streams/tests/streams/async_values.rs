@@ -10,8 +10,9 @@ use tidemill_streams::{
     Application, ApplicationState, Consumed, Produced, StreamsBuilder, StreamsConfig, TaskError, ThreadError,
     Topology,
 };
+use tidemill_testkit::{TIMEOUT, wait_for};
 
-use crate::cluster::{Cluster, TIMEOUT, eventually};
+use crate::cluster::Cluster;
 
 const RECORDS: usize = 200;
 const KEYS: usize = 20;
@@ -82,7 +83,7 @@ fn calls_overlap_but_those_of_a_key_do_not_and_results_keep_their_order() {
     let (cluster, calls) = (cluster(), Arc::new(Mutex::new(Calls::default())));
     let application = start(&cluster, &asking(&calls));
     let expected = ask(&cluster);
-    eventually("all answers", || answers(&cluster).len(), |count| *count >= RECORDS);
+    wait_for("all answers", || answers(&cluster).len(), |count| *count >= RECORDS);
     assert_eq!(answers(&cluster), expected);
     let calls = calls.lock();
     assert!(calls.most > 5 && calls.most <= 10, "{} calls at a time", calls.most);
@@ -109,7 +110,7 @@ fn failed_call_fails_the_task_and_uncommitted_calls_are_repeated() {
         .to("answers", Produced::with(string(), string()));
     let application = start(&cluster, &builder.build().unwrap());
     expected.push("why!".to_owned());
-    eventually("all answers", || answers(&cluster), |answers| *answers == expected);
+    wait_for("all answers", || answers(&cluster), |answers| *answers == expected);
     application.close(TIMEOUT);
 }
 

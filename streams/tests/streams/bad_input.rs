@@ -14,8 +14,9 @@ use tidemill_streams::{
     ProcessorContext, Produced, Record, SessionWindows, StartError, StateError, StoreBuilder, StreamsBuilder,
     TaskError, TestDriverError, TimeWindows, Topology, TopologyTestDriver,
 };
+use tidemill_testkit::{TIMEOUT, wait_for};
 
-use crate::cluster::{Cluster, TIMEOUT, eventually};
+use crate::cluster::Cluster;
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -183,11 +184,11 @@ fn full_disk_fails_the_application_and_restart_recovers() {
         windows.iter().map(|window| window.value).collect::<Vec<i64>>()
     };
     cluster.produce_keyed("visits", [(Some("ann"), "/", 1)]);
-    eventually("the first visit, which makes the database", || counts(&application), |counts| *counts == [1]);
+    wait_for("the first visit, which makes the database", || counts(&application), |counts| *counts == [1]);
     let database = cluster.state_dir("one").join("visits/0_0/rocksdb");
     fill_disk(&database);
     cluster.produce_keyed("visits", [(Some("ann"), "/", 2)]);
-    eventually("another visit", || counts(&application), |counts| *counts == [2]);
+    wait_for("another visit", || counts(&application), |counts| *counts == [2]);
     // Committed state is only in the memtable and the changelog until the close flushes it.
     assert_eq!(application.close(TIMEOUT), ApplicationState::Failed);
     let failure = application.failure().unwrap().to_string();

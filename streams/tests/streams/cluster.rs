@@ -3,95 +3,34 @@
 //! The broker is embedded, or Apache Kafka if `TIDEMILL_TEST_KAFKA` names its start script (`make
 //! test-kafka`).
 
-use std::collections::BTreeMap;
-use std::net::TcpListener;
+use std::ops::Deref;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use tempfile::TempDir;
-use tidemill_broker::{Broker, BrokerConfig};
-use tidemill_client::{
-    Admin, AdminConfig, AutoOffsetReset, BlockingAdmin, Consumer, ConsumerConfig, IsolationLevel, NewTopic,
-    OffsetSpec, Producer, ProducerConfig, ProducerRecord, TopicPartition,
-};
-use tidemill_environment::{Clock, SystemClock};
+use tidemill_client::{AutoOffsetReset, Consumer, ConsumerConfig, IsolationLevel, ProducerRecord};
 use tidemill_streams::{Application, ApplicationState, StreamsConfig, Topology};
-
-/// The timeout of every wait in a test.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
+use tidemill_testkit::{TIMEOUT, TestBroker, end_offsets, eventually};
 
 /// A record as a test sees it: key, value, timestamp.
 pub(crate) type Row = (Option<Vec<u8>>, Option<Vec<u8>>, i64);
 
-pub(crate) struct Cluster {
-    node: Node,
-    folder: TempDir,
-}
+pub(crate) struct Cluster(TestBroker);
 
-enum Node {
-    Embedded(Broker),
-    Kafka { process: Child, port: u16 },
-}
+impl Deref for Cluster {
+    type Target = TestBroker;
 
-impl Drop for Node {
-    fn drop(&mut self) {
-        if let Self::Kafka { process, .. } = self {
-            drop(process.kill());
-            drop(process.wait());
-        }
-    }
-}
-
-impl Node {
-    /// Starts Apache Kafka in `folder` and waits until it responds.
-    fn kafka(script: &str, folder: &Path) -> Self {
-        let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-        // Test records are dated 1970, so retention would delete them at its first check, 30 s after the start.
-        let settings =
-            ["group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "log.retention.ms=-1"];
-        let formatted =
-            Command::new(script).arg("format").arg(folder).arg(port.to_string()).args(settings).status();
-        assert!(formatted.unwrap().success(), "{script} format");
-        let mut serve = Command::new(script);
-        let process = serve.arg("serve").arg(folder).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-        let node = Self::Kafka { process: process.unwrap(), port };
-        let admin = Admin::connect(AdminConfig::new(&node.bootstrap_servers())).unwrap().blocking();
-        eventually("an answer of Kafka", || admin.list_topics().is_ok(), |answers| *answers);
-        node
-    }
-
-    fn bootstrap_servers(&self) -> String {
-        match self {
-            Self::Embedded(broker) => broker.bootstrap_servers(),
-            Self::Kafka { port, .. } => format!("127.0.0.1:{port}"),
-        }
+    fn deref(&self) -> &TestBroker {
+        &self.0
     }
 }
 
 impl Cluster {
     pub(crate) fn start() -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let data = folder.path().join("broker");
-        let node = match std::env::var("TIDEMILL_TEST_KAFKA") {
-            Ok(script) => Node::kafka(&script, &data),
-            Err(_) => Node::Embedded(Broker::start(BrokerConfig::for_tests(&data)).unwrap()),
-        };
-        Self { node, folder }
+        Self(TestBroker::embedded_or_kafka())
     }
 
     pub(crate) fn state_dir(&self, instance: &str) -> PathBuf {
-        self.folder.path().join(instance)
-    }
-
-    pub(crate) fn admin(&self) -> BlockingAdmin {
-        Admin::connect(AdminConfig::new(&self.bootstrap_servers())).unwrap().blocking()
-    }
-
-    pub(crate) fn create_topic(&self, name: &str, partitions: i32) {
-        for (_, created) in self.admin().create_topics(vec![NewTopic::new(name, partitions)]).unwrap() {
-            created.unwrap();
-        }
+        self.path(instance)
     }
 
     /// Sends records without keys and waits until all are acknowledged.
@@ -105,67 +44,40 @@ impl Cluster {
         topic: &str,
         records: impl IntoIterator<Item = (Option<&'a str>, &'a str, i64)>,
     ) {
-        let mut config = ProducerConfig::new(&self.bootstrap_servers());
-        config.linger = Duration::from_millis(20);
-        let producer = Producer::connect(config).unwrap().blocking();
-        let deliveries: Vec<_> = records
-            .into_iter()
-            .map(|(key, value, timestamp)| {
-                let record = ProducerRecord::new(topic).value(value.to_owned()).timestamp(timestamp);
-                let record = match key {
-                    Some(key) => record.key(key.to_owned()),
-                    None => record,
-                };
-                producer.send(record).unwrap()
-            })
-            .collect();
-        producer.flush().unwrap();
-        for delivery in deliveries {
-            delivery.wait().unwrap();
-        }
-    }
-
-    pub(crate) fn bootstrap_servers(&self) -> String {
-        self.node.bootstrap_servers()
+        self.produce_all(records.into_iter().map(|(key, value, timestamp)| {
+            let mut record = ProducerRecord::new(topic).value(value.to_owned()).timestamp(timestamp);
+            record.key = key.map(|key| key.to_owned().into());
+            record
+        }));
     }
 
     /// Reads all currently committed records of a topic.
     pub(crate) fn read_all(&self, topic: &str) -> Vec<Row> {
-        let admin = self.admin();
-        let described = admin.describe_topics(&[topic]).unwrap().remove(0).1.unwrap();
-        let partitions: Vec<TopicPartition> = (0..described.partitions.len())
-            .map(|number| TopicPartition::new(topic, i32::try_from(number).unwrap()))
-            .collect();
-        let wanted = partitions.iter().map(|partition| (partition.clone(), OffsetSpec::Latest)).collect();
-        let mut left: BTreeMap<TopicPartition, i64> = admin
-            .list_offsets(&wanted)
-            .unwrap()
-            .into_iter()
-            .map(|(partition, found)| (partition, found.unwrap().map_or(0, |found| found.offset)))
-            .filter(|(_, end)| *end > 0)
-            .collect();
+        let mut left = end_offsets(&self.admin(), topic).unwrap();
+        left.retain(|_, end| *end > 0);
         let mut config = ConsumerConfig::new(&self.bootstrap_servers());
         config.auto_offset_reset = AutoOffsetReset::Earliest;
         config.isolation_level = IsolationLevel::ReadCommitted;
         let consumer = Consumer::connect(config).unwrap().blocking();
         consumer.assign(left.keys().cloned().collect()).unwrap();
         let mut rows = Vec::new();
-        let clock = SystemClock::new();
-        let deadline = clock.now().monotonic + TIMEOUT;
-        while !left.is_empty() {
-            assert!(clock.now().monotonic < deadline, "{topic} is not read to its end: {left:?}");
-            let polled = consumer.poll(Duration::from_millis(10)).unwrap();
-            for batch in polled.batches() {
-                for record in batch.records().map(Result::unwrap) {
+        eventually(|| {
+            while !left.is_empty() {
+                let polled = consumer.poll(Duration::from_millis(10)).unwrap();
+                for record in polled.batches().flat_map(|batch| batch.records()).map(Result::unwrap) {
                     rows.push((
                         record.key.map(<[u8]>::to_vec),
                         record.value.map(<[u8]>::to_vec),
                         record.timestamp,
                     ));
                 }
+                left.retain(|partition, end| consumer.position(partition).unwrap() < *end);
+                if polled.is_empty() && !left.is_empty() {
+                    return Err(format!("{topic} is not read to its end: {left:?}"));
+                }
             }
-            left.retain(|partition, end| consumer.position(partition).unwrap() < *end);
-        }
+            Ok(())
+        });
         rows
     }
 
@@ -186,23 +98,5 @@ impl Cluster {
         let key = "consumer.heartbeat.interval.ms".to_owned();
         config.client_properties.insert(key, "100".to_owned());
         config
-    }
-}
-
-/// Polls `read` until its result satisfies `holds`.
-pub(crate) fn eventually<T: std::fmt::Debug>(
-    what: &str,
-    mut read: impl FnMut() -> T,
-    holds: impl Fn(&T) -> bool,
-) -> T {
-    let clock = SystemClock::new();
-    let deadline = clock.now().monotonic + TIMEOUT;
-    loop {
-        let value = read();
-        if holds(&value) {
-            return value;
-        }
-        assert!(clock.now().monotonic < deadline, "timed out waiting for {what}; last: {value:?}");
-        std::thread::yield_now();
     }
 }

@@ -7,8 +7,9 @@ use tidemill_streams::serde::string;
 use tidemill_streams::{
     Application, Consumed, Grouped, Materialized, StreamsBuilder, StreamsConfig, TimeWindows, Topology,
 };
+use tidemill_testkit::wait_for;
 
-use crate::cluster::{Cluster, eventually};
+use crate::cluster::Cluster;
 
 const PARTITIONS: usize = 4;
 const KEYS: usize = 40;
@@ -58,12 +59,12 @@ fn standbys_are_queryable_with_stale_stores() {
             && one[0] + two[0] == KEYS
             && [one, two].iter().all(|all| all[1..] == [KEYS; 2])
     };
-    eventually("all keys in both", || applications.each_ref().map(found), are_shared);
+    wait_for("all keys in both", || applications.each_ref().map(found), are_shared);
     let lags = || applications.each_ref().map(|application| application.standby_lags("counts"));
     let are_followed = |lags: &[BTreeMap<i32, i64>; 2]| {
         let lags: Vec<i64> = lags.iter().flat_map(BTreeMap::values).copied().collect();
         lags == [0; PARTITIONS]
     };
-    eventually("a copy of each partition without lag", lags, are_followed);
+    wait_for("a copy of each partition without lag", lags, are_followed);
     assert_eq!(applications[0].standby_lags("nothing"), BTreeMap::new());
 }

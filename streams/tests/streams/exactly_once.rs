@@ -14,8 +14,9 @@ use tidemill_streams::{
     Application, ApplicationState, Consumed, DeserializationExceptionHandler, Grouped, Materialized,
     Produced, StreamsBuilder, StreamsConfig, Topology,
 };
+use tidemill_testkit::{TIMEOUT, wait_for};
 
-use crate::cluster::{Cluster, TIMEOUT, eventually};
+use crate::cluster::Cluster;
 
 const WORDS: usize = 10;
 
@@ -67,7 +68,7 @@ fn wait_for_counts(application: &Application, times: usize) {
         counts(application)
     };
     let wanted = total(&expected(times));
-    let reached = eventually("all counts", || counts(application), |counts| total(counts) >= wanted);
+    let reached = wait_for("all counts", || counts(application), |counts| total(counts) >= wanted);
     assert_eq!(reached, expected(times));
 }
 
@@ -140,7 +141,7 @@ fn records_count_once_while_instances_come_and_go() {
             running.iter().flat_map(counts).collect::<BTreeMap<String, i64>>().values().sum::<i64>()
         };
         let enough = i64::try_from((round - 1) * 20 * WORDS).unwrap();
-        eventually("the round before", in_all, |total| *total >= enough);
+        wait_for("the round before", in_all, |total| *total >= enough);
     }
     assert_eq!(running.len(), 1);
     wait_for_counts(&running[0], ROUNDS * 20);
@@ -192,13 +193,13 @@ fn zombie_thread_is_fenced() {
         assert!(first.failure().is_none() && second.failure().is_none(), "{:?}", first.failure());
         [&first, &second].into_iter().flat_map(counts).collect::<BTreeMap<String, i64>>()
     };
-    eventually("all counts", in_both, |counts| *counts == expected(8));
+    wait_for("all counts", in_both, |counts| *counts == expected(8));
     let words = || [&first, &second].map(|application| counts(application).len());
-    eventually("half of the tasks", words, |[first, second]| {
+    wait_for("half of the tasks", words, |[first, second]| {
         *first > 0 && *second > 0 && first + second == WORDS
     });
     produce(&cluster, 4);
-    eventually("all counts", in_both, |counts| *counts == expected(12));
+    wait_for("all counts", in_both, |counts| *counts == expected(12));
     drop((first, second));
     assert_eq!(committed_records(&cluster, "counting-by-word-repartition"), 12 * WORDS);
 }
@@ -246,8 +247,8 @@ fn a_record_that_cannot_be_read_has_one_dead_letter() {
     drop(application);
     assert_ne!(committed_records(&cluster, "word-counts"), 0);
     let application = cluster.start_application(&topology(-1), &config);
-    eventually("the rest", || committed_records(&cluster, "word-counts"), |count| *count == 300);
-    eventually("the letter", || committed_records(&cluster, "dead-letters"), |count| *count > 0);
+    wait_for("the rest", || committed_records(&cluster, "word-counts"), |count| *count == 300);
+    wait_for("the letter", || committed_records(&cluster, "dead-letters"), |count| *count > 0);
     assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
     assert_eq!(committed_records(&cluster, "dead-letters"), 1);
 }

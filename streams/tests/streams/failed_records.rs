@@ -11,8 +11,9 @@ use tidemill_streams::{
     StreamsConfig, TaskError, TestDriverOptions, ThreadFailureHandler, ThreadFailureResponse, Topology,
     TopologyTestDriver,
 };
+use tidemill_testkit::{TIMEOUT, wait_for};
 
-use crate::cluster::{Cluster, Row, TIMEOUT, eventually};
+use crate::cluster::{Cluster, Row};
 
 const WORDS: usize = 10;
 /// Fits into a request, but exceeds the topic's `max.message.bytes`.
@@ -70,7 +71,7 @@ fn poison_among_words(is_exactly_once: bool) {
         entries.map(|entry| (entry.key, entry.value)).collect::<BTreeMap<String, i64>>()
     };
     let total = 200 * i64::try_from(WORDS).unwrap();
-    let reached = eventually("all counts", counts, |counts| counts.values().sum::<i64>() >= total);
+    let reached = wait_for("all counts", counts, |counts| counts.values().sum::<i64>() >= total);
     let expected: BTreeMap<String, i64> = (0..WORDS).map(|word| (format!("word-{word}"), 200)).collect();
     assert_eq!(reached, expected);
     assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
@@ -309,7 +310,7 @@ fn refused_among_words(is_exactly_once: bool) {
     let cluster = Cluster::start();
     let topology = write_long_word(&cluster);
     let application = cluster.start_application(&topology, &config(&cluster, is_exactly_once));
-    eventually("the letter", || cluster.read_all("dead-letters").len(), |count| *count > 0);
+    wait_for("the letter", || cluster.read_all("dead-letters").len(), |count| *count > 0);
     assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped, "{:?}", application.failure());
     assert_eq!(cluster.read_all("copies"), [row("ebb", Some("ebb")), row("flow", Some("flow"))]);
     // The dead-letter record omits the oversized value.
@@ -338,7 +339,7 @@ fn deferred_handler_skips_the_rejected_record() {
             ..config(&cluster, is_exactly_once)
         };
         let application = cluster.start_application(&topology, &config);
-        eventually("the letter", || cluster.read_all("dead-letters").len(), |count| *count > 0);
+        wait_for("the letter", || cluster.read_all("dead-letters").len(), |count| *count > 0);
         assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped, "{:?}", application.failure());
         // Without transactions, the failed thread's output is duplicated.
         let copies: BTreeSet<Row> = cluster.read_all("copies").into_iter().collect();
@@ -361,7 +362,7 @@ fn oversized_record_fails_the_application_unless_skipped() {
     drop(application);
 
     let application = cluster.start_application(&topology, &config);
-    eventually("the letter", || cluster.read_all("dead-letters").len(), |count| *count > 0);
+    wait_for("the letter", || cluster.read_all("dead-letters").len(), |count| *count > 0);
     assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped, "{:?}", application.failure());
     assert_eq!(cluster.read_all("dead-letters"), [row("long", None)]);
 }

@@ -10,8 +10,9 @@ use tidemill_streams::serde::string;
 use tidemill_streams::{
     Application, ApplicationState, Consumed, Grouped, Materialized, StartError, StreamsBuilder, Topology,
 };
+use tidemill_testkit::{TIMEOUT, setting, wait_for};
 
-use crate::cluster::{Cluster, TIMEOUT, eventually};
+use crate::cluster::Cluster;
 
 const FLIPS: u64 = 8;
 const WORDS: usize = 2_000;
@@ -73,11 +74,7 @@ impl Counted {
         let application = counted.start(&counted.good()).unwrap();
         let words = counted.expected.keys().map(|word| (Some(word.as_str()), "", 0));
         counted.cluster.produce_keyed("words", words);
-        eventually(
-            "all counts",
-            || counts(&application),
-            |counts| counts.as_ref() == Some(&counted.expected),
-        );
+        wait_for("all counts", || counts(&application), |counts| counts.as_ref() == Some(&counted.expected));
         assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
         counted
     }
@@ -156,7 +153,7 @@ fn corrupt_state_without_a_changelog_is_kept_and_named() {
 
 #[test]
 fn a_flipped_bit_in_the_state_directory_never_gives_a_wrong_answer() {
-    let flips = std::env::var("TIDEMILL_STATE_FLIPS").map_or(FLIPS, |flips| flips.parse().unwrap());
+    let flips = setting("TIDEMILL_STATE_FLIPS", FLIPS);
     let counted = Counted::new(Materialized::named("counts"));
     let (Counted { cluster, expected, .. }, good) = (&counted, counted.good());
     let mut refused = 0;

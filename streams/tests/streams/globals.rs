@@ -5,8 +5,9 @@ use tidemill_streams::{
     Application, Consumed, Materialized, ProcessError, Processor, ProcessorContext, Produced, Record,
     StoreBuilder, StreamsBuilder, Topology,
 };
+use tidemill_testkit::wait_for;
 
-use crate::cluster::{Cluster, eventually};
+use crate::cluster::Cluster;
 
 /// Sums the parcels of each place across all partitions.
 struct Add;
@@ -72,14 +73,14 @@ fn a_global_store_has_the_whole_topic_before_the_first_record_is_processed_and_a
 
     let config = cluster.config("loading", &cluster.state_dir("one"));
     let application = cluster.start_application(&loading(), &config);
-    eventually("both vans", || application.metrics().processed_records, |processed| *processed == 2);
+    wait_for("both vans", || application.metrics().processed_records, |processed| *processed == 2);
     cluster.produce_keyed("reports", [(Some("quay/0"), "1", 3)]);
-    eventually("one more parcel", || parcels(&application, "quay"), |parcels| *parcels == Some(101));
+    wait_for("one more parcel", || parcels(&application, "quay"), |parcels| *parcels == Some(101));
     drop(application);
 
     cluster.produce_keyed("vans", [(Some("van-3"), "Q", 4)]);
     let application = cluster.start_application(&loading(), &config);
-    eventually("the third van", || application.metrics().processed_records, |processed| *processed == 1);
+    wait_for("the third van", || application.metrics().processed_records, |processed| *processed == 1);
     assert_eq!(parcels(&application, "quay"), Some(101));
     drop(application);
     let load = |van: &str, parcels: &str, time| {

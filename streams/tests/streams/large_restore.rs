@@ -9,8 +9,9 @@ use tidemill_streams::serde::i64;
 use tidemill_streams::{
     Application, ApplicationState, Consumed, Grouped, Materialized, RestoreProgress, StreamsBuilder,
 };
+use tidemill_testkit::{TIMEOUT, setting};
 
-use crate::cluster::{Cluster, TIMEOUT};
+use crate::cluster::Cluster;
 
 /// Enough for the store to ingest them as a file.
 const RECORDS: i64 = 250_000;
@@ -59,7 +60,7 @@ fn watch(application: &Application, records: i64) -> ApplicationState {
 
 #[test]
 fn a_long_changelog_is_restored_whole() {
-    let records = std::env::var("TIDEMILL_RESTORED").map_or(RECORDS, |records| records.parse().unwrap());
+    let records = setting("TIDEMILL_RESTORED", RECORDS);
     let cluster = Cluster::start();
     cluster.create_topic("numbers", 1);
     let builder = StreamsBuilder::new();

@@ -10,8 +10,9 @@ use tidemill_streams::{
     Application, ApplicationState, Consumed, Grouped, Materialized, Produced, StartError, StreamsBuilder,
     StreamsConfig, Topology, TopologyError,
 };
+use tidemill_testkit::{TIMEOUT, wait_for};
 
-use crate::cluster::{Cluster, Row, TIMEOUT, eventually};
+use crate::cluster::{Cluster, Row};
 
 const KEYS: [&str; 5] = ["a", "b", "c", "d", "e"];
 
@@ -45,7 +46,7 @@ fn wait_for_counts(application: &Application, expected: i64) {
         entries.into_iter().map(|entry| (entry.key, entry.value)).collect::<BTreeMap<_, _>>()
     };
     let expected = BTreeMap::from(KEYS.map(|key| (key.to_owned(), expected)));
-    eventually("the counts of all keys", counts, |counts| *counts == expected);
+    wait_for("the counts of all keys", counts, |counts| *counts == expected);
 }
 
 /// The topics that the group reads, with their committed offsets.
@@ -112,14 +113,14 @@ fn deleted_topic_is_unassigned_and_others_continue() {
         wait_for_counts(&application, 2);
         let read = || committed(&cluster);
         let both = BTreeMap::from([("visits-pier", 5), ("visits-quay", 5)].map(named));
-        eventually("a commit in both topics", read, |topics| *topics == both);
+        wait_for("a commit in both topics", read, |topics| *topics == both);
 
         for (_, deleted) in cluster.admin().delete_topics(&["visits-quay"]).unwrap() {
             deleted.unwrap();
         }
         produce(&cluster, "visits-pier");
         wait_for_counts(&application, 3);
-        eventually("one topic", read, |topics| *topics == BTreeMap::from([named(("visits-pier", 10))]));
+        wait_for("one topic", read, |topics| *topics == BTreeMap::from([named(("visits-pier", 10))]));
         produce(&cluster, "visits-pier");
         wait_for_counts(&application, 4);
     }
@@ -158,7 +159,7 @@ fn a_topic_that_is_deleted_while_its_records_are_processed_ends_no_thread() {
             cluster.read_all("copied")
         };
         let is_next = |(_, value, _): &Row| value.as_deref() == Some(b"next".as_slice());
-        eventually("the record of the other topic", copied, |rows| rows.iter().any(is_next));
+        wait_for("the record of the other topic", copied, |rows| rows.iter().any(is_next));
     }
 }
 

@@ -1,6 +1,5 @@
 //! Tests interactive queries across two instances, through store handles and over HTTP.
 
-use std::net::TcpListener;
 use std::time::Duration;
 
 use tidemill_streams::serde::string;
@@ -8,8 +7,9 @@ use tidemill_streams::{
     Application, Consumed, Grouped, Materialized, QueryError, QueryServer, SessionWindows, StateError,
     StreamsBuilder, StreamsConfig, TimeWindows, Topology,
 };
+use tidemill_testkit::{HttpClient, free_address, wait_for};
 
-use crate::cluster::{Cluster, eventually};
+use crate::cluster::Cluster;
 
 const KEYS: usize = 30;
 const MINUTE: Duration = Duration::from_secs(60);
@@ -26,7 +26,7 @@ fn counting() -> Topology {
 
 /// Starts an instance with its own query server.
 fn start(cluster: &Cluster, instance: &str) -> (Application, QueryServer) {
-    let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
+    let address = free_address().to_string();
     let config = StreamsConfig {
         application_server: Some(address.clone()),
         ..cluster.config("visits", &cluster.state_dir(instance))
@@ -51,14 +51,14 @@ fn any_instance_finds_any_key() {
     let processes = [start(&cluster, "one"), start(&cluster, "two")];
     let applications = processes.each_ref().map(|(application, _)| application);
     let tasks = || applications[0].hosts().iter().map(|host| host.active.len()).collect::<Vec<_>>();
-    eventually("both processes have tasks", tasks, |tasks| *tasks == [2, 2]);
+    wait_for("both processes have tasks", tasks, |tasks| *tasks == [2, 2]);
     let keys: Vec<String> = (0..KEYS).map(|key| format!("key-{key}")).collect();
     cluster.produce_keyed("visits", keys.iter().map(|key| (Some(key.as_str()), "x", 1)));
     for application in applications {
         let store = application.shared_key_value_store::<String, i64>("counts").unwrap();
         let count = |key: &String| store.get(key).ok().flatten().map(|entry| (entry.value, entry.timestamp));
         let counts = || keys.iter().map(count).collect::<Vec<_>>();
-        eventually("every key", counts, |counts| counts.iter().all(|count| *count == Some((1, 1))));
+        wait_for("every key", counts, |counts| counts.iter().all(|count| *count == Some((1, 1))));
         assert!(store.get(&"nobody".to_owned()).unwrap().is_none());
         let locations = application.store_locations("counts").unwrap();
         let windows = application.shared_window_store::<String, i64>("by-minute").unwrap();
@@ -79,18 +79,18 @@ fn any_instance_finds_any_key() {
     }
     // Any HTTP client can query any instance.
     for (_, server) in &processes {
-        let url = |path: &str| format!("http://{}/{path}", server.address());
-        let mut answer = ureq::get(url("stores/counts/text/key-7")).call().unwrap();
-        let text = answer.body_mut().read_to_string().unwrap();
+        let http = HttpClient::new(server.address());
+        let get = |path: &str| {
+            let response = http.get(path);
+            assert_eq!(response.status, 200, "{response:?}");
+            response.body
+        };
+        let text = get("/stores/counts/text/key-7");
         assert!(text.contains(r#""timestamp":1,"value":"0000000000000001""#), "{text}");
-        let mut answer = ureq::get(url("stores/by-minute/text/key-7?to=5")).call().unwrap();
-        let text = answer.body_mut().read_to_string().unwrap();
+        let text = get("/stores/by-minute/text/key-7?to=5");
         assert!(text.contains(r#"{"end":60000,"start":0,"timestamp":1,"#), "{text}");
-        let refused = ureq::get(url("stores/sums/text/key-7")).call();
-        assert!(matches!(refused, Err(ureq::Error::StatusCode(404))), "{refused:?}");
-        assert!(
-            ureq::get(url("hosts")).call().unwrap().body_mut().read_to_string().unwrap().contains("active")
-        );
+        assert_eq!(http.get("/stores/sums/text/key-7").status, 404);
+        assert!(get("/hosts").contains("active"));
     }
     let processed: u64 = processes.iter().map(|(application, _)| processed(application)).sum();
     assert_eq!(processed, KEYS as u64);
@@ -108,7 +108,7 @@ fn each_partition_is_read_alone_and_by_ranges_of_keys() {
     cluster.produce_keyed("visits", keys.iter().map(|key| (Some(key.as_str()), "x", 1)));
     let counts = || application.key_value_store::<String, i64>("counts").unwrap();
     let count = || counts().all(KEYS + 1).map_or(0, |entries| entries.len());
-    eventually("every key", count, |count| *count == KEYS);
+    wait_for("every key", count, |count| *count == KEYS);
     let windows = || application.window_store::<String, i64>("by-minute").unwrap();
     let sessions = || application.session_store::<String, i64>("by-session").unwrap();
     let shared = application.shared_key_value_store::<String, i64>("counts").unwrap();
@@ -140,7 +140,7 @@ fn error_names_the_unreachable_instance() {
     let (one, _one_server) = start(&cluster, "one");
     let (two, two_server) = start(&cluster, "two");
     let tasks = || one.hosts().iter().map(|host| host.active.len()).collect::<Vec<_>>();
-    eventually("both processes have tasks", tasks, |tasks| *tasks == [2, 2]);
+    wait_for("both processes have tasks", tasks, |tasks| *tasks == [2, 2]);
     let address = two_server.address().to_string();
     let store = one.shared_key_value_store::<String, i64>("counts").unwrap();
     let far = (0..KEYS)
@@ -151,6 +151,6 @@ fn error_names_the_unreachable_instance() {
     let refused = || {
         store.get(&far).err().map(|error| matches!(error, QueryError::Remote { host, .. } if host == address))
     };
-    eventually("the error that names it", refused, |refused| *refused == Some(true));
+    wait_for("the error that names it", refused, |refused| *refused == Some(true));
     drop(two);
 }

@@ -6,8 +6,9 @@ use tidemill_registry::{Registry, RegistryConfig};
 use tidemill_registry_client::{SchemaDefinition, SchemaSerde, SchemaType, SerdeConfig, Side};
 use tidemill_streams::serde::{registered, string};
 use tidemill_streams::{ApplicationState, Consumed, Produced, StreamsBuilder};
+use tidemill_testkit::{TIMEOUT, wait_for};
 
-use crate::cluster::{Cluster, TIMEOUT, eventually};
+use crate::cluster::Cluster;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct Order {
@@ -53,13 +54,13 @@ fn a_record_with_a_new_schema_waits_for_the_end_of_a_registry_outage() {
     let producer = Producer::connect(ProducerConfig::new(&cluster.bootstrap_servers())).unwrap().blocking();
     let items = || Vec::from_iter(cluster.read_all("items").into_iter().filter_map(|row| row.1));
     producer.send(old).unwrap().wait().unwrap();
-    eventually("the first record is copied", items, |items| *items == [b"tea"]);
+    wait_for("the first record is copied", items, |items| *items == [b"tea"]);
 
     drop(registry);
     producer.send(new).unwrap().wait().unwrap();
     let state = application.wait_until_stopped(std::time::Duration::from_secs(2));
     assert!(matches!(state, ApplicationState::Starting | ApplicationState::Running), "{state:?}");
     let _registry = start(&address);
-    eventually("both records are copied once", items, |items| *items == [&b"tea"[..], b"rice"]);
+    wait_for("both records are copied once", items, |items| *items == [&b"tea"[..], b"rice"]);
     assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
 }

@@ -1,8 +1,5 @@
 //! Tests interactive queries over HTTPS, with the users and ACLs of a secured broker.
 
-use std::net::TcpListener;
-
-use tidemill_broker::{Broker, BrokerConfig};
 use tidemill_client::acl::{
     AclBinding, AclEntry, AclOperation, PatternType, Permission, ResourcePattern, ResourceType,
 };
@@ -13,18 +10,16 @@ use tidemill_streams::serde::string;
 use tidemill_streams::{
     Application, Consumed, Grouped, Materialized, QueryServer, StreamsBuilder, StreamsConfig,
 };
-
-use crate::cluster::eventually;
+use tidemill_testkit::{TestBroker, free_address, properties, wait_for};
 
 const KEYS: [&str; 8] = ["a", "b", "c", "d", "e", "f", "g", "h"];
 
 fn with(base: &Properties, pairs: &[(&str, &str)]) -> Properties {
-    let added = pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
-    base.clone().into_iter().chain(added).collect()
+    base.clone().into_iter().chain(properties(pairs)).collect()
 }
 
 fn start_instance(kafka: &Properties, store: &str, state_dir: &str) -> (Application, QueryServer) {
-    let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
+    let address = free_address().to_string();
     let config = StreamsConfig::from_properties(&with(
         kafka,
         &[
@@ -71,36 +66,29 @@ fn each_route_is_authorized_as_its_caller_on_any_instance() {
     let (store, identity) =
         (path("store.pem"), rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap());
     std::fs::write(&store, identity.signing_key.serialize_pem() + &identity.cert.pem()).unwrap();
-    let fixed = with(
-        &BrokerConfig::for_tests(path("broker").as_ref()).fixed,
-        &[
-            ("listeners", "SASL_PLAINTEXT://127.0.0.1:0"),
-            ("sasl.enabled.mechanisms", "PLAIN"),
-            ("sasl.jaas.config", "PlainLoginModule required user_admin=admin user_ann=ann user_bob=bob;"),
-            ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
-            ("super.users", "User:admin"),
-        ],
-    );
-    let broker = Broker::start(BrokerConfig::from_properties(fixed).unwrap()).unwrap();
-    let kafka = with(
-        &Properties::new(),
-        &[
-            ("bootstrap.servers", &broker.bootstrap_servers()),
-            ("security.protocol", "SASL_PLAINTEXT"),
-            ("sasl.mechanism", "PLAIN"),
-            ("sasl.username", "admin"),
-            ("sasl.password", "admin"),
-        ],
-    );
+    let broker = TestBroker::with(&[
+        ("listeners", "SASL_PLAINTEXT://127.0.0.1:0"),
+        ("sasl.enabled.mechanisms", "PLAIN"),
+        ("sasl.jaas.config", "PlainLoginModule required user_admin=admin user_ann=ann user_bob=bob;"),
+        ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+        ("super.users", "User:admin"),
+    ]);
+    let kafka = properties(&[
+        ("bootstrap.servers", &broker.bootstrap_servers()),
+        ("security.protocol", "SASL_PLAINTEXT"),
+        ("sasl.mechanism", "PLAIN"),
+        ("sasl.username", "admin"),
+        ("sasl.password", "admin"),
+    ]);
     prepare(&kafka);
     let instances = ["one", "two"].map(|name| start_instance(&kafka, &store, &path(name)));
     let (application, server) = &instances[0];
     let tasks = || application.hosts().iter().map(|host| host.active.len()).collect::<Vec<_>>();
-    eventually("both instances have tasks", tasks, |tasks| *tasks == [2, 2]);
+    wait_for("both instances have tasks", tasks, |tasks| *tasks == [2, 2]);
 
     let counts = application.shared_key_value_store::<String, i64>("counts").unwrap();
     let found = || KEYS.iter().filter(|key| matches!(counts.get(&(**key).to_owned()), Ok(Some(_)))).count();
-    eventually("the application finds every key", found, |found| *found == KEYS.len());
+    wait_for("the application finds every key", found, |found| *found == KEYS.len());
     let trust = with(&Properties::new(), &[("ssl.ca.location", &store)]);
     let client = Client::new(Timeouts::default()).with_tls(TlsKeys(&trust)).unwrap();
     for (credentials, of_store, of_others) in [

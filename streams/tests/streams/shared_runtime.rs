@@ -4,8 +4,9 @@ use tidemill_streams::serde::{nullable, string};
 use tidemill_streams::{
     Application, ApplicationState, Consumed, Produced, SharedRuntime, StreamsBuilder, StreamsConfig, Topology,
 };
+use tidemill_testkit::{TIMEOUT, wait_for};
 
-use crate::cluster::{Cluster, TIMEOUT, eventually};
+use crate::cluster::Cluster;
 
 const APPLICATIONS: usize = 50;
 const THREADS: usize = 4;
@@ -34,7 +35,7 @@ fn produce(cluster: &Cluster, count: usize) {
 }
 
 fn wait_for_matches(cluster: &Cluster, count: usize) {
-    eventually("all matches", || cluster.read_all("matches").len(), |found| *found == count);
+    wait_for("all matches", || cluster.read_all("matches").len(), |found| *found == count);
 }
 
 fn start(cluster: &Cluster, runtime: &SharedRuntime, name: &str, topology: &Topology) -> Application {

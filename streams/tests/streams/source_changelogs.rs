@@ -10,8 +10,9 @@ use tidemill_streams::{
     Application, Consumed, DeserializationExceptionHandler, Materialized, StartError, StateError,
     StreamsBuilder, StreamsConfig, Topology, TopologyTestDriver,
 };
+use tidemill_testkit::{TIMEOUT, wait_for};
 
-use crate::cluster::{Cluster, TIMEOUT, eventually};
+use crate::cluster::Cluster;
 
 fn levels() -> Topology {
     levels_of("reuse.ktable.source.topics")
@@ -54,14 +55,14 @@ fn a_table_is_restored_from_its_topic_as_far_as_that_was_processed() {
     let application = cluster.start_application(&levels(), &config(&cluster, &cluster.state_dir("one")));
     cluster.produce_keyed("levels", [(Some("pier"), "4", 1), (Some("quay"), "7", 2)]);
     let both = rows(&[("pier", 4), ("quay", 7)]);
-    eventually("both levels", || kept(&application), |kept| *kept == both);
+    wait_for("both levels", || kept(&application), |kept| *kept == both);
     application.close(TIMEOUT);
     cluster.produce_keyed("levels", [(Some("pier"), "5", 3)]);
 
     // This instance starts with an empty state directory.
     let application = cluster.start_application(&levels(), &config(&cluster, &cluster.state_dir("two")));
     let latest = rows(&[("pier", 5), ("quay", 7)]);
-    eventually("the level that came meanwhile", || kept(&application), |kept| *kept == latest);
+    wait_for("the level that came meanwhile", || kept(&application), |kept| *kept == latest);
     assert_eq!(application.metrics().processed_records, 1, "the others were restored");
     let topics = cluster.admin().list_topics().unwrap();
     assert!(topics.iter().all(|topic| !topic.name.ends_with("-changelog")), "{topics:?}");
@@ -78,7 +79,7 @@ fn skipped_record_is_also_skipped_by_restore() {
     };
     let application = cluster.start_application(&levels(), &config("one"));
     cluster.produce_keyed("levels", [(Some("pier"), "4", 1), (Some("pier"), "high", 2)]);
-    eventually("the record", || application.metrics().dropped_records, |dropped| *dropped == 1);
+    wait_for("the record", || application.metrics().dropped_records, |dropped| *dropped == 1);
     application.close(TIMEOUT);
     let application = cluster.start_application(&levels(), &config("two"));
     assert_eq!(kept(&application), rows(&[("pier", 4)]));
@@ -96,13 +97,13 @@ fn standby_of_a_source_table_follows_the_active_task() {
     for level in [4, 5] {
         cluster.produce_keyed("levels", [(Some("pier"), level.to_string().as_str(), 1)]);
         let both = [rows(&[("pier", level)]), rows(&[("pier", level)])];
-        eventually("the level in both", || applications.each_ref().map(kept), |kept| *kept == both);
+        wait_for("the level in both", || applications.each_ref().map(kept), |kept| *kept == both);
     }
     let lags = || applications.each_ref().map(|application| application.standby_lags("kept"));
     let is_one_without_lag = |lags: &[BTreeMap<i32, i64>; 2]| {
         lags.iter().flatten().map(|(partition, lag)| (*partition, *lag)).collect::<Vec<_>>() == [(0, 0)]
     };
-    eventually("one copy without lag", lags, is_one_without_lag);
+    wait_for("one copy without lag", lags, is_one_without_lag);
 }
 
 #[test]

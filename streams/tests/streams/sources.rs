@@ -9,8 +9,9 @@ use tidemill_streams::{
     Consumed, DeserializationExceptionHandler, Grouped, Joined, Materialized, Produced, StreamsBuilder,
     StreamsConfig,
 };
+use tidemill_testkit::wait_for;
 
-use crate::cluster::{Cluster, eventually};
+use crate::cluster::Cluster;
 
 #[test]
 fn a_stream_waits_for_older_rows_of_the_table_it_is_joined_with() {
@@ -38,7 +39,7 @@ fn a_stream_waits_for_older_rows_of_the_table_it_is_joined_with() {
     }
     let application = cluster.start_application(&builder.build().unwrap(), &config);
     let processed = || application.metrics().processed_records;
-    eventually("all records", processed, |processed| *processed == 2 * ROWS.unsigned_abs());
+    wait_for("all records", processed, |processed| *processed == 2 * ROWS.unsigned_abs());
     drop(application);
     assert_eq!(cluster.read_all("addressed").len(), names.len());
 }
@@ -63,7 +64,7 @@ fn topics_with_different_partition_counts_can_be_merged() {
             cluster.produce_keyed(topic, ["a", "b", "c", "d", "e"].map(|key| (Some(key), "value", 1)));
         }
         let processed = || application.metrics().processed_records;
-        eventually("all records", processed, |processed| *processed >= 10);
+        wait_for("all records", processed, |processed| *processed >= 10);
     }
 }
 
@@ -83,7 +84,7 @@ fn task_does_not_idle_for_a_nonexistent_partition() {
     let mut keys = (0..).map(|number: u32| number.to_string());
     let key = keys.find(|key| murmur2_partition(key.as_bytes(), 2) == 1).unwrap();
     cluster.produce_keyed("wide", [(Some(key.as_str()), "value", 1)]);
-    eventually("the record", || application.metrics().processed_records, |processed| *processed == 1);
+    wait_for("the record", || application.metrics().processed_records, |processed| *processed == 1);
 }
 
 #[test]
@@ -108,7 +109,7 @@ fn undecodable_records_are_skipped_and_dead_lettered_if_configured() {
     // Any eight bytes decode as an `i64`.
     let values = ["eight---", "four", "letters-", "", "anything"];
     cluster.produce_keyed("numbers", values.iter().map(|value| (Some("a"), *value, 7)));
-    eventually("the last one", || application.metrics(), |metrics| metrics.processed_records == 3);
+    wait_for("the last one", || application.metrics(), |metrics| metrics.processed_records == 3);
     assert_eq!(application.metrics().dropped_records, 2);
     drop(application);
     assert_eq!(cluster.read_all("halved").len(), 3);
@@ -139,5 +140,5 @@ fn committed_records_of_repartition_topics_are_deleted() {
         let found = admin.list_offsets(&wanted).unwrap().remove(0).1.unwrap();
         found.map_or(0, |found| found.offset)
     };
-    eventually("a later beginning", beginning, |offset| *offset > 10);
+    wait_for("a later beginning", beginning, |offset| *offset > 10);
 }

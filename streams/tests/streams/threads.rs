@@ -11,8 +11,9 @@ use tidemill_streams::{
     Application, ApplicationState, Consumed, Grouped, Materialized, Produced, StreamsBuilder, StreamsConfig,
     ThreadError, ThreadFailureHandler, ThreadFailureResponse, Topology,
 };
+use tidemill_testkit::{TIMEOUT, wait_for};
 
-use crate::cluster::{Cluster, TIMEOUT, eventually};
+use crate::cluster::Cluster;
 
 const PARTITIONS: i32 = 4;
 const KEYS: usize = 40;
@@ -56,7 +57,7 @@ fn wait_for_counts(applications: &[&Application], rounds: i64) {
     let is_reached = |counts: &BTreeMap<String, i64>| {
         counts.len() == KEYS && counts.values().all(|count| *count == rounds)
     };
-    eventually("the counts of all keys", || counts(applications), is_reached);
+    wait_for("the counts of all keys", || counts(applications), is_reached);
 }
 
 /// The partitions of the store that are open in an application.
@@ -113,7 +114,7 @@ fn one_application_stops_all_of_its_group() {
     let config = cluster.config("visits", &cluster.state_dir("two"));
     let config = responding(config, ThreadFailureResponse::ShutDownApplication);
     let failing = cluster.start_application(&counting(|| panic!("a bad day")), &config);
-    eventually(
+    wait_for(
         "records for both",
         || {
             produce(&cluster);
@@ -142,13 +143,13 @@ fn standby_takes_over_when_the_active_instance_leaves() {
         tasks.filter(|task| task.as_ref().unwrap().path().join("rocksdb").exists()).count()
     };
     let both = || [folders("one"), folders("two")];
-    eventually("copies", both, |folders| *folders == [PARTITIONS.unsigned_abs() as usize; 2]);
+    wait_for("copies", both, |folders| *folders == [PARTITIONS.unsigned_abs() as usize; 2]);
     let lags = |application: &Application| -> Vec<i64> {
         application.changelog_lags().unwrap().into_values().collect()
     };
     let caught_up = vec![0; PARTITIONS.unsigned_abs() as usize];
     let both = || [lags(&one), lags(&two)];
-    eventually("nothing to catch up", both, |lags| lags.iter().all(|lags| *lags == caught_up));
+    wait_for("nothing to catch up", both, |lags| lags.iter().all(|lags| *lags == caught_up));
     one.close(TIMEOUT);
     wait_for_counts(&[&two], 1);
     produce(&cluster);
@@ -168,7 +169,7 @@ fn tasks_move_to_a_newcomer_when_it_has_caught_up() {
     wait_for_counts(&[&one], 1);
     let two = cluster.start_application(&counting(|| {}), &config("two"));
     let open = || [open_partitions(&one), open_partitions(&two)];
-    eventually("an even distribution", open, |open| *open == [2, 2]);
+    wait_for("an even distribution", open, |open| *open == [2, 2]);
     produce(&cluster);
     wait_for_counts(&[&one, &two], 2);
 }
@@ -199,16 +200,16 @@ fn task_is_reassigned_if_its_owner_fails_before_revoking_it() {
     produce(&cluster);
     wait_for_counts(&[&first, &second], 1);
     // A thread that blocks during an earlier rebalance could not rejoin for the next one.
-    eventually("half of the tasks", || second.open_partitions("counts").len(), |count| *count == 3);
+    wait_for("half of the tasks", || second.open_partitions("counts").len(), |count| *count == 3);
     let state = || cluster.admin().describe_groups(&["visits"]).unwrap().remove(0).1.unwrap().state;
-    eventually("a stable group", state, |state| state == "Stable");
+    wait_for("a stable group", state, |state| state == "Stable");
     let (open, closed) = sync_channel(0);
     *gate.lock().unwrap() = Some(closed);
     produce(&cluster);
-    eventually("a record at the gate", || gate.lock().unwrap().is_none(), |is_there| *is_there);
+    wait_for("a record at the gate", || gate.lock().unwrap().is_none(), |is_there| *is_there);
     let third = Application::start(&counting(|| {}), &config("three")).unwrap();
     // The group is stable only briefly: this revocation starts another rebalance, which waits for the blocked thread.
-    eventually("an assignment for three", || first.open_partitions("counts").len(), |count| *count == 2);
+    wait_for("an assignment for three", || first.open_partitions("counts").len(), |count| *count == 2);
     open.send(()).unwrap();
     wait_for_counts(&[&first, &second, &third], 2);
     produce(&cluster);

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, HashMap};
 
 use tidemill_streams::serde::{json, nullable, string};
 use tidemill_streams::{ApplicationState, Consumed, Materialized, Produced, StreamsBuilder, Topology};
+use tidemill_testkit::{TIMEOUT, wait_for};
 
-use crate::cluster::{Cluster, TIMEOUT, eventually};
+use crate::cluster::Cluster;
 
 const ORDERS: usize = 100;
 
@@ -43,7 +44,7 @@ fn a_foreign_key_join_follows_the_right_table_after_a_restart() {
                 cluster.read_all("joined").into_iter().map(|(key, value, _)| (key, value)).collect();
             last.values().filter(|value| value.as_deref() == Some(name.as_bytes())).count()
         };
-        eventually("every order has the customer's current name", current, |count| *count == ORDERS);
+        wait_for("every order has the customer's current name", current, |count| *count == ORDERS);
         assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
     }
 }

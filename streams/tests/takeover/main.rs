@@ -19,8 +19,9 @@ use tidemill_streams::{
     Application, Consumed, Grouped, Materialized, Produced, SessionWindows, StreamsBuilder, StreamsConfig,
     TimeWindows, Topology,
 };
+use tidemill_testkit::{TIMEOUT, wait_for};
 
-use cluster::{Cluster, TIMEOUT, eventually};
+use cluster::Cluster;
 
 const ROUNDS: i64 = 4;
 const PAGES: i64 = 5;
@@ -52,7 +53,7 @@ fn main() {
             Running::Tidemill(application) => application.failure().is_some(),
         };
         let all = |results: &[BTreeMap<String, String>; 3]| *results == expected(round);
-        eventually(
+        wait_for(
             "the results of the round",
             || {
                 assert!(!is_failed(&mut running), "round {round}: the application ended");
@@ -69,7 +70,7 @@ fn main() {
         }
         let members =
             || cluster.admin().describe_groups(&["visits"]).unwrap().remove(0).1.unwrap().members.len();
-        eventually("an empty group", members, |members| *members == 0);
+        wait_for("an empty group", members, |members| *members == 0);
     }
     println!("takeover: {ROUNDS} rounds of Kafka Streams and Tidemill Streams in turns, every count goes on");
 }

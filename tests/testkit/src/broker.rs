@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::LazyLock;
+use std::time::Duration;
 
 use tempfile::TempDir;
 use tidemill_broker::{Broker, BrokerConfig};
@@ -176,7 +177,9 @@ impl TestBroker {
 
     /// Produces records in order and waits until all are acknowledged.
     pub fn produce_all(&self, records: impl IntoIterator<Item = ProducerRecord>) {
-        let config = ProducerConfig::new(&self.bootstrap_servers);
+        let mut config = ProducerConfig::new(&self.bootstrap_servers);
+        // The flush ends the wait, so a longer linger only makes the batches larger.
+        config.linger = Duration::from_millis(20);
         let producer = Producer::connect(config).expect("a producer").blocking();
         let send = |record| producer.send(record).expect("the producer accepts the record");
         let deliveries: Vec<_> = records.into_iter().map(send).collect();
@@ -185,17 +188,16 @@ impl TestBroker {
             delivery.wait().expect("the broker acknowledges the record");
         }
     }
+}
 
-    /// Returns the log end offset of each partition of a topic.
-    ///
-    /// # Errors
-    /// The topic does not exist, or a request failed.
-    pub fn end_offsets(&self, topic: &str) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
-        let admin = self.admin();
-        let described = admin.describe_topics(&[topic])?.remove(0).1?;
-        let partitions = described.partitions.iter().map(|found| TopicPartition::new(topic, found.partition));
-        let latest = partitions.map(|partition| (partition, OffsetSpec::Latest)).collect();
-        let offsets = admin.list_offsets(&latest)?.into_iter();
-        offsets.map(|(partition, end)| Ok((partition, end?.map_or(0, |end| end.offset)))).collect()
-    }
+/// Returns the log end offset of each partition of a topic.
+///
+/// # Errors
+/// The topic does not exist, or a request failed.
+pub fn end_offsets(admin: &BlockingAdmin, topic: &str) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
+    let described = admin.describe_topics(&[topic])?.remove(0).1?;
+    let partitions = described.partitions.iter().map(|found| TopicPartition::new(topic, found.partition));
+    let latest = partitions.map(|partition| (partition, OffsetSpec::Latest)).collect();
+    let offsets = admin.list_offsets(&latest)?.into_iter();
+    offsets.map(|(partition, end)| Ok((partition, end?.map_or(0, |end| end.offset)))).collect()
 }

@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 use std::io::Read;
+use std::time::Duration;
 
 use serde_json::Value as Json;
 use ureq::Agent;
@@ -48,8 +49,13 @@ impl HttpResponse {
 impl HttpClient {
     /// Creates a client of the server at `HOST:PORT` or `http://HOST:PORT`.
     pub fn new(address: impl Display) -> Self {
+        Self::with_timeout(address, TIMEOUT)
+    }
+
+    /// Like [`Self::new`], with another timeout for each request, including its response body.
+    pub fn with_timeout(address: impl Display, timeout: Duration) -> Self {
         let config = Agent::config_builder().http_status_as_error(false).proxy(None);
-        let agent = config.timeout_global(Some(TIMEOUT)).build().into();
+        let agent = config.timeout_global(Some(timeout)).build().into();
         let url = format!("http://{}", address.to_string().trim_start_matches("http://"));
         Self { agent, url, headers: Vec::new() }
     }

@@ -20,11 +20,12 @@ mod process;
 mod scale;
 mod wire;
 
-pub use broker::{TestBroker, properties};
+pub use broker::{TestBroker, end_offsets, properties};
 pub use child_program::ChildProgram;
 pub use http::{HttpClient, HttpResponse, StreamingResponse};
 pub use polling::{TIMEOUT, eventually, eventually_within, wait_for, wait_for_some, wait_until};
 pub use ports::{free_address, free_port};
 pub use process::Process;
+pub use rustix::process::Signal;
 pub use scale::{rounds, seed, setting};
 pub use wire::{Wire, encode_request, fetch_request, produce_request, until_done, until_settled};

@@ -52,9 +52,9 @@ impl Process {
         Self { child, log: log.to_owned(), ready_line: String::new() }
     }
 
-    /// Returns the READY line.
-    pub fn ready_line(&self) -> &str {
-        &self.ready_line
+    /// Returns the roles in the READY line, in order.
+    pub fn roles(&self) -> impl Iterator<Item = &str> {
+        self.ready_line.split_whitespace().filter_map(|field| Some(field.split_once('=')?.0))
     }
 
     /// Returns the `HOST:PORT` of a role in the READY line, such as `kafka`.
@@ -69,10 +69,11 @@ impl Process {
         String::from_utf8_lossy(&std::fs::read(&self.log).unwrap_or_default()).into_owned()
     }
 
-    /// Sends a signal to the process, which must be running.
+    /// Sends a signal, unless the process has exited.
     pub fn signal(&mut self, signal: Signal) {
-        assert_eq!(self.exit_status(), None, "the process has already exited:\n{}", self.log());
-        kill_process(Pid::from_child(&self.child), signal).expect("a child process accepts signals");
+        if self.exit_status().is_none() {
+            kill_process(Pid::from_child(&self.child), signal).expect("a child process accepts signals");
+        }
     }
 
     /// Returns the exit status, or `None` while the process is running.

@@ -6,8 +6,9 @@ use tidemill_client::{
     AlterOperation, ConfigAlteration, ConfigResource, ConfigSource, ErrorCode, NewPartitions, NewTopic,
     OffsetAndMetadata, OffsetSpec, TopicPartition,
 };
+use tidemill_testkit::{TIMEOUT, wait_for_some, wait_until};
 
-use crate::cluster::{TIMEOUT, admin, consumer, eventually, fill, fresh, partitions, read, topic};
+use crate::cluster::{admin, consumer, fill, fresh, partitions, read, topic};
 
 #[test]
 fn topics_are_created_listed_described_and_deleted() {
@@ -19,13 +20,13 @@ fn topics_are_created_listed_described_and_deleted() {
     let again = admin.create_topics(vec![wanted]).unwrap().remove(0).1.unwrap_err();
     assert_eq!(again.code(), Some(ErrorCode::TopicAlreadyExists));
     // Brokers learn of a topic after the controller.
-    eventually("the topic in the list", || {
-        admin.list_topics().unwrap().iter().any(|topic| *topic.name == *name).then_some(())
+    wait_until("the topic is listed", || {
+        admin.list_topics().unwrap().iter().any(|topic| *topic.name == *name)
     });
     let described = admin.describe_topics(&[&name]).unwrap().remove(0).1.unwrap();
     assert_eq!((described.partitions.len(), described.id), (3, created.id));
     admin.delete_topics(&[&name]).unwrap().remove(0).1.unwrap();
-    eventually("the topic's end", || {
+    wait_for_some("the deletion of the topic", || {
         let described = admin.describe_topics(&[&name]).unwrap().remove(0).1;
         (described.err()?.code() == Some(ErrorCode::UnknownTopicOrPartition)).then_some(())
     });
@@ -67,9 +68,9 @@ fn partitions_can_be_added_but_not_taken_away() {
     let name = topic("grow", 2);
     let grow = |total| NewPartitions { total, assignments: Vec::new() };
     admin.create_partitions(&[(&name, grow(5))]).unwrap().remove(0).1.unwrap();
-    eventually("five partitions", || {
-        let described = admin.describe_topics(&[&name]).unwrap().remove(0).1.ok()?;
-        (described.partitions.len() == 5).then_some(())
+    wait_until("the topic has five partitions", || {
+        let described = admin.describe_topics(&[&name]).unwrap().remove(0).1;
+        described.is_ok_and(|topic| topic.partitions.len() == 5)
     });
     let shrunk = admin.create_partitions(&[(&name, grow(1))]).unwrap().remove(0).1.unwrap_err();
     assert_eq!(shrunk.code(), Some(ErrorCode::InvalidPartitions));
@@ -90,11 +91,11 @@ fn configurations_are_described_and_altered_key_by_key() {
     };
     assert_eq!(describe().source, ConfigSource::Default);
     alter(AlterOperation::Set, Some("1234")).unwrap();
-    eventually("the new value", || (describe().value.as_deref() == Some("1234")).then_some(()));
+    wait_until("the new value applies", || describe().value.as_deref() == Some("1234"));
     assert_eq!(describe().source, ConfigSource::Topic);
     assert_eq!(alter(AlterOperation::Set, Some("soon")).unwrap_err().code(), Some(ErrorCode::InvalidConfig));
     alter(AlterOperation::Delete, None).unwrap();
-    eventually("the default again", || (describe().source == ConfigSource::Default).then_some(()));
+    wait_until("the default applies again", || describe().source == ConfigSource::Default);
 }
 
 #[test]

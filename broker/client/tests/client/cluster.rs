@@ -1,44 +1,23 @@
 //! The cluster under test, and helpers that create clients and topics and read records.
 
 use std::collections::BTreeMap;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use tempfile::TempDir;
-use tidemill_broker::{Broker, BrokerConfig};
 use tidemill_client::{
-    Admin, AdminConfig, AutoOffsetReset, BlockingAdmin, BlockingConsumer, BlockingProducer, Consumer,
-    ConsumerConfig, NewTopic, Producer, ProducerConfig, ProducerRecord, TopicPartition,
+    AutoOffsetReset, BlockingAdmin, BlockingConsumer, BlockingProducer, Consumer, ConsumerConfig, Producer,
+    ProducerConfig, ProducerRecord, TopicPartition,
 };
 use tidemill_environment::{Clock, SystemClock};
+use tidemill_testkit::{TestBroker, wait_until};
 
-/// How long anything may take.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 /// How long one poll waits.
 pub(crate) const POLL: Duration = Duration::from_millis(100);
 
-struct Embedded {
-    broker: Broker,
-    _data: TempDir,
-}
-
-static EMBEDDED: OnceLock<Embedded> = OnceLock::new();
 static NAMES: AtomicU32 = AtomicU32::new(0);
 
-/// Returns where the cluster is, starting one if none is given.
 pub(crate) fn bootstrap() -> String {
-    match std::env::var("TIDEMILL_TEST_BOOTSTRAP") {
-        Ok(address) => address,
-        Err(_) => EMBEDDED
-            .get_or_init(|| {
-                let data = TempDir::new().unwrap();
-                let broker = Broker::start(BrokerConfig::for_tests(data.path())).unwrap();
-                Embedded { broker, _data: data }
-            })
-            .broker
-            .bootstrap_servers(),
-    }
+    TestBroker::shared().bootstrap_servers()
 }
 
 /// Returns a name no other test uses, in this run or another.
@@ -49,19 +28,13 @@ pub(crate) fn fresh(prefix: &str) -> String {
 }
 
 pub(crate) fn admin() -> BlockingAdmin {
-    Admin::connect(AdminConfig::new(&bootstrap())).unwrap().blocking()
+    TestBroker::shared().admin()
 }
 
 /// Creates a topic of its own.
 pub(crate) fn topic(prefix: &str, partitions: i32) -> String {
     let name = fresh(prefix);
-    let results = admin().create_topics(vec![NewTopic::new(&name, partitions)]).unwrap();
-    assert!(results.iter().all(|(_, result)| result.is_ok()), "{results:?}");
-    // Brokers learn of a topic after the controller: wait, or the next call may not find it.
-    eventually("the topic", || {
-        let described = admin().describe_topics(&[&name]).unwrap().remove(0).1;
-        described.ok().map(drop)
-    });
+    TestBroker::shared().create_topic(&name, partitions);
     name
 }
 
@@ -96,23 +69,6 @@ pub(crate) fn fill(topic: &str, partition_count: i32, count: u32) {
     producer.flush().unwrap();
 }
 
-/// Time since the process began to be asked.
-pub(crate) fn elapsed() -> Duration {
-    static CLOCK: OnceLock<SystemClock> = OnceLock::new();
-    CLOCK.get_or_init(SystemClock::new).now().monotonic
-}
-
-/// Repeats `step` until it returns something.
-pub(crate) fn eventually<T>(what: &str, mut step: impl FnMut() -> Option<T>) -> T {
-    let started = elapsed();
-    loop {
-        if let Some(found) = step() {
-            return found;
-        }
-        assert!(elapsed() - started < TIMEOUT, "{what} did not happen within {TIMEOUT:?}");
-    }
-}
-
 /// Values by partition, in the order received.
 pub(crate) type Received = BTreeMap<i32, Vec<String>>;
 
@@ -131,9 +87,9 @@ pub(crate) fn poll_into(consumer: &BlockingConsumer, received: &mut Received) ->
 /// Polls until `count` records came.
 pub(crate) fn read(consumer: &BlockingConsumer, count: usize) -> Received {
     let mut received = Received::new();
-    eventually(&format!("reading {count} records"), || {
+    wait_until(&format!("{count} records are read"), || {
         poll_into(consumer, &mut received);
-        (received.values().map(Vec::len).sum::<usize>() >= count).then_some(())
+        received.values().map(Vec::len).sum::<usize>() >= count
     });
     received
 }

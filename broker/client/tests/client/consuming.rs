@@ -6,10 +6,10 @@ use tidemill_client::{
     AutoOffsetReset, CommitError, OffsetAndMetadata, OffsetError, PollError, ProducerRecord, SubscribeError,
     TopicPartition,
 };
+use tidemill_testkit::{wait_for_some, wait_until};
 
 use crate::cluster::{
-    POLL, Received, admin, consumer, eventually, fill, fresh, numbers, partitions, poll_into, producer, read,
-    topic,
+    POLL, Received, admin, consumer, fill, fresh, numbers, partitions, poll_into, producer, read, topic,
 };
 
 #[test]
@@ -31,9 +31,9 @@ fn a_poll_returns_no_more_than_max_poll_records_and_continues_inside_the_batch()
     let consumer = consumer(|config| config.max_poll_records = 7);
     consumer.assign(partitions(&name, 1)).unwrap();
     let mut received = Received::new();
-    eventually("reading", || {
+    wait_until("all records are read", || {
         assert!(poll_into(&consumer, &mut received) <= 7);
-        (received.values().map(Vec::len).sum::<usize>() >= 1_000).then_some(())
+        received.values().map(Vec::len).sum::<usize>() >= 1_000
     });
     assert_eq!(received[&0], numbers(1_000));
 }
@@ -87,7 +87,7 @@ fn auto_offset_reset_says_where_to_begin_and_none_is_an_error() {
     none.assign(partitions(&name, 1)).unwrap();
     assert!(matches!(none.poll(POLL).unwrap_err(), PollError::NoOffset { .. }));
     none.seek(&TopicPartition::new(name.as_str(), 0), 1_000).unwrap();
-    let error = eventually("an error", || none.poll(POLL).err());
+    let error = wait_for_some("an error", || none.poll(POLL).err());
     assert!(matches!(error, PollError::OffsetOutOfRange { offset: 1_000, .. }), "{error}");
 }
 

@@ -8,10 +8,10 @@ use tidemill_client::{
     AssignorChoice, BlockingConsumer, CommitError, NewPartitions, NewTopic, OffsetAndMetadata,
     RebalanceListener, SharedConnections, TopicPartition,
 };
+use tidemill_testkit::{TIMEOUT, wait_until};
 
 use crate::cluster::{
-    POLL, Received, TIMEOUT, admin, consumer, eventually, fill, fresh, numbers, partitions, poll_into, read,
-    topic,
+    POLL, Received, admin, consumer, fill, fresh, numbers, partitions, poll_into, read, topic,
 };
 
 const ASSIGNORS: [AssignorChoice; 4] = [
@@ -34,7 +34,7 @@ fn member(group: &str, assignor: AssignorChoice) -> BlockingConsumer {
 /// Polls all members in turn until together they have exactly `wanted`, each at most `most`.
 fn settle(members: &[&BlockingConsumer], wanted: &[TopicPartition], most: usize) {
     let wanted: BTreeSet<&TopicPartition> = wanted.iter().collect();
-    eventually("a complete and disjoint assignment", || {
+    wait_until("the assignment is complete and disjoint", || {
         let assignments: Vec<Vec<TopicPartition>> = members
             .iter()
             .map(|member| {
@@ -45,7 +45,7 @@ fn settle(members: &[&BlockingConsumer], wanted: &[TopicPartition], most: usize)
         let total: usize = assignments.iter().map(Vec::len).sum();
         let distinct: BTreeSet<&TopicPartition> = assignments.iter().flatten().collect();
         let even = assignments.iter().all(|assignment| assignment.len() <= most);
-        (total == wanted.len() && distinct == wanted && even).then_some(())
+        total == wanted.len() && distinct == wanted && even
     });
 }
 
@@ -90,11 +90,11 @@ fn records_are_read_once_by_a_group_and_again_by_another() {
         ];
         members.iter().for_each(|member| member.subscribe(&[&name]).unwrap());
         let mut received = Received::new();
-        eventually("reading everything", || {
+        wait_until("all records are read", || {
             for member in &members {
                 poll_into(member, &mut received);
             }
-            (received.values().map(Vec::len).sum::<usize>() >= 300).then_some(())
+            received.values().map(Vec::len).sum::<usize>() >= 300
         });
         for partition in 0..3 {
             assert_eq!(received[&partition], numbers(100));

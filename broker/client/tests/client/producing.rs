@@ -8,6 +8,7 @@ use tidemill_client::{
     PartitionerChoice, PartitionerInput, Producer, ProducerConfig, ProducerRecord, SendError,
     StringSerializer, TypedProducer, murmur2_partition,
 };
+use tidemill_testkit::{TIMEOUT, wait_for_some};
 
 use crate::cluster::{bootstrap, consumer, fresh, numbers, partitions, producer, read, topic};
 use crate::proxy::Proxy;
@@ -51,7 +52,7 @@ fn key_headers_timestamp_and_nulls_arrive_as_sent() {
     assert_eq!((metadata.partition, metadata.offset, metadata.timestamp), (1, 0, 1_234_567));
     let consumer = consumer(|_| ());
     consumer.assign(partitions(&name, 2)).unwrap();
-    let polled = crate::cluster::eventually("reading", || {
+    let polled = wait_for_some("records", || {
         let polled = consumer.poll(crate::cluster::POLL).unwrap();
         (!polled.is_empty()).then_some(polled)
     });
@@ -223,7 +224,7 @@ fn invalid_records_fail_with_specific_errors() {
     assert!(matches!(large, SendError::TooLarge { key: "max.request.size", .. }), "{large}");
     let invalid = producer.send(ProducerRecord::new("no such/topic").value("v")).unwrap_err();
     assert!(matches!(invalid, SendError::Topic { code: ErrorCode::InvalidTopicException, .. }), "{invalid}");
-    producer.close(crate::cluster::TIMEOUT).unwrap();
+    producer.close(TIMEOUT).unwrap();
     let closed = producer.send(ProducerRecord::new(name.as_str())).unwrap_err();
     assert!(matches!(closed, SendError::Closed), "{closed}");
 }
@@ -277,7 +278,7 @@ fn typed_producers_go_through_their_serialisers() {
     assert_eq!(typed.send_blocking(Some("k"), Some(&42)).unwrap().wait().unwrap().offset, 0);
     let consumer = consumer(|_| ());
     consumer.assign(partitions(&name, 1)).unwrap();
-    let polled = crate::cluster::eventually("reading", || {
+    let polled = wait_for_some("records", || {
         let polled = consumer.poll(crate::cluster::POLL).unwrap();
         (!polled.is_empty()).then_some(polled)
     });

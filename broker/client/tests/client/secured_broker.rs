@@ -3,22 +3,18 @@
 use std::collections::BTreeMap;
 
 use tempfile::TempDir;
-use tidemill_broker::{Broker, BrokerConfig};
 use tidemill_client::acl::{
     AclBinding, AclEntry, AclFilter, AclOperation, PatternType, Permission, ResourcePattern, ResourceType,
 };
 use tidemill_client::{
     Admin, AdminConfig, AdminError, AlterOperation, BlockingAdmin, ConfigAlteration, ConfigResource,
-    ErrorCode, NewTopic, Properties, QuotaEntity, SaltedPassword, ScramHash,
+    ErrorCode, NewTopic, QuotaEntity, SaltedPassword, ScramHash,
 };
+use tidemill_testkit::{TestBroker, properties};
 
 struct Secured {
-    broker: Broker,
+    broker: TestBroker,
     folder: TempDir,
-}
-
-fn properties(pairs: &[(&str, &str)]) -> Properties {
-    pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
 }
 
 impl Secured {
@@ -30,12 +26,7 @@ impl Secured {
             identity.signing_key.serialize_pem() + &identity.cert.pem(),
         )
         .unwrap();
-        Self::open(folder)
-    }
-
-    fn open(folder: TempDir) -> Self {
-        let mut fixed = BrokerConfig::for_tests(&folder.path().join("data")).fixed;
-        fixed.extend(properties(&[
+        let broker = TestBroker::with(&[
             ("listeners", "SASL_SSL://127.0.0.1:0"),
             ("ssl.keystore.location", folder.path().join("store.pem").to_str().unwrap()),
             ("sasl.enabled.mechanisms", "SCRAM-SHA-512"),
@@ -46,15 +37,15 @@ impl Secured {
             ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
             ("super.users", "User:admin"),
             ("listener.name.sasl_ssl.num.partitions", "has no effect here"),
-        ]));
-        let config = BrokerConfig::from_properties(fixed).unwrap();
-        assert_eq!(config.warnings.len(), 1, "{:?}", config.warnings);
-        Self { broker: Broker::start(config).unwrap(), folder }
+        ]);
+        let warnings = broker.config().warnings;
+        assert_eq!(warnings.len(), 1, "{warnings:?}");
+        Self { broker, folder }
     }
 
-    fn restart(self) -> Self {
-        self.broker.shutdown();
-        Self::open(self.folder)
+    fn restart(mut self) -> Self {
+        self.broker.restart();
+        self
     }
 
     /// Connects as a user whose password is its name.

@@ -8,10 +8,10 @@ use tidemill_client::{
     OffsetAndMetadata, ProducerConfig, ProducerRecord, SendError, TopicPartition, TransactionError,
 };
 use tidemill_recovery::{Recoverable, Recovery};
+use tidemill_testkit::{TIMEOUT, wait_for_some, wait_until};
 
 use crate::cluster::{
-    POLL, Received, bootstrap, consumer, eventually, fresh, numbers, partitions, poll_into, producer, read,
-    topic,
+    POLL, Received, bootstrap, consumer, fresh, numbers, partitions, poll_into, producer, read, topic,
 };
 use crate::proxy::Proxy;
 
@@ -116,7 +116,7 @@ fn records_and_offsets_are_visible_only_after_the_commit() {
 
         producer.commit_transaction().unwrap();
         assert_eq!(read(&reader, 1)[&0], ["pending"]);
-        let committed = eventually("the offset", || {
+        let committed = wait_for_some("the offset", || {
             offsets_of.committed(std::slice::from_ref(&partition)).ok()?.remove(&partition)
         });
         assert_eq!(committed.offset, 7);
@@ -133,9 +133,9 @@ fn read_committed_position_and_lag_skip_markers_and_stop_at_open_transactions() 
     producer.flush().unwrap();
     producer.abort_transaction().unwrap();
     let reader = committed_only(&name, 1);
-    eventually("passing what was aborted", || {
+    wait_until("the reader passes the aborted records", || {
         assert_eq!(reader.poll(POLL).unwrap().record_count(), 0);
-        (reader.position(&partition).unwrap() == 4).then_some(())
+        reader.position(&partition).unwrap() == 4
     });
     assert_eq!(reader.lag(&partition), Some(0));
     producer.begin_transaction().unwrap();
@@ -145,9 +145,9 @@ fn read_committed_position_and_lag_skip_markers_and_stop_at_open_transactions() 
     assert_eq!((reader.position(&partition).unwrap(), reader.lag(&partition)), (4, Some(0)));
     producer.commit_transaction().unwrap();
     assert_eq!(read(&reader, 1)[&0], ["open"]);
-    eventually("passing the marker", || {
+    wait_until("the reader passes the marker", || {
         assert_eq!(reader.poll(POLL).unwrap().record_count(), 0);
-        (reader.position(&partition).unwrap() == 6).then_some(())
+        reader.position(&partition).unwrap() == 6
     });
 }
 
@@ -242,7 +242,7 @@ fn an_abort_drops_what_was_not_sent_and_a_close_aborts_what_is_open() {
         producer.begin_transaction().unwrap();
         send(&producer, &name, 0, "open");
         producer.flush().unwrap();
-        producer.close(crate::cluster::TIMEOUT).unwrap();
+        producer.close(TIMEOUT).unwrap();
         // Left open, it would hold readers of committed data up for ten minutes.
         commit_one(&transactional(&fresh("id"), version, |_| ()), &name, 1, "next");
         assert_eq!(read(&committed_only(&name, 1), 1)[&0], ["next"], "version {version}");
@@ -254,9 +254,9 @@ fn a_member_that_lost_its_partitions_commits_no_offsets() {
     let (name, group) = (topic("generation", 1), fresh("group"));
     let member = consumer(|config| config.group_id = Some(group.clone()));
     member.subscribe(&[&name]).unwrap();
-    eventually("joining", || {
+    wait_until("the member has joined", || {
         drop(member.poll(POLL).unwrap());
-        (!member.assignment().is_empty()).then_some(())
+        !member.assignment().is_empty()
     });
     let current = member.group_metadata().unwrap();
     assert!(current.generation_id > 0 && !current.member_id.is_empty());
@@ -334,7 +334,7 @@ fn copy(input: &str, output: &str, count: usize, version: i16) {
 /// Begins again where the last commit ended.
 fn rewind(consumer: &BlockingConsumer) {
     let assigned: Vec<TopicPartition> = consumer.assignment();
-    let committed = eventually("the committed offsets", || consumer.committed(&assigned).ok());
+    let committed = wait_for_some("the committed offsets", || consumer.committed(&assigned).ok());
     for partition in assigned {
         match committed.get(&partition) {
             Some(offset) => consumer.seek(&partition, offset.offset).unwrap(),
@@ -351,9 +351,9 @@ fn copying_in_transactions_over_cut_connections_is_exactly_once() {
         copy(&input, &output, 3_000, version);
         let reader = committed_only(&output, 2);
         let mut received = Received::new();
-        eventually("reading the copy", || {
+        wait_until("the copy is read", || {
             poll_into(&reader, &mut received);
-            (received.values().map(Vec::len).sum::<usize>() >= 3_000).then_some(())
+            received.values().map(Vec::len).sum::<usize>() >= 3_000
         });
         // Nothing comes twice behind it either.
         assert!(reader.poll(Duration::from_millis(300)).unwrap().is_empty());
@@ -380,9 +380,9 @@ fn a_transaction_that_timed_out_is_never_committed() {
         producer.flush().unwrap();
         let reader = committed_only(&name, 1);
         let partition = TopicPartition::new(name.as_str(), 0);
-        eventually("the coordinator aborting it", || {
+        wait_until("the coordinator aborts the transaction", || {
             assert_eq!(reader.poll(POLL).unwrap().record_count(), 0);
-            (reader.position(&partition).unwrap() == 2).then_some(())
+            reader.position(&partition).unwrap() == 2
         });
         let error = producer.commit_transaction().unwrap_err();
         assert!(matches!(error.recovery(), Recovery::Fenced | Recovery::Abort | Recovery::Fatal), "{error}");

@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::bail;
-use tidemill_broker::{Broker, BrokerConfig};
 use tidemill_client::{
-    Admin, AdminConfig, AutoOffsetReset, Consumer, ConsumerConfig, IsolationLevel, NewTopic, Producer,
-    ProducerConfig, ProducerRecord, TopicPartition,
+    AutoOffsetReset, Consumer, ConsumerConfig, IsolationLevel, ProducerRecord, TopicPartition,
 };
 use tidemill_examples::invoices::{INVOICES, ORDERS, Worker};
+use tidemill_testkit::TestBroker;
 
 const PARTITIONS: i32 = 3;
 const COUNT: u64 = 1_000;
@@ -57,16 +56,11 @@ fn invoices(bootstrap: &str) -> anyhow::Result<BTreeMap<u64, u64>> {
 
 #[test]
 fn every_order_has_one_invoice_although_a_worker_failed_on_the_way() -> anyhow::Result<()> {
-    let folder = tempfile::tempdir()?;
-    let broker = Broker::start(BrokerConfig::for_tests(folder.path()))?;
+    let broker = TestBroker::start();
     let bootstrap = broker.bootstrap_servers();
-    let topics = [ORDERS, INVOICES].map(|topic| NewTopic::new(topic, PARTITIONS)).to_vec();
-    for (_, created) in Admin::connect(AdminConfig::new(&bootstrap))?.blocking().create_topics(topics)? {
-        created?;
-    }
-    let producer = Producer::connect(ProducerConfig::new(&bootstrap))?.blocking();
-    (0..COUNT).try_for_each(|number| producer.send(order(number)).map(drop))?;
-    producer.flush()?;
+    broker.create_topic(ORDERS, PARTITIONS);
+    broker.create_topic(INVOICES, PARTITIONS);
+    broker.produce_all((0..COUNT).map(order));
 
     let priced = std::cell::Cell::new(0);
     let tired = Worker::start(&bootstrap, "ann", |order| {
@@ -90,7 +84,5 @@ fn every_order_has_one_invoice_although_a_worker_failed_on_the_way() -> anyhow::
     let expected: BTreeMap<u64, u64> = (0..COUNT).map(|number| (number, (number % 7 + 1) * 25)).collect();
     assert_eq!(written, COUNT);
     assert_eq!(invoices(&bootstrap)?, expected);
-    drop((tired, fresh, producer));
-    broker.shutdown();
     Ok(())
 }
