@@ -1,13 +1,14 @@
 //! With default settings, an aggregate over change events stays exact when `tidemill dev` is killed.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 use tidemill_client::{Producer, ProducerConfig, ProducerRecord};
 use tidemill_environment::{Random, SeededRandom};
+use tidemill_testkit::wait_for;
 
 use super::dev::Dev;
+use super::process::tidemill;
 
 /// The last aggregate reads change events only indirectly.
 const STATEMENTS: &str = "
@@ -41,24 +42,22 @@ fn aggregates_over_change_events_survive_kills_with_default_settings() {
         };
         for table in ["direct", "indirect"] {
             let expected: Vec<Json> = (0..3).map(totals).collect();
-            assert_eq!(await_rows(&dev, table, &expected), expected, "{table} after kill {round}");
+            wait_for(
+                &format!("{table} after kill {round}"),
+                || query_rows(&dev, table),
+                |rows| *rows == expected,
+            );
         }
     }
 }
 
-/// Polls a table until it has the expected rows, and returns the last rows that it had.
-fn await_rows(dev: &Dev, table: &str, expected: &[Json]) -> Vec<Json> {
+/// Returns the rows of a table, or none while the query fails.
+fn query_rows(dev: &Dev, table: &str) -> Vec<Json> {
     let query = format!("SELECT * FROM {table} ORDER BY g;");
-    let mut rows = Vec::new();
-    for _ in 0..300 {
-        let mut command =
-            super::process::tidemill(&["sql", "--server", &dev.sql, "-o", "jsonl", "-e", &query]);
-        let output = String::from_utf8(command.output().unwrap().stdout).unwrap();
-        rows = output.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-        if rows == expected {
-            break;
-        }
-        std::thread::sleep(Duration::from_millis(300));
-    }
-    rows
+    let output = tidemill(&["sql", "--server", &dev.sql, "-o", "jsonl", "-e", &query]).output().unwrap();
+    String::from_utf8(output.stdout)
+        .unwrap()
+        .lines()
+        .map(|line| serde_json::from_str(line).unwrap())
+        .collect()
 }

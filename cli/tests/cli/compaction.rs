@@ -18,10 +18,9 @@ use tidemill_client::{
     ProducerConfig, ProducerRecord, TopicPartition,
 };
 use tidemill_environment::{Random, SeededRandom};
+use tidemill_testkit::{Wire, eventually, free_address, rounds, seed};
 
-use super::process::{Broker, free_port};
-use super::rounds::{rounds, seed};
-use super::wire::Wire;
+use super::process::Broker;
 
 const TOPIC: &str = "profiles";
 /// Keys that are written in a round.
@@ -35,8 +34,6 @@ const TOMBSTONES: u64 = 8;
 const PADDING: usize = 200;
 /// How long to wait for a stage of the cleaner, in steps of a tenth of a millisecond.
 const WATCH_STEPS: u32 = 10_000;
-/// How long to wait for a pass to end, in steps of 5 ms.
-const MAX_PASS_STEPS: u32 = 6_000;
 /// How often the test writes on at the end, until everything old was compacted.
 const MAX_LAST_ROUNDS: u32 = 40;
 const POLL_STEP: Duration = Duration::from_millis(200);
@@ -77,7 +74,8 @@ struct World {
 
 #[test]
 fn compaction_under_kill_9_keeps_the_last_value_of_each_key() {
-    let (rounds, seed) = (rounds(2, 4), seed(61));
+    let rounds: u64 = rounds(2, 50);
+    let seed = seed(61);
     let mut world = World::new(seed);
     let mut broker = world.start();
     // At 0.01 nearly every closed segment makes the log due; a tombstone goes with the second pass that meets it.
@@ -129,7 +127,7 @@ impl World {
     fn new(seed: u64) -> Self {
         Self {
             dir: tempfile::tempdir().unwrap(),
-            listen: format!("127.0.0.1:{}", free_port()),
+            listen: free_address().to_string(),
             random: SeededRandom::new(seed),
             seed,
             round: 0,
@@ -163,14 +161,12 @@ impl World {
 
     /// Waits until a pass over the log has ended behind `before`; returns where.
     fn wait_for_pass(&self, before: i64, broker: &Broker) -> i64 {
-        for _ in 0..MAX_PASS_STEPS {
-            let cleaned = self.cleaned();
-            if cleaned > before {
-                return cleaned;
+        eventually(|| match self.cleaned() {
+            cleaned if cleaned > before => Ok(cleaned),
+            _ => {
+                Err(format!("{}: nothing is compacted after offset {before}\n{}", self.story(), broker.log()))
             }
-            std::thread::sleep(Duration::from_millis(5));
-        }
-        panic!("{}: nothing is compacted behind {before}\n{}", self.story(), broker.log());
+        })
     }
 
     /// The records of a round; the last ones retire keys.

@@ -1,17 +1,16 @@
 //! Tests `tidemill connect` and `tidemill connector`: worker startup and shutdown, and the connector
 //! lifecycle.
 
-use std::io::{BufRead, BufReader};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 
-use rustix::process::{Pid, Signal, kill_process};
+use tidemill_testkit::{Process, Signal, wait_for};
 
 use crate::process::{Broker, TIDEMILL};
 
 /// A worker of a test's own, whose connectors may use the files of a folder.
 pub(crate) struct Worker {
-    process: Child,
+    process: Process,
     pub(crate) url: String,
 }
 
@@ -24,11 +23,8 @@ impl Worker {
         let mut command = Command::new(TIDEMILL);
         command.args(["connect", "--listen", "127.0.0.1:0", "--bootstrap-server", broker.address()]);
         command.arg("--files").arg(files).args(arguments).env_remove("RUST_LOG");
-        let mut process = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
-        let mut line = String::new();
-        BufReader::new(process.stdout.take().unwrap()).read_line(&mut line).unwrap();
-        let address = line.trim().strip_prefix("READY connect=").unwrap_or_else(|| panic!("{line:?}"));
-        Self { url: format!("http://{address}"), process }
+        let process = Process::start(&mut command, &files.join("worker.log"));
+        Self { url: format!("http://{}", process.address("connect")), process }
     }
 
     /// Runs `tidemill connector`; returns whether it succeeded, and what it said.
@@ -41,21 +37,12 @@ impl Worker {
     }
 }
 
-impl Drop for Worker {
-    fn drop(&mut self) {
-        drop(self.process.kill());
-        drop(self.process.wait());
-    }
-}
-
 #[test]
 fn a_worker_prints_its_address_and_stops_on_sigterm() {
     let (broker, files) = (Broker::start(), tempfile::tempdir().unwrap());
     let mut worker = Worker::start(&broker, files.path());
     assert_eq!(worker.connector(&["list", "-o", "json"]), (true, "[]\n".to_owned()));
-    let process = Pid::from_raw(i32::try_from(worker.process.id()).unwrap()).unwrap();
-    kill_process(process, Signal::TERM).unwrap();
-    assert!(worker.process.wait().unwrap().success());
+    assert!(worker.process.stop(Signal::TERM).success());
 }
 
 #[test]
@@ -128,11 +115,8 @@ fn a_standalone_worker_runs_connectors_from_files_and_resumes_after_a_restart() 
     for (input, output) in [("one\n", "one\n"), ("one\ntwo\n", "one\ntwo\n")] {
         write("in.txt", input);
         let mut worker = Worker::start_with(&broker, files.path(), &arguments);
-        while !std::fs::read_to_string(path("out.txt")).is_ok_and(|text| text == output) {
-            std::thread::yield_now();
-        }
-        let process = Pid::from_raw(i32::try_from(worker.process.id()).unwrap()).unwrap();
-        kill_process(process, Signal::TERM).unwrap();
-        assert!(worker.process.wait().unwrap().success());
+        let copy = || std::fs::read_to_string(path("out.txt")).unwrap_or_default();
+        wait_for("the copy", copy, |text| text == output);
+        assert!(worker.process.stop(Signal::TERM).success());
     }
 }

@@ -7,20 +7,19 @@
 
 mod process;
 
-use std::process::Child;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use serde_json::json;
 use tidemill_client::{
     Consumer, ConsumerConfig, IsolationLevel, Producer, ProducerConfig, ProducerRecord, TopicPartition,
 };
 use tidemill_environment::{Random, SeededRandom};
+use tidemill_testkit::{ChildProgram, Process, Wire, free_address, rounds, seed};
 
-use super::process::{Broker, free_port};
-use super::rounds::{rounds, seed};
-use super::wire::Wire;
+use super::process::Broker;
 use super::wire::reading::read_settled;
 
 const INPUT: &str = "orders";
@@ -37,11 +36,13 @@ const MAX_STALLED_STEPS: u32 = 2_400;
 
 #[test]
 fn the_copy_equals_the_input_in_order_whatever_is_killed() {
-    let (records, seed) = (rounds(12, 1) * RECORDS_A_ROUND, seed(83));
+    let program = ChildProgram::new(process::run_copier);
+    let records = rounds::<u64>(12, 200) * RECORDS_A_ROUND;
+    let seed = seed(83);
     let each = records / u64::from(PARTITIONS.unsigned_abs());
     let mut random = SeededRandom::new(seed);
     let dir = tempfile::tempdir().unwrap();
-    let listen = format!("127.0.0.1:{}", free_port());
+    let listen = free_address().to_string();
     let mut broker = Broker::start_with(dir.path(), &listen, &[]);
     let mut wire = Wire::connect(&listen);
     wire.create_topic(INPUT, PARTITIONS, &[]);
@@ -49,8 +50,11 @@ fn the_copy_equals_the_input_in_order_whatever_is_killed() {
     fill(&listen, each);
     let readers: Vec<Reader> =
         (0..PARTITIONS).map(|partition| Reader::start(&listen, partition, each)).collect();
-    let mut copiers: Vec<Child> =
-        (0..PARTITIONS).map(|partition| process::start(&listen, partition, each)).collect();
+    let start_copier = |partition: i32| {
+        let arguments = json!({ "bootstrap": listen, "partition": partition, "records": each });
+        Process::spawn(&mut program.command(&arguments), &dir.path().join("copiers.log"))
+    };
+    let mut copiers: Vec<Process> = (0..PARTITIONS).map(start_copier).collect();
     let seen = || readers.iter().map(|reader| reader.seen.load(Ordering::SeqCst)).sum::<u64>();
     let (mut next_kill, mut copier_kills, mut broker_kills) = (KILL_EVERY / 4, 0, 0);
     let (mut last, mut stalled) = (0, 0);
@@ -64,9 +68,8 @@ fn the_copy_equals_the_input_in_order_whatever_is_killed() {
             } else {
                 let partition = i32::try_from(random.below(u64::from(PARTITIONS.unsigned_abs()))).unwrap();
                 let copier = &mut copiers[usize::try_from(partition).unwrap()];
-                copier.kill().unwrap();
-                copier.wait().unwrap();
-                *copier = process::start(&listen, partition, each);
+                copier.kill();
+                *copier = start_copier(partition);
                 copier_kills += 1;
             }
         }
@@ -74,12 +77,13 @@ fn the_copy_equals_the_input_in_order_whatever_is_killed() {
         last = seen();
         assert!(
             stalled < MAX_STALLED_STEPS,
-            "seed {seed}: stands still at {last} of {records}:\n{}",
-            broker.log()
+            "seed {seed}: stands still at {last} of {records}:\n{}\n{}",
+            broker.log(),
+            copiers[0].log()
         );
         std::thread::sleep(Duration::from_millis(50));
     }
-    copiers.iter_mut().for_each(|copier| assert!(copier.wait().unwrap().success(), "a copier failed"));
+    copiers.iter_mut().for_each(|copier| assert!(copier.wait().success(), "{}", copier.log()));
     readers.into_iter().for_each(Reader::finish);
     verify(&listen, each, seed);
     assert!(broker_kills >= records / 20_000, "seed {seed}: the broker was killed {broker_kills} times");

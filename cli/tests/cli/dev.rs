@@ -1,17 +1,18 @@
 //! Tests `tidemill dev`: sample data, restarts, and errors for a locked directory or a port in use.
 
-use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 
-use rustix::process::{Pid, Signal, kill_process};
+use tempfile::NamedTempFile;
+use tidemill_testkit::{Process, Signal};
 
 use super::process::{TIDEMILL, run, tidemill};
 
 /// A `tidemill dev` process with its data in a folder. Dropping it kills it.
 pub(crate) struct Dev {
-    process: Child,
+    process: Process,
+    _log: NamedTempFile,
     pub(crate) kafka: String,
     pub(crate) connect: String,
     pub(crate) sql: String,
@@ -29,17 +30,12 @@ impl Dev {
         for option in ["--kafka-listen", "--connect-listen", "--sql-listen"] {
             command.args([option, "127.0.0.1:0"]);
         }
-        let mut process = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
-        let mut line = String::new();
-        BufReader::new(process.stdout.take().unwrap()).read_line(&mut line).unwrap();
-        let addresses: Option<Vec<&str>> = line
-            .split_whitespace()
-            .zip(["READY", "kafka=", "connect=", "sql="])
-            .map(|(word, role)| word.strip_prefix(role))
-            .collect();
-        let Some([_, kafka, connect, sql]) = addresses.as_deref() else { panic!("{line:?}") };
-        let [kafka, connect, sql] = [kafka, connect, sql].map(|address| (*address).to_owned());
-        Self { process, kafka, connect, sql }
+        let log = NamedTempFile::new().unwrap();
+        let process = Process::start(&mut command, log.path());
+        let roles: Vec<&str> = process.roles().take(3).collect();
+        assert_eq!(roles, ["kafka", "connect", "sql"]);
+        let address = |role: &str| process.address(role).to_owned();
+        Self { kafka: address("kafka"), connect: address("connect"), sql: address("sql"), process, _log: log }
     }
 
     /// Executes a script on the SQL server and returns its output as JSON lines.
@@ -55,15 +51,7 @@ impl Dev {
     }
 
     pub(crate) fn stop(mut self) {
-        kill_process(Pid::from_child(&self.process), Signal::TERM).unwrap();
-        assert!(self.process.wait().unwrap().success());
-    }
-}
-
-impl Drop for Dev {
-    fn drop(&mut self) {
-        drop(self.process.kill());
-        drop(self.process.wait());
+        assert!(self.process.stop(Signal::TERM).success(), "{}", self.process.log());
     }
 }
 

@@ -1,6 +1,8 @@
 //! `tidemill health` and its exit codes.
 
-use super::process::{Broker, free_port, run, tidemill};
+use tidemill_testkit::free_address;
+
+use super::process::{Broker, run, tidemill};
 
 #[test]
 fn a_running_broker_is_healthy_and_a_missing_one_exits_with_10() {
@@ -10,6 +12,6 @@ fn a_running_broker_is_healthy_and_a_missing_one_exits_with_10() {
     assert_eq!(rows[0]["healthy"], true);
     assert_eq!(rows[0]["brokers"], 1);
     assert_eq!(rows[0]["leaderless_partitions"], 0);
-    let address = format!("127.0.0.1:{}", free_port());
+    let address = free_address().to_string();
     run(&mut tidemill(&["health", "-b", &address]), b"").failed(10, &["unhealthy", &address]);
 }

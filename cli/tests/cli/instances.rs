@@ -8,19 +8,18 @@ mod process;
 
 use std::collections::HashMap;
 use std::path::Path;
-use std::process::Child;
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process};
+use serde_json::json;
 use tidemill_client::{
     BlockingConsumer, Consumer, ConsumerConfig, IsolationLevel, Producer, ProducerConfig, ProducerRecord,
     TopicPartition,
 };
 use tidemill_environment::{Clock, Random, SeededRandom, SystemClock};
 use tidemill_streams::ApplicationState;
+use tidemill_testkit::{ChildProgram, Process, Signal, TIMEOUT, eventually, free_address, rounds, seed};
 
-use super::process::{Broker, free_port};
-use super::rounds::{rounds, seed};
+use super::process::Broker;
 
 const INPUT: &str = "visits";
 const OUTPUT: &str = "visit-counts";
@@ -30,23 +29,27 @@ const RECORDS_A_ROUND: u64 = 1_000;
 const MAX_KEYS: u64 = 20_000;
 /// How long an instance is paused: others have its tasks by then.
 const PAUSE: Duration = Duration::from_secs(3);
-const PATIENCE: Duration = Duration::from_secs(120);
 /// A session may be as short as the tests want it.
 const SHORT_SESSIONS: [&str; 2] = ["-X", "group.min.session.timeout.ms=500"];
 
 #[test]
 fn every_record_counts_once_whoever_is_killed() {
-    let (rounds, seed) = (rounds(6, 1), seed(97));
+    let program = ChildProgram::new(process::run_instance);
+    let rounds: u64 = rounds(6, 200);
+    let seed = seed(97);
     let mut random = SeededRandom::new(seed);
     let dir = tempfile::tempdir().unwrap();
-    let listen = format!("127.0.0.1:{}", free_port());
+    let listen = free_address().to_string();
     let start_broker = || Broker::start_with(dir.path(), &listen, &SHORT_SESSIONS);
     let mut broker = start_broker();
     let partitions = PARTITIONS.to_string();
     broker.run(&["topic", "create", INPUT, OUTPUT, "-p", &partitions]).succeeded();
     let folder = |number: usize| dir.path().join(format!("instance-{number}"));
-    let mut instances: Vec<Child> =
-        (0..INSTANCES).map(|number| process::start(&listen, &folder(number))).collect();
+    let start_instance = |number: usize| {
+        let arguments = json!({ "bootstrap": listen, "state_dir": folder(number) });
+        Process::spawn(&mut program.command(&arguments), &dir.path().join("instances.log"))
+    };
+    let mut instances: Vec<Process> = (0..INSTANCES).map(start_instance).collect();
     let (mut counted, mut sent) = (Counted::read(&listen), HashMap::new());
     let keys = (rounds * RECORDS_A_ROUND / 10).min(MAX_KEYS);
     let (mut kills, mut pauses, mut broker_kills) = (0, 0, 0);
@@ -61,16 +64,14 @@ fn every_record_counts_once_whoever_is_killed() {
             }
             5 => {
                 // A zombie: it wakes up when others have had its tasks for a while.
-                let instance = Pid::from_child(&instances[number]);
-                kill_process(instance, Signal::STOP).unwrap();
+                instances[number].signal(Signal::STOP);
                 counted.follow(PAUSE, seed);
-                kill_process(instance, Signal::CONT).unwrap();
+                instances[number].signal(Signal::CONT);
                 pauses += 1;
             }
             _ => {
-                instances[number].kill().unwrap();
-                instances[number].wait().unwrap();
-                instances[number] = process::start(&listen, &folder(number));
+                instances[number].kill();
+                instances[number] = start_instance(number);
                 kills += 1;
             }
         }
@@ -78,23 +79,16 @@ fn every_record_counts_once_whoever_is_killed() {
         counted.follow(Duration::from_millis(random.below(1_500)), seed);
     }
     let total: u64 = sent.values().sum();
-    let clock = SystemClock::new();
-    let deadline = clock.now().monotonic + PATIENCE;
-    while counted.total < total {
+    eventually(|| {
         counted.follow(Duration::from_millis(200), seed);
-        let left = total - counted.total;
-        assert!(
-            clock.now().monotonic < deadline,
-            "seed {seed}: {left} of {total} are missing\n{}",
-            broker.log()
-        );
-    }
+        match total.saturating_sub(counted.total) {
+            0 => Ok(()),
+            missing => Err(format!("seed {seed}: {missing} of {total} are missing\n{}", broker.log())),
+        }
+    });
     counted.follow(Duration::from_millis(500), seed);
     assert!(counted.last == sent, "seed {seed}: the counts are not those of the input");
-    for mut instance in instances {
-        instance.kill().unwrap();
-        instance.wait().unwrap();
-    }
+    instances.iter_mut().for_each(Process::kill);
     check_stores(&listen, &folder(0), &sent, seed);
     println!(
         "instances: {total} records of {} keys, {kills} processes and {broker_kills} brokers killed, {pauses} paused: every count \
@@ -158,18 +152,16 @@ impl Counted {
 /// Starts the application here, on the folder of one that was killed, and compares its store.
 fn check_stores(bootstrap: &str, folder: &Path, sent: &HashMap<String, u64>, seed: u64) {
     let application = process::application(bootstrap, folder);
-    let clock = SystemClock::new();
-    let deadline = clock.now().monotonic + PATIENCE;
-    loop {
+    eventually(|| {
         // The killed ones keep their tasks until their sessions end.
         let store = application.key_value_store::<String, i64>("counts").unwrap();
         let rows = store.all(usize::MAX).unwrap_or_default().into_iter();
         let found: HashMap<String, u64> = rows.map(|row| (row.key, row.value.try_into().unwrap())).collect();
         if found == *sent {
-            break;
+            Ok(())
+        } else {
+            Err(format!("seed {seed}: {} of {} keys", found.len(), sent.len()))
         }
-        assert!(clock.now().monotonic < deadline, "seed {seed}: {} of {} keys", found.len(), sent.len());
-        std::thread::yield_now();
-    }
-    assert_eq!(application.close(PATIENCE), ApplicationState::Stopped);
+    });
+    assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
 }

@@ -12,8 +12,9 @@ use std::time::Duration;
 
 use tidemill_client::{Admin, AdminConfig, Consumer, ConsumerConfig, NewTopic, OffsetSpec, TopicPartition};
 use tidemill_environment::{Random, SeededRandom};
+use tidemill_testkit::{free_address, setting};
 
-use super::process::{Broker, free_port};
+use super::process::Broker;
 use checker::{Placed, Stamp};
 use producers::Producers;
 
@@ -29,9 +30,9 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[test]
 fn acknowledged_records_survive_kill_9_once_and_in_order() {
-    let rounds = std::env::var("ROUNDS").map_or(DEFAULT_ROUNDS, |rounds| rounds.parse().unwrap());
+    let rounds = setting("ROUNDS", DEFAULT_ROUNDS);
     let dir = tempfile::tempdir().unwrap();
-    let listen = format!("127.0.0.1:{}", free_port());
+    let listen = free_address().to_string();
     let mut random = SeededRandom::new(SEED);
     let mut broker = Broker::start_with(dir.path(), &listen, &[]);
     create_topic(&listen);

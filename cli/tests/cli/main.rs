@@ -15,7 +15,7 @@
 //! * `instances`: a Streams application is exactly-once while its instances and the broker are killed;
 //! * `sql_kills`: so are persistent queries while SQL servers are killed;
 //! * `transactions`, `copier`, `workload`: transactions under delayed requests, zombies and kills;
-//! * `rounds`, `wire`: scaling of the fault tests, and raw protocol requests.
+//! * `wire`: raw requests of transactional producers and consumers.
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
 
@@ -36,7 +36,6 @@ mod process;
 mod readme;
 mod records;
 mod released;
-mod rounds;
 mod serving;
 mod sql_kills;
 mod sql_shell;

@@ -1,18 +1,11 @@
 //! Test helpers that start a broker process and run commands against it.
 
-use std::io::{BufRead, BufReader};
-use std::net::TcpListener;
-use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStdout, Command, ExitStatus, Stdio};
-use std::sync::mpsc::sync_channel;
-use std::thread::JoinHandle;
-use std::time::Duration;
+use std::path::Path;
+use std::process::{Command, ExitStatus, Stdio};
 
-use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
+use tidemill_testkit::{Process, Signal};
 
-/// How long a broker may take to say READY, on a machine that is busy compiling.
-const READY_LIMIT: Duration = Duration::from_secs(60);
 /// Seconds after which a command that hangs is ended, with exit code 124.
 const COMMAND_LIMIT_SECONDS: &str = "180";
 
@@ -75,19 +68,10 @@ pub(crate) fn tidemill(arguments: &[&str]) -> Command {
     command
 }
 
-/// A port of 127.0.0.1 that was free a moment ago.
-pub(crate) fn free_port() -> u16 {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
-}
-
 /// A `tidemill broker` process. Dropping it kills it.
 #[derive(Debug)]
 pub(crate) struct Broker {
-    child: Child,
-    address: String,
-    log: PathBuf,
-    /// The broker's end of stdout stays open as long as it runs.
-    _stdout: JoinHandle<BufReader<ChildStdout>>,
+    process: Process,
     /// Present if the data goes with the broker.
     _dir: Option<TempDir>,
 }
@@ -108,7 +92,6 @@ impl Broker {
 
     /// As [`Self::start_with`], with these variables in its environment.
     pub(crate) fn start_in(dir: &Path, listen: &str, more: &[&str], environment: &[(&str, &str)]) -> Self {
-        let log = dir.join("broker.log");
         let mut command = Command::new(TIDEMILL);
         command.args([
             "broker",
@@ -119,33 +102,17 @@ impl Broker {
             "--data-dir",
         ]);
         command.arg(dir.join("data")).args(more).env_remove("RUST_LOG").envs(environment.iter().copied());
-        let stderr = std::fs::OpenOptions::new().create(true).append(true).open(&log).unwrap();
-        let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(stderr).spawn().unwrap();
-        let mut stdout = BufReader::new(child.stdout.take().unwrap());
-        let (line_sender, lines) = sync_channel(1);
-        let stdout = std::thread::spawn(move || {
-            let mut line = String::new();
-            // At the end of the stream the line stays empty, which is reported below.
-            drop(stdout.read_line(&mut line));
-            drop(line_sender.send(line));
-            stdout
-        });
-        let line = lines.recv_timeout(READY_LIMIT).unwrap_or_default();
-        let Some(address) = line.strip_prefix("READY kafka=").map(|address| address.trim().to_owned()) else {
-            drop(child.kill());
-            panic!("the broker said {line:?} in place of READY:\n{}", std::fs::read_to_string(&log).unwrap());
-        };
-        Self { child, address, log, _stdout: stdout, _dir: None }
+        Self { process: Process::start(&mut command, &dir.join("broker.log")), _dir: None }
     }
 
     /// `HOST:PORT`.
     pub(crate) fn address(&self) -> &str {
-        &self.address
+        self.process.address("kafka")
     }
 
     /// What it wrote to stderr so far.
     pub(crate) fn log(&self) -> String {
-        std::fs::read_to_string(&self.log).unwrap()
+        self.process.log()
     }
 
     /// Runs a command against this broker.
@@ -155,7 +122,7 @@ impl Broker {
 
     /// Runs a command with `stdin` against this broker.
     pub(crate) fn run_with_input(&self, arguments: &[&str], stdin: &[u8]) -> Outcome {
-        run(tidemill(arguments).env("TIDEMILL_BOOTSTRAP_SERVER", &self.address), stdin)
+        run(tidemill(arguments).env("TIDEMILL_BOOTSTRAP_SERVER", self.address()), stdin)
     }
 
     /// Runs a command that must succeed and returns the JSON lines it prints.
@@ -164,24 +131,13 @@ impl Broker {
         text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
     }
 
-    /// Ends it without a warning.
+    /// Sends SIGKILL and waits until the broker exits.
     pub(crate) fn kill(mut self) {
-        self.child.kill().unwrap();
-        self.child.wait().unwrap();
+        self.process.kill();
     }
 
-    /// Asks it to stop and waits until it has.
+    /// Sends a signal and waits until the broker exits.
     pub(crate) fn stop(mut self, signal: Signal) -> ExitStatus {
-        let pid = Pid::from_child(&self.child);
-        kill_process(pid, signal).unwrap();
-        self.child.wait().unwrap()
-    }
-}
-
-impl Drop for Broker {
-    fn drop(&mut self) {
-        // Both fail only if it has ended already.
-        drop(self.child.kill());
-        drop(self.child.wait());
+        self.process.stop(signal)
     }
 }

@@ -6,9 +6,10 @@ mod guides;
 mod page;
 mod session;
 
-use std::io::{BufRead, BufReader};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
+
+use tidemill_testkit::Process;
 
 use super::connect::Worker;
 use super::dev::Dev;
@@ -33,17 +34,14 @@ fn commands(page: &str) -> Vec<String> {
 }
 
 /// The Postgres server of the README example, with one table and one row. It stops when its stdin closes.
-struct Shop(Child);
+struct Shop(Process);
 
 impl Shop {
     /// Starts the server and writes the README's `shop.json` with the server's port.
     fn open(dir: &Path) -> Self {
         let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/postgres");
-        let mut server = Command::new(script);
-        let mut server = server.arg("serve").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-        let mut line = String::new();
-        BufReader::new(server.stdout.take().unwrap()).read_line(&mut line).unwrap();
-        let port = line.trim().rsplit(':').next().unwrap();
+        let server = Process::start(Command::new(script).arg("serve"), &dir.join("postgres.log"));
+        let port = server.address("postgres").rsplit(':').next().unwrap();
         std::fs::write(dir.join("shop.json"), blocks("README.md", "json").replace("5432", port)).unwrap();
         let sql = "CREATE TABLE orders (id int PRIMARY KEY, item text); INSERT INTO orders VALUES (1, 'tea')";
         let mut psql = Command::new("psql");
@@ -55,8 +53,7 @@ impl Shop {
 
 impl Drop for Shop {
     fn drop(&mut self) {
-        drop(self.0.stdin.take());
-        drop(self.0.wait());
+        self.0.close_stdin_and_wait();
     }
 }
 

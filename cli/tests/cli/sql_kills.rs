@@ -12,11 +12,11 @@ mod server;
 use std::time::Duration;
 
 use tidemill_client::{Producer, ProducerConfig, ProducerRecord};
-use tidemill_environment::{Clock, Random, SeededRandom, SystemClock};
+use tidemill_environment::{Random, SeededRandom};
 use tidemill_examples::flights::Flight;
+use tidemill_testkit::{eventually_within, rounds, seed};
 
 use super::process::Broker;
-use super::rounds::{rounds, seed};
 use outputs::Outputs;
 use server::Server;
 
@@ -24,7 +24,7 @@ const INPUT: &str = "flights";
 const PARTITIONS: i32 = 4;
 /// A server is killed at the latest so long after flights were sent.
 const MAX_WORK_MS: u64 = 2_000;
-const PATIENCE: Duration = Duration::from_secs(180);
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(180);
 /// Sessions may be short, and flights of 2013 are not too old to be kept.
 const BROKER: [&str; 4] =
     ["-X", "group.min.session.timeout.ms=500", "-X", "log.retention.check.interval.ms=86400000"];
@@ -48,12 +48,12 @@ const STATEMENTS: &str = "
 
 #[test]
 fn queries_are_exact_whenever_their_server_is_killed() {
-    kill_servers(1, rounds(4, 1), seed(131));
+    kill_servers(1, rounds(4, 200), seed(131));
 }
 
 #[test]
 fn two_servers_of_a_service_survive_the_death_of_either() {
-    kill_servers(2, rounds(4, 2), seed(137));
+    kill_servers(2, rounds(4, 100), seed(137));
 }
 
 fn kill_servers(count: usize, rounds: u64, seed: u64) {
@@ -73,18 +73,17 @@ fn kill_servers(count: usize, rounds: u64, seed: u64) {
         produce(broker.address(), part);
         outputs.follow(Duration::from_millis(random.below(MAX_WORK_MS)));
         let number = usize::try_from(random.below(count as u64)).unwrap();
-        servers[number].kill();
+        servers[number].process.kill();
         servers[number] = start(number);
         kills += 1;
     }
     let expected = batch::outputs(&lines);
-    let clock = SystemClock::new();
-    let deadline = clock.now().monotonic + PATIENCE;
-    while let Some(difference) = outputs.difference(&expected) {
-        let logs = || servers.iter().map(Server::log).collect::<String>();
-        assert!(clock.now().monotonic < deadline, "seed {seed}: {difference}\n{}", logs());
+    eventually_within(RECOVERY_TIMEOUT, || {
         outputs.follow(Duration::from_millis(200));
-    }
+        let Some(difference) = outputs.difference(&expected) else { return Ok(()) };
+        let logs: String = servers.iter().map(|server| server.process.log()).collect();
+        Err(format!("seed {seed}: {difference}\n{logs}"))
+    });
     // Nothing comes twice.
     outputs.follow(Duration::from_secs(1));
     assert_eq!(outputs.difference(&expected), None, "seed {seed}");

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use serde_json::Value;
+use tidemill_testkit::free_address;
 
 use super::process::{Broker, Outcome, run, tidemill};
 
@@ -109,7 +110,7 @@ fn a_shell_on_another_cluster_has_a_server_but_no_broker_of_its_own() {
 #[test]
 fn a_server_that_is_not_there_is_named() {
     let folder = tempfile::tempdir().unwrap();
-    let address = format!("127.0.0.1:{}", super::process::free_port());
+    let address = free_address().to_string();
     shell(folder.path(), &["--server", &address, "-e", "SHOW STREAMS;"], "")
         .failed(1, &["cannot connect to a SQL server at http://127.0.0.1", "hint: `tidemill dev`"]);
 }

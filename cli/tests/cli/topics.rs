@@ -1,5 +1,7 @@
 //! `tidemill topic` against a running broker.
 
+use tidemill_testkit::free_address;
+
 use super::process::{Broker, run, tidemill};
 
 #[test]
@@ -86,7 +88,7 @@ fn topic_errors_include_the_name_and_a_hint() {
 
 #[test]
 fn without_a_broker_every_command_says_how_to_start_one() {
-    let address = format!("127.0.0.1:{}", super::process::free_port());
+    let address = free_address().to_string();
     for arguments in
         [&["topic", "list"][..], &["produce", "t", "--value", "v"], &["consume", "t"], &["group", "list"]]
     {

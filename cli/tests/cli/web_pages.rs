@@ -4,8 +4,10 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
+use tidemill_testkit::free_address;
+
 use super::dev::Dev;
-use super::process::{Broker, free_port};
+use super::process::Broker;
 
 /// Sends a request without a body and returns the whole response.
 fn send(address: &str, request: &str, headers: &str) -> String {
@@ -24,7 +26,7 @@ fn foreign_origins_and_host_names_are_rejected_unless_they_are_listed() {
         folder.path(),
         &["--allowed-origins", "http://ui.test", "--allowed-hosts", "box.test"],
     );
-    let metrics = format!("127.0.0.1:{}", free_port());
+    let metrics = free_address().to_string();
     let listener = format!("http.listener={metrics}");
     let lists =
         ["-X", "access.control.allow.origin=http://ui.test", "-X", "tidemill.http.allowed.hosts=box.test"];

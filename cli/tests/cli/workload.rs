@@ -20,9 +20,9 @@ use parking_lot::Mutex;
 use tidemill_client::{Admin, AdminConfig, NewTopic, OffsetSpec, TopicPartition};
 use tidemill_environment::{Clock, Random, SeededRandom, SystemClock};
 use tidemill_history::{Event, EventKind, Function, Options, Recorder, Watermarks, check, parse};
+use tidemill_testkit::{free_address, rounds, seed};
 
-use super::process::{Broker, free_port};
-use super::rounds::{rounds, seed};
+use super::process::Broker;
 
 const TOPIC: &str = "ledger";
 const PARTITIONS: i32 = 3;
@@ -101,10 +101,11 @@ fn partitions() -> Vec<TopicPartition> {
 
 #[test]
 fn histories_of_transactions_polls_and_kills_hold_what_is_promised() {
-    let (rounds, seed) = (rounds(3, 5), seed(71));
+    let rounds: u64 = rounds(3, 40);
+    let seed = seed(71);
     let mut random = SeededRandom::new(seed);
     let dir = tempfile::tempdir().unwrap();
-    let listen = format!("127.0.0.1:{}", free_port());
+    let listen = free_address().to_string();
     let mut broker = Broker::start_with(dir.path(), &listen, &BROKER);
     let admin = Admin::connect(AdminConfig::new(&listen)).unwrap().blocking();
     let created = admin.create_topics(vec![NewTopic::new(TOPIC, PARTITIONS)]).unwrap();

@@ -5,17 +5,14 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
-use tempfile::TempDir;
-use tidemill_broker::{Broker, BrokerConfig};
 use tidemill_connect::Worker;
 use tidemill_connect_api::{
     BoxFuture, Config, ConfigKey, Connector, ConnectorError, SourceBatch, SourceTask, StoredOffsets, Task,
     TaskContext,
 };
-use ureq::Agent;
+use tidemill_testkit::{HttpClient, TestBroker, eventually, rounds};
 
-use crate::rounds::rounds;
-use crate::worker::{ask, config_in_group, eventually};
+use crate::worker::config_in_group;
 
 /// Maps each task to the worker that runs it. The test fails if two workers run the same task.
 #[derive(Clone, Default)]
@@ -85,19 +82,15 @@ impl Drop for PresentTask {
 }
 
 struct Workers {
-    agent: Agent,
     runs: Runs,
     workers: BTreeMap<usize, Worker>,
-    broker: Broker,
-    _dir: TempDir,
+    broker: TestBroker,
 }
 
 impl Workers {
     fn start(count: usize) -> Self {
-        let dir = tempfile::tempdir().unwrap();
-        let broker = Broker::start(BrokerConfig::for_tests(&dir.path().join("broker"))).unwrap();
-        let agent = Agent::config_builder().http_status_as_error(false).build().into();
-        let mut workers = Self { agent, runs: Runs::default(), workers: BTreeMap::new(), broker, _dir: dir };
+        let mut workers =
+            Self { runs: Runs::default(), workers: BTreeMap::new(), broker: TestBroker::start() };
         (0..count).for_each(|number| workers.add(number));
         workers
     }
@@ -109,8 +102,8 @@ impl Workers {
     }
 
     fn ask(&self, worker: usize, method: &str, path: &str, body: Option<&Json>) -> (u16, Json) {
-        let (status, text) = ask(&self.agent, self.workers[&worker].address(), method, path, body);
-        (status, serde_json::from_str(&text).unwrap_or(Json::Null))
+        let response = HttpClient::new(self.workers[&worker].address()).send_json(method, path, body);
+        (response.status, response.json())
     }
 
     /// Retries a request until the group has a leader to handle it.
@@ -142,7 +135,8 @@ fn config(tasks: usize) -> Json {
 fn the_tasks_of_a_killed_worker_move_and_none_ever_runs_twice() {
     let mut workers = Workers::start(3);
     assert_eq!(workers.change(0, "PUT", "/connectors/a/config", Some(&config(7))).0, 201);
-    let (kills, mut moved) = (rounds(1, 10), 0);
+    let kills: usize = rounds(1, 10);
+    let mut moved = 0;
     for kill in 0..kills {
         let before = workers.wait_for_tasks(7);
         // Rotate through the workers, so that the leader is killed too.
@@ -180,7 +174,7 @@ fn log_levels_apply_cluster_wide_and_each_worker_reports_connector_metrics() {
             let (_, shown) = workers.ask(worker, "GET", path, None);
             if shown["level"] == "WARN" { Ok(()) } else { Err(shown.to_string()) }
         });
-        let (_, text) = ask(&workers.agent, workers.workers[&worker].address(), "GET", "/metrics", None);
+        let text = HttpClient::new(workers.workers[&worker].address()).get("/metrics").body;
         assert!(text.contains("tidemill_connector_Presence{connector=\"a\",task=\""), "{text}");
         assert!(text.contains("\nkafka_connect_worker_rebalance_completed_rebalances_total "), "{text}");
     }

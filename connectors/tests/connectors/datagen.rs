@@ -1,8 +1,9 @@
 //! The datagen source, which generates sample records.
 
 use serde_json::json;
+use tidemill_testkit::eventually;
 
-use crate::worker::{Connect, eventually};
+use crate::worker::Connect;
 
 #[test]
 fn a_seed_generates_the_same_records_across_a_restart() {

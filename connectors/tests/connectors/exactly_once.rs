@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use serde_json::json;
 use tidemill_client::{AutoOffsetReset, Consumer, ConsumerConfig, IsolationLevel, TopicPartition};
+use tidemill_testkit::eventually;
 
-use crate::worker::{Connect, eventually};
+use crate::worker::Connect;
 
 /// Reads the committed values of a single-partition topic, up to `last`.
 fn committed(connect: &Connect, topic: &str, last: &str) -> Vec<String> {
-    let mut config = ConsumerConfig::new(&connect.broker.address().to_string());
+    let mut config = ConsumerConfig::new(&connect.bootstrap());
     config.isolation_level = IsolationLevel::ReadCommitted;
     config.auto_offset_reset = AutoOffsetReset::Earliest;
     let consumer = Consumer::connect(config).unwrap().blocking();

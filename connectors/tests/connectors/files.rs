@@ -3,10 +3,11 @@
 
 use serde_json::{Value as Json, json};
 use tidemill_client::{Admin, AdminConfig, NewTopic};
+use tidemill_testkit::eventually;
 
 use crate::postgres_sink_errors::failure;
 use crate::topics::{Read, consume};
-use crate::worker::{Connect, eventually};
+use crate::worker::Connect;
 
 #[test]
 fn lines_are_copied_once_across_a_restart() {

@@ -17,7 +17,7 @@
 //! * `secrets`: config providers and secret redaction;
 //! * `cluster`: distributed mode;
 //! * `takeover`: internal topics written by Apache Kafka Connect;
-//! * `faults`: crashes of workers and servers; `rounds`: the scale of those tests;
+//! * `faults`: crashes of workers and servers;
 //! * `external`: the tests that need Elasticsearch, a JVM or conda.
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
@@ -51,7 +51,6 @@ mod postgres_source_snapshot;
 mod postgres_source_types;
 mod postgres_tls;
 mod requests;
-mod rounds;
 mod schemas;
 mod search_faults;
 mod secrets;

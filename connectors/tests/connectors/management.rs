@@ -1,9 +1,9 @@
 //! Tests the REST endpoints for active topics, offsets, task restarts, loggers and metrics.
 
 use serde_json::{Value as Json, json};
-use tidemill_client::{Admin, AdminConfig};
+use tidemill_testkit::{HttpResponse, eventually};
 
-use crate::worker::{Connect, eventually};
+use crate::worker::Connect;
 
 fn expect(connect: &Connect, path: &str, expected: &Json) {
     eventually(|| {
@@ -33,7 +33,7 @@ fn copy(connect: &Connect) {
 fn topics_are_created_as_configured_and_tracked_until_reset() {
     let connect = Connect::start();
     copy(&connect);
-    let admin = Admin::connect(AdminConfig::new(&connect.broker.address().to_string())).unwrap().blocking();
+    let admin = connect.broker.admin();
     let topic = tidemill_client::ConfigResource::topic("lines");
     let (_, described) = admin.describe_configs(&[topic]).unwrap().pop().unwrap();
     assert_eq!(described.unwrap().value("retention.ms"), Some("86400000"));
@@ -118,7 +118,7 @@ fn metrics_use_kafka_connect_names() {
         r#"kafka_connect_sink_task_sink_record_lag_max{connector="write",task="0"} 0"#.to_owned(),
         "kafka_connect_worker_task_count 2".to_owned(),
     ];
-    let (status, text) = connect.ask_for_text("GET", "/metrics", None);
+    let HttpResponse { status, body: text } = connect.http().get("/metrics");
     assert_eq!(status, 200);
     for line in expected {
         assert!(text.lines().any(|found| found.trim_end_matches(".0") == line), "{line} is not in\n{text}");

@@ -1,10 +1,11 @@
 //! The Postgres source feeds the Postgres sink, and the copy in a second database equals the table.
 
 use serde_json::{Value as Json, json};
+use tidemill_testkit::eventually;
 
 use crate::configs::with;
+use crate::postgres_server::PostgresServer;
 use crate::postgres_source::Source;
-use crate::worker::eventually;
 
 /// An expression for 12 kB of text that does not compress, so that Postgres stores it out of line.
 pub(crate) const LONG_TEXT: &str = "(SELECT string_agg(md5(n::text), '') FROM generate_series(1, 400) n)";
@@ -19,12 +20,17 @@ pub(crate) fn with_schemas(more: &Json) -> Json {
 }
 
 /// The databases `postgres` and `copy`, with both connectors between their tables `t`.
-struct Pipeline(Source);
+pub(crate) struct Pipeline(Source);
 
 impl Pipeline {
     /// Runs `schema` in both databases and `rows` in the source. Both connectors get the keys in `more`.
     fn start(schema: &str, rows: &str, more: &Json) -> Self {
-        let source = Source::start(&format!("{schema}; {rows}"));
+        Self::start_on(PostgresServer::start(), schema, rows, more)
+    }
+
+    /// Like [`Self::start`], on the given server.
+    pub(crate) fn start_on(server: PostgresServer, schema: &str, rows: &str, more: &Json) -> Self {
+        let source = Source::start_on(server, &format!("{schema}; {rows}"));
         source.server.query("CREATE DATABASE copy");
         source.server.psql_in("copy", schema).unwrap();
         source.create(&with_schemas(more));
@@ -54,7 +60,7 @@ impl Pipeline {
         });
     }
 
-    fn check(&self, sql: &str) {
+    pub(crate) fn check(&self, sql: &str) {
         self.check_columns(sql, "*");
     }
 }
@@ -109,17 +115,10 @@ fn unchanged_toast_values_survive_updates_and_key_changes() {
 }
 
 #[test]
-fn vectors_reach_the_copy_where_the_server_has_pgvector() {
-    // Without the extension, arrays of the same numbers take the same path through both connectors.
-    let has_pgvector = std::env::var("TIDEMILL_TEST_POSTGRES_VERSION").is_ok_and(|version| version == "18");
-    let (extension, dense, sparse) = if has_pgvector {
-        ("CREATE EXTENSION vector;", "vector(1536)", "sparsevec")
-    } else {
-        ("", "real[]", "text")
-    };
-    let schema = format!("{extension} CREATE TABLE t (id int PRIMARY KEY, n int, a {dense}, b {sparse})");
+fn long_real_arrays_reach_the_copy() {
+    let schema = "CREATE TABLE t (id int PRIMARY KEY, n int, a real[], b text)";
     let rows = "INSERT INTO t VALUES (1, 0, ARRAY(SELECT random()::real FROM generate_series(1, 1536)), '{1:1.5,3:2}/5')";
-    Pipeline::start(&schema, rows, &json!({})).check("UPDATE t SET n = 1");
+    Pipeline::start(schema, rows, &json!({})).check("UPDATE t SET n = 1");
 }
 
 #[test]

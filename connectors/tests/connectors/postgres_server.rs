@@ -3,20 +3,22 @@
 //! Postgres cannot run as root, so under root it runs as the user `postgres`, which Debian's package creates.
 //! `TIDEMILL_TEST_POSTGRES_VERSION` selects the version, as for `scripts/postgres`.
 
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::sync::LazyLock;
 
 use tempfile::TempDir;
+use tidemill_testkit::{Process, Signal, eventually, free_port};
 
-use crate::worker::eventually;
+static DEFAULT_INSTALLATION: LazyLock<Installation> = LazyLock::new(|| Installation::find(None));
+static PGVECTOR_INSTALLATION: LazyLock<Installation> = LazyLock::new(|| Installation::find(Some("18")));
 
 /// A running Postgres server. It stops on drop.
 pub(crate) struct PostgresServer {
+    installation: &'static Installation,
     dir: TempDir,
     port: u16,
-    process: Option<Child>,
+    process: Option<Process>,
     /// Extra `name=value` settings, applied at the next start.
     pub(crate) settings: Vec<String>,
 }
@@ -24,13 +26,18 @@ pub(crate) struct PostgresServer {
 impl PostgresServer {
     /// Creates an empty cluster and starts it.
     pub(crate) fn start() -> Self {
-        let dir = tempfile::tempdir().unwrap();
-        if is_root() {
-            succeed(Command::new("chown").arg("postgres").arg(dir.path()));
-        }
-        create_cluster(&dir.path().join("data"));
-        let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-        let mut server = Self { dir, port, process: None, settings: Vec::new() };
+        Self::start_from(&DEFAULT_INSTALLATION)
+    }
+
+    /// Starts Postgres 18 with pgvector, which `scripts/postgres` installs with conda on first use.
+    pub(crate) fn start_with_pgvector() -> Self {
+        Self::start_from(&PGVECTOR_INSTALLATION)
+    }
+
+    fn start_from(installation: &'static Installation) -> Self {
+        let dir = server_dir();
+        copy(&installation.empty_cluster, &dir.path().join("data"));
+        let mut server = Self { installation, dir, port: free_port(), process: None, settings: Vec::new() };
         server.restart();
         server
     }
@@ -47,21 +54,21 @@ impl PostgresServer {
             "shared_buffers=16MB".to_owned(),
             "max_connections=50".to_owned(),
         ];
-        let mut command = program("postgres");
+        let mut command = program(&self.installation.bindir.join("postgres"));
         command.arg("-D").arg(self.dir.path().join("data"));
         for setting in settings.iter().chain(&self.settings) {
             command.args(["-c", setting]);
         }
-        self.process = Some(command.stderr(Stdio::null()).spawn().unwrap());
-        eventually(|| self.psql("SELECT 1").map(drop));
+        let process = Process::spawn(&mut command, &self.dir.path().join("postgres.log"));
+        eventually(|| self.psql("SELECT 1").map_err(|error| format!("{error}\n{}", process.log())));
+        self.process = Some(process);
     }
 
     /// Stops the server in immediate mode, like a crash.
     pub(crate) fn stop(&mut self) {
         if let Some(mut process) = self.process.take() {
             // On SIGQUIT the server terminates its child processes; SIGKILL would orphan them.
-            succeed(Command::new("kill").args(["-QUIT", &process.id().to_string()]));
-            process.wait().unwrap();
+            process.stop(Signal::QUIT);
         }
     }
 
@@ -119,7 +126,8 @@ impl PostgresServer {
 
 /// Runs SQL on the server at `port`, which may be stopping or starting. Returns the rows or the error.
 pub(crate) fn psql(port: u16, database: &str, sql: &str) -> Result<String, String> {
-    let mut command = Command::new("psql");
+    // The `psql` in Debian's PATH is a Perl wrapper, which takes several times as much CPU time.
+    let mut command = Command::new(DEFAULT_INSTALLATION.bindir.join("psql"));
     command.args(["-X", "-q", "-A", "-t", "-v", "ON_ERROR_STOP=1", "-U", "postgres", "-h", "127.0.0.1"]);
     let output = command.args(["-p", &port.to_string(), "-d", database, "-c", sql]).output().unwrap();
     let text = |bytes: Vec<u8>| String::from_utf8(bytes).unwrap();
@@ -132,22 +140,53 @@ impl Drop for PostgresServer {
     }
 }
 
-/// Creates an empty cluster in `data`. Copying the first test's cluster takes a tenth of the time of `initdb`.
-fn create_cluster(data: &Path) {
-    let version = Command::new(folder().join("postgres")).arg("--version").output().unwrap().stdout;
-    let version: String = String::from_utf8(version).unwrap().matches(char::is_alphanumeric).collect();
-    let cache = Path::new(env!("CARGO_TARGET_TMPDIR"));
-    let template = cache.join(version);
-    let copy = |from: &Path, to: &Path| succeed(Command::new("cp").arg("--archive").args([from, to]));
-    if template.exists() {
-        return copy(&template, data);
+/// The programs of one Postgres version.
+struct Installation {
+    bindir: PathBuf,
+    /// Each server starts from a copy of this data directory, which takes a tenth of the time of `initdb`.
+    empty_cluster: PathBuf,
+}
+
+impl Installation {
+    /// Finds a major version, or the default version.
+    fn find(version: Option<&str>) -> Self {
+        let mut script = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/postgres"));
+        if let Some(version) = version {
+            script.env("TIDEMILL_TEST_POSTGRES_VERSION", version);
+        }
+        let bindir = PathBuf::from(succeed(script.arg("bindir")).trim_end());
+        let full_version = succeed(Command::new(bindir.join("postgres")).arg("--version"));
+        let name: String = full_version.matches(char::is_alphanumeric).collect();
+        let installation = Self { bindir, empty_cluster: Path::new(env!("CARGO_TARGET_TMPDIR")).join(name) };
+        if !installation.empty_cluster.exists() {
+            installation.create_empty_cluster();
+        }
+        installation
     }
-    let options = ["--no-sync", "--auth=trust", "--username=postgres", "--encoding=UTF8", "--locale=C"];
-    succeed(program("initdb").args(options).arg(data));
-    let staging = tempfile::tempdir_in(cache).unwrap();
-    copy(data, &staging.path().join("data"));
-    // The rename fails if a parallel test has stored its cluster first.
-    drop(std::fs::rename(staging.path().join("data"), template));
+
+    fn create_empty_cluster(&self) {
+        // `initdb` runs in a temporary directory, because the user `postgres` may not reach the target directory.
+        let dir = server_dir();
+        let options = ["--no-sync", "--auth=trust", "--username=postgres", "--encoding=UTF8", "--locale=C"];
+        succeed(program(&self.bindir.join("initdb")).args(options).arg(dir.path().join("data")));
+        let staging = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+        copy(&dir.path().join("data"), &staging.path().join("data"));
+        // The rename fails if another process has stored its cluster first.
+        drop(std::fs::rename(staging.path().join("data"), &self.empty_cluster));
+    }
+}
+
+/// Creates a temporary directory that belongs to the server's user.
+fn server_dir() -> TempDir {
+    let dir = tempfile::tempdir().unwrap();
+    if is_root() {
+        succeed(Command::new("chown").arg("postgres").arg(dir.path()));
+    }
+    dir
+}
+
+fn copy(from: &Path, to: &Path) {
+    succeed(Command::new("cp").arg("--archive").args([from, to]));
 }
 
 fn is_root() -> bool {
@@ -155,29 +194,19 @@ fn is_root() -> bool {
 }
 
 /// Returns a command for a Postgres program. The process exits when the thread that spawned it does.
-fn program(name: &str) -> Command {
+fn program(path: &Path) -> Command {
     let mut command = Command::new("setpriv");
     command.args(["--pdeathsig", "QUIT"]);
     if is_root() {
         command.args(["--reuid=postgres", "--regid=postgres", "--clear-groups"]);
     }
-    command.arg(folder().join(name)).current_dir("/").stdout(Stdio::null());
+    command.arg(path).current_dir("/");
     command
 }
 
-/// Returns the directory of the server's programs.
-fn folder() -> &'static Path {
-    static FOLDER: LazyLock<PathBuf> = LazyLock::new(|| {
-        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/postgres");
-        let output = Command::new(script).arg("bindir").output().unwrap();
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-        String::from_utf8(output.stdout).unwrap().trim_end().into()
-    });
-    &FOLDER
-}
-
-/// Runs a command that must not fail.
-pub(crate) fn succeed(command: &mut Command) {
-    let output = command.stdout(Stdio::null()).stderr(Stdio::piped()).output().unwrap();
+/// Runs a command that must not fail, and returns its stdout.
+pub(crate) fn succeed(command: &mut Command) -> String {
+    let output = command.output().unwrap();
     assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).unwrap()
 }

@@ -1,9 +1,10 @@
 //! The Postgres sink: insert modes, deletes, table creation and evolution, and Debezium change events.
 
 use serde_json::{Value as Json, json};
+use tidemill_testkit::eventually;
 
 use crate::postgres_server::PostgresServer;
-use crate::worker::{Connect, eventually};
+use crate::worker::Connect;
 
 /// Returns a typical configuration of Confluent's JDBC sink, merged with `more`.
 pub(crate) fn confluent(server: &PostgresServer, more: &Json) -> Json {

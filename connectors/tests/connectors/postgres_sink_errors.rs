@@ -1,10 +1,11 @@
 //! The Postgres sink: records that the database rejects, and invalid configurations.
 
 use serde_json::{Value as Json, json};
+use tidemill_testkit::eventually;
 
 use crate::postgres_server::PostgresServer;
 use crate::postgres_sink::{confluent, wait_for_rows};
-use crate::worker::{Connect, eventually};
+use crate::worker::Connect;
 
 #[test]
 fn records_that_cannot_be_written_go_to_the_dead_letter_queue_and_all_others_arrive_once() {

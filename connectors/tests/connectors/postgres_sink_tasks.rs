@@ -11,10 +11,11 @@ use tidemill_connect_api::{
     SinkTask, Task, TaskContext, TopicPartition, Value,
 };
 use tidemill_connectors::PostgresSink;
+use tidemill_testkit::eventually;
 
 use crate::postgres_server::PostgresServer;
 use crate::postgres_sink::{confluent, wait_for_rows};
-use crate::worker::{Connect, eventually};
+use crate::worker::Connect;
 
 const COUNT: &str = "SELECT count(*), count(DISTINCT n) FROM numbers";
 

@@ -6,9 +6,10 @@ use serde_json::{Value as Json, json};
 use tidemill_client::{
     AutoOffsetReset, BlockingConsumer, Consumer, ConsumerConfig, IsolationLevel, TopicPartition,
 };
+use tidemill_testkit::eventually;
 
 use crate::postgres_server::PostgresServer;
-use crate::worker::{Connect, eventually};
+use crate::worker::Connect;
 
 /// A Postgres server, a broker and a worker. The connector name and the topic prefix are both `db`.
 pub(crate) struct Source {
@@ -19,7 +20,11 @@ pub(crate) struct Source {
 impl Source {
     /// Starts a server with these tables, a broker and a worker.
     pub(crate) fn start(sql: &str) -> Self {
-        let server = PostgresServer::start();
+        Self::start_on(PostgresServer::start(), sql)
+    }
+
+    /// Like [`Self::start`], on the given server.
+    pub(crate) fn start_on(server: PostgresServer, sql: &str) -> Self {
         server.query(sql);
         Self { server, connect: Connect::start() }
     }

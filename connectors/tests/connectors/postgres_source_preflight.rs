@@ -1,9 +1,9 @@
 //! Validation and preview of the Postgres source against a live database, before the connector runs.
 
 use serde_json::{Value as Json, json};
+use tidemill_testkit::eventually;
 
 use crate::postgres_source::Source;
-use crate::worker::eventually;
 
 #[test]
 fn all_problems_are_reported_together_with_sql_fixes() {

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::{Value as Json, json};
+use tidemill_testkit::eventually;
 
 use crate::postgres_source::{Entry, Source};
-use crate::worker::eventually;
 
 /// Creates an `items` table and a signal table, and starts a connector without an initial snapshot.
 fn start(more: &Json) -> Source {

@@ -2,9 +2,9 @@
 //! lost.
 
 use serde_json::{Value as Json, json};
+use tidemill_testkit::eventually;
 
 use crate::postgres_source::Source;
-use crate::worker::eventually;
 
 const PEOPLE: &str = "CREATE TABLE people (id serial PRIMARY KEY, name text)";
 

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::json;
+use tidemill_testkit::eventually;
 
 use crate::postgres_source::{Entry, Source};
-use crate::worker::eventually;
 
 /// Applies change events to an in-memory copy of the table.
 pub(crate) fn fold(table: &mut BTreeMap<i64, String>, records: &[Entry]) {
@@ -51,7 +51,7 @@ fn snapshot_events_come_first_and_carry_snapshot_markers() {
         let labels = r#"connector="db",task="0",plugin="postgres",name="db""#;
         format!("\ndebezium_metrics_{name}{{{labels},context=\"{context}\"}} ")
     };
-    let (_, figures) = source.connect.ask_for_text("GET", "/metrics", None);
+    let figures = source.connect.http().get("/metrics").body;
     for expected in [figure("SnapshotCompleted", "snapshot"), figure("TotalNumberOfEventsSeen", "streaming")]
     {
         assert!(figures.contains(&expected), "{expected} is not in {figures}");

@@ -2,9 +2,10 @@
 
 use serde_json::{Value as Json, json};
 use tidemill_registry::{Registry, RegistryConfig};
+use tidemill_testkit::eventually;
 
 use crate::topics::consume;
-use crate::worker::{Connect, eventually};
+use crate::worker::Connect;
 
 const CONVERTERS: [&str; 3] = [
     "io.confluent.connect.avro.AvroConverter",

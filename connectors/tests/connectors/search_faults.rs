@@ -1,16 +1,15 @@
 //! The Elasticsearch sink against a mock that injects faults: no record is lost, and errors are reported.
 
-use std::net::TcpListener;
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 use tidemill_environment::{Random, SeededRandom};
+use tidemill_testkit::{eventually, free_address, rounds};
 
 use crate::configs::sink;
 use crate::faulty_search_server::{Behaviour, FaultySearchServer};
-use crate::rounds::rounds;
 use crate::topics::produce;
-use crate::worker::{Connect, eventually};
+use crate::worker::Connect;
 
 pub(crate) const SOUND: Behaviour =
     Behaviour { version: "8.13.0", authorization: None, has_faults: false, lateness: None };
@@ -18,7 +17,7 @@ const READ_TIMEOUT_MS: u64 = 300;
 
 /// Writes many changes of few documents to a server with faults, with a restart of the worker in between.
 fn change_documents(method: &str, lateness: Option<Duration>) {
-    let count = rounds(500, 40_000);
+    let count: usize = rounds(500, 40_000);
     let server = FaultySearchServer::start(Behaviour { has_faults: true, lateness, ..SOUND }, 7);
     let mut connect = Connect::start();
     let mut config = sink(&server.url(), "changes");
@@ -82,7 +81,7 @@ fn a_configuration_is_checked_against_the_live_server() {
         assert_eq!(status, 400, "{body}");
         body["message"].as_str().unwrap().to_owned()
     };
-    let unused = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let unused = free_address();
     let message = problem(&sink(&format!("http://{unused}"), "t"));
     assert!(
         message.contains(&format!("no response from http://{unused}: Connection refused"))

@@ -11,8 +11,9 @@ use tidemill_connect_api::{
     BoxFuture, ConfigKey, ConfigType, Connector, ConnectorError, SourceBatch, SourceTask, StoredOffsets,
     Task, TaskContext,
 };
+use tidemill_testkit::eventually;
 
-use crate::worker::{Connect, eventually};
+use crate::worker::Connect;
 
 const CANARY: &str = "canary-5f3a";
 
@@ -89,7 +90,7 @@ impl Log {
 
 /// Returns the contents of the worker's internal topics.
 fn stored(connect: &Connect) -> String {
-    let mut config = ConsumerConfig::new(&connect.broker.address().to_string());
+    let mut config = ConsumerConfig::new(&connect.bootstrap());
     config.auto_offset_reset = AutoOffsetReset::Earliest;
     config.group_id = Some("reader".to_owned());
     let consumer = Consumer::connect(config).unwrap().blocking();
@@ -136,7 +137,7 @@ fn secrets_reach_the_task_and_nobody_else() {
     failed(&connect, "literal");
     let config = json!({ "connector.class": "Talkative", "password": CANARY });
     let (_, validated) = connect.ask("PUT", "/connector-plugins/Talkative/config/validate", Some(&config));
-    let mut texts = vec![validated.to_string(), connect.ask_for_text("GET", "/metrics", None).1, log.text()];
+    let mut texts = vec![validated.to_string(), connect.http().get("/metrics").body, log.text()];
     for path in ["config", "status", "tasks", "offsets", "topics", ""] {
         for name in ["referring", "literal"] {
             texts.push(connect.get(format!("/connectors/{name}/{path}").trim_end_matches('/')).to_string());

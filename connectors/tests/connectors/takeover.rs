@@ -6,7 +6,7 @@ use tidemill_client::{Producer, ProducerConfig, ProducerRecord};
 use crate::worker::Connect;
 
 fn write(connect: &Connect, records: &[(&str, &str, Json)]) {
-    let producer = ProducerConfig::new(&connect.broker.address().to_string());
+    let producer = ProducerConfig::new(&connect.bootstrap());
     let producer = Producer::connect(producer).unwrap().blocking();
     for (topic, key, value) in records {
         let record = ProducerRecord::new(*topic).key((*key).to_owned()).value(value.to_string());

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 use tidemill_client::{Consumer, ConsumerConfig, Properties, TopicPartition};
+use tidemill_testkit::eventually;
 
-use crate::worker::{Connect, eventually};
+use crate::worker::Connect;
 
 /// A consumed record, decoded as UTF-8.
 #[derive(Debug, Clone, PartialEq)]

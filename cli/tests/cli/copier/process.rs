@@ -1,10 +1,9 @@
-//! The copier, which runs as a child process so that it can be killed. The child is this test binary, running
-//! one test that reads its task from an environment variable.
+//! The copier, which runs as a child process so that it can be killed.
 
 use std::collections::BTreeMap;
-use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use serde_json::Value as Json;
 use tidemill_client::{
     AutoOffsetReset, BlockingConsumer, BlockingProducer, Consumer, ConsumerConfig, ConsumerGroupMetadata,
     IsolationLevel, OffsetAndMetadata, Producer, ProducerConfig, ProducerRecord, TopicPartition,
@@ -13,8 +12,6 @@ use tidemill_client::{
 
 use super::{GROUP, INPUT, OUTPUT};
 
-/// `BOOTSTRAP PARTITION RECORDS`
-const TASK: &str = "TIDEMILL_COPIER";
 const RECORDS_A_TRANSACTION: usize = 750;
 /// Three polls fill a transaction.
 const MAX_POLL_RECORDS: u32 = 250;
@@ -22,24 +19,13 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(50);
 /// Polls without a record after which a transaction is closed with what it has.
 const PATIENCE: u32 = 4;
 
-/// Starts a copier of one partition, which ends when it has copied `each` records.
-pub(super) fn start(bootstrap: &str, partition: i32, each: u64) -> Child {
-    Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "copier::process::copier_child_process", "--nocapture"])
-        .env(TASK, format!("{bootstrap} {partition} {each}"))
-        .stdout(Stdio::null())
-        .spawn()
-        .unwrap()
-}
-
-#[test]
-fn copier_child_process() {
-    // In a normal test run the variable is not set.
-    let Ok(task) = std::env::var(TASK) else { return };
-    let words: Vec<&str> = task.split(' ').collect();
-    let (partition, each) = (words[1].parse().unwrap(), words[2].parse().unwrap());
+/// Copies `records` records of one `partition` of the broker at `bootstrap`.
+pub(super) fn run_copier(arguments: &Json) {
+    let bootstrap = arguments["bootstrap"].as_str().unwrap();
+    let partition = i32::try_from(arguments["partition"].as_i64().unwrap()).unwrap();
+    let records = arguments["records"].as_u64().unwrap();
     // After a fatal error, a new producer resumes from the group's offsets.
-    while let Err(error) = Copier::new(words[0], partition).and_then(|mut copier| copier.run(each)) {
+    while let Err(error) = Copier::new(bootstrap, partition).and_then(|mut copier| copier.run(records)) {
         eprintln!("copier {partition} begins again: {error}");
     }
 }

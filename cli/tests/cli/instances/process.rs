@@ -1,40 +1,24 @@
-//! An application instance, which runs as a child process so that it can be killed. The child is this test
-//! binary, running one test that reads the broker address and state directory from an environment variable.
+//! An application instance, which runs as a child process so that it can be killed.
 
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use tidemill_client::Properties;
+use serde_json::Value as Json;
 use tidemill_streams::serde::{i64, nullable, string};
 use tidemill_streams::{
     Application, Consumed, Grouped, Materialized, Produced, StreamsBuilder, StreamsConfig,
     ThreadFailureHandler, ThreadFailureResponse,
 };
+use tidemill_testkit::{eventually, properties};
 
 use super::{INPUT, OUTPUT};
 
-/// `BOOTSTRAP STATE_DIR`
-const TASK: &str = "TIDEMILL_INSTANCE";
-
-/// Starts an instance that runs until it is killed.
-pub(super) fn start(bootstrap: &str, state_dir: &Path) -> Child {
-    Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "instances::process::instance_child_process", "--nocapture"])
-        .env(TASK, format!("{bootstrap} {}", state_dir.display()))
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .spawn()
-        .unwrap()
-}
-
-#[test]
-fn instance_child_process() {
-    // In a normal test run the variable is not set.
-    let Ok(task) = std::env::var(TASK) else { return };
-    let (bootstrap, state_dir) = task.split_once(' ').unwrap();
+/// Runs an instance on `state_dir` and the broker at `bootstrap` until it is killed.
+pub(super) fn run_instance(arguments: &Json) {
+    let bootstrap = arguments["bootstrap"].as_str().unwrap();
+    let state_dir = arguments["state_dir"].as_str().unwrap();
     let application = application(bootstrap, Path::new(state_dir));
-    panic!("it stopped: {:?}", application.wait_until_stopped(Duration::MAX));
+    panic!("the application stopped: {:?}", application.wait_until_stopped(Duration::MAX));
 }
 
 /// Counts records by key and writes each count.
@@ -47,7 +31,7 @@ pub(super) fn application(bootstrap: &str, state_dir: &Path) -> Application {
         .to_stream()
         .to(OUTPUT, Produced::with(string(), nullable(i64())));
     let topology = builder.build().unwrap();
-    let properties: Properties = [
+    let properties = properties(&[
         ("bootstrap.servers", bootstrap),
         ("application.id", "visits"),
         ("state.dir", state_dir.to_str().unwrap()),
@@ -57,16 +41,9 @@ pub(super) fn application(bootstrap: &str, state_dir: &Path) -> Application {
         ("consumer.session.timeout.ms", "1500"),
         ("consumer.heartbeat.interval.ms", "200"),
         ("producer.transaction.timeout.ms", "3000"),
-    ]
-    .map(|(key, value)| (key.to_owned(), value.to_owned()))
-    .into();
+    ]);
     let mut config = StreamsConfig::from_properties(&properties).unwrap();
     config.thread_failures = ThreadFailureHandler::new(|_| ThreadFailureResponse::ReplaceThread);
-    loop {
-        // The broker may be away just now.
-        match Application::start(&topology, &config) {
-            Ok(application) => return application,
-            Err(error) => eprintln!("once more: {error}"),
-        }
-    }
+    // The broker may be down.
+    eventually(|| Application::start(&topology, &config).map_err(|error| error.to_string()))
 }

@@ -6,15 +6,11 @@
 //! * A `text` block directly after a block is its expected stdout; spacing within a line is ignored. Such a block is
 //!   repeated until its output matches, because queries and connectors are asynchronous, so it must only read.
 
-use std::fs::{self, OpenOptions};
-use std::io::{BufRead, BufReader};
-use std::net::TcpListener;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
-use std::time::Duration;
+use std::process::Command;
 
-use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
+use tidemill_testkit::{Process, Signal, eventually, free_address};
 
 use super::page::{self, Example, Step};
 use crate::process::{Outcome, TIDEMILL, run};
@@ -26,25 +22,19 @@ const REGISTRY: &str = "127.0.0.1:8081";
 const BROKER_HTTP: &str = "127.0.0.1:9404";
 /// The beginnings of the commands that start a server.
 const SERVERS: [&str; 4] = ["tidemill dev", "tidemill broker", "tidemill connect ", "tidemill sql --config"];
-/// How often a block with expected output is tried, and the pause between attempts.
-const ATTEMPTS: usize = 200;
-const PAUSE: Duration = Duration::from_millis(300);
 
 /// A reader's working directory and servers. Dropping it kills the servers.
 pub(super) struct Session {
     /// Each documented address with its replacement.
     addresses: [(&'static str, String); 5],
-    servers: Vec<Child>,
+    servers: Vec<Process>,
     dir: TempDir,
 }
 
 impl Session {
     pub(super) fn new() -> Self {
-        // All stay bound until each has been chosen, so the ports differ.
-        let listeners = [KAFKA, CONNECT, SQL, REGISTRY, BROKER_HTTP]
-            .map(|documented| (documented, TcpListener::bind("127.0.0.1:0").unwrap()));
-        let addresses =
-            listeners.map(|(documented, listener)| (documented, listener.local_addr().unwrap().to_string()));
+        let documented = [KAFKA, CONNECT, SQL, REGISTRY, BROKER_HTTP];
+        let addresses = documented.map(|documented| (documented, free_address().to_string()));
         Self { addresses, servers: Vec::new(), dir: tempfile::tempdir().unwrap() }
     }
 
@@ -82,41 +72,32 @@ impl Session {
             line = format!("{line} --kafka-listen {KAFKA} --connect-listen {CONNECT} --sql-listen {SQL}");
             line = format!("{line} --registry-listen {REGISTRY}");
         }
-        let log = OpenOptions::new().create(true).append(true).open(self.dir.path().join("servers.log"));
         let mut command = self.command(TIDEMILL);
         command.args(self.with_free_ports(&line).split_whitespace().skip(1));
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(log.unwrap());
-        self.servers.push(command.spawn().unwrap());
-        let stdout = self.servers.last_mut().unwrap().stdout.as_mut().unwrap();
-        let mut ready = String::new();
-        BufReader::new(stdout).read_line(&mut ready).unwrap();
-        assert!(ready.starts_with("READY "), "`{line}` did not start:\n{}", self.log());
+        self.servers.push(Process::start(&mut command, &self.dir.path().join("servers.log")));
     }
 
     /// Stops the servers in reverse order, so that the broker outlives its clients.
     fn stop_servers(&mut self) {
         while let Some(mut server) = self.servers.pop() {
-            kill_process(Pid::from_child(&server), Signal::TERM).unwrap();
-            assert!(server.wait().unwrap().success(), "a server did not exit cleanly:\n{}", self.log());
+            assert!(server.stop(Signal::TERM).success(), "a server did not exit cleanly:\n{}", self.log());
         }
     }
 
     /// Asserts that an example succeeds and, if it has expected output, that it prints this eventually.
     fn check(&self, example: &Example, execute: impl Fn() -> Outcome) {
-        let is_expected = |outcome: &Outcome| {
+        eventually(|| {
+            let outcome = execute();
             let output = example.output.as_deref();
-            outcome.code == Some(0) && output.is_none_or(|output| words(output) == words(&outcome.stdout))
-        };
-        let mut outcome = execute();
-        for _ in 1..ATTEMPTS {
-            // Exit code 124 means that `timeout` ended a hanging command.
-            if example.output.is_none() || is_expected(&outcome) || outcome.code == Some(124) {
-                break;
+            if outcome.code == Some(0) && output.is_none_or(|output| words(output) == words(&outcome.stdout))
+            {
+                return Ok(());
             }
-            std::thread::sleep(PAUSE);
-            outcome = execute();
-        }
-        assert!(is_expected(&outcome), "{example:#?}\n{outcome:#?}\n{}", self.log());
+            let failure = format!("{example:#?}\n{outcome:#?}\n{}", self.log());
+            // A block without expected output may write, so it must not be repeated.
+            assert!(output.is_some(), "{failure}");
+            Err(failure)
+        });
     }
 
     fn execute(&self, arguments: &[&str], stdin: &str) -> Outcome {
@@ -147,16 +128,7 @@ impl Session {
 
     /// Returns the stderr of all servers.
     fn log(&self) -> String {
-        fs::read_to_string(self.dir.path().join("servers.log")).unwrap_or_default()
-    }
-}
-
-impl Drop for Session {
-    fn drop(&mut self) {
-        for server in &mut self.servers {
-            drop(server.kill());
-            drop(server.wait());
-        }
+        std::fs::read_to_string(self.dir.path().join("servers.log")).unwrap_or_default()
     }
 }
 

@@ -16,10 +16,9 @@ use tidemill_protocol::messages::end_txn::EndTxnRequest;
 use tidemill_protocol::messages::transaction_log_record::{TransactionLogKey, TransactionLogValue};
 use tidemill_protocol::records::RecordBatch;
 use tidemill_protocol::{ErrorCode, Message, Reader};
+use tidemill_testkit::{Wire, free_address, rounds, seed};
 
-use crate::process::{Broker, free_port};
-use crate::rounds::{rounds, seed};
-use crate::wire::Wire;
+use crate::process::Broker;
 use crate::wire::reading::read_settled;
 use crate::wire::transactional::{Incarnation, Protocol};
 
@@ -53,10 +52,11 @@ struct World {
 
 #[test]
 fn a_coordinator_killed_in_any_state_leaves_one_outcome() {
-    let (wanted, seed) = (rounds(1, 10), seed(53));
+    let wanted: u64 = rounds(1, 20);
+    let seed = seed(53);
     let mut world = World {
         dir: tempfile::tempdir().unwrap(),
-        listen: format!("127.0.0.1:{}", free_port()),
+        listen: free_address().to_string(),
         random: SeededRandom::new(seed),
         seed,
         next_value: 1,
@@ -147,10 +147,10 @@ impl World {
         let mut producer = Incarnation::begin(&mut wire, ID, Protocol::of_round(round));
         assert_eq!(self.write_all(&mut producer, &mut wire), ErrorCode::None, "{}", self.seed);
         let clock = SystemClock::new();
-        wire.send(&producer.end_request(commits), version).unwrap();
+        wire.send(&producer.end_request(commits), version);
         let mut acknowledged = false;
         if wanted.starts_with("Complete") {
-            acknowledged = wire.receive::<EndTxnRequest>(version).unwrap().error_code == 0;
+            acknowledged = wire.receive::<EndTxnRequest>(version).error_code == 0;
             assert!(acknowledged, "seed {} round {round}", self.seed);
             while wire.transaction_state(ID) != wanted {
                 let waited = clock.now().monotonic;
@@ -163,7 +163,8 @@ impl World {
             std::thread::sleep(Duration::from_micros(self.random.below(span.max(1))));
         }
         let (broker, state) = self.kill(broker);
-        acknowledged |= wire.receive::<EndTxnRequest>(version).is_ok_and(|response| response.error_code == 0);
+        acknowledged |=
+            wire.try_receive::<EndTxnRequest>(version).is_ok_and(|response| response.error_code == 0);
         let mut wire = Wire::connect(&self.listen);
         // A new incarnation waits for what was decided, and aborts what was not.
         Incarnation::begin(&mut wire, ID, Protocol::V2);

@@ -6,12 +6,11 @@
 use tidemill_environment::{Random, SeededRandom};
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::end_txn::EndTxnRequest;
+use tidemill_testkit::{Wire, rounds, seed, until_settled};
 
 use crate::process::Broker;
-use crate::rounds::{rounds, seed};
 use crate::wire::reading::read_settled;
 use crate::wire::transactional::{Incarnation, Protocol};
-use crate::wire::{Wire, until_settled};
 
 const TOPIC: &str = "payments";
 const INPUT: &str = "orders";
@@ -20,7 +19,8 @@ const ID: &str = "cashier-1";
 
 #[test]
 fn a_delayed_end_leaves_later_transactions_untouched() {
-    let (rounds, seed) = (rounds(10, 1), seed(47));
+    let rounds: u64 = rounds(10, 200);
+    let seed = seed(47);
     let mut random = SeededRandom::new(seed);
     let broker = Broker::start();
     let (mut wire, mut late_wire) = (Wire::connect(broker.address()), Wire::connect(broker.address()));

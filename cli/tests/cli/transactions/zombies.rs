@@ -2,10 +2,9 @@
 
 use tidemill_environment::{Random, SeededRandom};
 use tidemill_protocol::ErrorCode;
+use tidemill_testkit::{Wire, rounds, seed};
 
 use crate::process::Broker;
-use crate::rounds::{rounds, seed};
-use crate::wire::Wire;
 use crate::wire::reading::read_settled;
 use crate::wire::transactional::{Incarnation, Protocol};
 
@@ -16,7 +15,8 @@ const GROUP: &str = "cashier";
 
 #[test]
 fn a_replaced_producer_writes_commits_and_ends_nothing() {
-    let (rounds, seed) = (rounds(6, 1), seed(31));
+    let rounds: u64 = rounds(6, 200);
+    let seed = seed(31);
     let mut random = SeededRandom::new(seed);
     let broker = Broker::start();
     let (mut old_wire, mut new_wire) = (Wire::connect(broker.address()), Wire::connect(broker.address()));

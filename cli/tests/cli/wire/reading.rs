@@ -8,14 +8,11 @@ use tidemill_protocol::messages::fetch::{
     AbortedTransaction, FetchPartition, FetchRequest, FetchTopic, PartitionData,
 };
 use tidemill_protocol::records::{ControlType, RecordBatch};
-
-use super::{PAUSE, Wire};
+use tidemill_testkit::{Wire, eventually};
 
 const READ_COMMITTED: i8 = 1;
 const FETCH_VERSION: i16 = 12;
 const MAX_BYTES: i32 = 4 << 20;
-/// Looks at a transaction that has no marker yet: half a minute.
-const MAX_TRIES: u32 = 6_000;
 const MAX_UNFOLDED: usize = 64 << 20;
 
 /// A partition as a read_committed consumer sees it.
@@ -36,14 +33,11 @@ impl Seen {
 /// Reads a partition once every transaction in it has its marker: an EndTxn is answered when the end is decided, the
 /// markers follow. Fails if one hangs.
 pub(crate) fn read_settled(wire: &mut Wire, topic: &str, partition: i32) -> Seen {
-    for _ in 0..MAX_TRIES {
+    eventually(|| {
         let seen = read_committed(wire, topic, partition, 0);
-        if seen.last_stable_offset == seen.high_watermark {
-            return seen;
-        }
-        std::thread::sleep(PAUSE);
-    }
-    panic!("a transaction hangs in {topic}-{partition}");
+        let is_settled = seen.last_stable_offset == seen.high_watermark;
+        if is_settled { Ok(seen) } else { Err(format!("a transaction hangs in {topic}-{partition}")) }
+    })
 }
 
 /// Reads a partition from `offset` up to its last stable offset.

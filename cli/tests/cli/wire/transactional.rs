@@ -17,8 +17,7 @@ use tidemill_protocol::messages::txn_offset_commit::{
 };
 use tidemill_protocol::records::{BatchBuilder, BatchOptions, ProducerIdentity};
 use tidemill_protocol::{ErrorCode, Records};
-
-use super::{Wire, until_done, until_settled};
+use tidemill_testkit::{Wire, until_done, until_settled};
 
 const TRANSACTION_TIMEOUT_MS: i32 = 600_000;
 

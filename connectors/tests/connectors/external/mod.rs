@@ -5,9 +5,11 @@
 //! * `search_changes`: CDC pipelines from Postgres to Elasticsearch;
 //! * `search_manual`: the Elasticsearch examples in `docs/connectors`;
 //! * `search_worker_kills`: workers killed while they read Elasticsearch;
+//! * `pgvector`: vector columns, on Postgres 18 from conda-forge;
 //! * `java_workers`: internal topics shared with Apache Kafka Connect.
 
 mod java_workers;
+mod pgvector;
 mod search_changes;
 mod search_manual;
 mod search_server;

@@ -1,6 +1,7 @@
 //! The Elasticsearch sink indexes Debezium change events without transforms, on a real server.
 
 use serde_json::{Value as Json, json};
+use tidemill_testkit::eventually;
 
 use super::search_server::SearchServer;
 use super::search_sink::wait_for_documents;
@@ -8,7 +9,7 @@ use crate::configs::{sink, with};
 use crate::postgres_copy::{LONG_TEXT, with_schemas};
 use crate::postgres_source::Source;
 use crate::topics::produce;
-use crate::worker::{Connect, eventually};
+use crate::worker::Connect;
 
 /// Copies the table `t` to an index. Both connectors get the keys in `more`.
 fn indexed(sql: &str, index: &str, more: &Json) -> Source {
@@ -115,10 +116,7 @@ fn widened_columns_and_exact_numbers_reach_the_index() {
         "ALTER TABLE t ALTER n TYPE bigint, ALTER r TYPE float8; UPDATE t SET n = 5e9, r = '-Infinity'",
     );
     eventually(|| {
-        let response = ureq::get(format!("{}/cdc-widened/_source/1", SearchServer::shared().url())).call();
-        let text = response
-            .and_then(|response| response.into_body().read_to_string())
-            .map_err(|error| error.to_string())?;
+        let text = SearchServer::shared().http.get("/cdc-widened/_source/1").body;
         let expected = format!(r#"{{"id":1,"n":5000000000,"r":"-Infinity","data":[{exact},"#);
         if text.starts_with(&expected) { Ok(()) } else { Err(format!("{text:.200}")) }
     });

@@ -4,22 +4,22 @@
 //! `TIDEMILL_TEST_SEARCH_URL` names a running Elasticsearch or OpenSearch. Without it, `scripts/elasticsearch` starts the version
 //! in `TIDEMILL_TEST_ELASTICSEARCH_VERSION`.
 
-use std::io::{BufRead, BufReader};
-use std::process::{Child, Command, Stdio};
+use std::path::Path;
+use std::process::Command;
 use std::sync::LazyLock;
 
 use serde_json::{Value as Json, json};
-use ureq::Agent;
-use ureq::http::Request;
+use tidemill_testkit::{HttpClient, Process};
+
+use crate::postgres_server::succeed;
 
 static SERVER: LazyLock<SearchServer> = LazyLock::new(SearchServer::start);
 
 /// The shared server and an HTTP client for it.
 pub(crate) struct SearchServer {
-    url: String,
-    agent: Agent,
+    pub(crate) http: HttpClient,
     /// The server exits when its stdin closes; only this process holds the pipe.
-    _process: Option<Child>,
+    _process: Option<Process>,
 }
 
 impl SearchServer {
@@ -29,32 +29,26 @@ impl SearchServer {
     }
 
     fn start() -> Self {
-        let agent = Agent::config_builder().http_status_as_error(false).build().into();
-        // nextest runs each test in its own process, so `scripts/test` starts one server for all of them.
+        let client = |address: &str| HttpClient::new(address).with_header("Content-Type", "application/json");
         if let Ok(url) = std::env::var("TIDEMILL_TEST_SEARCH_URL") {
-            return Self { url, agent, _process: None };
+            return Self { http: client(&url), _process: None };
         }
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/elasticsearch");
-        let mut command = Command::new(script);
-        let mut process = command.arg("serve").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-        let mut line = String::new();
-        BufReader::new(process.stdout.take().unwrap()).read_line(&mut line).unwrap();
-        let address = line.trim().strip_prefix("READY search=").expect("the script reports its error");
-        Self { url: format!("http://{address}"), agent, _process: Some(process) }
+        // The download must not count against the timeout of the start.
+        succeed(Command::new(script).arg("fetch"));
+        let log = Path::new(env!("CARGO_TARGET_TMPDIR")).join("elasticsearch.log");
+        let process = Process::start(Command::new(script).arg("serve"), &log);
+        Self { http: client(process.address("search")), _process: Some(process) }
     }
 
     /// Returns the server's URL.
     pub(crate) fn url(&self) -> String {
-        self.url.clone()
+        self.http.url().to_owned()
     }
 
     /// Sends a request and returns the response body.
     pub(crate) fn ask(&self, method: &str, path: &str, body: &Json) -> Json {
-        let request = Request::builder().method(method).uri(format!("{}{path}", self.url()));
-        let text = if body.is_null() { String::new() } else { body.to_string() };
-        let request = request.header("content-type", "application/json").body(text).unwrap();
-        let answer = self.agent.run(request).unwrap().body_mut().read_to_string().unwrap();
-        serde_json::from_str(&answer).unwrap()
+        self.http.send_json(method, path, Some(body).filter(|body| !body.is_null())).json()
     }
 
     /// Returns the documents of an index as an object keyed by ID, which is empty if the index does not

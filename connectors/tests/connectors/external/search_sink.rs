@@ -1,11 +1,12 @@
 //! The Elasticsearch sink against a real server.
 
 use serde_json::{Value as Json, json};
+use tidemill_testkit::eventually;
 
 use super::search_server::SearchServer;
 use crate::configs::{sink, with};
 use crate::topics::{consume, produce};
-use crate::worker::{Connect, eventually};
+use crate::worker::Connect;
 
 pub(crate) fn wait_for_documents(connect: &Connect, index: &str, expected: &Json) {
     eventually(|| {

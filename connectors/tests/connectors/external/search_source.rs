@@ -1,11 +1,12 @@
 //! The Elasticsearch source against a real server.
 
 use serde_json::{Value as Json, json};
+use tidemill_testkit::eventually;
 
 use super::search_server::SearchServer;
 use crate::configs::with;
 use crate::topics::consume;
-use crate::worker::{Connect, eventually};
+use crate::worker::Connect;
 
 pub(crate) fn source(index: &str) -> Json {
     let url = SearchServer::shared().url();
@@ -133,8 +134,9 @@ fn paging_by_doubles_skips_no_document() {
 #[test]
 fn half_a_surrogate_pair_becomes_the_replacement_character() {
     let connect = Connect::start();
-    let request = ureq::put(format!("{}/halves/_doc/1?refresh=true", SearchServer::shared().url()));
-    request.content_type("application/json").send(r#"{"at":1,"s":"cut \ud83d"}"#).unwrap();
+    let document = r#"{"at":1,"s":"cut \ud83d"}"#;
+    let response = SearchServer::shared().http.send("PUT", "/halves/_doc/1?refresh=true", document);
+    assert_eq!(response.status, 201, "{response:?}");
     connect.create("read", &source("halves"));
     assert!(consume(&connect, "es_halves", 1)[0].value.contains("cut \u{fffd}"));
 }

@@ -6,12 +6,14 @@ use serde_json::{Value as Json, json};
 
 use super::search_source::{put, source};
 use crate::faults::worker_kills::kill_workers;
+use crate::faults::worker_process::WorkerProgram;
 use crate::topics::{Read, consume, consume_until};
 use crate::worker::Connect;
 
 #[test]
 fn killed_workers_miss_no_document_of_a_search_server() {
     const TOPIC: &str = "es_killed";
+    let program = WorkerProgram::new();
     let mut connect = Connect::start();
     let mut config = source("killed");
     config["incrementing.field.name"] = "n".into();
@@ -25,7 +27,7 @@ fn killed_workers_miss_no_document_of_a_search_server() {
     connect.create("read", &config);
     consume(&connect, TOPIC, 1);
     connect.stop();
-    let kills = kill_workers(&connect, TOPIC, &mut write);
+    let kills = kill_workers(&program, &connect, TOPIC, &mut write);
     connect.restart();
     write();
     let number = |read: &Read| serde_json::from_str::<Json>(&read.value).unwrap()["n"].as_u64().unwrap();

@@ -6,15 +6,15 @@ use std::path::Path;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::{Value as Json, json};
+use tidemill_testkit::eventually;
 
-use super::worker_process::WorkerProcess;
+use super::worker_process::{WorkerProcess, WorkerProgram};
 use crate::configs::sink;
 use crate::faulty_search_server::{Behaviour, FaultySearchServer};
 use crate::postgres_sink::confluent;
 use crate::postgres_source::Source;
 use crate::search_faults::SOUND;
 use crate::topics::consume;
-use crate::worker::eventually;
 
 /// The correct database password, supplied in an environment variable.
 const RIGHT: &str = "canary-4be1-right";
@@ -49,9 +49,9 @@ fn answers(worker: &WorkerProcess, names: &[&str]) -> Vec<String> {
     let mut paths: Vec<String> = names.iter().flat_map(of_connector).collect();
     paths.extend(["/metrics", "/connectors?expand=info&expand=status"].map(str::to_owned));
     let answer = |path: &String| {
-        let (status, text) = worker.ask("GET", path, None);
-        assert_eq!(status, 200, "{path}: {text}");
-        text
+        let response = worker.http.get(path);
+        assert_eq!(response.status, 200, "{path}: {response:?}");
+        response.body
     };
     paths.iter().map(answer).collect()
 }
@@ -66,6 +66,7 @@ fn files(folder: &Path) -> Vec<Vec<u8>> {
 
 #[test]
 fn passwords_of_servers_are_nowhere_but_with_the_servers() {
+    let program = WorkerProgram::new();
     let mut source =
         Source::start("CREATE TABLE items (id serial PRIMARY KEY); INSERT INTO items DEFAULT VALUES");
     source.server.query(&format!("CREATE ROLE {USER} SUPERUSER LOGIN PASSWORD '{RIGHT}'"));
@@ -81,16 +82,15 @@ fn passwords_of_servers_are_nowhere_but_with_the_servers() {
     ];
     source.connect.properties.extend(allowed.map(|(key, value)| (key.to_owned(), value.to_owned())));
     let environment = [("CANARY", RIGHT), ("RUST_LOG", "debug")];
-    let worker = WorkerProcess::start_with(&source.connect, None, &environment);
+    let mut worker = program.start(&source.connect, None, &environment);
     let connectors = connectors(&source, &search, &format!("${{file:{folder}/passwords:wrong}}"));
     for (name, config, _) in &connectors {
-        let (status, body) = worker.ask("PUT", &format!("/connectors/{name}/config"), Some(config));
-        assert_eq!(status, 201, "{body}");
+        worker.create(name, config);
     }
     let wait_for_states = || {
         for (name, _, fails) in &connectors {
             eventually(|| {
-                let (_, status) = worker.ask("GET", &format!("/connectors/{name}/tasks/0/status"), None);
+                let status = worker.http.get(&format!("/connectors/{name}/tasks/0/status")).body;
                 let state = if *fails { "FAILED" } else { "RUNNING" };
                 if status.contains(state) { Ok(()) } else { Err(status) }
             });
@@ -105,14 +105,11 @@ fn passwords_of_servers_are_nowhere_but_with_the_servers() {
 
     let mut texts: Vec<Vec<u8>> =
         answers(&worker, &connectors.map(|(name, ..)| name)).into_iter().map(String::into_bytes).collect();
-    drop(worker);
-    let log = std::fs::read(source.connect.dir.path().join("worker.log")).unwrap();
-    assert!(
-        String::from_utf8_lossy(&log).contains("password authentication failed"),
-        "the log has the errors"
-    );
-    texts.push(log);
-    texts.extend(files(&source.connect.dir.path().join("broker")));
+    worker.process.kill();
+    let log = worker.process.log();
+    assert!(log.contains("password authentication failed"), "the log has the errors");
+    texts.push(log.into_bytes());
+    texts.extend(files(&source.connect.broker.data_dir()));
     let basic = BASE64_STANDARD.encode(format!("{USER}:{WRONG}"));
     for text in &texts {
         for secret in [RIGHT, WRONG, &basic] {

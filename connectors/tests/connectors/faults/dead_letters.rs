@@ -4,13 +4,13 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
+use tidemill_testkit::{eventually, rounds};
 
 use crate::configs::sink;
 use crate::faulty_search_server::FaultySearchServer;
-use crate::rounds::rounds;
 use crate::search_faults::SOUND;
 use crate::topics::consume_until;
-use crate::worker::{Connect, eventually};
+use crate::worker::Connect;
 
 /// Returns a record's key and value, and the stage at which it fails. Every tenth record fails.
 fn record(number: usize) -> (String, String, Option<&'static str>) {
@@ -25,7 +25,7 @@ fn record(number: usize) -> (String, String, Option<&'static str>) {
 
 #[test]
 fn each_record_that_cannot_be_written_is_in_the_dead_letter_queue_once() {
-    let count = rounds(600, 30_000);
+    let count: usize = rounds(600, 30_000);
     let server = FaultySearchServer::start(SOUND, 1);
     let mut connect = Connect::start();
     let mut config = sink(&server.url(), "mixed");

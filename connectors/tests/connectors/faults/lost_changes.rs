@@ -2,9 +2,9 @@
 //! work.
 
 use serde_json::json;
+use tidemill_testkit::eventually;
 
 use crate::postgres_source::Source;
-use crate::worker::eventually;
 
 /// Follows the recovery steps in a task's error and checks that a new snapshot runs.
 fn do_as_told(source: &Source, failure: &str) {

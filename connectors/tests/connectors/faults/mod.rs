@@ -16,4 +16,4 @@ mod lost_changes;
 mod mortal;
 mod postgres_restarts;
 pub(crate) mod worker_kills;
-mod worker_process;
+pub(crate) mod worker_process;

@@ -7,11 +7,10 @@ use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 use tidemill_client::{BlockingConsumer, Consumer, ConsumerConfig, IsolationLevel, TopicPartition};
+use tidemill_testkit::{eventually, rounds};
 
 use crate::postgres_server::psql;
 use crate::postgres_source::Source;
-use crate::rounds::rounds;
-use crate::worker::eventually;
 
 /// Rows that each transaction changes.
 const CHANGED: usize = 1_000;
@@ -93,7 +92,8 @@ fn transaction(number: usize) -> String {
 
 #[test]
 fn no_change_is_missing_nor_comes_twice_however_often_the_database_crashes() {
-    let (restarts, transactions) = (rounds(2, 50), rounds(20, 1_000));
+    let restarts: usize = rounds(2, 50);
+    let transactions: usize = rounds(20, 1_000);
     let mut source = Source::start(&format!(
         "CREATE TABLE items (id int PRIMARY KEY, version int NOT NULL);
          INSERT INTO items SELECT id, 0 FROM generate_series(0, {ROWS} - 1) id"

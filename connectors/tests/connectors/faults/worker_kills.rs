@@ -2,21 +2,26 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::{Value as Json, json};
+use serde_json::json;
+use tidemill_testkit::rounds;
 
 use super::mortal::{Death, Step};
-use super::worker_process::WorkerProcess;
+use super::worker_process::WorkerProgram;
 use crate::postgres_source::{Entry, Source};
 use crate::postgres_source_snapshot::{fold, rows_of};
-use crate::rounds::rounds;
 use crate::worker::Connect;
 
 /// Kills successive workers, at each [`Step`], while the source changes. Returns the number of kills.
-pub(crate) fn kill_workers(connect: &Connect, topic: &str, mut change: impl FnMut()) -> usize {
+pub(crate) fn kill_workers(
+    program: &WorkerProgram,
+    connect: &Connect,
+    topic: &str,
+    mut change: impl FnMut(),
+) -> usize {
     let deaths = Step::ALL.repeat(rounds(1, 30));
     for step in &deaths {
         let death = Death { step: *step, topic: topic.to_owned(), min_records: 0 };
-        WorkerProcess::start(connect, &death).wait_for_death(&mut change);
+        program.start(connect, Some(&death), &[]).wait_for_death(&mut change);
     }
     deaths.len()
 }
@@ -26,7 +31,7 @@ fn id(entry: &Entry) -> u64 {
 }
 
 /// Kills workers that capture a table. Returns the number of kills and the row IDs in topic order.
-fn read_with_kills(exactly_once_support: &str) -> (usize, Vec<u64>) {
+fn read_with_kills(program: &WorkerProgram, exactly_once_support: &str) -> (usize, Vec<u64>) {
     let mut source = Source::start("CREATE TABLE items (id bigserial PRIMARY KEY, value int)");
     let properties = [
         ("exactly.once.source.support", exactly_once_support),
@@ -41,7 +46,7 @@ fn read_with_kills(exactly_once_support: &str) -> (usize, Vec<u64>) {
     source.wait_for_changes();
     source.connect.stop();
     let change = || drop(source.server.query("INSERT INTO items (value) SELECT generate_series(1, 20)"));
-    let kills = kill_workers(&source.connect, "db.public.items", change);
+    let kills = kill_workers(program, &source.connect, "db.public.items", change);
     source.connect.restart();
     let last = source.server.query("INSERT INTO items (value) VALUES (0) RETURNING id");
     let last: u64 = last.trim().parse().unwrap();
@@ -51,7 +56,8 @@ fn read_with_kills(exactly_once_support: &str) -> (usize, Vec<u64>) {
 
 #[test]
 fn killed_workers_lose_no_row() {
-    let (kills, read) = read_with_kills("disabled");
+    let program = WorkerProgram::new();
+    let (kills, read) = read_with_kills(&program, "disabled");
     let rows: BTreeSet<u64> = read.iter().copied().collect();
     let last = read[read.len() - 1];
     let missing: Vec<u64> = (1..=last).filter(|id| !rows.contains(id)).collect();
@@ -62,7 +68,8 @@ fn killed_workers_lose_no_row() {
 
 #[test]
 fn killed_workers_write_every_row_once_if_they_write_in_transactions() {
-    let (kills, read) = read_with_kills("enabled");
+    let program = WorkerProgram::new();
+    let (kills, read) = read_with_kills(&program, "enabled");
     let wrong = read.iter().copied().zip(1..).find(|(id, expected)| id != expected);
     assert_eq!(wrong, None, "of {} rows", read.len());
     println!("connect: {kills} workers killed, exactly once; {} rows, 0 missing, 0 duplicated", read.len());
@@ -70,6 +77,7 @@ fn killed_workers_write_every_row_once_if_they_write_in_transactions() {
 
 #[test]
 fn a_snapshot_whose_worker_is_killed_halfway_goes_on_there() {
+    let program = WorkerProgram::new();
     // Each row fills a block, so the snapshot reads three block ranges.
     const ROWS: usize = 9_000;
     let mut source = Source::start(&format!(
@@ -81,10 +89,9 @@ fn a_snapshot_whose_worker_is_killed_halfway_goes_on_there() {
     // Commit the offset after each range before the next range is read.
     source.connect.properties.insert("offset.flush.interval.ms".to_owned(), "0".to_owned());
     let death = Death { step: Step::Read, topic: "db.public.items".to_owned(), min_records: ROWS / 2 };
-    let mut worker = WorkerProcess::start(&source.connect, &death);
+    let mut worker = program.start(&source.connect, Some(&death), &[]);
     let config = source.config(&json!({ "snapshot.fetch.size": "100", "column.exclude.list": ".*filler" }));
-    let (status, body) = worker.ask("PUT", "/connectors/db/config", Some(&config));
-    assert_eq!(status, 201, "{body}");
+    worker.create("db", &config);
     worker.wait_for_death(|| {});
     source
         .server

@@ -78,7 +78,8 @@ fn no_file_or_folder_has_a_generic_name() {
 
 #[test]
 fn no_unfinished_work_markers_or_ignored_tests() {
-    let marks = [concat!("TO", "DO"), concat!("FIX", "ME"), concat!("XX", "X:"), concat!("#[ign", "ore]")];
+    // The last marker has no closing bracket, so that it also matches the attribute with a reason.
+    let marks = [concat!("TO", "DO"), concat!("FIX", "ME"), concat!("XX", "X:"), concat!("#[ign", "ore")];
     let mut findings = Vec::new();
     for (path, text) in sources() {
         for (number, line) in
