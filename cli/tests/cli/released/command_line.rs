@@ -1,10 +1,14 @@
 //! Released subcommands, flags, environment variables and READY lines.
 
-use std::net::TcpStream;
+use std::io::{BufRead, BufReader, Write};
+use std::net::{TcpListener, TcpStream};
+use std::sync::Arc;
 
-use super::frozen::{lines, unpack};
-use super::servers::Server;
-use crate::dev::Dev;
+use parking_lot::Mutex;
+use tidemill_testkit::free_address;
+
+use super::frozen::{DATA_ARCHIVE, V0_1, list};
+use super::servers::{start_dev, start_server};
 use crate::process::{Broker, run, tidemill};
 
 /// Parses arguments without running the command: the parser rejects an unknown word or an invalid value before it
@@ -26,18 +30,40 @@ fn every_released_command_line_parses() {
         "topic list --internal=value",
     ];
     assert_eq!(controls.into_iter().find(|control| parses(control)), None);
-    let mut rejected = lines("lists/command-lines.txt");
+    let mut rejected = list("command-lines.txt");
     rejected.retain(|line| !parses(line));
     assert!(rejected.is_empty(), "no longer accepted: {rejected:#?}");
 }
 
+/// Starts an HTTP server that appends the headers of each request to `headers` and rejects it. Returns its address.
+fn start_recorder(headers: Arc<Mutex<String>>) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    std::thread::spawn(move || {
+        for mut connection in listener.incoming().flatten() {
+            let lines = BufReader::new(&connection).lines().map_while(Result::ok);
+            let received: String = lines.take_while(|line| !line.is_empty()).collect();
+            headers.lock().push_str(&received);
+            drop(connection.write_all(b"HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n"));
+        }
+    });
+    address
+}
+
 #[test]
 fn every_released_environment_variable_is_read() {
-    let (folder, elsewhere) = (unpack(), tempfile::tempdir().unwrap());
-    let dev = Dev::start(folder.path());
-    for line in lines("lists/environment.txt") {
-        let line = line.replace("{kafka}", &dev.kafka).replace("{connect}", &dev.connect);
-        let line = line.replace("{sql}", &dev.sql);
+    let running = V0_1.unpack(DATA_ARCHIVE);
+    let stopped = V0_1.unpack(DATA_ARCHIVE);
+    let elsewhere = tempfile::tempdir().unwrap();
+    let dev = start_dev(running.path());
+    let headers = Arc::default();
+    let recorder = start_recorder(Arc::clone(&headers));
+    let data = stopped.path().join(".tidemill/broker");
+    for mut line in list("environment.txt") {
+        for role in dev.roles() {
+            line = line.replace(&format!("{{{role}}}"), dev.address(role));
+        }
+        let line = line.replace("{recorder}", &recorder).replace("{data}", data.to_str().unwrap());
         let (command, expected) = line.split_once(" => ").unwrap();
         let (command, statement) = command.split_once(" < ").unwrap_or((command, ""));
         let words: Vec<&str> = command.split(' ').collect();
@@ -45,27 +71,28 @@ fn every_released_environment_variable_is_read() {
         let mut command = tidemill(&words[1..]);
         command.current_dir(elsewhere.path()).env_remove("TIDEMILL_SQL_URL").env(variable, value);
         let outcome = run(&mut command, statement.as_bytes());
-        assert!(
-            outcome.stdout.contains(expected) || outcome.stderr.contains(expected),
-            "{line}: {outcome:?}"
-        );
+        let sent = std::mem::take(&mut *headers.lock());
+        let has_effect = [&outcome.stdout, &outcome.stderr, &sent].iter().any(|text| text.contains(expected));
+        assert!(has_effect, "{line}: {outcome:?}, sent {sent:?}");
     }
 }
 
 #[test]
 fn ready_lines_start_with_their_released_fields() {
     let broker = Broker::start();
-    for line in lines("lists/ready-lines.txt") {
-        let (arguments, expected) = line.split_once(" => ").unwrap();
+    for line in list("ready-lines.txt") {
+        let line = line.replace("{kafka}", broker.address()).replace("{free}", &free_address().to_string());
+        let (arguments, expected) = line.split_once(" => READY ").unwrap();
         let folder = tempfile::tempdir().unwrap();
-        let server = Server::start(folder.path(), &arguments.replace("{kafka}", broker.address()));
-        let without_port = |word: &str| {
-            let Some((_, address)) = word.split_once('=') else { return word.to_owned() };
+        let server = start_server(folder.path(), arguments);
+        let without_port = |role: &str| {
+            let address = server.address(role);
             TcpStream::connect(address).unwrap();
-            format!("{}:PORT", word.rsplit_once(':').unwrap().0)
+            format!("{role}={}:PORT", address.rsplit_once(':').unwrap().0)
         };
         // Later roles are appended.
-        let words: Vec<String> = server.ready_line.split(' ').map(without_port).collect();
-        assert_eq!(words[..expected.split(' ').count()].join(" "), expected);
+        let fields: Vec<String> =
+            server.roles().take(expected.split(' ').count()).map(without_port).collect();
+        assert_eq!(fields.join(" "), expected, "{arguments}");
     }
 }

@@ -39,7 +39,8 @@ pub(super) fn sinks(input: &[Value]) -> [Sink; 6] {
     });
     let visits = by_customer.values().flat_map(|orders| {
         orders.chunk_by(|previous, next| next.time_ms - previous.time_ms <= SESSION_GAP_MS).map(|visit| {
-            let (first, last) = (visit[0], visit[visit.len() - 1]);
+            let first = visit[0];
+            let last = visit[visit.len() - 1];
             json!({
                 "BUYER": first.customer, "START_MS": first.time_ms, "END_MS": last.time_ms, "ORDERS": visit.len(),
             })

@@ -1,10 +1,8 @@
 //! Starts servers, sends HTTP requests, reads topics and polls for results.
 
 use std::fmt::Debug;
-use std::io::{BufRead, BufReader};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
-use std::sync::mpsc::sync_channel;
+use std::process::Command;
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -12,70 +10,54 @@ use tidemill_client::{
     Admin, AdminConfig, BlockingAdmin, Consumer, ConsumerConfig, IsolationLevel, ItemResults, RecordRef,
     TopicPartition,
 };
-use tidemill_environment::{Clock, SystemClock};
+use tidemill_testkit::{HttpClient, Process, TIMEOUT, eventually, wait_until};
 
 use crate::process::TIDEMILL;
 
-/// Must stay well below the 10 minutes after which a broker first expires group offsets.
-const TIMEOUT: Duration = Duration::from_secs(90);
 const POLL: Duration = Duration::from_millis(100);
+const LONG_PAUSE: Duration = Duration::from_millis(400);
 
-/// A server process that has printed its first line. Dropping it kills it.
-pub(super) struct Server {
-    process: Child,
-    pub(super) ready_line: String,
+/// Runs a server in `folder` with space-separated `arguments`. Its log is `server.log` in that folder.
+pub(super) fn start_server(folder: &Path, arguments: &str) -> Process {
+    let mut command = Command::new(TIDEMILL);
+    command.args(arguments.split(' ')).current_dir(folder).env_remove("RUST_LOG");
+    Process::start(&mut command, &folder.join("server.log"))
 }
 
-impl Server {
-    /// Runs the binary in `folder` with space-separated `arguments`.
-    pub(super) fn start(folder: &Path, arguments: &str) -> Self {
-        let mut command = Command::new(TIDEMILL);
-        command.args(arguments.split(' ')).current_dir(folder).env_remove("RUST_LOG");
-        let mut process = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
-        let stdout = BufReader::new(process.stdout.take().unwrap());
-        let mut server = Self { process, ready_line: String::new() };
-        let (sender, first_line) = sync_channel(1);
-        std::thread::spawn(move || sender.send(stdout.lines().next()));
-        let line = first_line.recv_timeout(TIMEOUT).ok().flatten();
-        server.ready_line = line.unwrap_or_else(|| panic!("`{arguments}` printed no READY line")).unwrap();
-        server
+/// Runs `tidemill dev` on free ports.
+pub(super) fn start_dev(folder: &Path) -> Process {
+    let listeners = "--kafka-listen 127.0.0.1:0 --connect-listen 127.0.0.1:0 --sql-listen 127.0.0.1:0";
+    start_server(folder, &format!("dev --no-samples {listeners}"))
+}
+
+/// Runs only the broker of the `tidemill dev` directory in `folder`, with more `KEY=VALUE` properties.
+pub(super) fn start_dev_broker(folder: &Path, properties: &[&str]) -> Process {
+    let mut arguments = "broker --listen 127.0.0.1:0 --data-dir .tidemill/broker".to_owned();
+    let as_dev = ["offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1"];
+    for property in as_dev.iter().chain(properties) {
+        arguments += &format!(" -X {property}");
     }
+    start_server(folder, &arguments)
 }
 
-impl Drop for Server {
-    fn drop(&mut self) {
-        drop(self.process.kill());
-        drop(self.process.wait());
-    }
-}
-
-/// Polls until `actual` returns `expected`.
+/// Polls until `read` returns `expected`.
 #[track_caller]
-pub(super) fn eventually<T: PartialEq + Debug>(subject: &str, expected: &T, mut actual: impl FnMut() -> T) {
-    let clock = SystemClock::new();
-    let deadline = clock.now().monotonic + TIMEOUT;
-    loop {
-        let found = actual();
-        if found == *expected || clock.now().monotonic > deadline {
-            return assert_eq!(found, *expected, "{subject}");
-        }
-        std::thread::sleep(POLL);
-    }
+pub(super) fn wait_for_value<T: PartialEq + Debug>(subject: &str, expected: &T, mut read: impl FnMut() -> T) {
+    eventually(|| {
+        let found = read();
+        if found == *expected { Ok(()) } else { Err(format!("{subject}: {found:?}, expected {expected:?}")) }
+    });
 }
 
-/// Returns the status, and the body if it is JSON.
-pub(super) fn http(method: &str, address: &str, path: &str, body: &str) -> (u16, Value) {
-    let config = ureq::Agent::config_builder().http_status_as_error(false).max_redirects(0).proxy(None);
-    let agent: ureq::Agent = config.timeout_global(Some(TIMEOUT)).build().into();
-    let request = ureq::http::Request::builder().method(method).uri(format!("http://{address}{path}"));
-    let request = request.header("Content-Type", "application/json");
-    let response = match method {
-        "GET" | "DELETE" => agent.run(request.body(()).unwrap()),
-        _ => agent.run(request.body(body).unwrap()),
-    };
-    let mut response = response.unwrap_or_else(|error| panic!("{method} {path}: {error}"));
-    let body = response.body_mut().read_to_string().unwrap();
-    (response.status().as_u16(), serde_json::from_str(&body).unwrap_or_default())
+/// Like [`eventually`], for an attempt so expensive that frequent retries would take the CPU from the server.
+#[track_caller]
+pub(super) fn eventually_with_pauses(mut attempt: impl FnMut() -> Result<(), String>) {
+    eventually(|| attempt().inspect_err(|_| std::thread::sleep(LONG_PAUSE)));
+}
+
+/// Returns a client whose request bodies are JSON.
+pub(super) fn json_client(address: &str) -> HttpClient {
+    HttpClient::new(address).with_header("Content-Type", "application/json")
 }
 
 pub(super) fn admin(kafka: &str) -> BlockingAdmin {
@@ -101,7 +83,7 @@ pub(super) fn records(kafka: &str, topic: &str, isolation_level: IsolationLevel)
     consumer.assign(partitions.clone()).unwrap();
     consumer.seek_to_beginning(&partitions).unwrap();
     let mut records = Vec::new();
-    eventually(topic, &true, || {
+    wait_until(&format!("{topic} is read to its end"), || {
         for batch in consumer.poll(POLL).unwrap().batches() {
             records.extend(batch.records().map(|record| to_json(batch.partition(), record.unwrap())));
         }

@@ -1,77 +1,37 @@
-//! The persistent queries in the released data directory continue with exact results.
-//!
-//! State is stored twice, in RocksDB and in changelog topics, and either copy would hide the loss of the other.
-//! Each test therefore removes one copy first.
+//! The persistent queries in the released data directories continue with exact results.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::Path;
 
-use rustix::process::Signal;
 use serde_json::Value;
-use tidemill_client::{
-    AlterOperation, ConfigAlteration, ConfigResource, IsolationLevel, OffsetSpec, Producer, ProducerConfig,
-    ProducerRecord,
-};
+use tidemill_client::{IsolationLevel, Producer, ProducerConfig, ProducerRecord};
 
-use super::frozen::{json_lines, unpack};
+use super::frozen::{V0_1, for_each_data_directory};
 use super::query_model::{Sink, sinks};
-use super::servers::{admin, eventually, only, partitions, records};
+use super::servers::{records, wait_for_value};
+use super::state_copies::{delete_local_state, purge_changelogs};
 use crate::dev::Dev;
-use crate::process::{Broker, run, tidemill};
+use crate::process::{run, tidemill};
 
 #[test]
 fn queries_continue_from_rocksdb_without_changelog_records() {
-    let folder = unpack();
-    purge_changelogs(folder.path());
-    queries_continue(folder.path());
+    for_each_data_directory(|folder| {
+        assert_eq!(purge_changelogs(folder), 8);
+        queries_continue(folder);
+    });
 }
 
 #[test]
 fn queries_continue_from_changelogs_without_rocksdb() {
-    let folder = unpack();
-    let entries = |folder: &Path| folder.read_dir().unwrap().map(|entry| entry.unwrap().path());
-    // Only task directories are deleted. Without its `process-id` file a query would join as a new static member,
-    // and wait 45 seconds for the session of the stored member to expire.
-    for query in entries(&folder.path().join(".tidemill/state")) {
-        entries(&query).filter(|path| path.is_dir()).for_each(|task| fs::remove_dir_all(task).unwrap());
-    }
-    queries_continue(folder.path());
-}
-
-/// Deletes all changelog records. End offsets stay, so the checkpoints in RocksDB remain valid.
-fn purge_changelogs(folder: &Path) {
-    let (stored, borrowed) = (folder.join(".tidemill/broker"), folder.join("data"));
-    fs::rename(&stored, &borrowed).unwrap();
-    let as_dev = ["-X", "offsets.topic.num.partitions=1", "-X", "transaction.state.log.num.partitions=1"];
-    let broker = Broker::start_with(folder, "127.0.0.1:0", &as_dev);
-    let admin = admin(broker.address());
-    let mut changelogs = admin.list_topics().unwrap();
-    changelogs.retain(|topic| topic.name.ends_with("-changelog"));
-    assert_eq!(changelogs.len(), 8);
-    for changelog in changelogs {
-        let topic = ConfigResource::topic(&*changelog.name);
-        let set_policy = |policy: &str| {
-            let (name, value) = ("cleanup.policy".to_owned(), Some(policy.to_owned()));
-            let alteration = ConfigAlteration { name, operation: AlterOperation::Set, value };
-            only(admin.incremental_alter_configs(&[(topic.clone(), vec![alteration])]));
-        };
-        let config = only(admin.describe_configs(std::slice::from_ref(&topic)));
-        // DeleteRecords rejects topics that are only compacted.
-        set_policy("compact,delete");
-        for partition in partitions(&admin, &changelog.name) {
-            let latest = BTreeMap::from([(partition.clone(), OffsetSpec::Latest)]);
-            let end_offset = only(admin.list_offsets(&latest)).unwrap().offset;
-            assert_eq!(only(admin.delete_records(&BTreeMap::from([(partition, end_offset)]))), end_offset);
-        }
-        set_policy(config.value("cleanup.policy").unwrap());
-    }
-    assert!(broker.stop(Signal::TERM).success());
-    fs::rename(&borrowed, &stored).unwrap();
+    for_each_data_directory(|folder| {
+        delete_local_state(folder);
+        queries_continue(folder);
+    });
 }
 
 fn queries_continue(folder: &Path) {
-    let (before, after) = (json_lines("data/before.jsonl"), json_lines("data/after.jsonl"));
+    let before = V0_1.json_lines("data/before.jsonl");
+    let after = V0_1.json_lines("data/after.jsonl");
     let dev = Dev::start(folder);
     let streams = dev.ask("SHOW STREAMS;");
     assert!(streams.contains("SHIPMENTS") && !streams.contains("DROPPED"), "{streams}");
@@ -93,11 +53,11 @@ fn queries_continue(folder: &Path) {
 fn check_results(dev: &Dev, input: &[Value]) {
     for sink in sinks(input) {
         let expected = sorted(sink.rows.iter().cloned());
-        eventually(sink.name, &expected, || sorted(sink_rows(dev, &sink)));
+        wait_for_value(sink.name, &expected, || sorted(sink_rows(dev, &sink)));
         if sink.is_table {
             let columns: Vec<&str> = sink.rows[0].as_object().unwrap().keys().map(String::as_str).collect();
             let query = format!("SELECT {} FROM {};", columns.join(", "), sink.name);
-            eventually(&query, &Ok(expected), || pull(dev, &query));
+            wait_for_value(&query, &Ok(expected), || pull(dev, &query));
         }
     }
 }
