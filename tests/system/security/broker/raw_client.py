@@ -20,6 +20,8 @@ from system.support.files import ROOT
 PROTOCOL = ROOT / "broker/protocol"
 NUMBERS = {"bool": ">?", "int8": ">b", "int16": ">h", "uint16": ">H", "int32": ">i", "int64": ">q", "float64": ">d"}
 EMPTY = {"string": "", "bytes": b"", "records": b"", "uuid": bytes(16)}
+# These two APIs share a schema file that does not have their keys.
+RAFT_VOTER_KEYS = {"AddRaftVoter": 80, "RemoveRaftVoter": 81}
 ERRORS = {
     int(code): name
     for code, name in re.findall(r"(?m)^ +(-?\d+) \w+ ([A-Z_]+) ", (PROTOCOL / "src/error_code.rs").read_text())
@@ -52,11 +54,17 @@ class Field:
         return [] if self.type.startswith("[]") else EMPTY.get(self.type, {})
 
 
+def schema_text(api):
+    if api not in RAFT_VOTER_KEYS:
+        return (PROTOCOL / "schemas" / (re.sub("(?<!^)(?=[A-Z])", "_", api).lower() + ".schema")).read_text()
+    definitions = dict(re.findall(r"(?m)^data (\w+) (.*\n(?: .*\n)*)", (PROTOCOL / "schemas/raft_voter.schema").read_text()))
+    return f"api {RAFT_VOTER_KEYS[api]}\nrequest {definitions[f'{api}Request']}response {definitions['RaftVoterResponse']}"
+
+
 @functools.cache
 def schema(api):
     """Returns the API's key, request and response."""
-    file = PROTOCOL / "schemas" / (re.sub("(?<!^)(?=[A-Z])", "_", api).lower() + ".schema")
-    head, *lines = filter(str.strip, file.read_text().splitlines())
+    head, *lines = filter(str.strip, schema_text(api).splitlines())
     messages = []
     parents = {}
     structs = {}
@@ -64,7 +72,7 @@ def schema(api):
         depth = len(line) - len(line.lstrip())
         words = line.split()
         if words[0] == "struct":
-            parents[depth] = structs[words[1]]
+            parents[depth] = structs.setdefault(words[1], [])
         elif depth == 0:
             messages.append(Field(api, api, version_range(words[1]), {"flexible": words[3]}))
             parents[0] = messages[-1].fields

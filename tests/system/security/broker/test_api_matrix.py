@@ -37,6 +37,7 @@ PROPERTIES = {
 # Cases in which only the authorization errors must be equal, by a pattern of their names.
 DIFFERENCES = {
     r"CreateTopics v7 validate_topics": "A topic that is only validated has no id, where Kafka invents one.",
+    r"ConsumerGroupHeartbeat v1 leave_missing_group": "UNKNOWN_MEMBER_ID; Kafka returns GROUP_ID_NOT_FOUND.",
     r"CreateAcls v3 (any|match)_": "The invalid entry fails; Kafka fails the request with UNKNOWN_SERVER_ERROR.",
     r"\w+Acls v3 \w+_0": "Code 0 is treated like any unknown code; Kafka closes the connection.",
     r"AlterClientQuotas v1 (ip|controller_mutation_rate)": "The broker would not enforce the quota and rejects it.",

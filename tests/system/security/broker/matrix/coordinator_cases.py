@@ -42,6 +42,25 @@ def unknown_member(c):
         c.send(GroupId=group, MemberId="unknown", **fields.get(c.api, {}))
 
 
+@case("ConsumerGroupHeartbeat", 0, 1)
+def join_consumer_group(c):
+    join = {"GroupId": c.scratch, "MemberId": "member", "RebalanceTimeoutMs": 30_000, "TopicPartitions": []}
+    for topics in (["a", "b"], ["a"]):
+        joined = c.send(SubscribedTopicNames=topics, **join)
+    if joined.get("ErrorCode") == 0:
+        c.send(GroupId=c.scratch, MemberId="member", MemberEpoch=-1)
+
+
+@case("ConsumerGroupHeartbeat", 1)
+def leave_missing_group(c):
+    c.send(GroupId="a-missing", MemberId="member", MemberEpoch=-1)
+
+
+@case("ConsumerGroupDescribe", 0, 1)
+def describe_consumer_groups(c):
+    c.send(GroupIds=NAMES, IncludeAuthorizedOperations=True)
+
+
 @case("OffsetCommit", 2, 9, 10)
 def commit_offsets(c):
     c.send(GroupId=c.scratch, Topics=c.topics(Partitions=OFFSETS))

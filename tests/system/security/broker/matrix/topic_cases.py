@@ -206,6 +206,18 @@ def describe_quorum(c):
     c.send(Topics=[{"TopicName": "__cluster_metadata", "Partitions": [{}]}])
 
 
+@case("AddRaftVoter", 0, 1)
+@case("RemoveRaftVoter", 0)
+def change_unknown_voter(c):
+    """Neither broker has a dynamic quorum, and they report that differently."""
+    c.send(denials, ClusterId=None, VoterId=7)
+
+
+@case("UnregisterBroker", 0)
+def unregister_unknown_broker(c):
+    c.send(BrokerId=7)
+
+
 @case("ElectLeaders", 0, 2)
 def elect_leaders(c):
     c.send(TopicPartitions=named(key="Topic", Partitions=[0]))
