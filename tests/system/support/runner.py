@@ -53,7 +53,7 @@ RUST_EXAMPLES = {
     "views/slow_tpch.py": ["tpch"],
 }
 # The modules of these suites run concurrently, each with its own servers.
-CONCURRENT_SUITES = ["registry", "security/rest"]
+CONCURRENT_SUITES = ["registry", "security/rest", "views"]
 WORKERS = 3
 # The caller's environment must not supply settings, credentials or addresses. The exceptions configure scripts/.
 FOREIGN_VARIABLE = re.compile(r"(TIDEMILL_(?!TEST_|KAFKA_LIBS)|KAFKA_|KSQL_|PG).*|CLUSTER_ID")

@@ -57,13 +57,15 @@ class SqlServer(Server):
 
 
 class Deployment(ServerGroup):
-    """A broker and SQL servers with default settings, and a producer whose partitioner is not the Java client's."""
+    """A broker, SQL servers with default settings, and a producer whose partitioner is not the Java client's."""
 
     def __init__(self, servers=1, options=(), stored=None):
         super().__init__("views")
         if stored:
             output_of("tar", "-xzf", stored, "-C", self.directory)
-        self.broker = self.start("broker", [TIDEMILL, "broker", "-Xlisteners=PLAINTEXT://127.0.0.1:0", "-Xlog.dirs=log"])
+        # Each view has a consumer group, whose first rebalance would take 3 s.
+        settings = ["listeners=PLAINTEXT://127.0.0.1:0", "log.dirs=log", "group.initial.rebalance.delay.ms=0"]
+        self.broker = self.start("broker", [TIDEMILL, "broker", *(f"-X{setting}" for setting in settings)])
         bootstrap = self.broker.addresses["kafka"]
         self.servers = [
             self.enter_context(SqlServer(f"sql-{number}", self.directory, bootstrap, options)).start()

@@ -1,6 +1,5 @@
 """One Apache Kafka 2.6 broker with ZooKeeper."""
 
-
 from system.kafka.admin import metadata
 from system.support.checks import eventually, require
 from system.support.files import write_properties

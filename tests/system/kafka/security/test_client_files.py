@@ -4,6 +4,8 @@ import itertools
 import time
 import unittest
 
+import pytest
+
 from system.kafka.security.secured_cluster import PASSWORD, SCRAM_PASSWORD, SESSION_SECONDS, cluster, escaped_jaas
 from system.support.certificates import KEY_PASSWORD, STORE_PASSWORD
 from system.support.checks import eventually, require_equal
@@ -87,6 +89,7 @@ class ClientFiles(unittest.TestCase):
                 self.assertTrue(sorted(read.stdout.split()) == lines)
         self.assertIn("grant_type=client_credentials&scope=kafka", self.tokens.forms)
 
+    @pytest.mark.short
     def test_relaxed_pinned_and_system_trust(self):
         system = {"SSL_CERT_FILE": "ca.crt"}
         for listener, properties, environment in [

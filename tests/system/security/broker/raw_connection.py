@@ -6,6 +6,7 @@ from collections import namedtuple
 from system.security.broker.raw_client import Connection, record_batch
 from system.security.broker.secured_broker import PASSWORD, certificates
 from system.support.certificates import tls_context
+from system.support.checks import TIMEOUT
 
 TOPIC_AUTHORIZATION_FAILED = 29
 UNSUPPORTED_SASL_MECHANISM = 33
@@ -19,14 +20,13 @@ Outcome = namedtuple("Outcome", "error throttle_time_ms")
 
 class RawConnection(Connection):
     def __init__(self, broker, listener):
-        super().__init__(broker.ports[listener])
+        super().__init__(broker.ports[listener], REJECTION_TIMEOUT)
 
     def is_closed(self):
         self.socket.settimeout(REJECTION_TIMEOUT)
         return super().is_closed()
 
     def start_tls(self, certificate=None, version=ssl.TLSVersion.TLSv1_3):
-        self.socket.settimeout(REJECTION_TIMEOUT)
         context = tls_context(certificates() / "ca.crt", certificate and certificates() / f"{certificate}.pem")
         context.minimum_version = context.maximum_version = version
         self.socket = context.wrap_socket(self.socket, server_hostname="127.0.0.1")
@@ -58,6 +58,7 @@ class RawConnection(Connection):
 
 def logged_in(broker, user):
     connection = RawConnection(broker, "SASL")
+    connection.socket.settimeout(TIMEOUT)
     result = connection.plain(user)
     assert result.error == 0, result
     return connection

@@ -2,6 +2,8 @@
 
 import time
 
+import pytest
+
 from system.security.broker.raw_connection import RawConnection, logged_in
 from system.security.broker.round_trips import CLIENTS, JAVA, Login
 from system.security.broker.secured_broker import WRONG_PASSWORD, BrokerTest, SecuredBroker
@@ -39,6 +41,7 @@ class Reauthentication(BrokerTest):
         with RawConnection(self.broker, "SASL") as connection:
             self.assertIn(connection.plain("alice").session_lifetime_ms, range(1, SESSION_SECONDS * 1000 + 1))
 
+    @pytest.mark.short
     def test_failed_reauthentication_closes_the_connection(self):
         for credentials in [("alice", WRONG_PASSWORD), ("bob",)]:
             with self.subTest(credentials[0]), logged_in(self.broker, "alice") as connection, self.assertRaises(ConnectionError):
@@ -46,6 +49,7 @@ class Reauthentication(BrokerTest):
                 connection.metadata_throttle_time_ms()
 
 
+@pytest.mark.short
 class TokenLifetime(BrokerTest):
     def test_session_ends_when_the_token_expires(self):
         with RawConnection(self.broker, "SASL") as connection:

@@ -4,6 +4,8 @@ import shutil
 import ssl
 import time
 
+import pytest
+
 from system.security.broker.raw_connection import RawConnection
 from system.security.broker.secured_broker import BrokerTest, SecuredBroker, certificates, tidemill_only
 from system.support.checks import CheckFailed, eventually, require
@@ -26,6 +28,7 @@ class ReloadTest(BrokerTest):
             require(connection.socket.getpeercert(True) == expected, f"{listener} does not present {name}.crt")
 
 
+@pytest.mark.short
 class KafkaConfigs(ReloadTest):
     def set_location(self, path):
         self.broker.kafka_configs("--alter", "--broker", "1", "--add-config", f"{LOCATION}={path}")
