@@ -4,13 +4,14 @@ WORKDIR /source
 COPY console/web .
 RUN npm ci && npm run build
 
-FROM rust:1-bookworm AS binary
+FROM rust:1.95.0-bookworm AS binary
 WORKDIR /source
+COPY rust-toolchain.toml .
 COPY scripts/setup scripts/setup
 RUN scripts/setup build
 COPY . .
 COPY --from=pages /source/dist console/web/dist
-RUN ROCKSDB_COMPILE=1 cargo build --release --locked -p tidemill && install -d -o 1000 -g 1000 /data
+RUN ROCKSDB_COMPILE=1 RUSTFLAGS="" cargo build --release --locked -p tidemill && install -d -o 1000 -g 1000 /data
 
 # It has the C and C++ runtimes and the CA certificates, and no shell.
 FROM gcr.io/distroless/cc-debian12:nonroot

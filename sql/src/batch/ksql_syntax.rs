@@ -55,9 +55,14 @@ pub(super) fn standardize(expression: &mut Expr) -> ControlFlow<String> {
             }
         }
         Expr::Like { expr, pattern, escape_char: Some(escape), negated, .. } => {
+            let Expr::Value(escape) = &**escape else {
+                return ControlFlow::Break(format!(
+                    "ESCAPE takes a string literal, such as '!', not {escape}"
+                ));
+            };
+            let escape = escape.value.clone().into_string().unwrap_or_default().replace('\'', "''");
             let operands =
                 [expr, pattern].map(|operand| mem::replace(&mut **operand, Expr::value(Written::Null)));
-            let escape = escape.value.clone().into_string().unwrap_or_default().replace('\'', "''");
             let negation = if *negated { "NOT " } else { "" };
             let template = format!(
                 "CASE WHEN `0` IS NOT NULL AND `1` IS NOT NULL THEN `0` {negation}LIKE `1` ESCAPE '{escape}' END"
