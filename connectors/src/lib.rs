@@ -16,7 +16,7 @@ use tidemill_connect_api::Connector;
 pub use datagen::Datagen;
 pub use elasticsearch::{SearchSink, SearchSource};
 pub use file::{FileSink, FileSource};
-#[cfg(any(test, fuzzing))]
+#[doc(hidden)]
 pub use postgres::fuzzing;
 pub use postgres::{PostgresSink, PostgresSource};
 

@@ -1,5 +1,4 @@
-//! The entry points of the `sql` and `json-rows` targets of `make fuzz`. Test builds compile them too, so that they
-//! are linted.
+//! The entry points of the `sql` and `json-rows` targets of `make fuzz`. They are not part of the public API.
 
 use std::collections::HashMap;
 use std::sync::LazyLock;

@@ -23,7 +23,7 @@ mod engine;
 mod expressions;
 mod formats;
 mod functions;
-#[cfg(any(test, fuzzing))]
+#[doc(hidden)]
 pub mod fuzzing;
 mod parser;
 mod plan;

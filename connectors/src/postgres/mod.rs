@@ -14,5 +14,4 @@ mod tls_relay;
 
 pub use sink::PostgresSink;
 pub use source::PostgresSource;
-#[cfg(any(test, fuzzing))]
 pub use source::fuzzing;

@@ -1,4 +1,4 @@
-//! The checks and seed generators of `make fuzz`, one module per input format. `main.rs` lists the targets.
+//! The checks and seed generators of `make fuzz`, one module per input format. `targets` lists the targets.
 //!
 //! A check takes arbitrary bytes and panics if the parser mishandles them. The checks of private parsers are in the
 //! `fuzzing` modules of `tidemill-connectors` and `tidemill-sql`.
@@ -12,6 +12,9 @@ pub mod properties;
 pub mod sasl;
 pub mod schemas;
 pub mod sql;
+mod targets;
+
+pub use targets::{TARGETS, Target};
 
 // Shared with the tests of other packages. `cases` imports `round_trip`, and `grammar` imports `mutation`.
 #[path = "../../../broker/protocol/tests/wire/cases.rs"]

@@ -1,4 +1,4 @@
-//! The libFuzzer executable, which `tests/fuzz/run` builds with `--cfg fuzzing`.
+//! The libFuzzer executable, which `tests/fuzz/run` builds with coverage instrumentation.
 //!
 //! `TIDEMILL_FUZZ_TARGET` selects the target; without it, the program lists the targets. If `TIDEMILL_FUZZ_SEEDS`
 //! names a directory, the target's seeds are written there first. The arguments are libFuzzer's.
@@ -9,27 +9,7 @@ use std::path::Path;
 use std::sync::LazyLock;
 use std::{env, fs, process};
 
-use tidemill_fuzz::{batch, jaas, json_rows, messages, pgoutput, properties, sasl, schemas, sql};
-
-struct Target {
-    name: &'static str,
-    /// Panics if the parser mishandles the input.
-    check: fn(&[u8]),
-    seeds: fn() -> Vec<Vec<u8>>,
-}
-
-const TARGETS: [Target; 10] = [
-    Target { name: "request", check: messages::check_request, seeds: messages::request_seeds },
-    Target { name: "response", check: messages::check_response, seeds: messages::response_seeds },
-    Target { name: "batch", check: batch::check, seeds: batch::seeds },
-    Target { name: "sasl", check: sasl::check, seeds: sasl::seeds },
-    Target { name: "jaas", check: jaas::check, seeds: jaas::seeds },
-    Target { name: "properties", check: properties::check, seeds: properties::seeds },
-    Target { name: "pgoutput", check: tidemill_connectors::fuzzing::check_pgoutput, seeds: pgoutput::seeds },
-    Target { name: "sql", check: tidemill_sql::fuzzing::check_sql, seeds: sql::seeds },
-    Target { name: "json-rows", check: tidemill_sql::fuzzing::check_json_row, seeds: json_rows::seeds },
-    Target { name: "schemas", check: schemas::check, seeds: schemas::seeds },
-];
+use tidemill_fuzz::{TARGETS, Target};
 
 static TARGET: LazyLock<&Target> = LazyLock::new(|| {
     let Ok(name) = env::var("TIDEMILL_FUZZ_TARGET") else {

@@ -1,4 +1,4 @@
-//! The entry point of the `pgoutput` target of `make fuzz`. Test builds compile it too, so that it is linted.
+//! The entry point of the `pgoutput` target of `make fuzz`. It is not part of the public API.
 
 use super::column_types::conversion::{Amount, Binary};
 use super::column_types::mapping::{ColumnTypes, PostgresType, Representation, TimeMode, TypeKind};

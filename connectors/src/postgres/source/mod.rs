@@ -12,7 +12,6 @@ mod connector;
 mod events;
 #[cfg(test)]
 mod fixtures;
-#[cfg(any(test, fuzzing))]
 pub mod fuzzing;
 mod position;
 mod preflight;

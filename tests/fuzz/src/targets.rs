@@ -1,0 +1,27 @@
+//! The list of fuzz targets.
+
+use crate::{batch, jaas, json_rows, messages, pgoutput, properties, sasl, schemas, sql};
+
+/// A parser of untrusted input.
+pub struct Target {
+    /// The name in `FUZZ_TARGETS`.
+    pub name: &'static str,
+    /// Panics if the parser mishandles the input.
+    pub check: fn(&[u8]),
+    /// Generates valid inputs to start from.
+    pub seeds: fn() -> Vec<Vec<u8>>,
+}
+
+/// All targets.
+pub const TARGETS: [Target; 10] = [
+    Target { name: "request", check: messages::check_request, seeds: messages::request_seeds },
+    Target { name: "response", check: messages::check_response, seeds: messages::response_seeds },
+    Target { name: "batch", check: batch::check, seeds: batch::seeds },
+    Target { name: "sasl", check: sasl::check, seeds: sasl::seeds },
+    Target { name: "jaas", check: jaas::check, seeds: jaas::seeds },
+    Target { name: "properties", check: properties::check, seeds: properties::seeds },
+    Target { name: "pgoutput", check: tidemill_connectors::fuzzing::check_pgoutput, seeds: pgoutput::seeds },
+    Target { name: "sql", check: tidemill_sql::fuzzing::check_sql, seeds: sql::seeds },
+    Target { name: "json-rows", check: tidemill_sql::fuzzing::check_json_row, seeds: json_rows::seeds },
+    Target { name: "schemas", check: schemas::check, seeds: schemas::seeds },
+];
