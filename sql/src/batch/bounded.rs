@@ -1,18 +1,16 @@
 //! Makes DataFusion's functions whose result can dwarf their arguments reserve their memory first.
 
-use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray};
 use datafusion::arrow::compute::cast;
-use datafusion::arrow::datatypes::{DataType, FieldRef, Int64Type, IntervalMonthDayNanoType, TimeUnit};
+use datafusion::arrow::datatypes::{DataType, Int64Type, IntervalMonthDayNanoType, TimeUnit};
 use datafusion::error::Result;
-use datafusion::execution::FunctionRegistry;
-use datafusion::execution::memory_pool::{MemoryConsumer, MemoryPool};
-use datafusion::logical_expr::{
-    ColumnarValue, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
-};
+use datafusion::execution::memory_pool::{MemoryConsumer, MemoryPool, MemoryReservation};
+use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF};
 use datafusion::prelude::SessionContext;
+
+use super::wrapped_function::WrappedFunction;
 
 const DAY_MS: i64 = 86_400_000;
 
@@ -34,16 +32,18 @@ const ESTIMATES: [(&[&str], Estimate); 5] = [
 ];
 
 /// Replaces the functions in [`ESTIMATES`] with wrappers that reserve memory.
-pub(super) fn register(context: &SessionContext, pool: &Arc<dyn MemoryPool>) {
+pub(super) fn register(context: &SessionContext, pool: &Arc<dyn MemoryPool>) -> Result<()> {
     for (names, estimate) in ESTIMATES {
-        for inner in names.iter().filter_map(|name| context.udf(name).ok()) {
-            context.register_udf(ScalarUDF::new_from_impl(Bounded {
-                inner,
-                estimate,
-                pool: Arc::clone(pool),
-            }));
+        for name in names {
+            let pool = Arc::clone(pool);
+            let invoke = move |original: &ScalarUDF, call: ScalarFunctionArgs| {
+                let _reservation = reserve(name, &call, estimate, &pool)?;
+                original.invoke_with_args(call)
+            };
+            WrappedFunction::new(context, name, invoke)?.register(context);
         }
     }
+    Ok(())
 }
 
 fn bytes(value: Option<&ArrayRef>) -> u64 {
@@ -85,66 +85,24 @@ fn series_bytes(row: &[ArrayRef]) -> u64 {
     }
 }
 
-#[derive(Debug)]
-struct Bounded {
-    inner: Arc<ScalarUDF>,
+/// Reserves the estimated size of a call's result.
+fn reserve(
+    name: &str,
+    call: &ScalarFunctionArgs,
     estimate: Estimate,
-    pool: Arc<dyn MemoryPool>,
-}
-
-impl ScalarUDFImpl for Bounded {
-    fn name(&self) -> &str {
-        self.inner.name()
-    }
-
-    fn aliases(&self) -> &[String] {
-        self.inner.aliases()
-    }
-
-    fn signature(&self) -> &Signature {
-        self.inner.signature()
-    }
-
-    fn coerce_types(&self, types: &[DataType]) -> Result<Vec<DataType>> {
-        self.inner.coerce_types(types)
-    }
-
-    fn return_type(&self, types: &[DataType]) -> Result<DataType> {
-        self.inner.return_type(types)
-    }
-
-    fn return_field_from_args(&self, arguments: ReturnFieldArgs<'_>) -> Result<FieldRef> {
-        self.inner.return_field_from_args(arguments)
-    }
-
-    fn invoke_with_args(&self, given: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        let arrays = given.args.iter().map(|argument| match argument {
-            ColumnarValue::Array(array) => Ok(Arc::clone(array)),
-            ColumnarValue::Scalar(value) => value.to_array(),
-        });
-        let arrays = arrays.collect::<Result<Vec<ArrayRef>>>()?;
-        let row = |index: usize| {
-            arrays.iter().map(|array| array.slice(index.min(array.len() - 1), 1)).collect::<Vec<_>>()
-        };
-        let total =
-            (0..given.number_rows).map(|index| (self.estimate)(&row(index))).fold(0, u64::saturating_add);
-        let reservation = MemoryConsumer::new(self.name()).register(&self.pool);
-        // The result is copied at least twice on its way to the client.
-        reservation.try_grow(total.saturating_mul(3).min(1 << 60) as usize)?;
-        self.inner.invoke_with_args(given)
-    }
-}
-
-impl PartialEq for Bounded {
-    fn eq(&self, other: &Self) -> bool {
-        self.inner == other.inner
-    }
-}
-
-impl Eq for Bounded {}
-
-impl Hash for Bounded {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.inner.hash(state);
-    }
+    pool: &Arc<dyn MemoryPool>,
+) -> Result<MemoryReservation> {
+    let arrays = call.args.iter().map(|argument| match argument {
+        ColumnarValue::Array(array) => Ok(Arc::clone(array)),
+        ColumnarValue::Scalar(value) => value.to_array(),
+    });
+    let arrays = arrays.collect::<Result<Vec<ArrayRef>>>()?;
+    let row = |index: usize| {
+        arrays.iter().map(|array| array.slice(index.min(array.len() - 1), 1)).collect::<Vec<_>>()
+    };
+    let total = (0..call.number_rows).map(|index| estimate(&row(index))).fold(0, u64::saturating_add);
+    let reservation = MemoryConsumer::new(name).register(pool);
+    // The result is copied at least twice on its way to the client.
+    reservation.try_grow(total.saturating_mul(3).min(1 << 60) as usize)?;
+    Ok(reservation)
 }

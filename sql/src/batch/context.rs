@@ -16,7 +16,7 @@ use super::shared::{self, QueryResources};
 use super::source_table::source_columns;
 use super::statement::StandardQuery;
 use super::user_functions::UserFunctions;
-use super::{bounded, ksql_aggregates, set_operations, time_windows};
+use super::{bounded, ksql_aggregates, released_results, set_operations, time_windows};
 use crate::catalog::{Catalog, is_pseudo};
 
 /// Returns a session without tables.
@@ -34,7 +34,8 @@ pub(crate) fn session_context(
     parser.parse_float_as_decimal = true;
     let mut context = SessionContext::new_with_config_rt(config, environment);
     ksql_aggregates::register(&context);
-    bounded::register(&context, &resources.pool);
+    released_results::register(&context)?;
+    bounded::register(&context, &resources.pool)?;
     time_windows::register(&context);
     user.register(&context, &resources.tally);
     shared::register(&mut context, resources.clone())?;

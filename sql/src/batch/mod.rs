@@ -15,8 +15,9 @@
 //!   rejects other systems' constructs, and `provenance` keeps pseudocolumns out of `*`.
 //! * Sources: `source_table` is the `TableProvider`, `pushdown` passes filters to it, and `reader` is the
 //!   interface that the server implements. `columns` converts rows to and from Arrow.
-//! * Functions: `shared` and `ksql_aggregates` evaluate ksqlDB's functions, and `bounded` limits the memory
-//!   of DataFusion's own. `time_windows` (with `window_syntax`) and `user_functions` add more.
+//! * Functions: `shared` and `ksql_aggregates` evaluate ksqlDB's functions. `bounded` limits the memory of DataFusion's
+//!   own and `released_results` keeps their results, through a `wrapped_function`.
+//!   `time_windows` (with `window_syntax`) and `user_functions` add more.
 //! * Planning: `context` sets up DataFusion, also for materialized views, and `set_operations` corrects its plans.
 
 mod bounded;
@@ -31,6 +32,7 @@ mod provenance;
 mod pushdown;
 mod query;
 mod reader;
+mod released_results;
 mod set_operations;
 mod shared;
 mod sort_columns;
@@ -42,6 +44,7 @@ mod time_windows;
 mod topic_scan;
 mod user_functions;
 mod window_syntax;
+mod wrapped_function;
 
 pub(crate) use columns::{array, arrow_type, sql_type, values_as};
 pub(crate) use context::{logical_plan, session_context};
@@ -56,3 +59,4 @@ pub(crate) use table_state::values as row_values;
 pub(crate) use time_windows::{SESSION_END, SESSION_START, WINDOW_START, WINDOW_STARTS, interval_ms};
 pub use user_functions::UserFunction;
 pub(crate) use user_functions::UserFunctions;
+pub(crate) use wrapped_function::WrappedFunction;

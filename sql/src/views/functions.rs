@@ -11,6 +11,7 @@ use datafusion::logical_expr::{
     AggregateUDF, Expr, ExprSchemable, Operator, WindowUDF, binary_expr, cast, lit, try_cast,
 };
 
+use super::earlier_plans;
 use super::plan::Field;
 use super::scalar::{Function, Scalar};
 use crate::batch::{QueryResources, UserFunctions, arrow_type, session_context};
@@ -61,13 +62,24 @@ const OPERATORS: [Operator; 31] = {
 pub(crate) struct Functions {
     pub(super) state: SessionState,
     resources: QueryResources,
+    /// Whether the plan needs the results of `earlier_plans`.
+    pub(super) has_earlier_results: bool,
 }
 
 impl Functions {
-    /// Failed calls are counted in `tally`.
-    pub(crate) fn new(user: &UserFunctions, tally: Arc<Tally>) -> Result<Self> {
+    /// Returns the functions for a plan of `plan_version`. Failed calls are counted in `tally`.
+    pub(crate) fn new(user: &UserFunctions, plan_version: u32, tally: Arc<Tally>) -> Result<Self> {
         let resources = QueryResources { pool: Arc::new(GreedyMemoryPool::new(COMPUTED_BYTES)), tally };
-        Ok(Self { state: session_context(Arc::default(), &resources, user)?.state(), resources })
+        let context = session_context(Arc::default(), &resources, user)?;
+        let has_earlier_results = plan_version <= earlier_plans::LAST_VERSION;
+        if has_earlier_results {
+            earlier_plans::register(&context, &resources.tally)?;
+        }
+        Ok(Self { state: context.state(), resources, has_earlier_results })
+    }
+
+    pub(super) fn tally(&self) -> &Tally {
+        &self.resources.tally
     }
 
     pub(super) fn aggregate(&self, name: &str) -> Result<Arc<AggregateUDF>> {

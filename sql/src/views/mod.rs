@@ -8,8 +8,10 @@
 //! only rows that the same task has emitted, so no count becomes negative, however the partitions interleave.
 //!
 //! Reading order: `plan` and `scalar` are the stored forms, which the `planner` builds and `explain` prints. `lineage` traces
-//! columns, `functions` resolves the calls, `operators` execute the plan, and `encoding` is the format of their keys and rows.
+//! columns, `functions` resolves the calls, and `earlier_plans` keeps their results after an upgrade. `operators` execute the
+//! plan, and `encoding` is the format of their keys and rows.
 
+mod earlier_plans;
 pub(crate) mod encoding;
 mod explain;
 mod functions;

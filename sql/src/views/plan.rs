@@ -25,7 +25,8 @@ pub(crate) struct ViewPlan {
 }
 
 impl ViewPlan {
-    pub(crate) const VERSION: u32 = 3;
+    /// Version 4 has the fields of version 3, and the corrected results that `earlier_plans` lists.
+    pub(crate) const VERSION: u32 = 4;
 
     /// Returns whether the rows of the result are only in its topic. Without a key and without retractions, a store would serve
     /// neither lookups nor updates. Plans of version 1 always have one.

@@ -108,6 +108,28 @@ fn like_rejects_an_escape_that_is_not_a_literal() {
 }
 
 #[test]
+fn new_views_and_batch_queries_have_the_released_or_the_corrected_results() {
+    let cluster = Cluster::start();
+    let server = cluster.server("a");
+    server.execute(&TABLE.replace("V INT", "D DECIMAL(4, 1), S STRING, M MAP<STRING, INT>, TS TIMESTAMP"));
+    server.execute(
+        "INSERT INTO T VALUES (1, 1.5, 'hello', MAP('a' := 1), '2024-01-01T00:00:10.250'), (2, 2.0, 'oh', NULL, NULL);",
+    );
+    let scalars = r#"SELECT ID, CAST("ceil"(D) AS STRING) AS UP, CAST("floor"(D) AS STRING) AS DOWN,
+        map_extract(M, 'a') AS A, map_extract(M, 'b') AS B, S SIMILAR TO 'h%' AS STARTS,
+        date_part('epoch', TS - TIMESTAMP '2024-01-01T00:00:00') AS SECONDS FROM T"#;
+    let scalar_rows =
+        json!([[1, "2.0", "1.0", [1], [null], true, 10.25], [2, "2.0", "2.0", [null], [null], false, null]]);
+    let percentile = "SELECT percentile_cont(0.25) WITHIN GROUP (ORDER BY D) AS P FROM T";
+    for (view, query, rows) in [("SCALARS", scalars, scalar_rows), ("QUARTILE", percentile, json!([[1.625]]))]
+    {
+        server.expect(&format!("{query} ORDER BY 1;"), &rows);
+        server.execute(&format!("CREATE MATERIALIZED VIEW {view} AS {query};"));
+        server.expect(&format!("SELECT * FROM {view} ORDER BY 1;"), &rows);
+    }
+}
+
+#[test]
 fn batch_queries_can_be_disabled() {
     let cluster = Cluster::start();
     let server = cluster.server_with("a", &[("tidemill.history.enabled", "false")]);

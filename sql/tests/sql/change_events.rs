@@ -1,4 +1,4 @@
-//! Tables over Debezium's change events, without a database. `tests/cdc-model` and `examples/cdc` use the real source.
+//! Tables over Debezium's change events, without a database. `tests/system/cdc` and `examples/cdc` use the real source.
 
 use serde_json::{Value as Json, json};
 use tidemill_client::ProducerRecord;

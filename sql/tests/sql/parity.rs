@@ -113,7 +113,7 @@ const EXPRESSIONS: &str = "SUBSTRING(s, -3); SUBSTRING(s, 0, 3); 2/3.0; FLOOR(i)
     CAST(x AS DECIMAL(3, 0)); CAST(a AS STRING); CAST(m AS MAP<STRING, STRING>); CAST(a AS ARRAY<DOUBLE>); CAST(NULL AS INT); CAST(dt AS TIMESTAMP);
     st->g; st; a[1]; a[-1]; a[0]; a[9]; m['k']; m['none']; SPLIT(s, ' ')[2]; STRUCT(u := i, v := UCASE(s))->v; STRUCT(u := 1); MAP('a' := 1); MAP(s := d);
     ARRAY[1, 2]; ARRAY[i, b]; ARRAY[d, 1]; TRANSFORM(a, v => v * i); FILTER(a, v => v > 1); REDUCE(a, 0, (t, v) => t + v + st->g);
-    CASE WHEN f THEN 1 ELSE 2 END; CASE WHEN f THEN d ELSE 0 END; CASE i WHEN 7 THEN 'a' END; s LIKE 'h%d'; s LIKE 'h\\%'; s LIKE 'h!%' ESCAPE '!';
+    CASE WHEN f THEN 1 ELSE 2 END; CASE WHEN f THEN d ELSE 0.0 END; CASE i WHEN 7 THEN 'a' END; s LIKE 'h%d'; s LIKE 'h\\%'; s LIKE 'h!%' ESCAPE '!';
     s NOT LIKE '_ello%'; i IN (7, 3); i BETWEEN 0 AND 7; x/0 > 1; x = 0; ts > '2020'; dt = '2024-05-06'; d > 12.5; s < 'i'; NOT f; f AND i > 0; i IS NULL;
     INSTR(s, 'o', 6); ENCODE(s, 'utf8', 'hex'); TIMESTAMPADD(HOURS, 2, ts); SUBSTRING(s, i - 5, 2); ABS(i/2); ROUND(d/7, 2)";
 
@@ -125,6 +125,11 @@ fn operators_casts_and_constructors_return_the_same_in_both_engines() {
     let expressions: Vec<String> =
         EXPRESSIONS.split(';').map(|expression| expression.trim().to_owned()).collect();
     assert_eq!(differences(&server, &expressions), [""; 0]);
+    // In a batch query, an integer branch widens the precision of a decimal result.
+    assert_eq!(
+        server.rows("SELECT CASE WHEN f THEN d ELSE 1000000 END FROM e ORDER BY id;"),
+        [json!([12.55]), json!([1_000_000.0])]
+    );
     assert_eq!(
         server.rows("SELECT i * 1000000000 FROM e ORDER BY id;"),
         [json!([7_000_000_000_i64]), json!([-2_000_000_000])]

@@ -127,12 +127,23 @@ fn check_results(dev: &Process, file: &str) {
     });
 }
 
+/// The views keep results that have been corrected since, and must tell their users.
+fn check_warnings(dev: &Process) {
+    let request = json!({ "ksql": "SHOW MATERIALIZED VIEWS;" });
+    let response = json_client(dev.address("sql")).send_json("POST", "/ksql", Some(&request));
+    for fault in ["SIMILAR TO matches", "the EPOCH of a time difference", "a string such as '1e3'"] {
+        let warning = format!("created by an earlier release, in which {fault}");
+        assert!(response.body.contains(&warning), "{warning:?} is not in {}", response.body);
+    }
+}
+
 fn views_continue(folder: &Path) {
     let mut dev = start_dev(folder);
     check_results(&dev, "data/results-stored.jsonl");
     let changes = script::parse(&V0_2.read("data/changes.txt"), Interface::Rest);
     script::run_steps(&changes, &dev, Interface::Rest);
     check_results(&dev, "data/results-changed.jsonl");
+    check_warnings(&dev);
     assert!(dev.stop(Signal::TERM).success(), "{}", dev.log());
 }
 

@@ -1,4 +1,4 @@
-//! Tests of DEBEZIUM_JSON without a database; `tests/cdc-model` uses the real source.
+//! Tests of DEBEZIUM_JSON without a database; `tests/system/cdc` uses the real source.
 
 use super::*;
 use crate::formats::FormatOptions;

@@ -25,9 +25,9 @@ use crate::server::config::SqlServerConfig;
 use crate::server::statements::topics;
 use crate::views::plan::ViewPlan;
 
-/// The planner version. Since version 2, `CREATE OR REPLACE` may rebuild. Versions 3 to 5 have the plans of materialized
-/// views in their versions 1 to 3.
-const VERSION: u32 = 5;
+/// The planner version. Since version 2, `CREATE OR REPLACE` may rebuild. Versions 3 to 6 have the plans of materialized
+/// views in their versions 1 to 4.
+const VERSION: u32 = 6;
 /// The version of all other statements, which earlier releases can therefore read.
 const VERSION_WITHOUT_VIEWS: u32 = 2;
 

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, RecordBatch, RecordBatchOptions};
 use datafusion::arrow::datatypes::SchemaRef;
-use datafusion::common::{DFSchema, Result, plan_datafusion_err};
+use datafusion::common::{DFSchema, Result, plan_datafusion_err, plan_err};
+use datafusion::logical_expr::Expr;
 use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext;
 use datafusion::physical_expr::{PhysicalExpr, create_physical_expr};
 
@@ -13,10 +14,10 @@ use super::interface::{Report, Reporter};
 use crate::batch::{array, sql_type, values_as};
 use crate::schema::SqlType;
 use crate::value::{Row, Value};
-use crate::views::Functions;
 use crate::views::functions::schema;
 use crate::views::plan::Field;
 use crate::views::scalar::Scalar;
+use crate::views::{Functions, earlier_plans};
 
 /// Compiles the expressions of one operator.
 pub(super) struct Compiler<'a> {
@@ -55,10 +56,17 @@ impl Compiler<'_> {
         Ok(Batcher { schema: Arc::clone(logical.inner()), logical, columns })
     }
 
+    pub(super) fn expression(&self, scalar: &Scalar) -> Result<Expr> {
+        if self.functions.has_earlier_results {
+            return self.functions.expression(&earlier_plans::adapt(scalar, self.fields, self.functions)?);
+        }
+        self.functions.expression(scalar)
+    }
+
     pub(super) fn physical(&self, scalar: &Scalar, batcher: &Batcher) -> Result<Arc<dyn PhysicalExpr>> {
         let properties = self.functions.state.execution_props();
         create_physical_expr(
-            &self.functions.expression(scalar)?,
+            &self.expression(scalar)?,
             &batcher.logical,
             properties,
             &PhysicalPlanningContext::default(),
@@ -98,6 +106,23 @@ impl Batcher {
 }
 
 impl Evaluator {
+    /// Checks that each expression still has the type that the plan has stored. If an upgrade changes a function's result
+    /// type, a retraction would no longer match the stored row.
+    pub(super) fn check_types(&self, stored: &[Field]) -> Result<()> {
+        for (output, field) in self.outputs.iter().zip(stored) {
+            if let Output::Computed(_, kind) = output
+                && *kind != field.kind
+            {
+                return plan_err!(
+                    "the view stores {} as {}, but that expression now returns {kind}; drop the view and create it again",
+                    field.name,
+                    field.kind
+                );
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the results for each row. An expression that fails is null in that row, as in a retraction of the row.
     pub(super) fn rows(&self, rows: &[&[Value]]) -> Vec<Row> {
         let batch = self.batcher.batch(rows);

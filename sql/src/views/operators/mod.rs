@@ -77,7 +77,11 @@ pub(crate) fn compile(
         Operator::Filter { condition } => {
             factory(stateless::Filter(compiler.evaluator(std::slice::from_ref(condition))?))
         }
-        Operator::Project { values } => factory(stateless::Project(compiler.evaluator(values)?)),
+        Operator::Project { values } => {
+            let evaluator = compiler.evaluator(values)?;
+            evaluator.check_types(&node.fields)?;
+            factory(stateless::Project(evaluator))
+        }
         &Operator::Unnest { ref columns, keeps_null, keeps_empty } => {
             factory(stateless::Unnest { columns: columns.clone(), keeps_null, keeps_empty })
         }
@@ -103,4 +107,35 @@ pub(crate) fn compile(
             factory(over::Over::new(ordering, calls, *reach, &compiler)?)
         }
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::batch::UserFunctions;
+    use crate::schema::SqlType;
+    use crate::views::plan::{Field, Node};
+    use crate::views::scalar::{Function, Scalar};
+
+    fn compile_call_stored_as(kind: SqlType) -> Result<Factory> {
+        let call = Scalar::literal("text")?.passed_to(Function::Named("octet_length".to_owned()));
+        let project = Node {
+            operator: Operator::Project { values: vec![call] },
+            inputs: Vec::new(),
+            fields: vec![Field { name: "BYTES".into(), kind }],
+            is_append_only: true,
+        };
+        let plan =
+            ViewPlan { version: 3, partitions: 1, nodes: vec![project], fields: Vec::new(), key: None };
+        let functions = Functions::new(&UserFunctions::default(), plan.version, Arc::default())?;
+        let reporter: Reporter = Arc::new(|_, _| {});
+        compile(&plan, 0, &functions, &reporter)
+    }
+
+    #[test]
+    fn a_stored_call_whose_result_type_has_changed_is_rejected() {
+        assert!(compile_call_stored_as(SqlType::Integer).is_ok());
+        let error = compile_call_stored_as(SqlType::Bigint).err().unwrap().to_string();
+        assert!(error.contains("stores BYTES as BIGINT, but that expression now returns INTEGER"), "{error}");
+    }
 }

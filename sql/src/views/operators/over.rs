@@ -63,15 +63,15 @@ fn logical(call: &WindowCall, ordering: &Ordering, compiler: &Compiler<'_>) -> R
     };
     let order = call.order.iter().zip(&ordering.order);
     let params = WindowFunctionParams {
-        args: call.arguments.iter().map(|argument| functions.expression(argument)).collect::<Result<_>>()?,
+        args: call.arguments.iter().map(|argument| compiler.expression(argument)).collect::<Result<_>>()?,
         partition_by: Vec::new(),
         order_by: order
-            .map(|(value, key)| Ok(functions.expression(value)?.sort(!key.is_descending, key.nulls_first)))
+            .map(|(value, key)| Ok(compiler.expression(value)?.sort(!key.is_descending, key.nulls_first)))
             .collect::<Result<_>>()?,
         window_frame: WindowFrame::new_bounds(units, bound(&call.bounds[0])?, bound(&call.bounds[1])?),
         filter: call
             .filter
-            .map(|filter| functions.expression(&Scalar::Column(filter)).map(Box::new))
+            .map(|filter| compiler.expression(&Scalar::Column(filter)).map(Box::new))
             .transpose()?,
         null_treatment: call.ignores_nulls.then_some(NullTreatment::IgnoreNulls),
         distinct: call.is_distinct,

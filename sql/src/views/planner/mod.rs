@@ -120,7 +120,7 @@ pub(crate) fn plan_view(
     catalog: &Catalog,
     options: &ViewOptions,
 ) -> Result<ViewPlan, PlanError> {
-    let functions = Functions::new(catalog.functions(), Arc::default())?;
+    let functions = Functions::new(catalog.functions(), ViewPlan::VERSION, Arc::default())?;
     let Some(first_source) = query.sources.first().cloned() else {
         return Err(PlanError {
             message: "a materialized view must read a stream, a table or another view".to_owned(),

@@ -1,0 +1,140 @@
+//! Evaluates the plans of versions 1 to 3 as their release did, although some of its results have been corrected since.
+//!
+//! A retraction must compute exactly the row that was stored, so a running view cannot change to a corrected function.
+//! It keeps the earlier result, and warns that only a new view has the corrected one.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray, Float64Array};
+use datafusion::arrow::compute::kernels::zip::zip;
+use datafusion::arrow::compute::{DatePart, cast, date_part, is_null, nullif};
+use datafusion::arrow::datatypes::{DataType, Float64Type, Int32Type, Int64Type, TimeUnit};
+use datafusion::common::Result;
+use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF};
+use datafusion::prelude::SessionContext;
+
+use super::Functions;
+use super::plan::Field;
+use super::scalar::{Function, Scalar};
+use crate::batch::WrappedFunction;
+use crate::engine::Tally;
+
+/// The last plan version with the earlier results.
+pub(super) const LAST_VERSION: u32 = 3;
+
+/// Derives the earlier results of a call from its arguments and its current results.
+type EarlierResults = fn(&[ArrayRef], &ArrayRef) -> Result<ArrayRef>;
+
+/// Each function, with its earlier results and their fault.
+const CORRECTED: [(&str, EarlierResults, &str); 3] = [
+    (
+        "date_part",
+        epoch_from_integers,
+        "the EPOCH of a time difference loses its fraction, or is NULL beyond 68 years",
+    ),
+    ("date_bin", null_beyond_nanoseconds, "DATE_BIN is NULL before 1677 and after 2262"),
+    ("trunc", positive_zero, "trunc of -0.0 is 0.0"),
+];
+/// Functions whose earlier results overflowed for huge elements, and cannot be derived.
+const VECTOR_FUNCTIONS: [&str; 3] = ["array_normalize", "array_distance", "cosine_distance"];
+
+/// Replaces the corrected functions. Each warns in `tally` when it first returns an earlier result.
+pub(super) fn register(context: &SessionContext, tally: &Arc<Tally>) -> Result<()> {
+    for (name, earlier_results, fault) in CORRECTED {
+        let tally = Arc::clone(tally);
+        let invoke = move |original: &ScalarUDF, call: ScalarFunctionArgs| {
+            let rows = call.number_rows;
+            let arguments = call.args.iter().map(|argument| argument.to_array(rows));
+            let arguments = arguments.collect::<Result<Vec<_>>>()?;
+            let current = original.invoke_with_args(call)?.into_array(rows)?;
+            let earlier = earlier_results(&arguments, &current)?;
+            if earlier.as_ref() != current.as_ref() {
+                warn(&tally, fault);
+            }
+            Ok(ColumnarValue::Array(earlier))
+        };
+        WrappedFunction::new(context, name, invoke)?.register(context);
+    }
+    Ok(())
+}
+
+/// Returns an expression whose operators and casts have their earlier results, and warns of each of them.
+pub(super) fn adapt(scalar: &Scalar, fields: &[Field], functions: &Functions) -> Result<Scalar> {
+    let Scalar::Call(function, arguments) = scalar else { return Ok(scalar.clone()) };
+    let arguments = arguments.iter().map(|argument| adapt(argument, fields, functions));
+    let mut arguments = arguments.collect::<Result<Vec<_>>>()?;
+    let tally = functions.tally();
+    match (function, arguments.as_mut_slice()) {
+        (Function::Like { is_similar: true, .. }, _) => {
+            warn(tally, "SIMILAR TO matches a regular expression anywhere in the string");
+            return Ok(Scalar::Call(Function::Binary("~".to_owned()), arguments));
+        }
+        (Function::Cast(target) | Function::TryCast(target), [value])
+            if target.starts_with("Decimal") && functions.type_of(value, fields)?.is_string() =>
+        {
+            warn(tally, "a string such as '1e3' is not a valid DECIMAL");
+            *value = with_invalid_exponent(value.clone())?;
+        }
+        (Function::Named(name), _) if VECTOR_FUNCTIONS.contains(&name.as_str()) => {
+            warn(tally, &format!("{name} overflowed for huge elements, and such rows cannot be retracted"));
+        }
+        _ => {}
+    }
+    Ok(Scalar::Call(function.clone(), arguments))
+}
+
+/// Replaces the letter of an exponent, so that the string is not a number.
+fn with_invalid_exponent(string: Scalar) -> Result<Scalar> {
+    let arguments = vec![string, Scalar::literal("eE")?, Scalar::literal("??")?];
+    Ok(Scalar::Call(Function::Named("translate".to_owned()), arguments))
+}
+
+fn warn(tally: &Tally, fault: &str) {
+    tally.note(&format!(
+        "the view was created by an earlier release, in which {fault}; drop it and create it again to correct that"
+    ));
+}
+
+/// The `epoch` of a duration, the only part that is a double, was computed from its seconds and its nanoseconds, each as a
+/// 32-bit integer. If the nanoseconds overflowed it had no fraction, and if the seconds overflowed it was NULL.
+fn epoch_from_integers(arguments: &[ArrayRef], current: &ArrayRef) -> Result<ArrayRef> {
+    const NANOSECONDS_PER_SECOND: i32 = 1_000_000_000;
+    let durations = arguments.iter().find(|argument| matches!(argument.data_type(), DataType::Duration(_)));
+    let Some(durations) = durations.filter(|_| *current.data_type() == DataType::Float64) else {
+        return Ok(Arc::clone(current));
+    };
+    let seconds = date_part(durations, DatePart::Second)?;
+    let nanoseconds = date_part(durations, DatePart::Nanosecond)?;
+    let parts = seconds.as_primitive::<Int32Type>().iter().zip(nanoseconds.as_primitive::<Int32Type>());
+    let epochs = parts.map(|(seconds, nanoseconds)| {
+        let fraction = f64::from(nanoseconds.unwrap_or(0) % NANOSECONDS_PER_SECOND);
+        Some(f64::from(seconds?) + fraction / f64::from(NANOSECONDS_PER_SECOND))
+    });
+    Ok(Arc::new(epochs.collect::<Float64Array>()))
+}
+
+fn null_beyond_nanoseconds(arguments: &[ArrayRef], current: &ArrayRef) -> Result<ArrayRef> {
+    let Some(times) = arguments.get(1).filter(|times| matches!(times.data_type(), DataType::Timestamp(..)))
+    else {
+        return Ok(Arc::clone(current));
+    };
+    let nanoseconds = cast(times, &DataType::Timestamp(TimeUnit::Nanosecond, None))?;
+    Ok(nullif(current, &is_null(&nanoseconds)?)?)
+}
+
+/// The sign was lost only when the result had no fractional digits.
+fn positive_zero(arguments: &[ArrayRef], current: &ArrayRef) -> Result<ArrayRef> {
+    let has_no_digits = |digits: &ArrayRef| {
+        digits
+            .as_primitive_opt::<Int64Type>()
+            .is_some_and(|digits| digits.iter().all(|count| count == Some(0)))
+    };
+    let numbers = match arguments {
+        [numbers] => numbers,
+        [numbers, digits] if has_no_digits(digits) => numbers,
+        _ => return Ok(Arc::clone(current)),
+    };
+    let Some(numbers) = numbers.as_primitive_opt::<Float64Type>() else { return Ok(Arc::clone(current)) };
+    let is_zero = BooleanArray::from_unary(numbers, |number| number == 0.0);
+    Ok(zip(&is_zero, &Float64Array::new_scalar(0.0), current)?)
+}
