@@ -14,17 +14,16 @@ use clap::Args;
 use tidemill_broker::Broker;
 use tidemill_broker::config::environment;
 use tidemill_client::Properties;
-use tidemill_connect::{Worker, WorkerConfig};
-use tidemill_console::{Console, ConsoleConfig};
+use tidemill_connect::Worker;
+use tidemill_console::Console;
 use tidemill_registry::Registry;
 use tidemill_sql::SqlServer;
 
 use self::secure::Secured;
 use crate::interrupt::Termination;
-use crate::logging;
 use crate::output;
 use crate::rest_access::client_of;
-use crate::sql::embedded::{self, FOLDER, start_registry, start_sql};
+use crate::sql::embedded::{self, FOLDER, start_console, start_registry, start_sql, start_worker};
 use crate::sql::{Service, postgres_field};
 
 /// Arguments of `tidemill dev`.
@@ -102,7 +101,7 @@ pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
     }
     let mut worker_keys = server_keys(connect_listen)?;
     worker_keys.extend(registry_keys.clone());
-    let worker = start_worker(&bootstrap_servers, connect_listen, worker_keys)?;
+    let worker = start_worker(&bootstrap_servers, connect_listen, None, worker_keys)?;
     let mut sql_keys = server_keys(sql_listen)?;
     sql_keys.insert("ksql.connect.url".to_owned(), local(&worker.url()));
     sql_keys.insert("tidemill.postgres.listener".to_owned(), arguments.postgres_address().to_owned());
@@ -256,26 +255,4 @@ fn local(address: &str) -> String {
         Some(("[::]", port)) => format!("{scheme}[::1]:{port}"),
         _ => address.to_owned(),
     }
-}
-
-fn start_worker(bootstrap_servers: &str, listen: &str, more: Properties) -> anyhow::Result<Worker> {
-    let mut properties = embedded::properties([
-        ("bootstrap.servers", bootstrap_servers),
-        ("listeners", listen),
-        ("offset.storage.partitions", "1"),
-        ("status.storage.partitions", "1"),
-    ]);
-    properties.extend(more);
-    let config = WorkerConfig::from_properties(&properties)?;
-    let worker = Worker::builder(config).plugins(tidemill_connectors::all(None));
-    worker.log_filter(logging::change).start().context("cannot start the Connect worker")
-}
-
-/// Starts the console for the servers in `keys`. It gets none of the admin's credentials.
-fn start_console(mut keys: Properties, listen: &str) -> anyhow::Result<Console> {
-    keys.retain(|key, _| {
-        !["sasl.jaas.config", "authentication.method", "super.users"].contains(&key.as_str())
-    });
-    keys.entry("listeners".to_owned()).or_insert_with(|| listen.to_owned());
-    Console::start(ConsoleConfig::from_properties(&keys)?).context("cannot start the console")
 }

@@ -103,7 +103,7 @@ enum Command {
     Dev(dev::DevArguments),
     /// Check that the cluster responds, every partition has a leader and no disk is full
     Health(health::HealthArguments),
-    /// Aggregate real flight data with an embedded broker and a topology, and verify the results
+    /// Read real flight data with a connector, aggregate it with a topology and a SQL view, and verify both results
     Demo(demo::DemoArguments),
     /// Print a shell completion script, for example: source <(tidemill completion bash)
     Completion {

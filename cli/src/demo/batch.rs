@@ -1,4 +1,4 @@
-//! The reference computation: aggregates the whole file in memory, and shares no code with the topology.
+//! The reference computation: aggregates the whole file in memory, and shares no code with the topology or the view.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -53,21 +53,25 @@ pub(crate) fn compute(flights: &[Flight]) -> BTreeMap<Window, Departures> {
     windows
 }
 
-/// Describes each window on which the two computations disagree.
+/// Describes each window on which the results of `source` differ from the expected ones.
 pub(crate) fn differences(
+    source: &str,
     expected: &BTreeMap<Window, Departures>,
     found: &BTreeMap<Window, Departures>,
-) -> Vec<String> {
-    let missing_or_other = expected.iter().filter_map(|(window, expected)| match found.get(window) {
-        Some(found) if found == expected => None,
-        Some(found) => Some(format!("{window}: expected {expected}, but the topology computed {found}")),
-        None => Some(format!("{window}: expected {expected}, but the topology has no such window")),
-    });
-    let extra = found
-        .iter()
-        .filter(|(window, _)| !expected.contains_key(*window))
-        .map(|(window, found)| format!("{window}: expected no flights, but the topology computed {found}"));
-    missing_or_other.chain(extra).collect()
+) -> BTreeMap<Window, String> {
+    let mut differences = BTreeMap::new();
+    for window in expected.keys().chain(found.keys()) {
+        let difference = match (expected.get(window), found.get(window)) {
+            (Some(expected), Some(found)) if expected != found => {
+                format!("expected {expected}, but the {source} computed {found}")
+            }
+            (Some(expected), None) => format!("expected {expected}, but the {source} has no such window"),
+            (None, Some(found)) => format!("expected no flights, but the {source} computed {found}"),
+            _ => continue,
+        };
+        differences.insert(window.clone(), difference);
+    }
+    differences
 }
 
 #[cfg(test)]
@@ -93,9 +97,9 @@ mod tests {
     #[test]
     fn each_kind_of_difference_is_found() {
         let expected = compute(&[flight("EWR", "10", Some(1)), flight("JFK", "10", Some(1))]);
-        assert!(differences(&expected, &expected).is_empty());
+        assert!(differences("view", &expected, &expected).is_empty());
         let found = compute(&[flight("EWR", "10", Some(2)), flight("LGA", "10", Some(1))]);
-        let differences = differences(&expected, &found);
+        let differences = differences("view", &expected, &found);
         assert_eq!(differences.len(), 3, "{differences:?}");
     }
 }

@@ -1,5 +1,6 @@
 //! Reads a file of flights: the CSV of nycflights13, plain or compressed with gzip, in order of departure.
 
+use std::collections::BTreeMap;
 use std::io::Read;
 use std::path::Path;
 
@@ -13,10 +14,11 @@ use crate::timestamp;
 
 /// Limit on the decompressed size. A full year of flights is 34 MB.
 const MAX_BYTES: u64 = 1024 * 1024 * 1024;
-/// The columns that the demo needs.
+/// The columns of nycflights13, in the order that the topology and the SQL stream expect.
+const COLUMNS: &str = "year,month,day,dep_time,sched_dep_time,dep_delay,arr_time,sched_arr_time,arr_delay,carrier,\
+                       flight,tailnum,origin,dest,air_time,distance,hour,minute,time_hour";
+/// The columns that a file must have.
 const NEEDED: [&str; 3] = ["dep_delay", "origin", "time_hour"];
-/// Their positions in nycflights13, where the topology expects them.
-const TOPOLOGY_COLUMNS: [usize; 3] = [5, 12, 18];
 const HOUR_MS: i64 = 3_600_000;
 const GZIP_MAGIC: [u8; 2] = [0x1F, 0x8B];
 
@@ -63,11 +65,12 @@ fn parse(text: &str) -> anyhow::Result<Vec<Flight>> {
     builder.delimiter(delimiter.unwrap_or(b',')).flexible(true).trim(Trim::All);
     let mut reader = builder.from_reader(text.as_bytes());
     let header = reader.headers()?.clone();
-    let mut columns = [0; NEEDED.len()];
-    for (column, name) in columns.iter_mut().zip(NEEDED) {
-        let position = header.iter().position(|title| title.eq_ignore_ascii_case(name));
-        *column = position.with_context(|| format!("the header has no column {name:?}"))?;
+    let position = |name: &str| header.iter().position(|title| title.eq_ignore_ascii_case(name));
+    for name in NEEDED {
+        ensure!(position(name).is_some(), "the header has no column {name:?}");
     }
+    let positions: BTreeMap<&str, usize> =
+        COLUMNS.split(',').filter_map(|name| Some((name, position(name)?))).collect();
     let mut flights = Vec::new();
     for record in reader.records() {
         let record = record?;
@@ -75,9 +78,10 @@ fn parse(text: &str) -> anyhow::Result<Vec<Flight>> {
             continue;
         }
         let line = record.position().map_or(0, csv::Position::line);
-        let (cells, titles) = (record.len(), header.len());
+        let cells = record.len();
+        let titles = header.len();
         ensure!(cells == titles, "line {line} has {cells} fields, but the header has {titles}");
-        flights.push(flight(&record, columns).with_context(|| format!("line {line}"))?);
+        flights.push(flight(&record, &positions).with_context(|| format!("line {line}"))?);
     }
     ensure!(!flights.is_empty(), "the file contains no flights");
     // RFC 3339 in UTC sorts as text.
@@ -85,9 +89,10 @@ fn parse(text: &str) -> anyhow::Result<Vec<Flight>> {
     Ok(flights)
 }
 
-/// Validates the cells at `columns`, and writes the line in the layout that the topology reads.
-fn flight(record: &StringRecord, columns: [usize; 3]) -> anyhow::Result<Flight> {
-    let [delay, origin, time] = columns.map(|column| &record[column]);
+/// Validates the needed cells, and writes the line with the `COLUMNS`.
+fn flight(record: &StringRecord, positions: &BTreeMap<&str, usize>) -> anyhow::Result<Flight> {
+    let cell = |name: &str| positions.get(name).map_or("", |position| &record[*position]);
+    let [delay, origin, time] = NEEDED.map(cell);
     let dep_delay = match delay {
         "" | "NA" => None,
         _ => {
@@ -105,11 +110,14 @@ fn flight(record: &StringRecord, columns: [usize; 3]) -> anyhow::Result<Flight> 
         format!("time_hour is {time:?}, expected a whole past hour with a zone, such as 2013-01-01T10:00:00Z")
     })?;
     let minutes = dep_delay.map_or_else(|| "NA".to_owned(), |minutes| minutes.to_string());
-    let plain = |column| record.get(column).filter(|cell| !cell.contains(',')).unwrap_or_default();
-    let mut cells: Vec<&str> = (0..=TOPOLOGY_COLUMNS[2]).map(plain).collect();
-    for (column, cell) in TOPOLOGY_COLUMNS.into_iter().zip([&minutes, origin, &time_hour]) {
-        cells[column] = cell;
-    }
+    // The topology splits a line at every comma and the connector at every line feed, so the other cells lose the
+    // characters that would need quotes. No result depends on them.
+    let normalised = |name| match name {
+        "dep_delay" => minutes.clone(),
+        "time_hour" => time_hour.clone(),
+        _ => cell(name).replace([',', '"', '\r', '\n'], " "),
+    };
+    let cells: Vec<String> = COLUMNS.split(',').map(normalised).collect();
     Ok(Flight { line: cells.join(","), origin: origin.to_owned(), time_hour, dep_delay })
 }
 

@@ -1,4 +1,4 @@
-//! The latest result of each window, read from the topology's output topic.
+//! The latest result of each window, read from the topology's output topic or from the view.
 
 use std::collections::BTreeMap;
 
@@ -19,6 +19,16 @@ struct Summary {
     delay_minutes: i64,
 }
 
+/// A row of the view, with the columns in the order of the query.
+#[derive(Debug, Deserialize)]
+struct ViewRow {
+    origin: String,
+    time_hour: String,
+    scheduled: i64,
+    departed: i64,
+    delay_minutes: i64,
+}
+
 /// The latest result of each window.
 #[derive(Debug, Default)]
 pub(super) struct Results {
@@ -27,7 +37,25 @@ pub(super) struct Results {
 }
 
 impl Results {
-    /// Adds an output record, replacing the previous result of its window.
+    /// Collects the rows of the view, which are JSON arrays.
+    pub(super) fn of_view(rows: &[String]) -> anyhow::Result<Self> {
+        let mut results = Self::default();
+        for row in rows {
+            let row: ViewRow =
+                serde_json::from_str(row).with_context(|| format!("the view has an invalid row: {row}"))?;
+            let window = Window { hour: row.time_hour, airport: row.origin };
+            ensure!(!results.windows.contains_key(&window), "the view has two rows for {window}");
+            let departures = Departures {
+                scheduled: row.scheduled,
+                departed: row.departed,
+                total_delay: row.delay_minutes,
+            };
+            results.replace(window, departures);
+        }
+        Ok(results)
+    }
+
+    /// Adds an output record of the topology, replacing the previous result of its window.
     pub(super) fn add(&mut self, key: Option<&[u8]>, value: Option<&[u8]>) -> anyhow::Result<()> {
         let window = window(key.context("an output record has no key")?)?;
         let summary: Summary = serde_json::from_slice(value.context("an output record has no value")?)
@@ -37,12 +65,16 @@ impl Results {
             departed: summary.departed,
             total_delay: summary.delay_minutes,
         };
-        let before = self.windows.insert(window, departures).unwrap_or_default();
-        self.scheduled += departures.scheduled - before.scheduled;
+        self.replace(window, departures);
         Ok(())
     }
 
-    /// The flights that the topology has counted so far.
+    fn replace(&mut self, window: Window, departures: Departures) {
+        let before = self.windows.insert(window, departures).unwrap_or_default();
+        self.scheduled += departures.scheduled - before.scheduled;
+    }
+
+    /// Returns the number of flights counted so far.
     pub(super) fn scheduled(&self) -> u64 {
         u64::try_from(self.scheduled).unwrap_or(0)
     }
@@ -84,6 +116,14 @@ mod tests {
         assert_eq!(results.scheduled(), 3);
         let window = Window { hour: "2013-01-01T10:00:00Z".to_owned(), airport: "EWR".to_owned() };
         assert_eq!(results.windows()[&window], Departures { scheduled: 2, departed: 1, total_delay: 2 });
+    }
+
+    #[test]
+    fn view_rows_must_be_complete_and_unique() {
+        let row = r#"["EWR","2013-01-01T10:00:00Z",2,1,-3]"#.to_owned();
+        assert_eq!(Results::of_view(std::slice::from_ref(&row)).unwrap().scheduled(), 2);
+        assert!(Results::of_view(&[row.replace("-3", "null")]).is_err());
+        assert!(Results::of_view(&[row.clone(), row]).is_err());
     }
 
     #[test]

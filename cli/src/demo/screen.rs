@@ -11,18 +11,33 @@ use crate::output::thousands;
 /// Maximum number of table rows.
 const ROWS: usize = 10;
 /// Lines that are not rows of the table.
-const OTHER_LINES: usize = 6;
+const OTHER_LINES: usize = 7;
 /// Redraw interval of the table.
 const DRAW_INTERVAL: Duration = Duration::from_millis(100);
 /// Interval between status lines when stdout is not a terminal.
 const LINE_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The demo's progress.
-#[derive(Debug, Clone, Copy)]
+/// The number of flights in the file, and the number that each stage has processed.
+#[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Progress {
     pub(super) total: u64,
-    pub(super) produced: u64,
+    pub(super) connector: u64,
+    pub(super) topology: u64,
+    pub(super) view: u64,
     pub(super) elapsed: Duration,
+}
+
+impl Progress {
+    /// Returns the name and the count of each stage.
+    pub(super) fn stages(self) -> [(&'static str, u64); 3] {
+        [("connector", self.connector), ("topology", self.topology), ("view", self.view)]
+    }
+
+    /// Describes the counts in one line.
+    pub(super) fn counts(self) -> String {
+        let counts = self.stages().map(|(name, count)| format!("{name} {}", thousands(count)));
+        format!("{} of {} flights", counts.join(", "), thousands(self.total))
+    }
 }
 
 /// Draws to stdout.
@@ -76,24 +91,14 @@ pub(super) fn rate(flights: u64, elapsed: Duration) -> u64 {
 }
 
 fn line(progress: Progress, results: &Results) -> String {
-    let Progress { total, produced, elapsed } = progress;
-    let processed = results.scheduled();
-    format!(
-        "{:>5.1} s: produced {} and processed {} of {} flights, {} windows, {} flights per second\n",
-        elapsed.as_secs_f64(),
-        thousands(produced),
-        thousands(processed),
-        thousands(total),
-        thousands(results.windows().len() as u64),
-        thousands(rate(processed, elapsed))
-    )
+    let windows = thousands(results.windows().len() as u64);
+    format!("{:>5.1} s: {}; {windows} windows\n", progress.elapsed.as_secs_f64(), progress.counts())
 }
 
 fn picture(progress: Progress, results: &Results, rows: usize) -> String {
-    let Progress { total, produced, elapsed } = progress;
-    let processed = results.scheduled();
+    let Progress { total, elapsed, .. } = progress;
     let mut text = String::new();
-    for (name, count) in [("produced", produced), ("processed", processed)] {
+    for (name, count) in progress.stages() {
         let rate = thousands(rate(count, elapsed));
         let count = format!("{} of {} flights", thousands(count), thousands(total));
         text += &format!("  {name:<12}{count:<32}{rate:>10} per second\n");
@@ -134,13 +139,15 @@ mod tests {
         results
     }
 
-    const PROGRESS: Progress = Progress { total: 27_004, produced: 12_000, elapsed: Duration::from_secs(2) };
+    const PROGRESS: Progress =
+        Progress { total: 27_004, connector: 12_000, topology: 9, view: 6, elapsed: Duration::from_secs(2) };
 
     #[test]
     fn the_picture_shows_the_newest_hours_first() {
         let expected = "  \
-  produced    12,000 of 27,004 flights             6,000 per second
-  processed   9 of 27,004 flights                      4 per second
+  connector   12,000 of 27,004 flights             6,000 per second
+  topology    9 of 27,004 flights                      4 per second
+  view        6 of 27,004 flights                      3 per second
   windows     3 in RocksDB, 2.0 s
 
   HOUR (UTC)            AIRPORT   SCHEDULED   DEPARTED   MEAN DELAY
@@ -152,8 +159,7 @@ mod tests {
 
     #[test]
     fn a_status_line_replaces_the_table_without_a_terminal() {
-        let expected =
-            "  2.0 s: produced 12,000 and processed 9 of 27,004 flights, 3 windows, 4 flights per second\n";
+        let expected = "  2.0 s: connector 12,000, topology 9, view 6 of 27,004 flights; 3 windows\n";
         assert_eq!(line(PROGRESS, &results()), expected);
     }
 

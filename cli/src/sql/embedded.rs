@@ -1,5 +1,5 @@
-//! Starts a broker, a registry and a SQL server inside this process, for `tidemill dev` and `tidemill sql`. One directory
-//! holds all their data:
+//! Starts servers inside this process, for `tidemill dev`, `tidemill demo` and `tidemill sql`. One directory holds all
+//! their data:
 //!
 //! ```text
 //! broker/     topics; locked by the broker
@@ -15,10 +15,12 @@ use std::path::Path;
 use anyhow::{Context, anyhow, ensure};
 use tidemill_broker::{Broker, BrokerConfig, DataDirError, StartError};
 use tidemill_client::Properties;
+use tidemill_connect::{Worker, WorkerConfig};
+use tidemill_console::{Console, ConsoleConfig};
 use tidemill_registry::{Registry, RegistryConfig};
 use tidemill_sql::{SqlServer, SqlServerConfig};
 
-use crate::output;
+use crate::{logging, output};
 
 /// The default data directory.
 pub(crate) const FOLDER: &str = ".tidemill";
@@ -100,6 +102,34 @@ pub(crate) fn start_sql(
     ]);
     properties.extend(more);
     SqlServer::start(SqlServerConfig::from_properties(&properties)?).context("cannot start the SQL server")
+}
+
+/// Starts a Connect worker. It has the file connectors if `files` names their directory.
+pub(crate) fn start_worker(
+    bootstrap_servers: &str,
+    listen: &str,
+    files: Option<&Path>,
+    more: Properties,
+) -> anyhow::Result<Worker> {
+    let mut properties = properties([
+        ("bootstrap.servers", bootstrap_servers),
+        ("listeners", listen),
+        ("offset.storage.partitions", "1"),
+        ("status.storage.partitions", "1"),
+    ]);
+    properties.extend(more);
+    let config = WorkerConfig::from_properties(&properties)?;
+    let worker = Worker::builder(config).plugins(tidemill_connectors::all(files));
+    worker.log_filter(logging::change).start().context("cannot start the Connect worker")
+}
+
+/// Starts the console for the servers in `keys`. It gets none of the admin's credentials.
+pub(crate) fn start_console(mut keys: Properties, listen: &str) -> anyhow::Result<Console> {
+    keys.retain(|key, _| {
+        !["sasl.jaas.config", "authentication.method", "super.users"].contains(&key.as_str())
+    });
+    keys.entry("listeners".to_owned()).or_insert_with(|| listen.to_owned());
+    Console::start(ConsoleConfig::from_properties(&keys)?).context("cannot start the console")
 }
 
 /// Collects pairs into a properties map.

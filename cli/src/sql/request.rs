@@ -156,6 +156,19 @@ impl Service {
         Ok(parts)
     }
 
+    /// Runs a query to its end, prints its warnings, and returns each row as a JSON array.
+    pub(crate) fn rows(&self, query: &str) -> anyhow::Result<Vec<String>> {
+        let mut rows = Vec::new();
+        for part in self.query(query, &Settings::default())? {
+            let part = part?;
+            part.warning.iter().for_each(crate::output::warn);
+            if let Some(row) = part.row {
+                rows.push(serde_json::to_string(&row.columns)?);
+            }
+        }
+        Ok(rows)
+    }
+
     /// Closes a query. Errors are ignored, because it may already have ended.
     pub(super) fn close(&self, query_id: &str) {
         drop(self.json_request("/close-query", &json!({ "queryId": query_id })).send());
