@@ -4,8 +4,8 @@
 //! finds no anomaly, the cluster recovers in time, and all replicas end with the same log. Compaction, TLS and the threads of
 //! the write path are not simulated.
 //!
-//! `make simulate` runs many seeds, and `SEED=n make simulate` replays one. A plain `cargo test` cannot seed Tokio's
-//! scheduler, so its few runs are valid but not repeatable.
+//! `make simulate` runs many seeds, and `SEED=n make simulate` replays one. Seeding Tokio's scheduler needs
+//! `--cfg tokio_unstable`, which `.cargo/config.toml` sets. Without it, a run is valid but not repeatable.
 
 mod client;
 mod faults;
@@ -135,6 +135,11 @@ fn variable(name: &str) -> Option<u64> {
     std::env::var(name).ok().filter(|text| !text.is_empty()).map(|text| text.parse().expect("a number"))
 }
 
+/// Returns the number of seeds for a simulation: `full` in `make simulate`, which sets `SEEDS`, and otherwise a tenth.
+pub(crate) fn scaled_seeds(full: u64) -> u64 {
+    if variable("SEEDS").is_some() { full } else { full / 10 }
+}
+
 #[test]
 fn seeds_are_clean() {
     if let Some(seed) = variable("SEED") {
@@ -170,7 +175,7 @@ fn seeds_are_clean() {
 #[cfg(tokio_unstable)]
 #[test]
 fn a_seed_repeats_exactly() {
-    for seed in 0..20 {
+    for seed in 0..scaled_seeds(20) {
         assert_eq!(run_apart(seed, None).unwrap(), run_apart(seed, None).unwrap(), "seed {seed}");
     }
 }

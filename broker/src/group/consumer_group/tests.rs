@@ -190,7 +190,7 @@ fn changed(client: &Client, change: impl FnOnce(&mut Request)) -> Client {
 
 #[test]
 fn no_partition_has_two_owners_under_lost_responses_departures_and_reloads() {
-    for seed in 0..200 {
+    for seed in 0..crate::simulation::scaled_seeds(200) {
         let (mut coordinator, mut random) = (Coordinator::new(), SeededRandom::new(seed));
         let mut clients = ["w", "x", "y", "z"].map(client);
         for _ in 0..120 {

@@ -422,7 +422,7 @@ impl Client {
 
 #[test]
 fn groups_stay_consistent_and_never_get_stuck_whatever_their_members_do() {
-    for seed in 0..SEEDS {
+    for seed in 0..crate::simulation::scaled_seeds(SEEDS) {
         let mut world = World::new(seed);
         let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
             for _ in 0..STEPS {

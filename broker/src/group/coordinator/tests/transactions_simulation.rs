@@ -247,7 +247,7 @@ fn fetch() -> GroupRequest {
 
 #[test]
 fn offsets_match_the_log_under_random_transactions() {
-    for seed in 0..SEEDS {
+    for seed in 0..crate::simulation::scaled_seeds(SEEDS) {
         let mut world = World::new(seed);
         let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
             for _ in 0..STEPS {

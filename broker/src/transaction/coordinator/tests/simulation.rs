@@ -401,7 +401,8 @@ impl World {
 #[test]
 fn every_transaction_has_one_outcome_whatever_becomes_of_its_producer_and_coordinator() {
     let mut committed = 0;
-    for seed in 0..SEEDS {
+    let seeds = crate::simulation::scaled_seeds(SEEDS);
+    for seed in 0..seeds {
         let mut world = World::new(seed);
         for _ in 0..STEPS {
             world.step();
@@ -411,5 +412,5 @@ fn every_transaction_has_one_outcome_whatever_becomes_of_its_producer_and_coordi
         assert!(state.is_none_or(|state| state.may_expire()), "seed {seed} ends in {state:?}");
         committed += world.check();
     }
-    assert!(committed > 500, "the simulation commits too little: {committed}");
+    assert!(4 * committed as u64 > seeds, "the simulation commits too little: {committed}");
 }
