@@ -1,4 +1,4 @@
-# Tidemill: `make demo` shows it at work, `make test` checks all of it. `make help` lists the rest.
+# Tidemill: `make demo` shows it at work, `make test` runs the Rust tests. `make help` lists the rest.
 #
 # Every target installs what it needs first (scripts/setup says what it does) and works twice in a row.
 
@@ -11,7 +11,7 @@ CARGO_TARGET_DIR ?= $(CURDIR)/target
 export CARGO_TARGET_DIR
 TIDEMILL := $(CARGO_TARGET_DIR)/debug/tidemill
 RELEASE := $(CARGO_TARGET_DIR)/release/tidemill
-# A release build compiles RocksDB in. Setting RUSTFLAGS, even to nothing, drops the run path of a prebuilt library.
+# A release build compiles RocksDB in. Setting RUSTFLAGS, even to nothing, drops the flags of development builds.
 RELEASE_ENV := ROCKSDB_COMPILE=1 RUSTFLAGS="$${RUSTFLAGS:-}"
 PREFIX ?= $(HOME)/.local
 DIST ?= dist
@@ -23,16 +23,25 @@ KSQL_CASES = $(CARGO_TARGET_DIR)/debug/examples/ksql_cases $(abspath $(CASES))/k
 ROUNDS ?= 200
 SEEDS ?= 10000
 STAGE := scripts/stage
+SYSTEM_TESTS := tests/system/run
+# The suites of `make test-slow`. Each is also a target, by default test-SUITE.
+SLOW_SUITES := cluster conformance debezium faults fuzz kafka registry security servers simulate views
+SLOW_TARGET_conformance := conformance
+SLOW_TARGET_debezium := compare-debezium
+SLOW_TARGET_faults := faults
+SLOW_TARGET_fuzz := fuzz
+SLOW_TARGET_simulate := simulate
+UNPUBLISHED := benches fuzz history protocol-generator testkit tidy
 # The last release of Kafka Streams whose tests have StreamsEosTest.
 EOS_TEST := 4.2.0
 
 .PHONY: help
 help: ## Lists the targets
-	@grep -E '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | column -t -s "$$(printf '\t')"
+	@grep -E '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 20
 
 .PHONY: demo
-demo: build ## Real flights through broker, client and a topology, checked against a batch computation
-	@$(TIDEMILL) demo
+demo: build ## Real flights through a connector, a topology and a SQL view, verified against a batch computation
+	@$(patsubst $(CURDIR)/%,%,$(TIDEMILL)) demo
 
 .PHONY: demo-cdc
 demo-cdc: build ## Postgres to SQL to Postgres and Elasticsearch, verified against Postgres
@@ -43,16 +52,28 @@ demo-cdc: build ## Postgres to SQL to Postgres and Elasticsearch, verified again
 setup-build:
 	@scripts/setup build
 	@scripts/rocksdb
+	@scripts/console-pages --optional
+
+.PHONY: setup-lint
+setup-lint: setup-build
+	@scripts/setup lint
 	@scripts/console-pages
+	@scripts/lint-scripts --install
 
 .PHONY: setup-test
 setup-test: setup-build
-	@scripts/test-tools $(TOOLS)
-	@scripts/setup test
+	@scripts/setup postgres test kafka jdk
+	@scripts/console-pages
+
+# Everything that `make test-system` needs, so that a missing tool is reported before the first test.
+.PHONY: setup-system
+setup-system: setup-test
+	@tests/system/run --install
+	@TIDEMILL_TEST_POSTGRES_VERSION=18 scripts/postgres bindir >/dev/null
 
 .PHONY: build
 build: setup-build ## Compiles the unoptimised development binary
-	@[ -x $(TIDEMILL) ] || echo "Compiling Tidemill: the first build takes up to 15 minutes on two cores."
+	@[ -x $(TIDEMILL) ] || echo "Compiling Tidemill: the first build takes about ten minutes on two cores."
 	@cargo build -p tidemill
 
 .PHONY: release
@@ -72,12 +93,12 @@ dist: release ## Writes a tarball of the optimised binary to DIST (default dist/
 	@scripts/dist $(RELEASE) "$(DIST)"
 
 .PHONY: package
-package: setup-build ## Packages every published crate and checks that each package compiles
+package: setup-build ## Packages every published crate and checks that each package compiles (VERIFY=0 only packages)
+	@scripts/console-pages
 	@# Cargo counts the console's built pages as uncommitted changes, so git checks for real ones.
 	@[ -z "$$(git status --porcelain)" ] || { echo "Commit or stash the changes in the working tree first." >&2; exit 1; }
 	@CARGO_PROFILE_DEV_DEBUG=false cargo package --workspace --locked --allow-dirty \
-	  --exclude tidemill-benches --exclude tidemill-fuzz --exclude tidemill-history \
-	  --exclude tidemill-protocol-generator --exclude tidemill-tidy
+	  $(addprefix --exclude tidemill-,$(UNPUBLISHED)) $(if $(filter 0,$(VERIFY)),--no-verify --quiet)
 
 # Selecting `tidemill` as well keeps the dependency features of the whole workspace, so nothing is compiled twice.
 .PHONY: check
@@ -87,24 +108,34 @@ check: setup-build ## Inner loop: formatting, unit tests and house rules (PACKAG
 	@cargo test --quiet -p tidemill-tidy --test tidy
 
 .PHONY: test
-test: setup-test ## Lint, unit, property and integration tests, and clients in other languages
-	@scripts/test $(TIDEMILL)
+test: setup-build ## The Rust unit, integration and doc tests, with a real Postgres
+	@scripts/setup postgres
+	@scripts/test rust
+
+.PHONY: test-system
+test-system: setup-system ## Kill loops, other projects' clients and servers, the console and the deployment files (STAGES=regex, JOBS=)
+	@scripts/test system $(if $(STAGES),--only '$(STAGES)') $(if $(JOBS),--jobs $(JOBS))
+
+.PHONY: test-slow
+test-slow: ## Long runs: SUITE= one or more of cluster, conformance, debezium, faults, fuzz, kafka, registry, security, servers, simulate, views
+	@$(if $(and $(SUITE),$(if $(filter-out $(SLOW_SUITES),$(SUITE)),,known)),,$(error set SUITE to one or more of: $(SLOW_SUITES)))
+	@$(MAKE) --no-print-directory $(foreach suite,$(SUITE),$(or $(SLOW_TARGET_$(suite)),test-$(suite)))
 
 .PHONY: test-servers
 test-servers: build setup-test ## Connector tests and the CDC model test against Elasticsearch 7, 8 and 9, OpenSearch, and Postgres 15 and 18
 	@scripts/test-servers $(TIDEMILL)
 
 .PHONY: lint
-lint: setup-test ## Formatting, shellcheck, ruff, mypy, ESLint, svelte-check, clippy and the house rules
+lint: setup-lint ## Formatting, shellcheck, ruff, mypy, ESLint, svelte-check, clippy and the house rules
 	@cargo fmt --all --check
 	@scripts/lint-scripts
 	@scripts/console-pages lint
 	@scripts/console-pages check
 	@cargo clippy --workspace --all-targets --quiet -- -D warnings
-	@cargo test -p tidemill-tidy --quiet --test tidy
+	@cargo test --quiet -p tidemill-tidy --test tidy
 
 .PHONY: lint-release
-lint-release: setup-test ## Rustdoc warnings, and the licences and sources of dependencies
+lint-release: setup-lint ## Rustdoc warnings, and the licences and sources of dependencies
 	@RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --quiet
 	@# The crates of all platforms, of which a build fetches its own only.
 	@cargo fetch --locked --quiet
@@ -152,34 +183,33 @@ test-kafka: build ## Client, console and Streams tests against Apache Kafka; Str
 	  TIDEMILL_KAFKA_CLASSPATH="$$classes:$$libs/*:$$classes/*" cargo test --workspace --test takeover --test smoke
 	@cargo build --workspace --example word_count
 	@scripts/setup cdc
-	@tests/kafka-security/run $(TIDEMILL) $(CARGO_TARGET_DIR)/debug/examples/word_count
-	@tests/kafka-cluster/run $(TIDEMILL) $(CARGO_TARGET_DIR)/debug/examples/word_count
+	@$(SYSTEM_TESTS) kafka/security
+	@$(SYSTEM_TESTS) --slow kafka
 
 .PHONY: test-cluster
 test-cluster: build ## Clusters of real processes: scaling, recovery, security and Kafka's tools; Streams, SQL and Connect on three nodes
 	@scripts/setup kafka jdk cdc
-	@tests/cluster/run $(TIDEMILL)
-	@tests/cluster/run $(TIDEMILL) slow_kafka_tools
+	@$(SYSTEM_TESTS) cluster cluster/slow_kafka_tools.py
 	@cargo build --workspace --example word_count
-	@tests/kafka-cluster/run $(TIDEMILL) $(CARGO_TARGET_DIR)/debug/examples/word_count --brokers tidemill
+	@$(SYSTEM_TESTS) --slow kafka -- --brokers tidemill
 
 .PHONY: test-views
 test-views: build setup-test ## Materialized views against Postgres: 2,000 generated queries, TPC-H and Nexmark; the JDBC driver
 	@scripts/setup jdk
 	@cargo build --quiet --workspace --example tpch
-	@tests/views/run $(TIDEMILL) slow_jdbc slow_nexmark slow_tpch
-	@ROUNDS=80 tests/views/run $(TIDEMILL)
+	@$(SYSTEM_TESTS) --slow views
+	@ROUNDS=80 $(SYSTEM_TESTS) views
 
 .PHONY: test-security
 test-security: build ## The secured broker and REST APIs with other projects' clients; authorization compared with Apache Kafka
 	@scripts/setup kafka jdk
-	@tests/broker-security/run $(TIDEMILL)
+	@$(SYSTEM_TESTS) security
 
 .PHONY: test-registry
 test-registry: build setup-test ## Avro compatibility against Apache Avro's Java library, and 50 kills of one of two registries
 	@scripts/setup jdk
 	@cargo build --quiet --workspace --example orders
-	@ROUNDS=50 tests/registry/run $(TIDEMILL) slow_avro_verdicts test_instances
+	@ROUNDS=50 $(SYSTEM_TESTS) --slow registry registry/test_instances.py
 
 .PHONY: faults
 faults: build setup-test ## Kills, power loss, torn writes, transactions and connectors under faults, the CDC model test (ROUNDS=, SEEDS=)

@@ -1,4 +1,4 @@
-//! The Rust serdes against a registry on an embedded broker. `tests/registry` checks them with other projects' clients.
+//! The Rust serdes against a registry on an embedded broker. `tests/system/registry` checks them with other projects' clients.
 
 #![expect(clippy::unwrap_used, reason = "a panic is how a test fails")]
 

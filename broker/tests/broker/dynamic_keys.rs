@@ -72,12 +72,12 @@ const CASES: &[Case] = &[
 
 /// The dynamic keys without a case, and the reason.
 const WITHOUT_CASE: [(&str, &str); 13] = [
-    (".replication.throttled.", "`tests/cluster` throttles a move"),
-    ("cordoned.log.dirs", "`tests/cluster` decommissions a broker"),
-    ("min.insync.replicas", "it needs replicas; `tests/cluster` writes to a minority"),
-    ("unclean.leader.election.enable", "it needs replicas; `tests/cluster` elects an outdated one"),
+    (".replication.throttled.", "`tests/system/cluster` throttles a move"),
+    ("cordoned.log.dirs", "`tests/system/cluster` decommissions a broker"),
+    ("min.insync.replicas", "it needs replicas; `tests/system/cluster` writes to a minority"),
+    ("unclean.leader.election.enable", "it needs replicas; `tests/system/cluster` elects an outdated one"),
     ("max.connections", "`limits` and `configs` observe the connection limits"),
-    ("ssl.", "`tests/broker-security` replaces a listener's key store"),
+    ("ssl.", "`tests/system/security/broker` replaces a listener's key store"),
     ("sasl.", "the client's `secured_broker` tests change a listener's mechanisms"),
     ("principal.builder.class", "it has one valid value"),
     ("flush.", "a sync cannot be observed through the protocol"),

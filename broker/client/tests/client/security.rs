@@ -1,4 +1,4 @@
-//! Security behaviour that only the Rust API shows. `tests/kafka-security` covers the mechanisms against Apache Kafka.
+//! Security behaviour that only the Rust API shows. `tests/system/kafka/security` covers the mechanisms against Apache Kafka.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -1,15 +1,15 @@
 //! An Elasticsearch server shared by all tests of a run, each with its own indexes. It exits with the test
 //! process.
 //!
-//! `TIDEMILL_TEST_SEARCH_URL` names a running Elasticsearch or OpenSearch. Without it, `scripts/elasticsearch` starts the version
-//! in `TIDEMILL_TEST_ELASTICSEARCH_VERSION`.
+//! `TIDEMILL_TEST_SEARCH_URL` names a running Elasticsearch or OpenSearch. Without it, the script that
+//! `TIDEMILL_TEST_SEARCH_SERVER` names starts one: `opensearch`, or by default `elasticsearch`.
 
 use std::path::Path;
 use std::process::Command;
 use std::sync::LazyLock;
 
 use serde_json::{Value as Json, json};
-use tidemill_testkit::{HttpClient, Process};
+use tidemill_testkit::{HttpClient, Process, setting};
 
 use crate::postgres_server::succeed;
 
@@ -33,11 +33,12 @@ impl SearchServer {
         if let Ok(url) = std::env::var("TIDEMILL_TEST_SEARCH_URL") {
             return Self { http: client(&url), _process: None };
         }
-        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/elasticsearch");
+        let name = setting("TIDEMILL_TEST_SEARCH_SERVER", "elasticsearch".to_owned());
+        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts").join(&name);
         // The download must not count against the timeout of the start.
-        succeed(Command::new(script).arg("fetch"));
-        let log = Path::new(env!("CARGO_TARGET_TMPDIR")).join("elasticsearch.log");
-        let process = Process::start(Command::new(script).arg("serve"), &log);
+        succeed(Command::new(&script).arg("fetch"));
+        let log = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}.log"));
+        let process = Process::start(Command::new(&script).arg("serve"), &log);
         Self { http: client(process.address("search")), _process: Some(process) }
     }
 

@@ -163,7 +163,8 @@ fn package_dependencies_follow_the_layering() {
             if ours && !is_shared && !allowed.contains(&dependency) {
                 findings.push(format!("{} must not depend on {dependency}", manifest.name));
             }
-            if ONLY_USER.iter().any(|(name, users)| *name == dependency && !users.contains(&&*manifest.name)) {
+            if ONLY_USER.iter().any(|(name, users)| *name == dependency && !users.contains(&&*manifest.name))
+            {
                 findings.push(format!("{} must not use {dependency}", manifest.name));
             }
         }
@@ -222,7 +223,7 @@ fn streams_modules_import_only_from_lower_layers() {
     tree::assert_none(&findings, "move the shared items into a lower layer");
 }
 
-/// `tests/broker-security` compares the checks themselves with Apache Kafka's.
+/// `tests/system/security/broker` compares the checks themselves with Apache Kafka's.
 #[test]
 fn every_api_handler_checks_a_permission() {
     const OPEN_TO_ALL: [&str; 3] = ["api_versions", "sasl_handshake", "sasl_authenticate"];

@@ -1,0 +1,95 @@
+"""Assigns the tests to `make test` and `make test-system`.
+
+Each Rust test belongs to `make test`, unless an entry of SYSTEM_RUST_TESTS selects it.
+"""
+
+import os
+import subprocess
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from .rust_tests import SetupError, TestExecutable, build, compile_tests
+from .stages import ROOT, Stage
+
+
+@dataclass(frozen=True)
+class RustSelection:
+    """The tests of one executable whose names contain one of the filters."""
+
+    stage: str
+    executable: str
+    filters: Sequence[str]
+    variables: Mapping[str, str] = field(default_factory=dict)
+
+
+SYSTEM_RUST_TESTS = [
+    RustSelection(
+        "kill loops",
+        "cli: cli",
+        ["cdc_kills::", "compaction::", "copier::", "instances::", "kill::", "sql_kills::", "workload::"],
+    ),
+    RustSelection(
+        "connector faults",
+        "connectors: connectors",
+        ["faults::postgres_restarts::", "faults::worker_kills::", "however_often_the_worker_crashes"],
+    ),
+    RustSelection("elasticsearch", "connectors: connectors", ["external::"]),
+    RustSelection(
+        "opensearch", "connectors: connectors", ["external::search_"], {"TIDEMILL_TEST_SEARCH_SERVER": "opensearch"}
+    ),
+    RustSelection("generated sql", "sql: sql", ["robustness::"]),
+    RustSelection(
+        "cluster simulation",
+        "broker: unit tests",
+        ["simulation::seeds_are_clean", "simulation::a_seed_repeats_exactly", "simulation::planted_bugs_are_found"],
+    ),
+]
+# The suites of tests/system, longest first.
+SYSTEM_SUITES = ["views", "cluster", "kafka", "security/rest", "cdc", "registry", "security/broker", "deploy"]
+# These test targets run longest, so they are compiled first.
+LONG_TARGETS = ["cli", "connectors", "sql", "streams"]
+
+
+def rust_level() -> Iterator[Stage]:
+    """Yields the stages of `make test` while it compiles them."""
+    started: set[str] = set()
+    for cargo_options in [[f"--test={target}" for target in LONG_TARGETS], ["--tests"]]:
+        for executable in compile_tests(cargo_options):
+            if executable.path not in started:
+                started.add(executable.path)
+                yield executable.stage(executable.name, skip_options(executable), {})
+    yield Stage("doc tests", ["cargo", "test", "--workspace", "--doc", "--quiet", "--no-fail-fast"])
+
+
+def skip_options(executable: TestExecutable) -> list[str]:
+    selections = [selection for selection in SYSTEM_RUST_TESTS if selection.executable == executable.name]
+    return [f"--skip={name}" for selection in selections for name in selection.filters]
+
+
+def system_level() -> list[Stage]:
+    """Compiles everything that `make test-system` needs, and returns its stages."""
+    executables = {executable.name: executable for executable in compile_tests(["--tests"])}
+    build(["--bin=tidemill", "--examples"])
+    tidemill = str(ROOT / Path(os.environ.get("CARGO_TARGET_DIR", "target")) / "debug/tidemill")
+    binary = {"TIDEMILL": tidemill}
+    return [
+        *(Stage(suite, ["tests/system/run", "--short", suite], binary) for suite in SYSTEM_SUITES),
+        Stage("interop", ["interop/run", tidemill]),
+        Stage("console", ["scripts/console-pages", "test", "--project=tidemill"], binary),
+        Stage("client on apache kafka", ["broker/client/kafka/run.sh", "--test-threads=4"]),
+        *(selected_stage(executables[selection.executable], selection) for selection in SYSTEM_RUST_TESTS),
+        Stage("cdc tutorial", ["examples/cdc/tutorial-test", tidemill]),
+    ]
+
+
+def selected_stage(executable: TestExecutable, selection: RustSelection) -> Stage:
+    """A filter that matches no test is an error, because the stage would pass without running it."""
+    names = subprocess.run([executable.path, "--list"], capture_output=True, text=True, check=True).stdout
+    for name in selection.filters:
+        if name not in names:
+            raise SetupError(
+                f"{executable.name} has no test {name}; update SYSTEM_RUST_TESTS, "
+                "or, if RUSTFLAGS is set, add --cfg tokio_unstable to it"
+            )
+    return executable.stage(selection.stage, selection.filters, selection.variables)

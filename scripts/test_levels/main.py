@@ -1,0 +1,72 @@
+"""The command line of scripts/test."""
+
+import argparse
+import os
+import re
+import signal
+import sys
+import time
+from collections.abc import Iterable, Sequence
+
+from .levels import rust_level, system_level
+from .rust_tests import SetupError, count
+from .stages import Stage, StagePool, StageResult
+
+INTERRUPTED_STATUS = 130
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="scripts/test", description="Runs a level of tests.")
+    parser.add_argument("level", choices=["rust", "system"])
+    parser.add_argument("--only", metavar="REGEX", type=pattern, default="", help="run the stages whose names match")
+    # Stages spend much of their time waiting.
+    default_jobs = len(os.sched_getaffinity(0)) + 1
+    parser.add_argument("--jobs", type=positive, default=default_jobs, help="the number of stages that run at a time")
+    arguments = parser.parse_args()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    start = time.monotonic()
+    print("Compiling and running the tests. Each stage is reported when it ends.", flush=True)
+    try:
+        stages = rust_level() if arguments.level == "rust" else system_level()
+        results = StagePool(arguments.jobs).run(matching(stages, arguments.only))
+    except SetupError as error:
+        print(f"test: {error}", file=sys.stderr)
+        return 1
+    except KeyboardInterrupt:
+        return INTERRUPTED_STATUS
+    if arguments.level == "rust":
+        output = "\n".join(result.output for result in results)
+        print(f"{count(output, 'passed')} passed, {count(output, 'failed')} failed")
+    return summarise(results, time.monotonic() - start)
+
+
+def pattern(text: str) -> re.Pattern[str]:
+    try:
+        return re.compile(text)
+    except re.error as error:
+        raise argparse.ArgumentTypeError(f"invalid regular expression: {error}") from error
+
+
+def positive(text: str) -> int:
+    if not text.isdecimal() or int(text) == 0:
+        raise argparse.ArgumentTypeError(f"expected a positive integer, found {text!r}")
+    return int(text)
+
+
+def matching(stages: Iterable[Stage], only: re.Pattern[str]) -> Iterable[Stage]:
+    names = []
+    for stage in stages:
+        names.append(stage.name)
+        if only.search(stage.name):
+            yield stage
+    if not any(map(only.search, names)):
+        raise SetupError(f"no stage matches {only.pattern!r}; the stages are: {', '.join(names)}")
+
+
+def summarise(results: Sequence[StageResult], seconds: float) -> int:
+    failed = [result.name for result in results if not result.passed]
+    if failed:
+        print(f"=== FAILED after {seconds:.0f} s: {', '.join(failed)}", file=sys.stderr)
+        return 1
+    print(f"=== {len(results)} stages passed in {seconds:.0f} s")
+    return 0
