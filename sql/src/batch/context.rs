@@ -4,19 +4,18 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use datafusion::common::Result;
+use datafusion::common::{DataFusionError, Result};
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::{SQLOptions, SessionConfig, SessionContext};
 use datafusion::sql::parser::Statement;
-use datafusion::sql::sqlparser::ast::VisitMut as _;
 
 use super::provenance::Stars;
 use super::shared::{self, QueryResources};
 use super::source_table::source_columns;
 use super::statement::StandardQuery;
 use super::user_functions::UserFunctions;
-use super::{bounded, ksql_aggregates, released_results, set_operations, time_windows};
+use super::{bounded, ksql_aggregates, released_results, set_operations, syntax_pass, time_windows};
 use crate::catalog::{Catalog, is_pseudo};
 
 /// Returns a session without tables.
@@ -55,8 +54,7 @@ pub(crate) async fn logical_plan(
     }
     let mut statement = query.statement;
     if let Statement::Statement(statement) = &mut statement {
-        // The visitor never breaks.
-        let _ = statement.visit(&mut Stars { hidden });
+        syntax_pass::apply(&mut Stars { hidden }, statement).map_err(DataFusionError::Plan)?;
     }
     let plan = context.state().statement_to_plan(statement).await?;
     SQLOptions::new()

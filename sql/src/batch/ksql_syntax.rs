@@ -15,15 +15,25 @@ use datafusion::sql::sqlparser::ast::{
 };
 
 use super::shared::CARRIER;
+use super::syntax_pass::SyntaxPass;
 use crate::catalog::{ROWTIME, WINDOW_END, WINDOW_START};
 use crate::functions::{self, Overload, ParameterKind};
 use crate::parser::interval_unit;
 use crate::schema::SqlType;
 use crate::value::{Value, parse_time_text};
 
+/// The pass that applies [`standardize`], innermost expressions first.
+pub(super) struct KsqlSyntax;
+
+impl SyntaxPass for KsqlSyntax {
+    fn post_visit_expr(&mut self, expression: &mut Expr) -> ControlFlow<String> {
+        standardize(expression)
+    }
+}
+
 /// Rewrites an expression whose operands have already been rewritten. Breaks with the error of an invalid
 /// time literal.
-pub(super) fn standardize(expression: &mut Expr) -> ControlFlow<String> {
+fn standardize(expression: &mut Expr) -> ControlFlow<String> {
     match expression {
         Expr::BinaryOp { left, op, right } if compares(op) => {
             if is_time_column(left) {

@@ -12,7 +12,7 @@
 //!
 //! * Parsing: `syntax_check` tells standard SQL from a typo, and `statement` parses it with ksqlDB's
 //!   identifier rules. `ksql_syntax`, `postgres_syntax`, `pitfalls` and `sort_columns` rewrite it, `foreign_syntax`
-//!   rejects other systems' constructs, and `provenance` keeps pseudocolumns out of `*`.
+//!   rejects other systems' constructs, and `provenance` keeps pseudocolumns out of `*`. `syntax_pass` walks the tree for them.
 //! * Sources: `source_table` is the `TableProvider`, `pushdown` passes filters to it, and `reader` is the
 //!   interface that the server implements. `columns` converts rows to and from Arrow.
 //! * Functions: `shared` and `ksql_aggregates` evaluate ksqlDB's functions. `bounded` limits the memory of DataFusion's
@@ -39,6 +39,7 @@ mod sort_columns;
 mod source_table;
 mod statement;
 mod syntax_check;
+mod syntax_pass;
 mod table_state;
 mod time_windows;
 mod topic_scan;

@@ -4,10 +4,11 @@ use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
     DataType, ExactNumberInfo, Expr, FunctionArguments, JoinConstraint, JoinOperator, Select, SelectItem,
-    Spanned as _, VisitorMut, visit_expressions,
+    Spanned as _,
 };
 
 use super::foreign_syntax::at;
+use super::syntax_pass::{SyntaxPass, has_expression};
 
 /// Breaks with the message for a rejected query.
 pub(super) struct Pitfalls;
@@ -29,9 +30,7 @@ fn merges(operator: &JoinOperator, name: Option<&str>) -> bool {
     }
 }
 
-impl VisitorMut for Pitfalls {
-    type Break = String;
-
+impl SyntaxPass for Pitfalls {
     /// DataFusion takes a merged column from one input, even where that input has no row.
     fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<String> {
         let is_merged = |name: &str| {
@@ -45,12 +44,10 @@ impl VisitorMut for Pitfalls {
         let Some(join) = joins.find(|join| merges(&join.join_operator, None)) else {
             return ControlFlow::Continue(());
         };
-        let reads_merged = |expression: &Expr| match expression {
-            Expr::Identifier(name) if is_merged(&name.value) => ControlFlow::Break(()),
-            _ => ControlFlow::Continue(()),
-        };
+        let reads_merged =
+            |expression: &Expr| matches!(expression, Expr::Identifier(name) if is_merged(&name.value));
         if select.projection.iter().any(|item| matches!(item, SelectItem::Wildcard(_)))
-            || visit_expressions(&*select, reads_merged).is_break()
+            || has_expression(&*select, &reads_merged)
         {
             let advice = "join with ON, and select COALESCE(a.column, b.column)";
             return ControlFlow::Break(at(

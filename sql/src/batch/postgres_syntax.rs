@@ -7,15 +7,15 @@
 //! VARIANCE(x), EVERY(x)                 ->   VAR_SAMP(x), BOOL_AND(x)
 //! ```
 
-use std::convert::Infallible;
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
     Expr, FunctionArg, FunctionArgExpr, Ident, LimitClause, Query, TableAlias, TableAliasColumnDef,
-    TableFactor, Value, VisitorMut,
+    TableFactor, Value,
 };
 
 use super::ksql_syntax::call;
+use super::syntax_pass::SyntaxPass;
 
 const SERIES: &str = "GENERATE_SERIES";
 const SYNONYMS: [(&str, &str); 2] = [("VARIANCE", "VAR_SAMP"), ("EVERY", "BOOL_AND")];
@@ -61,10 +61,8 @@ fn unnested_series(factor: &TableFactor) -> Option<TableFactor> {
     })
 }
 
-impl VisitorMut for PostgresSyntax {
-    type Break = Infallible;
-
-    fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<Infallible> {
+impl SyntaxPass for PostgresSyntax {
+    fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<String> {
         let no_limit = || LimitClause::LimitOffset { limit: None, offset: None, limit_by: Vec::new() };
         if query.fetch.as_ref().is_some_and(|fetch| !fetch.with_ties && !fetch.percent)
             && let LimitClause::LimitOffset { limit: limit @ None, .. } =
@@ -75,7 +73,7 @@ impl VisitorMut for PostgresSyntax {
         ControlFlow::Continue(())
     }
 
-    fn pre_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<Infallible> {
+    fn pre_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<String> {
         if let Some(unnest) = unnested_series(factor) {
             *factor = unnest;
         }
@@ -93,7 +91,7 @@ impl VisitorMut for PostgresSyntax {
         ControlFlow::Continue(())
     }
 
-    fn pre_visit_expr(&mut self, expression: &mut Expr) -> ControlFlow<Infallible> {
+    fn pre_visit_expr(&mut self, expression: &mut Expr) -> ControlFlow<String> {
         if let Expr::Function(function) = expression
             && let Some((_, known)) = SYNONYMS.iter().find(|(name, _)| function.name.to_string() == *name)
         {

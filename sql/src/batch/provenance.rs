@@ -10,8 +10,10 @@ use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
     ExcludeSelectItem, Ident, JoinConstraint, JoinOperator, ObjectName, Select, SelectItem,
-    SelectItemQualifiedWildcardKind, TableFactor, TableWithJoins, VisitorMut, WildcardAdditionalOptions,
+    SelectItemQualifiedWildcardKind, TableFactor, TableWithJoins, WildcardAdditionalOptions,
 };
+
+use super::syntax_pass::SyntaxPass;
 
 /// The visitor that rewrites `*`.
 pub(super) struct Stars {
@@ -91,10 +93,8 @@ impl Stars {
     }
 }
 
-impl VisitorMut for Stars {
-    type Break = ();
-
-    fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<()> {
+impl SyntaxPass for Stars {
+    fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<String> {
         let Some(relations) = self.relations(&select.from) else { return ControlFlow::Continue(()) };
         if relations.iter().all(|relation| relation.hidden.is_empty()) {
             return ControlFlow::Continue(());
@@ -126,17 +126,17 @@ impl VisitorMut for Stars {
 #[cfg(test)]
 mod tests {
     use datafusion::sql::parser::Statement;
-    use datafusion::sql::sqlparser::ast::VisitMut;
 
     use super::*;
     use crate::batch::StandardQuery;
+    use crate::batch::syntax_pass::apply;
 
     fn rewritten(text: &str) -> String {
         let hidden = ["A", "B"].map(|name| (name.to_owned(), vec!["ROWTIME".to_owned()]));
         let Statement::Statement(mut query) = StandardQuery::read(text).unwrap().statement else {
             panic!("{text} is more than standard SQL");
         };
-        assert_eq!(query.visit(&mut Stars { hidden: hidden.into() }), ControlFlow::Continue(()));
+        apply(&mut Stars { hidden: hidden.into() }, &mut query).unwrap();
         query.to_string()
     }
 

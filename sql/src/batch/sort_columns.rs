@@ -7,19 +7,17 @@
 use std::mem;
 use std::ops::ControlFlow;
 
-use datafusion::sql::sqlparser::ast::{
-    Expr, Ident, OrderByKind, Query, SelectItem, SetExpr, TableFactor, VisitorMut, visit_expressions,
-};
+use datafusion::sql::sqlparser::ast::{Expr, Ident, OrderByKind, Query, SelectItem, SetExpr, TableFactor};
+
+use super::syntax_pass::{SyntaxPass, has_expression};
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::parser::Parser;
 
 /// The visitor that moves the unselected sort keys into a subquery.
 pub(super) struct SortColumns;
 
-impl VisitorMut for SortColumns {
-    type Break = ();
-
-    fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<()> {
+impl SyntaxPass for SortColumns {
+    fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<String> {
         // Nothing is changed if the query has another form.
         let _ = wrap(query);
         ControlFlow::Continue(())
@@ -33,10 +31,7 @@ fn wrap(query: &mut Query) -> Option<()> {
         return None;
     };
     let is_unnest = |part: &Expr| matches!(part, Expr::Function(call) if call.name.to_string() == "UNNEST");
-    let unnests = visit_expressions(&select.projection, |part| {
-        if is_unnest(part) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-    });
-    if unnests.is_continue() || select.distinct.is_some() {
+    if !has_expression(&select.projection, &is_unnest) || select.distinct.is_some() {
         return None;
     }
     let mut added = Vec::new();

@@ -2,23 +2,23 @@
 //! accesses a struct field.
 
 use std::collections::BTreeSet;
-use std::ops::ControlFlow;
 
 use datafusion::common::TableReference;
 use datafusion::sql::parser::Statement;
 use datafusion::sql::resolve::resolve_table_references;
-use datafusion::sql::sqlparser::ast::{self, VisitMut};
+use datafusion::sql::sqlparser::ast;
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer, Word};
 
 use super::ksql_aggregates::needs_order;
-use super::ksql_syntax::standardize;
+use super::ksql_syntax::KsqlSyntax;
 use super::pitfalls::Pitfalls;
 use super::postgres_syntax::PostgresSyntax;
 use super::shared::{Templates, with_templates};
 use super::sort_columns::SortColumns;
-use super::syntax_check::check_size;
+use super::syntax_check::Size;
+use super::syntax_pass::{SyntaxPass, apply};
 use crate::catalog::is_pseudo;
 
 /// Bounds the depth of the syntax tree, so that dropping it cannot overflow any thread's stack.
@@ -90,14 +90,17 @@ impl StandardQuery {
             .expect_token(&Token::SemiColon)
             .and_then(|_| parser.expect_token(&Token::EOF))
             .map_err(ParseError::syntax)?;
-        check_size(&query).map_err(|error| ParseError::Invalid(error.message))?;
-        let ControlFlow::Continue(()) = query.visit(&mut PostgresSyntax);
-        query.visit(&mut Pitfalls).break_value().map_or(Ok(()), |reason| Err(ParseError::Invalid(reason)))?;
-        if let ControlFlow::Break(reason) = ast::visit_expressions_mut(&mut query, standardize) {
-            return Err(ParseError::Invalid(reason));
+        let passes: [&mut dyn SyntaxPass; 6] = [
+            &mut Size::default(),
+            &mut PostgresSyntax,
+            &mut Pitfalls,
+            &mut KsqlSyntax,
+            &mut Templates,
+            &mut SortColumns,
+        ];
+        for pass in passes {
+            apply(pass, &mut query).map_err(ParseError::Invalid)?;
         }
-        // Neither stops early.
-        let _ = (query.visit(&mut Templates), query.visit(&mut SortColumns));
         let statement = Statement::Statement(Box::new(ast::Statement::Query(query)));
         let named = resolve_table_references(&statement, false);
         let (named, _) = named.map_err(|error| ParseError::Invalid(error.message().into_owned()))?;

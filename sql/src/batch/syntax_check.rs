@@ -2,8 +2,8 @@
 
 use std::ops::ControlFlow;
 
-use crate::expressions::AnalysisError;
-use datafusion::sql::sqlparser::ast::{Expr, Query, Select, TableFactor, Visit, Visitor};
+use super::syntax_pass::SyntaxPass;
+use datafusion::sql::sqlparser::ast::{Expr, Select, TableFactor};
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
 
@@ -70,55 +70,44 @@ impl Dialect {
     }
 }
 
-/// Checks the limits of a query.
-///
-/// # Errors
-/// A message that states the limit.
-pub(super) fn check_size(query: &Query) -> Result<(), AnalysisError> {
-    query.visit(&mut Size::default()).break_value().map_or(Ok(()), Err)
-}
-
+/// The pass that checks the size limits of a query.
 #[derive(Default)]
-struct Size {
+pub(super) struct Size {
     depth: usize,
     relations: usize,
 }
 
 impl Size {
-    fn add_relation(&mut self) -> ControlFlow<AnalysisError> {
+    fn add_relation(&mut self) -> ControlFlow<String> {
         self.relations += 1;
         if self.relations > MAX_RELATIONS {
-            return ControlFlow::Break(AnalysisError::new(format!(
-                "the query has more than {MAX_RELATIONS} SELECTs and tables"
-            )));
+            return ControlFlow::Break(format!("the query has more than {MAX_RELATIONS} SELECTs and tables"));
         }
         ControlFlow::Continue(())
     }
 }
 
-impl Visitor for Size {
-    type Break = AnalysisError;
-
-    fn pre_visit_expr(&mut self, _: &Expr) -> ControlFlow<AnalysisError> {
+impl SyntaxPass for Size {
+    fn pre_visit_expr(&mut self, _: &mut Expr) -> ControlFlow<String> {
         self.depth += 1;
         if self.depth > MAX_DEPTH {
-            return ControlFlow::Break(AnalysisError::new(format!(
+            return ControlFlow::Break(format!(
                 "an expression has more than {MAX_DEPTH} levels or terms; use IN for a long list of values"
-            )));
+            ));
         }
         ControlFlow::Continue(())
     }
 
-    fn post_visit_expr(&mut self, _: &Expr) -> ControlFlow<AnalysisError> {
+    fn post_visit_expr(&mut self, _: &mut Expr) -> ControlFlow<String> {
         self.depth -= 1;
         ControlFlow::Continue(())
     }
 
-    fn pre_visit_select(&mut self, _: &Select) -> ControlFlow<AnalysisError> {
+    fn pre_visit_select(&mut self, _: &mut Select) -> ControlFlow<String> {
         self.add_relation()
     }
 
-    fn pre_visit_table_factor(&mut self, _: &TableFactor) -> ControlFlow<AnalysisError> {
+    fn pre_visit_table_factor(&mut self, _: &mut TableFactor) -> ControlFlow<String> {
         self.add_relation()
     }
 }

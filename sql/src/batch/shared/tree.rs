@@ -6,21 +6,19 @@ use std::ops::ControlFlow;
 use datafusion::sql::sqlparser::ast::{
     AccessExpr, BinaryOperator, CastKind, CeilFloorKind, DateTimeField, Expr, Function, FunctionArg,
     FunctionArgExpr, FunctionArguments, Ident, Select, SelectItem, Subscript, UnaryOperator, Value,
-    VisitorMut,
 };
 
 use super::CARRIER;
 use crate::batch::ksql_syntax::call;
+use crate::batch::syntax_pass::SyntaxPass;
 use crate::functions;
 use crate::parser::parse_expression;
 
 /// The visitor that writes templates, innermost expressions first.
 pub(in crate::batch) struct Templates;
 
-impl VisitorMut for Templates {
-    type Break = ();
-
-    fn post_visit_expr(&mut self, expression: &mut Expr) -> ControlFlow<()> {
+impl SyntaxPass for Templates {
+    fn post_visit_expr(&mut self, expression: &mut Expr) -> ControlFlow<String> {
         if let Expr::Case { conditions, else_result, .. } = expression {
             conditions
                 .iter_mut()
@@ -38,7 +36,7 @@ impl VisitorMut for Templates {
         ControlFlow::Continue(())
     }
 
-    fn post_visit_select(&mut self, select: &mut Select) -> ControlFlow<()> {
+    fn post_visit_select(&mut self, select: &mut Select) -> ControlFlow<String> {
         let mut names: Vec<String> = select.projection.iter().filter_map(given_name).collect();
         for item in &mut select.projection {
             if let SelectItem::UnnamedExpr(expression) = item
