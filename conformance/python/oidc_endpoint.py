@@ -39,7 +39,7 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_GET(self) -> None:
         """Serves a request in the format of Azure's managed identities."""
-        if MANAGED_IDENTITY_PARAMETERS <= dict(parse_qsl(urlsplit(self.path).query)).keys():
+        if dict(parse_qsl(urlsplit(self.path).query)).keys() >= MANAGED_IDENTITY_PARAMETERS:
             self.respond_with_token()
         else:
             self.respond(400, {"error": "invalid_request"})

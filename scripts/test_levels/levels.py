@@ -38,6 +38,7 @@ SYSTEM_RUST_TESTS = [
     RustSelection(
         "opensearch", "connectors: connectors", ["external::search_"], {"TIDEMILL_TEST_SEARCH_SERVER": "opensearch"}
     ),
+    RustSelection("compaction model", "broker/log: log", ["compaction_model::"]),
     RustSelection("generated sql", "sql: sql", ["robustness::"]),
     RustSelection(
         "cluster simulation",
