@@ -8,10 +8,10 @@ use std::mem;
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{Expr, Ident, OrderByKind, Query, SelectItem, SetExpr, TableFactor};
-
-use super::syntax_pass::{SyntaxPass, has_expression};
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::parser::Parser;
+
+use super::syntax_pass::{SyntaxPass, has_expression};
 
 /// The visitor that moves the unselected sort keys into a subquery.
 pub(super) struct SortColumns;

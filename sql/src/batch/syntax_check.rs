@@ -2,10 +2,11 @@
 
 use std::ops::ControlFlow;
 
-use super::syntax_pass::SyntaxPass;
 use datafusion::sql::sqlparser::ast::{Expr, Select, TableFactor};
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
+
+use super::syntax_pass::SyntaxPass;
 
 /// The maximum expression depth, as in continuous queries.
 const MAX_DEPTH: usize = 400;

@@ -1,7 +1,8 @@
 //! Evaluates the plans of versions 1 to 3 as their release did, although some of its results have been corrected since.
 //!
 //! A retraction must compute exactly the row that was stored, so a running view cannot change to a corrected function.
-//! It keeps the earlier result, and warns that only a new view has the corrected one.
+//! It keeps the earlier result, and warns that only a new view has the corrected one. Where the earlier result cannot be
+//! reproduced, the view warns that it may not retract some stored rows.
 
 use std::sync::Arc;
 
@@ -27,16 +28,13 @@ type EarlierResults = fn(&[ArrayRef], &ArrayRef) -> Result<ArrayRef>;
 
 /// Each function, with its earlier results and their fault.
 const CORRECTED: [(&str, EarlierResults, &str); 3] = [
-    (
-        "date_part",
-        epoch_from_integers,
-        "the EPOCH of a time difference loses its fraction, or is NULL beyond 68 years",
-    ),
+    ("date_part", epoch_from_integers, INEXACT_EPOCH),
     ("date_bin", null_beyond_nanoseconds, "DATE_BIN is NULL before 1677 and after 2262"),
     ("trunc", positive_zero, "trunc of -0.0 is 0.0"),
 ];
-/// Functions whose earlier results overflowed for huge elements, and cannot be derived.
-const VECTOR_FUNCTIONS: [&str; 3] = ["array_normalize", "array_distance", "cosine_distance"];
+const INEXACT_EPOCH: &str = "the EPOCH of a time difference loses its fraction, or is NULL beyond 68 years";
+/// The functions that parse a string as a time.
+const TIME_PARSERS: [&str; 4] = ["to_timestamp", "to_date", "to_time", "to_unixtime"];
 
 /// Replaces the corrected functions. Each warns in `tally` when it first returns an earlier result.
 pub(super) fn register(context: &SessionContext, tally: &Arc<Tally>) -> Result<()> {
@@ -63,24 +61,82 @@ pub(super) fn adapt(scalar: &Scalar, fields: &[Field], functions: &Functions) ->
     let Scalar::Call(function, arguments) = scalar else { return Ok(scalar.clone()) };
     let arguments = arguments.iter().map(|argument| adapt(argument, fields, functions));
     let mut arguments = arguments.collect::<Result<Vec<_>>>()?;
+    let types = arguments.iter().map(|argument| functions.type_of(argument, fields));
+    let types = types.collect::<Result<Vec<_>>>()?;
     let tally = functions.tally();
-    match (function, arguments.as_mut_slice()) {
+    if let Some(change) = unreproduced_change(function, &arguments, &types) {
+        warn(tally, &format!("{change}, so stored rows with such values may not be retracted"));
+    }
+    match (function, types.as_slice()) {
         (Function::Like { is_similar: true, .. }, _) => {
             warn(tally, "SIMILAR TO matches a regular expression anywhere in the string");
             return Ok(Scalar::Call(Function::Binary("~".to_owned()), arguments));
         }
-        (Function::Cast(target) | Function::TryCast(target), [value])
-            if target.starts_with("Decimal") && functions.type_of(value, fields)?.is_string() =>
+        (Function::Cast(target) | Function::TryCast(target), [source])
+            if target.starts_with("Decimal") && source.is_string() =>
         {
             warn(tally, "a string such as '1e3' is not a valid DECIMAL");
-            *value = with_invalid_exponent(value.clone())?;
+            arguments[0] = with_invalid_exponent(arguments[0].clone())?;
         }
-        (Function::Named(name), _) if VECTOR_FUNCTIONS.contains(&name.as_str()) => {
-            warn(tally, &format!("{name} overflowed for huge elements, and such rows cannot be retracted"));
+        (Function::Named(name), [_, DataType::Duration(_)])
+            if name == "date_part" && text(&arguments[0]).is_some_and(|part| part.contains("epoch")) =>
+        {
+            warn(tally, INEXACT_EPOCH);
         }
         _ => {}
     }
     Ok(Scalar::Call(function.clone(), arguments))
+}
+
+/// Describes the earlier behaviour of a call whose earlier results are not reproduced.
+fn unreproduced_change(function: &Function, arguments: &[Scalar], types: &[DataType]) -> Option<String> {
+    const STRICT_TIMES: &str = "a string such as '2024-01-01 10:00' was not a valid time";
+    let first_type = types.first()?;
+    let name = match function {
+        Function::Cast(target) | Function::TryCast(target) => {
+            let target: DataType = target.parse().ok()?;
+            return match (first_type, &target) {
+                (DataType::Timestamp(_, None), DataType::Timestamp(_, Some(zone))) if &**zone != "UTC" => {
+                    Some(format!("a local time at a daylight-saving transition of {zone} was NULL"))
+                }
+                _ => (first_type.is_string() && target.is_temporal()).then(|| STRICT_TIMES.to_owned()),
+            };
+        }
+        Function::Named(name) | Function::Binary(name) => name.as_str(),
+        _ => return None,
+    };
+    let may_be_empty = |flags: &Scalar| text(flags).is_none_or(|flags| flags.is_empty());
+    let is_subsecond = |part: &Scalar| {
+        text(part).is_none_or(|part| ["milli", "micro", "nano"].iter().any(|unit| part.contains(unit)))
+    };
+    Some(match (name, arguments) {
+        ("array_normalize" | "array_distance" | "cosine_distance", _) => {
+            format!("{name} rounded differently, and overflowed for huge and tiny elements")
+        }
+        ("array_has_all" | "array_has_any" | "@>" | "<@", _) => {
+            format!("{name} of a NULL array was not always NULL")
+        }
+        ("regexp_instr", [_, _, _, _, _, _, ..]) => {
+            "regexp_instr ignored the occurrence of a group".to_owned()
+        }
+        ("regexp_like" | "regexp_match", [_, _, flags]) | ("regexp_replace", [_, _, _, flags])
+            if may_be_empty(flags) =>
+        {
+            format!("{name} with empty flags was NULL")
+        }
+        ("date_part", [part, _]) if matches!(types[1], DataType::Duration(_)) && is_subsecond(part) => {
+            "the milliseconds, microseconds and nanoseconds of a time difference were wrong".to_owned()
+        }
+        (_, [_]) if first_type.is_string() && TIME_PARSERS.iter().any(|parser| name.starts_with(parser)) => {
+            STRICT_TIMES.to_owned()
+        }
+        _ => return None,
+    })
+}
+
+/// Returns a string constant in lower case.
+fn text(scalar: &Scalar) -> Option<String> {
+    Some(scalar.as_constant()?.try_as_str()??.to_lowercase())
 }
 
 /// Replaces the letter of an exponent, so that the string is not a number.

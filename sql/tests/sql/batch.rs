@@ -130,6 +130,17 @@ fn new_views_and_batch_queries_have_the_released_or_the_corrected_results() {
 }
 
 #[test]
+fn views_reject_a_subquery_of_several_columns() {
+    let cluster = Cluster::start();
+    let server = cluster.server("a");
+    server.execute(&format!("{TABLE} INSERT INTO T VALUES (1, 1), (2, 3);"));
+    let rows = "SELECT ID FROM T WHERE (ID, V) IN (SELECT V, ID FROM T)";
+    server.expect(&format!("{rows};"), &json!([[1]]));
+    let (_, error) = server.refused(&format!("CREATE MATERIALIZED VIEW MIRRORED AS {rows};"));
+    assert!(error.to_string().contains("a subquery of several columns"), "{error}");
+}
+
+#[test]
 fn batch_queries_can_be_disabled() {
     let cluster = Cluster::start();
     let server = cluster.server_with("a", &[("tidemill.history.enabled", "false")]);

@@ -1,5 +1,6 @@
 """The life cycle of a view, and its errors."""
 
+import itertools
 import unittest
 
 import psycopg
@@ -38,6 +39,16 @@ POSTGRES_FORMS = [
     "SELECT id, x, n FROM t, UNNEST(ARRAY[a, NULL, id]) WITH ORDINALITY AS u (x, n)",
     "SELECT id, x, n FROM t, generate_series(1, a, 5) WITH ORDINALITY AS u (x, n)",
 ]
+OPERANDS = ["id", "NULLIF(id, 2)"]
+PREDICATES = ["{} IN ({})", "{} NOT IN ({})", "{} > ANY ({})", "{} >= ALL ({})", "{} > 1 AND EXISTS ({})"]
+# With and without NULL, empty, and correlated.
+SUBQUERIES = [
+    "SELECT id FROM t WHERE id > 1",
+    "SELECT NULLIF(id, 3) FROM t",
+    "SELECT id FROM t WHERE id > 3",
+    "SELECT NULLIF(y.id, 1) FROM t y WHERE y.a = x.a",
+    "SELECT NULLIF(y.id, 3) FROM t y WHERE y.id > x.id",
+]
 
 
 class Statements(unittest.TestCase):
@@ -71,9 +82,16 @@ class Statements(unittest.TestCase):
             self.sql.execute("CREATE MATERIALIZED VIEW bad (x, y) AS SELECT id FROM t")
 
     def test_a_batch_query_that_only_a_view_can_run_says_so(self):
-        for query in ["SELECT id, a IN (SELECT id FROM t) AS found FROM t", "SELECT x FROM t, UNNEST(ARRAY[a]) x ORDER BY 1"]:
-            with self.subTest(query), self.assertRaisesRegex(psycopg.Error, "run it in a materialized view"):
-                self.sql.execute(query)
+        with self.assertRaisesRegex(psycopg.Error, "run it in a materialized view"):
+            self.sql.execute("SELECT x FROM t, UNNEST(ARRAY[a]) x ORDER BY 1")
+
+    def test_a_batch_query_with_a_subquery_as_a_value_has_the_result_of_postgres(self):
+        with postgres() as database:
+            database.execute("CREATE TABLE t (id, a) AS VALUES (1, 10), (2, 10), (3, 0)")
+            for operand, predicate, subquery in itertools.product(OPERANDS, PREDICATES, SUBQUERIES):
+                query = f"SELECT id, {predicate.format(operand, subquery)} AS found FROM t x ORDER BY id"
+                with self.subTest(query):
+                    self.assertEqual(self.sql.execute(query).fetchall(), database.execute(query).fetchall())
 
     def test_a_rejected_ksql_statement_points_to_views(self):
         with self.assertRaisesRegex(psycopg.Error, "CREATE MATERIALIZED VIEW"):

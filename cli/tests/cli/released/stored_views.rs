@@ -131,7 +131,14 @@ fn check_results(dev: &Process, file: &str) {
 fn check_warnings(dev: &Process) {
     let request = json!({ "ksql": "SHOW MATERIALIZED VIEWS;" });
     let response = json_client(dev.address("sql")).send_json("POST", "/ksql", Some(&request));
-    for fault in ["SIMILAR TO matches", "the EPOCH of a time difference", "a string such as '1e3'"] {
+    for fault in [
+        "SIMILAR TO matches",
+        "the EPOCH of a time difference",
+        "a string such as '1e3'",
+        "a string such as '2024-01-01 10:00'",
+        "a local time at a daylight-saving transition of America/New_York",
+        "cosine_distance rounded differently",
+    ] {
         let warning = format!("created by an earlier release, in which {fault}");
         assert!(response.body.contains(&warning), "{warning:?} is not in {}", response.body);
     }

@@ -83,6 +83,9 @@ pub(super) fn outer_columns(plan: &LogicalPlan) -> Result<BTreeMap<Column, Field
 }
 
 fn call(subquery: Subquery, usage: Use, operand: Option<Expr>, schema: &DFSchema) -> Result<Expr> {
+    if operand.is_some() && subquery.subquery.schema().fields().len() > 1 {
+        return super::unsupported("a comparison with a subquery of several columns (use EXISTS)", "IN");
+    }
     let plan = logical::optimize(Arc::unwrap_or_clone(subquery.subquery))?;
     let outer = outer_columns(&plan)?;
     let argument = |(column, field): (&Column, &FieldRef)| match schema.has_column(column) {
