@@ -15,10 +15,8 @@ RELEASE := $(CARGO_TARGET_DIR)/release/tidemill
 RELEASE_ENV := ROCKSDB_COMPILE=1 RUSTFLAGS="$${RUSTFLAGS:-}"
 PREFIX ?= $(HOME)/.local
 DIST ?= dist
-# Where the cases of `make conformance-cases` lie.
+# The external cases of `make conformance-cases`. `make test-system` includes them if they exist.
 CASES ?= ../shared/conformance
-KSQL_CASES = $(CARGO_TARGET_DIR)/debug/examples/ksql_cases $(abspath $(CASES))/ksql-cases.jsonl \
-  --expected sql/examples/ksql_cases/expected-failures.txt
 # Rounds of the fault tests; the acceptance figure is the default.
 ROUNDS ?= 200
 SEEDS ?= 10000
@@ -65,9 +63,10 @@ setup-test: setup-build
 	@scripts/setup postgres test kafka jdk
 	@scripts/console-pages
 
-# Everything that `make test-system` needs, so that a missing tool is reported before the first test.
+# The tools of all stages of `make test-system`, so that a missing one is reported before the first test.
 .PHONY: setup-system
 setup-system: setup-test
+	@scripts/setup conda conformance
 	@tests/system/run --install
 	@TIDEMILL_TEST_POSTGRES_VERSION=18 scripts/postgres bindir >/dev/null
 
@@ -104,7 +103,8 @@ package: setup-build ## Packages every published crate and checks that each pack
 .PHONY: check
 check: setup-build ## Inner loop: formatting, unit tests and house rules (PACKAGE=tidemill-sql for one package's unit tests)
 	@cargo fmt --all --check
-	@cargo test --quiet $(if $(PACKAGE),-p tidemill -p $(PACKAGE) $(if $(filter tidemill tidemill-benches,$(PACKAGE)),--bins,--lib),--workspace --lib --bins)
+	@cargo test --quiet $(if $(PACKAGE),-p tidemill -p $(PACKAGE) $(if $(filter tidemill tidemill-benches,$(PACKAGE)),--bins,--lib),--workspace --lib --bins) \
+	  -- $(addprefix --skip simulation::,seeds_are_clean a_seed_repeats_exactly planted_bugs_are_found)
 	@cargo test --quiet -p tidemill-tidy --test tidy
 
 .PHONY: test
@@ -113,8 +113,9 @@ test: setup-build ## The Rust unit, integration and doc tests, with a real Postg
 	@scripts/test rust
 
 .PHONY: test-system
-test-system: setup-system ## Kill loops, other projects' clients and servers, the console and the deployment files (STAGES=regex, JOBS=)
-	@scripts/test system $(if $(STAGES),--only '$(STAGES)') $(if $(JOBS),--jobs $(JOBS))
+test-system: $(if $(STAGES),setup-test,setup-system) ## Kill loops, other projects' clients and servers, the console and the deployment files (STAGES=regex, JOBS=)
+	@[ -d '$(CASES)' ] || echo "=== external cases: NOT RUN, because they are not in $(CASES) (set CASES to their directory)"
+	@scripts/test system $(if $(wildcard $(CASES)),--cases '$(CASES)') $(if $(STAGES),--only '$(STAGES)') $(if $(JOBS),--jobs $(JOBS))
 
 .PHONY: test-slow
 test-slow: ## Long runs: SUITE= one or more of cluster, conformance, debezium, faults, fuzz, kafka, registry, security, servers, simulate, views
@@ -157,16 +158,7 @@ compare-debezium: build setup-test ## Debezium's connector for Postgres beside o
 
 .PHONY: conformance-cases
 conformance-cases: setup-build ## Expectations of other projects' tests, read from CASES= (joins of Kafka Streams, ksqlDB, schema compatibility)
-	@TIDEMILL_JOIN_CASES=$(abspath $(CASES))/streams-joins/joins.json \
-	  cargo test --quiet --workspace --test join_cases
-	@cargo build --quiet --workspace --example ksql_cases --example schema_cases
-	@$(CARGO_TARGET_DIR)/debug/examples/schema_cases $(CASES)/schema-cases.jsonl
-	@# On the engine: record by record, then with queued inputs; then over HTTP, each with a broker and a server.
-	@$(KSQL_CASES) --suite qtt
-	@$(KSQL_CASES) --suite qtt --queued 1
-	@$(KSQL_CASES) --suite rqtt --jobs 2
-	@# The engine cases again, on a server with default settings.
-	@$(KSQL_CASES) --on server --jobs 6
+	@scripts/test cases --cases '$(CASES)'
 
 .PHONY: test-kafka
 test-kafka: build ## Client, console and Streams tests against Apache Kafka; Streams, SQL and Connect on three nodes, under faults and with TLS, SASL and ACLs

@@ -3,14 +3,12 @@
 Each Rust test belongs to `make test`, unless an entry of SYSTEM_RUST_TESTS selects it.
 """
 
-import os
 import subprocess
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from pathlib import Path
 
-from .rust_tests import SetupError, TestExecutable, build, compile_tests
-from .stages import ROOT, Stage
+from .rust_tests import BINARIES, SetupError, TestExecutable, build, compile_tests
+from .stages import Stage
 
 
 @dataclass(frozen=True)
@@ -54,6 +52,8 @@ LONG_TARGETS = ["cli", "connectors", "sql", "streams"]
 
 def rust_level() -> Iterator[Stage]:
     """Yields the stages of `make test` while it compiles them."""
+    # Cargo reports a test executable without waiting for the binary that it runs.
+    build(["--bin=tidemill"])
     started: set[str] = set()
     for cargo_options in [[f"--test={target}" for target in LONG_TARGETS], ["--tests"]]:
         for executable in compile_tests(cargo_options):
@@ -69,15 +69,17 @@ def skip_options(executable: TestExecutable) -> list[str]:
 
 
 def system_level() -> list[Stage]:
-    """Compiles everything that `make test-system` needs, and returns its stages."""
+    """Compiles everything that `make test-system` needs, and returns its stages, roughly the longest first."""
     executables = {executable.name: executable for executable in compile_tests(["--tests"])}
     build(["--bin=tidemill", "--examples"])
-    tidemill = str(ROOT / Path(os.environ.get("CARGO_TARGET_DIR", "target")) / "debug/tidemill")
+    tidemill = str(BINARIES / "tidemill")
     binary = {"TIDEMILL": tidemill}
     return [
+        Stage("console", ["scripts/console-pages", "test", "--project=tidemill"], binary),
         *(Stage(suite, ["tests/system/run", "--short", suite], binary) for suite in SYSTEM_SUITES),
         Stage("interop", ["interop/run", tidemill]),
-        Stage("console", ["scripts/console-pages", "test", "--project=tidemill"], binary),
+        Stage("conformance", ["conformance/run", tidemill, "--suite=kafka-python"]),
+        Stage("debezium", ["python3", "conformance/debezium/compare.py", tidemill, "--only=plain"]),
         Stage("client on apache kafka", ["broker/client/kafka/run.sh", "--test-threads=4"]),
         *(selected_stage(executables[selection.executable], selection) for selection in SYSTEM_RUST_TESTS),
         Stage("cdc tutorial", ["examples/cdc/tutorial-test", tidemill]),

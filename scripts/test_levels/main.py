@@ -7,7 +7,9 @@ import signal
 import sys
 import time
 from collections.abc import Iterable, Sequence
+from pathlib import Path
 
+from .external_cases import case_stages
 from .levels import rust_level, system_level
 from .rust_tests import SetupError, count
 from .stages import Stage, StagePool, StageResult
@@ -17,17 +19,20 @@ INTERRUPTED_STATUS = 130
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="scripts/test", description="Runs a level of tests.")
-    parser.add_argument("level", choices=["rust", "system"])
+    parser.add_argument("level", choices=["rust", "system", "cases"])
+    parser.add_argument("--cases", metavar="DIRECTORY", type=Path, help="also run the external cases in this directory")
     parser.add_argument("--only", metavar="REGEX", type=pattern, default="", help="run the stages whose names match")
     # Stages spend much of their time waiting.
     default_jobs = len(os.sched_getaffinity(0)) + 1
     parser.add_argument("--jobs", type=positive, default=default_jobs, help="the number of stages that run at a time")
     arguments = parser.parse_args()
+    if arguments.level == "cases" and not arguments.cases:
+        parser.error("the level cases needs --cases DIRECTORY")
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     start = time.monotonic()
     print("Compiling and running the tests. Each stage is reported when it ends.", flush=True)
     try:
-        stages = rust_level() if arguments.level == "rust" else system_level()
+        stages = level_stages(arguments.level, arguments.cases)
         results = StagePool(arguments.jobs).run(matching(stages, arguments.only))
     except SetupError as error:
         print(f"test: {error}", file=sys.stderr)
@@ -38,6 +43,16 @@ def main() -> int:
         output = "\n".join(result.output for result in results)
         print(f"{count(output, 'passed')} passed, {count(output, 'failed')} failed")
     return summarise(results, time.monotonic() - start)
+
+
+def level_stages(level: str, cases: Path | None) -> Iterable[Stage]:
+    # The cases come first because they run long.
+    if cases:
+        yield from case_stages(cases.resolve())
+    if level == "rust":
+        yield from rust_level()
+    elif level == "system":
+        yield from system_level()
 
 
 def pattern(text: str) -> re.Pattern[str]:

@@ -1,6 +1,7 @@
 """Compiles the Rust test executables, and turns them into stages."""
 
 import json
+import os
 import re
 import subprocess
 import tomllib
@@ -12,6 +13,7 @@ from .stages import ROOT, Stage
 
 # More than the number of cores, because most tests wait.
 TEST_THREADS = 6
+BINARIES = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "debug"
 
 
 class SetupError(Exception):
