@@ -9,7 +9,7 @@ use std::sync::Arc;
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray, Float64Array};
 use datafusion::arrow::compute::kernels::zip::zip;
 use datafusion::arrow::compute::{DatePart, cast, date_part, is_null, nullif};
-use datafusion::arrow::datatypes::{DataType, Float64Type, Int32Type, Int64Type, TimeUnit};
+use datafusion::arrow::datatypes::{DataType, Float64Type, Int32Type, TimeUnit};
 use datafusion::common::Result;
 use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF};
 use datafusion::prelude::SessionContext;
@@ -26,11 +26,21 @@ pub(super) const LAST_VERSION: u32 = 3;
 /// Derives the earlier results of a call from its arguments and its current results.
 type EarlierResults = fn(&[ArrayRef], &ArrayRef) -> Result<ArrayRef>;
 
-/// Each function, with its earlier results and their fault.
-const CORRECTED: [(&str, EarlierResults, &str); 3] = [
-    ("date_part", epoch_from_integers, INEXACT_EPOCH),
-    ("date_bin", null_beyond_nanoseconds, "DATE_BIN is NULL before 1677 and after 2262"),
-    ("trunc", positive_zero, "trunc of -0.0 is 0.0"),
+struct CorrectedFunction {
+    name: &'static str,
+    earlier_results: EarlierResults,
+    /// What was wrong with the earlier results.
+    fault: &'static str,
+}
+
+const CORRECTED: [CorrectedFunction; 3] = [
+    CorrectedFunction { name: "date_part", earlier_results: epoch_from_integers, fault: INEXACT_EPOCH },
+    CorrectedFunction {
+        name: "date_bin",
+        earlier_results: null_beyond_nanoseconds,
+        fault: "DATE_BIN is NULL before 1677 and after 2262",
+    },
+    CorrectedFunction { name: "trunc", earlier_results: positive_zero, fault: "trunc of -0.0 is 0.0" },
 ];
 const INEXACT_EPOCH: &str = "the EPOCH of a time difference loses its fraction, or is NULL beyond 68 years";
 /// The functions that parse a string as a time.
@@ -38,7 +48,7 @@ const TIME_PARSERS: [&str; 4] = ["to_timestamp", "to_date", "to_time", "to_unixt
 
 /// Replaces the corrected functions. Each warns in `tally` when it first returns an earlier result.
 pub(super) fn register(context: &SessionContext, tally: &Arc<Tally>) -> Result<()> {
-    for (name, earlier_results, fault) in CORRECTED {
+    for CorrectedFunction { name, earlier_results, fault } in CORRECTED {
         let tally = Arc::clone(tally);
         let invoke = move |original: &ScalarUDF, call: ScalarFunctionArgs| {
             let rows = call.number_rows;
@@ -178,19 +188,28 @@ fn null_beyond_nanoseconds(arguments: &[ArrayRef], current: &ArrayRef) -> Result
     Ok(nullif(current, &is_null(&nanoseconds)?)?)
 }
 
-/// The sign was lost only when the result had no fractional digits.
+/// The sign was lost only in the form with one argument.
 fn positive_zero(arguments: &[ArrayRef], current: &ArrayRef) -> Result<ArrayRef> {
-    let has_no_digits = |digits: &ArrayRef| {
-        digits
-            .as_primitive_opt::<Int64Type>()
-            .is_some_and(|digits| digits.iter().all(|count| count == Some(0)))
-    };
-    let numbers = match arguments {
-        [numbers] => numbers,
-        [numbers, digits] if has_no_digits(digits) => numbers,
-        _ => return Ok(Arc::clone(current)),
-    };
+    let [numbers] = arguments else { return Ok(Arc::clone(current)) };
     let Some(numbers) = numbers.as_primitive_opt::<Float64Type>() else { return Ok(Arc::clone(current)) };
     let is_zero = BooleanArray::from_unary(numbers, |number| number == 0.0);
     Ok(zip(&is_zero, &Float64Array::new_scalar(0.0), current)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use datafusion::arrow::array::Int64Array;
+
+    use super::*;
+
+    #[test]
+    fn trunc_loses_the_sign_of_zero_only_without_digits() {
+        let zero: ArrayRef = Arc::new(Float64Array::from(vec![-0.0]));
+        let digits: ArrayRef = Arc::new(Int64Array::from(vec![0]));
+        let is_negative = |arguments: &[ArrayRef]| {
+            positive_zero(arguments, &zero).unwrap().as_primitive::<Float64Type>().value(0).is_sign_negative()
+        };
+        assert!(!is_negative(&[Arc::clone(&zero)]));
+        assert!(is_negative(&[Arc::clone(&zero), digits]));
+    }
 }
