@@ -132,8 +132,11 @@ fn addresses(servers: &Servers, console: &Console) -> String {
         .map(|address| format!("The same query works in: psql -h {} -p {}\n", address.ip(), address.port()));
     format!(
         "The console is at {}\nIt shows the pipeline and the records of each topic. Try this in its SQL editor:\n  \
-         {EXAMPLE_QUERY}\n{}Ctrl-C stops the servers and deletes their data.\n",
+         {EXAMPLE_QUERY}\n{}The SQL shell is: tidemill sql --server {}\nThe Connect worker is at {}\n\
+         Ctrl-C stops the servers and deletes their data.\n",
         console.url(),
-        psql.unwrap_or_default()
+        psql.unwrap_or_default(),
+        servers.sql.url(),
+        servers.worker.url()
     )
 }

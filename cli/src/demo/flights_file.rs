@@ -21,6 +21,9 @@ const COLUMNS: &str = "year,month,day,dep_time,sched_dep_time,dep_delay,arr_time
 const NEEDED: [&str; 3] = ["dep_delay", "origin", "time_hour"];
 const HOUR_MS: i64 = 3_600_000;
 const GZIP_MAGIC: [u8; 2] = [0x1F, 0x8B];
+const ZIP_MAGIC: &[u8] = b"PK\x03\x04";
+/// How much of an unexpected first line an error shows.
+const SHOWN_CHARACTERS: usize = 60;
 
 /// One flight of the file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,10 +46,12 @@ pub(crate) fn read(path: Option<&Path>) -> anyhow::Result<Vec<Flight>> {
     };
     let name =
         path.map_or_else(|| "the flights of January 2013".to_owned(), |path| path.display().to_string());
-    parse(&decompress(&bytes)?).with_context(|| format!("invalid flight data in {name}"))
+    let flights = decompress(&bytes).and_then(|text| parse(&text));
+    flights.with_context(|| format!("invalid flight data in {name}"))
 }
 
 fn decompress(bytes: &[u8]) -> anyhow::Result<String> {
+    ensure!(!bytes.starts_with(ZIP_MAGIC), "the file is a ZIP archive; extract the CSV file first");
     let mut plain = Vec::new();
     let read = if bytes.starts_with(&GZIP_MAGIC) {
         MultiGzDecoder::new(bytes).take(MAX_BYTES + 1).read_to_end(&mut plain)
@@ -67,7 +72,11 @@ fn parse(text: &str) -> anyhow::Result<Vec<Flight>> {
     let header = reader.headers()?.clone();
     let position = |name: &str| header.iter().position(|title| title.eq_ignore_ascii_case(name));
     for name in NEEDED {
-        ensure!(position(name).is_some(), "the header has no column {name:?}");
+        ensure!(
+            position(name).is_some(),
+            "the header has no column {name:?}; the first line must be the header, but starts with {:?}",
+            first_line.chars().take(SHOWN_CHARACTERS).collect::<String>()
+        );
     }
     let positions: BTreeMap<&str, usize> =
         COLUMNS.split(',').filter_map(|name| Some((name, position(name)?))).collect();
@@ -102,23 +111,25 @@ fn flight(record: &StringRecord, positions: &BTreeMap<&str, usize>) -> anyhow::R
             Some(minutes.with_context(|| format!("dep_delay is {delay:?}, expected whole minutes or NA"))?)
         }
     };
-    let is_code = !origin.is_empty() && origin.chars().all(char::is_alphanumeric);
-    ensure!(is_code, "origin is {origin:?}, expected an airport code");
+    let is_code = !matches!(origin, "" | "NA") && origin.bytes().all(|byte| byte.is_ascii_alphanumeric());
+    ensure!(is_code, "origin is {origin:?}, expected an airport code such as LGA");
+    let origin = origin.to_ascii_uppercase();
     let now_ms = SystemClock::new().now().wall_ms;
     let hour_ms = timestamp::parse(time).ok().filter(|ms| ms % HOUR_MS == 0 && (0..=now_ms).contains(ms));
     let time_hour = hour_ms.map(timestamp::format).with_context(|| {
-        format!("time_hour is {time:?}, expected a whole past hour with a zone, such as 2013-01-01T10:00:00Z")
+        format!("time_hour is {time:?}, expected a whole past hour since 1970 with a zone, such as 2013-01-01T10:00:00Z")
     })?;
     let minutes = dep_delay.map_or_else(|| "NA".to_owned(), |minutes| minutes.to_string());
     // The topology splits a line at every comma and the connector at every line feed, so the other cells lose the
     // characters that would need quotes. No result depends on them.
     let normalised = |name| match name {
         "dep_delay" => minutes.clone(),
+        "origin" => origin.clone(),
         "time_hour" => time_hour.clone(),
         _ => cell(name).replace([',', '"', '\r', '\n'], " "),
     };
     let cells: Vec<String> = COLUMNS.split(',').map(normalised).collect();
-    Ok(Flight { line: cells.join(","), origin: origin.to_owned(), time_hour, dep_delay })
+    Ok(Flight { line: cells.join(","), origin, time_hour, dep_delay })
 }
 
 #[cfg(test)]
@@ -134,7 +145,7 @@ mod tests {
 
     #[test]
     fn a_spreadsheet_export_gives_lines_that_the_topology_reads() {
-        let text = "\"time_hour\";note;origin;dep_delay\n2013-01-01T05:00:00-05:00;\"a,b\";EWR;2.0\n;;;\n\n";
+        let text = "\"time_hour\";note;origin;dep_delay\n2013-01-01T05:00:00-05:00;\"a,b\";ewr;2.0\n;;;\n\n";
         let [flight] = &parse(text).unwrap()[..] else { panic!("expected one flight") };
         let read = tidemill_examples::flights::Flight::from_csv(&flight.line).unwrap();
         assert_eq!(
@@ -152,6 +163,8 @@ mod tests {
             ("dep_delay,origin,time_hour\n1,EWR\n", "line 2 has 2 fields, but the header has 3"),
             ("dep_delay,origin,time_hour\n1,EWR,2013-01-01 10:00:00\n", "line 2: time_hour is"),
             ("dep_delay,origin,time_hour\n1,EWR,2013-01-01T10:00:00Z\n1,,\n", "line 3: origin is"),
+            ("dep_delay,origin,time_hour\n1,NA,2013-01-01T10:00:00Z\n", "line 2: origin is \"NA\""),
+            ("Flights\ndep_delay,origin,time_hour\n", "starts with \"Flights\""),
             ("dep_delay,origin,time_hour\nsoon,EWR,2013-01-01T10:00:00Z\n", "line 2: dep_delay is \"soon\""),
         ] {
             let error = format!("{:#}", parse(text).unwrap_err());

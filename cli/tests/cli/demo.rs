@@ -86,8 +86,10 @@ fn explore_serves_the_view_until_a_signal() {
     let console = HttpClient::new(line_after("The console is at "));
     let query = format!("SELECT {}", line_after("  SELECT "));
     let psql_options = line_after("psql ");
+    let sql_server = HttpClient::new(line_after("tidemill sql --server "));
     assert_eq!(line_after("verified: "), "3 flights, 2 windows, 0 differences");
 
+    let server_info = sql_server.try_send("GET", "/info", "");
     let mut psql = Command::new("psql");
     let rows = run(psql.args(psql_options.split(' ')).args(["-XAtc", &query]), b"");
     let connectors = console.try_send("GET", "/api/connect/connectors", "");
@@ -96,6 +98,7 @@ fn explore_serves_the_view_until_a_signal() {
     assert_eq!(child.wait().unwrap().code(), Some(0));
 
     assert_eq!(rows.succeeded(), "EWR|2013-01-01T10:00:00Z|2|2|3\nJFK|2013-01-01T11:00:00Z|1|0|0\n");
+    assert!(server_info.unwrap().body.contains("KsqlServerInfo"));
     assert_eq!(connectors.unwrap().body, r#"["flights"]"#);
     assert!(topics.unwrap().body.contains(r#""DEPARTURES""#));
     assert_eq!(entries(scratch.path()), [PathBuf::from(file)]);
@@ -108,6 +111,8 @@ fn a_file_that_holds_no_flights_is_refused_by_name() {
     std::fs::write(&file, "a,b\n1,2\n").unwrap();
     let path = file.to_str().unwrap();
     demo(scratch.path(), &["--data", path]).failed(1, &[path, "has no column \"dep_delay\""]);
+    std::fs::write(&file, b"PK\x03\x04").unwrap();
+    demo(scratch.path(), &["--data", path]).failed(1, &[path, "ZIP archive"]);
     demo(scratch.path(), &["--data", "/nowhere.csv"]).failed(1, &["/nowhere.csv"]);
     assert_eq!(entries(scratch.path()), [file]);
 }
