@@ -11,8 +11,8 @@ CARGO_TARGET_DIR ?= $(CURDIR)/target
 export CARGO_TARGET_DIR
 TIDEMILL := $(CARGO_TARGET_DIR)/debug/tidemill
 RELEASE := $(CARGO_TARGET_DIR)/release/tidemill
-# A release build compiles RocksDB in. Setting RUSTFLAGS, even to nothing, drops the flags of development builds.
-RELEASE_ENV := ROCKSDB_COMPILE=1 RUSTFLAGS="$${RUSTFLAGS:-}"
+# A release build compiles RocksDB in. Setting RUSTFLAGS, even to nothing, drops the cfg of development builds.
+RELEASE_ENV := ROCKSDB_COMPILE=1 RUSTFLAGS='$(strip $(subst --cfg tokio_unstable,,$(RUSTFLAGS)))'
 PREFIX ?= $(HOME)/.local
 DIST ?= dist
 # The external cases of `make conformance-cases`. `make test-system` includes them if they exist.
@@ -63,10 +63,12 @@ setup-test: setup-build
 	@scripts/setup postgres test kafka jdk
 	@scripts/console-pages
 
-# The tools of all stages of `make test-system`, so that a missing one is reported before the first test.
+# The programs that `make test-system` needs, so that a missing one is reported before the first test. Some stages then
+# download client libraries.
 .PHONY: setup-system
-setup-system: setup-test
+setup-system:
 	@scripts/setup conda conformance
+	@$(MAKE) --no-print-directory setup-test
 	@tests/system/run --install
 	@TIDEMILL_TEST_POSTGRES_VERSION=18 scripts/postgres bindir >/dev/null
 
@@ -95,7 +97,7 @@ dist: release ## Writes a tarball of the optimised binary to DIST (default dist/
 package: setup-build ## Packages every published crate and checks that each package compiles (VERIFY=0 only packages)
 	@scripts/console-pages
 	@# Cargo counts the console's built pages as uncommitted changes, so git checks for real ones.
-	@[ -z "$$(git status --porcelain)" ] || { echo "Commit or stash the changes in the working tree first." >&2; exit 1; }
+	@[ '$(VERIFY)' = 0 ] || [ -z "$$(git status --porcelain)" ] || { echo "Commit or stash the changes in the working tree first." >&2; exit 1; }
 	@CARGO_PROFILE_DEV_DEBUG=false cargo package --workspace --locked --allow-dirty \
 	  $(addprefix --exclude tidemill-,$(UNPUBLISHED)) $(if $(filter 0,$(VERIFY)),--no-verify --quiet)
 

@@ -179,7 +179,7 @@ def main():
     for topic, records in sorted(topics.items()):
         differences.compare(topic, records["debezium"], records["tidemill"])
     print(differences)
-    sys.exit(0 if is_whole and not differences.found else 1)
+    sys.exit(0 if is_whole and differences.records and not differences.found else 1)
 
 
 if __name__ == "__main__":

@@ -34,7 +34,10 @@ SYSTEM_RUST_TESTS = [
     ),
     RustSelection("elasticsearch", "connectors: connectors", ["external::"]),
     RustSelection(
-        "opensearch", "connectors: connectors", ["external::search_"], {"TIDEMILL_TEST_SEARCH_SERVER": "opensearch"}
+        "opensearch",
+        "connectors: connectors",
+        ["external::search_"],
+        {"TIDEMILL_TEST_SEARCH_SERVER": "opensearch", "TIDEMILL_TEST_SEARCH_URL": ""},
     ),
     RustSelection("compaction model", "broker/log: log", ["compaction_model::"]),
     RustSelection("generated sql", "sql: sql", ["robustness::"]),

@@ -30,7 +30,9 @@ impl SearchServer {
 
     fn start() -> Self {
         let client = |address: &str| HttpClient::new(address).with_header("Content-Type", "application/json");
-        if let Ok(url) = std::env::var("TIDEMILL_TEST_SEARCH_URL") {
+        if let Ok(url) = std::env::var("TIDEMILL_TEST_SEARCH_URL")
+            && !url.is_empty()
+        {
             return Self { http: client(&url), _process: None };
         }
         let name = setting("TIDEMILL_TEST_SEARCH_SERVER", "elasticsearch".to_owned());
