@@ -74,14 +74,14 @@ setup-system:
 
 .PHONY: build
 build: setup-build ## Compiles the unoptimised development binary
-	@[ -x $(TIDEMILL) ] || echo "Compiling Tidemill: the first build takes about ten minutes on two cores."
+	@[ -x $(TIDEMILL) ] || echo "Compiling Tidemill: the first build takes five to ten minutes on two cores."
 	@cargo build -p tidemill
 
 .PHONY: release
 release: ## Compiles the optimised, stripped binary
 	@scripts/setup build
 	@scripts/console-pages
-	@[ -x $(RELEASE) ] || echo "Compiling the optimised binary: the first build takes about half an hour on two cores."
+	@[ -x $(RELEASE) ] || echo "Compiling the optimised binary: the first build takes about 25 minutes on two cores."
 	@$(RELEASE_ENV) cargo build --release --locked -p tidemill
 
 .PHONY: install
