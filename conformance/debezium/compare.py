@@ -69,6 +69,8 @@ class Records:
     def __init__(self, lines):
         self.topics = collections.defaultdict(lambda: {"debezium": [], "tidemill": []})
         self.marks, self.changed, self.has_ended = set(), threading.Condition(), False
+        # The transactions of marks, and the transactions whose END record has been read: it has a topic of its own.
+        self.marked, self.ended = set(), set()
         threading.Thread(target=self.read, args=(lines,), daemon=True).start()
 
     def read(self, lines):
@@ -80,6 +82,11 @@ class Records:
                 self.topics[record["topic"]][record["by"]].append(record)
                 if record["topic"].endswith("marks"):
                     self.marks.add((record["by"], record["topic"][: -len(".public.marks")], record["key"]["payload"]["id"]))
+                    if transaction := record["value"]["payload"].get("transaction"):
+                        self.marked.add((record["by"], transaction["id"].split(":")[0]))
+                    self.changed.notify()
+                elif ((record["value"] or {}).get("payload") or {}).get("status") == "END":
+                    self.ended.add((record["by"], record["value"]["payload"]["id"].split(":")[0]))
                     self.changed.notify()
         with self.changed:
             self.has_ended = True
@@ -89,7 +96,7 @@ class Records:
         """Waits until both have read a row of the table `marks` for all configurations."""
         expected = {(by, name, mark) for name in names for by in ("debezium", "tidemill")}
         with self.changed:
-            self.changed.wait_for(lambda: self.has_ended or expected <= self.marks, PATIENCE_SECONDS)
+            self.changed.wait_for(lambda: self.has_ended or (expected <= self.marks and self.marked <= self.ended), PATIENCE_SECONDS)
             if not expected <= self.marks:
                 missing = ", ".join(f"{name} of {by}" for by, name, _ in sorted(expected - self.marks))
                 reason = "Changes.java has ended" if self.has_ended else f"{PATIENCE_SECONDS} s have passed"
