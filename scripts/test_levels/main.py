@@ -15,6 +15,8 @@ from .rust_tests import SetupError, count
 from .stages import Stage, StagePool, StageResult
 
 INTERRUPTED_STATUS = 130
+# The summary repeats this many lines of each failed stage, because a CI log is often read from its end.
+REPEATED_LINES = 12
 
 
 def main() -> int:
@@ -79,9 +81,12 @@ def matching(stages: Iterable[Stage], only: re.Pattern[str]) -> Iterable[Stage]:
 
 
 def summarise(results: Sequence[StageResult], seconds: float) -> int:
-    failed = [result.name for result in results if not result.passed]
+    failed = [result for result in results if not result.passed]
+    for result in failed:
+        print(f"=== the end of {result.name}:", *result.output.splitlines()[-REPEATED_LINES:], sep="\n", flush=True)
     if failed:
-        print(f"=== FAILED after {seconds:.0f} s: {', '.join(failed)}", file=sys.stderr)
+        names = ", ".join(result.name for result in failed)
+        print(f"=== FAILED after {seconds:.0f} s: {names}", file=sys.stderr)
         return 1
     print(f"=== {len(results)} stages passed in {seconds:.0f} s")
     return 0
