@@ -1,5 +1,7 @@
 //! `tidemill topic`: create, list, describe, alter and delete topics.
 
+mod readers;
+
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 
@@ -325,12 +327,20 @@ fn alter(arguments: &Alter) -> anyhow::Result<()> {
 }
 
 fn delete(arguments: &Delete) -> anyhow::Result<()> {
-    let mut results = arguments.connection.admin()?.delete_topics(&names(&arguments.names))?;
+    let admin = arguments.connection.admin()?;
+    // The user may be allowed to delete a topic, but not to describe groups.
+    let readers = readers::by_topic(&admin).unwrap_or_default();
+    let mut results = admin.delete_topics(&names(&arguments.names))?;
     if arguments.if_exists {
         results.retain(|(_, result)| !is_code(result, ErrorCode::UnknownTopicOrPartition));
     }
     let (deleted, failed) = output::split_results(results);
-    deleted.iter().for_each(|(name, ())| eprintln!("deleted topic {name}"));
+    for (name, ()) in &deleted {
+        eprintln!("deleted topic {name}");
+        if let Some(readers) = readers.get(name) {
+            eprintln!("warning: topic {name} was being read by {}", readers.join(", "));
+        }
+    }
     output::ensure_no_failures(&failed)
 }
 

@@ -262,9 +262,26 @@ impl WorkerConfig {
         let mut properties = self.of_client(&keys::CONSUMER, "consumer.", connector)?;
         properties.entry("auto.offset.reset".to_owned()).or_insert_with(|| "earliest".to_owned());
         properties.entry("isolation.level".to_owned()).or_insert_with(|| "read_committed".to_owned());
+        // A deleted topic must not come back empty, with the broker's default settings.
+        properties.entry("allow.auto.create.topics".to_owned()).or_insert_with(|| "false".to_owned());
         let mut config = ConsumerConfig::from_properties(&properties)?;
         config.enable_auto_commit = false;
         config.group_id = group.map(str::to_owned);
+        Ok(config)
+    }
+
+    /// Returns the configuration of a sink task's consumer, which finds new topics within seconds.
+    pub(crate) fn sink_consumer(
+        &self,
+        group: &str,
+        connector: &Config,
+    ) -> Result<ConsumerConfig, ConfigError> {
+        let mut config = self.consumer(Some(group), connector)?;
+        if !self.of_client(&keys::CONSUMER, "consumer.", connector)?.contains_key("metadata.max.age.ms") {
+            // A pattern needs the metadata of all topics.
+            let has_pattern = connector.get("topics.regex").is_some_and(|pattern| !pattern.trim().is_empty());
+            config.connection.metadata_max_age = Duration::from_secs(if has_pattern { 5 } else { 1 });
+        }
         Ok(config)
     }
 

@@ -13,7 +13,7 @@ use crate::converters;
 use crate::nested_keys::{self, CONVERTERS};
 use crate::secrets::{HIDDEN, Masked};
 use crate::transforms::{Chain, full_match_regex};
-use crate::worker::{ERROR_KEYS, SOURCE_KEYS, TopicRules};
+use crate::worker::{ERROR_KEYS, SINK_KEYS, SOURCE_KEYS, TopicRules};
 
 /// Keys that every connector has.
 const COMMON: &[ConfigKey] = &[
@@ -44,14 +44,6 @@ const COMMON: &[ConfigKey] = &[
     ConfigKey::new("predicates", ConfigType::List, "The aliases of the predicates that transforms use.")
         .optional()
         .group("Predicates"),
-];
-
-/// Keys that every sink connector has. Exactly one of them must be set.
-const SINK: &[ConfigKey] = &[
-    ConfigKey::new("topics", ConfigType::List, "The topics to read.").optional().group("Common"),
-    ConfigKey::new("topics.regex", ConfigType::String, "A regular expression for the topics to read.")
-        .optional()
-        .group("Common"),
 ];
 
 /// Kafka Connect keys that have no effect here, each with the reason.
@@ -274,7 +266,7 @@ fn without_package(class: &str) -> &str {
 
 /// Returns the keys common to all sinks or to all sources, depending on the connector's type.
 fn connector_keys(connector: &dyn Connector) -> &'static [ConfigKey] {
-    if is_sink(connector) { SINK } else { SOURCE_KEYS }
+    if is_sink(connector) { SINK_KEYS } else { SOURCE_KEYS }
 }
 
 /// Validates the connector name, which appears in URL paths, record keys and consumer group ids.

@@ -16,7 +16,7 @@ use crate::config::WorkerConfig;
 use crate::loggers::{LogFilter, Loggers};
 use crate::plugins::Plugins;
 use crate::rest;
-use crate::worker::Herder;
+use crate::worker::{Herder, WorkerAddress};
 
 /// An error that prevents a worker from starting.
 #[derive(Debug, thiserror::Error)]
@@ -118,9 +118,9 @@ impl WorkerBuilder {
             let failed = |source| StartError::Listen { address: config.listen.clone(), source };
             let listener = TcpListener::bind(&config.listen).await.map_err(&failed)?;
             let address = listener.local_addr().map_err(&failed)?;
-            let worker_id = worker_id(&config, address)?;
+            let worker_address = WorkerAddress { listener: address, id: worker_id(&config, address)? };
             let (plugins, loggers) = (Plugins::new(connectors), Loggers::new(log_filter));
-            let herder = Herder::open(config, plugins, loggers, worker_id, authorizer).await;
+            let herder = Herder::open(config, plugins, loggers, worker_address, authorizer).await;
             let herder =
                 herder.map_err(|error| StartError::Storage { reason: crate::worker::explain(&error) })?;
             let http = herder.config().http();

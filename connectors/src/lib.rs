@@ -7,6 +7,7 @@ mod datagen;
 mod elasticsearch;
 mod file;
 mod postgres;
+mod topic_targets;
 
 use std::path::Path;
 use std::sync::Arc;

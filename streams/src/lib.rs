@@ -65,9 +65,9 @@ pub use queries::{
 pub use record::{Data, Header, Headers, Record};
 pub use runtime::THREAD_STACK_BYTES;
 pub use runtime::{
-    Application, ApplicationState, CONFIG_KEYS, DeserializationExceptionHandler, ProcessingGuarantee,
-    RestoreProgress, SharedRuntime, StartError, StateHost, StreamsConfig, ThreadError, ThreadFailureHandler,
-    ThreadFailureResponse, TopicRecords,
+    Application, ApplicationState, CONFIG_KEYS, DeserializationExceptionHandler, PositionResponse,
+    ProcessingGuarantee, RestoreProgress, SharedRuntime, SourcePosition, StartError, StateHost,
+    StreamsConfig, ThreadError, ThreadFailureHandler, ThreadFailureResponse, TopicGuard, TopicRecords,
 };
 pub use state::{
     CustomChange, CustomStore, Emission, KeyValueStore, ReadOnlyKeyValueStore, ReadOnlySessionStore,

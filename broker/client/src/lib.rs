@@ -16,6 +16,7 @@ mod list_offsets;
 mod network;
 mod producer;
 mod record;
+pub mod retention;
 mod security;
 mod serializer;
 

@@ -16,11 +16,13 @@ struct ConnectorRow {
     state: String,
     tasks: usize,
     failed_tasks: usize,
+    warnings: usize,
     class: String,
 }
 
 impl Row for ConnectorRow {
-    const TITLES: &'static [&'static str] = &["CONNECTOR", "TYPE", "STATE", "TASKS", "FAILED", "CLASS"];
+    const TITLES: &'static [&'static str] =
+        &["CONNECTOR", "TYPE", "STATE", "TASKS", "FAILED", "WARNINGS", "CLASS"];
 
     fn cells(&self) -> Vec<String> {
         vec![
@@ -29,6 +31,7 @@ impl Row for ConnectorRow {
             self.state.clone(),
             self.tasks.to_string(),
             self.failed_tasks.to_string(),
+            self.warnings.to_string(),
             output::printable(&self.class),
         ]
     }
@@ -45,6 +48,7 @@ pub(super) fn list(worker: &Worker, format: OutputFormat) -> anyhow::Result<()> 
             state: text(&connector["status"]["connector"]["state"]),
             tasks: tasks.len(),
             failed_tasks: tasks.iter().filter(|task| task["state"] == "FAILED").count(),
+            warnings: tasks.iter().map(|task| warnings_of(task).len()).sum(),
             class: text(&connector["info"]["config"]["connector.class"]),
         }
     };
@@ -60,6 +64,8 @@ struct StateRow {
     worker: String,
     /// The failure trace, root cause first.
     trace: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
 }
 
 impl Row for StateRow {
@@ -84,8 +90,32 @@ pub(super) fn show(worker: &Worker, name: &str, format: OutputFormat) -> anyhow:
         state: text(&entry["state"]),
         worker: text(&entry["worker_id"]),
         trace: entry["trace"].as_str().map(str::to_owned),
+        warnings: warnings_of(entry),
     };
     let tasks = answer["tasks"].as_array().into_iter().flatten();
     let rows: Vec<StateRow> = std::iter::once(&answer["connector"]).chain(tasks).map(row).collect();
-    output::print(&rows, format)
+    output::print(&rows, format)?;
+    if format != OutputFormat::Table {
+        return Ok(());
+    }
+    let mut notes = String::new();
+    for row in &rows {
+        // The table shows only the first line of a trace, which has one for each stopped topic.
+        for line in row
+            .trace
+            .iter()
+            .flat_map(|trace| trace.lines().skip(1))
+            .filter(|line| line.starts_with("stopped "))
+        {
+            notes.push_str(&format!("error: {}\n", output::printable(line)));
+        }
+        for warning in &row.warnings {
+            notes.push_str(&format!("warning: {}\n", output::printable(warning)));
+        }
+    }
+    output::write(&notes)
+}
+
+fn warnings_of(status: &Json) -> Vec<String> {
+    status["warnings"].as_array().into_iter().flatten().map(text).collect()
 }

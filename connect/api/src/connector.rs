@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use tidemill_recovery::{Recoverable, Recovery};
 
+use crate::capture::TableTopic;
 use crate::config::{Config, ConfigKey, ConfigProblem, Settings};
 use crate::record::TopicPartition;
 use crate::sink::SinkTask;
@@ -111,6 +112,16 @@ pub trait Connector: Send + Sync {
     /// Returns warnings about a configuration that passed [`validate`](Self::validate): set-ups that work but may lose data, each
     /// with its remedy.
     fn advise<'a>(&'a self, _config: &'a Config) -> BoxFuture<'a, Vec<String>> {
+        Box::pin(std::future::ready(Vec::new()))
+    }
+
+    /// Returns whether this is a source whose tasks implement [`SourceTask::tables`].
+    fn captures_tables(&self) -> bool {
+        false
+    }
+
+    /// Returns the topics of the tables that a source would capture with a valid configuration, before transforms.
+    fn table_topics<'a>(&'a self, _config: &'a Config) -> BoxFuture<'a, Vec<TableTopic>> {
         Box::pin(std::future::ready(Vec::new()))
     }
 

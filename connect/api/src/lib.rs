@@ -2,11 +2,13 @@
 //!
 //! In reading order: `schema` and `value` define Kafka Connect's data model, and `record` its records.
 //! `config` declares and validates configuration keys, and [`nearest`] suggests corrections for misspelt
-//! names. `connector`, `source` and `sink` have the traits that a connector implements, and `data` the traits
-//! for transforms, predicates and converters. `json` helps to write values as JSON. `logical`, `decimal`,
+//! names. `connector`, `source` and `sink` have the traits that a connector implements; `capture` and `target`
+//! add those for connectors that copy tables. `data` has the traits for transforms, predicates and converters.
+//! `json` helps to write values as JSON. `logical`, `decimal`,
 //! `calendar` and `placeholder` implement the logical types of Kafka Connect and Debezium.
 
 mod calendar;
+mod capture;
 mod config;
 mod connector;
 mod data;
@@ -18,9 +20,11 @@ mod record;
 mod schema;
 mod sink;
 mod source;
+mod target;
 mod value;
 
 pub use calendar::{CalendarTime, Moment, date_of_days, days_of_date};
+pub use capture::{TableSource, TableTopic};
 pub use config::{Config, ConfigKey, ConfigProblem, ConfigType, DefaultValue, Importance, Settings};
 pub use connector::{BoxFuture, Connector, ConnectorError, Gauges, Task, TaskContext};
 pub use data::{Converter, DataError, Predicate, Transform};
@@ -31,5 +35,6 @@ pub use record::{Header, Origin, Record, TopicPartition};
 pub use schema::{DATE, DECIMAL, Field, Schema, SchemaKind, TIME, TIMESTAMP};
 pub use sink::{ErrantRecords, SafeOffsets, SinkTask};
 pub use source::{OffsetMap, SourceBatch, SourceOffset, SourceTask, StoredOffsets};
+pub use target::{SinkTarget, TargetKind, TargetName, TopicBinding};
 pub use tidemill_text::nearest;
 pub use value::{Datum, SchemaMismatch, Value};

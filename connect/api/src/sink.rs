@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use crate::connector::{BoxFuture, ConnectorError, TaskContext};
 use crate::record::{Origin, Record, TopicPartition};
+use crate::target::SinkTarget;
 
 /// The records that a sink has written durably, whose offsets the worker may commit.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,6 +61,16 @@ pub trait SinkTask: Send {
         _partitions: &'a [TopicPartition],
     ) -> BoxFuture<'a, Result<(), ConnectorError>> {
         Box::pin(std::future::ready(Ok(())))
+    }
+
+    /// Returns the task's targets, if they are tables or indexes. Otherwise the worker treats every topic as a stream.
+    fn target(&mut self) -> Option<&mut dyn SinkTarget> {
+        None
+    }
+
+    /// Returns the problems to show in the task's status, each with its table, its cause and its remedy.
+    fn warnings(&self) -> Vec<String> {
+        Vec::new()
     }
 
     /// Releases all resources after the last flush. No method is called afterwards.

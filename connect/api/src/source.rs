@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::capture::TableSource;
 use crate::connector::{BoxFuture, ConnectorError, TaskContext};
 use crate::record::Record;
 
@@ -56,6 +57,16 @@ pub trait SourceTask: Send {
         _offsets: &'a [SourceOffset],
     ) -> BoxFuture<'a, Result<(), ConnectorError>> {
         Box::pin(std::future::ready(Ok(())))
+    }
+
+    /// Returns the task's tables, if it captures any. Called after [`start`](Self::start).
+    fn tables(&mut self) -> Option<&mut dyn TableSource> {
+        None
+    }
+
+    /// Returns the problems to show in the task's status, each with its table, its cause and its remedy.
+    fn warnings(&self) -> Vec<String> {
+        Vec::new()
     }
 
     /// Releases all resources. No method is called afterwards.

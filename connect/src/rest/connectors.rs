@@ -55,6 +55,9 @@ fn status_fields(status: &Status) -> Map<String, Json> {
     fields.insert("state".to_owned(), status.state.name().into());
     fields.insert("worker_id".to_owned(), status.worker_id.as_str().into());
     fields.extend(status.trace.as_deref().map(|trace| ("trace".to_owned(), trace.into())));
+    if !status.warnings.is_empty() {
+        fields.insert("warnings".to_owned(), status.warnings.clone().into());
+    }
     fields
 }
 

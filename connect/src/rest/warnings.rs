@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
+use tidemill_client::retention::{LogInspector, Retention, TableCleanup};
 use tidemill_config::list_elements;
-use tidemill_connect_api::Config;
+use tidemill_connect_api::{Config, TableTopic};
 
-use crate::worker::Herder;
+use crate::transforms::Routing;
+use crate::worker::{Herder, TopicRules, expiry_warning};
 
 /// A slow cluster costs a warning, not the response.
 const METADATA_TIMEOUT: Duration = Duration::from_secs(3);
@@ -17,6 +19,8 @@ pub(super) async fn collect(herder: &Herder, config: &Config, is_valid: bool) ->
         warnings.extend(herder.plugins().advice(config, &herder.config().secrets).await);
         let similar = tokio::time::timeout(METADATA_TIMEOUT, similar_topics(herder, config)).await;
         warnings.extend(similar.ok().flatten().unwrap_or_default());
+        let expiring = tokio::time::timeout(METADATA_TIMEOUT, expiring_topics(herder, config)).await;
+        warnings.extend(expiring.ok().flatten().unwrap_or_default());
     }
     warnings
 }
@@ -32,4 +36,37 @@ async fn similar_topics(herder: &Herder, config: &Config) -> Option<Vec<String>>
         Some(format!("topics contains {topic}, and topic names are case-sensitive; did you mean {other}?"))
     };
     Some(others.filter_map(warning).collect())
+}
+
+/// Warns about each topic of a captured table whose records expire, or will by the `topic.creation.*` keys.
+async fn expiring_topics(herder: &Herder, config: &Config) -> Option<Vec<String>> {
+    /// The status of the running connector lists all of them.
+    const MAX_WARNINGS: usize = 10;
+    let worker = herder.config();
+    // A reference is not resolved here, so the connector could not log in.
+    if Routing::of(config) != Routing::None || config.values().any(|value| worker.secrets.is_reference(value))
+    {
+        return None;
+    }
+    let tables = herder.plugins().find(config.get("connector.class")?)?.table_topics(config).await;
+    let names: Vec<&str> = tables.iter().map(|table| table.name.as_str()).collect();
+    let inspector = LogInspector::new(herder.admin.clone(), worker.consumer(None, &Config::new()).ok()?);
+    let logs = inspector.describe(&names).await.ok()?;
+    let rules = TopicRules::new(config).ok()?;
+    let warning = |table: &TableTopic| {
+        let cleanup = if table.has_keys { TableCleanup::Compact } else { TableCleanup::KeepAll };
+        if let Some(log) = logs.get(&table.name) {
+            return log.expires().then(|| expiry_warning(&table.name, cleanup));
+        }
+        let mut configs = rules.as_ref()?.new_topic(&table.name)?.configs;
+        configs.extend(cleanup.defaults(&configs));
+        Retention::read(|key| configs.get(key).map(String::as_str)).expires.then(|| {
+            format!(
+                "the topic.creation keys make the records of topic {} expire, so a later view or sink will lack the \
+                 rows that have not changed since. Remove their cleanup.policy and retention settings",
+                table.name
+            )
+        })
+    };
+    Some(tables.iter().filter_map(warning).take(MAX_WARNINGS).collect())
 }

@@ -8,6 +8,7 @@
 //! tasks-fencing-NAME      {"task-count":2}                        earlier tasks are fenced (KIP-618)
 //! restart-connector-NAME  {"include-tasks":true,"only-failed":false,"task":1}   "task" is a Tidemill extension
 //! logger-cluster-NAME     {"level":"DEBUG"}
+//! tidemill-owner          see `ownership`
 //! ```
 //!
 //! After compaction, a connector's records may appear in any order, so order-dependent decisions compare
@@ -19,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use tidemill_connect_api::Config;
 
+use super::ownership::OwnershipRecords;
 use super::table::ReplayState;
 
 /// The requested state of a connector.
@@ -85,6 +87,7 @@ pub(super) struct ConfigState {
     fences: BTreeMap<String, WithOffset<usize>>,
     restarts: BTreeMap<(String, Option<usize>), Restart>,
     levels: BTreeMap<String, WithOffset<String>>,
+    pub(super) ownership: OwnershipRecords,
     /// The offset after the last applied record.
     end: i64,
 }
@@ -211,6 +214,8 @@ impl ReplayState for ConfigState {
         } else if let Some(logger) = key.strip_prefix("logger-cluster-") {
             let level = value["level"].as_str().map(|level| WithOffset { value: level.to_owned(), offset });
             self.levels.extend(level.map(|level| (logger.to_owned(), level)));
+        } else {
+            self.ownership.apply(key, value);
         }
     }
 }

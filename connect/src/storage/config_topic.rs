@@ -8,6 +8,7 @@ use tidemill_connect_api::Config;
 use tokio::sync::watch;
 
 use super::config_state::{ConfigState, Restart, StoredConnector, TargetState, TaskId};
+use super::ownership::OwnershipRecords;
 use super::table::{Entry, StorageError, Table};
 use crate::config::WorkerConfig;
 
@@ -121,7 +122,11 @@ impl ConfigTopic {
         self.table.put(gone.to_vec()).await
     }
 
-    async fn write(&self, key: String, value: Option<Json>) -> Result<(), StorageError> {
+    pub(super) fn ownership(&self) -> OwnershipRecords {
+        self.table.state().ownership.clone()
+    }
+
+    pub(super) async fn write(&self, key: String, value: Option<Json>) -> Result<(), StorageError> {
         self.table.put(vec![entry(key, value.as_ref())]).await
     }
 }

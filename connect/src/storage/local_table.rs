@@ -2,6 +2,7 @@
 //! written to a file.
 
 use std::collections::BTreeMap;
+use std::fs::{File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -23,6 +24,8 @@ pub(super) struct LocalTable<F> {
 struct MapFile {
     path: PathBuf,
     entries: BTreeMap<Bytes, Bytes>,
+    /// Keeps other workers from using the file.
+    _lock: File,
 }
 
 impl<F: ReplayState> LocalTable<F> {
@@ -33,6 +36,7 @@ impl<F: ReplayState> LocalTable<F> {
 
     /// Loads a table from a file, which need not exist yet.
     pub(super) fn open(path: &Path) -> Result<Self, StorageError> {
+        let lock = lock(path).map_err(|error| failed("lock", path, error))?;
         let entries = match std::fs::read(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(BTreeMap::new()),
             read => read.and_then(|bytes| java_map::read(&bytes)),
@@ -40,7 +44,10 @@ impl<F: ReplayState> LocalTable<F> {
         let entries = entries.map_err(|error| failed("read", path, error))?;
         let table = Self::new();
         table.apply(entries.iter().map(|(key, value)| (&key[..], Some(&value[..]))));
-        Ok(Self { file: AsyncMutex::new(Some(MapFile { path: path.to_owned(), entries })), ..table })
+        Ok(Self {
+            file: AsyncMutex::new(Some(MapFile { path: path.to_owned(), entries, _lock: lock })),
+            ..table
+        })
     }
 
     fn apply<'a>(&self, entries: impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)>) {
@@ -69,6 +76,20 @@ impl<F: ReplayState> LocalTable<F> {
         }
         self.apply(entries.iter().map(|(key, value)| (&key[..], value.as_deref())));
         Ok(())
+    }
+}
+
+/// Locks a file next to the offset file, which is itself replaced by each write.
+fn lock(path: &Path) -> io::Result<File> {
+    let mut lock_path = path.to_owned().into_os_string();
+    lock_path.push(".lock");
+    let file = File::options().create(true).append(true).open(lock_path)?;
+    match file.try_lock() {
+        Ok(()) => Ok(file),
+        Err(TryLockError::WouldBlock) => {
+            Err(io::Error::other("another worker uses it; set offset.storage.file.filename to another file"))
+        }
+        Err(TryLockError::Error(error)) => Err(error),
     }
 }
 

@@ -1,19 +1,26 @@
 //! Reads and writes the offset topic, which stores the offsets of source connectors.
 //!
 //! ```text
-//! ["CONNECTOR",{partition}]   {offset}, or null once it is reset
+//! ["CONNECTOR",{partition}]                        {offset}, or null once it is reset
+//! ["CONNECTOR",{"tidemill.checkpoint":"NAME"}]     {checkpoint}
 //! ```
+//!
+//! A checkpoint is the worker's own state about a topic of a source or sink. It lives as long as the offsets do.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Value as Json, json};
 use tidemill_connect_api::OffsetMap;
 
 use super::local_table::LocalTable;
 use super::table::{Entry, ReplayState, StorageError, Table};
 use crate::config::WorkerConfig;
+
+const CHECKPOINT: &str = "tidemill.checkpoint";
 
 /// The offset topic and its replayed state.
 pub(crate) struct OffsetTopic {
@@ -60,11 +67,36 @@ impl OffsetTopic {
         self.table.state().0.get(&partition_key).map(|stored| stored.offset.clone())
     }
 
-    /// Returns all partitions of a connector with their offsets.
+    /// Returns all source partitions of a connector with their offsets.
     pub(crate) fn all(&self, connector: &str) -> Vec<(OffsetMap, OffsetMap)> {
         let state = self.table.state();
-        let of_connector = state.0.iter().filter(|((name, _), _)| name == connector);
-        of_connector.map(|(_, stored)| (stored.partition.clone(), stored.offset.clone())).collect()
+        let of_connector = state.of_connector(connector).filter(|stored| checkpoint_name(stored).is_none());
+        of_connector.map(|stored| (stored.partition.clone(), stored.offset.clone())).collect()
+    }
+
+    /// Returns a checkpoint. One that cannot be parsed counts as missing.
+    pub(crate) fn checkpoint<T: DeserializeOwned>(&self, connector: &str, name: &str) -> Option<T> {
+        serde_json::from_value(Json::Object(self.get(connector, &checkpoint_partition(name))?)).ok()
+    }
+
+    /// Returns the names of a connector's checkpoints.
+    pub(crate) fn checkpoint_names(&self, connector: &str) -> Vec<String> {
+        self.table.state().of_connector(connector).filter_map(checkpoint_name).map(str::to_owned).collect()
+    }
+
+    /// Returns the entry that stores a checkpoint.
+    pub(crate) fn checkpoint_entry(&self, connector: &str, name: &str, checkpoint: &impl Serialize) -> Entry {
+        (checkpoint_key(connector, name), Some(json!(checkpoint).to_string().into()))
+    }
+
+    /// Deletes the checkpoints of a connector whose names match.
+    pub(crate) async fn delete_checkpoints(
+        &self,
+        connector: &str,
+        matches: impl Fn(&str) -> bool,
+    ) -> Result<(), StorageError> {
+        let names = self.checkpoint_names(connector).into_iter().filter(|name| matches(name));
+        self.put(names.map(|name| (checkpoint_key(connector, &name), None)).collect()).await
     }
 
     /// Returns the entries that store the given offsets. A `None` offset becomes a tombstone.
@@ -90,6 +122,25 @@ impl OffsetTopic {
     /// Writes entries, and returns when they have been read back and applied.
     pub(crate) async fn put(&self, entries: Vec<Entry>) -> Result<(), StorageError> {
         self.table.put(entries).await
+    }
+}
+
+fn checkpoint_partition(name: &str) -> OffsetMap {
+    OffsetMap::from_iter([(CHECKPOINT.to_owned(), name.into())])
+}
+
+fn checkpoint_key(connector: &str, name: &str) -> Bytes {
+    json!([connector, checkpoint_partition(name)]).to_string().into()
+}
+
+fn checkpoint_name(stored: &StoredOffset) -> Option<&str> {
+    stored.partition.get(CHECKPOINT)?.as_str()
+}
+
+impl OffsetState {
+    fn of_connector<'a>(&'a self, connector: &'a str) -> impl Iterator<Item = &'a StoredOffset> {
+        let from_first = self.0.range((connector.to_owned(), String::new())..);
+        from_first.take_while(move |((name, _), _)| name == connector).map(|(_, stored)| stored)
     }
 }
 

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! status-connector-NAME               {"state":"RUNNING","trace":null,"worker_id":"host:port","generation":1}
-//! status-task-NAME-N                  the same
+//! status-task-NAME-N                  the same, with "warnings":[..] if there are any (a Tidemill extension)
 //! status-topic-TOPIC:connector-NAME   {"topic":{"name":"TOPIC","connector":"NAME","task":0,"discoverTimestamp":1}}
 //! ```
 
@@ -59,6 +59,8 @@ impl TaskState {
 pub(crate) struct Status {
     pub(crate) state: TaskState,
     pub(crate) trace: Option<String>,
+    /// Problems that do not stop the task, such as a table that differs from its source.
+    pub(crate) warnings: Vec<String>,
     pub(crate) worker_id: String,
 }
 
@@ -134,7 +136,7 @@ impl StatusTopic {
     }
 
     fn status(&self, state: TaskState, trace: Option<String>) -> Status {
-        Status { state, trace, worker_id: self.worker_id.clone() }
+        Status { state, trace, warnings: Vec::new(), worker_id: self.worker_id.clone() }
     }
 
     /// Stores the status of a connector or task if it has changed. A failed write is only logged.
@@ -145,11 +147,26 @@ impl StatusTopic {
         state: TaskState,
         trace: Option<String>,
     ) {
-        let status = self.status(state, trace);
-        if let Some(number) = task {
-            self.local.lock().insert(TaskId { connector: connector.to_owned(), number }, status.clone());
+        match task {
+            Some(number) => {
+                let id = TaskId { connector: connector.to_owned(), number };
+                self.put_task(&id, state, trace, Vec::new()).await;
+            }
+            None => self.store(connector, None, self.status(state, trace)).await,
         }
-        self.store(connector, task, status).await;
+    }
+
+    /// Stores the status of a task with its warnings.
+    pub(crate) async fn put_task(
+        &self,
+        id: &TaskId,
+        state: TaskState,
+        trace: Option<String>,
+        warnings: Vec<String>,
+    ) {
+        let status = Status { warnings, ..self.status(state, trace) };
+        self.local.lock().insert(id.clone(), status.clone());
+        self.store(&id.connector, Some(id.number), status).await;
     }
 
     async fn store(&self, connector: &str, task: Option<usize>, status: Status) {
@@ -157,9 +174,12 @@ impl StatusTopic {
         if self.table.state().statuses.get(&key) == Some(&status) {
             return;
         }
-        let value = json!({
+        let mut value = json!({
             "state": status.state.name(), "trace": status.trace, "worker_id": status.worker_id, "generation": 1,
         });
+        if !status.warnings.is_empty() {
+            value["warnings"] = status.warnings.into();
+        }
         if let Err(error) = self.table.put(vec![(key.into(), Some(value.to_string().into()))]).await {
             tracing::warn!(%error, connector, "cannot store a status");
         }
@@ -226,6 +246,7 @@ impl ReplayState for StatusState {
         let status = Status {
             state: TaskState::named(value["state"].as_str().unwrap_or_default()),
             trace: value["trace"].as_str().map(str::to_owned),
+            warnings: serde_json::from_value(value["warnings"].clone()).unwrap_or_default(),
             worker_id: value["worker_id"].as_str().unwrap_or_default().to_owned(),
         };
         self.statuses.insert(key.to_owned(), status);

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
+use tidemill_client::PollError;
+use tidemill_client::retention::LogInspector;
 use tidemill_client::{
     Admin, BatchError, ConsumedBatch, Consumer, IsolationLevel, NewTopic, OffsetSpec, Polled, Producer,
     ProducerRecord, TopicPartition,
@@ -49,12 +51,13 @@ impl<F: ReplayState> TopicTable<F> {
         let admin = config.admin(&Config::new()).and_then(Admin::connect);
         let admin = admin.map_err(|error| failed("reach")(error.into()))?;
         let partitions = create(&admin, topic).await.map_err(failed("create"))?;
+        check_settings(&admin, config, topic).await.map_err(failed("use"))?;
         let begins = offsets(&admin, &partitions, OffsetSpec::Earliest).await.map_err(failed("read"))?;
         let consumer = reader(config, &partitions).map_err(failed("read"))?;
         // Read only to the last stable offset: the open transactions of crashed tasks end only when those
         // tasks restart.
         let ends = consumer.end_offsets(&partitions).await.map_err(|error| failed("read")(error.into()))?;
-        let producer = config.storage_producer().and_then(Producer::connect);
+        let producer = config.storage_producer().and_then(Producer::connect_without_topic_creation);
         let producer = producer.map_err(|error| failed("write")(error.into()))?;
         let state = Arc::<Mutex<F>>::default();
         let (progress, read) = watch::channel(begins);
@@ -123,7 +126,10 @@ impl<F: ReplayState> TopicTable<F> {
                 // A transaction marker does not end the reader's poll, so its position must be requested
                 // repeatedly.
                 if let Ok(Err(_)) = tokio::time::timeout(CHECK_INTERVAL, read.changed()).await {
-                    return Err(self.failed("read", "the topic is corrupt; see the worker's log".into()));
+                    return Err(self.failed(
+                        "read",
+                        "the topic is corrupt or was recreated; see the worker's log".into(),
+                    ));
                 }
             }
             Ok(())
@@ -150,6 +156,33 @@ async fn create(admin: &Admin, topic: &StorageTopic) -> Result<Vec<TopicPartitio
     Ok(described?.partitions.iter().map(|found| of_topic(found.partition)).collect())
 }
 
+/// Rejects an existing topic that would lose records or their order.
+async fn check_settings(admin: &Admin, config: &WorkerConfig, topic: &StorageTopic) -> Result<(), Cause> {
+    let inspector = LogInspector::new(admin.clone(), config.consumer(None, &Config::new())?);
+    let Some(log) = inspector.describe_one(&topic.name).await? else { return Ok(()) };
+    let name = &topic.name;
+    if *topic == config.config_topic && log.offsets.len() > 1 {
+        let count = log.offsets.len();
+        return Err(format!(
+            "it has {count} partitions, but needs one; set config.storage.topic to another topic"
+        )
+        .into());
+    }
+    if log.expires() {
+        return Err(format!(
+            "its records expire; run: tidemill topic alter {name} --config cleanup.policy=compact"
+        )
+        .into());
+    }
+    if log.offsets.values().any(|offsets| offsets.start > 0) {
+        tracing::warn!(
+            topic = name,
+            "records of the worker's state have expired; check its connectors and their offsets"
+        );
+    }
+    Ok(())
+}
+
 async fn offsets(admin: &Admin, partitions: &[TopicPartition], which: OffsetSpec) -> Result<Ends, Cause> {
     let wanted = partitions.iter().map(|partition| (partition.clone(), which)).collect();
     let mut ends = Ends::new();
@@ -163,6 +196,7 @@ fn reader(config: &WorkerConfig, partitions: &[TopicPartition]) -> Result<Consum
     let mut config = config.consumer(None, &Config::new())?;
     config.isolation_level = IsolationLevel::ReadCommitted;
     let consumer = Consumer::connect(config)?;
+    consumer.report_lost_positions();
     consumer.assign(partitions.to_vec())?;
     consumer.seek_to_beginning(partitions)?;
     Ok(consumer)
@@ -184,6 +218,10 @@ async fn follow<F: ReplayState>(
         };
         let polled = match polled {
             Ok(polled) => polled,
+            Err(PollError::OffsetOutOfRange { partition, .. }) => {
+                tracing::error!(%partition, "an internal topic was recreated or truncated; restart the worker");
+                return;
+            }
             Err(error) => {
                 tracing::warn!(%error, "cannot read an internal topic of the worker");
                 tokio::time::sleep(PAUSE).await;

@@ -1,7 +1,8 @@
 //! Single message transforms, with Kafka Connect's class names and keys. Each has its own file and an entry
 //! in `ALL`.
 //!
-//! `kind` describes a transform class, and `chain` applies a connector's transforms in order. `part` has the
+//! `kind` describes a transform class, and `chain` applies a connector's transforms in order. `routing` tells whether
+//! they change topics. `part` has the
 //! helpers for key and value transforms, and `field_path` addresses nested fields.
 //! `extract_new_record_state`, `event_router`, `logical_table_router` and `timezone_converter` are Debezium's
 //! transforms; they use `change_event` to read events and `json_payload` to expand outbox payloads.
@@ -29,6 +30,7 @@ mod mask_field;
 mod part;
 mod regex_router;
 mod replace_field;
+mod routing;
 mod set_schema_metadata;
 mod timestamp_converter;
 mod timestamp_router;
@@ -38,6 +40,7 @@ mod value_to_key;
 pub(crate) use chain::{Chain, keys_with_prefix, names};
 pub(crate) use kind::TransformKind;
 pub(crate) use regex_router::full_match_regex;
+pub(crate) use routing::Routing;
 
 /// All transforms.
 pub(crate) const ALL: &[TransformKind] = &[

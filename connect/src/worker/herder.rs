@@ -4,6 +4,7 @@
 //! Its modifying operations are in `changes` and `offsets`.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
@@ -23,6 +24,7 @@ use crate::cluster::Member;
 use crate::config::WorkerConfig;
 use crate::loggers::{self, Loggers};
 use crate::plugins::{Plugins, is_sink};
+use crate::storage::Owner;
 use crate::storage::{
     ConfigTopic, OffsetTopic, Status, StatusTopic, StorageError, StoredConnector, TaskId, TaskState,
 };
@@ -38,6 +40,13 @@ pub(crate) enum OpenError {
     Cluster(#[from] AdminError),
 }
 
+/// The addresses of a worker's REST API.
+pub(crate) struct WorkerAddress {
+    pub(crate) listener: SocketAddr,
+    /// The advertised `host:port`, which is also the `worker_id` in statuses.
+    pub(crate) id: String,
+}
+
 /// Manages the connectors and tasks of a worker.
 pub(crate) struct Herder {
     pub(super) shared: Arc<SharedState>,
@@ -45,6 +54,8 @@ pub(crate) struct Herder {
     tasks: RunningTasks,
     /// `None` if the worker is not in a group.
     member: Option<Member>,
+    /// This worker's claim to the storage topics.
+    owner: Owner,
     pub(crate) loggers: Loggers,
     /// The worker's own admin client, without any connector's overrides.
     pub(crate) admin: Admin,
@@ -62,9 +73,10 @@ impl Herder {
         config: WorkerConfig,
         plugins: Plugins,
         loggers: Loggers,
-        worker_id: String,
+        address: WorkerAddress,
         authorizer: Authorizer,
     ) -> Result<Arc<Self>, OpenError> {
+        let WorkerAddress { listener, id: worker_id } = address;
         let clock = Arc::new(SystemClock::new());
         let admin = config.admin(&Config::new()).and_then(Admin::connect)?;
         // Open the topics concurrently, because each new topic must wait for a leader election.
@@ -73,6 +85,8 @@ impl Herder {
             OffsetTopic::open(&config),
             StatusTopic::open(&config, worker_id.clone()),
         )?;
+        let owner = Owner::new(&config, listener);
+        owner.claim(&configs, &config.config_topic.name).await?;
         let shared = Arc::new(SharedState {
             cluster_id: admin.describe_cluster().await?.cluster_id,
             configs,
@@ -88,6 +102,7 @@ impl Herder {
             task_generator: TaskGenerator(Arc::clone(&shared)),
             tasks: RunningTasks::new(Arc::clone(&shared)),
             member: member.transpose()?,
+            owner,
             loggers,
             admin,
             authorizer,
@@ -101,6 +116,10 @@ impl Herder {
 
     /// Applies configuration and assignment changes for as long as the worker runs.
     pub(crate) async fn follow(self: Arc<Self>) {
+        tokio::join!(self.follow_changes(), self.owner.defend(&self.shared.configs));
+    }
+
+    async fn follow_changes(&self) {
         /// The interval at which failed steps are retried when nothing changes.
         const RETRY_INTERVAL: Duration = Duration::from_secs(30);
         let mut stored = self.shared.configs.changes();
@@ -140,10 +159,12 @@ impl Herder {
     /// Reconciles with the stored configuration: updates task configurations if this worker is the leader,
     /// then starts and stops local tasks.
     pub(super) async fn reconcile(&self) {
-        if self.is_leader() {
+        let is_evicted = self.owner.is_evicted(&self.shared.configs);
+        if self.is_leader() && !is_evicted {
             self.task_generator.reconcile().await;
         }
-        let is_mine = |task: &TaskId| self.member.as_ref().is_none_or(|member| member.has(task));
+        let is_mine =
+            |task: &TaskId| !is_evicted && self.member.as_ref().is_none_or(|member| member.has(task));
         let running = self.tasks.follow(is_mine).await;
         if let Some(member) = &self.member {
             member.update_tasks(self.shared.configs.all_tasks(), running);
@@ -175,6 +196,7 @@ impl Herder {
         if let Some(member) = &self.member {
             member.leave(timeout).await;
         }
+        self.owner.release(&self.shared.configs, Duration::from_secs(1)).await;
     }
 
     /// Drops all tasks without committing offsets or leaving the group, to simulate a crash.
@@ -244,6 +266,11 @@ impl Herder {
         const MIN_OUTAGE: Duration = Duration::from_secs(10);
         if self.shared.statuses.cluster_unreachable_for() > MIN_OUTAGE {
             return Some("The worker cannot reach any Kafka broker.");
+        }
+        if self.owner.is_evicted(&self.shared.configs) {
+            return Some(
+                "A worker of another group has taken over the storage topics, so this one runs no tasks.",
+            );
         }
         let is_cut_off = self.member.as_ref().is_some_and(Member::is_cut_off);
         is_cut_off.then_some("The worker has lost its group coordinator and is rejoining the group.")

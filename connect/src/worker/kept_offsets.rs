@@ -39,6 +39,7 @@ impl Herder {
             plugin,
             masked: Masked::default(),
             metrics: Arc::default(),
+            health: Arc::default(),
             shared: Arc::clone(&self.shared),
         };
         let failed = |error: TaskError, masked: &Masked| RequestError::KeptOffsets {

@@ -11,6 +11,7 @@ use tidemill_connect_api::{Config, OffsetMap, TopicPartition as SinkPartition};
 
 use super::herder::Herder;
 use super::request_error::RequestError;
+use super::sink;
 use super::task_error::explain;
 use crate::storage::{StoredConnector, TargetState};
 
@@ -56,14 +57,20 @@ impl Herder {
         if connector.target != TargetState::Stopped {
             return Err(RequestError::NotStopped { connector: name.to_owned() });
         }
+        let is_reset = changes.is_none();
         let changes = match changes {
             Some(changes) => changes,
             None => self.offsets(name).await?.into_iter().map(|(partition, _)| (partition, None)).collect(),
         };
-        if self.is_sink(&connector.config) {
-            return self.put_sink_offsets(name, &connector, &changes).await;
-        }
         let offsets = &self.shared.offsets;
+        offsets.catch_up().await?;
+        if self.is_sink(&connector.config) {
+            self.put_sink_offsets(name, &connector, &changes).await?;
+            // The user's offsets replace what the worker knows of these partitions.
+            let altered: Vec<TopicPartition> =
+                changes.iter().flat_map(sink_offset).map(|(partition, _)| partition).collect();
+            return Ok(sink::accept_offsets(offsets, name, (!is_reset).then_some(&altered[..])).await?);
+        }
         let entries =
             offsets.entries(name, changes.iter().map(|(partition, offset)| (partition, offset.as_ref())));
         Ok(offsets.put(entries).await?)

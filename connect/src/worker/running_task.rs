@@ -1,5 +1,6 @@
 //! Supervises one task: runs it, restarts it after retriable errors, and publishes its status.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,10 +10,11 @@ use tokio::task::JoinHandle;
 
 use super::error_policy;
 use super::task_error::{TaskError, explain};
+use super::task_health::Health;
 use super::task_job::TaskJob;
 use super::task_metrics::TaskMetrics;
 use super::task_thread::TaskThread;
-use super::{sink_task, source_task};
+use super::{sink, source};
 use crate::storage::{Restart, TaskState};
 
 /// The initial restart backoff, which doubles up to `errors.retry.delay.max.ms`.
@@ -120,19 +122,27 @@ impl Retry {
 
 async fn supervise(job: TaskJob, mut stop: watch::Receiver<bool>) {
     let (shared, id) = (job.shared.clone(), job.id.clone());
-    let status = |state, trace| shared.statuses.put(&id.connector, Some(id.number), state, trace);
+    let health = job.health.subscribe();
+    let status = |state, trace| shared.statuses.put_task(&id, state, trace, health.borrow().warnings.clone());
     let mut retry = Retry::new(&job);
     loop {
         let began = shared.clock.now().monotonic;
-        status(TaskState::Running, None).await;
+        publish_running(&job, &mut job.health.subscribe()).await;
         let (outcome, masked) = match job.with_secrets() {
             Ok(job) => {
                 let masked = job.masked.clone();
-                (run(job, stop.clone()).await, masked)
+                let outcome = tokio::select! {
+                    outcome = run(job.clone(), stop.clone()) => outcome,
+                    never = follow_health(&job) => match never {},
+                };
+                (outcome, masked)
             }
             Err(error) => (Err(error), job.masked.clone()),
         };
-        let Err(error) = outcome else { return };
+        let error = match outcome {
+            Ok(()) | Err(TaskError::Stopped) => return,
+            Err(error) => error,
+        };
         let trace = masked.hide(&explain(&error));
         let pause =
             if error.is_retriable() { retry.next_pause(began, shared.clock.now().monotonic) } else { None };
@@ -147,6 +157,24 @@ async fn supervise(job: TaskJob, mut stop: watch::Receiver<bool>) {
     }
 }
 
+/// Publishes the status of a task whose thread runs.
+async fn publish_running(job: &TaskJob, health: &mut watch::Receiver<Health>) {
+    let Health { warnings, failures } = health.borrow_and_update().clone();
+    let state = if failures.is_empty() { TaskState::Running } else { TaskState::Failed };
+    let trace = (!failures.is_empty()).then(|| failures.join("\n"));
+    job.shared.statuses.put_task(&job.id, state, trace, warnings).await;
+}
+
+/// Publishes each change of a running task's problems.
+async fn follow_health(job: &TaskJob) -> Infallible {
+    let mut health = job.health.subscribe();
+    loop {
+        publish_running(job, &mut health).await;
+        // The job holds the sender.
+        drop(health.changed().await);
+    }
+}
+
 /// Runs a task on a thread of its own until it ends.
 async fn run(job: TaskJob, stop: watch::Receiver<bool>) -> Result<(), TaskError> {
     let (shared, id) = (job.shared.clone(), &job.id);
@@ -155,8 +183,8 @@ async fn run(job: TaskJob, stop: watch::Receiver<bool>) -> Result<(), TaskError>
     let span = tracing::info_span!("connector_task", connector = ?id.connector, task = id.number);
     let mut thread = TaskThread::start(name, stop, clock, move |calls| {
         span.in_scope(|| match job.plugin.new_task() {
-            Task::Source(task) => source_task::run(&job, task, calls),
-            Task::Sink(task) => sink_task::run(&job, task, calls),
+            Task::Source(task) => source::run(&job, task, calls),
+            Task::Sink(task) => sink::run(&job, task, calls),
         })
     })?;
     thread.join(shared.config.call_timeout).await

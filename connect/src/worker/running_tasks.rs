@@ -79,6 +79,7 @@ impl RunningTasks {
             plugin: Arc::clone(self.plugin(connector)?),
             masked: Masked::default(),
             metrics: Arc::default(),
+            health: Arc::default(),
             shared: Arc::clone(&self.shared),
         })
     }

@@ -4,6 +4,7 @@ use std::error::Error;
 use std::io;
 use std::time::Duration;
 
+use tidemill_client::retention::{InspectError, TableCleanup};
 use tidemill_client::{
     AdminError, BatchError, CommitError, ConfigError, DeliveryError, ErrorCode, OffsetError, PollError,
     SendError, SubscribeError, TransactionError,
@@ -50,10 +51,21 @@ pub(super) enum TaskError {
     Commit(#[source] CommitError),
     #[error("cannot fetch the record from {record} again for the dead letter queue")]
     NotReread { record: String },
-    #[error("cannot list the topics")]
+    #[error("cannot describe the topics")]
     Topics(#[source] AdminError),
+    #[error("cannot check a topic for removed records")]
+    Inspect(#[source] InspectError),
+    #[error("the Kafka cluster did not respond within {limit:?}")]
+    ClusterTimeout { limit: Duration },
+    #[error("the task was stopped")]
+    Stopped,
     #[error("cannot create topic {topic}")]
     Topic { topic: String, source: Box<AdminError> },
+    #[error(
+        "cannot write a record without a key to the compacted topic {topic}; run: {}",
+        TableCleanup::KeepAll.command(.topic)
+    )]
+    Compacted { topic: String, source: Box<AdminError> },
     #[error("the connector panicked: {message}")]
     Panicked { message: String },
     #[error("the connector did not return from {method} within {limit:?} (tidemill.task.call.timeout.ms)")]
@@ -69,7 +81,12 @@ impl TaskError {
             |error: &dyn Recoverable| matches!(error.recovery(), Recovery::Retry | Recovery::Refresh);
         match self {
             Self::Connector(error) => is_temporary(error),
-            Self::Storage(_) | Self::Registry(_) | Self::Thread(_) | Self::NotReread { .. } => true,
+            Self::Storage(_)
+            | Self::Registry(_)
+            | Self::Thread(_)
+            | Self::NotReread { .. }
+            | Self::Inspect(_)
+            | Self::ClusterTimeout { .. } => true,
             Self::Send { source, .. } => is_temporary(source),
             Self::Delivery(error) => is_temporary(error),
             Self::Poll(error) => is_temporary(error),
@@ -83,7 +100,7 @@ impl TaskError {
             Self::Transaction(error) => {
                 is_temporary(error) || matches!(error.recovery(), Recovery::Abort | Recovery::Fenced)
             }
-            Self::Topic { source, .. } => is_temporary(source.as_ref()),
+            Self::Topic { source, .. } | Self::Compacted { source, .. } => is_temporary(source.as_ref()),
             _ => false,
         }
     }

@@ -2,10 +2,13 @@
 
 use std::sync::Arc;
 
+use tidemill_client::Admin;
+use tidemill_client::retention::LogInspector;
 use tidemill_connect_api::{Config, Connector, Settings, TaskContext};
 use tidemill_environment::Clock;
 
 use super::task_error::TaskError;
+use super::task_health::TaskHealth;
 use super::task_metrics::TaskMetrics;
 use crate::config::WorkerConfig;
 use crate::plugins::Plugins;
@@ -37,6 +40,7 @@ pub(super) struct TaskJob {
     /// The secrets to mask in messages about the task.
     pub(super) masked: Masked,
     pub(super) metrics: Arc<TaskMetrics>,
+    pub(super) health: Arc<TaskHealth>,
     pub(super) shared: Arc<SharedState>,
 }
 
@@ -54,6 +58,15 @@ impl TaskJob {
         });
         let masked = Masked::new(secrets);
         Ok(Self { connector_config: connector_config?, config: config?, masked, ..self.clone() })
+    }
+
+    /// Connects an inspector of topics, with the connector's client overrides.
+    pub(super) fn inspector(&self) -> Result<LogInspector, TaskError> {
+        let worker = &self.shared.config;
+        let admin =
+            worker.admin(&self.connector_config).and_then(Admin::connect).map_err(TaskError::Client)?;
+        let consumer = worker.consumer(None, &self.connector_config).map_err(TaskError::Client)?;
+        Ok(LogInspector::new(admin, consumer))
     }
 
     /// Returns the context that is passed to the connector's task when it starts.

@@ -46,6 +46,36 @@ impl Calls {
         self.runtime.block_on(future)
     }
 
+    /// Runs a future in the background until the task ends.
+    pub(super) fn spawn(&self, future: impl Future<Output = ()> + Send + 'static) {
+        drop(self.runtime.spawn(future));
+    }
+
+    /// Blocks on requests to the Kafka cluster. The time is limited, so that an outage does not keep the task from
+    /// stopping.
+    pub(super) fn ask_cluster<T>(
+        &self,
+        requests: impl Future<Output = Result<T, TaskError>>,
+    ) -> Result<T, TaskError> {
+        const LIMIT: Duration = Duration::from_secs(30);
+        let limited = self.until_stopped(async { tokio::time::timeout(LIMIT, requests).await })?;
+        limited.unwrap_or(Err(TaskError::ClusterTimeout { limit: LIMIT }))
+    }
+
+    /// Blocks on a future that is not a connector call, or returns [`TaskError::Stopped`].
+    pub(super) fn until_stopped<T>(&self, future: impl Future<Output = T>) -> Result<T, TaskError> {
+        self.wait(self.unless_stopped(future)).ok_or(TaskError::Stopped)
+    }
+
+    async fn unless_stopped<T>(&self, future: impl Future<Output = T>) -> Option<T> {
+        let mut stop = self.stop.clone();
+        tokio::select! {
+            biased;
+            _ = stop.wait_for(|is_stopped| *is_stopped) => None,
+            outcome = future => Some(outcome),
+        }
+    }
+
     /// Blocks on a connector call, subject to the call timeout.
     pub(super) fn call<T>(&self, method: &'static str, call: impl Future<Output = T>) -> T {
         *self.activity.call.lock() = Some((method, self.clock.now().monotonic));
@@ -60,14 +90,7 @@ impl Calls {
         method: &'static str,
         call: impl Future<Output = T>,
     ) -> Option<T> {
-        let mut stop = self.stop.clone();
-        self.call(method, async {
-            tokio::select! {
-                biased;
-                _ = stop.wait_for(|is_stopped| *is_stopped) => None,
-                outcome = call => Some(outcome),
-            }
-        })
+        self.call(method, self.unless_stopped(call))
     }
 }
 

@@ -8,6 +8,7 @@
 //! * `postgres_source_*`, `postgres_sink*`, `postgres_tls`: the Postgres source and sink;
 //! * `search_faults`: the Elasticsearch sink against the mock;
 //! * `postgres_copy`: CDC pipelines from Postgres to Postgres;
+//! * `lost_records`: topics that expire or are deleted, and targets that are dropped;
 //! * `files`, `datagen`: the file and datagen connectors;
 //! * `requests`: REST responses and configuration validation;
 //! * `management`: the topics, offsets, loggers and metrics endpoints;
@@ -31,6 +32,7 @@ mod external;
 mod faults;
 mod faulty_search_server;
 mod files;
+mod lost_records;
 mod management;
 mod manual;
 mod postgres_copy;

@@ -20,11 +20,11 @@ pub(crate) fn with_schemas(more: &Json) -> Json {
 }
 
 /// The databases `postgres` and `copy`, with both connectors between their tables `t`.
-pub(crate) struct Pipeline(Source);
+pub(crate) struct Pipeline(pub(crate) Source);
 
 impl Pipeline {
     /// Runs `schema` in both databases and `rows` in the source. Both connectors get the keys in `more`.
-    fn start(schema: &str, rows: &str, more: &Json) -> Self {
+    pub(crate) fn start(schema: &str, rows: &str, more: &Json) -> Self {
         Self::start_on(PostgresServer::start(), schema, rows, more)
     }
 

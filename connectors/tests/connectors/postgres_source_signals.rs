@@ -1,7 +1,7 @@
 //! Incremental and blocking snapshots of the Postgres source, triggered through the signal table.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, TryRecvError};
 
 use serde_json::{Value as Json, json};
 use tidemill_testkit::eventually;
@@ -36,11 +36,13 @@ fn operations(records: &[Entry]) -> String {
 fn an_incremental_snapshot_interleaves_with_changes_without_stale_rows() {
     let mut source = start(&json!({ "incremental.snapshot.chunk.size": "100" }));
     let Source { server, connect } = &mut source;
-    let is_done = AtomicBool::new(false);
     std::thread::scope(|scope| {
-        scope.spawn(|| {
+        // The writer ends when the sender is dropped, also by a failed assertion.
+        let (_running, ended) = mpsc::sync_channel::<()>(0);
+        let server = &*server;
+        scope.spawn(move || {
             let mut round = 0;
-            while !is_done.load(Ordering::Relaxed) {
+            while ended.try_recv() == Err(TryRecvError::Empty) {
                 round += 1;
                 server.query(&format!(
                     "UPDATE items SET version = version + 1 WHERE id % 31 = {0};
@@ -60,7 +62,6 @@ fn an_incremental_snapshot_interleaves_with_changes_without_stale_rows() {
             let is_over = offset["incremental_snapshot_collections"].is_null();
             if is_over && offset["lsn"].as_u64() > Some(asked) { Ok(()) } else { Err(offsets.to_string()) }
         });
-        is_done.store(true, Ordering::Relaxed);
     });
     source.server.query("INSERT INTO items VALUES (0, 0)");
     let records = source.topic("db.public.items").until(|entry| entry.key["id"] == 0);

@@ -1,7 +1,7 @@
 //! A worker takes over the internal topics of a stopped Apache Kafka Connect cluster.
 
 use serde_json::{Value as Json, json};
-use tidemill_client::{Producer, ProducerConfig, ProducerRecord};
+use tidemill_client::{NewTopic, Producer, ProducerConfig, ProducerRecord};
 
 use crate::worker::Connect;
 
@@ -9,6 +9,9 @@ fn write(connect: &Connect, records: &[(&str, &str, Json)]) {
     let producer = ProducerConfig::new(&connect.bootstrap());
     let producer = Producer::connect(producer).unwrap().blocking();
     for (topic, key, value) in records {
+        let compacted = NewTopic::new(*topic, 1).config("cleanup.policy", "compact");
+        // The topic exists from its second record on.
+        drop(connect.broker.admin().create_topics(vec![compacted]).unwrap());
         let record = ProducerRecord::new(*topic).key((*key).to_owned()).value(value.to_string());
         producer.send(record).unwrap().wait().unwrap();
     }

@@ -121,6 +121,31 @@ impl Connect {
         self.restart();
     }
 
+    /// Waits until the status of a connector's first task has this state and mentions `text`.
+    pub(crate) fn wait_for_status(&self, name: &str, state: &str, text: &str) {
+        eventually(|| {
+            let task = self.get(&format!("/connectors/{name}/status"))["tasks"][0].take();
+            if task["state"] == state && task.to_string().contains(text) {
+                Ok(())
+            } else {
+                Err(task.to_string())
+            }
+        });
+    }
+
+    /// Changes some keys of a connector.
+    pub(crate) fn update(&self, name: &str, keys: &Json) {
+        let (status, body) = self.ask("PATCH", &format!("/connectors/{name}/config"), Some(keys));
+        assert_eq!(status, 200, "{body}");
+    }
+
+    /// Stops a connector, runs `meanwhile`, and resumes it.
+    pub(crate) fn while_stopped(&self, name: &str, meanwhile: impl FnOnce()) {
+        assert_eq!(self.ask("PUT", &format!("/connectors/{name}/stop"), None).0, 204);
+        meanwhile();
+        assert_eq!(self.ask("PUT", &format!("/connectors/{name}/resume"), None).0, 202);
+    }
+
     /// Waits until a file contains exactly `expected`.
     pub(crate) fn wait_for_text(&self, file: &str, expected: &str) {
         let path = self.dir.path().join(file);

@@ -130,6 +130,11 @@ impl Source {
         self.is_read_only && self.schema.view_key().is_some()
     }
 
+    /// Returns whether it is a table whose rows never expire, so that its topic must keep the last record of each key.
+    pub(crate) fn needs_whole_log(&self) -> bool {
+        self.kind == SourceKind::Table && self.topic.key.window.is_none()
+    }
+
     /// Returns whether its values are change events, which may omit unchanged columns.
     pub(crate) fn has_change_events(&self) -> bool {
         debezium::is_format(&self.topic.value.info.name)

@@ -2,10 +2,11 @@
 //! cluster.
 //!
 //! `definitions` creates, alters, rebuilds and drops streams and tables. `inference` and `subjects` connect them to a
-//! Schema Registry. `views` creates materialized views.
+//! Schema Registry. `views` creates materialized views. `started_query` is the state of one query.
 
 mod definitions;
 mod inference;
+mod started_query;
 mod subjects;
 mod views;
 
@@ -15,13 +16,14 @@ use std::sync::Arc;
 use tidemill_registry_client::RegistryClient;
 use tidemill_streams::Topology;
 
-use self::definitions::{Definition, Rebuild};
+use self::definitions::Definition;
 pub(crate) use self::inference::{declaration, property};
+pub(crate) use self::started_query::{LOST_RECORDS_ACTION, QueryOrigin, StartedQuery};
 pub(crate) use self::subjects::{Registration, registry_of};
 use super::codec::ValueCodec;
 use super::insert::{InsertedRecord, insert, is_key};
 use super::lowering::topology;
-use crate::analyzer::{Defaults, PersistentQuery, Target};
+use crate::analyzer::{Defaults, Target};
 use crate::ast::{Pause, SourceKind, Span, Statement, name_suggestion};
 use crate::catalog::{Catalog, Source, WindowType};
 use crate::expressions::AnalysisError;
@@ -101,23 +103,6 @@ pub enum ExecutedStatement {
     Inserted(InsertedRecord),
 }
 
-/// A persistent query that has not been terminated.
-#[derive(Clone)]
-pub(crate) struct StartedQuery {
-    /// The position of the query in start order.
-    pub(crate) order: usize,
-    pub(crate) query: Arc<PersistentQuery>,
-    /// The statement text.
-    pub(crate) text: Arc<str>,
-    /// The ksqlDB and Kafka Streams properties in effect when the query was started.
-    pub(crate) properties: Arc<BTreeMap<String, String>>,
-    pub(crate) is_paused: bool,
-    /// Whether the query has no sink and only materializes a `CREATE SOURCE TABLE` for pull queries.
-    pub(crate) only_materializes: bool,
-    /// The pending rebuild that this query performs. `None` after the cutover.
-    pub(crate) rebuild: Option<Rebuild>,
-}
-
 /// A catalog and its persistent queries, which statements modify. Clones are cheap, because they share
 /// unchanged data.
 #[derive(Default, Clone)]
@@ -134,6 +119,8 @@ pub struct Session {
     variables: HashMap<String, String>,
     partition_counts: Option<views::PartitionCounts>,
     stored_plan: Option<Arc<crate::views::plan::ViewPlan>>,
+    /// The origin of the queries that the next statement starts.
+    origin: Arc<QueryOrigin>,
 }
 
 impl Session {
@@ -252,6 +239,10 @@ impl Session {
         self.executed = number;
     }
 
+    pub(crate) fn set_origin(&mut self, origin: QueryOrigin) {
+        self.origin = Arc::new(origin);
+    }
+
     /// Executes one statement, and leaves it to the caller to format the position of an error.
     ///
     /// # Errors
@@ -351,7 +342,9 @@ impl Session {
         }
         let queries = Arc::make_mut(&mut self.queries).iter_mut();
         let meant = queries.filter(|(id, _)| pause.query.as_ref().is_none_or(|meant| meant == *id));
-        meant.for_each(|(_, started)| started.is_paused = !pause.resumes);
+        for (_, started) in meant {
+            if pause.resumes { started.resume(&self.properties) } else { started.is_paused = true }
+        }
         Ok(())
     }
 

@@ -3,7 +3,9 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use tidemill_client::Admin;
 use tidemill_client::keys::{ADMIN, CONNECTION, CONSUMER, PRODUCER};
+use tidemill_client::retention::{BlockingLogInspector, LogInspector};
 use tidemill_client::{AdminConfig, ConfigError, ConsumerConfig, IsolationLevel, ProducerConfig, Properties};
 use tidemill_config::{InvalidSetting, Warning, resolve_references};
 use tidemill_http_server::{Endpoint, ServerConfig};
@@ -200,6 +202,11 @@ impl SqlServerConfig {
     /// Returns the configuration of an admin client.
     pub(crate) fn admin(&self) -> Result<AdminConfig, ConfigError> {
         AdminConfig::from_properties(&ADMIN.select(&keys::of_streams(&self.properties), &["", "admin."]))
+    }
+
+    /// Connects an inspector of topics.
+    pub(crate) fn inspector(&self) -> Result<BlockingLogInspector, ConfigError> {
+        Ok(LogInspector::new(Admin::connect(self.admin()?)?, self.consumer(&Properties::new())?).blocking())
     }
 
     /// Returns the configuration of the producer for `INSERT` and the processing log.

@@ -9,6 +9,7 @@ use std::net::SocketAddr;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use tidemill_access::Authorizer;
+use tidemill_client::retention::BlockingLogInspector;
 use tidemill_client::{Admin, AdminConfig, BlockingAdmin, BlockingProducer, Producer};
 
 /// The timeout of admin requests for details that a response can omit.
@@ -21,6 +22,7 @@ pub(crate) struct ServerContext {
     pub(crate) admin: BlockingAdmin,
     /// Has a short timeout, for details that a response can omit.
     pub(crate) short_timeout_admin: BlockingAdmin,
+    pub(crate) inspector: BlockingLogInspector,
     pub(crate) producer: BlockingProducer,
     /// Receives the failures of single records.
     pub(crate) problems: ProcessingLog,
@@ -44,14 +46,18 @@ impl ServerContext {
         let short_timeout = config.admin().map(|admin| AdminConfig { api_timeout: SHORT_TIMEOUT, ..admin });
         let short_timeout_admin =
             short_timeout.and_then(Admin::connect).map_err(|error| failed(&error))?.blocking();
-        let producer =
-            config.producer().and_then(Producer::connect).map_err(|error| failed(&error))?.blocking();
+        let producer = config
+            .producer()
+            .and_then(Producer::connect_without_topic_creation)
+            .map_err(|error| failed(&error))?
+            .blocking();
         Ok(Self {
             cluster_id: admin.describe_cluster().map_err(|error| failed(&error))?.cluster_id,
             problems: ProcessingLog::open(&config, &admin, &producer),
             address: config.advertised.clone().unwrap_or_else(|| address.to_string()),
             shared: Shared::new(&config),
             access: AccessControl::new(authorizer, &config.service_id),
+            inspector: config.inspector().map_err(|error| failed(&error))?,
             is_stopping: AtomicBool::new(false),
             config,
             admin,

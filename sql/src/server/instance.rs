@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use tidemill_access::Authorizer;
 use tokio::runtime::Handle;
@@ -20,6 +21,7 @@ use super::describe::sources::SourceDescriber;
 use super::persistent::rebuilds::Rebuilds;
 use super::persistent::registry::PersistentQueries;
 use super::pull::table_rows::PullQueries;
+use super::request::Request;
 use super::statements::assertions::Assertions;
 use super::statements::connectors::ConnectorStatements;
 use super::statements::executor::StatementExecutor;
@@ -132,6 +134,16 @@ impl Instance {
     /// Applies new commands until the server stops or a command is unreadable.
     pub(super) fn follow(&self, reader: &mut CommandReader) {
         self.commands.follow(reader, |session| self.reconcile(session));
+    }
+
+    /// Checks the topics of the persistent queries until the server stops.
+    pub(super) fn watch_topics(&self) {
+        /// Bounds how long a deleted topic goes unnoticed.
+        const INTERVAL: Duration = Duration::from_secs(3);
+        while !self.context.is_stopping.load(Ordering::Acquire) {
+            self.persistent.check_topics(|| self.commands.session(&Request::default()));
+            std::thread::sleep(INTERVAL);
+        }
     }
 
     /// Starts and stops queries after commands have changed the session.

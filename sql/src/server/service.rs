@@ -156,13 +156,18 @@ impl SqlServer {
         let postgres = handle.block_on(serve_postgres(&server.instance, &rest));
         server.rest = Some(rest);
         server.postgres_address = postgres.map_err(|reason| StartError::Statements { reason })?;
-        let watching = Arc::clone(&server.instance);
-        // The thread exits when the server stops.
-        let watcher = std::thread::Builder::new().name("rebuilds".to_owned()).stack_size(THREAD_STACK_BYTES);
-        watcher.spawn(move || watching.rebuilds.watch_rebuilds()).map_err(StartError::Threads)?;
+        server.spawn_watcher("rebuilds", |instance| instance.rebuilds.watch_rebuilds())?;
+        server.spawn_watcher("topics", Instance::watch_topics)?;
         let executed = execute_file(&server.instance.statements);
         executed.map_err(|error| StartError::Statements { reason: error.to_string() })?;
         Ok(server)
+    }
+
+    /// Runs `watch` on a thread, which exits when the server stops.
+    fn spawn_watcher(&self, name: &str, watch: fn(&Instance)) -> Result<(), StartError> {
+        let instance = Arc::clone(&self.instance);
+        let thread = std::thread::Builder::new().name(name.to_owned()).stack_size(THREAD_STACK_BYTES);
+        thread.spawn(move || watch(&instance)).map(drop).map_err(StartError::Threads)
     }
 
     /// Returns the local address of the REST API.

@@ -13,7 +13,7 @@ use tidemill_testkit::{HttpClient, TestBroker, properties, wait_for};
 pub(crate) const ACCOUNTANT: &str = "Bearer accountant";
 
 pub(crate) struct Cluster {
-    broker: TestBroker,
+    pub(crate) broker: TestBroker,
 }
 
 pub(crate) struct Server {

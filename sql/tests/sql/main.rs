@@ -10,6 +10,7 @@ mod cluster;
 mod configuration;
 mod diagnostics;
 mod limits;
+mod lost_records;
 mod many_queries;
 mod mistakes;
 mod parity;

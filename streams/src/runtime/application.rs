@@ -28,6 +28,7 @@ use super::task::global_tables::GlobalTables;
 use super::thread::global_thread::GlobalThread;
 use super::thread::pool::{RunningThread, StreamThreads};
 use super::thread::shared_context::SharedTaskContext;
+use super::topics::guard::TopicGuard;
 use super::topics::internal;
 use super::topics::sources::SourceTopics;
 use super::topics::validation;
@@ -84,6 +85,27 @@ impl Application {
     /// [`StartError`] if the configuration is invalid, topics are missing or incompatible, or the state
     /// directory cannot be used.
     pub fn start(topology: &Topology, config: &StreamsConfig) -> Result<Self, StartError> {
+        Self::open(topology, config, None)
+    }
+
+    /// Starts `topology` with a guard, which takes the place of `auto.offset.reset` for positions that are out of
+    /// range.
+    ///
+    /// # Errors
+    /// As [`start`](Self::start).
+    pub fn start_guarded(
+        topology: &Topology,
+        config: &StreamsConfig,
+        guard: TopicGuard,
+    ) -> Result<Self, StartError> {
+        Self::open(topology, config, Some(guard))
+    }
+
+    fn open(
+        topology: &Topology,
+        config: &StreamsConfig,
+        guard: Option<TopicGuard>,
+    ) -> Result<Self, StartError> {
         check_names(topology, config)?;
         config.warnings().map_err(StartError::Config)?.iter().for_each(|warning| warn(warning));
         let settings = config.extra_settings().map_err(StartError::Config)?;
@@ -110,6 +132,7 @@ impl Application {
             node_counts: Arc::clone(&node_counts),
             sources: Arc::clone(&sources),
             repartition_topics: plan.repartition_topics(),
+            guard,
             globals: Arc::clone(&globals),
             max_task_idle: config.max_task_idle,
             alignment,
@@ -145,11 +168,15 @@ impl Application {
             let partitions_of = |topic: &str| sources.partitions_of(topic);
             application.start_global_thread(config, globals, &admin.blocking(), partitions_of)?;
         }
-        for _ in 0..config.threads.max(1) {
-            // An error here drops the application, which stops the threads that run already.
-            application.add_stream_thread()?;
+        application.with_stream_threads(config.threads.max(1))
+    }
+
+    /// Starts the stream threads. An error drops the application, which stops the threads that run already.
+    fn with_stream_threads(self, count: usize) -> Result<Self, StartError> {
+        for _ in 0..count {
+            self.add_stream_thread()?;
         }
-        Ok(application)
+        Ok(self)
     }
 
     /// Starts one more thread, which takes over its share of the tasks (KIP-663).

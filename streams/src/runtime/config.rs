@@ -437,6 +437,8 @@ impl StreamsConfig {
         let mut properties = self.properties_of(&keys::CONSUMER, &["", "consumer.", prefix]);
         properties.entry("auto.offset.reset".to_owned()).or_insert_with(|| "earliest".to_owned());
         properties.entry("max.poll.records".to_owned()).or_insert_with(|| poll_records.to_owned());
+        // A deleted source or changelog topic must not come back empty, with the broker's default settings.
+        properties.entry("allow.auto.create.topics".to_owned()).or_insert_with(|| "false".to_owned());
         let mut config = ConsumerConfig::from_properties(&properties)?;
         config.enable_auto_commit = false;
         config.connection.share(self.shared_connections());

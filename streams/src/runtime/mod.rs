@@ -30,6 +30,7 @@ pub use restore::progress::RestoreProgress;
 pub use shared_runtime::SharedRuntime;
 pub use status::ApplicationState;
 pub use thread::stack::THREAD_STACK_BYTES;
+pub use topics::guard::{PositionResponse, SourcePosition, TopicGuard};
 
 pub(crate) use assignor::GroupView;
 pub(crate) use errors::undecodable::Undecodable;

@@ -13,6 +13,7 @@ use tidemill_client::{
     Admin, AdminConfig, AdminError, BlockingAdmin, NewTopic, OffsetSpec, Producer, ProducerConfig,
     ProducerRecord, Properties, TopicPartition,
 };
+use tidemill_client::{AlterOperation, ConfigAlteration, ConfigResource};
 
 use crate::polling::{eventually, wait_until};
 use crate::ports::free_address;
@@ -173,6 +174,41 @@ impl TestBroker {
         wait_until("the topic is in the metadata", || {
             admin.describe_topics(&[name]).expect("Metadata").iter().all(|(_, topic)| topic.is_ok())
         });
+    }
+
+    /// Deletes a topic.
+    pub fn delete_topic(&self, name: &str) {
+        self.admin().delete_topics(&[name]).expect("DeleteTopics").remove(0).1.expect("the topic is deleted");
+    }
+
+    /// Sets keys of a topic's configuration.
+    pub fn alter_topic(&self, name: &str, pairs: &[(&str, &str)]) {
+        let set = |(key, value): &(&str, &str)| ConfigAlteration {
+            name: (*key).to_owned(),
+            operation: AlterOperation::Set,
+            value: Some((*value).to_owned()),
+        };
+        let changes = [(ConfigResource::topic(name), pairs.iter().map(set).collect())];
+        let mut results = self.admin().incremental_alter_configs(&changes).expect("IncrementalAlterConfigs");
+        results.remove(0).1.expect("the configuration is valid");
+    }
+
+    /// Returns a value of a topic's configuration.
+    pub fn topic_config(&self, name: &str, key: &str) -> String {
+        let mut results =
+            self.admin().describe_configs(&[ConfigResource::topic(name)]).expect("DescribeConfigs");
+        let config = results.remove(0).1.expect("the topic exists");
+        config.value(key).expect("the key exists").to_owned()
+    }
+
+    /// Removes all records of a topic, as its retention would. The topic keeps `cleanup.policy=delete`.
+    pub fn expire_records(&self, name: &str) {
+        self.alter_topic(name, &[("cleanup.policy", "delete")]);
+        let admin = self.admin();
+        let ends = end_offsets(&admin, name).expect("ListOffsets");
+        for (_, deleted) in admin.delete_records(&ends).expect("DeleteRecords") {
+            deleted.expect("the records are deleted");
+        }
     }
 
     /// Produces records in order and waits until all are acknowledged.

@@ -38,6 +38,18 @@ impl BlockingAdmin {
         block_on(self.admin.create_topics(topics))
     }
 
+    /// See [`Admin::create_topic_with_defaults`].
+    ///
+    /// # Errors
+    /// The same as for the async method.
+    pub fn create_topic_with_defaults(
+        &self,
+        topic: NewTopic,
+        defaults: &BTreeMap<String, String>,
+    ) -> Result<(), AdminError> {
+        block_on(self.admin.create_topic_with_defaults(topic, defaults))
+    }
+
     /// See [`Admin::create_topics_with`].
     ///
     /// # Errors

@@ -171,24 +171,34 @@ impl Admin {
         &self,
         resources: &[ConfigResource],
     ) -> Result<ItemResults<ConfigResource, ConfigDescription>, AdminError> {
-        within(self.describe_each(resources)).await
+        within(self.describe_each(resources, None)).await
+    }
+
+    /// Describes only the given keys, without their documentation.
+    pub(crate) async fn describe_config_keys(
+        &self,
+        resources: &[ConfigResource],
+        keys: &[&str],
+    ) -> Result<ItemResults<ConfigResource, ConfigDescription>, AdminError> {
+        within(self.describe_each(resources, Some(keys))).await
     }
 
     async fn describe_each(
         &self,
         resources: &[ConfigResource],
+        keys: Option<&[&str]>,
     ) -> Result<ItemResults<ConfigResource, ConfigDescription>, AdminError> {
         let mut results = Vec::with_capacity(resources.len());
         for (node, resources) in by_node(resources) {
             let row = |resource: &ConfigResource| DescribeConfigsResource {
                 resource_type: resource.resource_type.code(),
                 resource_name: resource.name.clone(),
-                configuration_keys: None,
+                configuration_keys: keys.map(|keys| keys.iter().map(|key| (*key).to_owned()).collect()),
             };
             let request = DescribeConfigsRequest {
                 resources: resources.into_iter().map(row).collect(),
                 include_synonyms: false,
-                include_documentation: true,
+                include_documentation: keys.is_none(),
             };
             let answer = match node {
                 None => self.request_any("describe configurations", |_| request.clone()).await?,

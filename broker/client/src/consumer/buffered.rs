@@ -31,6 +31,7 @@ struct Fetched {
 /// The remainder of a partially polled batch.
 #[derive(Debug)]
 struct PartialBatch {
+    is_transactional: bool,
     set: RecordSet,
     end_offset: i64,
     leader_epoch: i32,
@@ -60,11 +61,14 @@ pub(super) struct FetchedEnd {
     pub(super) next_offset: i64,
     pub(super) leader_epoch: i32,
     pub(super) size_bytes: usize,
+    /// The offset of the first batch, and the number of records in all batches, control records included.
+    pub(super) base_offset: i64,
+    pub(super) record_count: i64,
 }
 
 /// Finds the end of the complete batches from their headers alone, ignoring a truncated batch at the end.
 pub(super) fn fetched_end(records: &Bytes) -> Result<Option<FetchedEnd>, BatchError> {
-    let mut end = None;
+    let mut end: Option<FetchedEnd> = None;
     let mut position = 0;
     while let Some(rest) =
         records.get(position..).filter(|rest| rest.len() >= tidemill_protocol::records::HEADER_BYTES)
@@ -78,6 +82,8 @@ pub(super) fn fetched_end(records: &Bytes) -> Result<Option<FetchedEnd>, BatchEr
             next_offset: header.end_offset(),
             leader_epoch: header.partition_leader_epoch,
             size_bytes: position,
+            base_offset: end.map_or(header.base_offset, |end| end.base_offset),
+            record_count: end.map_or(0, |end| end.record_count) + i64::from(header.record_count),
         });
     }
     Ok(end)
@@ -124,15 +130,22 @@ impl Buffered {
                 None => return Ok(None),
             },
         };
-        let PartialBatch { set, end_offset, leader_epoch, high_watermark } = partial;
+        let PartialBatch { set, end_offset, leader_epoch, high_watermark, is_transactional } = partial;
         let set = from(set, position)?;
-        let mut batch =
-            ConsumedBatch { partition: partition.clone(), set, end_offset, high_watermark, leader_epoch };
+        let mut batch = ConsumedBatch {
+            partition: partition.clone(),
+            set,
+            end_offset,
+            high_watermark,
+            leader_epoch,
+            is_transactional,
+        };
         if batch.len() > max_records {
             let (taken, rest) = batch.set.split_at(max_records)?;
             batch.end_offset = first_offset(&rest)?.unwrap_or(end_offset);
             batch.set = taken;
-            self.partial = Some(PartialBatch { set: rest, end_offset, leader_epoch, high_watermark });
+            self.partial =
+                Some(PartialBatch { set: rest, end_offset, leader_epoch, high_watermark, is_transactional });
         } else if self.fetched.front().is_some_and(|fetched| fetched.rest.is_empty()) {
             self.fetched.pop_front();
         }
@@ -169,6 +182,7 @@ impl Buffered {
                 end_offset: header.end_offset(),
                 leader_epoch: header.partition_leader_epoch,
                 high_watermark,
+                is_transactional: batch.is_transactional(),
             }));
         }
         Ok(None)

@@ -127,6 +127,8 @@ impl Fetcher {
         match fetched_end(&answer.records) {
             Ok(None) => {}
             Ok(Some(end)) => {
+                let first_offset = end.base_offset.min(state.fetch.offset);
+                state.has_removed_records |= end.record_count < end.next_offset - first_offset;
                 state.fetch = Position { offset: end.next_offset, epoch: end.leader_epoch };
                 let whole = answer.records.slice(..end.size_bytes);
                 state.buffered.push(whole, answer.aborted, answer.high_watermark);
@@ -140,7 +142,7 @@ impl Fetcher {
     }
 
     fn on_out_of_range(&mut self, partition: &TopicPartition) {
-        let reset = self.initial_reset_phase();
+        let reset = self.initial_reset_phase().filter(|_| !self.reports_lost_positions);
         let Some(state) = self.partitions.get_mut(partition) else {
             return;
         };

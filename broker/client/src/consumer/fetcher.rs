@@ -87,6 +87,8 @@ pub(super) struct Fetcher {
     pub(super) turn: VecDeque<TopicPartition>,
     pub(super) errors: VecDeque<PollError>,
     pub(super) random: SeededRandom,
+    /// See [`Consumer::report_lost_positions`](crate::Consumer::report_lost_positions).
+    pub(super) reports_lost_positions: bool,
 }
 
 impl Fetcher {
@@ -100,6 +102,7 @@ impl Fetcher {
             turn: VecDeque::new(),
             errors: VecDeque::new(),
             random,
+            reports_lost_positions: false,
         }
     }
 
@@ -186,6 +189,9 @@ impl Fetcher {
 
     /// Returns the requests to send now, and the time at which to drain again at the latest.
     pub(super) fn drain(&mut self, now: Now, view: &Metadata) -> (Vec<FetchEffect>, Option<Duration>) {
+        if self.reports_lost_positions {
+            self.stop_recreated_topics(view);
+        }
         let max_wait = self.settings.max_wait;
         let mut plan = Plan { now_ms: now.wall_ms, max_wait, ..Plan::default() };
         let buffered: usize = self.partitions.values().map(|state| state.buffered.size_bytes()).sum();
@@ -216,6 +222,26 @@ impl Fetcher {
         self.mark_asking(plan.committed.iter().map(|(partition, _)| partition));
         self.busy_nodes.extend(plan.fetches.keys());
         (plan.effects(), plan.wake_at)
+    }
+
+    /// Stops each partition whose position belongs to an earlier topic of the same name.
+    fn stop_recreated_topics(&mut self, view: &Metadata) {
+        let mut recreated = Vec::new();
+        for (partition, state) in &mut self.partitions {
+            let id = view.topic_id(&partition.topic);
+            if state.phase != Phase::Fetching || id.is_zero() {
+                continue;
+            }
+            if state.topic_id.is_zero() {
+                state.topic_id = id;
+            } else if state.topic_id != id {
+                recreated.push((partition.clone(), state.position));
+            }
+        }
+        for (partition, position) in recreated {
+            self.restart(&partition, Phase::Stopped, position);
+            self.report(PollError::OffsetOutOfRange { partition, offset: position.offset });
+        }
     }
 
     /// Takes at most `max_records` buffered records, in whole batches where possible.

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use tidemill_protocol::Uuid;
+
 use super::buffered::Buffered;
 use crate::OffsetAndMetadata;
 
@@ -58,6 +60,10 @@ pub(super) struct Partition {
     pub(super) buffered: Buffered,
     pub(super) high_watermark: Option<i64>,
     pub(super) last_stable_offset: Option<i64>,
+    /// The id of the topic that the position belongs to; zero until it is known.
+    pub(super) topic_id: Uuid,
+    /// Whether an offset that was fetched since the last seek has no record.
+    pub(super) has_removed_records: bool,
 }
 
 impl Position {
@@ -91,6 +97,8 @@ impl Partition {
             buffered: Buffered::default(),
             high_watermark: None,
             last_stable_offset: None,
+            topic_id: Uuid::ZERO,
+            has_removed_records: false,
         }
     }
 
@@ -127,6 +135,8 @@ impl Partition {
         self.phase = phase;
         self.asking = false;
         self.not_before = Duration::ZERO;
+        self.topic_id = Uuid::ZERO;
+        self.has_removed_records = false;
         self.buffered.clear();
     }
 }

@@ -15,6 +15,7 @@ pub struct ConsumedBatch {
     pub(super) end_offset: i64,
     pub(super) high_watermark: i64,
     pub(super) leader_epoch: i32,
+    pub(crate) is_transactional: bool,
 }
 
 impl ConsumedBatch {

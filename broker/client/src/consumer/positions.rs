@@ -94,6 +94,20 @@ impl Consumer {
         self.shared.state.lock().fetcher.paused()
     }
 
+    /// Makes `poll` return [`PollError::OffsetOutOfRange`](crate::PollError::OffsetOutOfRange) for a position that
+    /// is outside of the log or belongs to a deleted topic of the same name. A seek restarts the partition.
+    ///
+    /// `auto.offset.reset` then applies only to partitions without a position.
+    pub fn report_lost_positions(&self) {
+        self.shared.state.lock().fetcher.reports_lost_positions = true;
+    }
+
+    /// Returns whether compaction has removed any record that the consumer would have fetched since its last seek.
+    pub(crate) fn has_fetched_compacted_records(&self, partition: &TopicPartition) -> bool {
+        let state = self.shared.state.lock();
+        state.fetcher.partitions.get(partition).is_some_and(|partition| partition.has_removed_records)
+    }
+
     fn on_assigned(
         &self,
         partition: &TopicPartition,

@@ -13,14 +13,13 @@ use super::delivery::{BatchDelivery, Delivery};
 use super::dispatch::Dispatch;
 use super::effects::SenderSettings;
 use super::node_link::LinkOptions;
-use super::partitioner::{
-    KeyPartitioner, Partitioner, PartitionerInput, RoundRobinPartitioner, StickyPartitioner,
-};
+use super::partitioner::configured_partitioner;
+use super::partitioner::{Partitioner, PartitionerInput};
 use super::sender::Sender;
 use super::transactions::Coordination;
 use super::{BlockingProducer, DeliveryError, SendError};
 use crate::cluster::Cluster;
-use crate::config::{ConfigError, PartitionerChoice, ProducerConfig};
+use crate::config::{ConfigError, ProducerConfig};
 use crate::network;
 use crate::{ProducerRecord, RecordMetadata};
 
@@ -80,13 +79,18 @@ impl Producer {
     /// # Errors
     /// [`ConfigError`] if the configuration is invalid or the network threads cannot be started.
     pub fn connect(config: ProducerConfig) -> Result<Self, ConfigError> {
-        let partitioner: Box<dyn Partitioner> = match config.partitioner {
-            PartitionerChoice::Default if config.partitioner_ignore_keys => Box::new(StickyPartitioner),
-            PartitionerChoice::Default => Box::new(KeyPartitioner),
-            PartitionerChoice::RoundRobin => Box::new(RoundRobinPartitioner::default()),
-            PartitionerChoice::UniformSticky => Box::new(StickyPartitioner),
-        };
-        Self::connect_with_partitioner(config, partitioner)
+        let partitioner = configured_partitioner(&config);
+        Self::start(config, partitioner, true)
+    }
+
+    /// Creates a producer that never makes the broker create a topic. Records for a missing topic wait for it,
+    /// and then time out.
+    ///
+    /// # Errors
+    /// As [`Producer::connect`].
+    pub fn connect_without_topic_creation(config: ProducerConfig) -> Result<Self, ConfigError> {
+        let partitioner = configured_partitioner(&config);
+        Self::start(config, partitioner, false)
     }
 
     /// Creates a producer with a custom partitioner.
@@ -97,11 +101,19 @@ impl Producer {
         config: ProducerConfig,
         partitioner: Box<dyn Partitioner>,
     ) -> Result<Self, ConfigError> {
+        Self::start(config, partitioner, true)
+    }
+
+    fn start(
+        config: ProducerConfig,
+        partitioner: Box<dyn Partitioner>,
+        creates_topics: bool,
+    ) -> Result<Self, ConfigError> {
         config.validate()?;
         for warning in &config.warnings {
             tidemill_config::warn(warning);
         }
-        let cluster = Cluster::start(config.connection.clone(), true)?;
+        let cluster = Cluster::start(config.connection.clone(), creates_topics)?;
         let memory = BufferMemory::new(usize::try_from(config.buffer_memory).unwrap_or(usize::MAX));
         let options = accumulator_options(&config);
         let accumulator = Arc::new(Accumulator::new(options, memory, network::random()));

@@ -7,6 +7,8 @@
 use std::fmt;
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use crate::config::{PartitionerChoice, ProducerConfig};
+
 /// The record fields and the partition count that are passed to a partitioner.
 #[derive(Debug, Clone, Copy)]
 pub struct PartitionerInput<'a> {
@@ -93,6 +95,16 @@ fn murmur2(data: &[u8]) -> u32 {
     hash ^= hash >> 13;
     hash = hash.wrapping_mul(M);
     hash ^ (hash >> 15)
+}
+
+/// Returns the partitioner that `partitioner.class` and `partitioner.ignore.keys` select.
+pub(super) fn configured_partitioner(config: &ProducerConfig) -> Box<dyn Partitioner> {
+    match config.partitioner {
+        PartitionerChoice::Default if config.partitioner_ignore_keys => Box::new(StickyPartitioner),
+        PartitionerChoice::Default => Box::new(KeyPartitioner),
+        PartitionerChoice::RoundRobin => Box::new(RoundRobinPartitioner::default()),
+        PartitionerChoice::UniformSticky => Box::new(StickyPartitioner),
+    }
 }
 
 #[cfg(test)]

@@ -5,8 +5,8 @@
 //! {"name":"Ada"}
 //! ```
 //!
-//! The record's offset is the document's external version, so a redelivered record causes a version conflict
-//! and changes nothing.
+//! The document's external version derives from the record's offset (`versions`), so a redelivered record causes a
+//! version conflict and changes nothing.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -65,6 +65,8 @@ pub(super) struct Destination<'a> {
     pub(super) raw_fields: &'a [Arc<str>],
     /// The current document, which supplies the fields that the record marks as unchanged; otherwise empty.
     pub(super) current: &'a RawFields,
+    /// The version of a document with offset 0.
+    pub(super) version_base: i64,
 }
 
 /// The fields of a JSON object as text, so that numbers keep all their digits.
@@ -115,7 +117,9 @@ impl DocumentConfig {
         };
         // Updates use the server's internal versioning, so deletes in upsert mode must do so too.
         let version = match self.method {
-            WriteMethod::Insert if has_key => Some(self.version(record, origin)?),
+            WriteMethod::Insert if has_key => {
+                Some(self.version(record, destination.version_base + origin.offset)?)
+            }
             _ => None,
         };
         let action = match self.method {
@@ -141,8 +145,8 @@ impl DocumentConfig {
         }))
     }
 
-    fn version(&self, record: &Record, origin: &Origin) -> Result<i64, DocumentError> {
-        let Some(name) = &self.version_header else { return Ok(origin.offset) };
+    fn version(&self, record: &Record, of_offset: i64) -> Result<i64, DocumentError> {
+        let Some(name) = &self.version_header else { return Ok(of_offset) };
         let header = record.headers.iter().rev().find(|header| header.key == *name);
         let version = header.and_then(|header| match &header.datum.value {
             Value::String(text) => text.trim().parse().ok(),

@@ -35,12 +35,21 @@ impl Indexes {
         Self { client, config, by_topic: HashMap::new() }
     }
 
+    /// Returns the name of a topic's index, unless the topic is missing from the mapping to existing resources.
+    pub(super) fn name(&self, topic: &str) -> Option<String> {
+        self.config.target.name(self.config.index_names.get(topic).map_or(topic, String::as_str))
+    }
+
+    /// Makes the next record of each topic prepare its index again.
+    pub(super) fn forget(&mut self) {
+        self.by_topic.clear();
+    }
+
     /// Returns the index that a record goes to, after creating it and mapping its fields if necessary.
     pub(super) async fn of(&mut self, record: &Record) -> Result<&Index, ConnectorError> {
         let topic = &record.topic;
         if !self.by_topic.contains_key(topic) {
-            let mapped = self.config.index_names.get(&**topic).map_or(&**topic, String::as_str);
-            let name = self.config.target.name(mapped).ok_or_else(|| {
+            let name = self.name(topic).ok_or_else(|| {
                 let reason = "the topic is missing from the mapping of topics to existing resources: add it";
                 ConnectorError::failed(format!("find the index of topic {topic}"), reason)
             })?;

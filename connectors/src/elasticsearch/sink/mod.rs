@@ -1,10 +1,10 @@
 //! The Elasticsearch/OpenSearch sink. In reading order:
 //!
-//! * `connector`: the connector and its task;
+//! * `connector`, `task`: the Connect interface;
 //! * `config`: the parsed configuration; `keys`: shared keys; `elasticsearch`, `opensearch`: Confluent's and
 //!   Aiven's keys;
 //! * `target`, `mapping`, `indexes`: index names, mappings and index creation;
-//! * `change_rows`, `document`, `json`, `truncation`: conversion of records to bulk operations;
+//! * `change_rows`, `document`, `json`, `versions`, `truncation`: conversion of records to bulk operations;
 //! * `writer`, `lane`, `bulk`, `backoff`: concurrent bulk requests with retries;
 //! * `bad_records`: handling of invalid and rejected records.
 
@@ -23,7 +23,9 @@ mod lane;
 mod mapping;
 mod opensearch;
 mod target;
+mod task;
 mod truncation;
+mod versions;
 mod writer;
 
 pub use connector::SearchSink;

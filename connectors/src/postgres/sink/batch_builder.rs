@@ -15,6 +15,7 @@ use super::options::Options;
 use super::table_name::NameProblem;
 use super::writer::Writer;
 use crate::postgres::connection::failure;
+use crate::topic_targets::TopicTargets;
 
 /// A problem with a record that is detected before it is sent to the database.
 #[derive(Debug, thiserror::Error)]
@@ -41,7 +42,8 @@ impl From<RecordProblem> for Failure {
 
 /// The state of a running sink task.
 pub(super) struct BatchBuilder {
-    options: Options,
+    pub(super) options: Options,
+    pub(super) targets: TopicTargets,
     catalog: Catalog,
     /// Rows not yet handed to the writer.
     batch: Batch,
@@ -59,7 +61,14 @@ impl BatchBuilder {
         let options = read_options(dialect, &context.settings)?;
         let database = Database::open(&options, context).await?;
         let writer = Writer::new(database, options.batch_rows, Arc::clone(&errant));
-        Ok(Self { options, catalog: Catalog::default(), batch: Batch::default(), writer, errant })
+        Ok(Self {
+            options,
+            targets: TopicTargets::default(),
+            catalog: Catalog::default(),
+            batch: Batch::default(),
+            writer,
+            errant,
+        })
     }
 
     /// Encodes records and hands them to the writer in order.
@@ -110,6 +119,7 @@ impl BatchBuilder {
                 }
             }
         };
+        self.targets.note(&origin.partition.topic, &statement.table);
         let added = self.batch.add(origin, statement, &event);
         added.map_err(|(field, source)| RecordProblem::Field { field, source }.into())
     }

@@ -7,7 +7,7 @@
 //!
 //! In reading order:
 //!
-//! * `connector`, `task`: the Connect interface; `preflight`: validation against the database;
+//! * `connector`, `task`, `target`: the Connect interface; `preflight`: validation against the database;
 //! * `options`: the parsed configuration; `confluent_keys`, `debezium_keys`: its keys; `url`:
 //!   `connection.url`;
 //! * `batch_builder`: turns records into batches, using `event` (row operations) and `table_name` (target
@@ -39,6 +39,7 @@ mod row_text;
 mod statement;
 mod table;
 mod table_name;
+mod target;
 mod task;
 mod temporal_text;
 mod url;

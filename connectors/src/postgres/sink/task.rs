@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use tidemill_connect_api::SinkTarget;
 use tidemill_connect_api::{
     BoxFuture, ConnectorError, ErrantRecords, Record, SafeOffsets, SinkTask, TaskContext, TopicPartition,
 };
@@ -84,6 +85,10 @@ impl SinkTask for TableWriter {
             }
             Ok(())
         })
+    }
+
+    fn target(&mut self) -> Option<&mut dyn SinkTarget> {
+        Some(self.running.as_mut()?)
     }
 
     fn stop(&mut self) -> BoxFuture<'_, ()> {

@@ -1,5 +1,6 @@
 //! The Postgres source connector: its keys, validation and task creation.
 
+use tidemill_connect_api::TableTopic;
 use tidemill_connect_api::{BoxFuture, Config, ConfigKey, ConfigProblem, Connector, Settings, Task};
 
 use super::config::keys::{KEYS, ignored};
@@ -51,6 +52,19 @@ impl Connector for PostgresSource {
                 return Vec::new();
             };
             advice::warnings(&options, config).await.unwrap_or_else(|error| vec![error.to_string()])
+        })
+    }
+
+    fn captures_tables(&self) -> bool {
+        true
+    }
+
+    fn table_topics<'a>(&'a self, config: &'a Config) -> BoxFuture<'a, Vec<TableTopic>> {
+        Box::pin(async {
+            match Settings::read(KEYS, config).and_then(|settings| Options::read(&settings)) {
+                Ok(options) => advice::table_topics(&options).await.unwrap_or_default(),
+                Err(_) => Vec::new(),
+            }
         })
     }
 

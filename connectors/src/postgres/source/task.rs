@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pgwire_replication::ReplicationEvent;
+use tidemill_connect_api::TableSource;
 use tidemill_connect_api::{
     BoxFuture, ConnectorError, Gauges, OffsetMap, SourceBatch, SourceOffset, SourceTask, StoredOffsets,
     TaskContext,
@@ -21,6 +22,7 @@ use tokio::task::JoinHandle;
 
 use super::catalog::Catalog;
 use super::config::options::Options;
+use super::config::selection::TableName;
 use super::position::{Position, SnapshotPosition};
 use super::replication::changes::Changes;
 use super::replication::connection::{ChangeStream, PARAMETERS, export_snapshot};
@@ -135,6 +137,15 @@ impl SourceTask for DatabaseReader {
         })
     }
 
+    fn tables(&mut self) -> Option<&mut dyn TableSource> {
+        Some(self.running.as_mut()?)
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        let tables = self.running.iter().flat_map(|running| &running.changes.tables_with_placeholders);
+        tables.map(placeholder_warning).collect()
+    }
+
     fn stop(&mut self) -> BoxFuture<'_, ()> {
         Box::pin(async {
             let Some(mut running) = self.running.take() else { return };
@@ -148,6 +159,25 @@ impl SourceTask for DatabaseReader {
             }
         })
     }
+}
+
+impl TableSource for Running {
+    fn is_table_topic(&self, topic: &str) -> bool {
+        self.options.is_table_topic(topic)
+    }
+
+    fn has_keyless_events(&self) -> bool {
+        self.options.records.emits("t")
+    }
+}
+
+fn placeholder_warning(table: &TableName) -> String {
+    format!(
+        "table {table}: updates have a placeholder for an unchanged TOASTed value. Compaction can remove the last \
+         record with the value after seven days, so a later view or sink would lack it. Run ALTER TABLE {} REPLICA \
+         IDENTITY FULL, and take a new snapshot of the table",
+        table.quoted()
+    )
 }
 
 impl Running {

@@ -142,3 +142,20 @@ fn rejected_documents_go_to_the_dead_letter_queue_with_the_reason() {
     assert!(reason("3").contains("the value has type string, not struct or map"), "{dead:?}");
     assert_eq!(dead.len(), 2);
 }
+
+#[test]
+fn the_index_follows_a_recreated_topic_and_is_rebuilt_when_deleted() {
+    let connect = Connect::start();
+    let topic = "recreated";
+    produce(&connect, topic, &[("a", json!({ "n": 1 })), ("a", json!({ "n": 2 })), ("a", json!({ "n": 3 }))]);
+    connect.create("search", &sink(&SearchServer::shared().url(), topic));
+    wait_for_documents(&connect, topic, &json!({ "a": { "n": 3 } }));
+
+    connect.broker.delete_topic(topic);
+    connect.broker.create_topic(topic, 1);
+    produce(&connect, topic, &[("a", json!({ "n": 100 }))]);
+    wait_for_documents(&connect, topic, &json!({ "a": { "n": 100 } }));
+
+    SearchServer::shared().ask("DELETE", "/recreated", &Json::Null);
+    wait_for_documents(&connect, topic, &json!({ "a": { "n": 100 } }));
+}

@@ -7,7 +7,7 @@ export type Config = Record<string, string>;
 export interface Status {
   type: string;
   connector: { state: string; worker_id: string; trace?: string };
-  tasks: { id: number; state: string; worker_id: string; trace?: string }[];
+  tasks: { id: number; state: string; worker_id: string; trace?: string; warnings?: string[] }[];
 }
 
 export interface Connector {

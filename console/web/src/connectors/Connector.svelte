@@ -90,6 +90,9 @@
               text={part.trace}
             />{/if}
         {/each}
+        {#each status.tasks as task (task.id)}
+          {#each task.warnings ?? [] as warning, at (at)}<Notice tone="warn" title={`Task ${task.id}`} text={warning} />{/each}
+        {/each}
         <Table
           title="Tasks"
           rows={status.tasks}

@@ -25,7 +25,14 @@
   let isProducing = $state(false);
   let produced = $state(0);
 
-  function remove(): void {
+  /** Names the consumer groups that are reading the topic, which include queries and sink connectors. */
+  async function readers(): Promise<string> {
+    const groups = await get<{ name: string; members?: number; topics: string[] }[]>("groups").catch(() => []);
+    const names = groups.filter((group) => group.members && group.topics.includes(name)).map((group) => group.name);
+    return names.length ? ` It is being read by ${names.join(", ")}.` : "";
+  }
+
+  async function remove(): Promise<void> {
     const action = async (): Promise<void> => {
       await request("DELETE", path`topics/${name}`);
       notify(`Deleted topic ${name}.`);
@@ -33,7 +40,7 @@
     };
     confirm({
       title: "Delete topic",
-      consequence: "All its records are deleted and cannot be restored.",
+      consequence: `All its records are deleted and cannot be restored.${await readers()}`,
       verb: "Delete",
       typed: name,
       action,

@@ -190,20 +190,16 @@ impl Session {
     /// As [`Self::start`], without checking that the query has a topology.
     pub(super) fn register(&mut self, id: &str, query: PersistentQuery, text: &Arc<str>) {
         let only_materializes = id.starts_with("CST_");
-        let (order, is_paused) = match self.queries.get(id) {
-            Some(replaced) => (replaced.order, replaced.is_paused),
-            None => {
-                let next = self.queries.values().map(|other| other.order + 1).max();
-                (next.unwrap_or_default(), false)
-            }
-        };
+        let replaced = self.queries.get(id);
+        let next_order = || self.queries.values().map(|other| other.order + 1).max().unwrap_or_default();
         let started = StartedQuery {
-            order,
+            order: replaced.map_or_else(next_order, |replaced| replaced.order),
+            origin: Arc::clone(replaced.map_or(&self.origin, |replaced| &replaced.origin)),
             only_materializes,
             query: Arc::new(query),
             text: Arc::clone(text),
             properties: Arc::clone(&self.properties),
-            is_paused,
+            is_paused: replaced.is_some_and(|replaced| replaced.is_paused),
             rebuild: None,
         };
         Arc::make_mut(&mut self.queries).insert(id.into(), started);

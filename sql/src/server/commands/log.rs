@@ -10,16 +10,19 @@
 //!
 //! A headless server has no command topic and passes commands through an in-memory channel.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use tidemill_client::retention::{TableCleanup, TopicLog};
 use tidemill_client::{
     Admin, BlockingAdmin, BlockingConsumer, BlockingProducer, Consumer, IsolationLevel, NewTopic, PollError,
     Producer, ProducerConfig, ProducerRecord, Properties, TopicPartition,
 };
+use tidemill_environment::{Clock, SystemClock};
 
 use crate::server::config::SqlServerConfig;
 use crate::server::statements::topics;
@@ -60,11 +63,20 @@ pub(crate) struct Command {
     /// The plan of a new materialized view.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) plan: Option<Arc<ViewPlan>>,
+    /// The ids of the topics that a new query reads and writes, by name. Earlier releases ignore the field.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) topic_ids: BTreeMap<String, String>,
 }
 
 impl Command {
     pub(crate) fn new(statement: &str, properties: Properties) -> Self {
-        Self { version: VERSION_WITHOUT_VIEWS, statement: statement.to_owned(), properties, plan: None }
+        Self {
+            version: VERSION_WITHOUT_VIEWS,
+            statement: statement.to_owned(),
+            properties,
+            plan: None,
+            topic_ids: BTreeMap::new(),
+        }
     }
 
     /// Marks a statement about a materialized view.
@@ -78,6 +90,8 @@ pub(crate) struct LoggedCommand {
     pub(crate) offset: i64,
     /// The command id, such as `stream/ORDERS/create`.
     pub(crate) id: String,
+    /// When the command was written, in epoch milliseconds.
+    pub(crate) time_ms: i64,
     pub(crate) command: Command,
 }
 
@@ -123,18 +137,47 @@ pub(crate) fn open(config: &SqlServerConfig) -> Result<(CommandWriter, CommandRe
     };
     let admin = config.admin().and_then(Admin::connect).map_err(|error| failed("reach", &error))?;
     create(&admin.blocking(), &topic, config).map_err(|error| failed("create", &error))?;
+    let inspector = config.inspector().map_err(|error| failed("read", &error))?;
+    let log = inspector.describe_one(&topic).map_err(|error| failed("describe", &error))?;
+    if let Some(defect) = log.as_ref().and_then(defect) {
+        return Err(failed("use", &defect));
+    }
     let producer = ProducerConfig::from_properties(&config.connection("producer."))
-        .and_then(|config| Producer::connect(ProducerConfig { linger: Duration::ZERO, ..config }))
+        .and_then(|config| {
+            Producer::connect_without_topic_creation(ProducerConfig { linger: Duration::ZERO, ..config })
+        })
         .map_err(|error| failed("write", &error))?;
     let mut consumer = config.consumer(&Properties::new()).map_err(|error| failed("read", &error))?;
     consumer.isolation_level = IsolationLevel::ReadCommitted;
     let consumer = Consumer::connect(consumer).map_err(|error| failed("read", &error))?;
+    consumer.report_lost_positions();
     let partition = TopicPartition::new(topic.as_str(), 0);
     consumer.assign(vec![partition.clone()]).map_err(|error| failed("read", &error))?;
     consumer.seek_to_beginning(std::slice::from_ref(&partition)).map_err(|error| failed("read", &error))?;
     let writer = TopicWriter { topic: topic.clone(), producer: producer.blocking() };
     let reader = TopicReader { topic: topic.clone(), partition, consumer: consumer.blocking(), next: 0 };
     Ok((CommandWriter::Topic(writer), CommandReader::Topic(reader)))
+}
+
+/// Returns why a topic cannot be a command log, with the remedy.
+fn defect(log: &TopicLog) -> Option<String> {
+    const START_AGAIN: &str =
+        "choose another ksql.service.id, or delete the topic, and run the statements again";
+    if log.offsets.len() > 1 {
+        return Some(format!("it has {} partitions, but must have one; {START_AGAIN}", log.offsets.len()));
+    }
+    let start = log.range(0).start;
+    if start > 0 {
+        return Some(format!(
+            "its first {start} statements were deleted; restore it from a backup, or {START_AGAIN}"
+        ));
+    }
+    (log.expires() || log.is_compacted()).then(|| {
+        format!(
+            "its retention settings would delete statements; run: {}",
+            TableCleanup::KeepAll.command(&log.name)
+        )
+    })
 }
 
 fn create(
@@ -161,7 +204,12 @@ impl CommandWriter {
             Self::Topic(writer) => writer.write(id, command),
             Self::InMemory(next, commands) => {
                 let offset = next.fetch_add(1, Ordering::Relaxed);
-                let logged = LoggedCommand { offset, id: id.to_owned(), command: command.clone() };
+                let logged = LoggedCommand {
+                    offset,
+                    id: id.to_owned(),
+                    time_ms: SystemClock::new().now().wall_ms,
+                    command: command.clone(),
+                };
                 commands.send(logged).map_err(|_| CommandLogError::client("the server is shutting down"))?;
                 Ok(offset)
             }
@@ -232,8 +280,10 @@ impl TopicReader {
 
     /// Appends commands up to the first unreadable one.
     fn read_into(&self, commands: &mut Vec<LoggedCommand>, timeout: Duration) -> Result<(), CommandLogError> {
-        let failed =
-            |error: PollError| CommandLogError { is_retriable: is_retriable(&error), ..self.failed(&error) };
+        let failed = |error: PollError| match error {
+            PollError::OffsetOutOfRange { .. } => self.failed(&"it was recreated, or has lost statements"),
+            error => CommandLogError { is_retriable: is_retriable(&error), ..self.failed(&error) },
+        };
         let polled = self.consumer.poll(timeout).map_err(failed)?;
         for batch in polled.batches() {
             for record in batch.records() {
@@ -249,7 +299,12 @@ impl TopicReader {
                     return Err(self.failed(&reason));
                 }
                 let id = String::from_utf8_lossy(record.key.unwrap_or_default()).into_owned();
-                commands.push(LoggedCommand { offset: record.offset, id, command });
+                commands.push(LoggedCommand {
+                    offset: record.offset,
+                    id,
+                    time_ms: record.timestamp,
+                    command,
+                });
             }
         }
         Ok(())

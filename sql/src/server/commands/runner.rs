@@ -3,6 +3,7 @@
 use super::log::{Command, CommandLogError, CommandReader, CommandWriter, LoggedCommand};
 use super::status::CommandStatus;
 use crate::catalog::Source;
+use crate::engine::QueryOrigin;
 use crate::engine::{Session, SqlError, StartedQuery};
 use crate::server::cluster::membership::{TERMINATE, TERMINATED};
 use crate::server::context::ServerContext;
@@ -142,7 +143,7 @@ impl CommandRunner {
         // Only this thread changes the session, so it can work on a copy without the lock.
         let mut session = Session::clone(&self.progress.lock().session);
         let (mut next, mut failures, mut statuses, mut cutovers) = (None, Vec::new(), Vec::new(), 0);
-        for LoggedCommand { offset, id, command } in commands {
+        for LoggedCommand { offset, id, time_ms, command } in commands {
             let is_end = command.statement == TERMINATE;
             session = if is_end {
                 self.context.config.session()
@@ -151,6 +152,7 @@ impl CommandRunner {
             };
             session.set_number(usize::try_from(offset).unwrap_or_default());
             session.set_stored_plan(command.plan);
+            session.set_origin(QueryOrigin { time_ms, topic_ids: command.topic_ids });
             let executed = match command.statement.strip_prefix(CUTOVER_COMMAND) {
                 _ if is_end => Ok(CommandStatus::done(TERMINATED, None)),
                 Some(id) => {

@@ -18,7 +18,8 @@ use crate::engine::{Problems, ScanCounts, StartedQuery, closes_at_ms};
 use crate::plan::{Node, Step};
 use crate::server::context::ServerContext;
 use crate::server::persistent::registry::PersistentQueries;
-use crate::server::persistent::running_query::{application_id, ends, offsets, skipped_topics};
+use crate::server::persistent::running_query::{application_id, skipped_topics};
+use crate::server::persistent::topic_offsets::{ends, offsets};
 use crate::server::request::RequestError;
 use crate::server::transient::open_queries::OpenQuery;
 use crate::value::{Value, time_text};
@@ -120,11 +121,15 @@ impl Diagnostics {
         let at_end = !skipped_topics(&started.query.plan, &started.properties).is_empty()
             && !started.only_materializes;
         if started.query.sink.is_view() {
-            return Ok(running.tally().warnings());
+            return Ok(running.warnings());
         }
         let group = application_id(&self.context.config, id);
-        Ok([self.reasons(&started.query.plan, at_end, counts, Some(&group))?, running.tally().notes()]
-            .concat())
+        Ok([
+            self.reasons(&started.query.plan, at_end, counts, Some(&group))?,
+            running.tally().notes(),
+            running.topic_warnings(),
+        ]
+        .concat())
     }
 
     /// Adds the size of the source topics and the lag of `group` to `counts`, and returns the reasons.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde_json::{Value as Json, json};
 use tidemill_client::{AdminError, BlockingAdmin, OffsetSpec, TopicPartition};
 
-use crate::server::persistent::running_query::offsets;
+use crate::server::persistent::topic_offsets::offsets;
 
 /// Returns a group's committed offsets together with the start and end offsets of their partitions.
 pub(super) fn summary(admin: &BlockingAdmin, group: &str) -> Result<Json, AdminError> {

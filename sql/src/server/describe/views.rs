@@ -9,7 +9,8 @@ use super::describer::{entity, warnings};
 use crate::engine::Session;
 use crate::server::context::ServerContext;
 use crate::server::persistent::registry::PersistentQueries;
-use crate::server::persistent::running_query::{application_id, ends, internal_topics, offsets};
+use crate::server::persistent::running_query::application_id;
+use crate::server::persistent::topic_offsets::{ends, internal_topics, offsets};
 use crate::server::request::RequestError;
 
 use crate::server::persistent::unread::{Ranges, retain_unread};
@@ -52,8 +53,7 @@ impl ViewListing {
                 .pop()
                 .filter(|_| state == "ERROR")
                 .map(|error| error["errorMessage"].clone());
-            let counted =
-                self.persistent.get(id).map(|running| running.tally().warnings()).unwrap_or_default();
+            let counted = self.persistent.get(id).map(|running| running.warnings()).unwrap_or_default();
             notes.extend(
                 counted
                     .into_iter()
@@ -70,6 +70,10 @@ impl ViewListing {
 
     fn progress(&self, group: &str, topics: &[&str]) -> Result<Progress, RequestError> {
         let (admin, mut left, mut total) = (&self.context.admin, Ranges::new(), 0);
+        // A deleted topic is reported as the error of its view.
+        let described = admin.describe_topics(topics)?;
+        let existing = described.iter().filter(|(_, topic)| topic.is_ok());
+        let topics: &[&str] = &existing.map(|(name, _)| name.as_str()).collect::<Vec<_>>();
         if topics.is_empty() {
             return Ok(Progress::default());
         }

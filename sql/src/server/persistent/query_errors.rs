@@ -34,12 +34,11 @@ impl QueryErrors {
 
     /// Records an error. `kind` is `USER`, `SYSTEM` or `UNKNOWN`.
     pub(crate) fn add(&self, message: &str, kind: &str) {
-        let timestamp = SystemClock::new().now().wall_ms;
         let mut last = self.last.lock();
         if last.len() == MAX_ERRORS {
             last.pop_front();
         }
-        last.push_back(json!({ "timestamp": timestamp, "errorMessage": message, "type": kind }));
+        last.push_back(entry(message, kind));
     }
 
     /// Records the thread failure of a query that writes to `topic`, here and in the processing log.
@@ -84,6 +83,11 @@ impl QueryErrors {
         });
         streams.production_exceptions = leave_out.after_refusal();
     }
+}
+
+/// Returns an error that occurs now, in ksqlDB's format.
+pub(super) fn entry(message: &str, kind: &str) -> Json {
+    json!({ "timestamp": SystemClock::new().now().wall_ms, "errorMessage": message, "type": kind })
 }
 
 /// Formats an error. It adds the topic to errors that the producer raises before sending, which do not name

@@ -17,7 +17,8 @@ use std::time::Duration;
 use tidemill_client::{AdminError, OffsetSpec, Properties, TopicPartition};
 
 use super::registry::PersistentQueries;
-use super::running_query::{application_id, ends, internal_topics, offsets};
+use super::running_query::application_id;
+use super::topic_offsets::{ends, internal_topics, offsets};
 use super::unread::retain_unread;
 use crate::engine::{Session, StartedQuery};
 use crate::server::commands::log::Command;

@@ -1,5 +1,6 @@
 //! Starts and stops persistent queries so that they match the session.
 
+use super::query_topics::used_sources;
 use super::running_query::{Host, RunningQuery};
 use crate::catalog::Source;
 use crate::engine::Problems;
@@ -28,7 +29,7 @@ impl PersistentQueries {
         let wanted = session.started();
         let others: Vec<&StartedQuery> = wanted.values().collect();
         for (id, query) in self.running() {
-            let started = wanted.get(&id).filter(|started| Arc::ptr_eq(&started.query, &query.started.query));
+            let started = wanted.get(&id).filter(|started| query.runs(started));
             match started {
                 Some(started) if !query.is_failed() => query.set_paused(started.is_paused),
                 _ => {
@@ -43,10 +44,29 @@ impl PersistentQueries {
         for (id, started) in wanted {
             if !self.running.read().contains_key(id) {
                 let problems = self.context.problems.problems(id, &started.query.plan, &others);
-                let (address, config) = (self.context.advertised_address(), &self.context.config);
-                let host = Host { config, address, admin: &self.context.admin, shared: &self.context.shared };
+                let ServerContext { config, admin, inspector, shared, .. } = &*self.context;
+                let host =
+                    Host { config, address: self.context.advertised_address(), admin, inspector, shared };
                 let query = RunningQuery::start(&host, id, started.clone(), problems);
                 self.running.write().insert(Arc::clone(id), Arc::new(query));
+            }
+        }
+    }
+
+    /// Checks the topics of all queries, and pauses or resumes them accordingly. `session` returns the current session.
+    pub(crate) fn check_topics(&self, session: impl FnOnce() -> Arc<Session>) {
+        let running = self.running();
+        let sources = running.values().flat_map(|query| used_sources(&query.started));
+        let topics: Vec<&str> = sources.map(|source| &*source.topic.name).collect();
+        let logs = match self.context.inspector.describe(&topics) {
+            Ok(logs) => logs,
+            Err(error) => return tracing::debug!(%error, "cannot check the topics of the queries"),
+        };
+        let session = session();
+        for (id, query) in &running {
+            if let Some(started) = session.started().get(id) {
+                query.topics.check_logs(&logs);
+                query.set_paused(started.is_paused);
             }
         }
     }
@@ -82,7 +102,7 @@ impl PersistentQueries {
     /// Returns the recent errors of a query on this server, in ksqlDB's format.
     pub(crate) fn query_errors(&self, id: &str) -> Vec<Json> {
         let running = self.get(id);
-        running.map(|running| running.errors.list()).unwrap_or_default()
+        running.map(|running| running.errors()).unwrap_or_default()
     }
 
     /// Returns a query, or `None` if it has not been started here yet.

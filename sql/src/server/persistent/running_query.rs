@@ -1,19 +1,23 @@
 //! Runs the topology of one persistent query as a Streams application, and deletes its topics and group
 //! afterwards.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemill_client::{
-    AdminError, BlockingAdmin, ConfigError, OffsetAndMetadata, OffsetSpec, Properties, TopicPartition,
-};
+use serde_json::Value as Json;
+use tidemill_client::retention::BlockingLogInspector;
+use tidemill_client::{BlockingAdmin, ConfigError, Properties};
+use tidemill_streams::TopicGuard;
 use tidemill_streams::{
     Application, ApplicationState, DeserializationExceptionHandler, Emission, SharedRuntime, StateHost,
     StreamsConfig, ThreadFailureHandler, ThreadFailureResponse, Topology,
 };
 
+use super::query_errors;
 use super::query_errors::QueryErrors;
+use super::query_topics::QueryTopics;
+use super::topic_offsets::{internal_topics, skip_to_end};
 use crate::ast::SourceKind;
 use crate::engine::{
     MaterializedTable, Problems, QueryError, SharedRows, StartedQuery, Tally, queryable_topology,
@@ -39,6 +43,7 @@ pub(crate) struct Host<'a> {
     /// The address at which other servers query this server's tables.
     pub(crate) address: &'a str,
     pub(crate) admin: &'a BlockingAdmin,
+    pub(crate) inspector: &'a BlockingLogInspector,
     pub(crate) shared: &'a Shared,
 }
 
@@ -51,7 +56,8 @@ pub(crate) struct RunningQuery {
     kept: Option<MaterializedTable>,
     problems: Problems,
     /// The startup error and later failures.
-    pub(crate) errors: QueryErrors,
+    errors: QueryErrors,
+    pub(super) topics: Arc<QueryTopics>,
 }
 
 /// Returns a query's application id, which is its group id and the prefix of its internal topics.
@@ -155,64 +161,6 @@ fn pre_aggregates(fails_on_production_error: bool, streams: &StreamsConfig) -> b
     streams.emission == Emission::Coalesced && !leaves_out
 }
 
-/// Commits the current end offsets of the topics for a group that has no offsets yet.
-pub(crate) fn skip_to_end(admin: &BlockingAdmin, group: &str, topics: &[&str]) -> Result<(), AdminError> {
-    if !admin.list_group_offsets(group, None)?.is_empty() {
-        return Ok(());
-    }
-    let ends = ends(admin, topics)?.into_iter();
-    let ends: BTreeMap<_, _> =
-        ends.map(|(partition, end)| (partition, OffsetAndMetadata::new(end))).collect();
-    for (_, altered) in admin.alter_group_offsets(group, &ends)? {
-        altered?;
-    }
-    Ok(())
-}
-
-/// Returns the end offsets of all partitions of these topics.
-pub(crate) fn ends(
-    admin: &BlockingAdmin,
-    topics: &[&str],
-) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
-    offsets(admin, topics, OffsetSpec::Latest)
-}
-
-/// Lists the offsets of all partitions of these topics.
-pub(crate) fn offsets(
-    admin: &BlockingAdmin,
-    topics: &[&str],
-    spec: OffsetSpec,
-) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
-    // A query may read a topic twice.
-    let topics: BTreeSet<&str> = topics.iter().copied().collect();
-    let mut wanted = BTreeMap::new();
-    for (name, topic) in admin.describe_topics(&topics.into_iter().collect::<Vec<_>>())? {
-        let partitions = topic?.partitions;
-        wanted.extend(
-            partitions.iter().map(|found| (TopicPartition::new(name.as_str(), found.partition), spec)),
-        );
-    }
-    let mut offsets = BTreeMap::new();
-    for (partition, offset) in admin.list_offsets(&wanted)? {
-        offsets.insert(partition, offset?.map_or(0, |offset| offset.offset));
-    }
-    Ok(offsets)
-}
-
-/// Returns the internal topics of an application.
-pub(crate) fn internal_topics(
-    admin: &BlockingAdmin,
-    application_id: &str,
-) -> Result<Vec<Arc<str>>, AdminError> {
-    let prefix = format!("{application_id}-");
-    let is_own = |name: &str| {
-        name.starts_with(&prefix)
-            && ["-changelog", "-repartition", "-topic"].iter().any(|end| name.ends_with(end))
-    };
-    let topics = admin.list_topics()?.into_iter().map(|topic| topic.name);
-    Ok(topics.filter(|name| is_own(name)).collect())
-}
-
 /// Deletes the local state, internal topics and group of a terminated query.
 pub(crate) fn clean_up(admin: &BlockingAdmin, config: &StreamsConfig) {
     if let Err(error) = Application::clean_up(config) {
@@ -234,7 +182,8 @@ pub(crate) fn clean_up(admin: &BlockingAdmin, config: &StreamsConfig) {
 impl RunningQuery {
     /// Starts a query's topology. If that fails, the result holds the error, and the registry retries later.
     pub(crate) fn start(host: &Host<'_>, id: &str, started: StartedQuery, problems: Problems) -> Self {
-        let Host { config, address, admin, shared } = *host;
+        let Host { config, address, admin, inspector, shared } = *host;
+        let topics = Arc::new(QueryTopics::new(id, &started, inspector));
         let streams = streams_config(
             (config, shared),
             application_id(config, id),
@@ -256,10 +205,10 @@ impl RunningQuery {
                 errors.watch(&mut streams, &problems, sink, fails_on_production_error);
                 (topology, kept, streams)
             }
-            (Err(error), _) => return Self::failed(started, problems, error.into()),
-            (_, Err(error)) => return Self::failed(started, problems, error.into()),
+            (Err(error), _) => return Self::failed(started, problems, topics, error.into()),
+            (_, Err(error)) => return Self::failed(started, problems, topics, error.into()),
         };
-        let application = run(&topology, &streams, admin, &started);
+        let application = run(&topology, &streams, admin, &started, topics.guard());
         match &application {
             Ok(application) if started.is_paused => application.pause(),
             Ok(_) => {}
@@ -268,13 +217,24 @@ impl RunningQuery {
                 errors.add(&error.to_string(), "UNKNOWN");
             }
         }
-        Self { started, config: Some(streams), application, kept, problems, errors }
+        Self { started, config: Some(streams), application, kept, problems, errors, topics }
     }
 
-    fn failed(started: StartedQuery, problems: Problems, error: QueryError) -> Self {
+    fn failed(
+        started: StartedQuery,
+        problems: Problems,
+        topics: Arc<QueryTopics>,
+        error: QueryError,
+    ) -> Self {
         let errors = QueryErrors::default();
         errors.add(&error.to_string(), "UNKNOWN");
-        Self { started, config: None, application: Err(error), kept: None, problems, errors }
+        Self { started, config: None, application: Err(error), kept: None, problems, errors, topics }
+    }
+
+    /// Returns whether this is the query that `started` describes, with the same settings.
+    pub(super) fn runs(&self, started: &StartedQuery) -> bool {
+        Arc::ptr_eq(&started.query, &self.started.query)
+            && started.skips_lost_records() == self.started.skips_lost_records()
     }
 
     /// Returns whether the query failed to start.
@@ -282,8 +242,9 @@ impl RunningQuery {
         self.application.is_err()
     }
 
-    /// Pauses or resumes the query.
+    /// Pauses or resumes the query. It stays paused while its topics stop it.
     pub(crate) fn set_paused(&self, is_paused: bool) {
+        let is_paused = is_paused || self.topics.failure().is_some();
         if let Ok(application) = &self.application
             && application.is_paused() != is_paused
         {
@@ -295,6 +256,7 @@ impl RunningQuery {
     pub(crate) fn state(&self) -> &'static str {
         match &self.application {
             Err(_) => "ERROR",
+            Ok(_) if self.topics.failure().is_some() => "ERROR",
             Ok(application) if application.is_paused() => "PAUSED",
             Ok(application) => match application.state() {
                 ApplicationState::Failed => "ERROR",
@@ -332,10 +294,30 @@ impl RunningQuery {
         self.problems.tally()
     }
 
+    /// Returns the warnings about the query's records and topics.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        [self.tally().warnings(), self.topics.warnings()].concat()
+    }
+
+    /// Describes the records that the query has continued without.
+    pub(crate) fn skipped_gaps(&self) -> Vec<String> {
+        self.topics.skipped_gaps()
+    }
+
+    pub(crate) fn topic_warnings(&self) -> Vec<String> {
+        self.topics.warnings()
+    }
+
+    /// Returns the recent errors in ksqlDB's format, oldest first.
+    pub(crate) fn errors(&self) -> Vec<Json> {
+        let mut errors = self.errors.list();
+        errors.extend(self.topics.failure().map(|failure| query_errors::entry(&failure, "USER")));
+        errors
+    }
+
     /// Returns the latest error while the query is failing with a permanent error.
     pub(crate) fn permanent_error(&self) -> Option<String> {
-        let last =
-            self.errors.list().pop().filter(|error| error["type"] == "USER" && self.state() == "ERROR")?;
+        let last = self.errors().pop().filter(|error| error["type"] == "USER" && self.state() == "ERROR")?;
         last["errorMessage"].as_str().map(str::to_owned)
     }
 
@@ -364,6 +346,7 @@ fn run(
     streams: &StreamsConfig,
     admin: &BlockingAdmin,
     started: &StartedQuery,
+    guard: TopicGuard,
 ) -> Result<Application, QueryError> {
     let (plan, sink) = (&started.query.plan, &started.query.sink);
     let skipped = skipped_topics(plan, &started.properties);
@@ -379,7 +362,7 @@ fn run(
     if !skipped.is_empty() && !started.only_materializes {
         skip_to_end(admin, &streams.application_id, &skipped)?;
     }
-    Ok(Application::start(topology, streams)?)
+    Ok(Application::start_guarded(topology, streams, guard)?)
 }
 
 #[cfg(test)]

@@ -27,8 +27,10 @@ use crate::server::commands::runner::CommandRunner;
 use crate::server::context::ServerContext;
 use crate::server::keys::MAX_LAG;
 use crate::server::persistent::registry::PersistentQueries;
-use crate::server::persistent::running_query::{RunningQuery, ends};
+use crate::server::persistent::running_query::RunningQuery;
+use crate::server::persistent::topic_offsets::ends;
 use crate::server::request::Request;
+use crate::server::statements::table_logs::note_lost_rows;
 use crate::server::transient::open_queries::ROWS;
 use crate::server::transient::push::begin;
 
@@ -143,7 +145,7 @@ fn inherit_problems(
         }
         request.inherited.note(&message.to_string());
     }
-    for warning in maintainer.tally().warnings() {
+    for warning in maintainer.tally().warnings().into_iter().chain(maintainer.skipped_gaps()) {
         request.inherited.note(&format!("in the query that maintains `{name}`, {warning}"));
     }
     Ok(())
@@ -231,6 +233,7 @@ impl PullQueries {
     ) -> Result<(TopicScan, Consumer, Offsets), QueryError> {
         let problems = self.persistent.problems_of("pull query", &query.plan, request);
         let scan = TopicScan::of(&problems, query)?.ok_or(QueryError::UnsupportedPull)?;
+        note_lost_rows(&self.context.inspector, source, &request.tally)?;
         let mut ends = ends(&self.context.admin, &[&*source.topic.name])?;
         let mut config = self.context.config.consumer(&self.commands.properties(&request.properties))?;
         if source.is_view() {

@@ -5,110 +5,33 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
-use tidemill_access::{AclOperation, Operation, Resource};
+use tidemill_access::AclOperation;
 
+use super::authorization::authorize_step;
 use super::connectors::ConnectorStatements;
 use super::guarantee::with_default_guarantee;
 use super::inference::ColumnInference;
 use super::inserts::Inserts;
 use super::schemas::{SchemaChanges, subjects_of};
 use super::settings;
+use super::step::{LogStep, Step, check_property, command_id, deleted_topic, no_op_response};
+use super::table_logs::QueryLogs;
 use super::topics::{NeededTopic, find, needed_topic, partitions};
 use crate::analyzer::admit_statement;
-use crate::ast::{CreateSourceAs, SourceKind, Statement};
-use crate::engine::{ExecutedStatement, InsertedRecord, Session, SqlError};
+use crate::ast::Statement;
+use crate::engine::{ExecutedStatement, Session, SqlError};
 use crate::expressions::AnalysisError;
 use crate::parser::ParsedStatement;
-use crate::schema::quoted;
-use crate::server::access::{Caller, sources};
+use crate::server::access::Caller;
 use crate::server::commands::log::Command;
 use crate::server::commands::runner::CommandRunner;
 use crate::server::commands::status::CommandStatus;
 use crate::server::context::ServerContext;
 use crate::server::describe::describer::Describer;
-use crate::server::describe::describer::{entity, warnings};
+use crate::server::describe::describer::warnings;
 use crate::server::keys::full_name;
 use crate::server::persistent::registry::PersistentQueries;
 use crate::server::request::{Request, RequestError};
-
-/// The action for one statement. Steps run after all statements of the request have been validated.
-enum Step {
-    /// Registers `schemas`, creates `topic`, writes the command under `id`, and then deletes the topic `deleted`.
-    Log {
-        id: String,
-        command: Box<Command>,
-        topic: Option<NeededTopic>,
-        schemas: SchemaChanges,
-        deleted: Option<String>,
-        /// A warning about the effect on existing sources and queries.
-        consequence: Option<String>,
-    },
-    Insert(InsertedRecord),
-    /// Runs a statement that bypasses the command log, against this session.
-    Describe(Box<Session>),
-    /// Returns a prepared response for a statement that has no effect.
-    Respond(Json),
-    Nothing,
-}
-
-fn word(kind: SourceKind) -> &'static str {
-    if kind == SourceKind::Stream { "stream" } else { "table" }
-}
-
-/// Returns the command id of a statement, or `None` if the statement is not logged.
-fn command_id(statement: &Statement) -> Option<String> {
-    Some(match statement {
-        Statement::CreateSource(create) => format!("{}/{}/create", word(create.kind), create.name),
-        Statement::CreateSourceAs(create) => format!("{}/{}/create", word(create.kind), create.name),
-        Statement::CreateView(create) => format!("table/{}/create", create.name),
-        Statement::InsertInto { target, .. } => format!("stream/{target}/create"),
-        Statement::DropSource { kind, name, .. } => format!("{}/{name}/drop", word(*kind)),
-        Statement::AlterSource { kind, name, .. } => format!("{}/{name}/alter", word(*kind)),
-        Statement::AlterSystem { name, .. } => format!("system/{name}/alter"),
-        Statement::Terminate(id) => format!("terminate/{}/execute", id.as_deref().unwrap_or("ALL")),
-        Statement::Pause(pause) => {
-            let action = if pause.resumes { "resume" } else { "pause" };
-            format!("{action}/{}/execute", pause.query.as_deref().unwrap_or("ALL"))
-        }
-        Statement::CreateType { name, .. } => format!("type/{name}/create"),
-        Statement::DropType { name, .. } => format!("type/{name}/drop"),
-        _ => return None,
-    })
-}
-
-/// Returns the response to a statement that `IF EXISTS` or `IF NOT EXISTS` turns into a no-op.
-fn no_op_response(parsed: &ParsedStatement, session: &Session) -> Option<Json> {
-    let is_defined = |name: &str| session.catalog().source(name).is_some();
-    let (kind, name) = match &parsed.statement {
-        Statement::CreateSource(create) if create.if_not_exists => (create.kind, &create.name),
-        Statement::CreateSourceAs(create) if create.if_not_exists => (create.kind, &create.name),
-        Statement::CreateView(create) if create.if_not_exists => (SourceKind::Table, &create.name),
-        Statement::DropSource { name, if_exists: true, .. } if !is_defined(name) => {
-            let message = format!("Source {} does not exist.", quoted(name));
-            return Some(json!({
-                "@type": "currentStatus", "statementText": parsed.text, "commandId": command_id(&parsed.statement),
-                "commandStatus": { "status": "SUCCESS", "message": message, "queryId": null },
-                "commandSequenceNumber": null, "warnings": [],
-            }));
-        }
-        _ => return None,
-    };
-    if !is_defined(name) {
-        return None;
-    }
-    let kind = word(kind);
-    let message = format!("Cannot add {kind} {}: A {kind} with the same name already exists.", quoted(name));
-    Some(entity("warning_entity", &parsed.text, json!({ "message": message })))
-}
-
-/// Rejects an `ALTER SYSTEM` that would have no effect.
-fn check_property(statement: &Statement) -> Result<(), RequestError> {
-    let Statement::AlterSystem { name, value } = statement else { return Ok(()) };
-    let Some(warning) = settings::set(&mut BTreeMap::new(), name, value)?.pop() else { return Ok(()) };
-    Err(RequestError::BadRequest(format!(
-        "Not recognizable as ksql, streams, consumer, or producer property: '{name}': {warning}"
-    )))
-}
 
 /// The result of a request.
 pub(crate) struct Executed {
@@ -166,7 +89,13 @@ impl StatementExecutor {
                 _ => {
                     let step = self.step(parsed, &mut session, &text, &properties);
                     let step = step.map_err(|error| error.with_hint(session.view_hint(&parsed.text)))?;
-                    self.authorize_step(&request.caller, &parsed.statement, &step, &session)?;
+                    authorize_step(
+                        &self.context.access,
+                        &request.caller,
+                        &parsed.statement,
+                        &step,
+                        &session,
+                    )?;
                     self.connectors.check_connector(&request.caller, &parsed.statement)?;
                     steps.push((parsed, step));
                     continue;
@@ -206,16 +135,7 @@ impl StatementExecutor {
         if let Some(answer) = no_op_response(parsed, session) {
             return Ok(Step::Respond(answer));
         }
-        let deleted = match statement {
-            Statement::DropSource { name, deletes_topic: true, .. } => {
-                let refused = |AnalysisError { message, .. }| RequestError::Statement {
-                    message,
-                    text: parsed.text.to_string(),
-                };
-                deleted_topic(name, session).map_err(refused).map_err(placed)?
-            }
-            _ => None,
-        };
+        let deleted = topic_to_delete(parsed, session).map_err(placed)?;
         let id = command_id(statement);
         let changes = id.is_some()
             || matches!(
@@ -230,6 +150,7 @@ impl StatementExecutor {
         let dropped = deleted.as_ref().map(|_| subjects_of(statement, session)).unwrap_or_default();
         let consequence = session.consequence(statement);
         let refused = |error| RequestError::statement(error, &parsed.text);
+        let before = session.clone();
         let executed = session.execute_parsed(parsed, text).map_err(refused)?;
         admit_statement(statement, session.catalog())
             .map_err(|error| refused(SqlError::in_text(&error, text, &parsed.text)))?;
@@ -242,76 +163,23 @@ impl StatementExecutor {
             (ExecutedStatement::Done, None) => Ok(Step::Nothing),
             (ExecutedStatement::Done, Some(id)) => {
                 let topic = needed_topic(statement, session);
-                let command =
-                    Command::new(&parsed.text, with_default_guarantee(statement, session, properties));
-                let command = match statement {
-                    Statement::CreateView(create) => command.of_view(session.plan_of(&create.name).cloned()),
-                    Statement::DropSource { is_view: true, .. } => command.of_view(None),
-                    _ => command,
-                };
+                let command = command_of(parsed, session, properties);
                 let consequence = session.rebuild_consequence(statement).or(consequence);
                 let schemas = SchemaChanges::checked(parsed, text, session, dropped)?;
-                Ok(Step::Log { id, command: Box::new(command), topic, schemas, deleted, consequence })
+                let mut queries = session.started().iter();
+                let new_query = queries
+                    .find(|(id, _)| !before.started().contains_key(*id))
+                    .map(|(_, query)| query.clone());
+                Ok(Step::Log(Box::new(LogStep {
+                    id,
+                    command,
+                    topic,
+                    schemas,
+                    deleted,
+                    new_query,
+                    consequence,
+                })))
             }
-        }
-    }
-
-    /// Authorizes the caller for a statement that `session` has already executed.
-    fn authorize_step(
-        &self,
-        caller: &Caller,
-        statement: &Statement,
-        step: &Step,
-        session: &Session,
-    ) -> Result<(), RequestError> {
-        match step {
-            Step::Log { topic, deleted, .. } => {
-                self.context.access.authorize(caller, Operation::Alter, Resource::Server)?;
-                if let (Some(topic), Statement::CreateSource(_)) = (topic, statement) {
-                    caller.check_acl(AclOperation::Read, topic.name())?;
-                }
-                if let Some(topic) = deleted {
-                    self.context.access.authorize(caller, Operation::Alter, Resource::Topic(topic))?;
-                }
-            }
-            Step::Insert(record) => {
-                self.context.access.authorize(caller, Operation::Write, Resource::Topic(&record.topic))?;
-            }
-            Step::Describe(_) | Step::Respond(_) | Step::Nothing => {}
-        }
-        match statement {
-            Statement::CreateSourceAs(CreateSourceAs { name: target, query, .. })
-            | Statement::InsertInto { target, query, .. } => {
-                self.context.access.authorize_topics(caller, Operation::Write, [&**target], session)?;
-                // A rebuild writes to a new topic, not to the current topic of the stream or table.
-                let mut rebuilds = session.rebuilds().map(|(_, started, _)| &started.query.sink);
-                if let Some(sink) = rebuilds.find(|sink| sink.name == *target) {
-                    caller.check_acl(AclOperation::Create, &sink.topic.name)?;
-                    self.context.access.authorize(
-                        caller,
-                        Operation::Write,
-                        Resource::Topic(&sink.topic.name),
-                    )?;
-                }
-                self.context.access.authorize_topics(caller, Operation::Read, sources(query), session)
-            }
-            Statement::CreateView(create) => {
-                let read = session
-                    .plan_of(&create.name)
-                    .into_iter()
-                    .flat_map(|plan| plan.scans())
-                    .map(|(name, _)| &**name);
-                self.context.access.authorize_topics(caller, Operation::Write, [&*create.name], session)?;
-                self.context.access.authorize_topics(caller, Operation::Read, read, session)
-            }
-            Statement::CreateConnector { name, .. } | Statement::DropConnector { name, .. } => {
-                self.context.access.authorize(caller, Operation::Alter, Resource::Connector(name))
-            }
-            Statement::AssertTopic(assert) => caller.check_acl(AclOperation::Describe, &assert.topic),
-            Statement::DescribeConnector(name) => {
-                self.context.access.authorize(caller, Operation::Describe, Resource::Connector(name))
-            }
-            _ => Ok(()),
         }
     }
 
@@ -327,7 +195,8 @@ impl StatementExecutor {
         let mut changed: BTreeSet<&str> = BTreeSet::new();
         let mut removed: BTreeSet<&str> = BTreeSet::new();
         for (parsed, step) in steps {
-            let Step::Log { topic, deleted, .. } = step else { continue };
+            let Step::Log(step) = step else { continue };
+            let LogStep { topic, deleted, new_query, .. } = &**step;
             self.commands.check_commands()?;
             if let Some(topic) = topic.as_ref().filter(|topic| removed.contains(topic.name())) {
                 caller.check_acl(AclOperation::Create, topic.name())?;
@@ -344,6 +213,12 @@ impl StatementExecutor {
                         .check_unused(&self.context.admin, &parsed.text)
                         .map_err(|error| error.at(span, text, &parsed.text))?;
                 }
+            }
+            // A headless server repeats its statements at each start, when their queries have long had the rows.
+            if let Some(query) = new_query.as_ref().filter(|_| !self.context.is_headless()) {
+                let logs = QueryLogs::describe(&self.context.inspector, query)?
+                    .without(|topic| removed.contains(topic));
+                logs.check_complete().map_err(|error| error.at(parsed.subject, text, &parsed.text))?;
             }
             changed.extend(deleted.as_deref());
             removed.extend(deleted.as_deref());
@@ -363,30 +238,46 @@ impl StatementExecutor {
             Step::Respond(answer) => Ok(Some(answer)),
             Step::Insert(record) => self.inserts.insert(record).map(|()| None),
             Step::Describe(session) => self.describer.describe(caller, (parsed, text), &session).map(Some),
-            Step::Log { id, command, topic, schemas, deleted, consequence } => {
-                // A caller who may only read a topic does not choose its schema.
-                let may_write = |topic: &NeededTopic| caller.allows_acl(AclOperation::Write, topic.name());
-                if topic.as_ref().is_some_and(may_write) {
-                    schemas.register(parsed, text)?;
-                }
-                if let Some(topic) = topic {
-                    topic.create_if_missing(&self.context.admin, &parsed.text)?;
-                }
-                let offset = self.commands.submit(&id, &command)?;
-                tracing::info!(target: "tidemill::authorizer", principal = ?caller.principal(), command = ?id, "submitted a statement");
-                if let Some(topic) = deleted {
-                    for (_, deleted) in self.context.admin.delete_topics(&[&topic])? {
-                        deleted?;
-                    }
-                }
-                let consequence = consequence.or(schemas.delete(self.context.config.registry.as_ref()));
-                Ok(Some(self.status(parsed, &id, offset, consequence)))
-            }
+            Step::Log(step) => self.log(caller, parsed, *step, text).map(Some),
         }
     }
 
+    /// Prepares the topics and schemas of a command, and waits until it has been executed.
+    fn log(
+        &self,
+        caller: &Caller,
+        parsed: &ParsedStatement,
+        step: LogStep,
+        text: &str,
+    ) -> Result<Json, RequestError> {
+        let LogStep { id, mut command, topic, schemas, deleted, new_query, consequence } = step;
+        // A caller who may only read a topic does not choose its schema.
+        let may_write = |topic: &NeededTopic| caller.allows_acl(AclOperation::Write, topic.name());
+        if topic.as_ref().is_some_and(may_write) {
+            schemas.register(parsed, text)?;
+        }
+        if let Some(topic) = topic {
+            topic.create_if_missing(&self.context.admin, &parsed.text)?;
+        }
+        let mut notes = Vec::new();
+        if let Some(query) = &new_query {
+            let logs = QueryLogs::describe(&self.context.inspector, query)?;
+            command.topic_ids = logs.topic_ids();
+            notes = logs.warnings()?;
+        }
+        let offset = self.commands.submit(&id, &command)?;
+        tracing::info!(target: "tidemill::authorizer", principal = ?caller.principal(), command = ?id, "submitted a statement");
+        if let Some(topic) = deleted {
+            for (_, deleted) in self.context.admin.delete_topics(&[&topic])? {
+                deleted?;
+            }
+        }
+        let consequence = consequence.or(schemas.delete(self.context.config.registry.as_ref()));
+        Ok(self.status(parsed, &id, offset, consequence.into_iter().chain(notes).collect()))
+    }
+
     /// Builds the `currentStatus` entity of an executed command.
-    fn status(&self, parsed: &ParsedStatement, id: &str, offset: i64, consequence: Option<String>) -> Json {
+    fn status(&self, parsed: &ParsedStatement, id: &str, offset: i64, notes: Vec<String>) -> Json {
         let status =
             CommandStatus::of(&parsed.statement, &self.commands.session(&Request::default()), offset);
         let status = status.json();
@@ -403,51 +294,27 @@ impl StatementExecutor {
             "commandId": id,
             "commandStatus": status,
             "commandSequenceNumber": offset,
-            "warnings": warnings(consequence.into_iter().chain(error)),
+            "warnings": warnings(notes.into_iter().chain(error)),
         })
     }
 }
 
-/// Returns the topic that `DROP .. DELETE TOPIC` deletes.
-///
-/// # Errors
-/// ksqlDB's error if the source is read-only or another source uses the topic.
-fn deleted_topic(name: &str, session: &Session) -> Result<Option<String>, AnalysisError> {
-    let Some(source) = session.catalog().source(name) else { return Ok(None) };
-    if source.is_read_only && !source.is_view() {
-        return Err(AnalysisError::new(format!("Cannot delete topic for read-only source: {name}")));
-    }
-    let topic = &source.topic.name;
-    let others = session.catalog().sources().filter(|other| other.name != source.name);
-    let others: Vec<&str> =
-        others.filter(|other| other.topic.name == *topic).map(|other| &*other.name).collect();
-    if others.is_empty() {
-        return Ok(Some(topic.to_string()));
-    }
-    let others = others.join(", ");
-    Err(AnalysisError::new(format!(
-        "Refusing to delete topic. Found other data sources ({others}) using topic {topic}"
-    )))
+/// Returns the topic that a `DROP .. DELETE TOPIC` deletes.
+fn topic_to_delete(parsed: &ParsedStatement, session: &Session) -> Result<Option<String>, RequestError> {
+    let Statement::DropSource { name, deletes_topic: true, .. } = &parsed.statement else { return Ok(None) };
+    deleted_topic(name, session).map_err(|AnalysisError { message, .. }| RequestError::Statement {
+        message,
+        text: parsed.text.to_string(),
+    })
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_topic_is_not_deleted_while_others_read_it() {
-        let mut session = Session::new(&BTreeMap::new());
-        session
-            .execute(
-                "CREATE STREAM a (v INT) WITH (kafka_topic='t', value_format='JSON');
-                 CREATE STREAM b (v INT) WITH (kafka_topic='t', value_format='JSON');
-                 CREATE SOURCE STREAM c (v INT) WITH (kafka_topic='u', value_format='JSON');",
-            )
-            .unwrap();
-        let refused = |name: &str| deleted_topic(name, &session).unwrap_err().message;
-        assert!(refused("A").ends_with("Found other data sources (B) using topic t"), "{}", refused("A"));
-        assert_eq!(refused("C"), "Cannot delete topic for read-only source: C");
-        session.execute("DROP STREAM b;").unwrap();
-        assert_eq!(deleted_topic("A", &session), Ok(Some("t".to_owned())));
+/// Returns the command for a statement that `session` has executed.
+fn command_of(parsed: &ParsedStatement, session: &Session, properties: &BTreeMap<String, String>) -> Command {
+    let statement = &parsed.statement;
+    let command = Command::new(&parsed.text, with_default_guarantee(statement, session, properties));
+    match statement {
+        Statement::CreateView(create) => command.of_view(session.plan_of(&create.name).cloned()),
+        Statement::DropSource { is_view: true, .. } => command.of_view(None),
+        _ => command,
     }
 }

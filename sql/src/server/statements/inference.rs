@@ -17,7 +17,7 @@ use crate::parser::ParsedStatement;
 use crate::schema::{Column, Namespace};
 use crate::server::access::Caller;
 use crate::server::context::ServerContext;
-use crate::server::persistent::running_query::offsets;
+use crate::server::persistent::topic_offsets::offsets;
 use crate::server::request::RequestError;
 
 /// How many offsets before the end of each partition are searched for a record that is not a tombstone.

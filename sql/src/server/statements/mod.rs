@@ -1,11 +1,12 @@
 //! Executes the statements of a `/ksql` request.
 //!
-//! `executor` validates all statements and then runs them. `settings` handles `SET`,
-//! `guarantee` selects the processing guarantee, `inference` infers columns, and `topics`
-//! creates missing topics. `inserts`, `assertions` and `connectors` each implement one statement family. `headless`
-//! executes a queries file at startup.
+//! `executor` validates all statements, passes their `step`s through `authorization`, and then runs them. `settings`
+//! handles `SET`, `guarantee` selects the processing guarantee, and `inference` infers columns. `topics` creates
+//! missing topics, and `table_logs` checks the existing ones. `inserts`, `assertions` and `connectors` each implement
+//! one statement family. `headless` executes a queries file at startup.
 
 pub(super) mod assertions;
+mod authorization;
 pub(super) mod connectors;
 pub(super) mod executor;
 mod guarantee;
@@ -14,4 +15,6 @@ pub(super) mod inference;
 pub(super) mod inserts;
 mod schemas;
 pub(super) mod settings;
+mod step;
+pub(super) mod table_logs;
 pub(super) mod topics;

@@ -1,8 +1,10 @@
 //! Validates the topic of a stream or table, and creates it if it is missing and its partition count is
 //! known.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use tidemill_client::retention::TableCleanup;
 use tidemill_client::{AdminError, BlockingAdmin, ErrorCode, NewTopic, TopicMetadata};
 use tidemill_text::nearest;
 
@@ -24,6 +26,8 @@ pub(crate) struct NeededTopic {
     /// The source topic, which gives the default numbers of partitions and replicas.
     like: Option<String>,
     configs: Vec<(&'static str, String)>,
+    /// Settings that are omitted if the cluster rejects them.
+    defaults: BTreeMap<String, String>,
 }
 
 /// Returns the numeric value of a `WITH` property.
@@ -55,6 +59,16 @@ impl NeededTopic {
             number::<i64>(properties, "RETENTION_MS")
                 .map(|retention| ("retention.ms", retention.to_string())),
         );
+        let mut defaults = BTreeMap::new();
+        if source.needs_whole_log() && (source.is_view() || source.has_change_events()) {
+            let given = configs.iter().map(|(key, value)| ((*key).to_owned(), value.clone())).collect();
+            defaults = TableCleanup::Compact.defaults(&given);
+        }
+        // One future event time must not stop the query that writes it. Brokers before Kafka 3.6 have neither the key nor
+        // the limit.
+        if first.is_some() {
+            defaults.insert("message.timestamp.after.max.ms".to_owned(), i64::MAX.to_string());
+        }
         Self {
             name: source.topic.name.to_string(),
             span: text("KAFKA_TOPIC").map(|(_, topic)| topic.span),
@@ -62,6 +76,7 @@ impl NeededTopic {
             replicas: number(properties, "REPLICAS"),
             like: first.map(|first| first.topic.name.to_string()),
             configs,
+            defaults,
         }
     }
 
@@ -71,7 +86,7 @@ impl NeededTopic {
 
     /// Checks that the existing topic of a new view is empty, because readers would take its records for rows of the view.
     pub(super) fn check_unused(&self, admin: &BlockingAdmin, statement: &str) -> Result<(), RequestError> {
-        if crate::server::persistent::running_query::ends(admin, &[&self.name])?.values().all(|end| *end == 0)
+        if crate::server::persistent::topic_offsets::ends(admin, &[&self.name])?.values().all(|end| *end == 0)
         {
             return Ok(());
         }
@@ -129,17 +144,11 @@ impl NeededTopic {
         for (key, value) in &self.configs {
             new = new.config(*key, value.as_str());
         }
-        let refused = |message: String| RequestError::Statement { message, text: statement.to_owned() };
-        // One future event time must not stop the query that writes it. Brokers before Kafka 3.6 have neither the key nor the limit.
-        let unlimited = self
-            .like
-            .as_ref()
-            .map(|_| new.clone().config("message.timestamp.after.max.ms", i64::MAX.to_string()));
-        let created = match unlimited.map(|unlimited| create(admin, unlimited)) {
-            Some(Err(error)) if error.code() == Some(ErrorCode::InvalidConfig) => create(admin, new),
-            created => created.unwrap_or_else(|| create(admin, new)),
-        };
-        created.map_err(|error| refused(error.to_string()))
+        let created = admin.create_topic_with_defaults(new, &self.defaults);
+        created.map_err(|error| RequestError::Statement {
+            message: error.to_string(),
+            text: statement.to_owned(),
+        })
     }
 
     fn check(&self, found: &TopicMetadata) -> Result<(), AnalysisError> {

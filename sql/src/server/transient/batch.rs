@@ -26,7 +26,7 @@ use crate::parser::substitute;
 use crate::server::commands::runner::CommandRunner;
 use crate::server::context::ServerContext;
 use crate::server::persistent::registry::PersistentQueries;
-use crate::server::persistent::running_query::ends;
+use crate::server::persistent::topic_offsets::ends;
 use crate::server::pull::table_rows::PullQueries;
 use crate::server::request::{Request, RequestError};
 

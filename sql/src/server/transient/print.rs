@@ -19,7 +19,7 @@ use crate::ast::PrintTopic;
 use crate::formats::FormatError;
 use crate::formats::registered::{format_name, with_registry};
 use crate::server::context::ServerContext;
-use crate::server::persistent::running_query::ends;
+use crate::server::persistent::topic_offsets::ends;
 use crate::server::request::RequestError;
 use crate::server::statements::topics::{find, suggestion};
 

@@ -13,9 +13,11 @@ use crate::server::describe::diagnostics::PushDiagnostics;
 use crate::server::persistent::query_errors::is_permanent;
 use crate::server::persistent::registry::PersistentQueries;
 use crate::server::persistent::running_query::{
-    application_id, ends, keyed_topics, skip_to_end, skipped_topics, streams_config,
+    application_id, keyed_topics, skipped_topics, streams_config,
 };
+use crate::server::persistent::topic_offsets::{ends, skip_to_end};
 use crate::server::request::Request;
+use crate::server::statements::table_logs::note_lost_rows;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tidemill_client::{Consumer, Properties, TopicPartition};
@@ -39,15 +41,14 @@ impl PushQueries {
         (text, request): (&str, &Request),
     ) -> Result<RowStream, QueryError> {
         let topics = query.plan.topics();
-        // The topic of a view has the rows of aborted transactions too.
-        let mut properties = properties.clone();
-        if query.plan.sources().iter().any(|source| source.is_view()) {
-            properties
-                .insert("ksql.streams.consumer.isolation.level".to_owned(), "read_committed".to_owned());
-        }
-        let properties = &properties;
+        let properties = &with_isolation(query, properties);
         let skipped = skipped_topics(&query.plan, properties);
         let at_end = !skipped.is_empty() && !ends_now;
+        for source in
+            query.plan.sources().into_iter().filter(|source| !skipped.contains(&&*source.topic.name))
+        {
+            note_lost_rows(&self.context.inspector, source, &request.tally)?;
+        }
         // A table of change events needs a store for the columns that an update omits.
         let first = query.plan.sources()[0];
         let needs_store = first.has_change_events() && first.kind == SourceKind::Table && !ends_now;
@@ -147,4 +148,13 @@ pub(crate) fn begin(
         return consumer.seek_to_beginning(&partitions).map_err(QueryError::from);
     }
     ends.iter().try_for_each(|(partition, end)| consumer.seek(partition, *end)).map_err(QueryError::from)
+}
+
+/// Makes a query over a view read committed records, because its topic has the rows of aborted transactions too.
+fn with_isolation(query: &TransientQuery, properties: &Properties) -> Properties {
+    let mut properties = properties.clone();
+    if query.plan.sources().iter().any(|source| source.is_view()) {
+        properties.insert("ksql.streams.consumer.isolation.level".to_owned(), "read_committed".to_owned());
+    }
+    properties
 }

@@ -6,13 +6,12 @@
 //!
 //! The processor metadata is absent, or has one entry: the frontier of an aligned task.
 
-use std::collections::BTreeMap;
-
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use tidemill_client::{BlockingConsumer, TopicPartition};
 
 use crate::runtime::errors::kinds::ThreadError;
+use crate::runtime::topics::guard::SourcePosition;
 
 const VERSION: u8 = 2;
 
@@ -37,19 +36,27 @@ pub(crate) fn decode_frontier(metadata: &str) -> Option<i64> {
     Some(i64::from_be_bytes(*value.first_chunk()?))
 }
 
-/// Fetches the committed partition times in one request.
+/// Fetches the committed offsets and partition times in one request.
 ///
 /// # Errors
 /// [`ThreadError`] if the group coordinator does not respond.
 pub(crate) fn committed(
     consumer: &BlockingConsumer,
     partitions: &[TopicPartition],
-) -> Result<BTreeMap<TopicPartition, i64>, ThreadError> {
+) -> Result<Vec<SourcePosition>, ThreadError> {
     if partitions.is_empty() {
-        return Ok(BTreeMap::new());
+        return Ok(Vec::new());
     }
     let committed = consumer.committed(partitions).map_err(ThreadError::of_offsets)?;
-    Ok(committed.into_iter().map(|(partition, next)| (partition, decode(&next.metadata))).collect())
+    let position = |partition: &TopicPartition| {
+        let next = committed.get(partition);
+        SourcePosition {
+            partition: partition.clone(),
+            offset: next.map(|next| next.offset),
+            partition_time_ms: next.map(|next| decode(&next.metadata)),
+        }
+    };
+    Ok(partitions.iter().map(position).collect())
 }
 
 /// Decodes the partition time; -1 if there is none.

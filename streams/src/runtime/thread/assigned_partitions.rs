@@ -10,6 +10,7 @@ use std::sync::Arc;
 use tidemill_client::{BlockingConsumer, TopicPartition};
 
 use super::record_sender::Offsets;
+use super::shared_context::SharedTaskContext;
 use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::restore::restorer::consumer_error;
 use crate::runtime::task::partition_time;
@@ -95,25 +96,32 @@ impl AssignedPartitions {
         &mut self,
         running: &mut BTreeMap<TaskId, Task>,
         consumer: &BlockingConsumer,
-        repartition_topics: &BTreeSet<String>,
+        context: &SharedTaskContext,
     ) -> Result<Vec<TopicPartition>, ThreadError> {
         let is_ready = |partition: &&TopicPartition| {
             self.task_of(partition).is_some_and(|task| running.contains_key(&task))
         };
         let ready: Vec<TopicPartition> = self.waiting.iter().filter(is_ready).cloned().collect();
-        let times = partition_time::committed(consumer, &ready)?;
-        for partition in &ready {
+        let positions = partition_time::committed(consumer, &ready)?;
+        for position in &positions {
+            let partition = &position.partition;
             self.waiting.remove(partition);
-            if !times.contains_key(partition) && repartition_topics.contains(&*partition.topic) {
+            let is_repartitioned = context.repartition_topics.contains(&*partition.topic);
+            if is_repartitioned && position.offset.is_none() {
                 // `auto.offset.reset=latest` would skip records that other tasks have already repartitioned.
                 let sought = consumer.seek_to_beginning(std::slice::from_ref(partition));
                 sought.map_err(consumer_error("seek in a repartition topic"))?;
             }
+            if let Some(guard) = context.guard.as_ref().filter(|_| !is_repartitioned)
+                && let Some(offset) = guard.check(position)?
+            {
+                consumer.seek(partition, offset).map_err(consumer_error("seek in a source topic"))?;
+            }
             let Some(reader) = self.readers.get(partition) else { continue };
             if let Some(task) = running.get_mut(&reader.task) {
                 task.add_topic(reader.source, &partition.topic);
-                if let Some(time_ms) = times.get(partition) {
-                    task.resume(&partition.topic, *time_ms);
+                if let Some(time_ms) = position.partition_time_ms {
+                    task.resume(&partition.topic, time_ms);
                 }
             }
         }

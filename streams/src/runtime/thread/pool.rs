@@ -176,7 +176,8 @@ impl StreamThreads {
         let process_id = context.directory.process_id();
         let handler = config.production_exceptions.clone();
         let handler = if after_refusal { handler.without_deferral() } else { handler };
-        let sender = RecordSender::connect(config.producer(process_id, number)?, handler)?;
+        let creates_topics = context.guard.as_ref().is_none_or(|guard| guard.creates_sink_topics);
+        let sender = RecordSender::connect(config.producer(process_id, number)?, creates_topics, handler)?;
         let restore_consumer = Consumer::connect(config.restore_consumer()?)?.blocking();
         let restorer = Restorer::new(Arc::clone(context), restore_consumer, self.changelogs());
         let inbox = Arc::new(Inbox::default());
@@ -191,10 +192,14 @@ impl StreamThreads {
         let consumer_config = config.group_consumer(process_id, number)?;
         let consumer =
             Consumer::connect_with_assignors(consumer_config, vec![Arc::new(assignor)])?.blocking();
+        if context.guard.is_some() {
+            consumer.report_lost_positions();
+        }
         let options = ThreadOptions {
             number,
             config: config.clone(),
             sources: Arc::clone(&context.sources),
+            guard: context.guard.clone(),
             clock: Arc::clone(&context.clock),
             status: Arc::clone(&context.status),
             inbox,

@@ -37,6 +37,8 @@ pub(super) type Offsets = BTreeMap<TopicPartition, OffsetAndMetadata>;
 /// The sending half of a stream thread.
 pub(super) struct RecordSender {
     config: ProducerConfig,
+    /// Whether the broker may create missing topics.
+    creates_topics: bool,
     producer: BlockingProducer,
     unconfirmed: Vec<Delivery>,
     /// The sink records, if the exception handler may skip one. They are then not in `unconfirmed`.
@@ -65,15 +67,24 @@ impl RecordSender {
     /// [`ConfigError`] if the producer configuration is invalid.
     pub(crate) fn connect(
         config: ProducerConfig,
+        creates_topics: bool,
         handler: RecordFailureHandler,
     ) -> Result<Self, ConfigError> {
         let transaction = match config.transactional_id {
             Some(_) => TransactionPhase::Unregistered,
             None => TransactionPhase::Never,
         };
-        let producer = Producer::connect(config.clone())?.blocking();
+        let producer = connect(&config, creates_topics)?;
         let sent = SentRecords::new(handler);
-        Ok(Self { config, producer, unconfirmed: Vec::new(), sent, transaction, has_output: false })
+        Ok(Self {
+            config,
+            creates_topics,
+            producer,
+            unconfirmed: Vec::new(),
+            sent,
+            transaction,
+            has_output: false,
+        })
     }
 
     /// Initializes transactions, which fences the previous producer of this thread and ends its open
@@ -284,8 +295,7 @@ impl RecordSender {
                 Ok(self.sent.note_abort())
             }
             Err(error) if matches!(error.recovery(), Recovery::Fenced | Recovery::Fatal) => {
-                let producer = Producer::connect(self.config.clone()).map_err(ThreadError::Producer)?;
-                self.producer = producer.blocking();
+                self.producer = connect(&self.config, self.creates_topics).map_err(ThreadError::Producer)?;
                 self.transaction = TransactionPhase::Unregistered;
                 self.sent.forget();
                 self.register()?;
@@ -354,4 +364,9 @@ fn commit_offsets(consumer: &BlockingConsumer, offsets: Offsets) -> Result<bool,
         }
         Err(error) => Err(ThreadError::Commit(error)),
     }
+}
+
+fn connect(config: &ProducerConfig, creates_topics: bool) -> Result<BlockingProducer, ConfigError> {
+    let connect = if creates_topics { Producer::connect } else { Producer::connect_without_topic_creation };
+    Ok(connect(config.clone())?.blocking())
 }

@@ -15,6 +15,7 @@ use crate::runtime::metrics::node_counts::AllNodeCounts;
 use crate::runtime::status::Status;
 use crate::runtime::task::global_tables::GlobalTables;
 use crate::runtime::task::stream_task::TaskOptions;
+use crate::runtime::topics::guard::TopicGuard;
 use crate::runtime::topics::sources::SourceTopics;
 use crate::state::{Emission, PublishedState, StateDirectory, StateMemory};
 use crate::topology::Topology;
@@ -35,6 +36,7 @@ pub(crate) struct SharedTaskContext {
     pub(crate) sources: Arc<SourceTopics>,
     /// The source topics that the application writes itself.
     pub(crate) repartition_topics: BTreeSet<String>,
+    pub(crate) guard: Option<TopicGuard>,
     pub(crate) globals: Arc<GlobalTables>,
     pub(crate) max_task_idle: Option<Duration>,
     pub(crate) alignment: AlignmentPlan,

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tidemill_client::PollError;
 use tidemill_client::{BlockingConsumer, Consumer, Polled, RebalanceListener, TopicPartition};
 use tidemill_environment::Clock;
 use tidemill_recovery::{Recoverable, Recovery};
@@ -26,6 +27,7 @@ use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::restore::progress::RestoreWatch;
 use crate::runtime::restore::restorer::consumer_error;
 use crate::runtime::status::{Status, ThreadPhase};
+use crate::runtime::topics::guard::TopicGuard;
 use crate::runtime::topics::sources::SourceTopics;
 
 /// How long a restoring thread waits for changelog records before it serves its other tasks.
@@ -42,6 +44,7 @@ pub(super) struct ThreadOptions {
     pub(crate) number: usize,
     pub(crate) config: StreamsConfig,
     pub(crate) sources: Arc<SourceTopics>,
+    pub(crate) guard: Option<TopicGuard>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) status: Arc<Status>,
     /// Receives the assignment data from the group leader.
@@ -267,6 +270,11 @@ impl StreamThread {
         };
         if let Some(failure) = self.options.inbox.take_failure() {
             return Err(failure);
+        }
+        if let (Err(PollError::OffsetOutOfRange { partition, offset }), Some(guard)) =
+            (&polled, &self.options.guard)
+        {
+            return guard.resume(&self.consumer, partition, *offset).map(|()| Polled::default());
         }
         match polled {
             Ok(polled) => Ok(polled),

@@ -246,8 +246,7 @@ impl ThreadTasks {
             self.context.node_counts.add_task(id, task.node_counts());
             self.running.insert(id, task);
         }
-        let partitions =
-            self.assigned.begin(&mut self.running, consumer, &self.context.repartition_topics)?;
+        let partitions = self.assigned.begin(&mut self.running, consumer, &self.context)?;
         if is_transactional {
             note_positions(&mut self.committed, consumer, &partitions)?;
         }

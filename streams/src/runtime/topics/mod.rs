@@ -3,6 +3,7 @@
 //! `sources` resolves the source topics and patterns. `internal` creates the changelog and repartition topics,
 //! `validation` checks existing ones, and `purge` deletes processed records from repartition topics.
 
+pub(super) mod guard;
 pub(super) mod internal;
 pub(super) mod purge;
 pub(super) mod sources;

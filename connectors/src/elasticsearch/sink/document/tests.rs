@@ -43,7 +43,7 @@ fn lines(config: &DocumentConfig, record: &Record) -> Result<String, DocumentErr
     let operation = config.operation(
         record,
         record.origin.as_ref().unwrap(),
-        Destination { index: "t", raw_fields: &[], current: &RawFields::new() },
+        Destination { index: "t", raw_fields: &[], current: &RawFields::new(), version_base: 0 },
     )?;
     Ok(operation.map_or_else(String::new, |operation| String::from_utf8(operation.lines).unwrap()))
 }

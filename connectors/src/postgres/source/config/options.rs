@@ -207,6 +207,15 @@ impl Options {
             || self.custom_key(table).is_some_and(|key| key.contains(column))
     }
 
+    /// Returns whether a topic of this connector belongs to a table, rather than to heartbeats, transactions or
+    /// logical messages.
+    pub(crate) fn is_table_topic(&self, topic: &str) -> bool {
+        let others = [&self.records.transaction_topic, &self.records.heartbeat_topic];
+        topic.starts_with(&self.prefix)
+            && others.iter().all(|other| *other != topic)
+            && topic.strip_prefix(&self.prefix) != Some(".message")
+    }
+
     /// Returns the topic of a table. Characters that are invalid in topic names become `_`.
     pub(crate) fn topic(&self, table: &TableName) -> String {
         const MAX_LENGTH: usize = 249;
@@ -350,6 +359,11 @@ impl SnapshotOptions {
 }
 
 impl RecordOptions {
+    /// Returns whether events with this `op` code are emitted.
+    pub(crate) fn emits(&self, operation: &str) -> bool {
+        !self.skipped.iter().any(|skipped| skipped.eq_ignore_ascii_case(operation))
+    }
+
     fn read(settings: &Settings) -> Result<Self, ConfigProblem> {
         let (include, exclude) = ("message.prefix.include.list", "message.prefix.exclude.list");
         let messages = match (settings.list(include), settings.list(exclude)) {

@@ -117,7 +117,7 @@ impl Records {
 
     fn push(&mut self, table: &Table, origin: &Origin, event: Event) {
         let Event { operation, before, after, header } = event;
-        if self.options.skipped.iter().any(|skipped| skipped.eq_ignore_ascii_case(operation)) {
+        if !self.options.emits(operation) {
             return;
         }
         let parts = |row: Option<Row>| {
@@ -239,7 +239,11 @@ mod tests {
     fn a_delete_has_a_tombstone_also_in_a_table_without_a_key() {
         let options = Options::read(&settings(&[])).unwrap();
         let (table, mut records) = (table(&[("name", 25)], false, &options), Records::new(&options));
-        records.change(&table, &Origin::default(), Change::Delete(Row { key: vec![], fields: vec![] }));
+        records.change(
+            &table,
+            &Origin::default(),
+            Change::Delete(Row { key: vec![], fields: vec![], has_placeholder: false }),
+        );
         let topic = || "x.public.people".to_owned();
         assert_eq!(topics(&mut records), [(topic(), false), (topic(), true)]);
     }

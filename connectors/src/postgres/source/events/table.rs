@@ -70,6 +70,8 @@ struct Column {
 pub(crate) struct Row {
     pub(crate) key: Vec<Value>,
     pub(crate) fields: Vec<Value>,
+    /// Whether a field is the placeholder for an unchanged TOASTed value.
+    pub(crate) has_placeholder: bool,
 }
 
 /// Why a row cannot be converted to a record.
@@ -166,8 +168,11 @@ impl Table {
     ) -> Result<Row, RowError> {
         let other_columns = || RowError::OtherColumns { table: self.name.clone() };
         let key_length = self.key_schema.as_ref().map_or(0, |schema| schema.fields().len());
-        let mut row =
-            Row { key: vec![Value::Null; key_length], fields: Vec::with_capacity(self.columns.len()) };
+        let mut row = Row {
+            key: vec![Value::Null; key_length],
+            fields: Vec::with_capacity(self.columns.len()),
+            has_placeholder: false,
+        };
         let mut columns = self.columns.iter();
         for cell in cells {
             let column = columns.next().ok_or_else(other_columns)?;
@@ -178,7 +183,11 @@ impl Table {
                     column.copy(old, &mut row);
                     continue;
                 }
-                (Cell::Unchanged, None) => column.unchanged.clone(),
+                (Cell::Unchanged, None) => {
+                    // An unchanged key column is restored from the old key.
+                    row.has_placeholder |= column.is_field && column.key_index.is_none();
+                    column.unchanged.clone()
+                }
                 (Cell::Text(text), _) => match conversion.read(&text) {
                     Some(value) => value,
                     None => self.unreadable(column, conversion)?,

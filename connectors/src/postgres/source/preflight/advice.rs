@@ -1,5 +1,6 @@
 //! Warnings about a valid configuration: where Debezium's documented defaults lose data, and the setting that prevents it.
 
+use tidemill_connect_api::TableTopic;
 use tidemill_connect_api::{Config, ConnectorError};
 
 use super::pattern_check;
@@ -9,6 +10,9 @@ use crate::postgres::source::catalog::Catalog;
 use crate::postgres::source::config::options::Options;
 use crate::postgres::source::config::selection::TableName;
 use crate::postgres::source::replication::connection::PARAMETERS;
+
+/// Returns the server's major version.
+const VERSION: &str = "SELECT current_setting('server_version_num')::int / 10000";
 
 /// Types that the default configuration represents lossily: the type, the key and the warning.
 const LOSSY_TYPES: [[&str; 3]; 2] = [
@@ -54,8 +58,7 @@ pub(crate) async fn warnings(options: &Options, config: &Config) -> Result<Vec<S
     let failed = |error| failure("check the tables", error);
     let mut connection =
         options.server.connect(&options.application_name(), &PARAMETERS).await.map_err(failed)?;
-    let version = sqlx::query_scalar("SELECT current_setting('server_version_num')::int / 10000");
-    let version = version.fetch_one(&mut connection).await.map_err(failed)?;
+    let version = sqlx::query_scalar(VERSION).fetch_one(&mut connection).await.map_err(failed)?;
     let mut warnings =
         Tables::read(&mut connection, options, version).await.map_err(failed)?.warnings(null_advice(config));
     warnings.extend(pattern_check::warnings(
@@ -101,6 +104,13 @@ pub(crate) async fn warnings(options: &Options, config: &Config) -> Result<Vec<S
         warnings.push(format!("plugin.name={plugin} has no effect: the connector uses pgoutput"));
     }
     Ok(warnings)
+}
+
+/// Returns the topics of the tables that the connector would capture.
+pub(crate) async fn table_topics(options: &Options) -> Result<Vec<TableTopic>, sqlx::Error> {
+    let mut connection = options.server.connect(&options.application_name(), &PARAMETERS).await?;
+    let version = sqlx::query_scalar(VERSION).fetch_one(&mut connection).await?;
+    Ok(Tables::read(&mut connection, options, version).await?.topics())
 }
 
 async fn of_types(

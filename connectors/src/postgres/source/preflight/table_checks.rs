@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use sqlx::Row as _;
 use sqlx::postgres::{PgConnection, PgRow};
 use tidemill_connect_api::ConfigProblem;
+use tidemill_connect_api::TableTopic;
 
 use crate::postgres::connection::quoted;
 use crate::postgres::source::config::options::{Creation, Options};
@@ -31,7 +32,8 @@ const TABLES: &str = "
         (n.nspname, c.relname) IN (SELECT * FROM published) AS is_published,
         pg_stat_get_tuples_updated(c.oid) + pg_stat_get_tuples_deleted(c.oid) > 0 AS was_changed,
         EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND i.indisprimary AND i.indimmediate) AS has_usable_key,
-        EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND i.indisreplident) AS has_identity_index,
+        EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND i.indisunique AND i.indpred IS NULL AND i.indexprs IS NULL) AS has_key,
+    EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND i.indisreplident) AS has_identity_index,
         EXISTS (SELECT FROM pg_index p JOIN pg_index i ON i.indrelid = p.indrelid AND i.indisreplident
             WHERE p.indrelid = c.oid AND p.indisprimary
             AND NOT (p.indkey::int2[])[:p.indnkeyatts - 1] <@ (i.indkey::int2[])[:i.indnkeyatts - 1]) AS index_lacks_key,
@@ -112,6 +114,15 @@ impl<'a> Tables<'a> {
     pub(crate) fn selected(&self) -> Vec<TableName> {
         let roots = self.all().filter(|table| table.name() == table.root() && self.is_selected(*table));
         roots.map(KnownTable::name).collect()
+    }
+
+    /// Returns the topics of the selected tables.
+    pub(crate) fn topics(&self) -> Vec<TableTopic> {
+        let topic = |table: KnownTable<'_>| {
+            let has_key = table.flag("has_key") || self.options.custom_key(&table.name()).is_some();
+            TableTopic::new(self.options.topic(&table.name()), has_key && !self.options.records.emits("t"))
+        };
+        self.all().filter(|table| self.has_own_topic(*table)).map(topic).collect()
     }
 
     /// Returns the replica identity that a table has once the task has started.
@@ -284,7 +295,8 @@ impl<'a> Tables<'a> {
             },
             &format!(
                 "updates omit unchanged TOAST values (over 2 kB). Tidemill's sinks and SQL tables keep the \
-                 old value; other consumers see a placeholder. To send whole rows, set {}=.*:FULL",
+                 old value; other consumers see a placeholder, and compaction can remove the last record with the \
+                 value after seven days. To send whole rows, set {}=.*:FULL",
                 replica_identity::KEY
             ),
         );

@@ -1,6 +1,7 @@
 //! Converts the logical replication stream to records, transaction by transaction, and merges in the rows of
 //! incremental snapshots.
 
+use std::collections::BTreeSet;
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 
@@ -60,6 +61,8 @@ pub(crate) struct Changes {
     signals: Vec<Signal>,
     /// Reselected values for the next update.
     pub(super) reselected: Vec<Reselected>,
+    /// The tables whose records have had a placeholder for an unchanged TOASTed value.
+    pub(crate) tables_with_placeholders: BTreeSet<TableName>,
 }
 
 impl Changes {
@@ -82,6 +85,7 @@ impl Changes {
             window: None,
             signals: Vec::new(),
             reselected: Vec::new(),
+            tables_with_placeholders: BTreeSet::new(),
         }
     }
 
@@ -321,6 +325,9 @@ impl Changes {
         read: impl FnOnce(&Table) -> Result<Change, RowError>,
     ) -> Result<(), ChangeError> {
         if let Some((table, change)) = self.read(relation, read)? {
+            if matches!(&change, Change::Update { new, .. } if new.has_placeholder) {
+                self.tables_with_placeholders.insert(table.name.clone());
+            }
             self.records.change(&table, &self.origin, change);
         }
         Ok(())

@@ -137,7 +137,7 @@ mod tests {
 
     fn window(rows: &[&str]) -> Window {
         let row = |id: &&str| {
-            let row = Row { key: Vec::new(), fields: vec![Value::from(*id)] };
+            let row = Row { key: Vec::new(), fields: vec![Value::from(*id)], has_placeholder: false };
             (vec![(*id).to_owned()], row)
         };
         let seen = SeenTransactions::read("10:20:12,15").unwrap();

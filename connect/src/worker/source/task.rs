@@ -2,21 +2,34 @@
 //! after the records are acknowledged.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tidemill_client::{BlockingProducer, Producer};
 use tidemill_connect_api::{OffsetMap, SourceBatch, SourceTask, StoredOffsets};
 
+use super::commit::{AtLeastOnce, SourceCommit};
 use super::output::Output;
-use super::source_commit::{AtLeastOnce, SourceCommit};
-use super::source_transactions::{Transactions, interval};
-use super::task_error::TaskError;
-use super::task_job::{SharedState, TaskJob};
-use super::task_thread::Calls;
+use super::table_topics::TableTopics;
+use super::transactions::{Transactions, interval};
+use crate::transforms::Routing;
+use crate::worker::task_error::TaskError;
+use crate::worker::task_health::Health;
+use crate::worker::task_job::{SharedState, TaskJob};
+use crate::worker::task_thread::Calls;
+
+/// The interval between updates of the status.
+const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs a source task until it is stopped or fails.
-pub(super) fn run(job: &TaskJob, mut task: Box<dyn SourceTask>, calls: &Arc<Calls>) -> Result<(), TaskError> {
+pub(in crate::worker) fn run(
+    job: &TaskJob,
+    mut task: Box<dyn SourceTask>,
+    calls: &Arc<Calls>,
+) -> Result<(), TaskError> {
     let shared = &job.shared;
-    let producer = producer(job)?;
+    let captures_tables =
+        job.plugin.captures_tables() && Routing::of(&job.connector_config) != Routing::ByRecord;
+    let producer = producer(job, captures_tables)?;
     let commit: Box<dyn SourceCommit> = if shared.config.is_exactly_once {
         let transactions = Transactions::new(job, calls, producer.clone())?;
         if !is_current(job, calls)? {
@@ -26,13 +39,16 @@ pub(super) fn run(job: &TaskJob, mut task: Box<dyn SourceTask>, calls: &Arc<Call
     } else {
         Box::new(AtLeastOnce::new(job, calls))
     };
-    let output = Output::new(job, calls, producer)?;
+    let mut output = Output::new(job, calls, producer, captures_tables)?;
     // Another worker may have committed offsets for this connector.
     calls.wait(shared.offsets.catch_up())?;
     let offsets = ConnectorOffsets { shared: Arc::clone(shared), connector: job.id.connector.clone() };
     match calls.call_until_stopped("start", task.start(job.context()?, Arc::new(offsets))) {
         Some(started) => started?,
         None => return Ok(()),
+    }
+    if let Some(source) = task.tables().filter(|_| captures_tables) {
+        output.tables = Some(TableTopics::start(job, source, calls)?);
     }
     let mut source = Source { job, calls, task, output, commit };
     let moved = source.copy();
@@ -43,7 +59,7 @@ pub(super) fn run(job: &TaskJob, mut task: Box<dyn SourceTask>, calls: &Arc<Call
     moved.and(stored)
 }
 
-fn producer(job: &TaskJob) -> Result<BlockingProducer, TaskError> {
+fn producer(job: &TaskJob, captures_tables: bool) -> Result<BlockingProducer, TaskError> {
     let worker = &job.shared.config;
     let mut config = worker.producer(&job.connector_config).map_err(TaskError::Client)?;
     if worker.is_exactly_once {
@@ -51,7 +67,13 @@ fn producer(job: &TaskJob) -> Result<BlockingProducer, TaskError> {
         // The transaction timeout must exceed the commit interval.
         config.transaction_timeout = config.transaction_timeout.max(interval(job)? * 2);
     }
-    Ok(Producer::connect(config).map_err(TaskError::Client)?.blocking())
+    // The broker would recreate a deleted topic with its default retention.
+    let connect = if captures_tables && worker.creates_topics {
+        Producer::connect_without_topic_creation
+    } else {
+        Producer::connect
+    };
+    Ok(connect(config).map_err(TaskError::Client)?.blocking())
 }
 
 /// Returns whether this task belongs to the connector's latest task generation. An outdated task would
@@ -88,6 +110,7 @@ impl Source<'_> {
     fn copy(&mut self) -> Result<(), TaskError> {
         let clock = &self.job.shared.clock;
         let mut stored = clock.now().monotonic;
+        let mut reported = stored;
         while !self.calls.is_stopped() {
             let began = clock.now().monotonic;
             let Some(polled) = self.calls.call_until_stopped("poll", self.task.poll()) else { break };
@@ -97,8 +120,12 @@ impl Source<'_> {
                 let time = polled.saturating_sub(began);
                 self.job.metrics.count(|counts| counts.batch_time_ms.add_time(time));
                 self.commit.begin()?;
-                let sent = self.output.send(records)?;
+                let sent = self.output.send(records, self.task.tables().map(|tables| &*tables))?;
                 self.commit.sent(sent, offsets)?;
+            }
+            if polled.saturating_sub(reported) >= REPORT_INTERVAL {
+                self.report();
+                reported = polled;
             }
             if self.commit.is_due(polled.saturating_sub(stored)) {
                 self.store()?;
@@ -106,6 +133,13 @@ impl Source<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Publishes the problems of the task and of its topics.
+    fn report(&self) {
+        let mut warnings = self.task.warnings();
+        warnings.extend(self.output.tables.iter().flat_map(|tables| tables.watch.warnings()));
+        self.job.health.report(Health { warnings, failures: Vec::new() }, &self.job.masked);
     }
 
     /// Commits the source offsets and notifies the connector's task.

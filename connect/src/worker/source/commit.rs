@@ -1,4 +1,4 @@
-//! The offset commit strategy of a source task, and its at-least-once implementation. `source_transactions`
+//! The offset commit strategy of a source task, and its at-least-once implementation. `transactions`
 //! implements exactly-once.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -8,9 +8,9 @@ use std::time::Duration;
 use tidemill_connect_api::SourceOffset;
 
 use super::output::Sent;
-use super::task_error::TaskError;
-use super::task_job::TaskJob;
-use super::task_thread::Calls;
+use crate::worker::task_error::TaskError;
+use crate::worker::task_job::TaskJob;
+use crate::worker::task_thread::Calls;
 
 /// The maximum number of unacknowledged source batches.
 const MAX_UNACKNOWLEDGED: usize = 16;

@@ -10,10 +10,10 @@ use parking_lot::Mutex;
 use tidemill_client::{BlockingConsumer, ConsumedBatch, Consumer, Polled, TopicPartition};
 use tidemill_connect_api::{BoxFuture, ConnectorError, ErrantRecords, Origin};
 
-use super::dead_letters::RawRecord;
-use super::error_policy::{ErrorPolicy, Stage};
-use super::task_error::TaskError;
-use super::task_job::TaskJob;
+use crate::worker::dead_letters::RawRecord;
+use crate::worker::error_policy::{ErrorPolicy, Stage};
+use crate::worker::task_error::TaskError;
+use crate::worker::task_job::TaskJob;
 
 /// The time limit for fetching a record again.
 const REREAD: Duration = Duration::from_secs(30);

@@ -7,10 +7,10 @@ use bytes::Bytes;
 use tidemill_client::Header;
 use tidemill_connect_api::{Config, Datum, Origin, Record, TopicPartition};
 
-use super::conversion::headers;
-use super::dead_letters::RawRecord;
-use super::task_error::TaskError;
 use crate::converters;
+use crate::worker::conversion::headers;
+use crate::worker::dead_letters::RawRecord;
+use crate::worker::task_error::TaskError;
 
 /// A source record serialized for the dead letter queue.
 pub(super) struct SourceDeadLetter {

@@ -1,18 +1,21 @@
 //! Sends a source task's records through the transforms and converters to the producer.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use tidemill_client::{BlockingProducer, Delivery, ProducerRecord, SendError};
-use tidemill_connect_api::Record;
+use tidemill_connect_api::{Record, TableSource};
 
-use super::conversion::Conversion;
-use super::error_policy::{ErrorPolicy, Stage};
-use super::source_dead_letter::SourceDeadLetter;
-use super::task_error::TaskError;
-use super::task_job::TaskJob;
-use super::task_thread::Calls;
-use super::topics::Topics;
+use super::dead_letter::SourceDeadLetter;
+use super::table_topics::TableTopics;
+use super::topic_creation::TopicCreator;
+use crate::worker::active_topics;
+use crate::worker::conversion::Conversion;
+use crate::worker::error_policy::{ErrorPolicy, Stage};
+use crate::worker::task_error::TaskError;
+use crate::worker::task_job::TaskJob;
+use crate::worker::task_thread::Calls;
 
 /// Records that were handed to the producer.
 #[derive(Default)]
@@ -38,7 +41,11 @@ pub(super) struct Output {
     producer: BlockingProducer,
     conversion: Conversion,
     policy: ErrorPolicy,
-    topics: Topics,
+    creator: Option<TopicCreator>,
+    /// The topics other than those of tables that are known to exist.
+    existing: HashSet<Arc<str>>,
+    /// `None` unless the task captures tables, and each of them goes to one topic.
+    pub(super) tables: Option<TableTopics>,
 }
 
 impl Output {
@@ -47,11 +54,14 @@ impl Output {
         job: &TaskJob,
         calls: &Arc<Calls>,
         producer: BlockingProducer,
+        captures_tables: bool,
     ) -> Result<Self, TaskError> {
         Ok(Self {
             conversion: Conversion::new(job)?,
             policy: ErrorPolicy::new(job, calls, Some(&producer))?,
-            topics: Topics::of_source(job)?,
+            creator: TopicCreator::new(job, captures_tables)?,
+            existing: HashSet::new(),
+            tables: None,
             job: job.clone(),
             calls: Arc::clone(calls),
             producer,
@@ -59,16 +69,25 @@ impl Output {
     }
 
     /// Sends records, blocking only while the producer's buffer is full.
-    pub(super) fn send(&mut self, records: Vec<Record>) -> Result<Sent, TaskError> {
-        let (read, mut sent) = (records.len(), Sent::default());
+    pub(super) fn send(
+        &mut self,
+        records: Vec<Record>,
+        source: Option<&dyn TableSource>,
+    ) -> Result<Sent, TaskError> {
+        let read = records.len();
+        let mut sent = Sent::default();
         let mut seen: Option<Arc<str>> = None;
         for record in records {
             let topic = Arc::clone(&record.topic);
             let kept = self.policy.keeps_records().then(|| record.clone());
             match self.conversion.write(record) {
                 Ok(Some(record)) => {
+                    let is_of_table = match self.tables.as_mut().zip(source) {
+                        Some((tables, source)) => tables.prepare(source, &topic, &record, &self.calls)?,
+                        None => false,
+                    };
                     if seen.as_ref() != Some(&record.topic) {
-                        self.topics.see(&record.topic, &self.calls)?;
+                        self.activate(&record.topic, is_of_table)?;
                         seen = Some(Arc::clone(&record.topic));
                     }
                     if let Some(delivery) = self.produce(record)? {
@@ -93,6 +112,18 @@ impl Output {
             counts.batch_size.add(read as f64);
         });
         Ok(sent)
+    }
+
+    /// Records a topic as active, and creates it unless that was done for its table.
+    fn activate(&mut self, topic: &Arc<str>, is_of_table: bool) -> Result<(), TaskError> {
+        if let Some(creator) =
+            self.creator.as_ref().filter(|_| !is_of_table && !self.existing.contains(topic))
+        {
+            self.calls.wait(creator.create(topic, None))?;
+            self.existing.insert(Arc::clone(topic));
+        }
+        active_topics::add(&self.job, topic, &self.calls);
+        Ok(())
     }
 
     /// Passes a record to the producer. An oversized record fails the task, or is skipped and yields `None`

@@ -13,11 +13,11 @@ use std::time::Duration;
 use tidemill_client::{BlockingProducer, ProducerRecord, TransactionError};
 use tidemill_connect_api::{ConfigKey, ConfigType, Settings, SourceOffset};
 
+use super::commit::{LatestOffsets, SourceCommit};
 use super::output::Sent;
-use super::source_commit::{LatestOffsets, SourceCommit};
-use super::task_error::TaskError;
-use super::task_job::TaskJob;
-use super::task_thread::Calls;
+use crate::worker::task_error::TaskError;
+use crate::worker::task_job::TaskJob;
+use crate::worker::task_thread::Calls;
 
 const fn key(name: &'static str, kind: ConfigType, documentation: &'static str) -> ConfigKey {
     ConfigKey::new(name, kind, documentation).group("Exactly Once Support")

@@ -54,7 +54,7 @@ impl TopicRules {
     }
 
     /// Returns the creation request for a topic, from the first group that matches it.
-    pub(super) fn new_topic(&self, topic: &str) -> Option<NewTopic> {
+    pub(crate) fn new_topic(&self, topic: &str) -> Option<NewTopic> {
         let is_match = |patterns: &[Regex]| patterns.iter().any(|pattern| pattern.is_match(topic));
         let is_meant = |group: &&Group| is_match(&group.include) && !is_match(&group.exclude);
         let group = self.groups.iter().find(is_meant)?;

@@ -1,0 +1,80 @@
+//! The API through which the worker keeps a sink's positions consistent with its topics and targets.
+//!
+//! An offset means that a target has the earlier records of a log. It is void once either of them is replaced.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::connector::{BoxFuture, ConnectorError};
+use crate::record::TopicPartition;
+
+/// What a sink makes of the records of a topic, and thus what a lost record costs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum TargetKind {
+    /// Each record is appended. A second delivery may duplicate it.
+    Stream,
+    /// A record replaces the row of its key, and rows are never deleted.
+    Rows,
+    /// As `Rows`, and deletes are applied, so that the target should equal the topic's table.
+    Table,
+}
+
+/// The table or index of a topic.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum TargetName {
+    /// The name depends on a record, and none has been written yet.
+    Unknown,
+    /// All records go to this target.
+    One(String),
+    /// The records go to several targets.
+    Several,
+}
+
+/// The log from which a topic's records will come.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TopicBinding {
+    /// The topic id, if the cluster has topic ids.
+    pub topic_id: Option<String>,
+    /// Changes whenever the worker delivers the topic again from its start; empty before the first time. The
+    /// records of a new epoch replace those of earlier ones, whatever their offsets.
+    pub epoch: String,
+    /// Whether transforms may give the records another topic.
+    pub is_routed: bool,
+}
+
+/// The tables or indexes of a sink task. The worker flushes the task before it calls an asynchronous method.
+pub trait SinkTarget: Send {
+    /// Returns how the records of a consumed topic are written.
+    fn kind(&self, topic: &str) -> TargetKind;
+
+    /// Called before the first record of a topic, and again when its epoch changes.
+    fn bind(&mut self, topic: &Arc<str>, binding: TopicBinding);
+
+    /// Returns the target of a consumed topic.
+    fn name(&self, topic: &str) -> TargetName;
+
+    /// Returns whether the task has written to the target of a topic in its current epoch.
+    fn has_written(&self, topic: &str) -> bool;
+
+    /// Returns, by name, an id that changes when a target is dropped and created again. A target that does not
+    /// exist is omitted. The id is `None` if it cannot be determined.
+    fn identify<'a>(
+        &'a mut self,
+        names: &'a [String],
+    ) -> BoxFuture<'a, Result<BTreeMap<String, Option<String>>, ConnectorError>>;
+
+    /// Returns whether an existing target has no rows.
+    fn is_empty<'a>(&'a mut self, name: &'a str) -> BoxFuture<'a, Result<bool, ConnectorError>>;
+
+    /// Replaces the offset that the sink stores in the target system for an assigned partition.
+    fn store_offset<'a>(
+        &'a mut self,
+        _partition: &'a TopicPartition,
+        _offset: i64,
+    ) -> BoxFuture<'a, Result<(), ConnectorError>> {
+        Box::pin(std::future::ready(Ok(())))
+    }
+}

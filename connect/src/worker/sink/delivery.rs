@@ -1,0 +1,129 @@
+//! Passes records to the connector's task, and commits their offsets once it has written them durably.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tidemill_client::{BlockingConsumer, ConsumedBatch, OffsetAndMetadata, TopicPartition};
+use tidemill_connect_api::{Record, SafeOffsets, SinkTask, TargetKind, TopicPartition as SinkPartition};
+
+use crate::worker::task_error::TaskError;
+use crate::worker::task_job::TaskJob;
+use crate::worker::task_thread::Calls;
+
+/// The connector's task and its uncommitted offsets.
+pub(super) struct Delivery {
+    job: TaskJob,
+    pub(super) task: Box<dyn SinkTask>,
+    pub(super) calls: Arc<Calls>,
+    /// For each partition with records put since the last flush, the offset after the last of them.
+    next: BTreeMap<TopicPartition, i64>,
+}
+
+impl Delivery {
+    pub(super) fn new(job: &TaskJob, task: Box<dyn SinkTask>, calls: &Arc<Calls>) -> Self {
+        Self { job: job.clone(), task, calls: Arc::clone(calls), next: BTreeMap::new() }
+    }
+
+    /// Returns how the task writes the records of a topic.
+    pub(super) fn kind(&mut self, topic: &str) -> TargetKind {
+        self.task.target().map_or(TargetKind::Stream, |target| target.kind(topic))
+    }
+
+    pub(super) fn put(&mut self, batch: &ConsumedBatch, records: Vec<Record>) -> Result<(), TaskError> {
+        let clock = &self.job.shared.clock;
+        let written = records.len() as u64;
+        let began = clock.now().monotonic;
+        if !records.is_empty() {
+            self.calls.call("put", self.task.put(records))?;
+        }
+        let time = clock.now().monotonic.saturating_sub(began);
+        self.job.metrics.count(|counts| {
+            counts.read += batch.len() as u64;
+            counts.written += written;
+            counts.active += written;
+            counts.batch_size.add(batch.len() as f64);
+            counts.batch_time_ms.add_time(time);
+        });
+        self.next.insert(batch.topic_partition().clone(), batch.next_offset());
+        Ok(())
+    }
+
+    /// Flushes the sink and commits the offsets that it reports as durable.
+    pub(super) fn flush(&mut self, consumer: &BlockingConsumer) -> Result<(), TaskError> {
+        if self.next.is_empty() || self.calls.is_abandoned() {
+            return Ok(());
+        }
+        let offsets = match self.calls.call("flush", self.task.flush())? {
+            SafeOffsets::All => std::mem::take(&mut self.next),
+            SafeOffsets::Before(offsets) => {
+                offsets.into_iter().map(|(partition, offset)| (of_client(partition), offset)).collect()
+            }
+        };
+        let committed = self.commit(consumer, offsets);
+        self.job.metrics.count(|counts| counts.active = 0);
+        committed
+    }
+
+    /// Returns whether a partition has records that the task has not reported as durable.
+    pub(super) fn has_unflushed(&self, partition: &TopicPartition) -> bool {
+        self.next.contains_key(partition)
+    }
+
+    fn commit(
+        &self,
+        consumer: &BlockingConsumer,
+        offsets: BTreeMap<TopicPartition, i64>,
+    ) -> Result<(), TaskError> {
+        let offsets =
+            offsets.into_iter().map(|(partition, offset)| (partition, OffsetAndMetadata::new(offset)));
+        let began = self.job.shared.clock.now().monotonic;
+        let committed = consumer.commit_sync(Some(offsets.collect())).map_err(TaskError::Commit);
+        let time = self.job.shared.clock.now().monotonic.saturating_sub(began);
+        self.job.metrics.count(|counts| {
+            counts.commit_time_ms.add_time(time);
+            counts.failed_commits += u64::from(committed.is_err());
+        });
+        committed
+    }
+
+    /// Makes `offset` the durable position of a partition, in the target system and in the group.
+    pub(super) fn move_to(
+        &mut self,
+        consumer: &BlockingConsumer,
+        partition: &TopicPartition,
+        offset: i64,
+    ) -> Result<(), TaskError> {
+        self.next.remove(partition);
+        if let Some(target) = self.task.target() {
+            self.calls.call("store_offset", target.store_offset(&of_sink(partition), offset))?;
+        }
+        self.commit(consumer, BTreeMap::from([(partition.clone(), offset)]))
+    }
+
+    /// Assigns partitions to the task, and returns the offsets that it has stored for them.
+    pub(super) fn open(
+        &mut self,
+        partitions: &[TopicPartition],
+    ) -> Result<BTreeMap<TopicPartition, i64>, TaskError> {
+        self.job.metrics.count(|counts| counts.partitions += partitions.len() as u64);
+        let partitions: Vec<SinkPartition> = partitions.iter().map(of_sink).collect();
+        let stored = self.calls.call("open", self.task.open(&partitions))?;
+        Ok(stored.into_iter().map(|(partition, offset)| (of_client(partition), offset)).collect())
+    }
+
+    pub(super) fn close(&mut self, partitions: &[TopicPartition]) -> Result<(), TaskError> {
+        let count = partitions.len() as u64;
+        self.job.metrics.count(|counts| counts.partitions = counts.partitions.saturating_sub(count));
+        self.next.retain(|partition, _| !partitions.contains(partition));
+        let partitions: Vec<SinkPartition> = partitions.iter().map(of_sink).collect();
+        Ok(self.calls.call("close", self.task.close(&partitions))?)
+    }
+}
+
+fn of_client(SinkPartition { topic, partition }: SinkPartition) -> TopicPartition {
+    TopicPartition { topic, partition }
+}
+
+fn of_sink(partition: &TopicPartition) -> SinkPartition {
+    SinkPartition { topic: Arc::clone(&partition.topic), partition: partition.partition }
+}

@@ -1,0 +1,43 @@
+//! Converts consumed batches to sink records.
+
+use std::sync::Arc;
+
+use tidemill_client::ConsumedBatch;
+use tidemill_connect_api::{Record, TopicPartition};
+
+use crate::worker::conversion::Conversion;
+use crate::worker::dead_letters::RawRecord;
+use crate::worker::error_policy::ErrorPolicy;
+use crate::worker::task_error::TaskError;
+use crate::worker::task_job::TaskJob;
+use crate::worker::task_thread::Calls;
+
+/// The converters, transforms and error policy of a sink task.
+pub(super) struct Input {
+    conversion: Conversion,
+    pub(super) policy: Arc<ErrorPolicy>,
+}
+
+impl Input {
+    pub(super) fn new(job: &TaskJob, calls: &Calls) -> Result<Self, TaskError> {
+        let policy = Arc::new(ErrorPolicy::new(job, calls, None)?);
+        Ok(Self { conversion: Conversion::new(job)?, policy })
+    }
+
+    /// Converts the records of a batch. A bad record is skipped or fails the task, depending on the error
+    /// policy.
+    pub(super) fn read(&mut self, batch: &ConsumedBatch) -> Result<Vec<Record>, TaskError> {
+        let partition = TopicPartition { topic: Arc::clone(batch.topic()), partition: batch.partition() };
+        let mut records = Vec::with_capacity(batch.len());
+        for record in batch.records() {
+            let raw = RawRecord::new(&partition, record.map_err(TaskError::Batch)?);
+            match self.conversion.read(&raw) {
+                Ok(converted) => records.extend(converted),
+                Err((stage, error)) => {
+                    self.policy.handle_bad_record(stage, error, Some(&raw), || raw.origin.to_string())?;
+                }
+            }
+        }
+        Ok(records)
+    }
+}

@@ -1,0 +1,19 @@
+//! Sink tasks.
+//!
+//! `task` is the loop and `input` converts its records. `delivery` calls the connector, and `errant` handles the
+//! records that it cannot write. `positions` compares the stored `checkpoint`s with the topics and `targets`, and
+//! `partition` decides from where each partition is read, by the `rules` for lost records.
+
+mod checkpoint;
+mod delivery;
+mod errant;
+mod input;
+mod partition;
+mod positions;
+mod rules;
+mod targets;
+mod task;
+
+pub(super) use checkpoint::accept_offsets;
+pub(crate) use rules::KEYS;
+pub(super) use task::run;

@@ -1,0 +1,272 @@
+//! Checks the position of a sink in one partition, and starts, stops or rewinds the consumer accordingly.
+
+use std::slice;
+
+use tidemill_client::retention::{LogInspector, ReadPosition, TopicLog};
+use tidemill_client::{AutoOffsetReset, BlockingConsumer, TopicPartition};
+use tidemill_connect_api::TargetKind;
+
+use super::checkpoint::{PartitionCheckpoint, partition_name};
+use super::delivery::Delivery;
+use super::rules::{self, Loss, LossAction};
+use crate::worker::task_error::TaskError;
+use crate::worker::task_job::TaskJob;
+
+/// The checkpoint of an idle partition is rewritten after this time.
+const IDLE_CHECKPOINT_MS: i64 = 600_000;
+/// A running task that has been behind for less than this is not checked for expired tombstones.
+const MIN_LAG_MS: i64 = 600_000;
+
+/// The state of an assigned partition.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Phase {
+    /// The position must be checked. It is the group's offset, unless one is given here.
+    Unchecked(Option<i64>),
+    Reading,
+    /// The partition is paused at this position, with the message for the status.
+    Stopped {
+        position: Option<i64>,
+        message: String,
+    },
+}
+
+pub(super) struct Assigned {
+    pub(super) phase: Phase,
+    /// The current checkpoint, and the last one that was stored. Both are `None` for a new partition.
+    pub(super) checkpoint: Option<PartitionCheckpoint>,
+    pub(super) stored: Option<PartitionCheckpoint>,
+    /// An end offset and the time at which it was read. Reaching it means having caught up with that time.
+    goal: Option<ReadPosition>,
+    /// When the unread records were last scanned for removed ones, in epoch milliseconds.
+    scanned_ms: i64,
+    /// The gap that a reader of a stream has skipped.
+    pub(super) skipped: Option<String>,
+}
+
+impl Assigned {
+    /// `offset` is the position that the sink has stored in its target system.
+    pub(super) fn new(offset: Option<i64>) -> Self {
+        Self {
+            phase: Phase::Unchecked(offset),
+            checkpoint: None,
+            stored: None,
+            goal: None,
+            scanned_ms: 0,
+            skipped: None,
+        }
+    }
+
+    /// Returns whether the checkpoint differs from the stored one in more than a recent time.
+    pub(super) fn is_worth_storing(&self) -> bool {
+        let Some(current) = &self.checkpoint else { return false };
+        self.stored.as_ref().is_none_or(|stored| {
+            current.caught_up_ms - stored.caught_up_ms >= IDLE_CHECKPOINT_MS
+                || *current != PartitionCheckpoint { caught_up_ms: current.caught_up_ms, ..stored.clone() }
+        })
+    }
+}
+
+/// One check of one partition.
+pub(super) struct PartitionReader<'a> {
+    pub(super) job: &'a TaskJob,
+    pub(super) inspector: &'a LogInspector,
+    pub(super) action: LossAction,
+    pub(super) reset: AutoOffsetReset,
+    pub(super) consumer: &'a BlockingConsumer,
+    pub(super) partition: &'a TopicPartition,
+    pub(super) log: &'a TopicLog,
+}
+
+impl PartitionReader<'_> {
+    /// Brings the partition into the topic's `epoch`, and updates its phase and its checkpoint.
+    pub(super) fn check(
+        &self,
+        delivery: &mut Delivery,
+        assigned: &mut Assigned,
+        epoch: &str,
+    ) -> Result<(), TaskError> {
+        if assigned.checkpoint.as_ref().map_or("", |checkpoint| &checkpoint.epoch) != epoch {
+            return self.start_at_beginning(delivery, assigned, epoch);
+        }
+        let position = match &assigned.phase {
+            Phase::Reading => return self.follow(delivery, assigned),
+            Phase::Unchecked(Some(position)) => Some(*position),
+            Phase::Unchecked(None) => self.committed()?,
+            Phase::Stopped { position, .. } => *position,
+        };
+        match (position, assigned.checkpoint.as_ref()) {
+            (Some(position), Some(checkpoint)) => {
+                self.resume(delivery, assigned, checkpoint.position(position))
+            }
+            (Some(position), None) => self.resume(delivery, assigned, position),
+            // The group's offsets have expired or were deleted. Earlier records are read again, as in Kafka Connect.
+            (None, Some(checkpoint)) => {
+                match self.find_loss(delivery, checkpoint.offset, checkpoint.caught_up_ms)? {
+                    Some(_) => self.resume(delivery, assigned, checkpoint.offset),
+                    None => self.reset(assigned),
+                }
+            }
+            (None, None) if self.reset == AutoOffsetReset::Earliest => {
+                self.start_at_beginning(delivery, assigned, epoch)
+            }
+            (None, None) => self.reset(assigned),
+        }
+    }
+
+    fn now_ms(&self) -> i64 {
+        self.job.shared.clock.now().wall_ms
+    }
+
+    fn committed(&self) -> Result<Option<i64>, TaskError> {
+        let committed = self.consumer.committed(slice::from_ref(self.partition)).map_err(TaskError::Seek)?;
+        Ok(committed.get(self.partition).map(|committed| committed.offset))
+    }
+
+    /// Starts a new reader, or one whose offsets are void, at the log start offset.
+    fn start_at_beginning(
+        &self,
+        delivery: &mut Delivery,
+        assigned: &mut Assigned,
+        epoch: &str,
+    ) -> Result<(), TaskError> {
+        let kind = delivery.kind(&self.log.name);
+        let has_lost_rows = async { self.inspector.has_lost_rows(self.log).await.map_err(TaskError::Topics) };
+        let is_incomplete = kind != TargetKind::Stream && delivery.calls.ask_cluster(has_lost_rows)?;
+        if is_incomplete && self.action.stops_at(&Loss::Beginning, kind) {
+            return self.stop(assigned, None, &Loss::Beginning);
+        }
+        let start = self.log.range(self.partition.partition).start;
+        let checkpoint = PartitionCheckpoint {
+            epoch: epoch.to_owned(),
+            offset: start,
+            caught_up_ms: self.now_ms(),
+            skipped: is_incomplete.then(|| rules::skip_message(&self.log.name, &Loss::Beginning)),
+            ..PartitionCheckpoint::default()
+        };
+        if !epoch.is_empty() {
+            // The old offsets must be gone before the checkpoint validates them, and it must be stored before
+            // a record is delivered.
+            delivery.move_to(self.consumer, self.partition, start)?;
+            let offsets = &self.job.shared.offsets;
+            let name = partition_name(&self.log.name, self.partition.partition);
+            let entry = offsets.checkpoint_entry(&self.job.id.connector, &name, &checkpoint);
+            delivery.calls.ask_cluster(async { Ok(offsets.write(vec![entry]).await?) })?;
+            assigned.stored = Some(checkpoint.clone());
+        }
+        assigned.checkpoint = Some(checkpoint);
+        self.read_from(assigned, start)
+    }
+
+    /// Starts where `auto.offset.reset` says.
+    fn reset(&self, assigned: &mut Assigned) -> Result<(), TaskError> {
+        let position = self.consumer.position(self.partition).map_err(TaskError::Seek)?;
+        self.read_from(assigned, position)
+    }
+
+    /// Continues at `position`, unless records after it are lost.
+    fn resume(
+        &self,
+        delivery: &mut Delivery,
+        assigned: &mut Assigned,
+        position: i64,
+    ) -> Result<(), TaskError> {
+        let caught_up_ms =
+            assigned.checkpoint.as_ref().map_or(self.now_ms(), |checkpoint| checkpoint.caught_up_ms);
+        let Some(loss) = self.find_loss(delivery, position, caught_up_ms)? else {
+            return self.read_from(assigned, position);
+        };
+        let kind = delivery.kind(&self.log.name);
+        if self.action.stops_at(&loss, kind) || self.reset == AutoOffsetReset::None {
+            return self.stop(assigned, Some(position), &loss);
+        }
+        let range = self.log.range(self.partition.partition);
+        let next = match self.reset {
+            _ if range.contains(&position) => position,
+            AutoOffsetReset::Latest => range.end,
+            _ => range.start,
+        };
+        delivery.move_to(self.consumer, self.partition, next)?;
+        self.read_from(assigned, next)?;
+        let message = Some(rules::skip_message(&self.log.name, &loss));
+        match assigned.checkpoint.as_mut().filter(|_| kind != TargetKind::Stream) {
+            Some(checkpoint) => {
+                checkpoint.skipped = message;
+                checkpoint.caught_up_ms = self.now_ms();
+            }
+            None => assigned.skipped = message,
+        }
+        Ok(())
+    }
+
+    fn find_loss(
+        &self,
+        delivery: &mut Delivery,
+        offset: i64,
+        caught_up_ms: i64,
+    ) -> Result<Option<Loss>, TaskError> {
+        // Only a sink that applies deletes needs tombstones.
+        if delivery.kind(&self.log.name) != TargetKind::Table {
+            return Ok(self.log.out_of_range(self.partition.partition, offset).map(Loss::Gap));
+        }
+        let position = ReadPosition::new(self.partition.partition, offset, caught_up_ms);
+        let found =
+            delivery.calls.until_stopped(self.inspector.find_gap(self.log, position, self.now_ms()))?;
+        Ok(found.map_err(TaskError::Inspect)?.map(Loss::Gap))
+    }
+
+    /// Records the progress of a partition that is being read.
+    fn follow(&self, delivery: &mut Delivery, assigned: &mut Assigned) -> Result<(), TaskError> {
+        if delivery.has_unflushed(self.partition) {
+            return Ok(());
+        }
+        let position = self.consumer.position(self.partition).map_err(TaskError::Seek)?;
+        let Some(checkpoint) = &mut assigned.checkpoint else { return Ok(()) };
+        checkpoint.offset = position;
+        let number = self.partition.partition;
+        let latest = ReadPosition::new(number, self.log.range(number).end, self.now_ms());
+        for goal in assigned.goal.take().into_iter().chain([latest]) {
+            if position >= goal.offset {
+                checkpoint.caught_up_ms = goal.caught_up_ms;
+            } else {
+                assigned.goal.get_or_insert(goal);
+            }
+        }
+        // Compaction can overtake a slow reader.
+        let lag_ms = self.now_ms() - checkpoint.caught_up_ms;
+        let tombstone_ms = self
+            .log
+            .retention
+            .filter(|retention| retention.is_compacted)
+            .map(|retention| retention.tombstone_ms);
+        let is_late = tombstone_ms.is_some_and(|tombstone_ms| lag_ms > tombstone_ms.max(MIN_LAG_MS));
+        if is_late && self.now_ms() - assigned.scanned_ms > MIN_LAG_MS {
+            assigned.scanned_ms = self.now_ms();
+            return self.resume(delivery, assigned, position);
+        }
+        Ok(())
+    }
+
+    fn read_from(&self, assigned: &mut Assigned, offset: i64) -> Result<(), TaskError> {
+        self.consumer.seek(self.partition, offset).map_err(TaskError::Seek)?;
+        self.consumer.resume(slice::from_ref(self.partition)).map_err(TaskError::Seek)?;
+        let new = || PartitionCheckpoint {
+            delivered_end: offset,
+            caught_up_ms: self.now_ms(),
+            ..Default::default()
+        };
+        let checkpoint = assigned.checkpoint.get_or_insert_with(new);
+        // Records between the checkpoint and the committed offset may have been delivered.
+        if offset != checkpoint.offset {
+            checkpoint.delivered_end = offset;
+        }
+        checkpoint.offset = offset;
+        assigned.goal = None;
+        assigned.phase = Phase::Reading;
+        Ok(())
+    }
+
+    fn stop(&self, assigned: &mut Assigned, position: Option<i64>, loss: &Loss) -> Result<(), TaskError> {
+        assigned.phase = Phase::Stopped { position, message: rules::stop_message(&self.log.name, loss) };
+        self.consumer.pause(slice::from_ref(self.partition)).map_err(TaskError::Seek)
+    }
+}

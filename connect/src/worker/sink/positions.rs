@@ -1,0 +1,357 @@
+//! Decides from where a sink task reads each of its partitions, and whether it may read it at all.
+//!
+//! A partition is paused from its assignment until its position has been checked. The check is repeated every few
+//! seconds:
+//!
+//! ```text
+//! topic recreated, or target dropped   -> the owner of partition 0 starts an epoch; the others wait for it
+//! the topic has a new epoch            -> rewind to the log start
+//! unread records are gone              -> stop or skip, by `rules`
+//! ```
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tidemill_client::retention::{LogInspector, TopicLog};
+use tidemill_client::{AutoOffsetReset, BlockingConsumer, TopicPartition};
+use tidemill_connect_api::{TargetKind, TargetName, TopicBinding};
+
+use super::checkpoint::{StoredTarget, TopicCheckpoint, partition_name};
+use super::delivery::Delivery;
+use super::partition::{Assigned, PartitionReader, Phase};
+use super::rules::{self, LossAction};
+use super::targets::TargetIds;
+use crate::transforms::{Routing, names};
+use crate::worker::task_error::{TaskError, explain};
+use crate::worker::task_health::Health;
+use crate::worker::task_job::TaskJob;
+
+/// The time between checks, which bounds how long a dropped target goes unnoticed.
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// The time between checks while a partition waits for another task.
+const WAIT_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The positions of one sink task.
+pub(super) struct Positions {
+    job: TaskJob,
+    inspector: LogInspector,
+    action: LossAction,
+    reset: AutoOffsetReset,
+    routing: Routing,
+    assigned: BTreeMap<TopicPartition, Assigned>,
+    /// Whether the checkpoints of new partitions must be read.
+    has_new_partitions: bool,
+    /// The monotonic time of the next check.
+    next_check: Duration,
+    /// The warnings about whole topics, as of the last check; `None` before the first.
+    topic_warnings: Option<Vec<String>>,
+}
+
+/// What one check knows about a topic.
+struct TopicFacts<'a> {
+    log: &'a TopicLog,
+    checkpoint: &'a TopicCheckpoint,
+    targets: &'a TargetIds,
+}
+
+impl Positions {
+    pub(super) fn new(job: &TaskJob) -> Result<Self, TaskError> {
+        let consumer = job.shared.config.consumer(None, &job.connector_config).map_err(TaskError::Client)?;
+        Ok(Self {
+            job: job.clone(),
+            inspector: job.inspector()?,
+            action: LossAction::read(job)?,
+            reset: consumer.auto_offset_reset,
+            routing: Routing::of(&job.connector_config),
+            assigned: BTreeMap::new(),
+            has_new_partitions: false,
+            next_check: job.shared.clock.now().monotonic + CHECK_INTERVAL,
+            topic_warnings: None,
+        })
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.assigned.is_empty()
+    }
+
+    /// Adds paused partitions. `stored` has the offsets that the sink keeps in its target system.
+    pub(super) fn assign(&mut self, partitions: &[TopicPartition], stored: &BTreeMap<TopicPartition, i64>) {
+        for partition in partitions {
+            self.assigned.insert(partition.clone(), Assigned::new(stored.get(partition).copied()));
+        }
+        self.has_new_partitions = true;
+        self.next_check = Duration::ZERO;
+    }
+
+    pub(super) fn revoke(&mut self, partitions: &[TopicPartition]) {
+        self.assigned.retain(|partition, _| !partitions.contains(partition));
+    }
+
+    /// Notes that the consumer has stopped a partition at an offset that is not in the log.
+    pub(super) fn invalidate(&mut self, partition: &TopicPartition, offset: i64) {
+        if let Some(assigned) =
+            self.assigned.get_mut(partition).filter(|assigned| assigned.phase == Phase::Reading)
+        {
+            assigned.phase = Phase::Unchecked(Some(offset));
+            self.next_check = Duration::ZERO;
+        }
+    }
+
+    /// Notes that a record has reached the connector.
+    pub(super) fn note_delivery(&mut self, partition: &TopicPartition, offset: i64) {
+        let Some(checkpoint) =
+            self.assigned.get_mut(partition).and_then(|assigned| assigned.checkpoint.as_mut())
+        else {
+            return;
+        };
+        // The first record creates the target, whose identity must be stored before anyone can drop it.
+        if checkpoint.target.is_none() && checkpoint.delivered_end == 0 {
+            self.next_check = Duration::ZERO;
+        }
+        checkpoint.delivered_end = offset + 1;
+    }
+
+    pub(super) fn is_check_due(&self, now: Duration) -> bool {
+        now >= self.next_check
+    }
+
+    /// Publishes the problems of the topics and those of the connector's task.
+    pub(super) fn report(&self, mut warnings: Vec<String>) {
+        // The problems of an earlier run stay until they have been checked again.
+        let Some(topic_warnings) = &self.topic_warnings else { return };
+        warnings.extend_from_slice(topic_warnings);
+        let mut failures = Vec::new();
+        for assigned in self.assigned.values() {
+            if let Phase::Stopped { message, .. } = &assigned.phase {
+                failures.push(message.clone());
+            }
+            warnings.extend(assigned.checkpoint.as_ref().and_then(|checkpoint| checkpoint.skipped.clone()));
+            warnings.extend(assigned.skipped.clone());
+        }
+        self.job.health.report(Health { warnings, failures }, &self.job.masked);
+    }
+
+    /// Checks all partitions. The sink must have been flushed.
+    ///
+    /// An outage of the Kafka cluster only postpones the check, because the consumer waits for the cluster too.
+    pub(super) fn check(
+        &mut self,
+        delivery: &mut Delivery,
+        consumer: &BlockingConsumer,
+    ) -> Result<(), TaskError> {
+        let checked = self.check_topics(delivery, consumer);
+        let is_waiting = self.assigned.values().any(|assigned| matches!(assigned.phase, Phase::Unchecked(_)));
+        let interval = if is_waiting { WAIT_INTERVAL } else { CHECK_INTERVAL };
+        self.next_check = self.job.shared.clock.now().monotonic + interval;
+        match checked {
+            Err(error @ (TaskError::ClusterTimeout { .. } | TaskError::Topics(_)))
+                if error.is_retriable() =>
+            {
+                tracing::debug!("cannot check the topics of a sink: {}", explain(&error));
+                Ok(())
+            }
+            checked => checked,
+        }
+    }
+
+    fn check_topics(
+        &mut self,
+        delivery: &mut Delivery,
+        consumer: &BlockingConsumer,
+    ) -> Result<(), TaskError> {
+        self.load_checkpoints(delivery)?;
+        let topics: BTreeSet<Arc<str>> =
+            self.assigned.keys().map(|partition| Arc::clone(&partition.topic)).collect();
+        let watched = self.watched_topics();
+        let described: Vec<&str> =
+            topics.iter().map(|topic| &**topic).chain(watched.iter().map(String::as_str)).collect();
+        let logs = delivery
+            .calls
+            .ask_cluster(async { self.inspector.describe(&described).await.map_err(TaskError::Topics) })?;
+        let missing = watched.iter().filter(|topic| !logs.contains_key(*topic));
+        let mut warnings: Vec<String> = missing.map(|topic| rules::deleted_message(topic)).collect();
+        let mut target_names = Vec::new();
+        for (topic, log) in topics.iter().filter_map(|topic| Some((topic, logs.get(&**topic)?))) {
+            let checkpoint = self.topic_checkpoint(topic).unwrap_or_default();
+            self.bind(delivery, log, &checkpoint);
+            if let Some(TargetName::One(name)) = delivery.task.target().map(|target| target.name(topic)) {
+                target_names.push(name);
+            }
+            target_names.extend(self.stored_targets(log, &checkpoint).into_iter().map(|target| target.name));
+        }
+        let is_tracked = self.routing != Routing::ByRecord;
+        let targets = TargetIds::look_up(delivery, if is_tracked { target_names } else { Vec::new() })?;
+        for log in topics.iter().filter_map(|topic| logs.get(&**topic)) {
+            let checkpoint = self.current_epoch(delivery, log, &targets)?;
+            let partitions = self.assigned.keys().filter(|partition| *partition.topic == log.name);
+            for partition in partitions.cloned().collect::<Vec<TopicPartition>>() {
+                match &checkpoint {
+                    Some(checkpoint) => {
+                        let facts = TopicFacts { log, checkpoint, targets: &targets };
+                        self.check_partition(delivery, consumer, &partition, &facts)?;
+                    }
+                    None => self.suspend(consumer, &partition)?,
+                }
+            }
+            let stale_rows =
+                checkpoint.and_then(|checkpoint| checkpoint.stale_rows).filter(|_| self.leads(log));
+            warnings.extend(stale_rows.map(|cause| rules::stale_rows_message(&log.name, &cause)));
+        }
+        self.topic_warnings = Some(warnings);
+        self.store_checkpoints(delivery)
+    }
+
+    /// Returns the listed topics that the sink has read before. The first task reports those that are deleted.
+    fn watched_topics(&self) -> Vec<String> {
+        let mut topics = names(&self.job.connector_config, "topics");
+        topics.retain(|topic| self.job.id.number == 0 && self.topic_checkpoint(topic).is_some());
+        topics
+    }
+
+    fn leads(&self, log: &TopicLog) -> bool {
+        self.assigned.contains_key(&TopicPartition::new(log.name.as_str(), 0))
+    }
+
+    fn topic_checkpoint(&self, topic: &str) -> Option<TopicCheckpoint> {
+        self.job.shared.offsets.checkpoint(&self.job.id.connector, topic)
+    }
+
+    fn load_checkpoints(&mut self, delivery: &Delivery) -> Result<(), TaskError> {
+        if !self.has_new_partitions {
+            return Ok(());
+        }
+        let offsets = &self.job.shared.offsets;
+        // Another worker may have owned the partitions.
+        delivery.calls.ask_cluster(async { Ok(offsets.catch_up().await?) })?;
+        for (partition, assigned) in
+            self.assigned.iter_mut().filter(|(_, assigned)| assigned.checkpoint.is_none())
+        {
+            let name = partition_name(&partition.topic, partition.partition);
+            assigned.stored = offsets.checkpoint(&self.job.id.connector, &name);
+            assigned.checkpoint.clone_from(&assigned.stored);
+        }
+        self.has_new_partitions = false;
+        Ok(())
+    }
+
+    /// Returns the targets that the partitions of a topic have written to in its current epoch.
+    fn stored_targets(&self, log: &TopicLog, topic: &TopicCheckpoint) -> Vec<StoredTarget> {
+        let checkpoint =
+            |partition: &i32| match self.assigned.get(&TopicPartition::new(log.name.as_str(), *partition)) {
+                Some(assigned) => assigned.checkpoint.clone(),
+                None => self
+                    .job
+                    .shared
+                    .offsets
+                    .checkpoint(&self.job.id.connector, &partition_name(&log.name, *partition)),
+            };
+        let current =
+            log.offsets.keys().filter_map(checkpoint).filter(|partition| partition.epoch == topic.epoch);
+        let mut targets: Vec<StoredTarget> = current.filter_map(|partition| partition.target).collect();
+        targets.dedup();
+        targets
+    }
+
+    fn bind(&self, delivery: &mut Delivery, log: &TopicLog, checkpoint: &TopicCheckpoint) {
+        let mut binding = TopicBinding::default();
+        binding.topic_id.clone_from(&log.id);
+        binding.epoch.clone_from(&checkpoint.epoch);
+        binding.is_routed = self.routing != Routing::None;
+        if let Some(target) = delivery.task.target() {
+            target.bind(&log.name.as_str().into(), binding);
+        }
+    }
+
+    /// Returns the checkpoint of a topic, after starting a new epoch if the offsets are void. Returns `None` if
+    /// another task must do that first.
+    fn current_epoch(
+        &self,
+        delivery: &mut Delivery,
+        log: &TopicLog,
+        targets: &TargetIds,
+    ) -> Result<Option<TopicCheckpoint>, TaskError> {
+        let stored = self.topic_checkpoint(&log.name);
+        let mut checkpoint = stored.clone().unwrap_or_default();
+        let is_recreated = log.is_recreated(checkpoint.topic_id.as_deref());
+        let mut has_new_target = false;
+        if self.routing != Routing::ByRecord {
+            for target in self.stored_targets(log, &checkpoint) {
+                has_new_target |= targets.is_void(delivery, &log.name, &target)?;
+            }
+        }
+        if !self.leads(log) {
+            return Ok((!is_recreated && !has_new_target).then_some(checkpoint));
+        }
+        if is_recreated || has_new_target {
+            let cause = if has_new_target { "its target was replaced" } else { "the topic was recreated" };
+            tracing::warn!(topic = log.name, "reading a topic from its beginning, because {cause}");
+            let keeps_rows = !has_new_target && delivery.kind(&log.name) == TargetKind::Table;
+            checkpoint.stale_rows = keeps_rows.then(|| cause.to_owned());
+            checkpoint.epoch = self.job.shared.clock.now().wall_ms.to_string();
+        }
+        checkpoint.topic_id.clone_from(&log.id);
+        if stored.as_ref() != Some(&checkpoint) {
+            let offsets = &self.job.shared.offsets;
+            let entry = offsets.checkpoint_entry(&self.job.id.connector, &log.name, &checkpoint);
+            delivery.calls.ask_cluster(async { Ok(offsets.put(vec![entry]).await?) })?;
+            self.bind(delivery, log, &checkpoint);
+        }
+        Ok(Some(checkpoint))
+    }
+
+    /// Pauses a partition until the next check.
+    fn suspend(&mut self, consumer: &BlockingConsumer, partition: &TopicPartition) -> Result<(), TaskError> {
+        if let Some(assigned) =
+            self.assigned.get_mut(partition).filter(|assigned| assigned.phase == Phase::Reading)
+        {
+            consumer.pause(std::slice::from_ref(partition)).map_err(TaskError::Seek)?;
+            assigned.phase = Phase::Unchecked(Some(consumer.position(partition).map_err(TaskError::Seek)?));
+        }
+        Ok(())
+    }
+
+    fn check_partition(
+        &mut self,
+        delivery: &mut Delivery,
+        consumer: &BlockingConsumer,
+        partition: &TopicPartition,
+        facts: &TopicFacts<'_>,
+    ) -> Result<(), TaskError> {
+        let Some(assigned) = self.assigned.get_mut(partition) else { return Ok(()) };
+        let reader = PartitionReader {
+            job: &self.job,
+            inspector: &self.inspector,
+            action: self.action,
+            reset: self.reset,
+            consumer,
+            partition,
+            log: facts.log,
+        };
+        reader.check(delivery, assigned, &facts.checkpoint.epoch)?;
+        let checkpoint = assigned.checkpoint.as_mut().filter(|checkpoint| checkpoint.delivered_end > 0);
+        let target = delivery.task.target().filter(|_| self.routing != Routing::ByRecord);
+        if let Some((checkpoint, target)) = checkpoint.zip(target) {
+            checkpoint.target = facts.targets.current(target, &partition.topic, checkpoint.target.as_ref());
+        }
+        Ok(())
+    }
+
+    fn store_checkpoints(&mut self, delivery: &Delivery) -> Result<(), TaskError> {
+        let offsets = &self.job.shared.offsets;
+        let mut entries = Vec::new();
+        for (partition, assigned) in self.assigned.iter().filter(|(_, assigned)| assigned.is_worth_storing())
+        {
+            let name = partition_name(&partition.topic, partition.partition);
+            entries.push(offsets.checkpoint_entry(&self.job.id.connector, &name, &assigned.checkpoint));
+        }
+        if entries.is_empty() || delivery.calls.is_abandoned() {
+            return Ok(());
+        }
+        delivery.calls.ask_cluster(async { Ok(offsets.write(entries).await?) })?;
+        for assigned in self.assigned.values_mut().filter(|assigned| assigned.is_worth_storing()) {
+            assigned.stored.clone_from(&assigned.checkpoint);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,71 @@
+//! Detects that the table or index of a topic was dropped, replaced or renamed.
+
+use std::collections::BTreeMap;
+
+use tidemill_connect_api::{SinkTarget, TargetKind, TargetName};
+
+use super::checkpoint::StoredTarget;
+use super::delivery::Delivery;
+use crate::worker::task_error::TaskError;
+
+/// The current ids of some targets, by name. A target that does not exist is omitted.
+#[derive(Default)]
+pub(super) struct TargetIds(BTreeMap<String, Option<String>>);
+
+impl TargetIds {
+    pub(super) fn look_up(delivery: &mut Delivery, mut names: Vec<String>) -> Result<Self, TaskError> {
+        names.sort();
+        names.dedup();
+        match delivery.task.target().filter(|_| !names.is_empty()) {
+            Some(target) => Ok(Self(delivery.calls.call("identify", target.identify(&names))?)),
+            None => Ok(Self::default()),
+        }
+    }
+
+    /// Returns the target to store in a checkpoint that has `stored`.
+    pub(super) fn current(
+        &self,
+        target: &dyn SinkTarget,
+        topic: &str,
+        stored: Option<&StoredTarget>,
+    ) -> Option<StoredTarget> {
+        let name = match target.name(topic) {
+            TargetName::One(name) => name,
+            TargetName::Unknown => stored?.name.clone(),
+            _ => return None,
+        };
+        let id = match self.0.get(&name) {
+            Some(id) => id.clone()?,
+            // The target was dropped before its id was read. No id is empty, so the next check notices that.
+            None if target.has_written(topic) => String::new(),
+            None => return None,
+        };
+        Some(StoredTarget { name, id })
+    }
+
+    /// Returns whether the records that went to `stored` must be delivered again.
+    ///
+    /// A second delivery is harmless for keyed rows. Appended rows would be duplicated in a target that was restored
+    /// with its contents, so they are delivered only to a missing or empty one.
+    pub(super) fn is_void(
+        &self,
+        delivery: &mut Delivery,
+        topic: &str,
+        stored: &StoredTarget,
+    ) -> Result<bool, TaskError> {
+        let kind = delivery.kind(topic);
+        let Some(target) = delivery.task.target() else { return Ok(false) };
+        let name = match target.name(topic) {
+            TargetName::One(name) => name,
+            TargetName::Unknown => stored.name.clone(),
+            _ => return Ok(false),
+        };
+        match self.0.get(&name) {
+            None => Ok(true),
+            Some(None) => Ok(false),
+            Some(Some(id)) if *id == stored.id => Ok(false),
+            Some(Some(_)) if kind != TargetKind::Stream => Ok(true),
+            Some(Some(_)) => Ok(delivery.calls.call("is_empty", target.is_empty(&name))?),
+        }
+    }
+}

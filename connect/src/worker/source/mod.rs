@@ -1,0 +1,22 @@
+//! Source tasks.
+//!
+//! `task` is the loop. `output` sends its records, and their offsets are committed by `commit` or, with exactly-once
+//! support, `transactions`. `dead_letter` serializes skipped records.
+//!
+//! `topic_creation` creates topics according to `topic_rules`. `table_topics` tracks the topics of captured tables,
+//! and `topic_watch` checks them while the task runs.
+
+mod commit;
+mod dead_letter;
+mod output;
+mod table_topics;
+mod task;
+mod topic_creation;
+mod topic_rules;
+mod topic_watch;
+mod transactions;
+
+pub(super) use task::run;
+pub(crate) use topic_rules::TopicRules;
+pub(crate) use topic_watch::expiry_warning;
+pub(crate) use transactions::KEYS;

@@ -1,0 +1,285 @@
+//! The task of the Elasticsearch/OpenSearch sink, which writes each record to the index of its topic.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use reqwest::Method;
+use serde_json::json;
+use tidemill_connect_api::{
+    BoxFuture, ConfigProblem, ConnectorError, Datum, ErrantRecords, Origin, Record, SafeOffsets, Settings,
+    SinkTask, TaskContext, TopicPartition,
+};
+use tidemill_connect_api::{SinkTarget, TargetKind, TargetName, TopicBinding};
+
+use super::bad_records::BadRecordReporter;
+use super::change_rows::ChangeRows;
+use super::config::IdWithoutKey;
+use super::config::{OnNull, SinkConfig};
+use super::document::{Destination, RawFields};
+use super::indexes::Indexes;
+use super::truncation::DocumentIds;
+use super::versions::VersionBases;
+use super::writer::BulkWriter;
+use crate::change_event::View;
+use crate::elasticsearch::client::RequestError;
+use crate::elasticsearch::client::SearchClient;
+use crate::topic_targets::TopicTargets;
+
+pub(super) struct IndexWriter {
+    read: fn(&Settings) -> Result<SinkConfig, ConfigProblem>,
+    /// Set by `start`.
+    running: Option<Running>,
+}
+
+struct Running {
+    config: Arc<SinkConfig>,
+    indexes: Indexes,
+    bad_records: BadRecordReporter,
+    writer: BulkWriter,
+    client: Arc<SearchClient>,
+    rows: ChangeRows,
+    /// Every partition that was assigned to the task.
+    partitions: BTreeSet<TopicPartition>,
+    targets: TopicTargets,
+    version_bases: VersionBases,
+}
+
+impl IndexWriter {
+    pub(super) fn new(read: fn(&Settings) -> Result<SinkConfig, ConfigProblem>) -> Self {
+        Self { read, running: None }
+    }
+}
+
+impl SinkTask for IndexWriter {
+    fn start(
+        &mut self,
+        context: TaskContext,
+        errant: Arc<dyn ErrantRecords>,
+    ) -> BoxFuture<'_, Result<(), ConnectorError>> {
+        Box::pin(async move {
+            let problem = |problem| ConnectorError::failed("apply the configuration", problem);
+            let config = Arc::new((self.read)(&context.settings).map_err(problem)?);
+            let client = Arc::new(SearchClient::new(&config.connection).map_err(problem)?);
+            let bad_records = BadRecordReporter::new(errant);
+            self.running = Some(Running {
+                writer: BulkWriter::start(&client, &config.bulk, config.on_malformed, &bad_records),
+                indexes: Indexes::new(Arc::clone(&client), Arc::clone(&config)),
+                version_bases: VersionBases::new(&client, &config.documents),
+                client,
+                rows: ChangeRows::default(),
+                partitions: BTreeSet::new(),
+                targets: TopicTargets::default(),
+
+                bad_records,
+                config,
+            });
+            Ok(())
+        })
+    }
+
+    fn open<'a>(
+        &'a mut self,
+        partitions: &'a [TopicPartition],
+    ) -> BoxFuture<'a, Result<BTreeMap<TopicPartition, i64>, ConnectorError>> {
+        self.running
+            .as_mut()
+            .expect("open is called after start")
+            .partitions
+            .extend(partitions.iter().cloned());
+        Box::pin(std::future::ready(Ok(BTreeMap::new())))
+    }
+
+    fn put(&mut self, records: Vec<Record>) -> BoxFuture<'_, Result<(), ConnectorError>> {
+        Box::pin(async move {
+            let running = self.running.as_mut().expect("put is called after start");
+            for record in &records {
+                running.put(record).await?;
+            }
+            Ok(())
+        })
+    }
+
+    fn flush(&mut self) -> BoxFuture<'_, Result<SafeOffsets, ConnectorError>> {
+        Box::pin(async {
+            let running = self.running.as_mut().expect("flush is called after start");
+            running.writer.flush().await?;
+            Ok(SafeOffsets::All)
+        })
+    }
+
+    fn target(&mut self) -> Option<&mut dyn SinkTarget> {
+        Some(self.running.as_mut()?)
+    }
+}
+
+impl SinkTarget for Running {
+    fn kind(&self, topic: &str) -> TargetKind {
+        let documents = &self.config.documents;
+        match documents.on_null {
+            _ if documents.key_ignored.contain(topic) || documents.time_fields.is_some() => {
+                TargetKind::Stream
+            }
+            OnNull::Delete => TargetKind::Table,
+            OnNull::Fail | OnNull::Ignore => TargetKind::Rows,
+        }
+    }
+
+    fn bind(&mut self, topic: &Arc<str>, binding: TopicBinding) {
+        if self.targets.bind(topic, binding) && self.version_bases.forget(topic) {
+            // The index may be new too.
+            self.indexes.forget();
+        }
+    }
+
+    fn name(&self, topic: &str) -> TargetName {
+        self.targets.name(topic, || self.indexes.name(topic))
+    }
+
+    fn has_written(&self, topic: &str) -> bool {
+        self.targets.has_written(topic)
+    }
+
+    fn identify<'a>(
+        &'a mut self,
+        names: &'a [String],
+    ) -> BoxFuture<'a, Result<BTreeMap<String, Option<String>>, ConnectorError>> {
+        Box::pin(async move {
+            let mut ids = BTreeMap::new();
+            for name in names {
+                let path = format!("/{name}/_settings/index.uuid");
+                // The response for an alias or a data stream has other names, whose indexes roll over.
+                match self.client.call(Method::GET, &path, None).await {
+                    Ok(found) => {
+                        let id = found[name]["settings"]["index"]["uuid"].as_str();
+                        ids.insert(name.clone(), id.map(str::to_owned));
+                    }
+                    Err(RequestError::Refused { status: 404, .. }) => {}
+                    Err(error) if error.is_temporary() => return Err(error.during(format!("look up {name}"))),
+                    Err(_) => drop(ids.insert(name.clone(), None)),
+                }
+            }
+            Ok(ids)
+        })
+    }
+
+    fn is_empty<'a>(&'a mut self, _name: &'a str) -> BoxFuture<'a, Result<bool, ConnectorError>> {
+        // A document whose id is its position can be written twice, so the index may as well be empty.
+        let is_repeatable = self.config.documents.id_without_key == IdWithoutKey::Position;
+        Box::pin(std::future::ready(Ok(is_repeatable)))
+    }
+}
+
+impl Running {
+    async fn put(&mut self, record: &Record) -> Result<(), ConnectorError> {
+        let origin = record.origin.as_ref().expect("sink records have a topic, partition and offset");
+        let has_id = !self.config.documents.key_ignored.contain(&record.topic);
+        if has_id
+            && record.key.value.is_null()
+            && View::of(&record.value).envelope().is_some_and(|event| event.operation == "t")
+        {
+            return self.truncate(record, origin).await;
+        }
+        let unwrapped = has_id.then(|| self.rows.unwrap(record)).flatten();
+        let record = unwrapped.as_ref().unwrap_or(record);
+        let index = self.indexes.of(record).await?;
+        self.targets.note(&origin.partition.topic, &index.name);
+        let version_base =
+            self.version_bases.get(&self.targets, &origin.partition.topic, &index.name).await?;
+        let mut current = RawFields::new();
+        if let Some(id) = self.config.documents.id_to_complete(record) {
+            // A partial update would be simpler, but it takes no external version, so a replay could undo later changes.
+            self.writer.flush().await?;
+            current = current_document(&self.client, &index.name, &id).await?;
+        }
+        let destination = Destination {
+            index: &index.name,
+            raw_fields: &index.raw_fields,
+            current: &current,
+            version_base,
+        };
+        match self.config.documents.operation(record, origin, destination) {
+            Ok(Some(operation)) => self.writer.write(operation).await,
+            Ok(None) => Ok(()),
+            Err(error) => self.bad_records.report(self.config.on_invalid, origin, error.to_string()).await,
+        }
+    }
+
+    /// Deletes the documents that precede a truncate event.
+    async fn truncate(&mut self, event: &Record, origin: &Origin) -> Result<(), ConnectorError> {
+        let mut delete = Record { key: Datum::NULL, value: Datum::NULL, ..event.clone() };
+        let index = self.indexes.of(&delete).await?.name.clone();
+        let is_routed = event.topic != origin.partition.topic;
+        let is_other = |other: &TopicPartition| {
+            *other != origin.partition && (is_routed || other.topic == origin.partition.topic)
+        };
+        let is_ordered = origin.partition.partition == 0
+            && !self.partitions.iter().any(is_other)
+            && !self.indexes.is_shared(&index);
+        let refusal = match self.config.documents.on_null {
+            OnNull::Ignore => return Ok(()),
+            OnNull::Fail => Some("the record is a truncate event: set behavior.on.null.values to delete to \
+                 empty the index, or to ignore to skip it"),
+            OnNull::Delete => (!is_ordered).then_some(
+                "the record is a truncate event, which cannot be ordered because several partitions write \
+                 to the index: empty the index and take a new snapshot, or set skipped.operations=t on the source",
+            ),
+        };
+        if let Some(reason) = refusal {
+            return self.bad_records.report(self.config.on_invalid, origin, reason.to_owned()).await;
+        }
+        self.writer.flush().await?;
+        let version_base = self.version_bases.get(&self.targets, &origin.partition.topic, &index).await?;
+        let mut documents = DocumentIds::new(&self.client, &index);
+        loop {
+            let ids = documents.next().await?;
+            if ids.is_empty() {
+                return Ok(());
+            }
+            for id in ids {
+                delete.key = Datum::schemaless(id.into());
+                let destination =
+                    Destination { index: &index, raw_fields: &[], current: &RawFields::new(), version_base };
+                match self.config.documents.operation(&delete, origin, destination) {
+                    Ok(Some(operation)) => self.writer.write(operation).await?,
+                    Ok(None) => {}
+                    Err(error) => {
+                        return self
+                            .bad_records
+                            .report(self.config.on_invalid, origin, error.to_string())
+                            .await;
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Returns the `_source` of a document, or no fields if the document does not exist.
+async fn current_document(client: &SearchClient, index: &str, id: &str) -> Result<RawFields, ConnectorError> {
+    const ACTION: &str = "read a document to keep its unchanged fields";
+    let parse = |text: &[u8]| {
+        serde_json::from_slice::<BTreeMap<String, Vec<RawFields>>>(text).ok()?.remove("docs")?.pop()
+    };
+    let request = json!({ "ids": [id] }).to_string().into_bytes();
+    let found = client.call_with(Method::POST, &format!("/{index}/_mget"), Some(request), parse).await;
+    let document = found.map_err(|error| error.during(ACTION))?;
+    let field = |name: &str| document.get(name).map_or("", |value| value.get());
+    match field("found") {
+        "true" => serde_json::from_str(field("_source")).map_err(|_| {
+            ConnectorError::failed(
+                ACTION,
+                format!("{index} stores no _source: set REPLICA IDENTITY FULL on the source table"),
+            )
+        }),
+        "false" => {
+            tracing::warn!(
+                index,
+                id,
+                "new document lacks an unchanged TOAST value that the change event omits; set REPLICA \
+                 IDENTITY FULL"
+            );
+            Ok(RawFields::new())
+        }
+        _ => Err(ConnectorError::retriable(ACTION, field("error").to_owned())),
+    }
+}

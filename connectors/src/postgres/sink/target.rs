@@ -1,0 +1,93 @@
+//! Tells the worker which tables a sink task writes, so that it can tie the offsets to them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use sqlx::{AssertSqlSafe, Connection as _, PgConnection};
+use tidemill_connect_api::{
+    BoxFuture, ConnectorError, SinkTarget, TargetKind, TargetName, TopicBinding, TopicPartition,
+};
+
+use super::batch_builder::BatchBuilder;
+use super::database::Database;
+use super::options::{Deletes, KeyMode, WriteMode};
+use crate::postgres::connection::failure;
+
+impl SinkTarget for BatchBuilder {
+    fn kind(&self, _topic: &str) -> TargetKind {
+        let options = &self.options;
+        match (options.write, options.deletes) {
+            _ if matches!(options.key, KeyMode::None | KeyMode::Kafka) => TargetKind::Stream,
+            (WriteMode::Insert, _) => TargetKind::Stream,
+            (_, Deletes::Applied) => TargetKind::Table,
+            _ => TargetKind::Rows,
+        }
+    }
+
+    fn bind(&mut self, topic: &Arc<str>, binding: TopicBinding) {
+        self.targets.bind(topic, binding);
+    }
+
+    fn name(&self, topic: &str) -> TargetName {
+        let tables = &self.options.tables;
+        self.targets.name(topic, || Some(tables.parse(&tables.text(topic, |_| None).ok()?).ok()?.to_string()))
+    }
+
+    fn has_written(&self, topic: &str) -> bool {
+        self.targets.has_written(topic)
+    }
+
+    fn identify<'a>(
+        &'a mut self,
+        names: &'a [String],
+    ) -> BoxFuture<'a, Result<BTreeMap<String, Option<String>>, ConnectorError>> {
+        Box::pin(async move {
+            let connection = &mut self.writer.settled().await?.connection;
+            identities(connection, names).await.map_err(|error| failure("look up the target tables", error))
+        })
+    }
+
+    fn is_empty<'a>(&'a mut self, name: &'a str) -> BoxFuture<'a, Result<bool, ConnectorError>> {
+        Box::pin(async move {
+            let connection = &mut self.writer.settled().await?.connection;
+            let first = sqlx::raw_sql(AssertSqlSafe(format!("SELECT FROM {name} LIMIT 1")));
+            match first.fetch_all(connection).await.map_err(|error| failure(format!("read {name}"), error)) {
+                // A user who may only insert cannot tell.
+                Err(ConnectorError::Failed { .. }) => Ok(false),
+                rows => Ok(rows?.is_empty()),
+            }
+        })
+    }
+
+    fn store_offset<'a>(
+        &'a mut self,
+        partition: &'a TopicPartition,
+        offset: i64,
+    ) -> BoxFuture<'a, Result<(), ConnectorError>> {
+        Box::pin(async move {
+            let Database { connection, offsets: Some(offsets), .. } = self.writer.settled().await? else {
+                return Ok(());
+            };
+            let altered =
+                offsets.alter(connection, &BTreeMap::from([(partition.clone(), Some(offset))])).await;
+            altered.map_err(|error| failure("change offsets in __connect_offsets", error))
+        })
+    }
+}
+
+/// Returns the identity of each existing table: the OIDs of its database and of itself. A view has none, because it
+/// can be replaced without losing rows.
+async fn identities(
+    connection: &mut PgConnection,
+    names: &[String],
+) -> Result<BTreeMap<String, Option<String>>, sqlx::Error> {
+    const SQL: &str = "
+        SELECT name, CASE WHEN c.relkind IN ('r', 'p') THEN d.oid || '/' || c.oid END
+        FROM unnest($1::text[]) AS name JOIN pg_class c ON c.oid = to_regclass(name)
+        JOIN pg_database d ON d.datname = current_database()";
+    let mut transaction = connection.begin().await?;
+    let rows =
+        sqlx::query_as::<_, (String, Option<String>)>(SQL).bind(names).fetch_all(&mut *transaction).await?;
+    transaction.commit().await?;
+    Ok(rows.into_iter().collect())
+}

@@ -1,0 +1,52 @@
+//! Tracks the table or index to which a sink task writes each consumed topic.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use tidemill_connect_api::{TargetName, TopicBinding};
+
+/// The bindings and targets of a task's topics.
+#[derive(Debug, Default)]
+pub(crate) struct TopicTargets {
+    bindings: HashMap<Arc<str>, TopicBinding>,
+    written: HashMap<Arc<str>, TargetName>,
+}
+
+impl TopicTargets {
+    /// Sets the binding of a topic, and returns whether it has changed.
+    pub(crate) fn bind(&mut self, topic: &Arc<str>, binding: TopicBinding) -> bool {
+        let has_changed = self.bindings.insert(Arc::clone(topic), binding.clone()) != Some(binding);
+        if has_changed {
+            self.written.remove(topic);
+        }
+        has_changed
+    }
+
+    pub(crate) fn has_written(&self, topic: &str) -> bool {
+        self.written.contains_key(topic)
+    }
+
+    pub(crate) fn binding(&self, topic: &str) -> Option<&TopicBinding> {
+        self.bindings.get(topic)
+    }
+
+    /// Notes that a record of a consumed topic goes to `target`.
+    pub(crate) fn note(&mut self, topic: &Arc<str>, target: &str) {
+        match self.written.get_mut(topic) {
+            None => drop(self.written.insert(Arc::clone(topic), TargetName::One(target.to_owned()))),
+            Some(TargetName::One(known)) if known == target => {}
+            Some(known) => *known = TargetName::Several,
+        }
+    }
+
+    /// Returns the target of a topic. Before its first record, that is the `configured` one, unless a transform
+    /// may rename the topic.
+    pub(crate) fn name(&self, topic: &str, configured: impl FnOnce() -> Option<String>) -> TargetName {
+        let is_routed = self.binding(topic).is_none_or(|binding| binding.is_routed);
+        match self.written.get(topic) {
+            Some(name) => name.clone(),
+            None if is_routed => TargetName::Unknown,
+            None => configured().map_or(TargetName::Unknown, TargetName::One),
+        }
+    }
+}

@@ -1,0 +1,157 @@
+//! Sources, sinks and workers whose topics expire, are deleted, or have the wrong settings.
+
+use serde_json::json;
+use tidemill_connect::{Plugins, Worker, WorkerConfig};
+use tidemill_testkit::{TestBroker, eventually, properties};
+
+use crate::postgres_copy::Pipeline;
+use crate::postgres_source::Source;
+use crate::worker::Connect;
+
+const TOPIC: &str = "db.public.t";
+const TABLE: &str =
+    "CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t SELECT n, n FROM generate_series(1, 10) n";
+
+fn copied_table() -> Pipeline {
+    let pipeline = Pipeline::start("SELECT", TABLE, &json!({}));
+    pipeline.check("SELECT");
+    pipeline
+}
+
+#[test]
+fn the_topic_of_a_table_keeps_its_rows() {
+    let source =
+        Source::start(&format!("{TABLE}; CREATE TABLE log (line text); INSERT INTO log VALUES ('a')"));
+    source.create(&json!({}));
+    source.wait_for_changes();
+    let config = |topic, key| source.connect.broker.topic_config(topic, key);
+    assert_eq!(config(TOPIC, "cleanup.policy"), "compact");
+    assert_eq!(config(TOPIC, "min.compaction.lag.ms"), "604800000");
+    assert_eq!(config(TOPIC, "delete.retention.ms"), "604800000");
+    assert_eq!(config("db.public.log", "cleanup.policy"), "delete");
+    assert_eq!(config("db.public.log", "retention.ms"), "-1");
+    assert_eq!(source.status()["tasks"][0].get("warnings"), None);
+}
+
+#[test]
+fn an_expiring_topic_is_reported_until_its_settings_are_fixed() {
+    let source = Source::start(TABLE);
+    source.connect.broker.create_topic(TOPIC, 1);
+    source.create(&json!({}));
+    let command = "tidemill topic alter db.public.t --config cleanup.policy=compact";
+    source.connect.wait_for_status("db", "RUNNING", command);
+    source.connect.broker.alter_topic(TOPIC, &[("cleanup.policy", "compact")]);
+    eventually(|| {
+        source.status()["tasks"][0].get("warnings").map_or(Ok(()), |warnings| Err(warnings.to_string()))
+    });
+}
+
+#[test]
+fn a_deleted_topic_comes_back_compacted_and_is_reported() {
+    let source = Source::start(TABLE);
+    source.create(&json!({}));
+    source.wait_for_changes();
+    source.connect.broker.delete_topic(TOPIC);
+    source.server.query("UPDATE t SET v = 0 WHERE id = 1");
+    source.connect.wait_for_status("db", "RUNNING", "because it was deleted");
+    assert_eq!(source.connect.broker.topic_config(TOPIC, "cleanup.policy"), "compact");
+}
+
+#[test]
+fn a_sink_stops_at_expired_records_until_told_to_skip() {
+    let pipeline = copied_table();
+    let Source { server, connect } = &pipeline.0;
+    connect.while_stopped("copy", || {
+        server.query("UPDATE t SET v = 0 WHERE id = 1; DELETE FROM t WHERE id = 2");
+        pipeline.0.topic(TOPIC).next(13);
+        connect.broker.expire_records(TOPIC);
+        server.query("UPDATE t SET v = 0 WHERE id = 3");
+    });
+    connect.wait_for_status("copy", "FAILED", "offsets 10 to 12 of partition 0 expired");
+    let changed = || server.psql_in("copy", "SELECT id FROM t WHERE v = 0").unwrap();
+    assert_eq!(changed(), "");
+
+    connect.update("copy", &json!({ "tidemill.lost.records.action": "skip" }));
+    connect.wait_for_status("copy", "RUNNING", "db.public.t is incomplete");
+    eventually(|| if changed() == "3\n" { Ok(()) } else { Err(changed()) });
+}
+
+#[test]
+fn a_sink_that_has_read_everything_survives_expiry() {
+    let mut pipeline = copied_table();
+    pipeline.0.connect.stop();
+    pipeline.0.connect.broker.expire_records(TOPIC);
+    pipeline.0.connect.restart();
+    pipeline.check("DELETE FROM t WHERE id = 2");
+    assert_eq!(pipeline.0.connect.get("/connectors/copy/status")["tasks"][0].get("warnings"), None);
+}
+
+#[test]
+fn a_new_sink_refuses_a_topic_that_has_lost_rows() {
+    let pipeline = copied_table();
+    let connect = &pipeline.0.connect;
+    connect.broker.expire_records(TOPIC);
+    let mut config = connect.get("/connectors/copy/config");
+    config["name"] = "late".into();
+    config["collection.name.format"] = "late".into();
+    connect.create("late", &config);
+    connect.wait_for_status("late", "FAILED", "its oldest records have expired");
+    connect.wait_for_status("db", "RUNNING", "db.public.t lacks rows");
+}
+
+#[test]
+fn a_dropped_target_is_written_again() {
+    let pipeline = copied_table();
+    let Source { server, connect } = &pipeline.0;
+    let config = connect.get("/connectors/copy/config");
+    assert_eq!(connect.ask("DELETE", "/connectors/copy", None).0, 204);
+    server.psql_in("copy", "DROP TABLE t").unwrap();
+    connect.create("copy", &config);
+    pipeline.check("UPDATE t SET v = 0 WHERE id = 1");
+
+    server.psql_in("copy", "DROP TABLE t").unwrap();
+    pipeline.check("SELECT");
+}
+
+#[test]
+fn a_recreated_topic_is_read_from_its_beginning() {
+    let pipeline = copied_table();
+    let Source { server, connect } = &pipeline.0;
+    connect.while_stopped("copy", || {
+        connect.broker.delete_topic(TOPIC);
+        server.query("UPDATE t SET v = 0; INSERT INTO t VALUES (11, 0), (12, 0)");
+        connect.wait_for_status("db", "RUNNING", "because it was deleted");
+    });
+    pipeline.check("SELECT");
+    connect.wait_for_status("copy", "RUNNING", "may have rows that the topic does not have");
+}
+
+fn refusal(broker: &TestBroker) -> String {
+    let config = properties(&[
+        ("bootstrap.servers", &broker.bootstrap_servers()),
+        ("listeners", "http://127.0.0.1:0"),
+    ]);
+    let started = Worker::start(WorkerConfig::from_properties(&config).unwrap(), Plugins::new(Vec::new()));
+    let error = started.err().unwrap();
+    let causes = std::iter::successors(Some(&error as &dyn std::error::Error), |error| error.source());
+    causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")
+}
+
+#[test]
+fn a_second_standalone_worker_is_refused() {
+    let connect = Connect::start();
+    let error = refusal(&connect.broker);
+    assert!(error.contains("would run every connector a second time"), "{error}");
+}
+
+#[test]
+fn a_worker_refuses_storage_topics_that_expire_or_have_no_order() {
+    for (topic, partitions, expected) in
+        [("connect-offsets", 1, "cleanup.policy=compact"), ("connect-configs", 3, "3 partitions")]
+    {
+        let broker = TestBroker::start();
+        broker.create_topic(topic, partitions);
+        let error = refusal(&broker);
+        assert!(error.contains(topic) && error.contains(expected), "{error}");
+    }
+}

@@ -1,0 +1,56 @@
+//! The state of a persistent query that follows from the statements about it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::definitions::Rebuild;
+use crate::analyzer::PersistentQuery;
+
+/// The key that lets a query continue without the records that a table's topic has lost.
+pub(crate) const LOST_RECORDS_ACTION: &str = "tidemill.lost.records.action";
+
+/// When a query was created, and on which logs.
+#[derive(Debug, Default)]
+pub(crate) struct QueryOrigin {
+    /// Epoch milliseconds.
+    pub(crate) time_ms: i64,
+    /// By topic name. Earlier releases stored none.
+    pub(crate) topic_ids: BTreeMap<String, String>,
+}
+
+/// A persistent query that has not been terminated.
+#[derive(Clone)]
+pub(crate) struct StartedQuery {
+    /// The position of the query in start order.
+    pub(crate) order: usize,
+    pub(crate) query: Arc<PersistentQuery>,
+    /// The statement text.
+    pub(crate) text: Arc<str>,
+    /// The ksqlDB and Kafka Streams properties in effect when the query was started.
+    pub(crate) properties: Arc<BTreeMap<String, String>>,
+    pub(crate) origin: Arc<QueryOrigin>,
+    pub(crate) is_paused: bool,
+    /// Whether the query has no sink and only materializes a `CREATE SOURCE TABLE` for pull queries.
+    pub(crate) only_materializes: bool,
+    /// The pending rebuild that this query performs. `None` after the cutover.
+    pub(crate) rebuild: Option<Rebuild>,
+}
+
+impl StartedQuery {
+    /// Returns whether the query continues when a table's topic has lost records.
+    pub(crate) fn skips_lost_records(&self) -> bool {
+        self.properties
+            .get(LOST_RECORDS_ACTION)
+            .is_some_and(|action| action.trim().eq_ignore_ascii_case("skip"))
+    }
+
+    /// Applies `RESUME`, which was issued with these properties.
+    pub(super) fn resume(&mut self, properties: &BTreeMap<String, String>) {
+        self.is_paused = false;
+        let action = properties.get(LOST_RECORDS_ACTION);
+        if let Some(action) = action.filter(|action| self.properties.get(LOST_RECORDS_ACTION) != Some(action))
+        {
+            Arc::make_mut(&mut self.properties).insert(LOST_RECORDS_ACTION.to_owned(), action.clone());
+        }
+    }
+}

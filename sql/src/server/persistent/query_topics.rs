@@ -1,0 +1,229 @@
+//! Checks that the topics of a query still have the records that its result depends on.
+//!
+//! ```text
+//!                        table                     stream
+//! topic is missing       the query stops           the query stops
+//! topic was recreated    the query stops           warning; reads from the start
+//! unread records gone    the query stops           warning; reads from the start
+//! records will expire    warning
+//! ```
+//!
+//! With `tidemill.lost.records.action=skip`, a table is read like a stream. So is a windowed table, whose rows are
+//! meant to expire.
+
+use std::collections::{BTreeMap, HashMap};
+use std::error::Error;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tidemill_client::TopicPartition;
+use tidemill_client::retention::{BlockingLogInspector, Gap, ReadPosition, TableCleanup, TopicLog};
+use tidemill_environment::{Clock, SystemClock};
+use tidemill_streams::{PositionResponse, SourcePosition, TopicGuard};
+
+use crate::catalog::Source;
+use crate::engine::{LOST_RECORDS_ACTION, StartedQuery};
+use crate::schema::quoted;
+
+/// The cause for a topic whose log no longer has every row.
+pub(crate) const LOST_BEGINNING: &str = "its oldest records have expired";
+
+/// The topics of one query, and their problems.
+pub(crate) struct QueryTopics {
+    id: Arc<str>,
+    started: StartedQuery,
+    inspector: BlockingLogInspector,
+    findings: Mutex<Findings>,
+}
+
+#[derive(Default)]
+struct Findings {
+    /// The id of each topic when the query was created, or else when this server first saw it.
+    topic_ids: BTreeMap<String, String>,
+    /// The id of the topic that the consumer's position in each partition belongs to.
+    position_ids: HashMap<TopicPartition, Option<String>>,
+    /// The gap that has stopped the query.
+    gap: Option<String>,
+    /// The last gap that was skipped in each topic.
+    skipped: BTreeMap<Arc<str>, String>,
+    /// The results of the last periodic check.
+    failure: Option<String>,
+    warnings: Vec<String>,
+}
+
+impl Findings {
+    fn is_recreated(&mut self, log: &TopicLog) -> bool {
+        let Some(id) = &log.id else { return false };
+        self.topic_ids.entry(log.name.clone()).or_insert_with(|| id.clone()) != id
+    }
+}
+
+/// Returns the streams and tables whose topics a query reads or writes.
+pub(crate) fn used_sources(started: &StartedQuery) -> Vec<&Source> {
+    let mut sources: Vec<&Source> =
+        started.query.plan.sources().into_iter().map(|source| &**source).collect();
+    if !started.only_materializes {
+        sources.push(&started.query.sink);
+    }
+    sources
+}
+
+/// Returns the warning about a table whose records expire, if they do.
+pub(crate) fn expiry_warning(table: &Source, log: &TopicLog) -> Option<String> {
+    (table.needs_whole_log() && log.expires()).then(|| {
+        format!(
+            "the records of topic {} expire, so later readers of {} will lack the rows that have not changed since. \
+             Run: {}",
+            log.name,
+            table.name,
+            TableCleanup::Compact.command(&log.name)
+        )
+    })
+}
+
+impl QueryTopics {
+    pub(super) fn new(id: &str, started: &StartedQuery, inspector: &BlockingLogInspector) -> Self {
+        let findings = Findings { topic_ids: started.origin.topic_ids.clone(), ..Findings::default() };
+        Self {
+            id: id.into(),
+            started: started.clone(),
+            inspector: inspector.clone(),
+            findings: Mutex::new(findings),
+        }
+    }
+
+    /// Returns why the query is stopped.
+    pub(super) fn failure(&self) -> Option<String> {
+        let findings = self.findings.lock();
+        findings.failure.clone().or_else(|| findings.gap.clone())
+    }
+
+    pub(super) fn skipped_gaps(&self) -> Vec<String> {
+        self.findings.lock().skipped.values().cloned().collect()
+    }
+
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let findings = self.findings.lock();
+        findings.skipped.values().chain(&findings.warnings).cloned().collect()
+    }
+
+    /// Returns the guard of the query's application.
+    pub(super) fn guard(self: &Arc<Self>) -> TopicGuard {
+        let topics = Arc::clone(self);
+        let check = move |position: &SourcePosition| {
+            topics.check_position(position).unwrap_or_else(|error| {
+                PositionResponse::Fail(format!("cannot check topic {}: {error}", position.partition.topic))
+            })
+        };
+        TopicGuard::new(check).without_topic_creation()
+    }
+
+    /// Checks the identity and the settings of each topic. `logs` has all of them that exist.
+    pub(super) fn check_logs(&self, logs: &BTreeMap<String, TopicLog>) {
+        let mut findings = self.findings.lock();
+        let mut failure = None;
+        let mut warnings = Vec::new();
+        for source in used_sources(&self.started) {
+            let topic = &*source.topic.name;
+            let Some(log) = logs.get(topic) else {
+                failure = Some(format!("topic {topic} of {} was deleted. {}", source.name, self.repair()));
+                continue;
+            };
+            warnings.extend(expiry_warning(source, log));
+            if !findings.is_recreated(log) {
+                continue;
+            }
+            let cause = format!("topic {topic} of {} was deleted and created again", source.name);
+            if self.stops_for(topic) {
+                failure = Some(self.stop_message(&cause));
+            } else {
+                warnings.push(cause);
+            }
+        }
+        warnings.dedup();
+        for message in failure.iter().chain(&warnings) {
+            if findings.failure.as_ref() != Some(message) && !findings.warnings.contains(message) {
+                tracing::warn!(query = %self.id, "{message}");
+            }
+        }
+        findings.failure = failure;
+        findings.warnings = warnings;
+    }
+
+    fn source_of(&self, topic: &str) -> Option<&Source> {
+        let sources = used_sources(&self.started).into_iter().filter(|source| *source.topic.name == *topic);
+        sources.max_by_key(|source| source.needs_whole_log())
+    }
+
+    /// Returns whether the query stops if a topic loses records. A repartition topic counts as the result does.
+    fn stops_for(&self, topic: &str) -> bool {
+        let source = self.source_of(topic).unwrap_or(&self.started.query.sink);
+        source.needs_whole_log() && !self.started.skips_lost_records()
+    }
+
+    fn check_position(&self, position: &SourcePosition) -> Result<PositionResponse, Box<dyn Error>> {
+        let TopicPartition { topic, partition } = &position.partition;
+        let log = self.inspector.describe_one(topic)?.ok_or("it does not exist")?;
+        let range = log.range(*partition);
+        let mut findings = self.findings.lock();
+        let is_recreated = findings.is_recreated(&log);
+        let position_id = findings.position_ids.insert(position.partition.clone(), log.id.clone()).flatten();
+        drop(findings);
+        // A committed offset is deleted with its topic, but the position of a running consumer is not.
+        let is_void = position.partition_time_ms.is_none() && log.is_recreated(position_id.as_deref());
+        let mut stops = self.stops_for(topic);
+        let cause = match position.offset {
+            _ if is_void || (is_recreated && stops) => "it was deleted and created again".to_owned(),
+            None if range.start > 0 && stops && self.inspector.has_lost_rows(&log)? => {
+                LOST_BEGINNING.to_owned()
+            }
+            None => return Ok(PositionResponse::Continue),
+            Some(offset) => {
+                let Some(gap) = self.find_gap(&log, position, offset)? else {
+                    return Ok(PositionResponse::Continue);
+                };
+                stops = stops && !self.inspector.may_be_marker(&log, &gap)?;
+                gap.to_string()
+            }
+        };
+        let name = self.source_of(topic).map_or(&self.started.query.sink.name, |source| &source.name);
+        let cause = format!("topic {topic} of {name} has lost records: {cause}");
+        if stops {
+            let message = self.stop_message(&cause);
+            self.findings.lock().gap = Some(message.clone());
+            return Ok(PositionResponse::Fail(message));
+        }
+        tracing::warn!(query = %self.id, "{cause}");
+        self.findings.lock().skipped.insert(Arc::clone(topic), cause);
+        let next = position.offset.filter(|offset| !is_void && range.contains(offset));
+        Ok(PositionResponse::Seek(next.unwrap_or(range.start)))
+    }
+
+    fn find_gap(
+        &self,
+        log: &TopicLog,
+        position: &SourcePosition,
+        offset: i64,
+    ) -> Result<Option<Gap>, Box<dyn Error>> {
+        let partition = position.partition.partition;
+        let needs_tombstones = self.source_of(&log.name).is_some_and(Source::needs_whole_log);
+        let Some(read_ms) = position.partition_time_ms.filter(|_| needs_tombstones) else {
+            return Ok(log.out_of_range(partition, offset));
+        };
+        // The query needs no tombstone that was written before it existed.
+        let position = ReadPosition::new(partition, offset, read_ms.max(self.started.origin.time_ms));
+        Ok(self.inspector.find_gap(log, position, SystemClock::new().now().wall_ms)?)
+    }
+
+    fn stop_message(&self, cause: &str) -> String {
+        format!(
+            "{cause}. {} To continue with a wrong result instead, run: SET '{LOST_RECORDS_ACTION}'='skip'; RESUME {};",
+            self.repair(),
+            quoted(&self.id)
+        )
+    }
+
+    fn repair(&self) -> String {
+        format!("Drop {} and create it again.", self.started.query.sink.name)
+    }
+}

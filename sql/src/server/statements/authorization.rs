@@ -1,0 +1,66 @@
+//! Authorizes the statements of a `/ksql` request.
+
+use tidemill_access::{AclOperation, Operation, Resource};
+
+use super::step::{LogStep, Step};
+use crate::ast::{CreateSourceAs, Statement};
+use crate::engine::Session;
+use crate::server::access::AccessControl;
+use crate::server::access::{Caller, sources};
+use crate::server::request::RequestError;
+
+/// Authorizes the caller for a statement that `session` has already executed.
+pub(super) fn authorize_step(
+    access: &AccessControl,
+    caller: &Caller,
+    statement: &Statement,
+    step: &Step,
+    session: &Session,
+) -> Result<(), RequestError> {
+    match step {
+        Step::Log(step) => {
+            let LogStep { topic, deleted, .. } = &**step;
+            access.authorize(caller, Operation::Alter, Resource::Server)?;
+            if let (Some(topic), Statement::CreateSource(_)) = (topic, statement) {
+                caller.check_acl(AclOperation::Read, topic.name())?;
+            }
+            if let Some(topic) = deleted {
+                access.authorize(caller, Operation::Alter, Resource::Topic(topic))?;
+            }
+        }
+        Step::Insert(record) => {
+            access.authorize(caller, Operation::Write, Resource::Topic(&record.topic))?;
+        }
+        Step::Describe(_) | Step::Respond(_) | Step::Nothing => {}
+    }
+    match statement {
+        Statement::CreateSourceAs(CreateSourceAs { name: target, query, .. })
+        | Statement::InsertInto { target, query, .. } => {
+            access.authorize_topics(caller, Operation::Write, [&**target], session)?;
+            // A rebuild writes to a new topic, not to the current topic of the stream or table.
+            let mut rebuilds = session.rebuilds().map(|(_, started, _)| &started.query.sink);
+            if let Some(sink) = rebuilds.find(|sink| sink.name == *target) {
+                caller.check_acl(AclOperation::Create, &sink.topic.name)?;
+                access.authorize(caller, Operation::Write, Resource::Topic(&sink.topic.name))?;
+            }
+            access.authorize_topics(caller, Operation::Read, sources(query), session)
+        }
+        Statement::CreateView(create) => {
+            let read = session
+                .plan_of(&create.name)
+                .into_iter()
+                .flat_map(|plan| plan.scans())
+                .map(|(name, _)| &**name);
+            access.authorize_topics(caller, Operation::Write, [&*create.name], session)?;
+            access.authorize_topics(caller, Operation::Read, read, session)
+        }
+        Statement::CreateConnector { name, .. } | Statement::DropConnector { name, .. } => {
+            access.authorize(caller, Operation::Alter, Resource::Connector(name))
+        }
+        Statement::AssertTopic(assert) => caller.check_acl(AclOperation::Describe, &assert.topic),
+        Statement::DescribeConnector(name) => {
+            access.authorize(caller, Operation::Describe, Resource::Connector(name))
+        }
+        _ => Ok(()),
+    }
+}

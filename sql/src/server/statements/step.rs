@@ -1,0 +1,145 @@
+//! The action that a validated statement takes.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value as Json, json};
+
+use super::schemas::SchemaChanges;
+use super::settings;
+use super::topics::NeededTopic;
+use crate::ast::{SourceKind, Statement};
+use crate::engine::StartedQuery;
+use crate::engine::{InsertedRecord, Session};
+use crate::expressions::AnalysisError;
+use crate::parser::ParsedStatement;
+use crate::schema::quoted;
+use crate::server::commands::log::Command;
+use crate::server::describe::describer::entity;
+use crate::server::request::RequestError;
+
+/// The action for one statement. Steps run after all statements of the request have been validated.
+pub(super) enum Step {
+    Log(Box<LogStep>),
+    Insert(InsertedRecord),
+    /// Runs a statement that bypasses the command log, against this session.
+    Describe(Box<Session>),
+    /// Returns a prepared response for a statement that has no effect.
+    Respond(Json),
+    Nothing,
+}
+
+/// Registers `schemas`, creates `topic`, writes the command under `id`, and then deletes the topic `deleted`.
+pub(super) struct LogStep {
+    pub(super) id: String,
+    pub(super) command: Command,
+    pub(super) topic: Option<NeededTopic>,
+    pub(super) schemas: SchemaChanges,
+    pub(super) deleted: Option<String>,
+    /// The query that the statement adds.
+    pub(super) new_query: Option<StartedQuery>,
+    /// A warning about the effect on existing sources and queries.
+    pub(super) consequence: Option<String>,
+}
+
+fn word(kind: SourceKind) -> &'static str {
+    if kind == SourceKind::Stream { "stream" } else { "table" }
+}
+
+/// Returns the command id of a statement, or `None` if the statement is not logged.
+pub(super) fn command_id(statement: &Statement) -> Option<String> {
+    Some(match statement {
+        Statement::CreateSource(create) => format!("{}/{}/create", word(create.kind), create.name),
+        Statement::CreateSourceAs(create) => format!("{}/{}/create", word(create.kind), create.name),
+        Statement::CreateView(create) => format!("table/{}/create", create.name),
+        Statement::InsertInto { target, .. } => format!("stream/{target}/create"),
+        Statement::DropSource { kind, name, .. } => format!("{}/{name}/drop", word(*kind)),
+        Statement::AlterSource { kind, name, .. } => format!("{}/{name}/alter", word(*kind)),
+        Statement::AlterSystem { name, .. } => format!("system/{name}/alter"),
+        Statement::Terminate(id) => format!("terminate/{}/execute", id.as_deref().unwrap_or("ALL")),
+        Statement::Pause(pause) => {
+            let action = if pause.resumes { "resume" } else { "pause" };
+            format!("{action}/{}/execute", pause.query.as_deref().unwrap_or("ALL"))
+        }
+        Statement::CreateType { name, .. } => format!("type/{name}/create"),
+        Statement::DropType { name, .. } => format!("type/{name}/drop"),
+        _ => return None,
+    })
+}
+
+/// Returns the response to a statement that `IF EXISTS` or `IF NOT EXISTS` turns into a no-op.
+pub(super) fn no_op_response(parsed: &ParsedStatement, session: &Session) -> Option<Json> {
+    let is_defined = |name: &str| session.catalog().source(name).is_some();
+    let (kind, name) = match &parsed.statement {
+        Statement::CreateSource(create) if create.if_not_exists => (create.kind, &create.name),
+        Statement::CreateSourceAs(create) if create.if_not_exists => (create.kind, &create.name),
+        Statement::CreateView(create) if create.if_not_exists => (SourceKind::Table, &create.name),
+        Statement::DropSource { name, if_exists: true, .. } if !is_defined(name) => {
+            let message = format!("Source {} does not exist.", quoted(name));
+            return Some(json!({
+                "@type": "currentStatus", "statementText": parsed.text, "commandId": command_id(&parsed.statement),
+                "commandStatus": { "status": "SUCCESS", "message": message, "queryId": null },
+                "commandSequenceNumber": null, "warnings": [],
+            }));
+        }
+        _ => return None,
+    };
+    if !is_defined(name) {
+        return None;
+    }
+    let kind = word(kind);
+    let message = format!("Cannot add {kind} {}: A {kind} with the same name already exists.", quoted(name));
+    Some(entity("warning_entity", &parsed.text, json!({ "message": message })))
+}
+
+/// Rejects an `ALTER SYSTEM` that would have no effect.
+pub(super) fn check_property(statement: &Statement) -> Result<(), RequestError> {
+    let Statement::AlterSystem { name, value } = statement else { return Ok(()) };
+    let Some(warning) = settings::set(&mut BTreeMap::new(), name, value)?.pop() else { return Ok(()) };
+    Err(RequestError::BadRequest(format!(
+        "Not recognizable as ksql, streams, consumer, or producer property: '{name}': {warning}"
+    )))
+}
+
+/// Returns the topic that `DROP .. DELETE TOPIC` deletes.
+///
+/// # Errors
+/// ksqlDB's error if the source is read-only or another source uses the topic.
+pub(super) fn deleted_topic(name: &str, session: &Session) -> Result<Option<String>, AnalysisError> {
+    let Some(source) = session.catalog().source(name) else { return Ok(None) };
+    if source.is_read_only && !source.is_view() {
+        return Err(AnalysisError::new(format!("Cannot delete topic for read-only source: {name}")));
+    }
+    let topic = &source.topic.name;
+    let others = session.catalog().sources().filter(|other| other.name != source.name);
+    let others: Vec<&str> =
+        others.filter(|other| other.topic.name == *topic).map(|other| &*other.name).collect();
+    if others.is_empty() {
+        return Ok(Some(topic.to_string()));
+    }
+    let others = others.join(", ");
+    Err(AnalysisError::new(format!(
+        "Refusing to delete topic. Found other data sources ({others}) using topic {topic}"
+    )))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_topic_is_not_deleted_while_others_read_it() {
+        let mut session = Session::new(&BTreeMap::new());
+        session
+            .execute(
+                "CREATE STREAM a (v INT) WITH (kafka_topic='t', value_format='JSON');
+                 CREATE STREAM b (v INT) WITH (kafka_topic='t', value_format='JSON');
+                 CREATE SOURCE STREAM c (v INT) WITH (kafka_topic='u', value_format='JSON');",
+            )
+            .unwrap();
+        let refused = |name: &str| deleted_topic(name, &session).unwrap_err().message;
+        assert!(refused("A").ends_with("Found other data sources (B) using topic t"), "{}", refused("A"));
+        assert_eq!(refused("C"), "Cannot delete topic for read-only source: C");
+        session.execute("DROP STREAM b;").unwrap();
+        assert_eq!(deleted_topic("A", &session), Ok(Some("t".to_owned())));
+    }
+}

@@ -1,0 +1,103 @@
+//! Checks that the topics of a new query's tables have all their rows, and will keep them.
+
+use std::collections::BTreeMap;
+
+use tidemill_client::AdminError;
+use tidemill_client::retention::{BlockingLogInspector, TopicLog};
+
+use crate::catalog::Source;
+use crate::engine::{LOST_RECORDS_ACTION, StartedQuery, Tally};
+use crate::server::RequestError;
+use crate::server::persistent::query_topics::{LOST_BEGINNING, expiry_warning, used_sources};
+use crate::server::persistent::running_query::skipped_topics;
+
+fn lost_rows_message(table: &Source) -> String {
+    format!("topic {} lacks rows of {}, because {LOST_BEGINNING}", table.topic.name, table.name)
+}
+
+/// Warns a client whose query reads an incomplete table from its topic.
+pub(crate) fn note_lost_rows(
+    inspector: &BlockingLogInspector,
+    source: &Source,
+    tally: &Tally,
+) -> Result<(), AdminError> {
+    if source.needs_whole_log()
+        && let Some(log) = inspector.describe_one(&source.topic.name)?
+        && inspector.has_lost_rows(&log)?
+    {
+        tally.note(&lost_rows_message(source));
+    }
+    Ok(())
+}
+
+/// The existing topics of a new query.
+pub(super) struct QueryLogs<'a> {
+    inspector: &'a BlockingLogInspector,
+    query: &'a StartedQuery,
+    logs: BTreeMap<String, TopicLog>,
+}
+
+impl<'a> QueryLogs<'a> {
+    pub(super) fn describe(
+        inspector: &'a BlockingLogInspector,
+        query: &'a StartedQuery,
+    ) -> Result<Self, AdminError> {
+        let topics: Vec<&str> = used_sources(query).into_iter().map(|source| &*source.topic.name).collect();
+        Ok(Self { inspector, query, logs: inspector.describe(&topics)? })
+    }
+
+    /// Ignores the topics that an earlier statement of the request deletes.
+    pub(super) fn without(mut self, is_deleted: impl Fn(&str) -> bool) -> Self {
+        self.logs.retain(|topic, _| !is_deleted(topic));
+        self
+    }
+
+    pub(super) fn topic_ids(&self) -> BTreeMap<String, String> {
+        self.logs.values().filter_map(|log| Some((log.name.clone(), log.id.clone()?))).collect()
+    }
+
+    /// Returns a warning for each table that lacks rows or will lose some.
+    pub(super) fn warnings(&self) -> Result<Vec<String>, AdminError> {
+        let mut warnings: Vec<String> =
+            self.incomplete_tables()?.into_iter().map(lost_rows_message).collect();
+        let expiring = |source: &Source| expiry_warning(source, self.logs.get(&*source.topic.name)?);
+        warnings.extend(used_sources(self.query).into_iter().filter_map(expiring));
+        warnings.dedup();
+        Ok(warnings)
+    }
+
+    /// Rejects a query whose result would be wrong from the start.
+    pub(super) fn check_complete(&self) -> Result<(), RequestError> {
+        let incomplete = self.incomplete_tables()?;
+        let Some(table) = incomplete.first().filter(|_| !self.query.skips_lost_records()) else {
+            return Ok(());
+        };
+        let message = format!(
+            "The result would be wrong: {}. Write all rows to the topic again, or run \
+             SET '{LOST_RECORDS_ACTION}'='skip'; to read only the remaining records.",
+            lost_rows_message(table)
+        );
+        Err(RequestError::Statement { message, text: self.query.text.to_string() })
+    }
+
+    /// Returns the tables that the query reads from their beginning, and that have lost rows.
+    fn incomplete_tables(&self) -> Result<Vec<&'a Source>, AdminError> {
+        let plan = &self.query.query.plan;
+        let skipped = if self.query.only_materializes {
+            Vec::new()
+        } else {
+            skipped_topics(plan, &self.query.properties)
+        };
+        let mut tables = Vec::new();
+        for source in plan.sources() {
+            if let Some(log) = self.logs.get(&*source.topic.name)
+                && source.needs_whole_log()
+                && !skipped.contains(&log.name.as_str())
+                && self.inspector.has_lost_rows(log)?
+            {
+                tables.push(&**source);
+            }
+        }
+        Ok(tables)
+    }
+}

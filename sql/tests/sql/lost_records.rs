@@ -1,0 +1,136 @@
+//! Queries and servers whose topics expire, are deleted, or have the wrong settings.
+
+use serde_json::json;
+
+use crate::cluster::{Cluster, Server};
+
+const COMMANDS: &str = "_tidemill-sql-default_-commands";
+const COUNT: &str = "CREATE MATERIALIZED VIEW v AS SELECT COUNT(*) AS n FROM t;";
+
+/// Starts a server with three rows in the table `t`.
+fn with_table(cluster: &Cluster) -> Server {
+    let server = cluster.plain_server("a");
+    server.execute(
+        "CREATE TABLE t (id INT PRIMARY KEY, x INT) WITH (KAFKA_TOPIC='t', FORMAT='JSON', PARTITIONS=2);
+         INSERT INTO t VALUES (1, 1), (2, 2), (3, 3);",
+    );
+    server
+}
+
+fn wait_for_view(server: &Server, state: &str, warning: &str) {
+    server.wait_for("SHOW MATERIALIZED VIEWS;", |shown| {
+        shown[0]["views"][0]["state"] == state && shown[0]["warnings"].to_string().contains(warning)
+    });
+}
+
+/// Writes the rows 4 to 9, which expire while no server runs, and then row 10.
+fn lose_rows(cluster: &Cluster, server: Server) -> Server {
+    server.execute("PAUSE ALL; INSERT INTO t VALUES (4, 4), (5, 5), (6, 6), (7, 7), (8, 8), (9, 9);");
+    server.stop();
+    cluster.broker.expire_records("t");
+    let server = cluster.plain_server("a");
+    server.execute("INSERT INTO t VALUES (10, 10); RESUME ALL;");
+    server
+}
+
+#[test]
+fn a_query_over_a_table_that_lost_rows_is_rejected() {
+    let cluster = Cluster::start();
+    let server = with_table(&cluster);
+    cluster.broker.expire_records("t");
+    for statement in [
+        COUNT,
+        "CREATE TABLE u AS SELECT * FROM t;",
+        "CREATE SOURCE TABLE s (id INT PRIMARY KEY, x INT) WITH (KAFKA_TOPIC='t', FORMAT='JSON');",
+    ] {
+        let (_, error) = server.refused(statement);
+        assert!(error["message"].as_str().unwrap().contains("topic t lacks rows"), "{error}");
+    }
+    assert!(server.warnings("SELECT * FROM t;").contains("topic t lacks rows"));
+    let skipped = server.execute(&format!("SET 'tidemill.lost.records.action'='skip'; {COUNT}"));
+    assert!(skipped[0]["warnings"].to_string().contains("topic t lacks rows"), "{skipped}");
+}
+
+#[test]
+fn an_expiring_table_gets_a_warning_and_a_view_keeps_its_history() {
+    let cluster = Cluster::start();
+    let server = with_table(&cluster);
+    cluster.broker.alter_topic("t", &[("cleanup.policy", "delete")]);
+    let command = "tidemill topic alter t --config cleanup.policy=compact";
+    assert!(server.execute(COUNT)[0]["warnings"].to_string().contains(command));
+    wait_for_view(&server, "RUNNING", command);
+    assert_eq!(cluster.broker.topic_config("V", "delete.retention.ms"), "604800000");
+}
+
+#[test]
+fn a_view_stops_at_expired_records_until_told_to_skip() {
+    let cluster = Cluster::start();
+    let server = with_table(&cluster);
+    let id = server.execute(COUNT)[0]["commandStatus"]["queryId"].take();
+    server.expect("SELECT n FROM v;", &json!([[3]]));
+    let server = lose_rows(&cluster, server);
+    wait_for_view(&server, "ERROR", "expired before they were read");
+
+    server.execute(&format!("SET 'tidemill.lost.records.action'='skip'; RESUME {};", id.as_str().unwrap()));
+    wait_for_view(&server, "RUNNING", "topic t of T has lost records");
+    server.expect("SELECT n FROM v;", &json!([[4]]));
+}
+
+#[test]
+fn a_view_that_has_read_everything_survives_expiry() {
+    let cluster = Cluster::start();
+    let server = with_table(&cluster);
+    server.execute(&format!("{COUNT} CREATE MATERIALIZED VIEW w AS SELECT n + 1 AS m FROM v;"));
+    server.expect("SELECT m FROM w;", &json!([[4]]));
+    server.stop();
+    cluster.broker.expire_records("t");
+    cluster.broker.expire_records("V");
+    let server = cluster.plain_server("a");
+    server.execute("INSERT INTO t VALUES (4, 4);");
+    server.expect("SELECT m FROM w;", &json!([[5]]));
+}
+
+#[test]
+fn a_reader_of_a_stream_continues_with_a_warning() {
+    let cluster = Cluster::start();
+    let server = cluster.plain_server("a");
+    server.execute(&format!(
+        "CREATE STREAM t (id INT KEY, x INT) WITH (KAFKA_TOPIC='t', FORMAT='JSON', PARTITIONS=1);
+         INSERT INTO t VALUES (1, 1); {COUNT}"
+    ));
+    server.expect("SELECT n FROM v;", &json!([[1]]));
+    let server = lose_rows(&cluster, server);
+    server.expect("SELECT n FROM v;", &json!([[2]]));
+    wait_for_view(&server, "RUNNING", "offsets 1 to 6 of partition 0 expired");
+}
+
+#[test]
+fn a_view_fails_when_one_of_its_topics_is_deleted() {
+    for topic in ["V", "t"] {
+        let cluster = Cluster::start();
+        let server = with_table(&cluster);
+        server.execute(COUNT);
+        server.expect("SELECT n FROM v;", &json!([[3]]));
+        cluster.broker.delete_topic(topic);
+        wait_for_view(&server, "ERROR", "was deleted");
+        assert!(cluster.broker.admin().list_topics().unwrap().iter().all(|found| *found.name != *topic));
+
+        server.stop();
+        cluster.broker.create_topic(topic, 2);
+        wait_for_view(&cluster.plain_server("a"), "ERROR", "was deleted and created again");
+    }
+}
+
+#[test]
+fn a_server_refuses_a_command_topic_that_cannot_keep_its_statements() {
+    for (partitions, expected) in [(1, "retention.ms=-1"), (6, "6 partitions")] {
+        let cluster = Cluster::start();
+        cluster.broker.create_topic(COMMANDS, partitions);
+        let error = cluster.refusal(&[]);
+        assert!(error.contains(COMMANDS) && error.contains(expected), "{error}");
+    }
+    let cluster = Cluster::start();
+    with_table(&cluster).stop();
+    cluster.broker.expire_records(COMMANDS);
+    assert!(cluster.refusal(&[]).contains("statements were deleted"));
+}
