@@ -2,10 +2,12 @@
 //!
 //! * `worker`: the REST client;
 //! * `definition`: connector configuration files;
-//! * `status`: the `list` and `status` subcommands.
+//! * `status`: the `list` and `status` subcommands;
+//! * `verify`: the `verify` subcommand.
 
 mod definition;
 mod status;
+mod verify;
 mod worker;
 
 use std::path::PathBuf;
@@ -56,6 +58,8 @@ enum ConnectorCommand {
     Delete(Named),
     /// Show the offsets of a connector
     Offsets(Shown),
+    /// Compare a source's tables with its topics, or a sink's topics with its targets, while it runs
+    Verify(verify::Verify),
 }
 
 #[derive(Debug, Args)]
@@ -125,6 +129,7 @@ pub(crate) fn run(arguments: &ConnectorArguments) -> anyhow::Result<ExitCode> {
         }
         ConnectorCommand::Delete(arguments) => delete(arguments),
         ConnectorCommand::Offsets(arguments) => offsets(arguments),
+        ConnectorCommand::Verify(arguments) => verify::run(arguments),
     }?;
     Ok(ExitCode::SUCCESS)
 }
@@ -155,12 +160,18 @@ fn delete(arguments: &Named) -> anyhow::Result<()> {
 }
 
 /// Returns the replication slot that a Postgres source connector leaves behind when it is deleted.
-fn slot_of(config: &Json) -> Option<&str> {
+fn slot_of(config: &Json) -> Option<String> {
     let class = config["connector.class"].as_str()?;
-    let reads_changes = class.ends_with("PostgresConnector") || class == "PostgresSource";
+    let default = match class {
+        "tidemill.PostgresSource" => {
+            tidemill_connectors::PostgresSourcePreset::slot_name(config["name"].as_str()?)
+        }
+        _ if class.ends_with("PostgresConnector") || class == "PostgresSource" => "debezium".to_owned(),
+        _ => return None,
+    };
     let drops_slot =
         config["slot.drop.on.stop"].as_str().is_some_and(|value| value.eq_ignore_ascii_case("true"));
-    (reads_changes && !drops_slot).then(|| config["slot.name"].as_str().unwrap_or("debezium"))
+    (!drops_slot).then(|| config["slot.name"].as_str().map_or(default, str::to_owned))
 }
 
 /// Sends a configuration to an endpoint of its plugin, such as `validate`. The connector need not exist.
@@ -298,8 +309,11 @@ mod tests {
     #[test]
     fn a_source_of_postgres_has_a_slot_and_others_have_none() {
         let class = "io.debezium.connector.postgresql.PostgresConnector";
-        assert_eq!(slot_of(&json!({ "connector.class": class })), Some("debezium"));
-        assert_eq!(slot_of(&json!({ "connector.class": "PostgresSource", "slot.name": "a" })), Some("a"));
+        assert_eq!(slot_of(&json!({ "connector.class": class })).as_deref(), Some("debezium"));
+        assert_eq!(
+            slot_of(&json!({ "connector.class": "PostgresSource", "slot.name": "a" })).as_deref(),
+            Some("a")
+        );
         assert_eq!(slot_of(&json!({ "connector.class": "PostgresSink", "slot.name": "a" })), None);
         assert_eq!(slot_of(&json!({ "connector.class": class, "slot.drop.on.stop": "true" })), None);
     }

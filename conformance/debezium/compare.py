@@ -37,6 +37,8 @@ COMMON = {
 # What the engine that runs Debezium's connector needs, and Tidemill's worker.
 ENGINE = {"offset.storage": "org.apache.kafka.connect.storage.MemoryOffsetBackingStore"}
 WORKER = {f"{part}.converter": "org.apache.kafka.connect.json.JsonConverter" for part in ("key", "value")}
+# Debezium's records are written by Kafka's JsonConverter, with its default.
+WORKER["value.converter.replace.null.with.default"] = "true"
 
 
 def fill(folder):

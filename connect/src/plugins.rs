@@ -161,7 +161,7 @@ impl Plugins {
         let mut advice = nested_keys::unwrap_advice(config, is_sink(connector.as_ref()));
         // A reference is not resolved here, so the connector could not log in.
         if !config.values().any(|value| secrets.is_reference(value)) {
-            advice.extend(connector.advise(config).await);
+            advice.extend(connector.advise(&with_defaults(connector.as_ref(), config)).await);
         }
         advice
     }
@@ -174,6 +174,8 @@ impl Plugins {
     pub(crate) async fn check(&self, config: &Config, worker: &WorkerConfig) -> Vec<CheckedKey> {
         let class = config.get("connector.class");
         let connector = class.and_then(|class| self.find(class));
+        let config =
+            &connector.map_or_else(|| config.clone(), |connector| with_defaults(connector.as_ref(), config));
         let mut keys = [COMMON, ERROR_KEYS].concat();
         if let Some(connector) = connector {
             keys.extend(connector_keys(connector.as_ref()));
@@ -289,6 +291,17 @@ fn exactly_once_problem(config: &Config, worker: &WorkerConfig) -> Option<Config
     (is_required && !worker.is_exactly_once).then(|| ConfigProblem::new(KEY, message))
 }
 
+/// Returns a configuration with the plugin's defaults. Those for converters, clients and topics are left out,
+/// because the worker's configuration takes precedence over them.
+pub(crate) fn with_defaults(connector: &dyn Connector, config: &Config) -> Config {
+    let mut complete = connector.defaults(config);
+    complete.retain(|key, _| {
+        !CONVERTERS.contains(&key.as_str()) && !NESTED.iter().any(|prefix| key.starts_with(prefix))
+    });
+    complete.extend(config.clone());
+    complete
+}
+
 /// Returns whether a connector is a sink.
 pub(crate) fn is_sink(connector: &dyn Connector) -> bool {
     matches!(connector.new_task(), Task::Sink(_))
@@ -297,7 +310,7 @@ pub(crate) fn is_sink(connector: &dyn Connector) -> bool {
 /// Checks the converter that a connector uses: its own, or else the worker's.
 fn converter_problems(config: &Config, key: &str, worker: &WorkerConfig) -> Vec<ConfigProblem> {
     let prefix = format!("{key}.");
-    let problems = converters::of_connector(key, config, worker).err().unwrap_or_default();
+    let problems = converters::of_connector(key, config, worker, &Config::new()).err().unwrap_or_default();
     let named = |problem: ConfigProblem| {
         let key = if problem.key.is_empty() { key.to_owned() } else { format!("{prefix}{}", problem.key) };
         ConfigProblem { key, ..problem }

@@ -26,6 +26,8 @@ pub(crate) struct View<'a> {
 pub(crate) struct Envelope<'a> {
     /// `c`, `r`, `u`, `d` or `t`.
     pub(crate) operation: &'a str,
+    /// The events of SQL queries have none.
+    pub(crate) before: Option<View<'a>>,
     pub(crate) after: View<'a>,
     pub(crate) source: View<'a>,
 }
@@ -55,6 +57,11 @@ impl<'a> View<'a> {
         }
     }
 
+    /// Returns the value of a field.
+    pub(crate) fn field(self, name: &str) -> Option<&'a Value> {
+        self.fields()?.into_iter().find(|(field, _)| *field == name).map(|(_, view)| view.value)
+    }
+
     /// Returns the envelope, if the value is one. A named schema decides; otherwise the fields and their shapes do.
     pub(crate) fn envelope(self) -> Option<Envelope<'a>> {
         if self.schema.is_some_and(is_captured_row) {
@@ -66,6 +73,6 @@ impl<'a> View<'a> {
         let is_row = |view: View<'_>| matches!(view.value, Value::Struct(_) | Value::Map(_));
         // MongoDB's connector sends the document as a string.
         let has_row = is_row(after) || matches!(after.value, Value::Null | Value::String(_));
-        (is_row(source) && has_row).then_some(Envelope { operation, after, source })
+        (is_row(source) && has_row).then_some(Envelope { operation, before: find("before"), after, source })
     }
 }

@@ -7,6 +7,7 @@ mod datagen;
 mod elasticsearch;
 mod file;
 mod postgres;
+mod preset;
 mod topic_targets;
 
 use std::path::Path;
@@ -19,7 +20,7 @@ pub use elasticsearch::{SearchSink, SearchSource};
 pub use file::{FileSink, FileSource};
 #[doc(hidden)]
 pub use postgres::fuzzing;
-pub use postgres::{PostgresSink, PostgresSource};
+pub use postgres::{PostgresSink, PostgresSource, PostgresSourcePreset};
 
 /// Returns all built-in connectors. The file connectors are included only if `files` names the directory that
 /// they may access.
@@ -33,6 +34,10 @@ pub fn all(files: Option<&Path>) -> Vec<Arc<dyn Connector>> {
         Arc::new(SearchSink::opensearch()),
         Arc::new(SearchSource),
         Arc::new(Datagen),
+        // The presets come last, because the short names `PostgresSource` and `PostgresSink` select the Java classes.
+        Arc::new(PostgresSourcePreset),
+        Arc::new(PostgresSink::preset()),
+        Arc::new(SearchSink::preset()),
     ];
     if let Some(folder) = files {
         all.push(Arc::new(FileSource::new(folder)));

@@ -1,6 +1,7 @@
 //! Tracks the table or index to which a sink task writes each consumed topic.
 
 use std::collections::HashMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tidemill_connect_api::{TargetName, TopicBinding};
@@ -37,6 +38,26 @@ impl TopicTargets {
             Some(TargetName::One(known)) if known == target => {}
             Some(known) => *known = TargetName::Several,
         }
+    }
+
+    /// Returns a warning for each target that several topics share only because their names are alike.
+    pub(crate) fn collisions(&self) -> Vec<String> {
+        let mut by_target: BTreeMap<(&str, String), BTreeSet<&str>> = BTreeMap::new();
+        for (topic, name) in &self.written {
+            if let TargetName::One(name) = name {
+                let folded = topic.to_lowercase().replace(|letter: char| !letter.is_alphanumeric(), "_");
+                by_target.entry((name, folded)).or_default().insert(topic);
+            }
+        }
+        let shared = by_target.into_iter().filter(|(_, topics)| topics.len() > 1);
+        let warning = |((target, _), topics): ((&str, String), BTreeSet<&str>)| {
+            format!(
+                "topics {} share {target} and overwrite each other's rows. Rename one with the transform RegexRouter, \
+                 or use a tidemill.* sink class",
+                Vec::from_iter(topics).join(" and ")
+            )
+        };
+        shared.map(warning).collect()
     }
 
     /// Returns the target of a topic. Before its first record, that is the `configured` one, unless a transform

@@ -1,7 +1,17 @@
 //! The API of sources that capture tables.
 //!
-//! The last record of each key in the topic of a captured table must be the row's current value. The worker keeps
-//! its part of that invariant: it creates such topics compacted, and reports those that lose records.
+//! The last record of each key in the topic of a captured table must be the row's current value. The worker creates
+//! such topics compacted, and reports those that lose records. A task and its worker repair a topic together:
+//!
+//! ```text
+//! worker   marks the end offsets of the topic                 RepairStep::Mark, RepairEvent::Marked
+//! task     sends every row again
+//! worker   deletes the keys last written before the marks     RepairStep::Sweep, RepairEvent::Swept
+//! ```
+//!
+//! The task stores the progress of a repair with its offsets.
+
+use serde_json::Value as Json;
 
 /// A source task whose topics hold tables. Topics have the names that the task gives its records, before transforms.
 pub trait TableSource: Send {
@@ -10,22 +20,123 @@ pub trait TableSource: Send {
 
     /// Returns whether a table that has a key can also produce a record without one, such as a truncate event.
     fn has_keyless_events(&self) -> bool;
+
+    /// Returns the steps that the task waits for. Called after the records of each poll are sent.
+    fn repair_steps(&self) -> Vec<RepairStep>;
+
+    /// Tells the task of a finished step, or of a reason for a repair.
+    fn notify(&mut self, event: RepairEvent);
+
+    /// Returns whether the offsets of the last poll should be committed without waiting for the flush interval.
+    fn wants_commit(&mut self) -> bool;
 }
 
+/// The header of a keyless change. Its values ascend in the order of the changes, so that the worker can drop those
+/// that a source repeats after a crash.
+pub const CHANGE_POSITION_HEADER: &str = "tidemill.position";
+
+/// The schema parameter that names the exact type of a column in its database. A source that sets it sends all rows
+/// again whenever their records become wrong.
+pub const TYPE_PARAMETER: &str = "tidemill.type";
+
+/// The schema parameter of a column that is text in some records only, because its usual schema cannot represent
+/// one of their values, such as `NaN` in a decimal.
+pub const AS_TEXT_PARAMETER: &str = "tidemill.as.text";
+
 /// The topic of a captured table.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct TableTopic {
     /// The topic name.
     pub name: String,
     /// Whether every record has a key, so that the topic can be compacted.
     pub has_keys: bool,
+    /// The name of the table, for messages.
+    pub table: String,
+    /// The fields of the `source` block that tell its change events from those of other tables, with their values.
+    pub origin: Vec<(String, String)>,
+    /// How the source writes the removal of a row.
+    pub deletes: DeleteRecords,
 }
 
 impl TableTopic {
     /// Describes a topic.
     #[must_use]
     pub fn new(name: String, has_keys: bool) -> Self {
-        Self { name, has_keys }
+        Self { name, has_keys, ..Self::default() }
     }
+}
+
+/// The records for a deleted row.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum DeleteRecords {
+    /// A delete event, followed by a tombstone.
+    #[default]
+    EventAndTombstone,
+    /// A delete event.
+    Event,
+    /// None: the topic keeps the row.
+    None,
+}
+
+/// A step of a repair that the worker performs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum RepairStep {
+    /// Notes the end offsets of a topic, after all records so far.
+    Mark {
+        /// The topic.
+        topic: String,
+    },
+    /// Deletes the keys of a table whose last record precedes the marks.
+    Sweep {
+        /// The table.
+        table: TableTopic,
+        /// The value of [`RepairEvent::Marked`].
+        marks: Json,
+    },
+}
+
+/// A message from the worker to a task that captures tables.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum RepairEvent {
+    /// The worker performs repair steps. Without this event, the topics do not hold tables.
+    Enabled,
+    /// A topic was marked.
+    Marked {
+        /// The topic.
+        topic: String,
+        /// The marks, for the task to store.
+        marks: Json,
+        /// Whether the topic has never had a record.
+        is_empty: bool,
+    },
+    /// A topic was swept.
+    Swept {
+        /// The topic.
+        topic: String,
+        /// The marks of the step.
+        marks: Json,
+        /// Whether the repair must run again, because a delete may have hit a row that exists under another
+        /// encoding of its key.
+        must_repeat: bool,
+    },
+    /// A topic differs from its table for a reason that only the worker sees. It repeats until the topic is swept.
+    Damaged {
+        /// The topic.
+        topic: String,
+        /// The cause, as a clause.
+        cause: String,
+    },
+    /// A user asks for the repair of these topics, and of all that the task reports. The event may repeat.
+    Requested {
+        /// Increases with each request.
+        id: i64,
+        /// The topics.
+        topics: Vec<String>,
+    },
+    /// A comparison waits for the task's current offsets.
+    OffsetsWanted,
 }

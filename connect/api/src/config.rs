@@ -251,6 +251,12 @@ impl Settings {
         if problems.is_empty() { Ok(Self { values }) } else { Err(problems) }
     }
 
+    /// Returns whether the plugin declares a key.
+    #[must_use]
+    pub fn declares(&self, key: &str) -> bool {
+        self.values.contains_key(key)
+    }
+
     fn get(&self, key: &str) -> Option<&Parsed> {
         let value = self.values.get(key);
         value.unwrap_or_else(|| panic!("the plugin does not declare the key {key}")).as_ref()

@@ -14,6 +14,7 @@ use crate::config::{Config, ConfigKey, ConfigProblem, Settings};
 use crate::record::TopicPartition;
 use crate::sink::SinkTask;
 use crate::source::SourceTask;
+use crate::{StoredOffsets, TableReader, TargetReader};
 
 /// The boxed future that asynchronous connector methods return. It costs one allocation per call, and thus
 /// per batch.
@@ -113,6 +114,30 @@ pub trait Connector: Send + Sync {
     /// with its remedy.
     fn advise<'a>(&'a self, _config: &'a Config) -> BoxFuture<'a, Vec<String>> {
         Box::pin(std::future::ready(Vec::new()))
+    }
+
+    /// Returns defaults that [`keys`](Self::keys) cannot state: those that depend on the connector's name, and those
+    /// for keys of the worker, such as `value.converter.*`. The connector's and the worker's configurations take
+    /// precedence.
+    fn defaults(&self, _config: &Config) -> Config {
+        Config::new()
+    }
+
+    /// Opens a reader of the tables of a source; `None` if they cannot be compared with its topics.
+    fn table_reader<'a>(
+        &'a self,
+        _context: &'a TaskContext,
+        _offsets: &'a dyn StoredOffsets,
+    ) -> BoxFuture<'a, Result<Option<Box<dyn TableReader>>, ConnectorError>> {
+        Box::pin(std::future::ready(Ok(None)))
+    }
+
+    /// Opens a reader of the targets of a sink; `None` if they cannot be compared with its topics.
+    fn target_reader<'a>(
+        &'a self,
+        _context: &'a TaskContext,
+    ) -> BoxFuture<'a, Result<Option<Box<dyn TargetReader>>, ConnectorError>> {
+        Box::pin(std::future::ready(Ok(None)))
     }
 
     /// Returns whether this is a source whose tasks implement [`SourceTask::tables`].

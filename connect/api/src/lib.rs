@@ -2,8 +2,8 @@
 //!
 //! In reading order: `schema` and `value` define Kafka Connect's data model, and `record` its records.
 //! `config` declares and validates configuration keys, and [`nearest`] suggests corrections for misspelt
-//! names. `connector`, `source` and `sink` have the traits that a connector implements; `capture` and `target`
-//! add those for connectors that copy tables. `data` has the traits for transforms, predicates and converters.
+//! names. `connector`, `source` and `sink` have the traits that a connector implements; `capture`, `target`
+//! and `verify` add those for connectors that copy tables. `data` has the traits for transforms, predicates and converters.
 //! `json` helps to write values as JSON. `logical`, `decimal`,
 //! `calendar` and `placeholder` implement the logical types of Kafka Connect and Debezium.
 
@@ -22,9 +22,13 @@ mod sink;
 mod source;
 mod target;
 mod value;
+mod verify;
 
 pub use calendar::{CalendarTime, Moment, date_of_days, days_of_date};
-pub use capture::{TableSource, TableTopic};
+pub use capture::{
+    AS_TEXT_PARAMETER, CHANGE_POSITION_HEADER, DeleteRecords, RepairEvent, RepairStep, TYPE_PARAMETER,
+    TableSource, TableTopic,
+};
 pub use config::{Config, ConfigKey, ConfigProblem, ConfigType, DefaultValue, Importance, Settings};
 pub use connector::{BoxFuture, Connector, ConnectorError, Gauges, Task, TaskContext};
 pub use data::{Converter, DataError, Predicate, Transform};
@@ -34,7 +38,8 @@ pub use placeholder::Placeholder;
 pub use record::{Header, Origin, Record, TopicPartition};
 pub use schema::{DATE, DECIMAL, Field, Schema, SchemaKind, TIME, TIMESTAMP};
 pub use sink::{ErrantRecords, SafeOffsets, SinkTask};
-pub use source::{OffsetMap, SourceBatch, SourceOffset, SourceTask, StoredOffsets};
+pub use source::{CHECKPOINT_FIELD, OffsetMap, SourceBatch, SourceOffset, SourceTask, StoredOffsets};
 pub use target::{SinkTarget, TargetKind, TargetName, TopicBinding};
 pub use tidemill_text::nearest;
 pub use value::{Datum, SchemaMismatch, Value};
+pub use verify::{OpenTarget, RowChange, TableReader, TargetReader, TargetRow};

@@ -9,6 +9,10 @@ use crate::record::Record;
 /// A source partition or source offset: a JSON object whose fields the connector defines.
 pub type OffsetMap = serde_json::Map<String, serde_json::Value>;
 
+/// The only field of a source partition that is a checkpoint: state that a task stores with its offsets, and that the
+/// offsets API hides. The worker commits checkpoints before the other offsets of a batch. An empty offset deletes one.
+pub const CHECKPOINT_FIELD: &str = "tidemill.checkpoint";
+
 /// A position in a source partition.
 #[derive(Debug, Clone, PartialEq)]
 pub struct SourceOffset {
@@ -34,6 +38,11 @@ pub struct SourceBatch {
 pub trait StoredOffsets: Send + Sync {
     /// Returns the last committed offset of a source partition.
     fn get(&self, partition: &OffsetMap) -> Option<OffsetMap>;
+
+    /// Returns the names of the committed checkpoints; see [`CHECKPOINT_FIELD`].
+    fn checkpoint_names(&self) -> Vec<String> {
+        Vec::new()
+    }
 }
 
 /// A task of a source connector.

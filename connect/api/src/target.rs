@@ -3,6 +3,8 @@
 //! An offset means that a target has the earlier records of a log. It is void once either of them is replaced.
 
 use std::collections::BTreeMap;
+use std::error::Error;
+use std::fmt;
 use std::sync::Arc;
 
 use crate::connector::{BoxFuture, ConnectorError};
@@ -43,6 +45,8 @@ pub struct TopicBinding {
     pub epoch: String,
     /// Whether transforms may give the records another topic.
     pub is_routed: bool,
+    /// The number of partitions.
+    pub partitions: usize,
 }
 
 /// The tables or indexes of a sink task. The worker flushes the task before it calls an asynchronous method.
@@ -76,5 +80,45 @@ pub trait SinkTarget: Send {
         _offset: i64,
     ) -> BoxFuture<'a, Result<(), ConnectorError>> {
         Box::pin(std::future::ready(Ok(())))
+    }
+}
+
+/// The cause of an error, with the topic that it concerns.
+#[derive(Debug)]
+struct TopicFailure {
+    topic: Arc<str>,
+    cause: Box<dyn Error + Send + Sync>,
+}
+
+impl fmt::Display for TopicFailure {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.cause.fmt(formatter)
+    }
+}
+
+impl Error for TopicFailure {
+    fn source(&self) -> Option<&(dyn Error + 'static)> {
+        self.cause.source()
+    }
+}
+
+impl ConnectorError {
+    /// Attributes a permanent error to the target of a consumed topic. The worker stops that topic, and continues
+    /// with the others.
+    #[must_use]
+    pub fn of_topic(self, topic: &Arc<str>) -> Self {
+        match self {
+            Self::Failed { action, source } if !source.is::<TopicFailure>() => {
+                Self::failed(action, TopicFailure { topic: Arc::clone(topic), cause: source })
+            }
+            other => other,
+        }
+    }
+
+    /// Returns the topic that [`of_topic`](Self::of_topic) has named.
+    #[must_use]
+    pub fn topic(&self) -> Option<&Arc<str>> {
+        let Self::Failed { source, .. } = self else { return None };
+        source.downcast_ref::<TopicFailure>().map(|failure| &failure.topic)
     }
 }

@@ -31,7 +31,8 @@ pub(crate) fn find(class: &str) -> Option<&'static ConverterKind> {
     ALL.iter().find(|kind| [Some(kind.class), kind.class.rsplit('.').next()].contains(&Some(class.trim())))
 }
 
-/// Creates the `key.converter` or `value.converter` of a connector: its own, or else the worker's.
+/// Creates the `key.converter` or `value.converter` of a connector: its own, or else the worker's. `defaults` are
+/// those of the connector's plugin, whose converter replaces one of the worker that would lose the schemas.
 ///
 /// # Errors
 /// As [`build`].
@@ -39,17 +40,33 @@ pub(crate) fn of_connector(
     key: &str,
     connector: &Config,
     worker: &WorkerConfig,
+    defaults: &Config,
 ) -> Result<Box<dyn Converter>, Vec<ConfigProblem>> {
     let prefix = format!("{key}.");
-    let (class, config) = match connector.get(key) {
+    let (class, given) = match connector.get(key) {
         Some(class) => (class.as_str(), keys_with_prefix(connector, &prefix)),
-        None => (worker.converter(key), worker.with_prefix(&prefix)),
+        None => match defaults.get(key) {
+            Some(class) if !keeps_schemas(worker, key) => (class.as_str(), Config::new()),
+            _ => (worker.converter(key), worker.with_prefix(&prefix)),
+        },
     };
+    let mut config = keys_with_prefix(defaults, &prefix);
+    config.extend(given);
     let side = if key == "key.converter" { Side::Key } else { Side::Value };
     set_up(
         class,
         &Setup { side, config: &config, defaults: &CLIENT_KEYS.select(&worker.with_prefix(""), &[""]) },
     )
+}
+
+fn keeps_schemas(worker: &WorkerConfig, key: &str) -> bool {
+    let is_disabled = |enabled: &String| enabled.trim().eq_ignore_ascii_case("false");
+    find(worker.converter(key)).is_some_and(|kind| match kind.class.rsplit('.').next() {
+        Some("JsonConverter") => {
+            !worker.with_prefix(&format!("{key}.")).get("schemas.enable").is_some_and(is_disabled)
+        }
+        _ => kind.keys.iter().any(|key| key.name == "schema.registry.url"),
+    })
 }
 
 /// Creates the value converter that `class` names. `config` holds its keys, without the prefix.

@@ -16,6 +16,7 @@ use tidemill_http_server::Caller;
 use super::connectors::name_in;
 use super::response::ErrorResponse;
 use super::topic_access;
+use crate::plugins::with_defaults;
 use crate::worker::Herder;
 
 /// Middleware that rejects unauthorized requests with 403.
@@ -40,7 +41,11 @@ pub(super) async fn check(
         connector = Some(name_in(&json).to_owned()).filter(|name| !name.is_empty());
         request = Request::from_parts(head, text.into());
     }
-    let operation = if changes { Operation::Alter } else { Operation::Describe };
+    let operation = if changes || request.uri().path().ends_with(super::verification::SUFFIX) {
+        Operation::Alter
+    } else {
+        Operation::Describe
+    };
     let resource = connector.as_deref().map_or(Resource::Server, Resource::Connector);
     match authorize(&herder, &caller, operation, resource) {
         Ok(()) => next.run(request).await,
@@ -64,15 +69,25 @@ pub(super) fn authorize_config(
     caller: &Caller,
     config: &Config,
 ) -> Result<(), ErrorResponse> {
+    authorize_topics(herder, caller, config)?;
+    let (principal, name) = (caller.permissions().identity().principal(), config.get("name"));
+    tracing::info!(target: "tidemill::authorizer", ?principal, connector = ?name, "authorized a connector configuration");
+    Ok(())
+}
+
+/// Checks that the caller may use the topics of a configuration.
+pub(super) fn authorize_topics(
+    herder: &Herder,
+    caller: &Caller,
+    config: &Config,
+) -> Result<(), ErrorResponse> {
     // Validation rejects an unknown class.
     let Some(connector) = config.get("connector.class").and_then(|class| herder.plugins().find(class)) else {
         return Ok(());
     };
-    let checked = topic_access::check(caller.permissions(), connector.as_ref(), config);
-    checked.map_err(|denial| ErrorResponse::forbidden(denial.to_string()))?;
-    let (principal, name) = (caller.permissions().identity().principal(), config.get("name"));
-    tracing::info!(target: "tidemill::authorizer", ?principal, connector = ?name, "authorized a connector configuration");
-    Ok(())
+    let config = with_defaults(connector.as_ref(), config);
+    let checked = topic_access::check(caller.permissions(), connector.as_ref(), &config);
+    checked.map_err(|denial| ErrorResponse::forbidden(denial.to_string()))
 }
 
 fn authorize(

@@ -28,7 +28,9 @@ pub(super) async fn to_leader(
 ) -> Response {
     let changes = !matches!(*request.method(), Method::GET | Method::HEAD);
     let is_of_connectors = request.uri().path().starts_with("/connectors");
-    let leader = if changes && is_of_connectors { await_leader(&herder).await } else { None };
+    let is_verification = request.uri().path().ends_with(super::verification::SUFFIX);
+    let leader =
+        if (changes || is_verification) && is_of_connectors { await_leader(&herder).await } else { None };
     match leader {
         None => next.run(request).await,
         Some(Err(error)) => ErrorResponse::from(error).into_response(),

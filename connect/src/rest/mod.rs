@@ -1,6 +1,6 @@
 //! The Kafka Connect REST API. Bodies are JSON, and errors have the form `{"error_code":404,"message":".."}`.
 //!
-//! `connectors`, `offsets`, `plugins` and `loggers` contain the handlers, and `response` builds their
+//! `connectors`, `offsets`, `verification`, `plugins` and `loggers` contain the handlers, and `response` builds their
 //! responses. Every request is first authorized in `access`; `forward` then sends connector changes to the
 //! leader, which authorizes their topics in `topic_access`.
 
@@ -12,6 +12,7 @@ mod offsets;
 mod plugins;
 mod response;
 mod topic_access;
+mod verification;
 mod warnings;
 
 use std::sync::Arc;
@@ -66,6 +67,10 @@ fn routes(herder: Arc<Herder>) -> Router {
         .route("/connectors/{name}/topics", get(connectors::topics))
         .route("/connectors/{name}/topics/reset", put(connectors::reset_topics))
         .route("/connectors/{name}/offsets", get(offsets::get).patch(offsets::patch).delete(offsets::delete))
+        .route(
+            "/connectors/{name}/verification",
+            get(verification::report).post(verification::start).delete(verification::cancel),
+        )
         .route("/connector-plugins", get(plugins::list))
         .route("/connector-plugins/{class}/config", get(plugins::definition))
         .route("/connector-plugins/{class}/config/validate", put(plugins::validate))

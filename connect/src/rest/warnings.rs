@@ -6,6 +6,7 @@ use tidemill_client::retention::{LogInspector, Retention, TableCleanup};
 use tidemill_config::list_elements;
 use tidemill_connect_api::{Config, TableTopic};
 
+use crate::plugins::with_defaults;
 use crate::transforms::Routing;
 use crate::worker::{Herder, TopicRules, expiry_warning};
 
@@ -48,7 +49,8 @@ async fn expiring_topics(herder: &Herder, config: &Config) -> Option<Vec<String>
     {
         return None;
     }
-    let tables = herder.plugins().find(config.get("connector.class")?)?.table_topics(config).await;
+    let plugin = herder.plugins().find(config.get("connector.class")?)?;
+    let tables = plugin.table_topics(&with_defaults(plugin.as_ref(), config)).await;
     let names: Vec<&str> = tables.iter().map(|table| table.name.as_str()).collect();
     let inspector = LogInspector::new(herder.admin.clone(), worker.consumer(None, &Config::new()).ok()?);
     let logs = inspector.describe(&names).await.ok()?;

@@ -5,7 +5,7 @@
 //! ["CONNECTOR",{"tidemill.checkpoint":"NAME"}]     {checkpoint}
 //! ```
 //!
-//! A checkpoint is the worker's own state about a topic of a source or sink. It lives as long as the offsets do.
+//! A checkpoint is the state of the worker or of a task about a topic or table. It lives as long as the offsets do.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,13 +14,12 @@ use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value as Json, json};
+use tidemill_connect_api::CHECKPOINT_FIELD;
 use tidemill_connect_api::OffsetMap;
 
 use super::local_table::LocalTable;
 use super::table::{Entry, ReplayState, StorageError, Table};
 use crate::config::WorkerConfig;
-
-const CHECKPOINT: &str = "tidemill.checkpoint";
 
 /// The offset topic and its replayed state.
 pub(crate) struct OffsetTopic {
@@ -109,6 +108,9 @@ impl OffsetTopic {
         let entry = |(partition, offset): (&OffsetMap, Option<&OffsetMap>)| {
             let known = state.0.get(&partition_key(connector, partition)).map(|stored| stored.key.clone());
             let key = known.unwrap_or_else(|| json!([connector, partition]).to_string().into());
+            // An empty checkpoint is deleted.
+            let offset =
+                offset.filter(|offset| !offset.is_empty() || !partition.contains_key(CHECKPOINT_FIELD));
             (key, offset.map(|offset| Bytes::from(json!(offset).to_string())))
         };
         offsets.into_iter().map(entry).collect()
@@ -126,7 +128,7 @@ impl OffsetTopic {
 }
 
 fn checkpoint_partition(name: &str) -> OffsetMap {
-    OffsetMap::from_iter([(CHECKPOINT.to_owned(), name.into())])
+    OffsetMap::from_iter([(CHECKPOINT_FIELD.to_owned(), name.into())])
 }
 
 fn checkpoint_key(connector: &str, name: &str) -> Bytes {
@@ -134,7 +136,7 @@ fn checkpoint_key(connector: &str, name: &str) -> Bytes {
 }
 
 fn checkpoint_name(stored: &StoredOffset) -> Option<&str> {
-    stored.partition.get(CHECKPOINT)?.as_str()
+    stored.partition.get(CHECKPOINT_FIELD)?.as_str()
 }
 
 impl OffsetState {

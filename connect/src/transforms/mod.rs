@@ -40,7 +40,7 @@ mod value_to_key;
 pub(crate) use chain::{Chain, keys_with_prefix, names};
 pub(crate) use kind::TransformKind;
 pub(crate) use regex_router::full_match_regex;
-pub(crate) use routing::Routing;
+pub(crate) use routing::{Routing, routed_topic};
 
 /// All transforms.
 pub(crate) const ALL: &[TransformKind] = &[

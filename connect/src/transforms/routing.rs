@@ -1,7 +1,9 @@
 //! Classifies how a connector's transforms change the topics of its records.
 
 use tidemill_connect_api::Config;
+use tidemill_connect_api::{Datum, Record};
 
+use super::Chain;
 use super::chain::{keys_with_prefix, names};
 
 /// The dependence of a record's final topic on the record, from least to most.
@@ -33,4 +35,19 @@ impl Routing {
         };
         names(config, "transforms").iter().map(of_transform).max().unwrap_or(Self::None)
     }
+}
+
+/// Returns the topic to which the transforms of a [`Routing::ByTopic`] configuration send the records of `topic`.
+pub(crate) fn routed_topic(config: &Config, topic: &str) -> String {
+    let mut routers = config.clone();
+    let mut aliases = names(config, "transforms");
+    aliases.retain(|alias| {
+        routers.insert("transforms".to_owned(), alias.clone());
+        Routing::of(&routers) == Routing::ByTopic
+    });
+    routers.insert("transforms".to_owned(), aliases.join(","));
+    let routed = Chain::new(&routers)
+        .ok()
+        .and_then(|mut chain| chain.apply(Record::new(topic.into(), Datum::NULL)).ok()?);
+    routed.map_or_else(|| topic.to_owned(), |record| record.topic.to_string())
 }

@@ -80,6 +80,7 @@ impl Herder {
         let connector = self.connector(name)?;
         let SharedState { configs, statuses, .. } = &*self.shared;
         configs.delete(name).await?;
+        self.verifications.cancel(name);
         self.reconcile().await;
         statuses.remove(name, None).await;
         for task in 0..connector.tasks.len() {

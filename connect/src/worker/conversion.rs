@@ -1,5 +1,7 @@
 //! Applies a connector's transforms and converters, between Connect records and serialized Kafka records.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use tidemill_client::{Header, ProducerRecord};
 use tidemill_connect_api::{ConfigProblem, Converter, DataError, Datum, Record};
@@ -16,15 +18,17 @@ pub(super) type StageError = (Stage, DataError);
 
 /// The converters and transforms of one task.
 pub(super) struct Conversion {
-    key: Box<dyn Converter>,
-    value: Box<dyn Converter>,
+    pub(super) key: Box<dyn Converter>,
+    pub(super) value: Box<dyn Converter>,
     transforms: Chain,
 }
 
 impl Conversion {
     /// Creates the connector's transforms and converters. Converters default to the worker's.
     pub(super) fn new(job: &TaskJob) -> Result<Self, TaskError> {
-        let build = |key: &str| converters::of_connector(key, &job.connector_config, &job.shared.config);
+        let defaults = job.defaults();
+        let build =
+            |key: &str| converters::of_connector(key, &job.connector_config, &job.shared.config, &defaults);
         let wrong = |problems: Vec<ConfigProblem>| TaskError::Config { problems };
         Ok(Self {
             key: build("key.converter").map_err(wrong)?,
@@ -35,17 +39,22 @@ impl Conversion {
 
     /// Transforms and serializes a source record; returns `None` if a transform drops it.
     pub(super) fn write(&mut self, record: Record) -> Result<Option<ProducerRecord>, StageError> {
-        let Some(record) = self.transforms.apply(record).map_err(at(Stage::Transformation))? else {
-            return Ok(None);
-        };
-        Ok(Some(ProducerRecord {
+        self.transform(record)?.map(|record| self.serialize(&record)).transpose()
+    }
+
+    pub(super) fn transform(&mut self, record: Record) -> Result<Option<Record>, StageError> {
+        self.transforms.apply(record).map_err(at(Stage::Transformation))
+    }
+
+    pub(super) fn serialize(&mut self, record: &Record) -> Result<ProducerRecord, StageError> {
+        Ok(ProducerRecord {
             key: self.key.write(&record.topic, &record.key).map_err(at(Stage::KeyConverter))?,
             value: self.value.write(&record.topic, &record.value).map_err(at(Stage::ValueConverter))?,
-            headers: headers(&record),
+            headers: headers(record),
             timestamp: record.timestamp,
             partition: record.partition,
-            topic: record.topic,
-        }))
+            topic: Arc::clone(&record.topic),
+        })
     }
 
     /// Deserializes and transforms a consumed record; returns `None` if a transform drops it.

@@ -20,6 +20,7 @@ use super::running_tasks::RunningTasks;
 use super::task_generation::TaskGenerator;
 use super::task_job::SharedState;
 use super::task_metrics::TaskMetrics;
+use super::verify::Verifications;
 use crate::cluster::Member;
 use crate::config::WorkerConfig;
 use crate::loggers::{self, Loggers};
@@ -65,6 +66,7 @@ pub(crate) struct Herder {
     levels_until: AtomicI64,
     /// Held for the duration of each change, to serialize changes.
     pub(super) changes: Mutex<()>,
+    pub(super) verifications: Verifications,
 }
 
 impl Herder {
@@ -108,6 +110,7 @@ impl Herder {
             authorizer,
             levels_until: AtomicI64::new(shared.configs.end()),
             changes: Mutex::default(),
+            verifications: Verifications::default(),
             shared,
         });
         herder.reconcile().await;
@@ -192,6 +195,7 @@ impl Herder {
     pub(crate) async fn stop(&self) {
         let _change = self.changes.lock().await;
         let timeout = self.shared.config.shutdown_timeout;
+        self.verifications.cancel_all();
         drop(self.tasks.follow(|_| false).await);
         if let Some(member) = &self.member {
             member.leave(timeout).await;
@@ -202,6 +206,7 @@ impl Herder {
     /// Drops all tasks without committing offsets or leaving the group, to simulate a crash.
     pub(crate) async fn abandon(&self) {
         self.member.iter().for_each(Member::abandon);
+        self.verifications.cancel_all();
         self.tasks.abandon().await;
     }
 

@@ -16,7 +16,7 @@ use super::task_error::{TaskError, explain};
 use super::task_job::TaskJob;
 use super::task_thread::{Calls, TaskThread};
 use crate::secrets::Masked;
-use crate::storage::{StoredConnector, TaskId};
+use crate::storage::StoredConnector;
 
 /// The time limit for the connector's `alter_offsets` call.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -31,17 +31,7 @@ impl Herder {
     ) -> Result<(), RequestError> {
         let plugin = connector.config.get("connector.class").and_then(|class| self.plugins().find(class));
         let Some(plugin) = plugin.map(Arc::clone) else { return Ok(()) };
-        let job = TaskJob {
-            id: TaskId { connector: name.to_owned(), number: 0 },
-            config: connector.config.clone(),
-            connector_config: connector.config.clone(),
-            generation: connector.generation,
-            plugin,
-            masked: Masked::default(),
-            metrics: Arc::default(),
-            health: Arc::default(),
-            shared: Arc::clone(&self.shared),
-        };
+        let job = TaskJob::detached(&self.shared, plugin, name, &connector.config);
         let failed = |error: TaskError, masked: &Masked| RequestError::KeptOffsets {
             connector: name.to_owned(),
             reason: masked.hide(&explain(&error)),

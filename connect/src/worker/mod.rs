@@ -11,6 +11,8 @@
 //! task's topics.
 //!
 //! `error_policy` handles records that cannot be converted or written, and sends them to `dead_letters`.
+//!
+//! `verify` compares a connector's topics with its tables, and `scan` reads whole topics for that and for repairs.
 
 mod active_topics;
 mod changes;
@@ -24,6 +26,7 @@ mod preview;
 mod request_error;
 mod running_task;
 mod running_tasks;
+mod scan;
 mod sink;
 mod source;
 mod task_error;
@@ -32,6 +35,7 @@ mod task_health;
 mod task_job;
 mod task_metrics;
 mod task_thread;
+mod verify;
 
 pub(crate) use error_policy::KEYS as ERROR_KEYS;
 pub(crate) use herder::{Herder, WorkerAddress};

@@ -11,7 +11,8 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use serde::Serialize;
 use serde_json::Value as Json;
-use tidemill_client::{Admin, Consumer, TopicMetadata, TopicPartition};
+use tidemill_client::retention::TopicLog;
+use tidemill_client::{Consumer, TopicPartition};
 use tidemill_connect_api::{
     Config, Converter, OffsetMap, Record, SourceTask, StoredOffsets, Task, TopicPartition as SinkPartition,
 };
@@ -21,13 +22,12 @@ use super::conversion::{Conversion, StageError};
 use super::dead_letters::RawRecord;
 use super::herder::Herder;
 use super::request_error::RequestError;
+use super::sink::subscribed_topics;
 use super::task_error::{TaskError, explain};
 use super::task_job::TaskJob;
 use super::task_thread::{Calls, TaskThread};
 use crate::converters;
 use crate::secrets::Masked;
-use crate::storage::TaskId;
-use crate::transforms::{full_match_regex, names};
 
 /// How long to wait for records.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -54,17 +54,7 @@ impl Herder {
         self.check(&config).await?;
         let plugin = config.get("connector.class").and_then(|class| self.plugins().find(class));
         let Some(plugin) = plugin.map(Arc::clone) else { return Ok(Vec::new()) };
-        let job = TaskJob {
-            id: TaskId { connector: "preview".to_owned(), number: 0 },
-            config: plugin.task_configs(&config, 1).into_iter().next().unwrap_or_default(),
-            connector_config: config,
-            generation: 0,
-            plugin,
-            masked: Masked::default(),
-            metrics: Arc::default(),
-            health: Arc::default(),
-            shared: Arc::clone(&self.shared),
-        };
+        let job = TaskJob::detached(&self.shared, plugin, "preview", &config);
         let failed = |error: TaskError, masked: &Masked| RequestError::Preview {
             reason: masked.hide(&explain(&error)),
         };
@@ -180,19 +170,13 @@ fn of_sink(job: &TaskJob, calls: &Calls, seen: &Seen) -> Result<(), TaskError> {
 
 /// Finds the partitions of a sink's topics.
 fn partitions(job: &TaskJob, calls: &Calls) -> Result<Vec<TopicPartition>, TaskError> {
-    let config = &job.connector_config;
-    let admin = job.shared.config.admin(config).and_then(Admin::connect).map_err(TaskError::Client)?;
-    let topics = calls.wait(admin.list_topics()).map_err(TaskError::Topics)?;
-    let (named, pattern) = (names(config, "topics"), config.get("topics.regex"));
-    let pattern = pattern.and_then(|pattern| full_match_regex(pattern.trim()).ok());
-    let is_meant = |topic: &str| {
-        named.iter().any(|name| name == topic) || pattern.as_ref().is_some_and(|p| p.is_match(topic))
+    let topics = calls.wait(subscribed_topics(job))?;
+    let topics: Vec<&str> = topics.iter().map(String::as_str).collect();
+    let logs = calls.wait(job.inspector()?.describe(&topics)).map_err(TaskError::Topics)?;
+    let of_log = |log: &TopicLog| {
+        log.offsets.keys().map(|number| TopicPartition::new(log.name.as_str(), *number)).collect::<Vec<_>>()
     };
-    let meant = topics.into_iter().filter(|topic| is_meant(&topic.name));
-    let of_topic = |TopicMetadata { name, partitions, .. }| {
-        partitions.into_iter().map(move |found| TopicPartition::new(Arc::clone(&name), found.partition))
-    };
-    Ok(meant.flat_map(of_topic).collect())
+    Ok(logs.values().flat_map(of_log).collect())
 }
 
 fn plain_json() -> Result<Box<dyn Converter>, TaskError> {

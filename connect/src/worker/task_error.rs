@@ -2,6 +2,7 @@
 
 use std::error::Error;
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tidemill_client::retention::{InspectError, TableCleanup};
@@ -57,6 +58,14 @@ pub(super) enum TaskError {
     Inspect(#[source] InspectError),
     #[error("the Kafka cluster did not respond within {limit:?}")]
     ClusterTimeout { limit: Duration },
+    #[error("cannot sort keys in a temporary file; set TMPDIR to a directory with free space")]
+    Spill(#[source] io::Error),
+    #[error("cannot convert a record of topic {topic}")]
+    Conversion { topic: String, source: DataError },
+    #[error("{0}")]
+    Incomparable(String),
+    #[error("stopped reading topic {topic}")]
+    OfTopic { topic: Arc<str>, source: Box<TaskError> },
     #[error("the task was stopped")]
     Stopped,
     #[error("cannot create topic {topic}")]

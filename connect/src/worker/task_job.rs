@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tidemill_client::Admin;
 use tidemill_client::retention::LogInspector;
 use tidemill_connect_api::{Config, Connector, Settings, TaskContext};
+use tidemill_connect_api::{OffsetMap, StoredOffsets};
 use tidemill_environment::Clock;
 
 use super::task_error::TaskError;
@@ -12,6 +13,7 @@ use super::task_health::TaskHealth;
 use super::task_metrics::TaskMetrics;
 use crate::config::WorkerConfig;
 use crate::plugins::Plugins;
+use crate::plugins::with_defaults;
 use crate::secrets::Masked;
 use crate::storage::{ConfigTopic, OffsetTopic, StatusTopic, TaskId};
 
@@ -57,7 +59,44 @@ impl TaskJob {
             config.iter().map(resolve).collect::<Result<Config, _>>().map_err(TaskError::Secret)
         });
         let masked = Masked::new(secrets);
-        Ok(Self { connector_config: connector_config?, config: config?, masked, ..self.clone() })
+        let connector_config = with_defaults(self.plugin.as_ref(), &connector_config?);
+        let config = with_defaults(self.plugin.as_ref(), &config?);
+        Ok(Self { connector_config, config, masked, ..self.clone() })
+    }
+
+    /// Returns a job for work on a connector outside of its tasks.
+    pub(super) fn detached(
+        shared: &Arc<SharedState>,
+        plugin: Arc<dyn Connector>,
+        connector: &str,
+        config: &Config,
+    ) -> Self {
+        Self {
+            id: TaskId { connector: connector.to_owned(), number: 0 },
+            config: plugin.task_configs(config, 1).into_iter().next().unwrap_or_default(),
+            connector_config: config.clone(),
+            generation: 0,
+            plugin,
+            masked: Masked::default(),
+            metrics: Arc::default(),
+            health: Arc::default(),
+            shared: Arc::clone(shared),
+        }
+    }
+
+    /// Returns the plugin's defaults, of which some yield to the worker's configuration.
+    pub(super) fn defaults(&self) -> Config {
+        self.plugin.defaults(&self.connector_config)
+    }
+
+    /// Returns the stored offsets of the connector.
+    pub(super) fn stored_offsets(&self) -> ConnectorOffsets {
+        ConnectorOffsets { shared: Arc::clone(&self.shared), connector: self.id.connector.clone() }
+    }
+
+    /// Returns the command that compares and repairs the connector.
+    pub(super) fn repair_command(&self) -> String {
+        format!("tidemill connector verify {} --repair", self.id.connector)
     }
 
     /// Connects an inspector of topics, with the connector's client overrides.
@@ -78,5 +117,21 @@ impl TaskJob {
             settings: settings.map_err(|problems| TaskError::Config { problems })?,
             gauges: Arc::clone(&self.metrics) as _,
         })
+    }
+}
+
+/// The stored offsets of one connector.
+pub(super) struct ConnectorOffsets {
+    shared: Arc<SharedState>,
+    connector: String,
+}
+
+impl StoredOffsets for ConnectorOffsets {
+    fn get(&self, partition: &OffsetMap) -> Option<OffsetMap> {
+        self.shared.offsets.get(&self.connector, partition)
+    }
+
+    fn checkpoint_names(&self) -> Vec<String> {
+        self.shared.offsets.checkpoint_names(&self.connector)
     }
 }

@@ -7,11 +7,12 @@
 //! * `tls`: TLS for replication connections; `tls_relay`: TLS for SQL connections that use `sslrootcert`.
 
 mod connection;
+mod hosts;
 mod sink;
 mod source;
 mod tls;
 mod tls_relay;
 
 pub use sink::PostgresSink;
-pub use source::PostgresSource;
 pub use source::fuzzing;
+pub use source::{PostgresSource, PostgresSourcePreset};

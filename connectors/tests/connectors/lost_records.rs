@@ -96,7 +96,7 @@ fn a_new_sink_refuses_a_topic_that_has_lost_rows() {
     config["collection.name.format"] = "late".into();
     connect.create("late", &config);
     connect.wait_for_status("late", "FAILED", "its oldest records have expired");
-    connect.wait_for_status("db", "RUNNING", "db.public.t lacks rows");
+    connect.wait_for_status("db", "RUNNING", "db.public.t differs from its table");
 }
 
 #[test]

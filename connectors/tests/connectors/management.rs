@@ -118,9 +118,10 @@ fn metrics_use_kafka_connect_names() {
         r#"kafka_connect_sink_task_sink_record_lag_max{connector="write",task="0"} 0"#.to_owned(),
         "kafka_connect_worker_task_count 2".to_owned(),
     ];
-    let HttpResponse { status, body: text } = connect.http().get("/metrics");
-    assert_eq!(status, 200);
-    for line in expected {
-        assert!(text.lines().any(|found| found.trim_end_matches(".0") == line), "{line} is not in\n{text}");
-    }
+    eventually(|| {
+        let HttpResponse { status, body: text } = connect.http().get("/metrics");
+        assert_eq!(status, 200);
+        let is_missing = |line: &&String| !text.lines().any(|found| found.trim_end_matches(".0") == *line);
+        expected.iter().find(is_missing).map_or(Ok(()), |line| Err(format!("{line} is not in\n{text}")))
+    });
 }

@@ -106,18 +106,14 @@ fn defaults_that_lose_data_are_reported_until_the_remedy_is_applied() {
     let source = Source::start("SELECT");
     let reselect = json!({ "post.processors": "reselector" });
     for (column, expected, remedy) in [
-        ("v int", "skipped.operations=none", json!({ "skipped.operations": "none" })),
+        ("v int", "TRUNCATE is not captured", json!({ "skipped.operations": "none" })),
+        ("v int", "TRUNCATE is not captured", json!({ "tidemill.drift.action": "repair" })),
         (
             "v text",
             "replica.identity.autoset.values",
             json!({ "replica.identity.autoset.values": ".*:FULL" }),
         ),
         ("v text", "see a placeholder", reselect),
-        (
-            "v int DEFAULT 1",
-            "default in place of NULL",
-            json!({ "value.converter.replace.null.with.default": "false" }),
-        ),
         ("v interval", "interval.handling.mode=string", json!({ "interval.handling.mode": "string" })),
         ("v numeric", "decimal.handling.mode=string", json!({ "decimal.handling.mode": "string" })),
         ("v tsquery", "include.unknown.datatypes=true", json!({ "include.unknown.datatypes": "true" })),

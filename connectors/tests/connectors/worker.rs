@@ -1,5 +1,6 @@
 //! Fixture: an in-process broker and Connect worker, with helpers for REST requests.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -98,6 +99,28 @@ impl Connect {
     pub(crate) fn create(&self, name: &str, config: &Json) {
         let (status, body) = self.ask("PUT", &format!("/connectors/{name}/config"), Some(config));
         assert_eq!(status, 201, "{body}");
+    }
+
+    /// Runs a verification, and returns the results by table.
+    pub(crate) fn verify(&self, name: &str, repair: bool) -> BTreeMap<String, Json> {
+        let path = format!("/connectors/{name}/verification");
+        assert_eq!(self.ask("POST", &path, Some(&serde_json::json!({ "repair": repair }))).0, 202);
+        let report = eventually(|| match self.get(&path) {
+            report if report["state"] == "RUNNING" => Err(format!("{report}; {:?}", self.warnings(name))),
+            report => Ok(report),
+        });
+        assert_eq!(report["state"], "DONE", "{report}");
+        let tables = report["tables"].as_array().unwrap().iter();
+        tables.map(|table| (table["table"].as_str().unwrap().to_owned(), table.clone())).collect()
+    }
+
+    /// Returns the trace and the warnings of a connector's tasks.
+    pub(crate) fn warnings(&self, name: &str) -> Vec<String> {
+        let status = self.get(&format!("/connectors/{name}/status"));
+        let tasks = status["tasks"].as_array().unwrap().iter();
+        let messages =
+            tasks.flat_map(|task| task["warnings"].as_array().into_iter().flatten().chain([&task["trace"]]));
+        messages.filter_map(Json::as_str).map(str::to_owned).collect()
     }
 
     /// Produces records to partition 0 of a topic. An empty key or value is sent as null.

@@ -42,7 +42,7 @@ impl Form {
             parts,
             last: LastStruct::default(),
         };
-        if let (Some(default), true) = (&schema.default, payload.replaces_null) {
+        if let (Some(default), true) = (&schema.default, payload.replaces_null || !schema.is_optional) {
             let mut null = Vec::new();
             write(&mut null, default, Some(&mut form));
             form.null = null;

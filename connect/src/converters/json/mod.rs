@@ -291,7 +291,8 @@ mod tests {
 
     #[test]
     fn replace_null_with_default_controls_how_null_is_written() {
-        let note = Schema { default: Some(Value::from("a\nb")), ..Schema::new(SchemaKind::String) };
+        let note =
+            Schema { default: Some(Value::from("a\nb")), ..Schema::new(SchemaKind::String).optional() };
         let schema = Schema::of_fields([("\"note\"", note)]);
         let datum = Datum::new(schema.into(), Value::Struct(vec![Value::Null]));
         for (replaces, expected) in [("true", r#"{"\"note\"":"a\nb"}"#), ("false", r#"{"\"note\"":null}"#)] {

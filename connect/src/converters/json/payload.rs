@@ -25,7 +25,7 @@ impl Payload {
         };
         if json.is_null() {
             return match &schema.default {
-                Some(default) if self.replaces_null => Ok(default.clone()),
+                Some(default) if self.replaces_null || !schema.is_optional => Ok(default.clone()),
                 _ if schema.is_optional => Ok(Value::Null),
                 _ => Err(unreadable()),
             };

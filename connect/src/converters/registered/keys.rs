@@ -38,6 +38,11 @@ pub(super) const KEYS: &[ConfigKey] = &[
         "false",
         "Whether schemas are normalized when they are registered or looked up.",
     ),
+    flag(
+        "tidemill.accept.incompatible.schemas",
+        "false",
+        "Whether a subject's compatibility is set to NONE when it rejects a new schema.",
+    ),
     flag("use.latest.version", "false", "Whether records are written with the subject's latest version."),
     flag(
         "latest.compatibility.strict",

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tidemill_connect_api::{ConfigProblem, Converter, DataError, Datum, Schema, Settings};
 use tidemill_converters::{Decoder, Encoder, Options, export, scrubbed};
+use tidemill_registry_client::CompatibilityLevel;
 use tidemill_registry_client::{
     ParsedSchema, RecordError, RegistryError, SERDE_KEYS, SchemaCache, SchemaType, SerdeConfig, Side, wire,
 };
@@ -47,6 +48,7 @@ struct RegistryConverter {
     config: SerdeConfig,
     options: Options,
     scrubs_names: bool,
+    accepts_incompatible: bool,
     /// Keyed by the topic and the schema's address, which stays valid because the entry holds the schema.
     writers: SchemaCache<(String, usize), Arc<Writer>>,
     /// Keyed by the schema id and the full name of the Protobuf message.
@@ -83,6 +85,7 @@ fn build(
         config,
         options: keys::options(settings),
         scrubs_names: settings.is_set("scrub.invalid.names") && schema_type != SchemaType::Json,
+        accepts_incompatible: settings.is_set("tidemill.accept.incompatible.schemas"),
         writers: SchemaCache::new(capacity),
         decoders: SchemaCache::new(capacity),
     }))
@@ -103,7 +106,17 @@ impl RegistryConverter {
             ))
         })?;
         let subject = self.config.subject(topic, self.side, parsed.record_name().as_deref())?;
-        let target = self.config.writer_schema(&subject, &definition)?;
+        let target = match self.config.writer_schema(&subject, &definition) {
+            Err(error @ RegistryError::Rejected { status: 409, .. }) if self.accepts_incompatible => {
+                tracing::warn!(
+                    subject,
+                    "setting the compatibility to NONE, because the table has changed: {error}"
+                );
+                self.config.client.set_compatibility(Some(&subject), CompatibilityLevel::None)?;
+                self.config.writer_schema(&subject, &definition)?
+            }
+            target => target?,
+        };
         let encoder =
             Encoder::new(Arc::clone(&own), &target.schema, parsed.record_name().as_deref(), self.options)
                 .or_else(|_| Encoder::new(own, &target.schema, None, self.options))?;

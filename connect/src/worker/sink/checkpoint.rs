@@ -3,15 +3,25 @@
 //! ```text
 //! TOPIC     {"epoch":"","topic_id":"hM3..","stale_rows":null}
 //! TOPIC/2   {"epoch":"","offset":42,"delivered_end":41,"caught_up_ms":1767225600000,"target":{"name":..,"id":..}}
+//! TOPIC/repair   {"id":1767225600000}
 //! ```
 //!
 //! The task that owns partition 0 writes the checkpoint of a topic. It starts a new epoch when the offsets have
-//! become void. Each task then rewinds its partitions, and copies the epoch to their checkpoints.
+//! become void. Each task then rewinds its partitions, and copies the epoch to their checkpoints. Anyone can
+//! ask for an epoch with a repair request.
 
+use std::ops::Range;
+
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tidemill_client::TopicPartition;
+use tidemill_client::retention::TopicLog;
 
+use super::rules;
+use crate::storage::TaskState;
 use crate::storage::{OffsetTopic, StorageError};
+use crate::worker::task_error::TaskError;
+use crate::worker::task_job::TaskJob;
 
 /// The checkpoint of a topic.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,6 +32,99 @@ pub(super) struct TopicCheckpoint {
     pub(super) topic_id: Option<String>,
     /// Why the target may have rows that the topic does not have.
     pub(super) stale_rows: Option<String>,
+    /// Whether the task deletes those rows once it has read the topic again.
+    pub(super) deletes_stale_rows: bool,
+    /// The last repair request that has started an epoch.
+    pub(super) repair_id: i64,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct RepairRequest {
+    id: i64,
+}
+
+/// The stored checkpoints of a sink.
+pub(in crate::worker) struct SinkCheckpoints<'a>(&'a TaskJob);
+
+impl<'a> SinkCheckpoints<'a> {
+    pub(in crate::worker) fn new(job: &'a TaskJob) -> Self {
+        Self(job)
+    }
+
+    fn get<T: DeserializeOwned>(&self, name: &str) -> Option<T> {
+        self.0.shared.offsets.checkpoint(&self.0.id.connector, name)
+    }
+
+    pub(super) fn topic(&self, topic: &str) -> Option<TopicCheckpoint> {
+        self.get(topic)
+    }
+
+    pub(super) fn partition(&self, topic: &str, partition: i32) -> Option<PartitionCheckpoint> {
+        self.get(&partition_name(topic, partition))
+    }
+
+    pub(super) async fn put(
+        &self,
+        name: &str,
+        checkpoint: &(impl Serialize + Sync),
+    ) -> Result<(), TaskError> {
+        let offsets = &self.0.shared.offsets;
+        Ok(offsets.put(vec![offsets.checkpoint_entry(&self.0.id.connector, name, checkpoint)]).await?)
+    }
+
+    /// Returns the id of the request for a repair that has not begun.
+    pub(super) fn pending_repair(&self, topic: &str) -> Option<i64> {
+        let request: RepairRequest = self.get(&format!("{topic}/repair"))?;
+        Some(request.id).filter(|id| *id != self.topic(topic).unwrap_or_default().repair_id)
+    }
+
+    /// Asks the tasks to read a topic again, and then to delete the extra rows of its target.
+    pub(in crate::worker) async fn request_repair(&self, topic: &str) -> Result<(), TaskError> {
+        if self.pending_repair(topic).is_some() {
+            return Ok(());
+        }
+        self.put(&format!("{topic}/repair"), &RepairRequest { id: self.0.shared.clock.now().wall_ms }).await
+    }
+
+    pub(in crate::worker) fn is_repairing(&self, topic: &str) -> bool {
+        self.pending_repair(topic).is_some()
+            || self.topic(topic).is_some_and(|topic| topic.deletes_stale_rows)
+    }
+
+    /// Returns whether the sink's status says that the target of a topic may be wrong.
+    pub(in crate::worker) fn is_reported(&self, topic: &str) -> bool {
+        let mut partitions = (0..).map_while(|partition| self.partition(topic, partition));
+        self.topic(topic).is_some_and(|topic| topic.stale_rows.is_some())
+            || partitions.any(|partition| partition.skipped.is_some())
+            || self.is_stopped(topic)
+    }
+
+    /// Returns whether the status of a task says that it has stopped, or that it has stopped reading a topic.
+    pub(in crate::worker) fn is_stopped(&self, topic: &str) -> bool {
+        let TaskJob { id, shared, .. } = self.0;
+        let tasks = shared.configs.get(&id.connector).map_or(0, |connector| connector.tasks.len());
+        (0..tasks).map(|task| shared.statuses.get(&id.connector, Some(task))).any(|status| {
+            let has_ended = status.state == TaskState::Failed
+                && !status.trace.as_deref().is_some_and(|trace| trace.starts_with(rules::STOPPED));
+            let mut messages = status
+                .trace
+                .iter()
+                .flat_map(|trace| trace.lines())
+                .chain(status.warnings.iter().map(String::as_str));
+            has_ended || messages.any(|message| message.starts_with(&format!("{}{topic},", rules::STOPPED)))
+        })
+    }
+
+    /// Returns the number of offsets in a log that the sink has yet to write in its current epoch.
+    pub(in crate::worker) fn unwritten(&self, log: &TopicLog) -> i64 {
+        let epoch = self.topic(&log.name).unwrap_or_default().epoch;
+        let unwritten = |(partition, range): (&i32, &Range<i64>)| {
+            let checkpoint =
+                self.partition(&log.name, *partition).filter(|checkpoint| checkpoint.epoch == epoch);
+            (range.end - checkpoint.map_or(range.start, |checkpoint| checkpoint.offset)).max(0)
+        };
+        log.offsets.iter().map(unwritten).sum()
+    }
 }
 
 /// The checkpoint of a partition.

@@ -53,7 +53,7 @@ impl ErrantRecords for ErrantReporter {
     fn report(&self, record: Origin, error: ConnectorError) -> BoxFuture<'_, Result<(), ConnectorError>> {
         Box::pin(async move {
             if !self.policy.is_tolerant() {
-                return Err(error);
+                return Err(error.of_topic(&record.partition.topic));
             }
             let skipped = self.skip(&record, &error);
             skipped.map_err(|cause| {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tidemill_client::ConsumedBatch;
 use tidemill_connect_api::{Record, TopicPartition};
 
+use crate::transforms::{full_match_regex, names};
 use crate::worker::conversion::Conversion;
 use crate::worker::dead_letters::RawRecord;
 use crate::worker::error_policy::ErrorPolicy;
@@ -40,4 +41,16 @@ impl Input {
         }
         Ok(records)
     }
+}
+
+/// Returns the existing topics that a sink subscribes to.
+pub(in crate::worker) async fn subscribed_topics(job: &TaskJob) -> Result<Vec<String>, TaskError> {
+    let config = &job.connector_config;
+    let named = names(config, "topics");
+    let pattern = config.get("topics.regex").and_then(|pattern| full_match_regex(pattern.trim()).ok());
+    let is_meant = |topic: &String| {
+        named.contains(topic) || pattern.as_ref().is_some_and(|pattern| pattern.is_match(topic))
+    };
+    let topics = job.inspector()?.admin().list_topics().await.map_err(TaskError::Topics)?;
+    Ok(topics.iter().map(|topic| topic.name.to_string()).filter(is_meant).collect())
 }

@@ -2,18 +2,22 @@
 //!
 //! `task` is the loop and `input` converts its records. `delivery` calls the connector, and `errant` handles the
 //! records that it cannot write. `positions` compares the stored `checkpoint`s with the topics and `targets`, and
-//! `partition` decides from where each partition is read, by the `rules` for lost records.
+//! `partition` decides from where each partition is read, by the `rules` for lost records. `isolation` stops
+//! the topics whose targets fail, and `cleanup` ends a repair.
 
 mod checkpoint;
+mod cleanup;
 mod delivery;
 mod errant;
 mod input;
+mod isolation;
 mod partition;
 mod positions;
 mod rules;
 mod targets;
 mod task;
 
-pub(super) use checkpoint::accept_offsets;
+pub(super) use checkpoint::{SinkCheckpoints, accept_offsets};
+pub(super) use input::subscribed_topics;
 pub(crate) use rules::KEYS;
 pub(super) use task::run;

@@ -6,6 +6,7 @@ use tidemill_client::retention::{LogInspector, ReadPosition, TopicLog};
 use tidemill_client::{AutoOffsetReset, BlockingConsumer, TopicPartition};
 use tidemill_connect_api::TargetKind;
 
+use super::checkpoint::SinkCheckpoints;
 use super::checkpoint::{PartitionCheckpoint, partition_name};
 use super::delivery::Delivery;
 use super::rules::{self, Loss, LossAction};
@@ -117,6 +118,12 @@ impl PartitionReader<'_> {
         self.job.shared.clock.now().wall_ms
     }
 
+    fn has_lost_rows(&self, delivery: &Delivery) -> Result<bool, TaskError> {
+        delivery
+            .calls
+            .ask_cluster(async { self.inspector.has_lost_rows(self.log).await.map_err(TaskError::Topics) })
+    }
+
     fn committed(&self) -> Result<Option<i64>, TaskError> {
         let committed = self.consumer.committed(slice::from_ref(self.partition)).map_err(TaskError::Seek)?;
         Ok(committed.get(self.partition).map(|committed| committed.offset))
@@ -130,8 +137,7 @@ impl PartitionReader<'_> {
         epoch: &str,
     ) -> Result<(), TaskError> {
         let kind = delivery.kind(&self.log.name);
-        let has_lost_rows = async { self.inspector.has_lost_rows(self.log).await.map_err(TaskError::Topics) };
-        let is_incomplete = kind != TargetKind::Stream && delivery.calls.ask_cluster(has_lost_rows)?;
+        let is_incomplete = kind != TargetKind::Stream && self.has_lost_rows(delivery)?;
         if is_incomplete && self.action.stops_at(&Loss::Beginning, kind) {
             return self.stop(assigned, None, &Loss::Beginning);
         }
@@ -177,6 +183,9 @@ impl PartitionReader<'_> {
         };
         let kind = delivery.kind(&self.log.name);
         if self.action.stops_at(&loss, kind) || self.reset == AutoOffsetReset::None {
+            if self.action == LossAction::Repair && !self.has_lost_rows(delivery)? {
+                delivery.calls.ask_cluster(SinkCheckpoints::new(self.job).request_repair(&self.log.name))?;
+            }
             return self.stop(assigned, Some(position), &loss);
         }
         let range = self.log.range(self.partition.partition);
@@ -266,7 +275,8 @@ impl PartitionReader<'_> {
     }
 
     fn stop(&self, assigned: &mut Assigned, position: Option<i64>, loss: &Loss) -> Result<(), TaskError> {
-        assigned.phase = Phase::Stopped { position, message: rules::stop_message(&self.log.name, loss) };
+        assigned.phase =
+            Phase::Stopped { position, message: rules::stop_message(self.job, &self.log.name, loss) };
         self.consumer.pause(slice::from_ref(self.partition)).map_err(TaskError::Seek)
     }
 }

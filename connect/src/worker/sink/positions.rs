@@ -17,8 +17,11 @@ use tidemill_client::retention::{LogInspector, TopicLog};
 use tidemill_client::{AutoOffsetReset, BlockingConsumer, TopicPartition};
 use tidemill_connect_api::{TargetKind, TargetName, TopicBinding};
 
+use super::checkpoint::SinkCheckpoints;
 use super::checkpoint::{StoredTarget, TopicCheckpoint, partition_name};
+use super::cleanup::{self, Cleanups};
 use super::delivery::Delivery;
+use super::isolation::FailedTopics;
 use super::partition::{Assigned, PartitionReader, Phase};
 use super::rules::{self, LossAction};
 use super::targets::TargetIds;
@@ -46,6 +49,8 @@ pub(super) struct Positions {
     next_check: Duration,
     /// The warnings about whole topics, as of the last check; `None` before the first.
     topic_warnings: Option<Vec<String>>,
+    pub(super) failed: FailedTopics,
+    cleanups: Cleanups,
 }
 
 /// What one check knows about a topic.
@@ -56,7 +61,7 @@ struct TopicFacts<'a> {
 }
 
 impl Positions {
-    pub(super) fn new(job: &TaskJob) -> Result<Self, TaskError> {
+    pub(super) fn new(job: &TaskJob, failed: FailedTopics) -> Result<Self, TaskError> {
         let consumer = job.shared.config.consumer(None, &job.connector_config).map_err(TaskError::Client)?;
         Ok(Self {
             job: job.clone(),
@@ -68,6 +73,8 @@ impl Positions {
             has_new_partitions: false,
             next_check: job.shared.clock.now().monotonic + CHECK_INTERVAL,
             topic_warnings: None,
+            failed,
+            cleanups: Cleanups::default(),
         })
     }
 
@@ -122,12 +129,17 @@ impl Positions {
         let Some(topic_warnings) = &self.topic_warnings else { return };
         warnings.extend_from_slice(topic_warnings);
         let mut failures = Vec::new();
-        for assigned in self.assigned.values() {
-            if let Phase::Stopped { message, .. } = &assigned.phase {
-                failures.push(message.clone());
+        for (partition, assigned) in &self.assigned {
+            match &assigned.phase {
+                Phase::Stopped { message, .. } => failures.push(message.clone()),
+                _ => failures.extend(self.failed.retry_message(&partition.topic).map(str::to_owned)),
             }
             warnings.extend(assigned.checkpoint.as_ref().and_then(|checkpoint| checkpoint.skipped.clone()));
             warnings.extend(assigned.skipped.clone());
+        }
+        if self.action == LossAction::Repair {
+            // These topics continue by themselves once the cause is gone.
+            warnings.append(&mut failures);
         }
         self.job.health.report(Health { warnings, failures }, &self.job.masked);
     }
@@ -141,7 +153,10 @@ impl Positions {
         consumer: &BlockingConsumer,
     ) -> Result<(), TaskError> {
         let checked = self.check_topics(delivery, consumer);
-        let is_waiting = self.assigned.values().any(|assigned| matches!(assigned.phase, Phase::Unchecked(_)));
+        let is_waiting = self.assigned.iter().any(|(partition, assigned)| {
+            matches!(assigned.phase, Phase::Unchecked(_))
+                && self.failed.retry_message(&partition.topic).is_none()
+        });
         let interval = if is_waiting { WAIT_INTERVAL } else { CHECK_INTERVAL };
         self.next_check = self.job.shared.clock.now().monotonic + interval;
         match checked {
@@ -194,12 +209,32 @@ impl Positions {
                     None => self.suspend(consumer, &partition)?,
                 }
             }
-            let stale_rows =
-                checkpoint.and_then(|checkpoint| checkpoint.stale_rows).filter(|_| self.leads(log));
-            warnings.extend(stale_rows.map(|cause| rules::stale_rows_message(&log.name, &cause)));
+            if let Some(checkpoint) = checkpoint.filter(|_| self.leads(log)) {
+                warnings.extend(self.clean_up(delivery, log, checkpoint)?);
+            }
         }
         self.topic_warnings = Some(warnings);
         self.store_checkpoints(delivery)
+    }
+
+    /// Advances the deletion of stale rows. Returns the message about them, if some may remain.
+    fn clean_up(
+        &mut self,
+        delivery: &Delivery,
+        log: &TopicLog,
+        mut checkpoint: TopicCheckpoint,
+    ) -> Result<Option<String>, TaskError> {
+        if checkpoint.deletes_stale_rows
+            && self.cleanups.advance(&self.job, &delivery.calls, log, &checkpoint)?
+        {
+            checkpoint.stale_rows = None;
+            checkpoint.deletes_stale_rows = false;
+            delivery.calls.ask_cluster(SinkCheckpoints::new(&self.job).put(&log.name, &checkpoint))?;
+        }
+        let error =
+            self.cleanups.errors.get(&log.name).map(|error| format!("; the last attempt failed: {error}"));
+        let message = rules::stale_rows_message(&self.job, &log.name, &checkpoint);
+        Ok(message.map(|message| message + &error.unwrap_or_default()))
     }
 
     /// Returns the listed topics that the sink has read before. The first task reports those that are deleted.
@@ -214,7 +249,7 @@ impl Positions {
     }
 
     fn topic_checkpoint(&self, topic: &str) -> Option<TopicCheckpoint> {
-        self.job.shared.offsets.checkpoint(&self.job.id.connector, topic)
+        SinkCheckpoints::new(&self.job).topic(topic)
     }
 
     fn load_checkpoints(&mut self, delivery: &Delivery) -> Result<(), TaskError> {
@@ -240,11 +275,7 @@ impl Positions {
         let checkpoint =
             |partition: &i32| match self.assigned.get(&TopicPartition::new(log.name.as_str(), *partition)) {
                 Some(assigned) => assigned.checkpoint.clone(),
-                None => self
-                    .job
-                    .shared
-                    .offsets
-                    .checkpoint(&self.job.id.connector, &partition_name(&log.name, *partition)),
+                None => SinkCheckpoints::new(&self.job).partition(&log.name, *partition),
             };
         let current =
             log.offsets.keys().filter_map(checkpoint).filter(|partition| partition.epoch == topic.epoch);
@@ -258,6 +289,7 @@ impl Positions {
         binding.topic_id.clone_from(&log.id);
         binding.epoch.clone_from(&checkpoint.epoch);
         binding.is_routed = self.routing != Routing::None;
+        binding.partitions = log.offsets.len();
         if let Some(target) = delivery.task.target() {
             target.bind(&log.name.as_str().into(), binding);
         }
@@ -283,18 +315,26 @@ impl Positions {
         if !self.leads(log) {
             return Ok((!is_recreated && !has_new_target).then_some(checkpoint));
         }
-        if is_recreated || has_new_target {
-            let cause = if has_new_target { "its target was replaced" } else { "the topic was recreated" };
+        let checkpoints = SinkCheckpoints::new(&self.job);
+        let request = checkpoints.pending_repair(&log.name);
+        if is_recreated || has_new_target || request.is_some() {
+            let cause = match () {
+                () if has_new_target => "its target was replaced",
+                () if is_recreated => "the topic was recreated",
+                () => cleanup::REQUESTED,
+            };
             tracing::warn!(topic = log.name, "reading a topic from its beginning, because {cause}");
-            let keeps_rows = !has_new_target && delivery.kind(&log.name) == TargetKind::Table;
+            let keeps_rows =
+                (!has_new_target || request.is_some()) && delivery.kind(&log.name) == TargetKind::Table;
             checkpoint.stale_rows = keeps_rows.then(|| cause.to_owned());
+            checkpoint.deletes_stale_rows =
+                keeps_rows && (request.is_some() || self.action == LossAction::Repair);
+            checkpoint.repair_id = request.unwrap_or(checkpoint.repair_id);
             checkpoint.epoch = self.job.shared.clock.now().wall_ms.to_string();
         }
         checkpoint.topic_id.clone_from(&log.id);
         if stored.as_ref() != Some(&checkpoint) {
-            let offsets = &self.job.shared.offsets;
-            let entry = offsets.checkpoint_entry(&self.job.id.connector, &log.name, &checkpoint);
-            delivery.calls.ask_cluster(async { Ok(offsets.put(vec![entry]).await?) })?;
+            delivery.calls.ask_cluster(checkpoints.put(&log.name, &checkpoint))?;
             self.bind(delivery, log, &checkpoint);
         }
         Ok(Some(checkpoint))
@@ -319,6 +359,10 @@ impl Positions {
         facts: &TopicFacts<'_>,
     ) -> Result<(), TaskError> {
         let Some(assigned) = self.assigned.get_mut(partition) else { return Ok(()) };
+        if self.failed.stop_message(&partition.topic, self.job.shared.clock.now().monotonic).is_some() {
+            return Ok(());
+        }
+        let had_been_reading = assigned.phase == Phase::Reading;
         let reader = PartitionReader {
             job: &self.job,
             inspector: &self.inspector,
@@ -329,6 +373,9 @@ impl Positions {
             log: facts.log,
         };
         reader.check(delivery, assigned, &facts.checkpoint.epoch)?;
+        if had_been_reading {
+            self.failed.forget(&partition.topic);
+        }
         let checkpoint = assigned.checkpoint.as_mut().filter(|checkpoint| checkpoint.delivered_end > 0);
         let target = delivery.task.target().filter(|_| self.routing != Routing::ByRecord);
         if let Some((checkpoint, target)) = checkpoint.zip(target) {

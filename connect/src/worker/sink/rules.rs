@@ -3,6 +3,7 @@
 use tidemill_client::retention::Gap;
 use tidemill_connect_api::{ConfigKey, ConfigType, Settings, TargetKind};
 
+use super::checkpoint::TopicCheckpoint;
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::TaskJob;
 
@@ -17,11 +18,12 @@ pub(crate) const KEYS: &[ConfigKey] = &[
     ConfigKey::new(
         ACTION,
         ConfigType::String,
-        "Whether a sink that keeps a table stops reading a topic that has lost unread records (fail), or \
-         continues with a wrong table (skip).",
+        "Whether a sink that keeps a table stops reading a topic that has lost unread records (fail), continues \
+         with a wrong table (skip), or compares the table with the topic and corrects it (repair). With repair, a \
+         topic whose target fails is also tried again.",
     )
     .or("fail")
-    .one_of(&["fail", "skip"])
+    .one_of(&["fail", "skip", "repair"])
     .group("Error Handling"),
 ];
 
@@ -30,6 +32,7 @@ pub(crate) const KEYS: &[ConfigKey] = &[
 pub(super) enum LossAction {
     Fail,
     Skip,
+    Repair,
 }
 
 /// Records that a sink cannot read.
@@ -47,7 +50,11 @@ impl LossAction {
     pub(super) fn read(job: &TaskJob) -> Result<Self, TaskError> {
         let settings = Settings::read(KEYS, &job.connector_config);
         let settings = settings.map_err(|problems| TaskError::Config { problems })?;
-        Ok(if settings.text(ACTION).trim().eq_ignore_ascii_case("skip") { Self::Skip } else { Self::Fail })
+        Ok(match settings.text(ACTION).trim().to_ascii_lowercase().as_str() {
+            "skip" => Self::Skip,
+            "repair" => Self::Repair,
+            _ => Self::Fail,
+        })
     }
 
     /// Returns whether a loss stops the topic.
@@ -63,12 +70,22 @@ impl LossAction {
     }
 }
 
-/// Returns the status message for a stopped topic.
-pub(super) fn stop_message(topic: &str, loss: &Loss) -> String {
+/// The start of each message about a stopped topic. The topic and a comma follow.
+pub(super) const STOPPED: &str = "stopped reading topic ";
+
+/// Returns the status message for a topic that has lost records.
+pub(super) fn stop_message(job: &TaskJob, topic: &str, loss: &Loss) -> String {
     format!(
-        "stopped reading topic {topic}, because its target would be wrong: {loss}. Take a new snapshot of the \
-         source into a new topic and target, or set {ACTION}=skip to continue without these records"
+        "{STOPPED}{topic}, because its target would be wrong: {loss}. If the topic lacks rows, repair its source. \
+         Then run {}, or set {ACTION}=skip to continue without these records",
+        job.repair_command()
     )
+}
+
+/// Returns the status message for a topic whose target has failed.
+pub(super) fn failure_message(topic: &str, cause: &str, is_retried: bool) -> String {
+    let next = if is_retried { "The sink keeps trying it" } else { "Remove the cause and restart the task" };
+    format!("{STOPPED}{topic}, while the other topics continue: {}. {next}", cause.replace('\n', " "))
 }
 
 /// Returns the status message for records that the sink has skipped.
@@ -76,12 +93,16 @@ pub(super) fn skip_message(topic: &str, loss: &Loss) -> String {
     format!("the target of topic {topic} is incomplete: {loss}")
 }
 
-/// Returns the status message for a target that has rows from an earlier topic.
-pub(super) fn stale_rows_message(topic: &str, cause: &str) -> String {
-    format!(
-        "the target of topic {topic} may have rows that the topic does not have, because {cause}. Drop the table \
-         or index; the sink then writes it again"
-    )
+/// Returns the status message for a target that may have rows which its topic lacks.
+pub(super) fn stale_rows_message(job: &TaskJob, topic: &str, checkpoint: &TopicCheckpoint) -> Option<String> {
+    let cause = checkpoint.stale_rows.as_ref()?;
+    Some(match checkpoint.deletes_stale_rows {
+        true => format!("repairing the target of topic {topic}, because {cause}"),
+        false => format!(
+            "the target of topic {topic} may have rows that the topic does not have, because {cause}. Run: {}",
+            job.repair_command()
+        ),
+    })
 }
 
 /// Returns the status message for a topic that the sink has read, and that was deleted.

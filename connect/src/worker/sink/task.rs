@@ -8,10 +8,12 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tidemill_client::{BlockingConsumer, Consumer, PollError, Polled, RebalanceListener, TopicPartition};
 use tidemill_connect_api::SinkTask;
+use tidemill_connect_api::Task;
 
 use super::delivery::Delivery;
 use super::errant::ErrantReporter;
 use super::input::Input;
+use super::isolation::FailedTopics;
 use super::positions::Positions;
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::{SharedState, TaskJob};
@@ -28,12 +30,28 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 /// Runs a sink task until it is stopped or fails.
 pub(in crate::worker) fn run(
     job: &TaskJob,
-    task: Box<dyn SinkTask>,
+    mut task: Box<dyn SinkTask>,
     calls: &Arc<Calls>,
 ) -> Result<(), TaskError> {
+    let mut failed = FailedTopics::default();
+    loop {
+        let Err(error) = run_once(job, task, calls, &mut failed) else { return Ok(()) };
+        failed.isolate(job, error)?;
+        let Task::Sink(next) = job.plugin.new_task() else { return Ok(()) };
+        task = next;
+    }
+}
+
+/// Runs one instance of the connector's task, without the `failed` topics.
+fn run_once(
+    job: &TaskJob,
+    task: Box<dyn SinkTask>,
+    calls: &Arc<Calls>,
+    failed: &mut FailedTopics,
+) -> Result<(), TaskError> {
     let mut input = Input::new(job, calls)?;
-    let sink =
-        Sink { delivery: Delivery::new(job, task, calls), positions: Positions::new(job)?, failure: None };
+    let positions = Positions::new(job, failed.clone())?;
+    let sink = Sink { delivery: Delivery::new(job, task, calls), positions, failure: None };
     let sink = Arc::new(Mutex::new(sink));
     let errant = Arc::new(ErrantReporter::new(job, Arc::clone(&input.policy)));
     match calls.call_until_stopped("start", sink.lock().delivery.task.start(job.context()?, errant)) {
@@ -46,6 +64,7 @@ pub(in crate::worker) fn run(
     consumer.close_and_leave(job.shared.config.shutdown_timeout);
     let mut sink = sink.lock();
     calls.call("stop", sink.delivery.task.stop());
+    *failed = std::mem::take(&mut sink.positions.failed);
     copied.and(sink.failure.take().map_or(Ok(()), Err))
 }
 
@@ -74,7 +93,9 @@ fn copy(
         };
         for batch in polled.batches() {
             active_topics::add(job, batch.topic(), calls);
-            let records = input.read(batch)?;
+            let of_topic =
+                |error| TaskError::OfTopic { topic: Arc::clone(batch.topic()), source: Box::new(error) };
+            let records = input.read(batch).map_err(of_topic)?;
             let last_offset =
                 records.last().and_then(|record| record.origin.as_ref()).map(|origin| origin.offset);
             delivery.put(batch, records)?;

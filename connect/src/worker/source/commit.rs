@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use tidemill_connect_api::CHECKPOINT_FIELD;
 use tidemill_connect_api::SourceOffset;
 
 use super::output::Sent;
@@ -111,11 +112,17 @@ impl SourceCommit for AtLeastOnce {
             return Ok(Vec::new());
         }
         let offsets = &self.job.shared.offsets;
-        let entries = offsets.entries(
-            &self.job.id.connector,
-            source_offsets.iter().map(|place| (&*place.partition, Some(&place.offset))),
-        );
-        self.calls.wait(offsets.write(entries))?;
+        // A checkpoint must never be older than the offsets, and they are in different partitions.
+        for are_checkpoints in [true, false] {
+            let part = source_offsets
+                .iter()
+                .filter(|place| place.partition.contains_key(CHECKPOINT_FIELD) == are_checkpoints);
+            let entries = offsets
+                .entries(&self.job.id.connector, part.map(|place| (&*place.partition, Some(&place.offset))));
+            if !entries.is_empty() {
+                self.calls.wait(offsets.write(entries))?;
+            }
+        }
         Ok(source_offsets)
     }
 

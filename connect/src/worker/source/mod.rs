@@ -4,11 +4,15 @@
 //! support, `transactions`. `dead_letter` serializes skipped records.
 //!
 //! `topic_creation` creates topics according to `topic_rules`. `table_topics` tracks the topics of captured tables,
-//! and `topic_watch` checks them while the task runs.
+//! and `topic_watch` checks them while the task runs. `key_placement` keeps each key in its partition. `repairs`
+//! performs the worker's steps of a repair, for which `sweep` finds the stale keys.
 
 mod commit;
 mod dead_letter;
+mod key_placement;
 mod output;
+mod repairs;
+mod sweep;
 mod table_topics;
 mod task;
 mod topic_creation;
@@ -16,6 +20,7 @@ mod topic_rules;
 mod topic_watch;
 mod transactions;
 
+pub(super) use repairs::RepairRequest;
 pub(super) use task::run;
 pub(crate) use topic_rules::TopicRules;
 pub(crate) use topic_watch::expiry_warning;

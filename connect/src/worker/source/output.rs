@@ -6,8 +6,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tidemill_client::{BlockingProducer, Delivery, ProducerRecord, SendError};
 use tidemill_connect_api::{Record, TableSource};
+use tidemill_connect_api::{RepairEvent, RepairStep};
 
 use super::dead_letter::SourceDeadLetter;
+use super::repairs::Repairs;
+use super::table_topics::Outgoing;
+use super::table_topics::Placement;
 use super::table_topics::TableTopics;
 use super::topic_creation::TopicCreator;
 use crate::worker::active_topics;
@@ -45,7 +49,12 @@ pub(super) struct Output {
     /// The topics other than those of tables that are known to exist.
     existing: HashSet<Arc<str>>,
     /// `None` unless the task captures tables, and each of them goes to one topic.
-    pub(super) tables: Option<TableTopics>,
+    tables: Option<CapturedTables>,
+}
+
+struct CapturedTables {
+    topics: TableTopics,
+    repairs: Repairs,
 }
 
 impl Output {
@@ -68,6 +77,69 @@ impl Output {
         })
     }
 
+    /// Treats the topics of a source as tables from now on.
+    pub(super) fn capture(&mut self, source: &mut dyn TableSource) -> Result<(), TaskError> {
+        let topics = TableTopics::start(&self.job, source, &self.calls)?;
+        let repairs = Repairs::new(&self.job, &self.calls, self.producer.clone(), Arc::clone(&topics.watch));
+        self.tables = Some(CapturedTables { topics, repairs });
+        source.notify(RepairEvent::Enabled);
+        self.begin_repair_steps(source)
+    }
+
+    /// Marks the topics that a source waits for, and starts a sweep unless one is running.
+    pub(super) fn begin_repair_steps(&mut self, source: &mut dyn TableSource) -> Result<(), TaskError> {
+        let Some(CapturedTables { topics, repairs }) = &mut self.tables else { return Ok(()) };
+        let mut unmarked = Vec::new();
+        for step in source.repair_steps() {
+            match step {
+                RepairStep::Mark { topic } => unmarked.push(topic),
+                RepairStep::Sweep { table, marks } if !repairs.is_sweeping() => {
+                    let last_key = topics.end_copy(&table.name);
+                    repairs.start_sweep(table, marks, last_key)?;
+                }
+                _ => {}
+            }
+        }
+        if !unmarked.is_empty() {
+            topics.begin_copies(&unmarked);
+            repairs.mark(unmarked, source)?;
+        }
+        Ok(())
+    }
+
+    /// Returns the next deletes of the running sweep, which must be sent before any other record.
+    pub(super) fn next_deletes(
+        &mut self,
+        source: &mut dyn TableSource,
+    ) -> Result<Option<Vec<ProducerRecord>>, TaskError> {
+        match &mut self.tables {
+            Some(tables) => tables.repairs.next_deletes(&mut self.conversion, source),
+            None => Ok(None),
+        }
+    }
+
+    pub(super) fn send_deletes(&self, deletes: Vec<ProducerRecord>) -> Result<Sent, TaskError> {
+        let mut sent = Sent::default();
+        for delete in deletes {
+            self.produce(delete)?.into_iter().for_each(|delivery| sent.add(delivery));
+        }
+        Ok(sent)
+    }
+
+    /// Tells a source about its topics and the user's requests. Returns whether its offsets are wanted.
+    pub(super) fn notify(&mut self, source: &mut dyn TableSource) -> bool {
+        self.tables.as_mut().is_some_and(|tables| {
+            tables.topics.forget_resized();
+            tables.repairs.notify(source)
+        })
+    }
+
+    /// Returns the problems of the topics of tables.
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let Some(CapturedTables { topics, repairs }) = &self.tables else { return Vec::new() };
+        topics.watch.warnings().into_iter().chain(repairs.warnings.iter().cloned()).collect()
+    }
+
     /// Sends records, blocking only while the producer's buffer is full.
     pub(super) fn send(
         &mut self,
@@ -78,33 +150,28 @@ impl Output {
         let mut sent = Sent::default();
         let mut seen: Option<Arc<str>> = None;
         for record in records {
-            let topic = Arc::clone(&record.topic);
-            let kept = self.policy.keeps_records().then(|| record.clone());
-            match self.conversion.write(record) {
-                Ok(Some(record)) => {
-                    let is_of_table = match self.tables.as_mut().zip(source) {
-                        Some((tables, source)) => tables.prepare(source, &topic, &record, &self.calls)?,
-                        None => false,
-                    };
-                    if seen.as_ref() != Some(&record.topic) {
-                        self.activate(&record.topic, is_of_table)?;
-                        seen = Some(Arc::clone(&record.topic));
-                    }
-                    if let Some(delivery) = self.produce(record)? {
-                        sent.add(delivery);
-                    }
+            let Some(mut outgoing) = self.convert(record)? else { continue };
+            let placement = match self.tables.as_mut().zip(source) {
+                Some((tables, source)) => {
+                    tables.topics.place(source, &mut outgoing, self.conversion.key.as_mut())?
                 }
-                Ok(None) => {}
-                Err((stage, error)) => {
-                    let now_ms = self.job.shared.clock.now().wall_ms;
-                    let dead_letter =
-                        kept.map(|record| SourceDeadLetter::new(&record, now_ms)).transpose()?;
-                    let raw = dead_letter.as_ref().map(SourceDeadLetter::raw);
-                    self.policy.handle_bad_record(stage, error, raw.as_ref(), || {
-                        format!("a record for topic {topic}")
-                    })?;
-                }
+                None => Placement::Other,
+            };
+            let Outgoing { record, serialized, .. } = outgoing;
+            if seen.as_ref() != Some(&record.topic) {
+                self.activate(&record.topic, !matches!(placement, Placement::Other))?;
+                seen = Some(Arc::clone(&record.topic));
             }
+            let old_keys = match placement {
+                Placement::Repeated => continue,
+                Placement::Other => Vec::new(),
+                Placement::After(old_keys) => old_keys,
+            };
+            for key in old_keys {
+                let tombstone = ProducerRecord::new(Arc::clone(&record.topic)).key(key);
+                self.write(ProducerRecord { partition: serialized.partition, ..tombstone }, &mut sent)?;
+            }
+            self.write(serialized, &mut sent)?;
         }
         self.job.metrics.count(|counts| {
             counts.read += read as u64;
@@ -112,6 +179,35 @@ impl Output {
             counts.batch_size.add(read as f64);
         });
         Ok(sent)
+    }
+
+    /// Returns a record after its transforms, with its serialized form; `None` if it is dropped or skipped.
+    fn convert(&mut self, record: Record) -> Result<Option<Outgoing>, TaskError> {
+        let topic = Arc::clone(&record.topic);
+        let kept = self.policy.keeps_records().then(|| record.clone());
+        let converted = self.conversion.transform(record).and_then(|record| {
+            let Some(record) = record else { return Ok(None) };
+            let serialized = self.conversion.serialize(&record)?;
+            Ok(Some(Outgoing { name: Arc::clone(&topic), record, serialized }))
+        });
+        converted.or_else(|(stage, error)| {
+            let now_ms = self.job.shared.clock.now().wall_ms;
+            let dead_letter = kept.map(|record| SourceDeadLetter::new(&record, now_ms)).transpose()?;
+            let raw = dead_letter.as_ref().map(SourceDeadLetter::raw);
+            self.policy
+                .handle_bad_record(stage, error, raw.as_ref(), || format!("a record for topic {topic}"))?;
+            Ok(None)
+        })
+    }
+
+    fn write(&mut self, record: ProducerRecord, sent: &mut Sent) -> Result<(), TaskError> {
+        if let Some(tables) = &mut self.tables {
+            tables.repairs.note_written(&record);
+        }
+        if let Some(delivery) = self.produce(record)? {
+            sent.add(delivery);
+        }
+        Ok(())
     }
 
     /// Records a topic as active, and creates it unless that was done for its table.

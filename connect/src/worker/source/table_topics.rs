@@ -1,83 +1,211 @@
-//! Prepares the topic of a captured table before a record is written to it.
+//! Prepares the topic of a captured table before a record is written to it, and places the record.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use tidemill_client::ProducerRecord;
-use tidemill_connect_api::TableSource;
+use bytes::Bytes;
+use tidemill_client::{PartitionerChoice, ProducerRecord};
+use tidemill_connect_api::{CHANGE_POSITION_HEADER, Converter, Record, Schema, TableSource};
 
+use super::key_placement::{KeyPlacement, StoredSchema};
 use super::topic_creation::stop_compaction;
 use super::topic_watch::{TableCheckpoint, TopicWatch};
+use crate::worker::scan::TopicScan;
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::TaskJob;
 use crate::worker::task_thread::Calls;
 
 /// The topics of a task's tables.
 pub(super) struct TableTopics {
+    job: TaskJob,
+    calls: Arc<Calls>,
     pub(super) watch: Arc<TopicWatch>,
+    hashes_keys: bool,
     /// The tables that have had a record in this run, by their topic before transforms.
     prepared: HashMap<Arc<str>, PreparedTopic>,
+    /// The tables between the marks and the sweep of a repair.
+    copying: HashSet<String>,
 }
 
 struct PreparedTopic {
     topic: Arc<str>,
+    key_schema: Option<Arc<Schema>>,
     accepts_keyless_records: bool,
+    placement: KeyPlacement,
+    last_key: Option<Bytes>,
+    /// The position of the last keyless change from before this run, until the source has passed it.
+    written_position: Option<Bytes>,
+}
+
+/// A record on its way to the producer.
+pub(super) struct Outgoing {
+    /// The topic before transforms.
+    pub(super) name: Arc<str>,
+    /// The record after transforms.
+    pub(super) record: Record,
+    pub(super) serialized: ProducerRecord,
+}
+
+/// What to do with a record.
+pub(super) enum Placement {
+    /// Its topic is not that of a table.
+    Other,
+    /// It is in the topic already.
+    Repeated,
+    /// It follows tombstones for these other encodings of its key, so that no later delete of one removes the row.
+    After(Vec<Bytes>),
 }
 
 impl TableTopics {
     /// Starts to watch the topics that the task has written to before.
-    pub(super) fn start(job: &TaskJob, source: &dyn TableSource, calls: &Calls) -> Result<Self, TaskError> {
+    pub(super) fn start(
+        job: &TaskJob,
+        source: &dyn TableSource,
+        calls: &Arc<Calls>,
+    ) -> Result<Self, TaskError> {
         let watch = Arc::new(TopicWatch::new(job, |topic| source.is_table_topic(topic))?);
         calls.spawn(Arc::clone(&watch).run());
-        Ok(Self { watch, prepared: HashMap::new() })
+        let producer = job.shared.config.producer(&job.connector_config).map_err(TaskError::Client)?;
+        Ok(Self {
+            job: job.clone(),
+            calls: Arc::clone(calls),
+            watch,
+            hashes_keys: producer.partitioner == PartitionerChoice::Default
+                && !producer.partitioner_ignore_keys,
+            prepared: HashMap::new(),
+            copying: HashSet::new(),
+        })
     }
 
-    /// Prepares the topic for a record that the task gave the topic `name`. Returns false if that is not the topic
-    /// of a table.
-    pub(super) fn prepare(
+    /// Prepares the topic of a record, and sets its partition.
+    pub(super) fn place(
         &mut self,
         source: &dyn TableSource,
-        name: &Arc<str>,
-        record: &ProducerRecord,
-        calls: &Calls,
-    ) -> Result<bool, TaskError> {
-        let is_prepared = |prepared: &PreparedTopic| {
-            prepared.topic == record.topic && (record.key.is_some() || prepared.accepts_keyless_records)
-        };
-        if self.prepared.get(name).is_some_and(is_prepared) {
-            return Ok(true);
+        outgoing: &mut Outgoing,
+        keys: &mut dyn Converter,
+    ) -> Result<Placement, TaskError> {
+        let Outgoing { name, record, serialized } = &*outgoing;
+        if !self.prepared.get(name).is_some_and(|prepared| prepared.fits(record, serialized)) {
+            if !source.is_table_topic(name) {
+                return Ok(Placement::Other);
+            }
+            let prepared = self.prepare(source, outgoing, keys)?;
+            self.prepared.insert(Arc::clone(name), prepared);
         }
-        if !source.is_table_topic(name) {
-            return Ok(false);
+        let Outgoing { name, record, serialized } = outgoing;
+        let prepared = self.prepared.get_mut(name).expect("the topic was prepared above");
+        let Some(key) = &serialized.key else { return Ok(prepared.place_keyless(serialized)) };
+        if serialized.partition.is_none() {
+            serialized.partition = prepared.placement.partition(&record.topic, &record.key, key, keys);
         }
-        let is_keyless = record.key.is_none();
+        let mut others = Vec::new();
+        prepared.last_key = Some(key.clone());
+        if !prepared.placement.other_schemas.is_empty() && self.copying.contains(&**name) {
+            others = prepared.placement.other_encodings(&record.topic, &record.key, keys);
+            others.retain(|other| other != key);
+        }
+        Ok(Placement::After(others))
+    }
+
+    /// Notes that a repair starts to send the rows of some tables.
+    pub(super) fn begin_copies(&mut self, names: &[String]) {
+        self.copying.extend(names.iter().cloned());
+    }
+
+    /// Notes that a repair has sent the rows of a table, and returns the last key of this run.
+    pub(super) fn end_copy(&mut self, name: &str) -> Option<Bytes> {
+        self.copying.remove(name);
+        self.prepared.get(name)?.last_key.clone()
+    }
+
+    /// Forgets the topics that were recreated with another number of partitions.
+    pub(super) fn forget_resized(&mut self) {
+        let watch = &self.watch;
+        self.prepared.retain(|name, prepared| {
+            prepared.placement.partitions.is_none_or(|count| watch.checkpoint(name).partitions == Some(count))
+        });
+    }
+
+    fn prepare(
+        &self,
+        source: &dyn TableSource,
+        outgoing: &Outgoing,
+        keys: &mut dyn Converter,
+    ) -> Result<PreparedTopic, TaskError> {
+        let Outgoing { record, serialized, .. } = outgoing;
+        let name = &*outgoing.name;
+        let is_keyless = serialized.key.is_none();
         let may_be_keyless = is_keyless || source.has_keyless_events();
-        calls.ask_cluster(self.adopt(name, &record.topic, may_be_keyless))?;
+        let _changes = self.calls.until_stopped(self.watch.changes.lock())?;
+        self.calls.ask_cluster(self.adopt(name, &record.topic, may_be_keyless))?;
+        let mut checkpoint = self.watch.checkpoint(name);
+        let mut written_position = None;
         if is_keyless {
-            calls.ask_cluster(self.accept_keyless_records(name))?;
+            self.calls.ask_cluster(self.accept_keyless_records(name))?;
+            written_position = self.written_position(serialized)?;
         }
-        let prepared =
-            PreparedTopic { topic: Arc::clone(&record.topic), accepts_keyless_records: is_keyless };
-        self.prepared.insert(Arc::clone(name), prepared);
-        Ok(true)
+        let losses = checkpoint.losses;
+        let placement = self.placement(&mut checkpoint, record, serialized, keys);
+        if self.copying.contains(name) {
+            // The running repair sweeps the keys of other encodings.
+            checkpoint.losses = losses;
+        }
+        self.calls.ask_cluster(self.watch.store(name, &checkpoint))?;
+        Ok(PreparedTopic {
+            topic: Arc::clone(&record.topic),
+            key_schema: record.key.schema.clone(),
+            accepts_keyless_records: is_keyless,
+            placement,
+            last_key: None,
+            written_position,
+        })
+    }
+
+    /// Adds the schema of a record's key to the checkpoint, and returns the placement for such keys.
+    fn placement(
+        &self,
+        checkpoint: &mut TableCheckpoint,
+        record: &Record,
+        serialized: &ProducerRecord,
+        keys: &mut dyn Converter,
+    ) -> KeyPlacement {
+        let partitions = checkpoint.partitions.filter(|_| self.hashes_keys);
+        let Some(schema) = record.key.schema.as_deref().and_then(StoredSchema::new) else {
+            return KeyPlacement { partitions, other_schemas: Vec::new(), earlier: 0 };
+        };
+        let schemas = &mut checkpoint.key_schemas;
+        let index = schemas.iter().position(|known| *known == schema).unwrap_or(schemas.len());
+        if index == schemas.len() {
+            schemas.push(schema);
+        }
+        if index != checkpoint.key_schema {
+            let other_schemas =
+                schemas.get(checkpoint.key_schema).and_then(StoredSchema::schema).into_iter().collect();
+            let previous = KeyPlacement { partitions, other_schemas, earlier: 0 };
+            // A converter without schemas writes the same bytes for a wider type.
+            if previous.other_encodings(&record.topic, &record.key, keys).pop() != serialized.key {
+                checkpoint.note_loss("the encoding of its keys has changed".to_owned());
+            }
+            checkpoint.key_schema = index;
+        }
+        let restored =
+            |schemas: &[StoredSchema]| schemas.iter().filter_map(StoredSchema::schema).collect::<Vec<_>>();
+        let mut other_schemas = restored(&checkpoint.key_schemas[..index]);
+        let earlier = other_schemas.len();
+        other_schemas.extend(restored(&checkpoint.key_schemas[index + 1..]));
+        KeyPlacement { partitions, other_schemas, earlier }
     }
 
     /// Creates or checks `topic` as the topic of a table.
     async fn adopt(&self, name: &str, topic: &str, has_keyless_records: bool) -> Result<(), TaskError> {
-        let _changes = self.watch.changes.lock().await;
-        let known = self.watch.checkpoint(name);
-        let checkpoint = if known.topic == topic {
-            TableCheckpoint { has_keyless_records, ..known }
-        } else {
-            let loss =
-                (!known.topic.is_empty()).then(|| format!("its earlier records went to {}", known.topic));
-            TableCheckpoint {
-                topic: topic.to_owned(),
-                has_keyless_records,
-                loss,
-                ..TableCheckpoint::default()
-            }
-        };
+        let mut checkpoint = self.watch.checkpoint(name);
+        if checkpoint.topic.is_empty() {
+            topic.clone_into(&mut checkpoint.topic);
+        } else if checkpoint.topic != topic {
+            checkpoint =
+                checkpoint.moved_to(topic, format!("its earlier records went to {}", checkpoint.topic));
+        }
+        checkpoint.has_keyless_records = has_keyless_records;
         self.watch.topics.lock().entry(name.to_owned()).or_default().checkpoint = checkpoint;
         self.watch.check(&[name.to_owned()]).await
     }
@@ -93,4 +221,45 @@ impl TableTopics {
         let stopped = stop_compaction(self.watch.inspector.admin(), &log.name).await;
         stopped.map_err(|source| TaskError::Compacted { topic: log.name, source: Box::new(source) })
     }
+
+    /// Returns the position of the last record in the topic of a keyless change. Transactions repeat no record.
+    fn written_position(&self, change: &ProducerRecord) -> Result<Option<Bytes>, TaskError> {
+        if self.job.shared.config.is_exactly_once || position(&change.headers).is_none() {
+            return Ok(None);
+        }
+        let calls = Arc::clone(&self.calls);
+        let scan = TopicScan::new(&self.job, move || calls.is_stopped())?;
+        let Some(log) = scan.describe(&change.topic)? else { return Ok(None) };
+        let last = scan.find_last(&log, change.partition.unwrap_or(0), |record| {
+            Some(position(&record.headers).cloned())
+        })?;
+        Ok(last.flatten())
+    }
+}
+
+impl PreparedTopic {
+    fn fits(&self, record: &Record, serialized: &ProducerRecord) -> bool {
+        let has_same_schema = match (&self.key_schema, &record.key.schema) {
+            (Some(known), Some(schema)) => Arc::ptr_eq(known, schema) || known == schema,
+            (known, schema) => known.is_none() && schema.is_none(),
+        };
+        let fits_key = if serialized.key.is_some() { has_same_schema } else { self.accepts_keyless_records };
+        self.topic == record.topic && fits_key
+    }
+
+    /// A second copy of a keyless change would add a row.
+    fn place_keyless(&mut self, change: &ProducerRecord) -> Placement {
+        if position(&change.headers)
+            .zip(self.written_position.as_ref())
+            .is_some_and(|(own, last)| own <= last)
+        {
+            return Placement::Repeated;
+        }
+        self.written_position = None;
+        Placement::After(Vec::new())
+    }
+}
+
+fn position(headers: &[tidemill_client::Header]) -> Option<&Bytes> {
+    headers.iter().find(|header| header.key == CHANGE_POSITION_HEADER)?.value.as_ref()
 }

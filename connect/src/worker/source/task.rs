@@ -5,20 +5,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidemill_client::{BlockingProducer, Producer};
-use tidemill_connect_api::{OffsetMap, SourceBatch, SourceTask, StoredOffsets};
+use tidemill_connect_api::{SourceBatch, SourceTask};
 
 use super::commit::{AtLeastOnce, SourceCommit};
 use super::output::Output;
-use super::table_topics::TableTopics;
 use super::transactions::{Transactions, interval};
 use crate::transforms::Routing;
 use crate::worker::task_error::TaskError;
 use crate::worker::task_health::Health;
-use crate::worker::task_job::{SharedState, TaskJob};
+use crate::worker::task_job::TaskJob;
 use crate::worker::task_thread::Calls;
 
 /// The interval between updates of the status.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a sweep may keep the task from polling its source.
+const SWEEP_SLICE: Duration = Duration::from_millis(200);
 
 /// Runs a source task until it is stopped or fails.
 pub(in crate::worker) fn run(
@@ -42,13 +43,13 @@ pub(in crate::worker) fn run(
     let mut output = Output::new(job, calls, producer, captures_tables)?;
     // Another worker may have committed offsets for this connector.
     calls.wait(shared.offsets.catch_up())?;
-    let offsets = ConnectorOffsets { shared: Arc::clone(shared), connector: job.id.connector.clone() };
+    let offsets = job.stored_offsets();
     match calls.call_until_stopped("start", task.start(job.context()?, Arc::new(offsets))) {
         Some(started) => started?,
         None => return Ok(()),
     }
     if let Some(source) = task.tables().filter(|_| captures_tables) {
-        output.tables = Some(TableTopics::start(job, source, calls)?);
+        output.capture(source)?;
     }
     let mut source = Source { job, calls, task, output, commit };
     let moved = source.copy();
@@ -67,6 +68,11 @@ fn producer(job: &TaskJob, captures_tables: bool) -> Result<BlockingProducer, Ta
         // The transaction timeout must exceed the commit interval.
         config.transaction_timeout = config.transaction_timeout.max(interval(job)? * 2);
     }
+    let wanted_bytes =
+        job.defaults().get("producer.override.max.request.size").and_then(|bytes| bytes.parse().ok());
+    if !job.connector_config.contains_key("producer.override.max.request.size") {
+        config.max_request_size = config.max_request_size.max(wanted_bytes.unwrap_or(0));
+    }
     // The broker would recreate a deleted topic with its default retention.
     let connect = if captures_tables && worker.creates_topics {
         Producer::connect_without_topic_creation
@@ -84,18 +90,6 @@ fn is_current(job: &TaskJob, calls: &Calls) -> Result<bool, TaskError> {
     Ok(configs.get(&job.id.connector).is_some_and(|connector| connector.generation == job.generation))
 }
 
-/// The stored offsets of one connector.
-struct ConnectorOffsets {
-    shared: Arc<SharedState>,
-    connector: String,
-}
-
-impl StoredOffsets for ConnectorOffsets {
-    fn get(&self, partition: &OffsetMap) -> Option<OffsetMap> {
-        self.shared.offsets.get(&self.connector, partition)
-    }
-}
-
 /// A running source task.
 struct Source<'a> {
     job: &'a TaskJob,
@@ -111,6 +105,7 @@ impl Source<'_> {
         let clock = &self.job.shared.clock;
         let mut stored = clock.now().monotonic;
         let mut reported = stored;
+        let mut is_commit_wanted = false;
         while !self.calls.is_stopped() {
             let began = clock.now().monotonic;
             let Some(polled) = self.calls.call_until_stopped("poll", self.task.poll()) else { break };
@@ -123,13 +118,37 @@ impl Source<'_> {
                 let sent = self.output.send(records, self.task.tables().map(|tables| &*tables))?;
                 self.commit.sent(sent, offsets)?;
             }
+            if let Some(tables) = self.task.tables() {
+                self.output.begin_repair_steps(tables)?;
+                is_commit_wanted |= tables.wants_commit();
+            }
             if polled.saturating_sub(reported) >= REPORT_INTERVAL {
+                is_commit_wanted |= self.task.tables().is_some_and(|tables| self.output.notify(tables));
                 self.report();
                 reported = polled;
             }
-            if self.commit.is_due(polled.saturating_sub(stored)) {
+            let since = polled.saturating_sub(stored);
+            let is_early = is_commit_wanted && since >= REPORT_INTERVAL;
+            if self.commit.is_due(if is_early { Duration::MAX } else { since }) {
                 self.store()?;
                 stored = clock.now().monotonic;
+                is_commit_wanted = false;
+            }
+            self.sweep()?;
+        }
+        Ok(())
+    }
+
+    /// Sends the deletes that the running sweep has found, for a limited time.
+    fn sweep(&mut self) -> Result<(), TaskError> {
+        let Some(tables) = self.task.tables() else { return Ok(()) };
+        let clock = &self.job.shared.clock;
+        let deadline = clock.now().monotonic + SWEEP_SLICE;
+        while let Some(deletes) = self.output.next_deletes(tables)? {
+            self.commit.begin()?;
+            self.commit.sent(self.output.send_deletes(deletes)?, Vec::new())?;
+            if clock.now().monotonic > deadline {
+                break;
             }
         }
         Ok(())
@@ -138,7 +157,7 @@ impl Source<'_> {
     /// Publishes the problems of the task and of its topics.
     fn report(&self) {
         let mut warnings = self.task.warnings();
-        warnings.extend(self.output.tables.iter().flat_map(|tables| tables.watch.warnings()));
+        warnings.extend(self.output.warnings());
         self.job.health.report(Health { warnings, failures: Vec::new() }, &self.job.masked);
     }
 

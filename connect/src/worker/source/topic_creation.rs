@@ -6,6 +6,7 @@ use tidemill_client::retention::TableCleanup;
 use tidemill_client::{Admin, AdminError, AlterOperation, ConfigAlteration, ConfigResource, NewTopic};
 
 use super::topic_rules::TopicRules;
+use crate::transforms::keys_with_prefix;
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::TaskJob;
 
@@ -13,6 +14,8 @@ use crate::worker::task_job::TaskJob;
 pub(super) struct TopicCreator {
     admin: Admin,
     rules: Option<TopicRules>,
+    /// The plugin's defaults for topic keys.
+    defaults: BTreeMap<String, String>,
 }
 
 impl TopicCreator {
@@ -26,7 +29,8 @@ impl TopicCreator {
         }
         let admin =
             worker.admin(&job.connector_config).and_then(Admin::connect).map_err(TaskError::Client)?;
-        Ok(Some(Self { admin, rules }))
+        let defaults = keys_with_prefix(&job.defaults(), "topic.creation.default.");
+        Ok(Some(Self { admin, rules, defaults }))
     }
 
     /// Creates a topic unless it exists. `cleanup` is given for the topic of a table.
@@ -36,7 +40,9 @@ impl TopicCreator {
             None => Some(NewTopic::new(topic, -1)),
         };
         let Some(new) = new else { return Ok(()) };
-        let defaults = cleanup.map_or_else(BTreeMap::new, |cleanup| cleanup.defaults(&new.configs));
+        let mut defaults = self.defaults.clone();
+        defaults.retain(|key, _| !new.configs.contains_key(key));
+        defaults.extend(cleanup.into_iter().flat_map(|cleanup| cleanup.defaults(&new.configs)));
         let created = crate::missing_topic::create_with_defaults(&self.admin, new, &defaults).await;
         created.map_err(|source| TaskError::Topic { topic: topic.to_owned(), source: Box::new(source) })
     }

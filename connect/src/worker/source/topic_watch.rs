@@ -11,12 +11,16 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tidemill_client::retention::{LogInspector, TableCleanup, TopicLog};
 
+use super::key_placement::StoredSchema;
+use super::sweep::Marks;
 use super::topic_creation::TopicCreator;
 use crate::worker::task_error::{TaskError, explain};
 use crate::worker::task_job::TaskJob;
 
 /// The time between checks.
 const INTERVAL: Duration = Duration::from_secs(5);
+/// A mark of completeness is a group offset, which expires unless it is repeated.
+const MARK_INTERVAL_MS: i64 = 600_000;
 
 /// The stored state of a table's topic. Its name in the offset topic is the topic before transforms.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,13 +31,39 @@ pub(super) struct TableCheckpoint {
     pub(super) topic_id: Option<String>,
     /// Whether the topic has received, or may receive, a record without a key.
     pub(super) has_keyless_records: bool,
-    /// Why the topic lacks rows.
+    /// Why the topic differs from its table, as a clause.
     pub(super) loss: Option<String>,
+    /// Counts the losses, so that a repair clears only those before its marks.
+    pub(super) losses: u32,
+    /// The marks of the last repair: every row has a record at or after them.
+    pub(super) complete_from: BTreeMap<i32, i64>,
+    /// The number of partitions over which keys are hashed.
+    pub(super) partitions: Option<i32>,
+    /// The schemas that keys have had, the earliest first, and the index of the one in use.
+    pub(super) key_schemas: Vec<StoredSchema>,
+    pub(super) key_schema: usize,
 }
 
 impl TableCheckpoint {
     pub(super) fn cleanup(&self) -> TableCleanup {
         if self.has_keyless_records { TableCleanup::KeepAll } else { TableCleanup::Compact }
+    }
+
+    pub(super) fn note_loss(&mut self, cause: String) {
+        self.loss = Some(cause);
+        self.losses += 1;
+    }
+
+    /// Returns the checkpoint for another topic, which has none of the table's rows.
+    pub(super) fn moved_to(&self, topic: &str, cause: String) -> Self {
+        let mut moved = Self {
+            topic: topic.to_owned(),
+            has_keyless_records: self.has_keyless_records,
+            losses: self.losses,
+            ..Self::default()
+        };
+        moved.note_loss(cause);
+        moved
     }
 }
 
@@ -42,7 +72,18 @@ impl TableCheckpoint {
 pub(super) struct WatchedTopic {
     pub(super) checkpoint: TableCheckpoint,
     pub(super) log: Option<TopicLog>,
-    has_lost_rows: bool,
+    /// When the topic was last marked as complete, in epoch milliseconds.
+    marked_ms: i64,
+}
+
+impl WatchedTopic {
+    /// Returns why the topic differs from its table.
+    fn damage(&self) -> Option<&str> {
+        let complete_from = |partition| self.checkpoint.complete_from.get(partition).copied().unwrap_or(0);
+        let mut ranges = self.log.iter().flat_map(|log| &log.offsets);
+        let has_expired = ranges.any(|(partition, range)| range.start > complete_from(partition));
+        self.checkpoint.loss.as_deref().or(has_expired.then_some("its oldest records have expired"))
+    }
 }
 
 /// The topics of one task's tables.
@@ -103,18 +144,78 @@ impl TopicWatch {
                 creator.create(&checkpoint.topic, Some(checkpoint.cleanup())).await?;
                 log = self.inspector.describe_one(&checkpoint.topic).await.map_err(TaskError::Topics)?;
             }
-            let mut has_lost_rows = false;
             if let Some(log) = &log {
                 if log.is_recreated(checkpoint.topic_id.as_deref()) {
-                    checkpoint.loss = Some("it was deleted".to_owned());
+                    checkpoint = checkpoint.moved_to(&log.name, "it was deleted".to_owned());
                 }
                 checkpoint.topic_id.clone_from(&log.id);
-                has_lost_rows = self.inspector.has_lost_rows(log).await.map_err(TaskError::Topics)?;
+                checkpoint.partitions = checkpoint.partitions.or(i32::try_from(log.offsets.len()).ok());
             }
             self.store(name, &checkpoint).await?;
-            self.topics.lock().insert(name.clone(), WatchedTopic { checkpoint, log, has_lost_rows });
+            self.topics.lock().entry(name.clone()).or_default().log = log;
+            self.mark_complete(name).await;
         }
         Ok(())
+    }
+
+    /// Records that a repair has sent every row after `marks`. It began when the topic had had `losses` losses.
+    pub(super) async fn finish_repair(&self, name: &str, marks: &Marks) -> Result<(), TaskError> {
+        let _changes = self.changes.lock().await;
+        let mut checkpoint = self.checkpoint(name);
+        if checkpoint.losses != marks.losses || (checkpoint.loss.is_none() && marks.is_at_start()) {
+            return Ok(());
+        }
+        checkpoint.topic.clone_from(&marks.topic);
+        checkpoint.loss = None;
+        checkpoint.complete_from.clone_from(&marks.offsets);
+        self.store(name, &checkpoint).await?;
+        self.topics.lock().entry(name.to_owned()).or_default().marked_ms = 0;
+        self.check(&[name.to_owned()]).await
+    }
+
+    /// Tells readers from where a topic has the rows of all of its tables.
+    async fn mark_complete(&self, name: &str) {
+        let now_ms = self.job.shared.clock.now().wall_ms;
+        let Some((log, from)) = self.due_mark(name, now_ms) else { return };
+        if let Err(error) = self.inspector.mark_complete(&log, &from).await {
+            tracing::warn!(
+                topic = log.name,
+                "cannot tell readers that a topic is complete: {}",
+                explain(&error)
+            );
+        }
+    }
+
+    fn due_mark(&self, name: &str, now_ms: i64) -> Option<(TopicLog, BTreeMap<i32, i64>)> {
+        let mut topics = self.topics.lock();
+        let watched = topics.get_mut(name)?;
+        if watched.checkpoint.complete_from.is_empty() || now_ms - watched.marked_ms < MARK_INTERVAL_MS {
+            return None;
+        }
+        watched.marked_ms = now_ms;
+        let log = watched.log.clone()?;
+        let earliest = |partition: &i32| {
+            let sharing = topics.values().filter(|other| other.checkpoint.topic == log.name);
+            let marks =
+                sharing.map(|other| other.checkpoint.complete_from.get(partition).copied().unwrap_or(0));
+            (*partition, marks.min().unwrap_or(0))
+        };
+        let from = log.offsets.keys().map(earliest).collect();
+        Some((log, from))
+    }
+
+    /// Returns whether another table writes to the same topic.
+    pub(super) fn is_shared(&self, name: &str, topic: &str) -> bool {
+        self.topics.lock().iter().any(|(other, watched)| other != name && watched.checkpoint.topic == topic)
+    }
+
+    /// Returns the topics that differ from their tables, with the causes.
+    pub(super) fn damages(&self) -> Vec<(String, String)> {
+        let topics = self.topics.lock();
+        topics
+            .iter()
+            .filter_map(|(name, watched)| Some((name.clone(), watched.damage()?.to_owned())))
+            .collect()
     }
 
     /// Stores a checkpoint if it has changed. The caller holds `changes`.
@@ -130,17 +231,25 @@ impl TopicWatch {
     /// Returns a message for each topic that lacks rows or will lose some.
     pub(super) fn warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
-        for (name, WatchedTopic { checkpoint, log, has_lost_rows }) in &*self.topics.lock() {
+        for (name, watched) in &*self.topics.lock() {
+            let WatchedTopic { checkpoint, log, .. } = watched;
             let topic = &checkpoint.topic;
             let origin = if topic == name { String::new() } else { format!("{name}: ") };
             if log.as_ref().is_some_and(TopicLog::expires) {
                 warnings.push(format!("{origin}{}", expiry_warning(topic, checkpoint.cleanup())));
             }
-            if let Some(cause) =
-                checkpoint.loss.as_deref().or(has_lost_rows.then_some("its oldest records have expired"))
+            if let Some(cause) = watched.damage() {
+                let command = self.job.repair_command();
+                warnings.push(format!(
+                    "{origin}topic {topic} differs from its table, because {cause}. Run: {command}"
+                ));
+            }
+            let used = checkpoint.partitions.and_then(|used| usize::try_from(used).ok());
+            if let Some(used) = used.filter(|used| log.as_ref().is_some_and(|log| log.offsets.len() > *used))
             {
                 warnings.push(format!(
-                    "{origin}topic {topic} lacks rows of its table, because {cause}. Take a new snapshot of the table"
+                    "{origin}keys stay in the first {used} partitions of topic {topic}, because moving them would \
+                     reorder the changes of a row. To use all partitions, create the topic again"
                 ));
             }
         }

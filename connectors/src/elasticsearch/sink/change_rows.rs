@@ -7,18 +7,30 @@ use sha2::{Digest, Sha256};
 use tidemill_connect_api::{Datum, Field, Record, Schema, SchemaKind, Value};
 
 use super::json::JsonWriter;
+use super::preset::field_name;
 use crate::change_event::View;
 
 /// The server's limit on the length of a document ID.
 const MAX_ID_BYTES: usize = 512;
 
 /// Unwraps change events. Caches the last row schema, so that consecutive rows share it.
-#[derive(Default)]
 pub(super) struct ChangeRows {
-    last: Option<([Arc<Schema>; 2], Arc<Schema>)>,
+    /// Whether a column with a reserved name gets another.
+    renames: bool,
+    last: Option<LastSchema>,
+}
+
+struct LastSchema {
+    key: Option<Arc<Schema>>,
+    envelope: Arc<Schema>,
+    row: Arc<Schema>,
 }
 
 impl ChangeRows {
+    pub(super) fn new(renames: bool) -> Self {
+        Self { renames, last: None }
+    }
+
     /// Returns a record with the document ID as key and the row as value. Returns `None` if the key is not a
     /// struct, or the value is neither an envelope nor null.
     pub(super) fn unwrap(&mut self, record: &Record) -> Option<Record> {
@@ -41,26 +53,35 @@ impl ChangeRows {
     }
 
     /// Returns the row plus any key fields that it lacks, since SQL queries omit key columns from the value.
-    fn row(&mut self, record: &Record, after: View<'_>, keys: &[(&str, View<'_>)]) -> Option<Datum> {
+    pub(super) fn row(
+        &mut self,
+        record: &Record,
+        after: View<'_>,
+        keys: &[(&str, View<'_>)],
+    ) -> Option<Datum> {
         let own = after.fields()?;
         let missing = keys.iter().filter(|(key, _)| own.iter().all(|(name, _)| name != key));
         let fields: Vec<&(&str, View<'_>)> = missing.chain(&own).collect();
-        let Some((key, value)) = record.key.schema.as_ref().zip(record.value.schema.as_ref()) else {
-            let entries = fields.iter().map(|(name, view)| (Value::from(*name), view.value.clone()));
+        let renames = self.renames;
+        let name_of = |name: &str| if renames { field_name(name) } else { name.to_owned() };
+        let key = &record.key.schema;
+        let Some(envelope) = record.value.schema.as_ref().filter(|_| key.is_some() || keys.is_empty()) else {
+            let entries = fields.iter().map(|(name, view)| (Value::from(name_of(name)), view.value.clone()));
             return Some(Datum::schemaless(Value::Map(entries.collect())));
         };
-        if !self.last.as_ref().is_some_and(|([old_key, old_value], _)| {
-            Arc::ptr_eq(old_key, key) && Arc::ptr_eq(old_value, value)
-        }) {
-            let field = |(name, view): &&(&str, View<'_>)| Some(Field::new(name, view.schema?.clone()));
+        let is_known = |last: &LastSchema| {
+            last.key.as_ref().map(Arc::as_ptr) == key.as_ref().map(Arc::as_ptr)
+                && Arc::ptr_eq(&last.envelope, envelope)
+        };
+        if !self.last.as_ref().is_some_and(is_known) {
+            let field =
+                |(name, view): &&(&str, View<'_>)| Some(Field::new(&name_of(name), view.schema?.clone()));
             let schema = Schema::new(SchemaKind::Struct(fields.iter().map(field).collect::<Option<_>>()?));
-            self.last = Some((
-                [Arc::clone(key), Arc::clone(value)],
-                Arc::new(schema.named(&format!("{}.Value", record.topic))),
-            ));
+            let row = Arc::new(schema.named(&format!("{}.Value", record.topic)));
+            self.last = Some(LastSchema { key: key.clone(), envelope: Arc::clone(envelope), row });
         }
         let values = fields.iter().map(|(_, view)| view.value.clone()).collect();
-        Some(Datum::new(Arc::clone(&self.last.as_ref()?.1), Value::Struct(values)))
+        Some(Datum::new(Arc::clone(&self.last.as_ref()?.row), Value::Struct(values)))
     }
 }
 

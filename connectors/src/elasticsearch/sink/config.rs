@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use tidemill_connect_api::TargetKind;
+
 use crate::elasticsearch::connection::ConnectionConfig;
 
 pub(super) struct SinkConfig {
@@ -16,6 +18,8 @@ pub(super) struct SinkConfig {
     pub(super) schema_ignored: Topics,
     pub(super) on_invalid: OnBadRecord,
     pub(super) on_malformed: OnBadRecord,
+    /// Whether this is `tidemill.ElasticsearchSink`.
+    pub(super) is_preset: bool,
 }
 
 /// How records become documents.
@@ -32,6 +36,17 @@ pub(super) struct DocumentConfig {
     /// For data streams: candidate fields for `@timestamp`. The record timestamp is the fallback.
     pub(super) time_fields: Option<Vec<String>>,
     pub(super) placeholder: tidemill_connect_api::Placeholder,
+}
+
+impl DocumentConfig {
+    /// Returns what the sink makes of the records of a topic.
+    pub(super) fn kind(&self, topic: &str) -> TargetKind {
+        match self.on_null {
+            _ if self.key_ignored.contain(topic) || self.time_fields.is_some() => TargetKind::Stream,
+            OnNull::Delete => TargetKind::Table,
+            OnNull::Fail | OnNull::Ignore => TargetKind::Rows,
+        }
+    }
 }
 
 /// How a record changes an existing document.

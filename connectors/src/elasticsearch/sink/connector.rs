@@ -3,8 +3,11 @@
 use std::sync::LazyLock;
 
 use tidemill_connect_api::{BoxFuture, Config, ConfigKey, ConfigProblem, Connector, Settings, Task};
+use tidemill_connect_api::{ConnectorError, TargetReader, TaskContext};
 
 use super::config::{OnNull, SinkConfig};
+use super::preset;
+use super::target_reader::IndexComparer;
 use super::task::IndexWriter;
 use super::{elasticsearch, opensearch};
 use crate::elasticsearch::client::SearchClient;
@@ -19,6 +22,7 @@ pub(super) struct Flavor {
     pub(super) class: &'static str,
     pub(super) aliases: &'static [&'static str],
     pub(super) keys: LazyLock<Vec<ConfigKey>>,
+    pub(super) defaults: fn() -> Config,
     pub(super) read: fn(&Settings) -> Result<SinkConfig, ConfigProblem>,
 }
 
@@ -38,6 +42,12 @@ impl SearchSink {
     #[must_use]
     pub fn opensearch() -> Self {
         Self(&opensearch::FLAVOR)
+    }
+
+    /// Creates `tidemill.ElasticsearchSink`, whose defaults keep an index equal to each topic's table.
+    #[must_use]
+    pub fn preset() -> Self {
+        Self(&preset::FLAVOR)
     }
 }
 
@@ -89,6 +99,19 @@ impl Connector for SearchSink {
         Box::pin(std::future::ready(
             (skips_deletes && !config.contains_key(KEY)).then(advice).into_iter().collect(),
         ))
+    }
+
+    fn defaults(&self, _config: &Config) -> Config {
+        (self.0.defaults)()
+    }
+
+    fn target_reader<'a>(
+        &'a self,
+        context: &'a TaskContext,
+    ) -> BoxFuture<'a, Result<Option<Box<dyn TargetReader>>, ConnectorError>> {
+        let reader = (self.0.read)(&context.settings).and_then(IndexComparer::new);
+        let reader = reader.map_err(|problem| ConnectorError::failed("apply the configuration", problem));
+        Box::pin(std::future::ready(reader.map(|reader| Some(Box::new(reader) as _))))
     }
 
     fn new_task(&self) -> Task {

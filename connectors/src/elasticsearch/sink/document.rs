@@ -155,7 +155,7 @@ impl DocumentConfig {
         version.ok_or_else(|| DocumentError::NoVersion { header: name.clone() })
     }
 
-    fn write_document(
+    pub(super) fn write_document(
         &self,
         lines: &mut Vec<u8>,
         record: &Record,
@@ -192,7 +192,7 @@ impl DocumentConfig {
     }
 }
 
-fn id_of(key: &Datum) -> Result<String, DocumentError> {
+pub(super) fn id_of(key: &Datum) -> Result<String, DocumentError> {
     let text = match &key.value {
         Value::String(text) => text.to_string(),
         value => match value.as_integer() {

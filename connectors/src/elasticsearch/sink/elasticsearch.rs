@@ -68,6 +68,7 @@ pub(super) static FLAVOR: Flavor = Flavor {
     class: "io.confluent.connect.elasticsearch.ElasticsearchSinkConnector",
     aliases: &["io.aiven.connect.elasticsearch.ElasticsearchSinkConnector"],
     keys: LazyLock::new(|| [keys::KEYS, OWN_KEYS].concat()),
+    defaults: crate::preset::null_keeping_defaults,
     read,
 };
 

@@ -10,9 +10,13 @@ use tidemill_connect_api::{ConnectorError, Record, Schema};
 use super::config::{SinkConfig, Target};
 use super::mapping;
 use crate::elasticsearch::client::{RequestError, SearchClient};
+use crate::preset::with_suffix;
 
 /// Fields that a new data stream maps by default.
 const DEFAULT_STREAM_FIELDS: [&str; 2] = ["@timestamp", "data_stream"];
+/// Room for Postgres's 1,600 columns, each with a subfield, and for their earlier names.
+const MAX_OWNED_FIELDS: usize = 10_000;
+const MAX_INDEX_BYTES: usize = 255;
 
 /// The indexes that a task has prepared, by topic.
 pub(super) struct Indexes {
@@ -36,8 +40,34 @@ impl Indexes {
     }
 
     /// Returns the name of a topic's index, unless the topic is missing from the mapping to existing resources.
-    pub(super) fn name(&self, topic: &str) -> Option<String> {
+    pub(super) fn configured_name(&self, topic: &str) -> Option<String> {
         self.config.target.name(self.config.index_names.get(topic).map_or(topic, String::as_str))
+    }
+
+    /// Returns whether the index of a topic belongs to that topic alone.
+    pub(super) fn is_owned(&self, topic: &str) -> bool {
+        self.config.is_preset
+            && self.config.target == Target::Index
+            && !self.config.index_names.contains_key(topic)
+    }
+
+    /// Returns the name of a topic's index. An owned index whose name another topic has taken gets a suffix.
+    pub(super) async fn find(&self, topic: &str) -> Result<String, ConnectorError> {
+        let action = || format!("find the index of topic {topic}");
+        let reason = "the topic is missing from the mapping of topics to existing resources: add it";
+        let name = self.configured_name(topic).ok_or_else(|| ConnectorError::failed(action(), reason))?;
+        if !self.is_owned(topic) {
+            return Ok(name);
+        }
+        let suffixed = with_suffix(&name, topic, MAX_INDEX_BYTES);
+        let owner = async |name: &str| match mappings(&self.client, name).await {
+            Err(RequestError::Refused { status: 404, .. }) => Ok(None),
+            found => {
+                found.map(|found| owner(&found).map(str::to_owned)).map_err(|error| error.during(action()))
+            }
+        };
+        let is_taken = owner(&name).await?.is_some_and(|owner| owner != topic);
+        Ok(if is_taken || owner(&suffixed).await?.is_some() { suffixed } else { name })
     }
 
     /// Makes the next record of each topic prepare its index again.
@@ -49,13 +79,20 @@ impl Indexes {
     pub(super) async fn of(&mut self, record: &Record) -> Result<&Index, ConnectorError> {
         let topic = &record.topic;
         if !self.by_topic.contains_key(topic) {
-            let name = self.name(topic).ok_or_else(|| {
-                let reason = "the topic is missing from the mapping of topics to existing resources: add it";
-                ConnectorError::failed(format!("find the index of topic {topic}"), reason)
-            })?;
-            self.create_if_missing(&name).await.map_err(|error| error.during(format!("prepare {name}")))?;
+            let mut name = self.find(topic).await?;
+            // Another task may take the name at the same time.
+            loop {
+                self.create_if_missing(&name, topic)
+                    .await
+                    .map_err(|error| error.during(format!("prepare {name}")))?;
+                let found = self.find(topic).await?;
+                if std::mem::replace(&mut name, found) == name {
+                    break;
+                }
+            }
             self.by_topic.insert(Arc::clone(topic), Index { name, raw_fields: Vec::new(), schema: None });
         }
+        let is_owned = self.is_owned(topic);
         let index = self.by_topic.get_mut(topic).expect("the entry was inserted above");
         let is_new = |schema: &&Arc<Schema>| {
             index.schema.as_ref().is_none_or(|known| !Arc::ptr_eq(known, schema) && known != *schema)
@@ -63,13 +100,14 @@ impl Indexes {
         if let Some(schema) = record.value.schema.as_ref().filter(is_new) {
             let wanted = mapping::of_documents(schema, self.config.documents.has_compact_maps);
             let wanted = wanted.filter(|_| !self.config.schema_ignored.contain(topic));
-            let existing = map(&self.client, &index.name, wanted).await;
+            let owner = self.config.is_preset.then_some(&**topic);
+            let existing = map(&self.client, &index.name, wanted, owner).await;
             let existing =
                 existing.map_err(|error| error.during(format!("update the mapping of {}", index.name)))?;
             let raw = schema
                 .fields()
                 .iter()
-                .filter(|field| mapping::is_raw(&field.schema, &existing[&*field.name]));
+                .filter(|field| !is_owned && mapping::is_raw(&field.schema, &existing[&*field.name]));
             index.raw_fields = raw.map(|field| Arc::clone(&field.name)).collect();
             index.schema = Some(Arc::clone(schema));
         }
@@ -87,7 +125,7 @@ impl Indexes {
             || self.by_topic.values().filter(|known| known.name == index).count() > 1
     }
 
-    async fn create_if_missing(&self, name: &str) -> Result<(), RequestError> {
+    async fn create_if_missing(&self, name: &str, topic: &str) -> Result<(), RequestError> {
         let path = match &self.config.target {
             Target::Existing(_) => return has_fields(&self.client, name).await.map(drop),
             Target::Index => format!("/{name}"),
@@ -97,19 +135,20 @@ impl Indexes {
             Err(RequestError::Refused { status: 404, .. }) => {}
             found => return found.map(drop),
         }
-        match self.create(&path).await {
+        let body = self.is_owned(topic).then(|| owned_index(topic, json!({})));
+        match self.create(&path, body).await {
             // Elasticsearch has templates for logs and metrics, OpenSearch has none.
             Err(RequestError::Refused { reason, .. }) if reason.contains("no matching index template") => {
                 let template = json!({ "index_patterns": [name], "data_stream": {} });
                 self.client.send(Method::PUT, &format!("/_index_template/{name}"), &template).await?;
-                self.create(&path).await
+                self.create(&path, None).await
             }
             created => created,
         }
     }
 
-    async fn create(&self, path: &str) -> Result<(), RequestError> {
-        match self.client.call(Method::PUT, path, None).await {
+    async fn create(&self, path: &str, body: Option<Json>) -> Result<(), RequestError> {
+        match self.client.call(Method::PUT, path, body.map(|body| body.to_string().into_bytes())).await {
             // Another task created it first.
             Err(RequestError::Refused { reason, .. })
                 if reason.starts_with("resource_already_exists_exception") =>
@@ -121,13 +160,65 @@ impl Indexes {
     }
 }
 
+/// Returns the definition of an index that belongs to a topic.
+fn owned_index(topic: &str, properties: Json) -> Json {
+    json!({
+        "settings": { "index.mapping.total_fields.limit": MAX_OWNED_FIELDS },
+        "mappings": { "_meta": { "tidemill": { "owner": topic, "topics": {} } }, "properties": properties },
+    })
+}
+
+fn owner(mappings: &Json) -> Option<&str> {
+    mappings["_meta"]["tidemill"]["owner"].as_str()
+}
+
+/// Returns the mappings of an index. For an alias or a data stream, those of its newest index.
+pub(super) async fn mappings(client: &SearchClient, index: &str) -> Result<Json, RequestError> {
+    let mut answer = client.call(Method::GET, &format!("/{index}/_mapping"), None).await?;
+    let last = answer.as_object_mut().and_then(|indexes| indexes.values_mut().next_back());
+    Ok(last.map(|index| index["mappings"].take()).unwrap_or_default())
+}
+
+/// Creates an owned index again if it has a field that would reject the values of its new type. That field is then
+/// stored without being indexed. The worker notices the new index, and delivers the topic again.
+async fn replace_conflicts(
+    client: &SearchClient,
+    index: &str,
+    mappings: &mut Json,
+    wanted: &Json,
+) -> Result<(), RequestError> {
+    let mut has_conflict = false;
+    for (name, field) in mappings["properties"].as_object_mut().into_iter().flatten() {
+        if !mapping::accepts(field, &wanted["properties"][name]) {
+            tracing::warn!(
+                index,
+                field = name,
+                "creating the index again, because the type of a field has changed"
+            );
+            *field = json!({ "type": "object", "enabled": false });
+            has_conflict = true;
+        }
+    }
+    if has_conflict {
+        let definition = owned_index(owner(mappings).unwrap_or_default(), mappings["properties"].clone());
+        client.call(Method::DELETE, &format!("/{index}"), None).await?;
+        client.send(Method::PUT, &format!("/{index}"), &definition).await?;
+    }
+    Ok(())
+}
+
 /// Maps the `wanted` fields that an index lacks, unless it has dynamic mapping rules. Returns the previous
-/// field mappings.
-async fn map(client: &SearchClient, index: &str, wanted: Option<Json>) -> Result<Json, RequestError> {
-    let answer = client.call(Method::GET, &format!("/{index}/_mapping"), None).await?;
-    // The last index behind an alias or a data stream is the newest.
-    let last = answer.as_object().and_then(|indexes| indexes.values().next_back());
-    let mappings = last.map_or(&Json::Null, |index| &index["mappings"]);
+/// field mappings. `topic` is given for the preset.
+async fn map(
+    client: &SearchClient,
+    index: &str,
+    wanted: Option<Json>,
+    topic: Option<&str>,
+) -> Result<Json, RequestError> {
+    let mut mappings = mappings(client, index).await?;
+    if let Some(wanted) = wanted.as_ref().filter(|_| topic.is_some() && owner(&mappings) == topic) {
+        replace_conflicts(client, index, &mut mappings, wanted).await?;
+    }
     let existing = &mappings["properties"];
     let has_rules =
         any_own(existing) && ["dynamic", "dynamic_templates"].iter().any(|key| !mappings[key].is_null());

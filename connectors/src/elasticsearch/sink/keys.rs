@@ -183,6 +183,7 @@ pub(super) fn config(settings: &Settings, choices: Choices) -> Result<SinkConfig
         schema_ignored: topics(settings, "schema.ignore", "topic.schema.ignore"),
         on_invalid: if drops_invalid { OnBadRecord::Ignore } else { OnBadRecord::Report },
         on_malformed: choices.on_malformed,
+        is_preset: false,
     })
 }
 
@@ -194,7 +195,13 @@ fn connection(settings: &Settings, tls: Tls) -> Result<ConnectionConfig, ConfigP
     };
     let proxy_host = settings.text("proxy.host").trim();
     Ok(ConnectionConfig {
-        nodes: connection::nodes("connection.url", settings.list("connection.url"))?,
+        nodes: match settings.list("connection.url") {
+            [] if settings.declares("url") => {
+                let urls = settings.text("url").split(',').map(str::trim).filter(|url| !url.is_empty());
+                connection::nodes("url", &urls.map(str::to_owned).collect::<Vec<_>>())?
+            }
+            urls => connection::nodes("connection.url", urls)?,
+        },
         credentials: credentials(settings)?,
         tls,
         proxy: (!proxy_host.is_empty()).then(|| proxy(proxy_host)),

@@ -86,6 +86,22 @@ fn of_logical(logical: LogicalType) -> Option<Json> {
     })
 }
 
+/// Returns whether a field that is mapped as `existing` takes the values for which `wanted` is the mapping.
+pub(super) fn accepts(existing: &Json, wanted: &Json) -> bool {
+    let is_object = |mapping: &Json| mapping["type"] == "object" || mapping["properties"].is_object();
+    match existing["type"].as_str() {
+        _ if wanted.is_null() || existing["enabled"] == false => true,
+        _ if is_object(existing) || is_object(wanted) => {
+            is_object(existing) && wanted["properties"].is_object()
+        }
+        Some("text" | "keyword") => true,
+        _ => {
+            existing["type"] == wanted["type"]
+                || (existing["ignore_malformed"] == true && wanted["type"] != "boolean")
+        }
+    }
+}
+
 /// Returns whether a field is mapped for the unconverted form of its logical type, as in an index created by
 /// release 0.1.
 pub(super) fn is_raw(schema: &Schema, mapping: &Json) -> bool {

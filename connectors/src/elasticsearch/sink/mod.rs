@@ -4,9 +4,12 @@
 //! * `config`: the parsed configuration; `keys`: shared keys; `elasticsearch`, `opensearch`: Confluent's and
 //!   Aiven's keys;
 //! * `target`, `mapping`, `indexes`: index names, mappings and index creation;
-//! * `change_rows`, `document`, `json`, `versions`, `truncation`: conversion of records to bulk operations;
+//! * `change_rows`, `document`, `json`, `versions`, `scroll`: conversion of records to bulk operations;
 //! * `writer`, `lane`, `bulk`, `backoff`: concurrent bulk requests with retries;
 //! * `bad_records`: handling of invalid and rejected records.
+//!
+//! `preset` has the defaults of `tidemill.ElasticsearchSink`, and `keyless` its documents for tables without a key.
+//! `target_reader` reads the indexes for `verify`.
 
 mod backoff;
 mod bad_records;
@@ -18,13 +21,16 @@ mod document;
 mod elasticsearch;
 mod indexes;
 mod json;
+mod keyless;
 mod keys;
 mod lane;
 mod mapping;
 mod opensearch;
+mod preset;
+mod scroll;
 mod target;
+mod target_reader;
 mod task;
-mod truncation;
 mod versions;
 mod writer;
 

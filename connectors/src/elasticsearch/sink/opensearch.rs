@@ -68,6 +68,7 @@ pub(super) static FLAVOR: Flavor = Flavor {
     class: "io.aiven.kafka.connect.opensearch.OpenSearchSinkConnector",
     aliases: &[],
     keys: LazyLock::new(|| [keys::KEYS, OWN_KEYS].concat()),
+    defaults: crate::preset::null_keeping_defaults,
     read,
 };
 

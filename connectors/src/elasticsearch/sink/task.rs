@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use reqwest::Method;
 use serde_json::json;
+use tidemill_connect_api::TYPE_PARAMETER;
 use tidemill_connect_api::{
     BoxFuture, ConfigProblem, ConnectorError, Datum, ErrantRecords, Origin, Record, SafeOffsets, Settings,
     SinkTask, TaskContext, TopicPartition,
@@ -17,7 +18,8 @@ use super::config::IdWithoutKey;
 use super::config::{OnNull, SinkConfig};
 use super::document::{Destination, RawFields};
 use super::indexes::Indexes;
-use super::truncation::DocumentIds;
+use super::keyless;
+use super::scroll::Scroll;
 use super::versions::VersionBases;
 use super::writer::BulkWriter;
 use crate::change_event::View;
@@ -66,7 +68,7 @@ impl SinkTask for IndexWriter {
                 indexes: Indexes::new(Arc::clone(&client), Arc::clone(&config)),
                 version_bases: VersionBases::new(&client, &config.documents),
                 client,
-                rows: ChangeRows::default(),
+                rows: ChangeRows::new(config.is_preset),
                 partitions: BTreeSet::new(),
                 targets: TopicTargets::default(),
 
@@ -92,8 +94,12 @@ impl SinkTask for IndexWriter {
     fn put(&mut self, records: Vec<Record>) -> BoxFuture<'_, Result<(), ConnectorError>> {
         Box::pin(async move {
             let running = self.running.as_mut().expect("put is called after start");
-            for record in &records {
-                running.put(record).await?;
+            for run in records
+                .chunk_by(|one, next| running.is_keyless(one) == running.is_keyless(next))
+                .collect::<Vec<_>>()
+            {
+                let topic = run[0].origin.as_ref().map_or(&run[0].topic, |origin| &origin.partition.topic);
+                running.put_run(run).await.map_err(|error| error.of_topic(topic))?;
             }
             Ok(())
         })
@@ -107,6 +113,10 @@ impl SinkTask for IndexWriter {
         })
     }
 
+    fn warnings(&self) -> Vec<String> {
+        self.running.iter().flat_map(|running| running.targets.collisions()).collect()
+    }
+
     fn target(&mut self) -> Option<&mut dyn SinkTarget> {
         Some(self.running.as_mut()?)
     }
@@ -114,14 +124,7 @@ impl SinkTask for IndexWriter {
 
 impl SinkTarget for Running {
     fn kind(&self, topic: &str) -> TargetKind {
-        let documents = &self.config.documents;
-        match documents.on_null {
-            _ if documents.key_ignored.contain(topic) || documents.time_fields.is_some() => {
-                TargetKind::Stream
-            }
-            OnNull::Delete => TargetKind::Table,
-            OnNull::Fail | OnNull::Ignore => TargetKind::Rows,
-        }
+        self.config.documents.kind(topic)
     }
 
     fn bind(&mut self, topic: &Arc<str>, binding: TopicBinding) {
@@ -132,7 +135,8 @@ impl SinkTarget for Running {
     }
 
     fn name(&self, topic: &str) -> TargetName {
-        self.targets.name(topic, || self.indexes.name(topic))
+        self.targets
+            .name(topic, || self.indexes.configured_name(topic).filter(|_| !self.indexes.is_owned(topic)))
     }
 
     fn has_written(&self, topic: &str) -> bool {
@@ -170,6 +174,46 @@ impl SinkTarget for Running {
 }
 
 impl Running {
+    fn is_keyless(&self, record: &Record) -> bool {
+        keyless::is_row_change(record, &self.config)
+    }
+
+    /// Writes consecutive records that are all changes of a keyless table, or none of which is.
+    async fn put_run(&mut self, records: &[Record]) -> Result<(), ConnectorError> {
+        if !self.is_keyless(&records[0]) {
+            for record in records {
+                self.put(record).await?;
+            }
+            return Ok(());
+        }
+        let mut changes = Vec::new();
+        for record in records {
+            match keyless::row_changes(record, &mut self.rows, &self.config.documents) {
+                Ok(more) => changes.extend(more),
+                Err(reason) => {
+                    let origin =
+                        record.origin.as_ref().expect("sink records have a topic, partition and offset");
+                    self.bad_records.report(self.config.on_invalid, origin, reason).await?;
+                }
+            }
+        }
+        let Some(first) = changes.first() else { return Ok(()) };
+        let topic = &first
+            .row
+            .origin
+            .as_ref()
+            .expect("sink records have a topic, partition and offset")
+            .partition
+            .topic;
+        let index = self.indexes.of(&first.row).await?.name.clone();
+        let version_base = self.version_bases.get(&self.targets, topic, &index).await?;
+        self.writer.flush().await?;
+        for record in keyless::documents(&self.client, &index, version_base, changes).await? {
+            self.put(&record).await?;
+        }
+        Ok(())
+    }
+
     async fn put(&mut self, record: &Record) -> Result<(), ConnectorError> {
         let origin = record.origin.as_ref().expect("sink records have a topic, partition and offset");
         let has_id = !self.config.documents.key_ignored.contain(&record.topic);
@@ -212,8 +256,13 @@ impl Running {
         let is_other = |other: &TopicPartition| {
             *other != origin.partition && (is_routed || other.topic == origin.partition.topic)
         };
+        // The preset's source writes all changes of a keyless table to partition 0.
+        let is_keyless = self.config.is_preset
+            && View::of(&event.value).envelope().and_then(|event| event.after.schema).is_some_and(|row| {
+                row.fields().iter().all(|field| field.schema.parameters.contains_key(TYPE_PARAMETER))
+            });
         let is_ordered = origin.partition.partition == 0
-            && !self.partitions.iter().any(is_other)
+            && (is_keyless || !self.partitions.iter().any(is_other))
             && !self.indexes.is_shared(&index);
         let refusal = match self.config.documents.on_null {
             OnNull::Ignore => return Ok(()),
@@ -229,9 +278,10 @@ impl Running {
         }
         self.writer.flush().await?;
         let version_base = self.version_bases.get(&self.targets, &origin.partition.topic, &index).await?;
-        let mut documents = DocumentIds::new(&self.client, &index);
+        let mut documents = Scroll::new(&index, false);
         loop {
-            let ids = documents.next().await?;
+            let ids: Vec<String> =
+                documents.next(&self.client).await?.into_iter().map(|hit| hit.id).collect();
             if ids.is_empty() {
                 return Ok(());
             }

@@ -16,6 +16,7 @@ use tidemill_connect_api::ConnectorError;
 use tidemill_connect_api::TopicBinding;
 
 use super::config::{DocumentConfig, WriteMethod};
+use super::indexes::mappings;
 use crate::elasticsearch::client::{RequestError, SearchClient};
 use crate::topic_targets::TopicTargets;
 
@@ -72,11 +73,8 @@ async fn stored_base(
     topic: &str,
     binding: &TopicBinding,
 ) -> Result<i64, RequestError> {
-    let response = client.call(Method::GET, &format!("/{index}/_mapping"), None).await?;
-    // The last index behind an alias is the newest.
-    let newest = response.as_object().and_then(|indexes| indexes.values().next_back());
     let mut meta =
-        newest.map(|index| index["mappings"]["_meta"].clone()).filter(Json::is_object).unwrap_or_default();
+        Some(mappings(client, index).await?["_meta"].clone()).filter(Json::is_object).unwrap_or_default();
     let entry = next_entry(&meta["tidemill"]["topics"], topic, binding);
     let base = entry["base"].as_i64().unwrap_or_default();
     if entry == meta["tidemill"]["topics"][topic] {

@@ -166,7 +166,8 @@ impl SendingLane {
                 return Err(ConnectorError::failed(
                     format!("write the record of {}", operation.origin),
                     reason,
-                ));
+                )
+                .of_topic(&operation.origin.partition.topic));
             }
             if let Some(reason) = again {
                 let Some(pause) = self.backoff.next(&mut self.random) else {

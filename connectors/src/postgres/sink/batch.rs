@@ -10,6 +10,7 @@ use tidemill_connect_api::{Origin, TopicPartition};
 use super::column_text::EncodeError;
 use super::event::Event;
 use super::plan::Change;
+use super::statement::Batching;
 use super::statement::Statement;
 
 /// A batch is full at this size, regardless of its record count.
@@ -30,6 +31,7 @@ struct Row {
     statement: usize,
     text: Range<usize>,
     key_end: usize,
+    batching: Batching,
 }
 
 #[derive(Debug, Default)]
@@ -83,9 +85,10 @@ impl Batch {
         let start = self.text.len();
         let written = statement.write_row(event, &mut self.text);
         let key_end = written.inspect_err(|_| self.text.truncate(start))?;
+        let batching = statement.batching_of(event);
         let statement = place(&mut self.statements, statement, Arc::ptr_eq);
         let partition = place(&mut self.partitions, &origin.partition, TopicPartition::eq);
-        let row = Some(Row { statement, text: start..self.text.len(), key_end });
+        let row = Some(Row { statement, text: start..self.text.len(), key_end, batching });
         self.entries.push(Entry { partition, offset: origin.offset, row });
         Ok(())
     }
@@ -99,7 +102,8 @@ impl Batch {
         self.entries.extend(other.entries.into_iter().map(|Entry { partition, offset, row }| Entry {
             partition: partition + partitions,
             offset,
-            row: row.map(|Row { statement, text, key_end }| Row {
+            row: row.map(|Row { statement, text, key_end, batching }| Row {
+                batching,
                 statement: statement + statements,
                 text: text.start + bytes..text.end + bytes,
                 key_end: key_end + bytes,
@@ -126,9 +130,14 @@ impl Batch {
     /// Returns the row changes of a range of records, in order.
     pub(super) fn changes(&self, part: Range<usize>) -> impl Iterator<Item = Change<'_>> {
         self.entries[part].iter().filter_map(|entry| {
-            let Row { statement, text, key_end } = entry.row.as_ref()?;
+            let Row { statement, text, key_end, batching } = entry.row.as_ref()?;
             let key = &self.text[text.start..*key_end];
-            Some(Change { statement: &self.statements[*statement], key, row: text.clone() })
+            Some(Change {
+                statement: &self.statements[*statement],
+                key,
+                row: text.clone(),
+                batching: *batching,
+            })
         })
     }
 

@@ -1,16 +1,19 @@
 //! Turns records into batches for the writer: interprets each record, finds its statement and encodes its
 //! row.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use tidemill_connect_api::{ConnectorError, ErrantRecords, Origin, Record, Settings, TaskContext};
 
 use super::batch::Batch;
+use super::catalog::Destination;
 use super::catalog::{Catalog, CatalogError, CatalogProblem};
 use super::column_text::EncodeError;
 use super::connector::Dialect;
 use super::database::{Database, report};
 use super::event::{Event, EventProblem, Operation};
+use super::mirror::{Fit, Mirrors, Placement};
 use super::options::Options;
 use super::table_name::NameProblem;
 use super::writer::Writer;
@@ -34,6 +37,17 @@ enum Failure {
     Task(ConnectorError),
 }
 
+impl Failure {
+    fn of_catalog(error: CatalogError, table: &str, topic: &Arc<str>) -> Self {
+        match error {
+            CatalogError::Record(problem) => Self::Record(problem.into()),
+            CatalogError::Database(error) => {
+                Self::Task(failure(format!("prepare table {table}"), error).of_topic(topic))
+            }
+        }
+    }
+}
+
 impl From<RecordProblem> for Failure {
     fn from(problem: RecordProblem) -> Self {
         Self::Record(problem)
@@ -45,6 +59,7 @@ pub(super) struct BatchBuilder {
     pub(super) options: Options,
     pub(super) targets: TopicTargets,
     catalog: Catalog,
+    pub(super) mirrors: Mirrors,
     /// Rows not yet handed to the writer.
     batch: Batch,
     pub(super) writer: Writer,
@@ -58,13 +73,14 @@ impl BatchBuilder {
         context: &TaskContext,
         errant: Arc<dyn ErrantRecords>,
     ) -> Result<Self, ConnectorError> {
-        let options = read_options(dialect, &context.settings)?;
+        let options = read_options(dialect, &context.settings).await?;
         let database = Database::open(&options, context).await?;
         let writer = Writer::new(database, options.batch_rows, Arc::clone(&errant));
         Ok(Self {
             options,
             targets: TopicTargets::default(),
             catalog: Catalog::default(),
+            mirrors: Mirrors::default(),
             batch: Batch::default(),
             writer,
             errant,
@@ -88,40 +104,77 @@ impl BatchBuilder {
     }
 
     async fn add(&mut self, record: &Record, origin: &Origin) -> Result<(), Failure> {
-        let Some(event) = Event::read(record, &self.options).map_err(RecordProblem::from)? else {
+        if !self.try_add(record, origin).await? {
             self.batch.skip(origin);
-            return Ok(());
+        }
+        Ok(())
+    }
+
+    /// Returns false for a record that changes nothing.
+    async fn try_add(&mut self, record: &Record, origin: &Origin) -> Result<bool, Failure> {
+        let topic = &origin.partition.topic;
+        let placement = if self.options.is_preset { self.place(record, topic).await? } else { None };
+        let Some(mut event) = Event::read(record, &self.options).map_err(RecordProblem::from)? else {
+            return Ok(false);
         };
-        let table = match self.options.tables.text(&record.topic, |field| event.source(field)) {
-            Ok(table) => table,
-            // A tombstone has no source block. The delete event before it has already removed the row.
-            Err(NameProblem::NoSource { .. }) if event.operation == Operation::Delete => {
-                self.batch.skip(origin);
-                return Ok(());
+        let table = match placement.as_ref().map(|placement| (&placement.table, &*placement.fit)) {
+            Some((table, Fit::Without(omitted))) => {
+                if !omitted.is_empty() {
+                    event.omit(|name| omitted.iter().any(|omitted| omitted == name));
+                }
+                Cow::Borrowed(&**table)
             }
-            Err(problem) => return Err(RecordProblem::Catalog(problem.into()).into()),
+            Some((_, Fit::Obsolete)) => return Ok(false),
+            None if self.options.is_preset => return Ok(false),
+            None => match self.options.tables.text(&record.topic, |field| event.source(field)) {
+                Ok(table) => table,
+                // A tombstone has no source block. The delete event before it has already removed the row.
+                Err(NameProblem::NoSource { .. }) if event.operation == Operation::Delete => {
+                    return Ok(false);
+                }
+                Err(problem) => return Err(RecordProblem::Catalog(problem.into()).into()),
+            },
         };
+        let has_nothing_left =
+            event.fields.is_empty() || (event.operation == Operation::Replace && event.keys == 0);
+        if has_nothing_left && event.operation != Operation::Truncate {
+            return Ok(false);
+        }
         let statement = match self.catalog.known(&table, &event) {
             Some(statement) => statement,
             None => {
                 self.writer.write(self.batch.take()).await.map_err(Failure::Task)?;
-                let connection = &mut self.writer.settled().await.map_err(Failure::Task)?.connection;
-                match self.catalog.prepare(connection, &table, &event, &self.options).await {
-                    Ok(Some(statement)) => statement,
-                    Ok(None) => {
-                        self.batch.skip(origin);
-                        return Ok(());
-                    }
-                    Err(CatalogError::Record(problem)) => return Err(RecordProblem::from(problem).into()),
-                    Err(CatalogError::Database(error)) => {
-                        return Err(Failure::Task(failure(format!("prepare table {table}"), error)));
-                    }
-                }
+                let database = self.writer.settled().await.map_err(Failure::Task)?;
+                let is_ordered = self.targets.binding(topic).is_some_and(|binding| binding.partitions == 1);
+                let prepared = self.catalog.prepare(
+                    database,
+                    Destination { table: &table, is_ordered },
+                    &event,
+                    &self.options,
+                );
+                let prepared = prepared.await.map_err(|error| Failure::of_catalog(error, &table, topic))?;
+                let Some(statement) = prepared else { return Ok(false) };
+                statement
             }
         };
-        self.targets.note(&origin.partition.topic, &statement.table);
+        self.targets.note(topic, &statement.table);
         let added = self.batch.add(origin, statement, &event);
-        added.map_err(|(field, source)| RecordProblem::Field { field, source }.into())
+        added.map(|()| true).map_err(|(field, source)| RecordProblem::Field { field, source }.into())
+    }
+
+    /// Returns the preset's table for a record of a consumed topic.
+    async fn place(&mut self, record: &Record, topic: &Arc<str>) -> Result<Option<Placement>, Failure> {
+        if let Some(placement) = self.mirrors.known(record) {
+            return Ok(Some(placement));
+        }
+        self.writer.write(self.batch.take()).await.map_err(Failure::Task)?;
+        let database = self.writer.settled().await.map_err(Failure::Task)?;
+        let epoch = self.targets.binding(topic).map_or("", |binding| &binding.epoch);
+        let prepared = self.mirrors.prepare(database, record, epoch, &self.options).await;
+        let placement =
+            prepared.map_err(|error| Failure::of_catalog(error, &format!("for {}", record.topic), topic))?;
+        placement.iter().for_each(|placement| self.catalog.forget(&placement.table));
+        Ok(placement)
     }
 
     /// Reports a record that cannot be written. If that fails the task, earlier records are written first.
@@ -137,9 +190,10 @@ impl BatchBuilder {
 }
 
 /// Reads the configuration of a task.
-pub(super) fn read_options(dialect: &Dialect, settings: &Settings) -> Result<Options, ConnectorError> {
-    (dialect.options)(settings).map_err(|problems| {
+pub(super) async fn read_options(dialect: &Dialect, settings: &Settings) -> Result<Options, ConnectorError> {
+    let options = (dialect.options)(settings).map_err(|problems| {
         let messages: Vec<String> = problems.iter().map(ToString::to_string).collect();
         ConnectorError::failed("apply the configuration", messages.join("; "))
-    })
+    })?;
+    Ok(options.on_primary().await)
 }

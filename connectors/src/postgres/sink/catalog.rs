@@ -7,6 +7,7 @@ use sqlx::postgres::PgConnection;
 
 use super::column_text::{ColumnKind, write_value};
 use super::column_type::column_type;
+use super::database::Database;
 use super::event::{Event, Field, Operation};
 use super::evolution::alterations;
 use super::options::Options;
@@ -20,7 +21,8 @@ const MAX_STATEMENTS: usize = 100;
 
 /// Serializes DDL across tasks with an advisory lock, with a timeout. It runs in the same transaction as the
 /// DDL.
-const DDL_LOCK: &str = "SET LOCAL lock_timeout = '10s'; SELECT pg_advisory_xact_lock(7453010373643110262)";
+pub(super) const DDL_LOCK: &str =
+    "SET LOCAL lock_timeout = '10s'; SELECT pg_advisory_xact_lock(7453010373643110262)";
 
 /// Why a record does not fit the database schema.
 #[derive(Debug, thiserror::Error)]
@@ -44,6 +46,8 @@ pub(super) enum CatalogProblem {
          with the transform ReplaceField"
     )]
     InvalidFieldName { field: String },
+    #[error("table {table} is the table that the record was captured from: write to another database")]
+    SourceTable { table: String },
     #[error(
         "fields {other} and {field} both map to column {column} of table {table}: exclude or rename one with \
          the transform ReplaceField"
@@ -64,6 +68,21 @@ impl From<CatalogProblem> for CatalogError {
     }
 }
 
+impl From<sqlx::Error> for CatalogError {
+    fn from(error: sqlx::Error) -> Self {
+        Self::Database(error)
+    }
+}
+
+/// Where an event goes.
+#[derive(Clone, Copy)]
+pub(super) struct Destination<'a> {
+    /// The unparsed table name.
+    pub(super) table: &'a str,
+    /// Whether its topic has one partition.
+    pub(super) is_ordered: bool,
+}
+
 /// The statement cache.
 #[derive(Default)]
 pub(super) struct Catalog {
@@ -77,17 +96,23 @@ impl Catalog {
         self.statements.get(table)?.iter().rev().find(|statement| statement.fits(event))
     }
 
+    /// Discards the statements for a table that was altered.
+    pub(super) fn forget(&mut self, table: &str) {
+        self.statements.remove(table);
+    }
+
     /// Builds the statement for an event, creating or altering the table if needed. Returns `None` for a
     /// delete or truncate of a table that does not exist yet.
     pub(super) async fn prepare(
         &mut self,
-        connection: &mut PgConnection,
-        table: &str,
+        database: &mut Database,
+        target: Destination<'_>,
         event: &Event<'_>,
         options: &Options,
     ) -> Result<Option<&Arc<Statement>>, CatalogError> {
+        let Destination { table, is_ordered } = target;
         let name = options.tables.parse(table).map_err(CatalogProblem::from)?;
-        let Some(found) = prepare(connection, &name, event, options).await? else { return Ok(None) };
+        let Some(found) = prepare(database, &name, event, options).await? else { return Ok(None) };
         let column = |field: &Field<'_>| found.column(field.name).map(|column| column.name.clone());
         check_columns(&name, event, column)?;
         let known = self.statements.entry(table.to_owned()).or_default();
@@ -95,7 +120,7 @@ impl Catalog {
         if known.len() == MAX_STATEMENTS {
             known.remove(0);
         }
-        known.push(Arc::new(Statement::new(&found, event, options)));
+        known.push(Arc::new(Statement::new(&found, event, options, is_ordered)));
         Ok(known.last())
     }
 }
@@ -107,12 +132,12 @@ pub(super) async fn change(connection: &mut PgConnection, sql: &str) -> Result<(
 
 /// Returns a table that has a column for each field.
 async fn prepare(
-    connection: &mut PgConnection,
+    Database { connection, is_replica, .. }: &mut Database,
     name: &TableName,
     event: &Event<'_>,
     options: &Options,
 ) -> Result<Option<Table>, CatalogError> {
-    let table = Table::read(connection, name).await.map_err(CatalogError::Database)?;
+    let table = Table::read(connection, name, *is_replica).await.map_err(CatalogError::Database)?;
     let missing: Vec<&Field<'_>> = match &table {
         Some(table) => event.fields.iter().filter(|field| table.column(field.name).is_none()).collect(),
         None if !options.creates_tables => return Err(CatalogProblem::NoTable { table: name.clone() }.into()),
@@ -127,7 +152,9 @@ async fn prepare(
             return Err(CatalogProblem::NoColumn { table: name.clone(), field: field.name.to_owned() }.into());
         }
         (Some(_), Some(_)) => {
-            let columns = missing.iter().map(|field| column(name, field, options, false));
+            let columns = missing.iter().map(|field| {
+                column(name, field, options, Purpose { is_new_table: false, is_captured: event.is_captured })
+            });
             let columns = columns.collect::<Result<Vec<_>, _>>()?;
             let added = columns.iter().map(|column| format!("ADD COLUMN IF NOT EXISTS {column}"));
             format!("ALTER TABLE {name} {}", added.chain(altered).collect::<Vec<_>>().join(", "))
@@ -136,7 +163,7 @@ async fn prepare(
     };
     tracing::info!(table = %name, sql, "creating or altering table");
     change(connection, &sql).await.map_err(CatalogError::Database)?;
-    Table::read(connection, name).await.map_err(CatalogError::Database)
+    Table::read(connection, name, *is_replica).await.map_err(CatalogError::Database)
 }
 
 /// Rejects two fields that map to the same column because their names differ only in case.
@@ -146,7 +173,9 @@ fn check_columns(
     column_of: impl Fn(&Field<'_>) -> Option<String>,
 ) -> Result<(), CatalogProblem> {
     let mut fields = HashMap::new();
-    for field in &event.fields {
+    // The two rows of a replacement have the same fields.
+    let row = if event.operation == Operation::Replace { &event.fields[..event.keys] } else { &event.fields };
+    for field in row {
         let Some(column) = column_of(field) else { continue };
         if let Some(other) = fields.insert(column.clone(), field.name) {
             let (field, other) = (field.name.to_owned(), other.to_owned());
@@ -158,7 +187,9 @@ fn check_columns(
 
 fn create(name: &TableName, event: &Event<'_>, options: &Options) -> Result<String, CatalogProblem> {
     check_columns(name, event, |field| Some(options.tables.cased(field.name).into_owned()))?;
-    let columns = event.fields.iter().map(|field| column(name, field, options, true));
+    let columns = event.fields.iter().map(|field| {
+        column(name, field, options, Purpose { is_new_table: true, is_captured: event.is_captured })
+    });
     let mut parts = columns.collect::<Result<Vec<_>, _>>()?;
     if event.keys > 0 {
         let keys = event.fields[..event.keys].iter().map(|field| quoted(&options.tables.cased(field.name)));
@@ -167,13 +198,20 @@ fn create(name: &TableName, event: &Event<'_>, options: &Options) -> Result<Stri
     Ok(format!("CREATE TABLE IF NOT EXISTS {name} ({})", parts.join(", ")))
 }
 
+#[derive(Clone, Copy)]
+struct Purpose {
+    is_new_table: bool,
+    is_captured: bool,
+}
+
 /// Returns a column definition. A column added to an existing table is nullable, because existing rows have
-/// no value.
+/// no value. A captured column gets no default: its schema has today's default or a placeholder, and neither is the
+/// value of the rows that lack the field.
 fn column(
     table: &TableName,
     field: &Field<'_>,
     options: &Options,
-    is_new_table: bool,
+    Purpose { is_new_table, is_captured }: Purpose,
 ) -> Result<String, CatalogProblem> {
     if !fits(field.name) {
         return Err(CatalogProblem::InvalidFieldName { field: field.name.to_owned() });
@@ -191,9 +229,9 @@ fn column(
     };
     let mut default = Vec::new();
     let write = |value| write_value(&mut default, value, Some(schema), &kind).unwrap_or(false);
-    if schema.default.as_ref().is_some_and(write) {
+    if !is_captured && schema.default.as_ref().is_some_and(write) {
         sql.push_str(&format!(" DEFAULT '{}'", String::from_utf8_lossy(&default).replace('\'', "''")));
-    } else if is_new_table && !schema.is_optional {
+    } else if is_new_table && !schema.is_optional && schema.default.is_none() {
         sql.push_str(" NOT NULL");
     }
     Ok(sql)

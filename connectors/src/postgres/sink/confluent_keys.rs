@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Placeholder, Settings, TimeUnit};
 
 use super::options::{Deletes, EXACTLY_ONCE, FieldFilter, KeyNames, Options, key_mode, write_mode};
+use super::options::{REPLICA_ROLE, replica_role};
 use super::table_name::{TableNames, TopicText};
 use super::url;
 use crate::change_event::PLACEHOLDER;
@@ -44,6 +45,7 @@ pub(super) const KEYS: &[ConfigKey] = &[
         .group("Writes"),
     flag("delete.enabled", "Whether a tombstone deletes the row with its key.").or("false").group("Writes"),
     EXACTLY_ONCE,
+ REPLICA_ROLE,
     PLACEHOLDER,
     text("table.name.format", "Name of the target table. ${topic} is replaced by the topic name.")
         .or("${topic}")
@@ -62,8 +64,12 @@ pub(super) const KEYS: &[ConfigKey] = &[
     list("pk.fields", "Primary key columns. Defaults to all fields of the source that pk.mode selects.")
         .group("Data Mapping"),
     list("fields.whitelist", "Non-key fields of the value to write. Defaults to all.").group("Data Mapping"),
-    flag("replace.null.with.default", "Whether null is replaced by the field's schema default.")
-        .or("true")
+    text(
+        "replace.null.with.default",
+        "Whether null is replaced by the field's schema default. By default it is, except in the rows of captured tables.",
+    )
+    .optional()
+    .one_of(&["true", "false"])
         .group("Data Mapping"),
     text("string.output.value.column.name", "Column that receives record values that are plain strings.")
         .or("record_value")
@@ -102,7 +108,8 @@ pub(super) const UTC: &[&str] = &["UTC", "GMT", "Z", "Etc/UTC"];
 
 /// Parses the keys into [`Options`].
 pub(super) fn options(settings: &Settings) -> Result<Options, Vec<ConfigProblem>> {
-    let connection = url::options("connection.user", settings).map_err(|problem| vec![problem])?;
+    let servers = url::servers("connection.user", settings).map_err(|problem| vec![problem])?;
+    let connection = servers[0].clone();
     let keeps_case = settings.text("quote.sql.identifiers").trim().eq_ignore_ascii_case("always")
         && settings.is_set("sql.quote.identifiers");
     let tables = TableNames {
@@ -120,6 +127,10 @@ pub(super) fn options(settings: &Settings) -> Result<Options, Vec<ConfigProblem>
     let fields = list("fields.whitelist");
     let options = Options {
         connection,
+        servers,
+        is_preset: false,
+        names_after_source: false,
+        replica_role: replica_role(settings),
         tls_files: url::tls_files(settings),
         write: write_mode(settings),
         key: key_mode(settings, "pk.mode"),
@@ -133,7 +144,7 @@ pub(super) fn options(settings: &Settings) -> Result<Options, Vec<ConfigProblem>
         text_column: settings.text("string.output.value.column.name").trim().to_owned(),
         timestamp_fields: (list("timestamp.fields.list"), timestamps),
         placeholder: Placeholder::new(settings.text(PLACEHOLDER.name)),
-        replaces_nulls: settings.is_set("replace.null.with.default"),
+        replaces_nulls: settings.text("replace.null.with.default").trim().to_ascii_lowercase().parse().ok(),
         batch_rows: settings.count("batch.size"),
         is_exactly_once: settings.is_set(EXACTLY_ONCE.name),
     };

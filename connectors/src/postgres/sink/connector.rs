@@ -1,7 +1,8 @@
-//! The Postgres sink connector, in one variant for Confluent's and Aiven's keys and one for Debezium's.
+//! The Postgres sink connector, with Confluent's and Aiven's keys, with Debezium's, and as a preset.
 
 use std::collections::BTreeMap;
 
+use tidemill_connect_api::TargetReader;
 use tidemill_connect_api::{
     BoxFuture, Config, ConfigKey, ConfigProblem, Connector, ConnectorError, Settings, Task, TaskContext,
     TopicPartition,
@@ -10,31 +11,45 @@ use tidemill_connect_api::{
 use super::batch_builder::read_options;
 use super::database::Database;
 use super::options::{Deletes, KeyMode, Options};
+use super::preset;
+use super::target_reader::TableComparer;
 use super::task::TableWriter;
 use super::{confluent_keys, debezium_keys, preflight};
 use crate::postgres::connection::failure;
+use crate::preset::{null_keeping_defaults, sink_defaults};
 
 /// The class names and keys of a Java connector that the sink is compatible with.
 #[derive(Debug)]
 pub(super) struct Dialect {
     class: &'static str,
     aliases: &'static [&'static str],
-    keys: &'static [ConfigKey],
+    keys: fn() -> &'static [ConfigKey],
+    defaults: fn() -> Config,
     pub(super) options: fn(&Settings) -> Result<Options, Vec<ConfigProblem>>,
 }
 
 const CONFLUENT: Dialect = Dialect {
     class: "io.confluent.connect.jdbc.JdbcSinkConnector",
     aliases: &["io.aiven.connect.jdbc.JdbcSinkConnector", "PostgresSink"],
-    keys: confluent_keys::KEYS,
+    keys: || confluent_keys::KEYS,
+    defaults: null_keeping_defaults,
     options: confluent_keys::options,
 };
 
 const DEBEZIUM: Dialect = Dialect {
     class: "io.debezium.connector.jdbc.JdbcSinkConnector",
     aliases: &[],
-    keys: debezium_keys::KEYS,
+    keys: || debezium_keys::KEYS,
+    defaults: null_keeping_defaults,
     options: debezium_keys::options,
+};
+
+const PRESET: Dialect = Dialect {
+    class: "tidemill.PostgresSink",
+    aliases: &[],
+    keys: || &preset::KEYS,
+    defaults: sink_defaults,
+    options: preset::options,
 };
 
 /// A sink that writes records to PostgreSQL tables, configured like a JDBC sink connector.
@@ -53,6 +68,12 @@ impl PostgresSink {
     pub const fn with_debezium_keys() -> Self {
         Self(&DEBEZIUM)
     }
+
+    /// Creates `tidemill.PostgresSink`, whose defaults keep a copy of each topic's table.
+    #[must_use]
+    pub const fn preset() -> Self {
+        Self(&PRESET)
+    }
 }
 
 impl Connector for PostgresSink {
@@ -69,20 +90,36 @@ impl Connector for PostgresSink {
     }
 
     fn keys(&self) -> &'static [ConfigKey] {
-        self.0.keys
+        (self.0.keys)()
+    }
+
+    fn defaults(&self, _config: &Config) -> Config {
+        (self.0.defaults)()
+    }
+
+    fn target_reader<'a>(
+        &'a self,
+        context: &'a TaskContext,
+    ) -> BoxFuture<'a, Result<Option<Box<dyn TargetReader>>, ConnectorError>> {
+        Box::pin(async {
+            let options = read_options(self.0, &context.settings).await?;
+            Ok(Some(Box::new(TableComparer::connect(options).await?) as _))
+        })
     }
 
     fn validate<'a>(&'a self, settings: &'a Settings) -> BoxFuture<'a, Vec<ConfigProblem>> {
         Box::pin(async {
             match (self.0.options)(settings) {
-                Ok(options) => preflight::problems(&options, settings.list("topics")).await,
+                Ok(options) => {
+                    preflight::problems(&options.on_primary().await, settings.list("topics")).await
+                }
                 Err(problems) => problems,
             }
         })
     }
 
     fn advise<'a>(&'a self, config: &'a Config) -> BoxFuture<'a, Vec<String>> {
-        let options = Settings::read(self.0.keys, config).and_then(|settings| (self.0.options)(&settings));
+        let options = Settings::read(self.keys(), config).and_then(|settings| (self.0.options)(&settings));
         let skips_deletes = options
             .is_ok_and(|options| options.deletes == Deletes::Skipped && options.key == KeyMode::RecordKey);
         let advice = "deletes are skipped, so deleted rows stay in the table. Set delete.enabled=true, or \
@@ -101,7 +138,7 @@ impl Connector for PostgresSink {
         offsets: &'a BTreeMap<TopicPartition, Option<i64>>,
     ) -> BoxFuture<'a, Result<(), ConnectorError>> {
         Box::pin(async move {
-            let options = read_options(self.0, &context.settings)?;
+            let options = read_options(self.0, &context.settings).await?;
             if !options.is_exactly_once {
                 return Ok(());
             }

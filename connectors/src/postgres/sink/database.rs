@@ -16,18 +16,47 @@ use super::batch::Batch;
 use super::execute;
 use super::offsets::{Offsets, Owner};
 use super::options::Options;
+use super::options::ReplicaRole;
 use super::plan::{Step, steps};
 use super::table::Table;
 use crate::postgres::connection::{DescribedError, Verdict, connect, failure, place};
 
-/// The timeout keeps the session of a dead task from holding locks indefinitely.
-const BEGIN: &str = "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '5min'";
+/// Returns the start of a writing transaction. The timeout keeps the session of a dead task from holding locks
+/// indefinitely.
+pub(super) fn begin(is_replica: bool) -> &'static str {
+    match is_replica {
+        true => {
+            "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '5min'; SET LOCAL session_replication_role = replica"
+        }
+        false => "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '5min'",
+    }
+}
+
+/// Returns whether the user may set `session_replication_role`.
+pub(super) async fn may_act_as_replica(connection: &mut PgConnection) -> Result<bool, sqlx::Error> {
+    let mut transaction = connection.begin().await?;
+    let set = sqlx::raw_sql("SET LOCAL session_replication_role = replica").execute(&mut *transaction).await;
+    transaction.rollback().await.map(|()| set.is_ok())
+}
+
+/// Returns whether a connection writes in the replica role.
+pub(super) async fn is_replica(
+    connection: &mut PgConnection,
+    options: &Options,
+) -> Result<bool, sqlx::Error> {
+    match options.replica_role {
+        ReplicaRole::IfPermitted => may_act_as_replica(connection).await,
+        role => Ok(role == ReplicaRole::Always),
+    }
+}
 
 /// The connection and its per-session state.
 pub(super) struct Database {
     pub(super) connection: PgConnection,
     /// Present if `tidemill.exactly.once` is enabled.
     pub(super) offsets: Option<Offsets>,
+    /// Whether rows are written in the replica role.
+    pub(super) is_replica: bool,
     /// The version and definition of each table that was written.
     tables: HashMap<String, (String, Table)>,
 }
@@ -58,7 +87,8 @@ impl Database {
         } else {
             None
         };
-        Ok(Self { connection, offsets, tables: HashMap::new() })
+        let is_replica = is_replica(&mut connection, options).await.map_err(failed)?;
+        Ok(Self { connection, offsets, is_replica, tables: HashMap::new() })
     }
 
     /// Writes records in order. A rejected record is reported only after all earlier records are committed.
@@ -75,24 +105,26 @@ impl Database {
                 Ok(Some(reason)) => return Err(ConnectorError::retriable("write rows", reason)),
                 Err(error) => error,
             };
-            if part.len() > 1 && is_timeout(&error) {
+            let has_rows = batch.changes(part.clone()).next().is_some();
+            let verdict = Verdict::of(&error);
+            let is_about_a_row = (verdict == Verdict::Refused || violates_policy(&error)) && has_rows;
+            // A permanent error may concern only one of the tables.
+            let is_about_a_table = verdict == Verdict::Fatal && has_rows && !is_outdated(&error);
+            if part.len() > 1 && (is_about_a_row || is_about_a_table || is_timeout(&error)) {
                 let middle = part.start + part.len() / 2;
                 parts.extend([middle..part.end, part.start..middle]);
                 continue;
             }
-            let is_about_a_row = (Verdict::of(&error) == Verdict::Refused || violates_policy(&error))
-                && batch.changes(part.clone()).next().is_some();
+            if is_outdated(&error) {
+                return Err(ConnectorError::retriable("write rows", DescribedError(error)));
+            }
             if !is_about_a_row {
-                return Err(if is_outdated(&error) {
-                    ConnectorError::retriable("write rows", DescribedError(error))
+                let error = failure("write rows", error);
+                return Err(if is_about_a_table {
+                    error.of_topic(&batch.origin(part.start).partition.topic)
                 } else {
-                    failure("write rows", error)
+                    error
                 });
-            }
-            if part.len() > 1 {
-                let middle = part.start + part.len() / 2;
-                parts.extend([middle..part.end, part.start..middle]);
-                continue;
             }
             let steps = steps(batch.changes(part.clone()));
             let altered = self.find_altered(&steps).await;
@@ -111,7 +143,7 @@ impl Database {
 
     async fn find_altered(&mut self, steps: &[Step<'_>]) -> Result<Option<Abandoned>, sqlx::Error> {
         let mut transaction = self.connection.begin().await?;
-        let found = altered(&mut transaction, &mut self.tables, steps).await?;
+        let found = altered(&mut transaction, &mut self.tables, steps, self.is_replica).await?;
         transaction.commit().await.map(|()| found)
     }
 
@@ -125,12 +157,12 @@ impl Database {
         if part.is_empty() || (steps.is_empty() && self.offsets.is_none()) {
             return Ok(None);
         }
-        let mut transaction = self.connection.begin_with(BEGIN).await?;
+        let mut transaction = self.connection.begin_with(begin(self.is_replica)).await?;
         for step in &steps {
             execute::run(&mut transaction, step, batch.text()).await?;
         }
         // Check after the statements, whose locks block DDL until the commit.
-        if let Some(reason) = altered(&mut transaction, &mut self.tables, &steps).await? {
+        if let Some(reason) = altered(&mut transaction, &mut self.tables, &steps, self.is_replica).await? {
             return Ok(Some(reason));
         }
         if let Some(offsets) = &self.offsets
@@ -148,6 +180,7 @@ async fn altered(
     connection: &mut PgConnection,
     tables: &mut HashMap<String, (String, Table)>,
     steps: &[Step<'_>],
+    is_replica: bool,
 ) -> Result<Option<Abandoned>, sqlx::Error> {
     let mut checked = BTreeSet::new();
     for Step { statement, .. } in steps {
@@ -157,7 +190,9 @@ async fn altered(
             if tables.get(name).is_none_or(|(known, _)| *known != version) {
                 tables.remove(name);
                 tables.extend(
-                    Table::read(connection, &basis.name).await?.map(|table| (name.clone(), (version, table))),
+                    Table::read(connection, &basis.name, is_replica)
+                        .await?
+                        .map(|table| (name.clone(), (version, table))),
                 );
             }
         }

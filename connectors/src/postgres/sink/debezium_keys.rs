@@ -6,6 +6,7 @@ use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Placeholder, Se
 
 use super::confluent_keys::UTC;
 use super::options::{Deletes, EXACTLY_ONCE, FieldFilter, KeyNames, Options, key_mode, write_mode};
+use super::options::{REPLICA_ROLE, replica_role};
 use super::table_name::{TableNames, TopicText};
 use super::url;
 use crate::change_event::PLACEHOLDER;
@@ -38,6 +39,7 @@ pub(super) const KEYS: &[ConfigKey] = &[
     flag("delete.enabled", "Whether delete events and tombstones are applied or skipped.").group("Writes"),
     flag("truncate.enabled", "Whether truncate events are applied or skipped.").group("Writes"),
     EXACTLY_ONCE,
+    REPLICA_ROLE,
     PLACEHOLDER,
     text(
         "collection.name.format",
@@ -103,7 +105,8 @@ const TOPIC_AS_IS: &str = "io.debezium.sink.naming.PassthroughCollectionNamingSt
 
 /// Parses the keys into [`Options`].
 pub(super) fn options(settings: &Settings) -> Result<Options, Vec<ConfigProblem>> {
-    let connection = url::options("connection.username", settings).map_err(|problem| vec![problem])?;
+    let servers = url::servers("connection.username", settings).map_err(|problem| vec![problem])?;
+    let connection = servers[0].clone();
     let given = ["collection.name.format", "table.name.format"].map(|key| settings.text(key).trim());
     let tables = TableNames {
         format: given.into_iter().find(|format| !format.is_empty()).unwrap_or("${topic}").to_owned(),
@@ -128,6 +131,10 @@ pub(super) fn options(settings: &Settings) -> Result<Options, Vec<ConfigProblem>
     let evolves = settings.text("schema.evolution").trim().eq_ignore_ascii_case("basic");
     let options = Options {
         connection,
+        servers,
+        is_preset: false,
+        names_after_source: false,
+        replica_role: replica_role(settings),
         tls_files: url::tls_files(settings),
         write: write_mode(settings),
         key: key_mode(settings, "primary.key.mode"),
@@ -141,7 +148,7 @@ pub(super) fn options(settings: &Settings) -> Result<Options, Vec<ConfigProblem>
         text_column: "record_value".to_owned(),
         timestamp_fields: (Vec::new(), TimeUnit::Micros),
         placeholder: Placeholder::new(settings.text(PLACEHOLDER.name)),
-        replaces_nulls: false,
+        replaces_nulls: Some(false),
         batch_rows: settings.count("batch.size"),
         is_exactly_once: settings.is_set(EXACTLY_ONCE.name),
     };

@@ -36,6 +36,10 @@ pub(super) enum EventProblem {
     Delete,
     #[error("the value has type {found}, but a row must be a struct or a JSON object")]
     NoRow { found: &'static str },
+    #[error(
+        "the record changes a table without a key, and lacks the old row: set REPLICA IDENTITY FULL on the source table"
+    )]
+    NoOldRow,
     #[error("the value has no fields to write")]
     Empty,
     #[error("the record is a schema change event: exclude its topic from the sink")]
@@ -56,6 +60,9 @@ pub(super) enum Operation {
     Write,
     Delete,
     Truncate,
+    /// Changes one row of a table without a key. The first `keys` fields are the old row. Without more fields, that
+    /// row is deleted.
+    Replace,
 }
 
 /// A record interpreted as a row operation.
@@ -80,7 +87,7 @@ impl<'a> Event<'a> {
         if schema_name.ends_with(".SchemaChangeValue") {
             return Err(EventProblem::SchemaChange);
         }
-        let Change { operation, row, source } = Change::read(value);
+        let Change { operation, row, before, source } = Change::read(value);
         let is_captured = source.is_some() || value.schema.is_some_and(is_captured_row);
         match (operation, options.deletes) {
             (Operation::Delete, Deletes::Refused) => return Err(EventProblem::Delete),
@@ -98,8 +105,12 @@ impl<'a> Event<'a> {
             }
             _ => {}
         }
+        let style = FieldStyle { options, replaces_nulls: options.replaces_nulls.unwrap_or(!is_captured) };
+        if options.is_preset && options.key == KeyMode::RecordKey && record.key.value.is_null() {
+            return Self::of_keyless_table(record, Change { operation, row, before, source }, style);
+        }
         let row = if operation == Operation::Delete { Vec::new() } else { columns(row, options)? };
-        let mut fields = keys(record, &row, options)?;
+        let mut fields = keys(record, &row, style)?;
         let keys = fields.len();
         let mut is_partial = false;
         fields.reserve(row.len());
@@ -111,7 +122,7 @@ impl<'a> Event<'a> {
             if options.placeholder.matches(value.value) {
                 is_partial = true;
             } else {
-                fields.push(field(name, value, options));
+                fields.push(style.field(name, value));
             }
         }
         if fields.is_empty() {
@@ -121,10 +132,49 @@ impl<'a> Event<'a> {
         }
     }
 
+    /// Interprets a change of a table that is a multiset of rows.
+    fn of_keyless_table(
+        record: &'a Record,
+        change: Change<'a>,
+        style: FieldStyle<'a>,
+    ) -> Result<Option<Self>, EventProblem> {
+        let options = style.options;
+        let fields_of = |row: View<'a>| {
+            let columns = if row.value.is_null() { Vec::new() } else { columns(row, options)? };
+            let kept = columns.into_iter().filter(|(name, _)| options.fields.keeps(&record.topic, name));
+            Ok(kept.map(|(name, value)| style.field(name, value)).collect::<Vec<Field<'a>>>())
+        };
+        let mut fields = change.before.map(fields_of).transpose()?.unwrap_or_default();
+        let keys = fields.len();
+        let is_insert =
+            record.value.field("op").and_then(Value::as_text).is_none_or(|op| op == "c" || op == "r");
+        match (keys, is_insert) {
+            (0, true) if change.row.value.is_null() => return Ok(None),
+            (0, false) => return Err(EventProblem::NoOldRow),
+            _ => fields.extend(fields_of(change.row)?),
+        }
+        let operation = if keys == 0 { Operation::Write } else { Operation::Replace };
+        let Change { source, .. } = change;
+        Ok(Some(Self { operation, fields, keys, is_partial: false, is_captured: source.is_some(), source }))
+    }
+
+    /// Returns the number of fields that hold the primary key.
+    pub(super) fn primary_keys(&self) -> usize {
+        if self.operation == Operation::Replace { 0 } else { self.keys }
+    }
+
+    /// Removes the fields that are not in the primary key and for which `is_omitted` holds.
+    pub(super) fn omit(&mut self, is_omitted: impl Fn(&str) -> bool) {
+        let primary_keys = self.primary_keys();
+        self.keys -=
+            self.fields[primary_keys..self.keys].iter().filter(|field| is_omitted(field.name)).count();
+        let mut index = 0..;
+        self.fields.retain(|field| index.next() < Some(primary_keys) || !is_omitted(field.name));
+    }
+
     /// Returns a string field of the change event's `source` block.
     pub(super) fn source(&self, name: &str) -> Option<&'a str> {
-        let fields = self.source?.fields()?;
-        fields.into_iter().find(|(field, _)| *field == name).and_then(|(_, view)| view.value.as_text())
+        self.source?.field(name)?.as_text()
     }
 }
 
@@ -132,21 +182,22 @@ impl<'a> Event<'a> {
 struct Change<'a> {
     operation: Operation,
     row: View<'a>,
+    before: Option<View<'a>>,
     source: Option<View<'a>>,
 }
 
 impl<'a> Change<'a> {
     fn read(value: View<'a>) -> Self {
-        let Some(Envelope { operation, after, source }) = value.envelope() else {
+        let Some(Envelope { operation, before, after, source }) = value.envelope() else {
             let operation = if value.value.is_null() { Operation::Delete } else { Operation::Write };
-            return Self { operation, row: value, source: None };
+            return Self { operation, row: value, before: None, source: None };
         };
         let operation = match operation {
             "d" => Operation::Delete,
             "t" => Operation::Truncate,
             _ => Operation::Write,
         };
-        Self { operation, row: after, source: Some(source) }
+        Self { operation, row: after, before, source: Some(source) }
     }
 }
 
@@ -163,8 +214,9 @@ fn columns<'a>(row: View<'a>, options: &'a Options) -> Result<Vec<Column<'a>>, E
 fn keys<'a>(
     record: &'a Record,
     row: &[Column<'a>],
-    options: &'a Options,
+    style: FieldStyle<'a>,
 ) -> Result<Vec<Field<'a>>, EventProblem> {
+    let options = style.options;
     let (place, of) = match options.key {
         KeyMode::None => return Ok(Vec::new()),
         KeyMode::Kafka => return Ok(coordinates(record, options)),
@@ -180,11 +232,11 @@ fn keys<'a>(
         }
     };
     if options.key_fields.is_empty() {
-        return Ok(of.into_iter().map(|(name, value)| field(name, value, options)).collect());
+        return Ok(of.into_iter().map(|(name, value)| style.field(name, value)).collect());
     }
     let find = |name: &'a String| {
         let found = of.iter().find(|(field, _)| field == name);
-        let found = found.map(|(_, value)| field(name, *value, options));
+        let found = found.map(|(_, value)| style.field(name, *value));
         found.ok_or_else(|| EventProblem::NoKeyField { place, field: name.clone() })
     };
     options.key_fields.iter().map(find).collect()
@@ -203,20 +255,29 @@ fn coordinates<'a>(record: &Record, options: &'a Options) -> Vec<Field<'a>> {
     names.zip(values).map(field).collect()
 }
 
-fn field<'a>(name: &'a str, View { schema, value }: View<'a>, options: &Options) -> Field<'a> {
-    let default = schema.and_then(|schema| schema.default.as_ref());
-    let value = match default {
-        Some(default) if options.replaces_nulls && value.is_null() => default,
-        _ => value,
-    };
-    let (times, meaning) = &options.timestamp_fields;
-    let is_time = value.as_integer().is_some() && times.iter().any(|time| time == name);
-    let schema = if is_time {
-        TIMESTAMPS.iter().find(|schema| schema.is_named(LogicalType::Timestamp(*meaning).name()))
-    } else {
-        schema
-    };
-    Field { name, schema, value: Cow::Borrowed(value) }
+/// How the values of one record become fields.
+#[derive(Clone, Copy)]
+struct FieldStyle<'a> {
+    options: &'a Options,
+    replaces_nulls: bool,
+}
+
+impl<'a> FieldStyle<'a> {
+    fn field(self, name: &'a str, View { schema, value }: View<'a>) -> Field<'a> {
+        let default = schema.and_then(|schema| schema.default.as_ref());
+        let value = match default {
+            Some(default) if self.replaces_nulls && value.is_null() => default,
+            _ => value,
+        };
+        let (times, meaning) = &self.options.timestamp_fields;
+        let is_time = value.as_integer().is_some() && times.iter().any(|time| time == name);
+        let schema = if is_time {
+            TIMESTAMPS.iter().find(|schema| schema.is_named(LogicalType::Timestamp(*meaning).name()))
+        } else {
+            schema
+        };
+        Field { name, schema, value: Cow::Borrowed(value) }
+    }
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@
 
 use std::mem::discriminant;
 
+use tidemill_connect_api::TYPE_PARAMETER;
 use tidemill_connect_api::{LogicalType, Schema, SchemaKind};
 
 use super::column_type::column_type;
@@ -16,8 +17,9 @@ use crate::postgres::connection::quoted;
 /// A type as `format_type` names it, and the wider types as `column_type` names them.
 ///
 /// `numeric` is omitted because `decimal.handling.mode` can send it as doubles or strings without any change
-/// to the source table. `uuid` is omitted because SQL queries emit it as a string.
-const WIDER: [(&str, &[&str]); 8] = [
+/// to the source table.
+const WIDER: [(&str, &[&str]); 9] = [
+    ("uuid", &["text"]),
     ("smallint", &["integer", "bigint", "numeric", "real", "double precision", "text"]),
     ("integer", &["bigint", "numeric", "double precision", "text"]),
     ("bigint", &["numeric", "text"]),
@@ -79,12 +81,14 @@ pub(super) fn alterations(table: &Table, event: &Event<'_>, options: &Options) -
         && !event.is_partial
         && options.fields == FieldFilter::All
         && event.keys > 0;
-    let mut clauses = Vec::new();
+    let mut clauses = nullable_key(table, event, options);
     for column in table.columns.iter().filter(|column| evolves(event, options) && !column.is_generated) {
         let name = quoted(&column.name);
         let place = event.fields.iter().position(|field| table.column(field.name) == Some(column));
         let needs_null = match place {
-            Some(place) => place >= event.keys && event.fields[place].value.is_null() && is_relaxable(column),
+            Some(place) => {
+                place >= event.primary_keys() && event.fields[place].value.is_null() && is_relaxable(column)
+            }
             // The source has dropped or renamed the column.
             None => has_all_columns && column.is_required,
         };
@@ -94,9 +98,33 @@ pub(super) fn alterations(table: &Table, event: &Event<'_>, options: &Options) -
         let wanted = wanted
             .filter(|schema| LogicalType::of(schema) != Some(LogicalType::IsoTimestamp))
             .map(column_type);
-        let wider = wanted.filter(|wanted| is_wider(wanted, &column.type_name));
+        // A SQL query emits a computed `uuid` as a string, and the preset follows exact types by itself.
+        let is_exact = options.is_preset
+            && place
+                .and_then(|place| event.fields[place].schema)
+                .is_some_and(|schema| schema.parameters.contains_key(TYPE_PARAMETER));
+        let is_settled =
+            is_exact || (column.type_name == "uuid" && event.source("connector") != Some("postgresql"));
+        let wider = wanted.filter(|wanted| !is_settled && is_wider(wanted, &column.type_name));
         clauses.extend(wider.map(|wider| format!("ALTER COLUMN {name} TYPE {wider}")));
     }
+    clauses
+}
+
+/// Returns the clauses that let the primary key of an event be NULL, as a group key can be. They need Postgres 15.
+fn nullable_key(table: &Table, event: &Event<'_>, options: &Options) -> Vec<String> {
+    let key = &event.fields[..event.primary_keys()];
+    let columns: Vec<&Column> = key.iter().filter_map(|field| table.column(field.name)).collect();
+    let is_refused =
+        key.iter().zip(&columns).any(|(field, column)| field.value.is_null() && column.is_not_null);
+    let is_needed = is_refused && evolves(event, options) && event.operation == Operation::Write;
+    let Some(constraint) = table.primary_key.as_ref().filter(|_| is_needed) else { return Vec::new() };
+    let names: Vec<String> = columns.iter().map(|column| quoted(&column.name)).collect();
+    let mut clauses = vec![format!("DROP CONSTRAINT {}", quoted(constraint))];
+    clauses.extend(names.iter().map(|name| format!("ALTER COLUMN {name} DROP NOT NULL")));
+    clauses.push(format!("ADD UNIQUE NULLS NOT DISTINCT ({})", names.join(", ")));
+    // A publication of the table would otherwise forbid its updates.
+    clauses.push("REPLICA IDENTITY FULL".to_owned());
     clauses
 }
 

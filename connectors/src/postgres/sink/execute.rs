@@ -4,7 +4,10 @@ use std::borrow::Cow;
 use std::ops::Range;
 
 use sqlx::AssertSqlSafe;
+use sqlx::Postgres;
+use sqlx::postgres::PgArguments;
 use sqlx::postgres::{PgBindIterExt, PgConnection};
+use sqlx::query::Query;
 
 use super::plan::Step;
 use super::row_text::take_length_prefixed;
@@ -17,16 +20,15 @@ pub(super) async fn run(
     text: &[u8],
 ) -> Result<(), sqlx::Error> {
     if statement.action == Action::Copy {
-        let mut copy = connection.copy_in_raw(&statement.sql).await?;
+        let mut copy = connection.copy_in_raw(&statement.sql[0]).await?;
         copy.send(lines(text, rows)).await?;
         return copy.finish().await.map(drop);
     }
-    let mut query = sqlx::query(AssertSqlSafe(statement.sql.as_str()));
-    let mut rows: Vec<&[u8]> = rows.iter().map(|row| &text[row.clone()]).collect();
-    for _ in 0..statement.columns {
-        query = query.bind(rows.iter_mut().map(take_length_prefixed).bind_iter());
+    let mut missing = 0;
+    for sql in &statement.sql {
+        let query = with_rows(sql, rows.iter().map(|row| &text[row.clone()]).collect(), statement.columns);
+        missing = (rows.len() as u64).saturating_sub(query.execute(&mut *connection).await?.rows_affected());
     }
-    let missing = (rows.len() as u64).saturating_sub(query.execute(connection).await?.rows_affected());
     if statement.action == Action::PartialUpsert && missing > 0 {
         tracing::warn!(
             table = statement.table,
@@ -36,6 +38,19 @@ pub(super) async fn run(
         );
     }
     Ok(())
+}
+
+/// Binds length-prefixed rows to a query, as one array for each of their columns.
+pub(super) fn with_rows(
+    sql: &str,
+    mut rows: Vec<&[u8]>,
+    columns: usize,
+) -> Query<'static, Postgres, PgArguments> {
+    let mut query = sqlx::query(AssertSqlSafe(sql));
+    for _ in 0..columns {
+        query = query.bind(rows.iter_mut().map(take_length_prefixed).bind_iter());
+    }
+    query
 }
 
 /// Returns the `COPY` data of `rows`, without copying if they are contiguous.

@@ -8,15 +8,17 @@
 //! In reading order:
 //!
 //! * `connector`, `task`, `target`: the Connect interface; `preflight`: validation against the database;
-//! * `options`: the parsed configuration; `confluent_keys`, `debezium_keys`: its keys; `url`:
+//! * `options`: the parsed configuration; `confluent_keys`, `debezium_keys`, `preset`: its keys; `url`:
 //!   `connection.url`;
 //! * `batch_builder`: turns records into batches, using `event` (row operations) and `table_name` (target
 //!   tables);
-//! * `table`, `catalog`, `evolution`, `column_type`: table definitions and DDL; `statement`: DML;
+//! * `table`, `catalog`, `evolution`, `column_type`: table definitions and DDL; `mirror`: the tables of the preset, which
+//!   follow their sources; `statement`, `sql`: DML; `key_equality`: which keys can be compared as text;
 //! * `column_text`, `json_text`, `temporal_text`: value encoding; `row_text`: row encoding; `batch`: the row
 //!   buffer;
 //! * `writer`: background writes; `plan`: grouping of rows into statements; `execute`: their execution;
-//! * `database`: transactions and error isolation; `offsets`: exactly-once offsets.
+//! * `database`: transactions and error isolation; `offsets`: exactly-once offsets;
+//! * `target_reader`: reads the tables for `verify`.
 
 mod batch;
 mod batch_builder;
@@ -31,15 +33,20 @@ mod event;
 mod evolution;
 mod execute;
 mod json_text;
+mod key_equality;
+mod mirror;
 mod offsets;
 mod options;
 mod plan;
 mod preflight;
+mod preset;
 mod row_text;
+mod sql;
 mod statement;
 mod table;
 mod table_name;
 mod target;
+mod target_reader;
 mod task;
 mod temporal_text;
 mod url;

@@ -1,10 +1,12 @@
 //! The sink's parsed configuration, independent of whether Confluent's or Debezium's keys were used.
 
 use sqlx::postgres::PgConnectOptions;
+use tidemill_connect_api::TargetKind;
 use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Placeholder, Settings, TimeUnit};
 
 use super::table_name::TableNames;
 use crate::postgres::connection::TlsFiles;
+use crate::postgres::hosts;
 
 /// How rows are written: `insert.mode`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,6 +35,14 @@ pub(super) enum Deletes {
     Refused,
 }
 
+/// `tidemill.replica.role`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ReplicaRole {
+    Never,
+    IfPermitted,
+    Always,
+}
+
 /// Selects non-key fields, by `FIELD` or `TOPIC:FIELD`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum FieldFilter {
@@ -59,6 +69,13 @@ impl FieldFilter {
 #[derive(Debug, Clone)]
 pub(super) struct Options {
     pub(super) connection: PgConnectOptions,
+    /// All servers of the URL, of which [`on_primary`](Self::on_primary) selects one.
+    pub(super) servers: Vec<PgConnectOptions>,
+    /// Whether this is `tidemill.PostgresSink`.
+    pub(super) is_preset: bool,
+    /// Whether a table is named after the source table of its events, and not by `tables`.
+    pub(super) names_after_source: bool,
+    pub(super) replica_role: ReplicaRole,
     pub(super) tls_files: TlsFiles,
     pub(super) write: WriteMode,
     pub(super) key: KeyMode,
@@ -75,7 +92,8 @@ pub(super) struct Options {
     /// Integer fields that hold epoch timestamps, and their unit.
     pub(super) timestamp_fields: (Vec<String>, TimeUnit),
     pub(super) placeholder: Placeholder,
-    pub(super) replaces_nulls: bool,
+    /// `None` replaces them except in the rows of captured tables.
+    pub(super) replaces_nulls: Option<bool>,
     pub(super) batch_rows: usize,
     pub(super) is_exactly_once: bool,
 }
@@ -86,7 +104,23 @@ pub(super) struct KeyNames {
     pub(super) fields: &'static str,
 }
 
-/// The only key that no Java connector has.
+pub(super) const REPLICA_ROLE: ConfigKey = ConfigKey::new(
+    "tidemill.replica.role",
+    ConfigType::String,
+    "Whether rows are written with session_replication_role=replica, which skips foreign keys and triggers.",
+)
+.or("false")
+.one_of(&["false", "if_permitted", "true"])
+.group("Writes");
+
+/// Reads [`REPLICA_ROLE`].
+pub(super) fn replica_role(settings: &Settings) -> ReplicaRole {
+    match settings.text(REPLICA_ROLE.name).trim().to_ascii_lowercase().as_str() {
+        "true" => ReplicaRole::Always,
+        "if_permitted" => ReplicaRole::IfPermitted,
+        _ => ReplicaRole::Never,
+    }
+}
 pub(super) const EXACTLY_ONCE: ConfigKey = ConfigKey::new(
     "tidemill.exactly.once",
     ConfigType::Boolean,
@@ -118,6 +152,22 @@ pub(super) fn key_mode(settings: &Settings, key: &str) -> KeyMode {
 }
 
 impl Options {
+    /// Returns what the sink makes of its records.
+    pub(super) fn kind(&self) -> TargetKind {
+        match (self.write, self.deletes) {
+            _ if matches!(self.key, KeyMode::None | KeyMode::Kafka) => TargetKind::Stream,
+            (WriteMode::Insert, _) => TargetKind::Stream,
+            (_, Deletes::Applied) => TargetKind::Table,
+            _ => TargetKind::Rows,
+        }
+    }
+
+    /// Selects the server that is the primary now.
+    pub(super) async fn on_primary(mut self) -> Self {
+        self.connection = self.servers[hosts::primary(&self.servers, &self.tls_files).await].clone();
+        self
+    }
+
     /// Applies the default columns of `pk.mode=kafka` and rejects conflicting settings.
     pub(super) fn checked(mut self, names: &KeyNames) -> Result<Self, Vec<ConfigProblem>> {
         let KeyNames { mode, fields } = names;

@@ -15,6 +15,7 @@ pub(super) struct Change<'a> {
     pub(super) key: &'a [u8],
     /// The row's range in the batch's buffer.
     pub(super) row: Range<usize>,
+    pub(super) batching: Batching,
 }
 
 /// A statement and its rows.
@@ -26,7 +27,7 @@ pub(super) struct Step<'a> {
 
 /// Returns the statements in execution order.
 ///
-/// A row whose table couples it to other rows keeps its position in the batch. Other rows with different keys
+/// A row whose table couples it to other rows, or whose key has several texts, keeps its position in the batch. Other rows with different keys
 /// may be reordered. Records with the same key keep their order. If they use the same statement, only the
 /// last is kept, because a statement must not change a row twice.
 pub(super) fn steps<'a>(changes: impl IntoIterator<Item = Change<'a>>) -> Vec<Step<'a>> {
@@ -37,7 +38,8 @@ pub(super) fn steps<'a>(changes: impl IntoIterator<Item = Change<'a>>) -> Vec<St
     let mut start = 0;
     // The keys of the last step, if it takes consecutive rows.
     let mut consecutive_keys: HashSet<&[u8]> = HashSet::new();
-    for Change { statement, key, row } in changes {
+    let mut takes_more = false;
+    for Change { statement, key, row, batching } in changes {
         if statement.action == Action::Truncate {
             steps.push(Step { statement, rows: Vec::new() });
             start = steps.len();
@@ -45,8 +47,8 @@ pub(super) fn steps<'a>(changes: impl IntoIterator<Item = Change<'a>>) -> Vec<St
             continue;
         }
         let has_key = !key.is_empty();
-        if statement.batching != Batching::Free {
-            let follows = statement.batching == Batching::Consecutive && start == steps.len();
+        if batching != Batching::Free {
+            let follows = batching == Batching::Consecutive && start == steps.len() && takes_more;
             let last = steps.last_mut().filter(|last| follows && ptr::eq(last.statement, statement));
             match last.filter(|_| !consecutive_keys.contains(key)) {
                 Some(last) => last.rows.push(row),
@@ -55,6 +57,7 @@ pub(super) fn steps<'a>(changes: impl IntoIterator<Item = Change<'a>>) -> Vec<St
                     start = steps.len();
                     places.clear();
                     consecutive_keys.clear();
+                    takes_more = batching == Batching::Consecutive;
                 }
             }
             consecutive_keys.extend(has_key.then_some(key));
@@ -117,7 +120,12 @@ mod tests {
             let change = |place: usize| {
                 let choice = sequence / choices.pow(place.try_into().unwrap()) % choices;
                 let key: &[u8] = if choice % 2 == 0 { b"a" } else { b"b" };
-                Change { statement: &statements[choice / 2], key, row: place..place + 1 }
+                Change {
+                    statement: &statements[choice / 2],
+                    key,
+                    row: place..place + 1,
+                    batching: statements[choice / 2].batching,
+                }
             };
             let changes: Vec<Change<'_>> = (0..CHANGES).map(change).collect();
             let (mut expected, mut rows) = (Rows::new(), Rows::new());
@@ -138,7 +146,12 @@ mod tests {
     fn copy_rows_are_grouped_but_never_cross_a_truncate() {
         let [copy, truncate] = [Action::Copy, Action::Truncate].map(Statement::of_action);
         let changes = [&copy, &copy, &truncate, &copy];
-        let changes = changes.into_iter().map(|statement| Change { statement, key: b"", row: 0..1 });
+        let changes = changes.into_iter().map(|statement| Change {
+            statement,
+            key: b"",
+            row: 0..1,
+            batching: statement.batching,
+        });
         let planned: Vec<(Action, usize)> =
             steps(changes).iter().map(|step| (step.statement.action, step.rows.len())).collect();
         assert_eq!(planned, [(Action::Copy, 2), (Action::Truncate, 0), (Action::Copy, 1)]);

@@ -5,8 +5,10 @@ use sqlx::Connection;
 use sqlx::postgres::PgConnection;
 use tidemill_connect_api::ConfigProblem;
 
+use super::database::may_act_as_replica;
 use super::offsets;
 use super::options::{Deletes, Options, WriteMode};
+use super::options::{REPLICA_ROLE, ReplicaRole};
 use super::table::Table;
 use super::table_name::TableName;
 use crate::postgres::connection::{ConnectionKeys, DescribedError, connect, no_connection, place, quoted};
@@ -51,7 +53,14 @@ async fn look(
             wrong.map(|wrong| ConfigProblem::new("tidemill.exactly.once", format!("{wrong}; {advice}"))),
         );
     }
-    for topic in topics {
+    if options.replica_role == ReplicaRole::Always && !may_act_as_replica(connection).await? {
+        let user = quoted(options.connection.get_username());
+        let message = format!(
+            "user {user} may not act as a replica: GRANT SET ON PARAMETER session_replication_role TO {user}"
+        );
+        problems.push(ConfigProblem::new(REPLICA_ROLE.name, message));
+    }
+    for topic in topics.iter().filter(|_| !options.names_after_source) {
         // A table name that depends on the record cannot be checked in advance.
         let Ok(text) = options.tables.text(topic, |_| None) else { continue };
         let wrong = match options.tables.parse(&text) {
@@ -87,7 +96,7 @@ async fn table_problem(
     options: &Options,
     table: &TableName,
 ) -> Result<Option<String>, sqlx::Error> {
-    let Some(found) = Table::read(connection, table).await? else {
+    let Some(found) = Table::read(connection, table, false).await? else {
         if options.creates_tables {
             return cannot_create(connection, options, table).await;
         }

@@ -1,15 +1,14 @@
 //! Generates the SQL statement for records with the same operation and fields, and encodes their rows for it.
 
-use std::fmt::Write as _;
-
 use super::column_text::{ColumnKind, EncodeError, write_value};
 use super::event::{Event, Operation};
 use super::evolution::ComparedFields;
+use super::key_equality::Equality;
 use super::options::{Deletes, Options, WriteMode};
 use super::row_text::{add_length_prefixed, add_to_line, end_line};
+use super::sql::Sql;
 use super::table::{Column, Coupling, Table};
 use super::table_name::TableName;
-use crate::postgres::connection::quoted;
 
 /// What a statement does with its rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,12 +23,14 @@ pub(super) enum Action {
     PartialUpsert,
     Update,
     Delete,
+    /// Updates or deletes one row of a table without a key.
+    Replace,
     /// Has no rows.
     Truncate,
 }
 
 /// Which rows of a statement can be executed together with the same effect as one by one.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Batching {
     /// Any rows. Rows with different keys may also be reordered.
     Free,
@@ -63,15 +64,21 @@ pub(super) struct Statement {
     /// The quoted table name.
     pub(super) table: String,
     pub(super) action: Action,
-    pub(super) sql: String,
+    /// The statements to execute, in order, each with all rows.
+    pub(super) sql: Vec<String>,
     /// Number of values per row.
     pub(super) columns: usize,
     pub(super) batching: Batching,
+    /// The batching of a row whose key may equal one with another text.
+    batching_of_other_keys: Batching,
     /// The table's name and the parts of its description that the SQL relies on.
     pub(super) basis: Option<Basis>,
     is_partial: bool,
     compared: ComparedFields,
     operation: Operation,
+    /// For each field of the primary key, whether it is NULL, and the equality of its column.
+    null_keys: Vec<bool>,
+    equalities: Vec<Equality>,
     /// Number of key fields.
     keys: usize,
     /// Each field's name and column kind. The kind is `None` for a generated column.
@@ -79,9 +86,11 @@ pub(super) struct Statement {
 }
 
 impl Statement {
-    /// Generates the statement for events shaped like this one. Every field must have a column.
-    pub(super) fn new(table: &Table, event: &Event<'_>, options: &Options) -> Self {
-        let is_written = |index: usize, column: &&Column| index < event.keys || !column.is_generated;
+    /// Generates the statement for events shaped like this one. Every field must have a column. `is_ordered` says that
+    /// the events of all rows arrive in the order of their source.
+    pub(super) fn new(table: &Table, event: &Event<'_>, options: &Options, is_ordered: bool) -> Self {
+        let is_written =
+            |index: usize, column: &&Column| index < event.primary_keys() || !column.is_generated;
         let found = event.fields.iter().enumerate().map(|(index, field)| {
             (field.name, table.column(field.name).filter(|column| is_written(index, column)))
         });
@@ -90,52 +99,55 @@ impl Statement {
         let is_missing =
             |column: &Column| column.is_required && !columns.iter().any(|known| known.name == column.name);
         let lacks_required = table.columns.iter().any(is_missing);
-        let action = match (event.operation, options.write) {
-            (Operation::Truncate, _) => Action::Truncate,
-            (Operation::Delete, _) => Action::Delete,
-            (Operation::Write, WriteMode::Insert)
-                if table.takes_copy && options.deletes != Deletes::Applied =>
-            {
-                Action::Copy
-            }
-            (Operation::Write, WriteMode::Insert) => Action::Insert,
-            (Operation::Write, WriteMode::Upsert) if lacks_required && event.is_partial => {
-                Action::PartialUpsert
-            }
-            (Operation::Write, WriteMode::Upsert) => Action::Upsert,
-            (Operation::Write, WriteMode::Update) => Action::Update,
-        };
+        let action = action(table, event, options, lacks_required);
         let name = table.name.to_string();
-        let sql = Sql { table: &name, columns: &columns, keys: event.keys };
-        let sql = match action {
-            Action::Copy => format!("COPY {name} ({}) FROM STDIN", sql.names("")),
-            Action::Insert => sql.insert(""),
-            Action::Upsert if lacks_required => sql.update_or_insert(),
-            Action::Upsert => sql.upsert(""),
-            Action::Update | Action::PartialUpsert => sql.update(),
-            Action::Delete => {
-                format!("DELETE FROM {name} AS t USING {} WHERE {}", sql.rows(), sql.same_key())
-            }
-            Action::Truncate => format!("TRUNCATE {name}"),
-        };
+        let null_keys: Vec<bool> =
+            event.fields[..event.primary_keys()].iter().map(|field| field.value.is_null()).collect();
+        let keys = found[..event.keys].iter().filter(|(_, column)| column.is_some()).count();
+        let text = Sql { table: &name, columns: &columns, keys, null_keys: &null_keys };
+        let mut sql = Vec::new();
+        // The source has no two rows with the same unique value, so the other row is stale, and a later event of it
+        // brings it back or deletes it.
+        if action == Action::Upsert
+            && options.is_preset
+            && is_ordered
+            && event.is_captured
+            && !event.is_partial
+        {
+            sql.extend(text.delete_conflicts(&table.unique_keys));
+        }
+        sql.push(main_sql(action, &text, lacks_required, options));
         let fields =
             found.iter().map(|(name, column)| ((*name).to_owned(), column.map(|column| column.kind.clone())));
+        let is_update = matches!(action, Action::Update | Action::PartialUpsert)
+            || (action == Action::Upsert && lacks_required);
         let batching = match (table.coupling, action) {
-            (Coupling::None, _) => Batching::Free,
-            (Coupling::Arbitrary, _)
-            | (Coupling::Constraints, Action::Update | Action::Upsert | Action::PartialUpsert) => {
+            (_, Action::Replace) | (Coupling::Arbitrary, _) => Batching::Single,
+            (Coupling::Constraints, Action::Update | Action::Upsert | Action::PartialUpsert) => {
                 Batching::Single
             }
+            (Coupling::None, _) => Batching::Free,
             _ => Batching::Consecutive,
         };
-        let used = columns.iter().copied().cloned().collect();
         Self {
             batching,
+            // Postgres rejects an upsert with two equal keys, which is then split. An update would pick one of them.
+            batching_of_other_keys: if is_update {
+                Batching::Single
+            } else {
+                batching.max(Batching::Consecutive)
+            },
             is_partial: event.is_partial,
             compared: ComparedFields::new(table, event, options),
-            basis: Some(Basis { name: table.name.clone(), columns: used, coupling: table.coupling }),
+            basis: Some(Basis {
+                name: table.name.clone(),
+                columns: columns.iter().copied().cloned().collect(),
+                coupling: table.coupling,
+            }),
             fields: fields.collect(),
             operation: event.operation,
+            equalities: columns[..null_keys.len()].iter().map(|column| column.equality).collect(),
+            null_keys,
             keys: event.keys,
             columns: columns.len(),
             table: name,
@@ -147,20 +159,32 @@ impl Statement {
     /// Creates a stub for planner tests.
     #[cfg(test)]
     pub(super) fn of_action(action: Action) -> Self {
-        let (table, sql, operation) = (String::new(), String::new(), Operation::Write);
         Self {
-            table,
+            table: String::new(),
             action,
-            sql,
+            sql: Vec::new(),
             columns: 0,
             batching: Batching::Free,
+            batching_of_other_keys: Batching::Consecutive,
             basis: None,
             is_partial: false,
             compared: ComparedFields::default(),
-            operation,
+            operation: Operation::Write,
+            null_keys: Vec::new(),
+            equalities: Vec::new(),
             keys: 1,
             fields: Vec::new(),
         }
+    }
+
+    /// Returns which other rows the row of an event can be executed with.
+    pub(super) fn batching_of(&self, event: &Event<'_>) -> Batching {
+        let is_canonical = self
+            .equalities
+            .iter()
+            .zip(&event.fields)
+            .all(|(equality, field)| equality.is_canonical(&field.value));
+        if is_canonical || self.action == Action::Copy { self.batching } else { self.batching_of_other_keys }
     }
 
     /// Returns whether this statement applies to an event for its table.
@@ -170,6 +194,11 @@ impl Statement {
             && self.is_partial == event.is_partial
             && self.fields.len() == event.fields.len()
             && self.fields.iter().zip(&event.fields).all(|((name, _), field)| name == field.name)
+            && self
+                .null_keys
+                .iter()
+                .zip(&event.fields)
+                .all(|(is_null, field)| *is_null == field.value.is_null())
             && self.compared.cover(event)
     }
 
@@ -190,7 +219,7 @@ impl Statement {
                 add_to_line(text, write)?;
             } else {
                 add_length_prefixed(text, write)?;
-                if index < self.keys {
+                if index < self.null_keys.len() {
                     key_end = text.len();
                 }
             }
@@ -202,93 +231,35 @@ impl Statement {
     }
 }
 
-/// Builds SQL fragments. Rows are passed as one text array per column.
-struct Sql<'a> {
-    table: &'a str,
-    columns: &'a [&'a Column],
-    keys: usize,
+fn action(table: &Table, event: &Event<'_>, options: &Options, lacks_required: bool) -> Action {
+    match (event.operation, options.write) {
+        (Operation::Truncate, _) => Action::Truncate,
+        (Operation::Delete, _) => Action::Delete,
+        (Operation::Replace, _) => Action::Replace,
+        (Operation::Write, WriteMode::Insert) if table.takes_copy && options.deletes != Deletes::Applied => {
+            Action::Copy
+        }
+        (Operation::Write, WriteMode::Insert) => Action::Insert,
+        (Operation::Write, _) if event.keys == 0 => Action::Insert,
+        (Operation::Write, WriteMode::Upsert) if lacks_required && event.is_partial => Action::PartialUpsert,
+        (Operation::Write, WriteMode::Upsert) => Action::Upsert,
+        (Operation::Write, WriteMode::Update) => Action::Update,
+    }
 }
 
-impl Sql<'_> {
-    fn list(columns: &[&Column], between: &str, write: impl Fn(usize, &Column) -> String) -> String {
-        columns
-            .iter()
-            .enumerate()
-            .map(|(index, column)| write(index, column))
-            .collect::<Vec<_>>()
-            .join(between)
-    }
-
-    fn names(&self, prefix: &str) -> String {
-        Self::list(self.columns, ", ", |_, column| format!("{prefix}{}", quoted(&column.name)))
-    }
-
-    /// A subquery that yields the rows, with column names and types.
-    fn rows(&self) -> String {
-        let values = Self::list(self.columns, ", ", |index, column| {
-            format!("c{index}::{} AS {}", column.type_name, quoted(&column.name))
-        });
-        let arrays = Self::list(self.columns, ", ", |index, _| format!("${}::text[]", index + 1));
-        let texts = Self::list(self.columns, ", ", |index, _| format!("c{index}"));
-        format!("(SELECT {values} FROM unnest({arrays}) AS texts({texts})) AS r")
-    }
-
-    fn same_key(&self) -> String {
-        Self::list(&self.columns[..self.keys], " AND ", |_, column| {
-            let name = quoted(&column.name);
-            format!("t.{name} = r.{name}")
-        })
-    }
-
-    fn insert(&self, condition: &str) -> String {
-        let (table, names, rows) = (self.table, self.names(""), self.rows());
-        format!(
-            "INSERT INTO {table} ({names}) OVERRIDING SYSTEM VALUE SELECT {} FROM {rows}{condition}",
-            self.names("r.")
-        )
-    }
-
-    fn updatable(&self) -> Vec<&Column> {
-        self.columns[self.keys..].iter().copied().filter(|column| !column.is_identity).collect()
-    }
-
-    fn assignments(&self, from: &str) -> String {
-        let rest = self.updatable();
-        let columns = if rest.is_empty() { &self.columns[..self.keys] } else { &rest };
-        Self::list(columns, ", ", |_, column| {
-            let name = quoted(&column.name);
-            format!("{name} = {from}.{name}")
-        })
-    }
-
-    fn upsert(&self, condition: &str) -> String {
-        let keys = Self::list(&self.columns[..self.keys], ", ", |_, column| quoted(&column.name));
-        let mut sql = format!("{} ON CONFLICT ({keys}) DO ", self.insert(condition));
-        if self.updatable().is_empty() {
-            sql.push_str("NOTHING");
-        } else {
-            write!(sql, "UPDATE SET {}", self.assignments("EXCLUDED"))
-                .expect("writing to a String cannot fail");
-        }
-        sql
-    }
-
-    fn update(&self) -> String {
-        format!(
-            "UPDATE {} AS t SET {} FROM {} WHERE {}",
-            self.table,
-            self.assignments("r"),
-            self.rows(),
-            self.same_key()
-        )
-    }
-
-    /// `ON CONFLICT` checks `NOT NULL` before it looks for a conflict, so rows that lack a required column
-    /// are updated first.
-    fn update_or_insert(&self) -> String {
-        let keys =
-            Self::list(&self.columns[..self.keys], ", ", |_, column| format!("t.{}", quoted(&column.name)));
-        let condition = format!(" WHERE NOT EXISTS (SELECT FROM updated AS t WHERE {})", self.same_key());
-        format!("WITH updated AS ({} RETURNING {keys}) {}", self.update(), self.upsert(&condition))
+/// Returns the statement that performs an action.
+fn main_sql(action: Action, text: &Sql<'_>, lacks_required: bool, options: &Options) -> String {
+    let name = text.table;
+    match action {
+        Action::Copy => format!("COPY {name} ({}) FROM STDIN", text.names("")),
+        Action::Insert => text.insert(""),
+        Action::Upsert if lacks_required => text.update_or_insert(),
+        Action::Upsert => text.upsert(""),
+        Action::Update | Action::PartialUpsert => text.update(),
+        Action::Delete => text.delete(),
+        Action::Replace => text.replace(),
+        // TRUNCATE fails for a table that a foreign key references, even in the replica role.
+        Action::Truncate if options.is_preset => format!("DELETE FROM {name}"),
+        Action::Truncate => format!("TRUNCATE {name}"),
     }
 }

@@ -1,9 +1,12 @@
 //! Reads the definition of a target table from the Postgres catalog.
 
 use sqlx::Connection;
+use sqlx::Row;
 use sqlx::postgres::PgConnection;
+use sqlx::postgres::PgRow;
 
 use super::column_text::ColumnKind;
+use super::key_equality::Equality;
 use super::table_name::TableName;
 
 /// A column.
@@ -20,6 +23,9 @@ pub(super) struct Column {
     /// `NOT NULL`, without a default or identity.
     pub(super) is_required: bool,
     pub(super) is_not_null: bool,
+    /// The type with its modifier.
+    pub(super) full_type: String,
+    pub(super) equality: Equality,
 }
 
 /// The definition of a table or view.
@@ -30,6 +36,10 @@ pub(super) struct Table {
     /// False for views and for tables with row-level security, which do not support `COPY FROM`.
     pub(super) takes_copy: bool,
     pub(super) coupling: Coupling,
+    /// The name of the primary key constraint, if there is one.
+    pub(super) primary_key: Option<String>,
+    /// The columns of each unique index that has neither an expression nor a condition.
+    pub(super) unique_keys: Vec<Vec<String>>,
 }
 
 /// How far a change of one row of a table can affect other rows, from least to most.
@@ -45,15 +55,20 @@ pub(super) enum Coupling {
     Arbitrary,
 }
 
+/// With `$2`, triggers count as they do for a replica.
 const RELATION: &str = "
     WITH parts AS (SELECT to_regclass($1)::oid AS id UNION SELECT relid::oid FROM pg_partition_tree(to_regclass($1)))
     SELECT c.relkind IN ('r', 'p') AND NOT c.relrowsecurity, CASE
         WHEN c.relkind NOT IN ('r', 'p') OR c.relrowsecurity OR c.relhasrules
-            OR EXISTS (SELECT FROM pg_trigger t JOIN parts ON t.tgrelid = id WHERE NOT t.tgisinternal) THEN 3
+            OR EXISTS (SELECT FROM pg_trigger t JOIN parts ON t.tgrelid = id WHERE NOT t.tgisinternal AND NOT ($2 AND t.tgenabled = 'O')) THEN 3
         WHEN EXISTS (SELECT FROM pg_index i JOIN parts ON i.indrelid = id WHERE i.indisunique OR i.indisexclusion
             GROUP BY id HAVING count(*) > 1) THEN 2
-        WHEN EXISTS (SELECT FROM pg_trigger t JOIN parts ON t.tgrelid = id) THEN 1
-        ELSE 0 END
+        WHEN EXISTS (SELECT FROM pg_trigger t JOIN parts ON t.tgrelid = id WHERE NOT ($2 AND t.tgenabled = 'O')) THEN 1
+    ELSE 0 END,
+  (SELECT conname::text FROM pg_constraint WHERE conrelid = c.oid AND contype = 'p'),
+  (SELECT coalesce(json_agg(ARRAY(SELECT attname::text FROM pg_attribute WHERE attrelid = c.oid
+      AND attnum = ANY ((i.indkey::int2[])[:i.indnkeyatts - 1]))), '[]')::text
+    FROM pg_index i WHERE i.indrelid = c.oid AND i.indisunique AND i.indpred IS NULL AND i.indexprs IS NULL)
     FROM pg_class c WHERE c.oid = to_regclass($1)";
 
 const COLUMNS: &str = "
@@ -63,49 +78,59 @@ const COLUMNS: &str = "
     SELECT a.attname::text, format_type(t.oid, -1),
         CASE WHEN t.typname = 'varbit' AND a.atttypmod > 0 THEN 'bounded varbit' ELSE t.typname::text END,
         (SELECT e.typname::text FROM pg_type e WHERE e.oid = t.typelem AND t.typcategory = 'A'),
-        a.attgenerated <> '', a.attidentity = 'a', a.attnotnull AND NOT a.atthasdef AND a.attidentity = '', a.attnotnull
-    FROM base JOIN pg_type t ON t.oid = id AND t.typtype <> 'd'
+        a.attgenerated <> '', a.attidentity = 'a', a.attnotnull AND NOT a.atthasdef AND a.attidentity = '', a.attnotnull,
+  format_type(a.atttypid, a.atttypmod),
+  a.atttypmod < 0 AND a.atttypid = t.oid, coalesce((SELECT collisdeterministic FROM pg_collation WHERE oid = a.attcollation), true)
+FROM base JOIN pg_type t ON t.oid = id AND t.typtype <> 'd'
     JOIN pg_attribute a ON a.attrelid = to_regclass($1) AND a.attnum = number
     ORDER BY number";
 
+impl Column {
+    /// Reads a row of [`COLUMNS`].
+    fn of_row(row: &PgRow) -> Self {
+        let base: &str = row.get(2);
+        Self {
+            name: row.get(0),
+            type_name: row.get(1),
+            kind: match row.get::<Option<&str>, _>(3) {
+                Some(element) => ColumnKind::Array(Box::new(ColumnKind::of(element))),
+                None => ColumnKind::of(base),
+            },
+            is_generated: row.get(4),
+            is_identity: row.get(5),
+            is_required: row.get(6),
+            is_not_null: row.get(7),
+            full_type: row.get(8),
+            equality: if row.get(10) { Equality::of(base, row.get(9)) } else { Equality::Unknown },
+        }
+    }
+}
+
 impl Table {
-    /// Returns `None` if the table does not exist.
+    /// Returns `None` if the table does not exist. `is_replica` says whether it is written in the replica role.
     pub(super) async fn read(
         connection: &mut PgConnection,
         name: &TableName,
+        is_replica: bool,
     ) -> Result<Option<Self>, sqlx::Error> {
         let mut transaction = connection.begin().await?;
-        let table = Self::describe(&mut transaction, name).await?;
-        transaction.commit().await.map(|()| table)
-    }
-
-    async fn describe(connection: &mut PgConnection, name: &TableName) -> Result<Option<Self>, sqlx::Error> {
-        type Row = (String, String, String, Option<String>, bool, bool, bool, bool);
         let sql_name = name.to_string();
-        let relation = sqlx::query_as::<_, (bool, i32)>(RELATION).bind(&sql_name);
-        let Some((takes_copy, coupling)) = relation.fetch_optional(&mut *connection).await? else {
-            return Ok(None);
-        };
-        let coupling = match coupling {
-            0 => Coupling::None,
-            1 => Coupling::ForeignKeys,
-            2 => Coupling::Constraints,
-            _ => Coupling::Arbitrary,
-        };
-        let columns = sqlx::query_as::<_, Row>(COLUMNS).bind(&sql_name).fetch_all(connection).await?;
-        let column =
-            |(name, type_name, base, element, is_generated, is_identity, is_required, is_not_null): Row| {
-                let kind = match element {
-                    Some(element) => ColumnKind::Array(Box::new(ColumnKind::of(&element))),
-                    None => ColumnKind::of(&base),
-                };
-                Column { name, type_name, kind, is_generated, is_identity, is_required, is_not_null }
-            };
-        Ok(Some(Self {
+        let relation =
+            sqlx::query(RELATION).bind(&sql_name).bind(is_replica).fetch_optional(&mut *transaction).await?;
+        let columns = sqlx::query(COLUMNS).bind(&sql_name).fetch_all(&mut *transaction).await?;
+        transaction.commit().await?;
+        Ok(relation.map(|relation| Self {
             name: name.clone(),
-            columns: columns.into_iter().map(column).collect(),
-            takes_copy,
-            coupling,
+            columns: columns.iter().map(Column::of_row).collect(),
+            takes_copy: relation.get(0),
+            coupling: match relation.get(1) {
+                0 => Coupling::None,
+                1 => Coupling::ForeignKeys,
+                2 => Coupling::Constraints,
+                _ => Coupling::Arbitrary,
+            },
+            primary_key: relation.get(2),
+            unique_keys: serde_json::from_str(relation.get(3)).unwrap_or_default(),
         }))
     }
 

@@ -7,7 +7,7 @@ use std::fmt;
 use crate::postgres::connection::quoted;
 
 /// Postgres silently truncates longer identifiers.
-const MAX_NAME_BYTES: usize = 63;
+pub(super) const MAX_NAME_BYTES: usize = 63;
 
 /// Returns whether Postgres accepts an identifier unchanged.
 pub(super) fn fits(name: &str) -> bool {

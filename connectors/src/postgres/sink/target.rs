@@ -10,27 +10,23 @@ use tidemill_connect_api::{
 
 use super::batch_builder::BatchBuilder;
 use super::database::Database;
-use super::options::{Deletes, KeyMode, WriteMode};
 use crate::postgres::connection::failure;
 
 impl SinkTarget for BatchBuilder {
     fn kind(&self, _topic: &str) -> TargetKind {
-        let options = &self.options;
-        match (options.write, options.deletes) {
-            _ if matches!(options.key, KeyMode::None | KeyMode::Kafka) => TargetKind::Stream,
-            (WriteMode::Insert, _) => TargetKind::Stream,
-            (_, Deletes::Applied) => TargetKind::Table,
-            _ => TargetKind::Rows,
-        }
+        self.options.kind()
     }
 
     fn bind(&mut self, topic: &Arc<str>, binding: TopicBinding) {
-        self.targets.bind(topic, binding);
+        if self.targets.bind(topic, binding) {
+            self.mirrors.clear();
+        }
     }
 
     fn name(&self, topic: &str) -> TargetName {
         let tables = &self.options.tables;
-        self.targets.name(topic, || Some(tables.parse(&tables.text(topic, |_| None).ok()?).ok()?.to_string()))
+        let configured = || Some(tables.parse(&tables.text(topic, |_| None).ok()?).ok()?.to_string());
+        self.targets.name(topic, || configured().filter(|_| !self.options.names_after_source))
     }
 
     fn has_written(&self, topic: &str) -> bool {

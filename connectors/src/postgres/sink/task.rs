@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tidemill_connect_api::SinkTarget;
+use tidemill_connect_api::TargetKind;
 use tidemill_connect_api::{
     BoxFuture, ConnectorError, ErrantRecords, Record, SafeOffsets, SinkTask, TaskContext, TopicPartition,
 };
@@ -85,6 +86,11 @@ impl SinkTask for TableWriter {
             }
             Ok(())
         })
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        let running = self.running.iter().filter(|running| running.options.kind() != TargetKind::Stream);
+        running.flat_map(|running| running.targets.collisions()).collect()
     }
 
     fn target(&mut self) -> Option<&mut dyn SinkTarget> {

@@ -5,25 +5,39 @@ use sqlx::postgres::{PgConnectOptions, PgSslMode};
 use tidemill_connect_api::{ConfigProblem, Settings};
 
 use crate::postgres::connection::TlsFiles;
+use crate::postgres::hosts;
 
 const KEY: &str = "connection.url";
 
-/// Reads `connection.url`, `connection.password` and the dialect's key for the user.
-pub(super) fn options(user: &str, settings: &Settings) -> Result<PgConnectOptions, ConfigProblem> {
-    let mut options = parse(settings.text(KEY)).map_err(|message| ConfigProblem::new(KEY, message))?;
-    // The keys take precedence over the URL, as with a JDBC driver.
-    if !settings.text(user).is_empty() {
-        options = options.username(settings.text(user));
+/// Returns the key that has the URL, and its value. The preset also has the short name `url`.
+fn given(settings: &Settings) -> (&'static str, &str) {
+    match settings.text(KEY).trim() {
+        "" if settings.declares("url") => ("url", settings.text("url").trim()),
+        url => (KEY, url),
     }
-    if !settings.text("connection.password").is_empty() {
-        options = options.password(settings.text("connection.password"));
-    }
-    Ok(options)
 }
 
-/// Returns the TLS files that `connection.url` names.
+/// Returns the servers of the URL, of which there is at least one, with `connection.password` and the dialect's key
+/// for the user.
+pub(super) fn servers(user: &str, settings: &Settings) -> Result<Vec<PgConnectOptions>, ConfigProblem> {
+    let (key, url) = given(settings);
+    let server = |url: &String| {
+        let mut options = parse(url).map_err(|message| ConfigProblem::new(key, message))?;
+        // The keys take precedence over the URL, as with a JDBC driver.
+        if !settings.text(user).is_empty() {
+            options = options.username(settings.text(user));
+        }
+        if !settings.text("connection.password").is_empty() {
+            options = options.password(settings.text("connection.password"));
+        }
+        Ok(options)
+    };
+    hosts::split(url).iter().map(server).collect()
+}
+
+/// Returns the TLS files that the URL names.
 pub(super) fn tls_files(settings: &Settings) -> TlsFiles {
-    let query = settings.text(KEY).trim().split_once('?').unwrap_or_default().1;
+    let query = given(settings).1.split_once('?').unwrap_or_default().1;
     let url = Url::parse(&format!("postgres:?{query}")).ok();
     let file = |key: &str| {
         Some(url.as_ref()?.query_pairs().filter(|(name, _)| name == key).last()?.1.into_owned().into())
@@ -45,9 +59,6 @@ fn parse(text: &str) -> Result<PgConnectOptions, String> {
     } else {
         format!("//localhost/{}", place.trim_matches('/'))
     };
-    if place.trim_start_matches('/').split(['/', '?']).next().is_some_and(|hosts| hosts.contains(',')) {
-        return Err("multiple hosts are not supported: specify only the primary".to_owned());
-    }
     // Neither the URL nor the parser's error is shown, because they may contain a password.
     let unreadable = || format!("invalid URL: {EXPECTED}, with special characters percent-encoded");
     let mut url = Url::parse(&format!("{scheme}:{place}")).map_err(|_| unreadable())?;
@@ -113,7 +124,6 @@ mod tests {
     fn url_errors_do_not_reveal_the_url() {
         for (url, expected) in [
             ("jdbc:mysql://root:secret@db/shop", "the URL has mysql"),
-            ("jdbc:postgresql://a:1,b:2/shop", "multiple hosts are not supported"),
             ("jdbc:postgresql://ann:secret@db:port/shop", "invalid URL"),
             ("jdbc:postgresql://db/shop?sslmode=maybe", "invalid sslmode maybe"),
         ] {

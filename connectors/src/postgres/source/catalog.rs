@@ -1,5 +1,4 @@
-//! Queries the Postgres system catalogs for the source: published tables, columns, keys, types and
-//! replication slots.
+//! Queries the Postgres system catalogs for the source: published tables, their files, and replication slots.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
@@ -7,12 +6,9 @@ use std::time::Duration;
 use sqlx::postgres::PgConnection;
 use tidemill_connect_api::{ConnectorError, Placeholder};
 
-use super::column_types::mapping::{ColumnTypes, PostgresType, TypeKind};
+use super::column_types::mapping::{ColumnTypes, PostgresType};
 use super::config::options::Options;
 use super::config::selection::TableName;
-use super::events::table::{ColumnDefinition, Table, TableDefinition};
-use super::replication::pgoutput::{Relation, RelationColumn};
-use super::replication::publication;
 use super::snapshot::ranges::{StoredTable, TableFile};
 use super::snapshot::window::SeenTransactions;
 use super::start_plan::Slot;
@@ -24,10 +20,14 @@ pub(super) const PAUSE: Duration = Duration::from_millis(100);
 /// A SQL connection with a cache of column types.
 pub(super) struct Catalog {
     pub(super) connection: PgConnection,
-    types: ColumnTypes,
-    placeholder: Placeholder,
+    pub(super) types: ColumnTypes,
+    pub(super) placeholder: Placeholder,
+    /// The types that the stream has announced, and that may no longer be in the catalog.
+    pub(super) announced: HashMap<u32, PostgresType>,
     /// Columns already reported as omitted for their unsupported type.
-    left_out: HashSet<String>,
+    pub(super) left_out: HashSet<String>,
+    /// The last transaction that was waited for.
+    awaited: Option<u32>,
 }
 
 /// A table in the publication, or a partitioned ancestor of one.
@@ -48,9 +48,6 @@ impl PublishedTable {
     }
 }
 
-/// A column's name, type OID, type modifier, nullability and default expression.
-type Attributes = (String, i64, i32, bool, Option<String>);
-
 impl Catalog {
     /// Wraps a connection that has the session parameters of [`replication`](super::replication::connection).
     pub(super) async fn new(mut connection: PgConnection, options: &Options) -> Result<Self, ConnectorError> {
@@ -67,7 +64,14 @@ impl Catalog {
             known: HashMap::new(),
         };
         let placeholder = Placeholder::new(&options.placeholder);
-        Ok(Self { connection, types, placeholder, left_out: HashSet::new() })
+        Ok(Self {
+            connection,
+            types,
+            placeholder,
+            announced: HashMap::new(),
+            left_out: HashSet::new(),
+            awaited: None,
+        })
     }
 
     /// Returns the published tables that pass the filters, in snapshot order.
@@ -78,12 +82,13 @@ impl Catalog {
         self.tables(options, false).await
     }
 
-    /// Returns the tables to snapshot, in order: the published tables and their partitioned ancestors.
+    /// Returns the tables to snapshot, in order: the published tables and, as in Debezium, their partitioned
+    /// ancestors. Those get no changes, so the exact representation leaves them out.
     pub(super) async fn snapshot_tables(
         &mut self,
         options: &Options,
     ) -> Result<Vec<PublishedTable>, ConnectorError> {
-        self.tables(options, true).await
+        self.tables(options, !options.is_exact).await
     }
 
     async fn tables(
@@ -112,16 +117,18 @@ impl Catalog {
         Ok(tables)
     }
 
-    /// Finds the heap files of tables, including those of partitions and inheritance children. Foreign
+    /// Finds the heap files of tables, including those of partitions and, as in Debezium, inheritance children. Foreign
     /// tables, which publish no changes, and tables without storage are omitted.
     pub(super) async fn stored_tables(
         &mut self,
         tables: Vec<PublishedTable>,
+        options: &Options,
     ) -> Result<Vec<StoredTable>, ConnectorError> {
         const SQL: &str = "WITH RECURSIVE parts(whole, id) AS ( \
                SELECT oid, oid FROM pg_class WHERE oid IN (SELECT unnest($1::int8[])::oid) UNION \
                SELECT p.whole, i.inhrelid FROM parts p \
-               JOIN pg_inherits i ON i.inhparent = p.id AND NOT i.inhdetachpending) \
+               JOIN pg_inherits i ON i.inhparent = p.id AND NOT i.inhdetachpending \
+             JOIN pg_class child ON child.oid = i.inhrelid AND (child.relispartition OR $2)) \
              SELECT p.whole::int8, f.oid::int8, n.nspname::text, f.relname::text, \
                coalesce(pg_relation_filenode(f.oid), 0)::int8, \
                coalesce(pg_relation_size(f.oid), 0) / current_setting('block_size')::int8, f.reltoastrelid <> 0 \
@@ -129,7 +136,11 @@ impl Catalog {
              WHERE f.relkind = 'r' ORDER BY f.oid";
         type Row = (i64, i64, String, String, i64, i64, bool);
         let ids: Vec<i64> = tables.iter().map(|table| table.id.into()).collect();
-        let rows = sqlx::query_as::<_, Row>(SQL).bind(ids).fetch_all(&mut self.connection).await;
+        let rows = sqlx::query_as::<_, Row>(SQL)
+            .bind(ids)
+            .bind(!options.is_exact)
+            .fetch_all(&mut self.connection)
+            .await;
         let rows = rows.map_err(|error| failure("read the storage details of tables", error))?;
         let mut files: HashMap<u32, Vec<TableFile>> = HashMap::new();
         for (table, relation, schema, name, id, blocks, has_toast) in rows {
@@ -190,6 +201,9 @@ impl Catalog {
         transaction: Option<u32>,
     ) -> Result<(), ConnectorError> {
         const ATTEMPTS: usize = 400;
+        if std::mem::replace(&mut self.awaited, transaction) == transaction {
+            return Ok(());
+        }
         for _ in 0..ATTEMPTS {
             let snapshot = sqlx::query_scalar::<_, String>("SELECT pg_current_snapshot()::text")
                 .fetch_one(&mut self.connection)
@@ -210,17 +224,9 @@ impl Catalog {
         query.await.map_err(|error| failure("check whether the server is a standby", error))
     }
 
-    /// Returns the columns of the primary key, if a table has one.
-    pub(super) async fn primary_key(
-        &mut self,
-        table: &PublishedTable,
-    ) -> Result<Vec<String>, ConnectorError> {
-        const SQL: &str = "SELECT a.attname::text FROM pg_index i \
-             CROSS JOIN LATERAL unnest(i.indkey::int2[]) WITH ORDINALITY AS k(number, place) \
-             JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = k.number \
-             WHERE i.indrelid = $1::oid AND i.indisprimary AND k.place <= i.indnkeyatts ORDER BY k.place";
-        let query = sqlx::query_scalar(SQL).bind(i64::from(table.id)).fetch_all(&mut self.connection);
-        query.await.map_err(|error| failure(format!("read the primary key of {}", table.name), error))
+    /// Returns the columns by which a table can be read in order: those of its key, if they are `NOT NULL`.
+    pub(super) async fn chunk_key(&mut self, table: &PublishedTable) -> Result<Vec<String>, ConnectorError> {
+        Ok(self.key(&table.name, table.id, true).await?.columns)
     }
 
     /// Returns a slot, if it exists.
@@ -256,185 +262,9 @@ impl Catalog {
         }
         sqlx::query(SQL).bind(name).execute(&mut self.connection).await.map(drop)
     }
-
-    /// Builds the schemas and converters for a pgoutput `Relation` message, which describes the table at the
-    /// time of the change.
-    pub(super) async fn table_of_relation(
-        &mut self,
-        relation: Relation,
-        options: &Options,
-    ) -> Result<Table, ConnectorError> {
-        let name = TableName { schema: relation.schema, table: relation.table };
-        let mut known: HashMap<String, Attributes> = self
-            .columns(&name, relation.id, false)
-            .await?
-            .into_iter()
-            .map(|column| (column.0.clone(), column))
-            .collect();
-        let column = |RelationColumn { name, type_id, type_modifier, .. }| {
-            // A column that has since been dropped may have been nullable.
-            let (is_nullable, default) =
-                known.remove(&name).map_or((true, None), |(.., is_nullable, default)| (is_nullable, default));
-            ColumnDefinition { name, type_id, type_modifier, is_nullable, default }
-        };
-        let columns = relation.columns.iter().cloned().map(column).collect();
-        let mut key = self.key(&name, relation.id).await?;
-        // The catalog shows the table as it is now; its key may have been renamed, or the table rebuilt, since the change.
-        let identity =
-            relation.columns.iter().filter(|column| column.is_identity && relation.is_identified_by_key);
-        let identity: Vec<String> = identity.map(|column| column.name.clone()).collect();
-        if !identity.is_empty()
-            && (identity.len() != key.len() || key.iter().any(|column| !identity.contains(column)))
-        {
-            key = identity;
-        }
-        self.define(TableDefinition { name, columns, key }, options).await
-    }
-
-    /// Builds the schemas and converters for a table's current definition. Also returns the names of the
-    /// columns to select, which include generated columns only on request.
-    pub(super) async fn current_table(
-        &mut self,
-        published: &PublishedTable,
-        options: &Options,
-        includes_generated: bool,
-    ) -> Result<(Table, Vec<String>), ConnectorError> {
-        let mut columns = self.columns(&published.name, published.id, includes_generated).await?;
-        let listed = publication::restriction(&mut self.connection, options, &published.name).await?.columns;
-        let key = self.key(&published.name, published.id).await?;
-        columns.retain(|(name, ..)| {
-            listed.as_ref().is_none_or(|listed| listed.contains(name))
-                && options.reads_column(&published.name, name, &key)
-        });
-        let column = |(name, type_id, type_modifier, is_nullable, default)| ColumnDefinition {
-            name,
-            type_id: object_id(type_id),
-            type_modifier,
-            is_nullable,
-            default,
-        };
-        let columns: Vec<ColumnDefinition> = columns.into_iter().map(column).collect();
-        let names = columns.iter().map(|column| column.name.clone()).collect();
-        let name = published.name.clone();
-        Ok((self.define(TableDefinition { name, columns, key }, options).await?, names))
-    }
-
-    async fn define(
-        &mut self,
-        definition: TableDefinition,
-        options: &Options,
-    ) -> Result<Table, ConnectorError> {
-        self.load_types(definition.columns.iter().map(|column| column.type_id).collect()).await?;
-        self.warn_about_omitted_columns(&definition.name, &definition.columns, options);
-        Ok(Table::new(definition, &self.types, options, &self.placeholder))
-    }
-
-    /// Returns the name of each type; `None` for a type that records omit.
-    pub(super) async fn type_names(&mut self, ids: Vec<u32>) -> Result<Vec<Option<String>>, ConnectorError> {
-        self.load_types(ids.clone()).await?;
-        Ok(ids.into_iter().map(|id| self.types.resolve(id, -1).map(|found| found.name)).collect())
-    }
-
-    /// Warns once for each selected column that is omitted for its unsupported type.
-    fn warn_about_omitted_columns(
-        &mut self,
-        table: &TableName,
-        columns: &[ColumnDefinition],
-        options: &Options,
-    ) {
-        for ColumnDefinition { name, type_id, type_modifier, .. } in columns {
-            let has_type = self.types.resolve(*type_id, *type_modifier).is_some();
-            let column = format!("{table}.{name}");
-            if !has_type && options.selection.has_column(table, name) && self.left_out.insert(column.clone())
-            {
-                let kind = self.types.known.get(type_id).map_or("?", |known| known.name.as_str());
-                tracing::warn!(
-                    column,
-                    "omitting a column of unsupported type {kind}; set include.unknown.datatypes=true to \
-                     include it"
-                );
-            }
-        }
-    }
-
-    /// Returns the columns of a table. Generated columns, which replication does not send, are optional.
-    async fn columns(
-        &mut self,
-        table: &TableName,
-        id: u32,
-        includes_generated: bool,
-    ) -> Result<Vec<Attributes>, ConnectorError> {
-        const SQL: &str = "SELECT a.attname::text, a.atttypid::int8, a.atttypmod, NOT a.attnotnull, \
-             CASE a.attgenerated WHEN '' THEN pg_get_expr(d.adbin, d.adrelid) END FROM pg_attribute a \
-             LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum \
-             WHERE a.attrelid = $1::oid AND a.attnum > 0 AND NOT a.attisdropped \
-             AND (a.attgenerated = '' OR $2) ORDER BY a.attnum";
-        let query = sqlx::query_as::<_, Attributes>(SQL).bind(i64::from(id)).bind(includes_generated);
-        let columns = query.fetch_all(&mut self.connection).await;
-        columns.map_err(|error| failure(format!("read the columns of {table}"), error))
-    }
-
-    /// Returns the columns of the primary key, or else of the first unique index.
-    async fn key(&mut self, table: &TableName, id: u32) -> Result<Vec<String>, ConnectorError> {
-        // A table that was dropped since the change is looked up by its name: it may have been rebuilt.
-        const SQL: &str = "WITH found(id) AS (SELECT coalesce((SELECT oid FROM pg_class WHERE oid = $1::oid), \
-               (SELECT c.oid FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
-                 WHERE n.nspname = $2 AND c.relname = $3))) \
-             SELECT a.attname::text FROM ( \
-               SELECT i.indkey::int2[] AS columns, i.indnkeyatts AS length FROM pg_index i \
-               JOIN pg_class c ON c.oid = i.indexrelid WHERE i.indrelid = (SELECT id FROM found) AND i.indisunique \
-               AND i.indisvalid AND i.indpred IS NULL AND i.indexprs IS NULL \
-               ORDER BY i.indisprimary DESC, c.relname LIMIT 1 \
-             ) i, unnest(i.columns) WITH ORDINALITY AS k(number, place) \
-             JOIN pg_attribute a ON a.attrelid = (SELECT id FROM found) AND a.attnum = k.number \
-             WHERE k.place <= i.length ORDER BY k.place";
-        let query = sqlx::query_scalar(SQL).bind(i64::from(id)).bind(&table.schema).bind(&table.table);
-        query
-            .fetch_all(&mut self.connection)
-            .await
-            .map_err(|error| failure(format!("read the key of {table}"), error))
-    }
-
-    /// Loads unknown types with their element and base types. Enums, arrays and domains are reloaded each
-    /// time, because an enum can gain labels.
-    async fn load_types(&mut self, ids: Vec<u32>) -> Result<(), ConnectorError> {
-        const SQL: &str = "WITH RECURSIVE needed(id) AS ( \
-               SELECT unnest($1::int8[])::oid UNION \
-               SELECT unnest(ARRAY[t.typelem, t.typbasetype]) FROM needed JOIN pg_type t ON t.oid = needed.id) \
-             SELECT t.oid::int8, t.typname::text, t.typtype::text, t.typcategory = 'A', t.typelem::int8, \
-               t.typdelim::text, t.typbasetype::int8, t.typtypmod, \
-               ARRAY(SELECT e.enumlabel::text FROM pg_enum e WHERE e.enumtypid = t.oid ORDER BY e.enumsortorder) \
-             FROM needed JOIN pg_type t ON t.oid = needed.id";
-        let is_known = |id: &u32| {
-            let known = self.types.known.get(id).map(|known| &known.kind);
-            matches!(known, Some(TypeKind::Base | TypeKind::Other))
-        };
-        let ids: Vec<i64> = ids.into_iter().filter(|id| !is_known(id)).map(i64::from).collect();
-        if ids.is_empty() {
-            return Ok(());
-        }
-        type Row = (i64, String, String, bool, i64, String, i64, i32, Vec<String>);
-        let query = sqlx::query_as::<_, Row>(SQL).bind(ids).fetch_all(&mut self.connection);
-        let rows = query.await.map_err(|error| failure("read the types of columns", error))?;
-        for (id, name, kind, is_array, element, delimiter, base, modifier, labels) in rows {
-            let kind = match kind.as_str() {
-                "e" => TypeKind::Enum(labels),
-                "d" => TypeKind::Domain { base: object_id(base), modifier },
-                // The catalog's vector types are written without braces.
-                "b" if is_array && !["int2vector", "oidvector"].contains(&&*name) => {
-                    let delimiter = delimiter.chars().next().unwrap_or(',');
-                    TypeKind::Array { element: object_id(element), delimiter }
-                }
-                "b" | "r" | "m" => TypeKind::Base,
-                _ => TypeKind::Other,
-            };
-            self.types.known.insert(object_id(id), PostgresType { name, kind });
-        }
-        Ok(())
-    }
 }
 
 /// OIDs are unsigned 32-bit integers, so queries return them as `int8`.
-fn object_id(id: i64) -> u32 {
+pub(super) fn object_id(id: i64) -> u32 {
     u32::try_from(id).unwrap_or_default()
 }

@@ -28,6 +28,7 @@ pub(super) fn table(columns: &[(&str, u32)], has_key: bool, options: &Options) -
         type_modifier: -1,
         is_nullable: true,
         default: None,
+        is_generated: false,
     };
     let definition = TableDefinition {
         name: TableName { schema: "public".to_owned(), table: "people".to_owned() },
@@ -48,7 +49,8 @@ pub(super) fn types() -> ColumnTypes {
         binary: Binary::Bytes,
         has_maps: false,
         has_interval_texts: false,
-        money_scale: 2,
+        money_scale: Some(2),
+        is_exact: false,
         includes_unknown: false,
     };
     let mood = TypeKind::Enum(vec!["sad".to_owned(), "happy".to_owned()]);

@@ -35,7 +35,7 @@ pub fn check_pgoutput(input: &[u8]) {
         Message::Truncate { relations } => {
             return assert!(relations.iter().all(|relation| changes_rows(input, *relation)));
         }
-        Message::Relation(_) | Message::Origin { .. } | Message::Other => return,
+        Message::Relation(_) | Message::Origin { .. } | Message::Type(_) => return,
     };
     assert_eq!(changes_rows(input, relation), !input.starts_with(b"I"));
     let [_, modifier, representation, name] = relation.to_be_bytes().map(usize::from);
@@ -62,7 +62,8 @@ fn column_types(representation: usize, name: usize) -> ColumnTypes {
         binary: binaries[representation % binaries.len()],
         has_maps: representation.is_multiple_of(2),
         has_interval_texts: representation.is_multiple_of(2),
-        money_scale: [2, 0, 4, 2, 2][representation % 5],
+        money_scale: Some([2, 0, 4, 2, 2][representation % 5]),
+        is_exact: representation > 127,
         includes_unknown: true,
     };
     let name = TYPE_NAMES.split(' ').nth(name).unwrap_or("unknown");

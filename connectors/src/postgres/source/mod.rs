@@ -3,12 +3,15 @@
 //! * `connector` is the plugin, `config` its configuration, and `preflight` its validation against the database.
 //! * `task` runs the `snapshot` and then the `replication`. `position` is the stored source offset, and
 //!   `start_plan` decides from it where the task resumes.
-//! * `catalog` queries table definitions, `column_types` converts values, and `events` builds the records.
+//! * `catalog` and `definitions` query the tables, `column_types` converts values, and `events` builds the records.
+//! * `drift` finds and repairs the rows that changed without an event, and `table_reader` reads tables for `verify`.
 
 mod catalog;
 mod column_types;
 mod config;
 mod connector;
+mod definitions;
+mod drift;
 mod events;
 #[cfg(test)]
 mod fixtures;
@@ -18,6 +21,7 @@ mod preflight;
 mod replication;
 mod snapshot;
 mod start_plan;
+mod table_reader;
 mod task;
 
-pub use connector::PostgresSource;
+pub use connector::{PostgresSource, PostgresSourcePreset};

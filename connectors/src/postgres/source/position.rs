@@ -21,6 +21,9 @@ use tidemill_connect_api::OffsetMap;
 
 use super::config::selection::TableName;
 
+const GENERATION: &str = "tidemill_repairs";
+const IS_REPAIR: &str = "tidemill_repair";
+
 /// A parsed source offset.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Position {
@@ -29,6 +32,8 @@ pub(super) struct Position {
     /// `None` if no snapshot is in progress.
     pub(super) snapshot: Option<SnapshotPosition>,
     pub(super) incremental: IncrementalPosition,
+    /// Counts the changes to the state of repairs, which is in checkpoints.
+    pub(super) generation: u64,
 }
 
 /// The progress of an initial or blocking snapshot.
@@ -71,6 +76,8 @@ pub(super) struct RequestedTable {
     pub(super) name: String,
     /// A SQL condition that filters the rows.
     pub(super) condition: Option<String>,
+    /// Whether a repair has requested it, and not a signal.
+    pub(super) is_repair: bool,
 }
 
 /// A range of primary keys, each with one string per column.
@@ -83,6 +90,11 @@ pub(super) struct KeyRange {
 }
 
 impl Position {
+    /// Returns the source partition of a connector.
+    pub(super) fn partition(prefix: &str) -> OffsetMap {
+        OffsetMap::from_iter([("server".to_owned(), prefix.into())])
+    }
+
     /// Parses a source offset. Returns `None` if it has no LSN.
     pub(super) fn read(offset: &OffsetMap) -> Option<Self> {
         let number = |key: &str| offset.get(key)?.as_u64();
@@ -90,7 +102,12 @@ impl Position {
         let is_set = |key: &str| offset.get(key).and_then(Json::as_bool).unwrap_or_default();
         let is_done = is_set("snapshot_completed") || is_set("last_snapshot_record");
         let snapshot = (offset.contains_key("snapshot") && !is_done).then(|| SnapshotPosition::read(offset));
-        Some(Self { lsn, snapshot, incremental: IncrementalPosition::read(offset) })
+        Some(Self {
+            lsn,
+            snapshot,
+            incremental: IncrementalPosition::read(offset),
+            generation: number(GENERATION).unwrap_or_default(),
+        })
     }
 
     /// Serializes the position as a source offset.
@@ -104,6 +121,9 @@ impl Position {
         }
         if !self.incremental.tables.is_empty() {
             self.incremental.write(&mut offset);
+        }
+        if self.generation > 0 {
+            offset.insert(GENERATION.to_owned(), self.generation.into());
         }
         offset
     }
@@ -161,6 +181,7 @@ impl IncrementalPosition {
             Some(RequestedTable {
                 name: text(ID)?,
                 condition: text(CONDITION).filter(|text| !text.is_empty()),
+                is_repair: table[IS_REPAIR] == true,
             })
         };
         let key = |name: &str| serde_json::from_value::<Vec<String>>(offset.get(name)?.clone()).ok();
@@ -172,7 +193,10 @@ impl IncrementalPosition {
     }
 
     fn write(&self, offset: &mut OffsetMap) {
-        let table = |table: &RequestedTable| json!({ ID: table.name, CONDITION: table.condition });
+        let table = |table: &RequestedTable| match table.is_repair {
+            true => json!({ ID: table.name, IS_REPAIR: true }),
+            false => json!({ ID: table.name, CONDITION: table.condition }),
+        };
         let tables = Json::Array(self.tables.iter().map(table).collect());
         offset.insert(COLLECTIONS.to_owned(), tables.to_string().into());
         if let Some(KeyRange { last, end }) = &self.keys {
@@ -203,6 +227,7 @@ mod tests {
             assert_eq!(Position::read(&position.offset()), Some(position));
         }
         let table = |name: &str, condition: Option<&str>| RequestedTable {
+            is_repair: condition.is_none(),
             name: name.to_owned(),
             condition: condition.map(str::to_owned),
         };
@@ -214,7 +239,7 @@ mod tests {
             }),
             is_paused: true,
         };
-        let position = Position { lsn: 5, snapshot: None, incremental };
+        let position = Position { lsn: 5, snapshot: None, incremental, generation: 2 };
         assert_eq!(Position::read(&position.offset()), Some(position));
     }
 
@@ -237,7 +262,11 @@ mod tests {
                 "[{\"incremental_snapshot_collections_id\":\"public.a\",\
                   \"incremental_snapshot_collections_additional_condition\":\"\"}]",
         });
-        let tables = VecDeque::from([RequestedTable { name: "public.a".to_owned(), condition: None }]);
+        let tables = VecDeque::from([RequestedTable {
+            name: "public.a".to_owned(),
+            condition: None,
+            is_repair: false,
+        }]);
         assert_eq!(
             read(incremental).unwrap().incremental,
             IncrementalPosition { tables, ..Default::default() }

@@ -2,9 +2,15 @@
 
 use std::fmt;
 
+use tidemill_connect_api::ConnectorError;
+
+use super::catalog::Catalog;
+use super::config::options::Options;
 use super::config::snapshot_mode::SnapshotMode;
 use super::position::{Position, SnapshotPosition};
 use super::replication::missed_changes::MissedChanges;
+use super::replication::{publication, replica_identity};
+use crate::postgres::connection::failure;
 
 /// The state of a slot in `pg_replication_slots`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,12 +54,62 @@ impl fmt::Display for Plan {
     }
 }
 
-/// Chooses the plan, or reports a gap in the change stream.
-pub(super) fn plan(
-    mode: SnapshotMode,
+/// How a task starts.
+pub(super) struct Start {
+    pub(super) plan: Plan,
+    /// Whether the connector has no offsets and no slot.
+    pub(super) is_first: bool,
+    pub(super) is_without_offsets: bool,
+    /// Whether changes since the stored offset are lost.
+    pub(super) has_gap: bool,
+}
+
+/// Prepares the tables and the publication, drops a slot that cannot be used, and chooses the plan. `publication` is
+/// the OID that the publication had in the previous run.
+pub(super) async fn prepare(
+    catalog: &mut Catalog,
+    options: &Options,
     position: Option<Position>,
-    slot: Option<Slot>,
-) -> Result<Plan, MissedChanges> {
+    publication: Option<i64>,
+) -> Result<Start, ConnectorError> {
+    let mode = options.snapshot.mode;
+    let is_streaming = position.is_some() && mode.has_changes;
+    let mut slot = catalog.slot(&options.slot).await?;
+    if is_streaming && options.recovers_from_gaps() {
+        let current = publication::id(&mut catalog.connection, options).await?;
+        let has_new_publication =
+            current.is_none() || publication.is_some_and(|earlier| Some(earlier) != current);
+        if let Some((slot, position)) = slot.as_mut().zip(position.as_ref()) {
+            slot.is_lost |= has_new_publication || slot.end_lsn < position.lsn;
+        }
+    } else if is_streaming {
+        publication::check_not_skipping(&mut catalog.connection, options).await?;
+    }
+    let is_lost = slot.as_ref().is_some_and(|slot| slot.is_lost);
+    let is_first = position.is_none() && slot.is_none();
+    let stored_lsn = position.as_ref().map(|position| position.lsn);
+    let plan = plan(mode, position, slot).map_err(|missed| missed.into_error(options))?;
+    if is_lost && matches!(plan, Plan::CreateSlot { .. }) {
+        let dropped = catalog.drop_slot(&options.slot).await;
+        dropped.map_err(|error| failure("drop the replication slot, which has missed changes", error))?;
+    }
+    replica_identity::apply(&mut catalog.connection, options).await?;
+    let mut withheld = Vec::new();
+    if options.is_exact {
+        let completed = replica_identity::complete(&mut catalog.connection, options).await;
+        withheld = completed.map_err(|error| failure("set the replica identity of tables", error))?;
+    }
+    publication::prepare(&mut catalog.connection, options, &withheld).await?;
+    let has_gap = match plan {
+        Plan::CreateSlot { .. } => !is_first,
+        Plan::Resume { lsn, .. } => stored_lsn.is_some_and(|stored| stored != lsn),
+        Plan::Rest => false,
+    };
+    Ok(Start { plan, is_first, is_without_offsets: stored_lsn.is_none(), has_gap })
+}
+
+/// Chooses the plan, or reports a gap in the change stream.
+fn plan(mode: SnapshotMode, position: Option<Position>, slot: Option<Slot>) -> Result<Plan, MissedChanges> {
     let all_rows = Some(SnapshotPosition::default());
     let Some(Position { lsn, snapshot, .. }) = position else {
         return Ok(match (slot, all_rows.clone().filter(|_| mode.at_first)) {

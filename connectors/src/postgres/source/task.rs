@@ -22,17 +22,17 @@ use tokio::task::JoinHandle;
 
 use super::catalog::Catalog;
 use super::config::options::Options;
-use super::config::selection::TableName;
+use super::drift::{Checker, Tracker};
+use super::events::table::Table;
 use super::position::{Position, SnapshotPosition};
 use super::replication::changes::Changes;
 use super::replication::connection::{ChangeStream, PARAMETERS, export_snapshot};
-use super::replication::publication;
-use super::replication::replica_identity;
 use super::replication::slot_guard::{SlotGuard, Use};
 use super::snapshot::incremental::Incremental;
 use super::snapshot::reader::Snapshot;
 use super::snapshot::rows::RowReader;
-use super::start_plan::{Plan, plan};
+use super::start_plan;
+use super::start_plan::Plan;
 use crate::postgres::connection::failure;
 
 /// Maximum time that a poll blocks.
@@ -59,6 +59,10 @@ pub(super) struct Running {
     /// The progress of the pending or running snapshot.
     pub(super) snapshot: Option<SnapshotPosition>,
     pub(super) incremental: Incremental,
+    pub(super) drift: Tracker,
+    pub(super) checker: Checker,
+    /// The connector's name.
+    pub(super) name: String,
     guard: SlotGuard,
     /// The LSN of the committed source offset.
     stored_lsn: u64,
@@ -142,8 +146,7 @@ impl SourceTask for DatabaseReader {
     }
 
     fn warnings(&self) -> Vec<String> {
-        let tables = self.running.iter().flat_map(|running| &running.changes.tables_with_placeholders);
-        tables.map(placeholder_warning).collect()
+        self.running.iter().flat_map(|running| running.drift_warnings()).collect()
     }
 
     fn stop(&mut self) -> BoxFuture<'_, ()> {
@@ -161,54 +164,23 @@ impl SourceTask for DatabaseReader {
     }
 }
 
-impl TableSource for Running {
-    fn is_table_topic(&self, topic: &str) -> bool {
-        self.options.is_table_topic(topic)
-    }
-
-    fn has_keyless_events(&self) -> bool {
-        self.options.records.emits("t")
-    }
-}
-
-fn placeholder_warning(table: &TableName) -> String {
-    format!(
-        "table {table}: updates have a placeholder for an unchanged TOASTed value. Compaction can remove the last \
-         record with the value after seven days, so a later view or sink would lack it. Run ALTER TABLE {} REPLICA \
-         IDENTITY FULL, and take a new snapshot of the table",
-        table.quoted()
-    )
-}
-
 impl Running {
     async fn start(context: TaskContext, offsets: &dyn StoredOffsets) -> Result<Self, ConnectorError> {
-        let options = Options::of_task(&context.settings)?;
+        let options = Options::of_task(&context.settings).await?;
         let connection = options.server.connect(&options.application_name(), &PARAMETERS).await;
         let connection = connection.map_err(|error| failure("connect to the database", error))?;
         let mut catalog = Catalog::new(connection, &options).await?;
-        let partition =
-            Arc::new(OffsetMap::from_iter([("server".to_owned(), options.prefix.as_str().into())]));
+        let partition = Arc::new(Position::partition(&options.prefix));
         let position = offsets.get(&partition).as_ref().and_then(Position::read);
-        if position.is_some() && options.snapshot.mode.has_changes {
-            publication::check_not_skipping(&mut catalog.connection, &options).await?;
-        }
-        replica_identity::apply(&mut catalog.connection, &options).await?;
-        publication::prepare(&mut catalog.connection, &options).await?;
+        let mut drift = Tracker::load(&options, offsets, position.as_ref());
         let incremental = position.as_ref().map(|position| position.incremental.clone()).unwrap_or_default();
-        let slot = catalog.slot(&options.slot).await?;
-        let is_lost = slot.as_ref().is_some_and(|slot| slot.is_lost);
-        let plan =
-            plan(options.snapshot.mode, position, slot).map_err(|missed| missed.into_error(&options))?;
-        tracing::info!(slot = options.slot, %plan, "starting Postgres source");
-        let (phase, lsn, snapshot) = match plan {
+        let start = start_plan::prepare(&mut catalog, &options, position, drift.publication()).await?;
+        let mut checker = Checker::new(&options);
+        drift.start(checker.first_observation(&drift, &start).await?, &start);
+        tracing::info!(slot = options.slot, plan = %start.plan, "starting Postgres source");
+        let (phase, lsn, snapshot) = match start.plan {
             Plan::Rest => (Phase::Rest, 0, None),
-            Plan::CreateSlot { snapshot } => {
-                if is_lost {
-                    let dropped = catalog.drop_slot(&options.slot).await;
-                    dropped.map_err(|error| failure("drop the invalidated replication slot", error))?;
-                }
-                (Phase::create(&options, snapshot.clone()), 0, snapshot)
-            }
+            Plan::CreateSlot { snapshot } => (Phase::create(&options, snapshot.clone()), 0, snapshot),
             Plan::Resume { lsn, snapshot: Some(snapshot) } => {
                 (Phase::catch_up(&options, snapshot.clone(), lsn), lsn, Some(snapshot))
             }
@@ -217,6 +189,9 @@ impl Running {
         Ok(Self {
             changes: Changes::new(Arc::clone(&options), lsn),
             incremental: Incremental::new(&options, incremental),
+            drift,
+            checker,
+            name: context.id.rsplit_once('-').map_or(context.id.as_str(), |(name, _)| name).to_owned(),
             options,
             catalog,
             partition,
@@ -273,7 +248,7 @@ impl Running {
                 self.phase = Phase::Changes { stream, next };
             }
         }
-        Ok(SourceBatch { records: Vec::new(), offsets: vec![self.offset(begin)] })
+        Ok(SourceBatch { records: Vec::new(), offsets: self.offsets(begin) })
     }
 
     /// Enters the snapshot phase, once the stream has reached the snapshot's LSN.
@@ -289,7 +264,10 @@ impl Running {
     async fn read_rows(&mut self) -> Result<SourceBatch, ConnectorError> {
         let Phase::Rows(rows) = &mut self.phase else { return Ok(SourceBatch::default()) };
         let lsn = rows.lsn();
-        let Ok(read) = tokio::time::timeout(POLL_TIMEOUT, rows.read(&mut self.changes.records)).await else {
+        let replaces = |table: &Table| self.options.is_exact || self.drift.is_copying(&table.name);
+        let Ok(read) =
+            tokio::time::timeout(POLL_TIMEOUT, rows.read(&mut self.changes.records, replaces)).await
+        else {
             return Ok(SourceBatch::default());
         };
         let (read, now) = (read?, self.clock.now().monotonic);
@@ -299,6 +277,7 @@ impl Running {
         let Some(next) = read else {
             tracing::info!("snapshot completed: {}", rows.progress.report(now));
             self.snapshot = None;
+            self.drift.end_snapshot();
             self.gauges.set("SnapshotRunning", 0.0);
             self.gauges.set("SnapshotCompleted", 1.0);
             self.phase = if self.options.snapshot.mode.has_changes {
@@ -306,7 +285,7 @@ impl Running {
             } else {
                 Phase::Rest
             };
-            return Ok(SourceBatch { records: Vec::new(), offsets: vec![self.offset(lsn)] });
+            return Ok(SourceBatch { records: Vec::new(), offsets: self.offsets(lsn) });
         };
         if rows.progress.is_due(now) {
             tracing::info!("snapshot progress: {}", rows.progress.report(now));
@@ -314,16 +293,22 @@ impl Running {
         let mut offsets = Vec::new();
         if let (Some(next), Some(snapshot)) = (next, &mut self.snapshot) {
             snapshot.next = Some(next);
-            offsets.push(self.offset(lsn));
+            offsets = self.offsets(lsn);
         }
         Ok(SourceBatch { records: self.changes.take().0, offsets })
     }
 
-    /// Returns the source offset for `lsn`, including snapshot progress.
-    pub(super) fn offset(&self, lsn: u64) -> SourceOffset {
-        let (snapshot, incremental) = (self.snapshot.clone(), self.incremental.position().clone());
-        let position = Position { lsn, snapshot, incremental };
-        SourceOffset { partition: Arc::clone(&self.partition), offset: position.offset() }
+    /// Returns the source offset for `lsn`, including snapshot progress, after the checkpoints that have changed.
+    pub(super) fn offsets(&mut self, lsn: u64) -> Vec<SourceOffset> {
+        let mut offsets = self.drift.take_checkpoints(lsn);
+        let position = Position {
+            lsn,
+            snapshot: self.snapshot.clone(),
+            incremental: self.incremental.position().clone(),
+            generation: self.drift.generation(),
+        };
+        offsets.push(SourceOffset { partition: Arc::clone(&self.partition), offset: position.offset() });
+        offsets
     }
 }
 

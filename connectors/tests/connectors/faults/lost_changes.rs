@@ -8,7 +8,7 @@ use crate::postgres_source::Source;
 
 /// Follows the recovery steps in a task's error and checks that a new snapshot runs.
 fn do_as_told(source: &Source, failure: &str) {
-    let advice = "To take a new snapshot, stop the connector, delete its offsets, run SELECT \
+    let advice = "To only take a snapshot, stop the connector, delete its offsets, run SELECT \
                   pg_drop_replication_slot('debezium') if the slot exists, and resume the connector";
     assert!(failure.contains(advice), "{failure}");
     assert_eq!(source.connect.ask("PUT", "/connectors/db/stop", None).0, 204);

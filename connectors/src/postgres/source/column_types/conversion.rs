@@ -40,6 +40,8 @@ pub(crate) enum Conversion {
     },
     /// A decimal whose values each carry their own scale.
     VariableDecimal,
+    /// The same, with trailing zeros.
+    ScaledDecimal,
     /// A decimal as a string with at least `digits` fractional digits.
     DecimalText {
         digits: usize,
@@ -123,8 +125,8 @@ impl Conversion {
             Self::Binary(binary) => binary.value(hexadecimal(text.strip_prefix("\\x")?)?),
             Self::Opaque(binary) => binary.value(Bytes::copy_from_slice(text.as_bytes())),
             Self::Decimal { scale } => Value::Bytes(decimal_from_text(text, *scale)?),
-            Self::VariableDecimal => {
-                let scale = decimal::shortest_scale(text);
+            Self::VariableDecimal | Self::ScaledDecimal => {
+                let scale = decimal::scale(text, *self == Self::ScaledDecimal);
                 Value::Struct(vec![Value::Int32(scale), Value::Bytes(decimal_from_text(text, scale)?)])
             }
             Self::DecimalText { digits } => Value::from(plain_text(text, *digits)),

@@ -1,8 +1,9 @@
 //! The parts of decimal conversion that are specific to Postgres: unconstrained `numeric`, and `money`.
 
-/// Returns the number of fractional digits, ignoring trailing zeros.
-pub(super) fn shortest_scale(text: &str) -> i32 {
-    let fraction = text.split_once('.').map_or("", |(_, fraction)| fraction.trim_end_matches('0'));
+/// Returns the number of fractional digits.
+pub(super) fn scale(text: &str, counts_trailing_zeros: bool) -> i32 {
+    let fraction = text.split_once('.').map_or("", |(_, fraction)| fraction);
+    let fraction = if counts_trailing_zeros { fraction } else { fraction.trim_end_matches('0') };
     i32::try_from(fraction.len()).unwrap_or(i32::MAX)
 }
 

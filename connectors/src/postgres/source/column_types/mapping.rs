@@ -22,8 +22,10 @@ pub(crate) struct Representation {
     pub(crate) has_maps: bool,
     /// `interval.handling.mode=string`.
     pub(crate) has_interval_texts: bool,
-    /// `money.fraction.digits`.
-    pub(crate) money_scale: u32,
+    /// `money.fraction.digits`; `None` for the server's.
+    pub(crate) money_scale: Option<u32>,
+    /// Whether a type whose Debezium representation loses information is sent as its text.
+    pub(crate) is_exact: bool,
     /// `include.unknown.datatypes`.
     pub(crate) includes_unknown: bool,
 }
@@ -91,6 +93,10 @@ impl ColumnTypes {
     /// `modifier` is the `atttypmod`, which encodes length, precision or scale; -1 if there is none.
     pub(crate) fn resolve(&self, id: u32, modifier: i32) -> Option<ColumnType> {
         let PostgresType { name, kind } = self.known.get(&id)?;
+        if self.representation.is_exact && self.is_sent_as_text(id, modifier) {
+            let schema = Schema::new(SchemaKind::String);
+            return Some(ColumnType { schema, conversion: Conversion::Text, name: name.clone(), modifier });
+        }
         let found = match kind {
             TypeKind::Domain { base, modifier } => return self.resolve(*base, *modifier),
             TypeKind::Enum(labels) => {
@@ -113,7 +119,7 @@ impl ColumnTypes {
         Some(ColumnType { schema, conversion, name: name.clone(), modifier })
     }
 
-    fn base(&self, name: &str, modifier: i32) -> Option<(Schema, Conversion)> {
+    pub(super) fn base(&self, name: &str, modifier: i32) -> Option<(Schema, Conversion)> {
         self.number(name, modifier)
             .or_else(|| self.date_or_time(name, modifier))
             .or_else(|| self.text_or_bytes(name, modifier))
@@ -132,7 +138,8 @@ impl ColumnTypes {
             "money" => {
                 let Representation { money_scale, decimals: form, .. } = self.representation;
                 let server_scale = self.server_money_scale;
-                let scale = if form == Amount::Precise { money_scale } else { server_scale };
+                let scale =
+                    if form == Amount::Precise { money_scale.unwrap_or(server_scale) } else { server_scale };
                 let conversion = Conversion::Money { server_scale, scale, form };
                 return Some((amount_schema(form, &scale), conversion));
             }
@@ -167,7 +174,14 @@ impl ColumnTypes {
                 let schema = Schema::of_fields([("scale", scale), ("value", value)]);
                 let schema = schema.named(LogicalType::VariableDecimal.name()).versioned(1);
                 let schema = Schema { doc: Some("Variable scaled decimal".into()), ..schema };
-                (schema, Conversion::VariableDecimal)
+                (
+                    schema,
+                    if self.representation.is_exact {
+                        Conversion::ScaledDecimal
+                    } else {
+                        Conversion::VariableDecimal
+                    },
+                )
             }
             Amount::Precise => {
                 let precision = packed >> 16 & 0xffff;
@@ -309,7 +323,7 @@ mod tests {
     #[test]
     fn money_is_rounded_only_in_precise_mode() {
         let mut types = types();
-        types.representation.money_scale = 1;
+        types.representation.money_scale = Some(1);
         let mut read = |form| {
             types.representation.decimals = form;
             types.resolve(790, -1).unwrap().conversion.read("$1,234.11").unwrap()

@@ -158,6 +158,13 @@ pub(crate) const KEYS: &[ConfigKey] = &[
         "Record key columns that override the primary key: PATTERN:COLUMN,COLUMN;PATTERN:COLUMN.",
     ),
     key(
+        "tidemill.drift.action",
+        (String, "report"),
+        SNAPSHOT,
+        "Whether a table whose rows have changed without change events is reported in the status, or repaired.",
+    )
+    .one_of(&["report", "repair"]),
+    key(
         "snapshot.mode",
         (String, "initial"),
         SNAPSHOT,
@@ -386,30 +393,10 @@ pub(crate) const KEYS: &[ConfigKey] = &[
     .at_least(1),
 ];
 
-/// Returns Debezium keys that are accepted but have no effect, because the feature is absent or its behaviour
-/// is fixed.
-pub(crate) fn ignored() -> impl Iterator<Item = &'static str> {
-    const NAMES: &str = "custom.metric.tags database.connection.factory.class \
-        database.initial.statements database.query.timeout.ms database.sslfactory database.sslpassword \
-        database.tcpKeepAlive errors.max.retries \
-        extended.headers.enabled flush.lsn.source guardrail.collections.limit.action \
-        guardrail.collections.max \
-        incremental.snapshot.watermarking.strategy legacy.snapshot.max.threads lsn.flush.timeout.action \
-        lsn.flush.timeout.ms max.queue.size.in.bytes notification.enabled.channels \
-        offset.mismatch.strategy poll.dispatch.interval.ms poll.interval.ms read.only \
-        retriable.restart.connector.wait.ms schema.refresh.mode \
-        signal.enabled.channels slot.max.retries slot.retry.delay.ms slot.stream.params \
-        snapshot.delay.ms snapshot.isolation.mode snapshot.lock.timeout.ms snapshot.locking.mode \
-        snapshot.mode.configuration.based.snapshot.on.schema.error \
-        snapshot.mode.configuration.based.snapshot.schema snapshot.query.mode \
-        statistics.metrics.enabled streaming.delay.ms \
-        topic.cache.size topic.heartbeat.name xmin.fetch.interval.ms";
-    NAMES.split(' ')
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::postgres::source::config::ignored_keys::ignored;
 
     #[test]
     fn every_key_is_in_the_documentation() {

@@ -1,21 +1,24 @@
 //! Parses and validates the Postgres source's configuration into typed values.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use regex::RegexSet;
-use sqlx::postgres::PgSslMode;
 use tidemill_connect_api::{ConfigProblem, ConnectorError, Settings};
+use tidemill_connect_api::{DeleteRecords, TableTopic};
 
 use super::mask::MaskRule;
 use super::selection::{Selection, TableName, patterns};
+use super::server::servers;
 use super::snapshot_mode::SnapshotMode;
-use crate::postgres::connection::{Server, TlsFiles};
+use super::topic_names::TopicNames;
+use crate::postgres::connection::Server;
+use crate::postgres::hosts;
 use crate::postgres::source::column_types::conversion::{Amount, Binary};
 use crate::postgres::source::column_types::mapping::{Representation, TimeMode};
 use crate::postgres::source::column_types::source_type::SourceTypePropagation;
+use crate::postgres::source::events::losses::Losses;
 use crate::postgres::source::replication::replica_identity::IdentityRule;
 use crate::postgres::source::replication::reselect::Reselection;
 
@@ -23,6 +26,15 @@ use crate::postgres::source::replication::reselect::Reselection;
 #[derive(Clone)]
 pub(crate) struct Options {
     pub(crate) server: Server,
+    /// All servers of the configuration, of which [`on_primary`](Self::on_primary) selects one.
+    servers: Vec<Server>,
+    /// Whether this is `tidemill.PostgresSource`, which departs from Debezium's records where they lose data.
+    pub(crate) is_exact: bool,
+    /// `tidemill.drift.action=repair`.
+    pub(crate) repairs_drift: bool,
+    pub(crate) topics: TopicNames,
+    /// Collects the values that records could not carry.
+    pub(crate) losses: Losses,
     /// `topic.prefix`.
     pub(crate) prefix: String,
     pub(crate) slot: String,
@@ -121,7 +133,9 @@ impl Options {
         let selection = Selection::new(settings).map_err(|more| problems.extend(more)).ok();
         let key_rules = collected(key_rules(settings), &mut problems);
         let identity_rules = collected(IdentityRule::read(settings), &mut problems).unwrap_or_default();
-        let reselection = collected(Reselection::read(settings), &mut problems).unwrap_or_default();
+        let is_exact = settings.declares("url");
+        let reselection = collected(Reselection::read(settings, is_exact), &mut problems).unwrap_or_default();
+        let servers = collected(servers(settings), &mut problems).unwrap_or_default();
         let masks = collected(masks(settings), &mut problems);
         let described = collected(SourceTypePropagation::new(settings), &mut problems);
         let records = collected(RecordOptions::read(settings), &mut problems);
@@ -140,7 +154,12 @@ impl Options {
             return Err(problems);
         };
         Ok(Self {
-            server: server(settings),
+            server: servers[0].clone(),
+            servers,
+            is_exact,
+            repairs_drift: choice(settings, "tidemill.drift.action") == "repair",
+            topics: TopicNames::new(settings.text("topic.prefix"), &records.delimiter, is_exact),
+            losses: Losses::default(),
             prefix: settings.text("topic.prefix").to_owned(),
             slot: settings.text("slot.name").to_owned(),
             drops_slot: settings.is_set("slot.drop.on.stop"),
@@ -149,16 +168,7 @@ impl Options {
                 max_bytes: Some(settings.count("slot.lag.max.bytes") as u64).filter(|max| *max > 0),
                 ends_task: choice(settings, "slot.lag.action") == "fail",
             },
-            publication: Publication {
-                name: settings.text("publication.name").to_owned(),
-                creation: match choice(settings, "publication.autocreate.mode").as_str() {
-                    "filtered" => Creation::Filtered,
-                    "no_tables" => Creation::NoTables,
-                    "disabled" => Creation::Disabled,
-                    _ => Creation::AllTables,
-                },
-                is_via_root: settings.is_set("publish.via.partition.root"),
-            },
+            publication: Publication::read(settings),
             selection,
             key_rules,
             identity_rules,
@@ -181,11 +191,38 @@ impl Options {
 
 impl Options {
     /// Reads the settings of a task.
-    pub(crate) fn of_task(settings: &Settings) -> Result<Arc<Self>, ConnectorError> {
-        Self::read(settings).map(Arc::new).map_err(|problems| {
+    pub(crate) async fn of_task(settings: &Settings) -> Result<Arc<Self>, ConnectorError> {
+        let options = Self::read(settings).map_err(|problems| {
             let problems: Vec<String> = problems.iter().map(ToString::to_string).collect();
             ConnectorError::failed("apply the configuration", problems.join("; "))
-        })
+        })?;
+        Ok(Arc::new(options.on_primary().await))
+    }
+
+    /// Selects the server that is the primary now.
+    pub(crate) async fn on_primary(mut self) -> Self {
+        let servers: Vec<_> = self.servers.iter().map(Server::options).collect();
+        self.server = self.servers[hosts::primary(&servers, &self.server.tls_files).await].clone();
+        self
+    }
+
+    /// Returns whether a gap in the change stream is repaired without the user's help.
+    pub(crate) fn recovers_from_gaps(&self) -> bool {
+        self.repairs_drift && self.snapshot.mode.when_missed
+    }
+
+    /// Describes the topic of a table to the worker.
+    pub(crate) fn table_topic(&self, table: &TableName, has_key: bool) -> TableTopic {
+        let mut topic = TableTopic::new(self.topics.of(table), has_key && !self.records.emits("t"));
+        topic.table = table.to_string();
+        let origin = [("name", &self.prefix), ("schema", &table.schema), ("table", &table.table)];
+        topic.origin = origin.map(|(field, value)| (field.to_owned(), value.clone())).to_vec();
+        topic.deletes = match self.records.has_tombstones {
+            _ if !self.records.emits("d") => DeleteRecords::None,
+            true => DeleteRecords::EventAndTombstone,
+            false => DeleteRecords::Event,
+        };
+        topic
     }
 
     /// Returns the `application_name` of the connector's sessions.
@@ -214,15 +251,6 @@ impl Options {
         topic.starts_with(&self.prefix)
             && others.iter().all(|other| *other != topic)
             && topic.strip_prefix(&self.prefix) != Some(".message")
-    }
-
-    /// Returns the topic of a table. Characters that are invalid in topic names become `_`.
-    pub(crate) fn topic(&self, table: &TableName) -> String {
-        const MAX_LENGTH: usize = 249;
-        let (prefix, delimiter) = (&self.prefix, &self.records.delimiter);
-        let name = format!("{prefix}{delimiter}{}{delimiter}{}", table.schema, table.table);
-        let is_allowed = |letter: &char| letter.is_ascii_alphanumeric() || "._-".contains(*letter);
-        name.chars().map(|letter| if is_allowed(&letter) { letter } else { '_' }).take(MAX_LENGTH).collect()
     }
 }
 
@@ -267,24 +295,6 @@ fn name_problems(settings: &Settings) -> Vec<ConfigProblem> {
     problems
 }
 
-fn server(settings: &Settings) -> Server {
-    let text = |key| settings.text(key).to_owned();
-    let file = |key| Some(PathBuf::from(settings.text(key))).filter(|path| !path.as_os_str().is_empty());
-    Server {
-        host: text("database.hostname"),
-        port: u16::try_from(settings.integer("database.port")).unwrap_or_default(),
-        user: text("database.user"),
-        password: text("database.password"),
-        database: text("database.dbname"),
-        ssl_mode: choice(settings, "database.sslmode").parse().unwrap_or(PgSslMode::Prefer),
-        tls_files: TlsFiles {
-            roots: file("database.sslrootcert"),
-            certificate: file("database.sslcert"),
-            key: file("database.sslkey"),
-        },
-    }
-}
-
 fn representation(settings: &Settings) -> Representation {
     Representation {
         decimals: match choice(settings, "decimal.handling.mode").as_str() {
@@ -309,7 +319,10 @@ fn representation(settings: &Settings) -> Representation {
         },
         has_maps: choice(settings, "hstore.handling.mode") == "map",
         has_interval_texts: choice(settings, "interval.handling.mode") == "string",
-        money_scale: u32::try_from(settings.integer("money.fraction.digits")).unwrap_or_default().min(18),
+        money_scale: settings
+            .optional_integer("money.fraction.digits")
+            .map(|digits| u32::try_from(digits).unwrap_or_default().min(18)),
+        is_exact: settings.declares("url"),
         includes_unknown: settings.is_set("include.unknown.datatypes"),
     }
 }
@@ -329,6 +342,21 @@ fn key_rules(settings: &Settings) -> Result<Vec<KeyRule>, ConfigProblem> {
 fn masks(settings: &Settings) -> Result<Vec<MaskRule>, ConfigProblem> {
     let keys = ["column.mask.*", "column.truncate.*"].into_iter().flat_map(|keys| settings.several(keys));
     keys.map(|(key, columns)| MaskRule::new(key, columns)).collect()
+}
+
+impl Publication {
+    fn read(settings: &Settings) -> Self {
+        Self {
+            name: settings.text("publication.name").to_owned(),
+            creation: match choice(settings, "publication.autocreate.mode").as_str() {
+                "filtered" => Creation::Filtered,
+                "no_tables" => Creation::NoTables,
+                "disabled" => Creation::Disabled,
+                _ => Creation::AllTables,
+            },
+            is_via_root: settings.is_set("publish.via.partition.root"),
+        }
+    }
 }
 
 impl SnapshotOptions {

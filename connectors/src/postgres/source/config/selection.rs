@@ -4,10 +4,12 @@
 use std::fmt;
 
 use regex::{RegexSet, RegexSetBuilder};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
 use tidemill_connect_api::{ConfigProblem, Settings};
 
 /// A schema-qualified table name.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct TableName {
     pub(crate) schema: String,
     pub(crate) table: String,
@@ -34,6 +36,8 @@ pub(crate) struct Selection {
     columns: Filter,
     /// `signal.data.collection`, which is captured regardless of the filters.
     signals: Option<String>,
+    /// Whether the bookkeeping tables of Postgres sinks are left out.
+    skips_sink_tables: bool,
 }
 
 /// An include list or an exclude list.
@@ -58,6 +62,7 @@ impl Selection {
             schemas: read("schema.include.list", "schema.exclude.list"),
             tables: read("table.include.list", "table.exclude.list"),
             columns: read("column.include.list", "column.exclude.list"),
+            skips_sink_tables: settings.declares("url"),
             signals: Some(settings.text("signal.data.collection").to_owned()).filter(|name| !name.is_empty()),
         };
         if problems.is_empty() { Ok(selection) } else { Err(problems) }
@@ -65,8 +70,9 @@ impl Selection {
 
     /// Returns whether a table is captured.
     pub(crate) fn has_table(&self, name: &TableName) -> bool {
-        let TableName { schema, .. } = name;
-        let is_of_system = schema == "information_schema" || schema.starts_with("pg_");
+        let TableName { schema, table } = name;
+        let is_of_sink = self.skips_sink_tables && table.starts_with("__connect_");
+        let is_of_system = schema == "information_schema" || schema.starts_with("pg_") || is_of_sink;
         !is_of_system && self.schemas.has(schema) && self.tables.has(&name.to_string())
             || self.is_signal_table(name)
     }
@@ -81,6 +87,16 @@ impl Selection {
     /// Returns whether `table` precedes `other` in snapshot order.
     pub(crate) fn is_before(&self, table: &TableName, other: &TableName) -> bool {
         (self.place(table), table) < (self.place(other), other)
+    }
+
+    /// Returns a text that changes with the filters.
+    pub(crate) fn version(&self) -> String {
+        let text = |filter: &Filter| match filter {
+            Filter::All => String::new(),
+            Filter::Only(patterns) => format!("+{:?}", patterns.patterns()),
+            Filter::Except(patterns) => format!("-{:?}", patterns.patterns()),
+        };
+        hex::encode(&Sha256::digest([&self.schemas, &self.tables, &self.columns].map(text).join(";"))[..8])
     }
 
     /// Returns the patterns of `table.include.list`, if it is set.

@@ -5,16 +5,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tidemill_connect_api::CHANGE_POSITION_HEADER;
 use tidemill_connect_api::{Datum, Header, Record, Schema, Value};
 
 use super::envelope;
+use super::row::Row;
 use super::source_block::{LastText, Origin, SourceBlocks};
-use super::table::{Row, Table};
+use super::table::Table;
 use crate::postgres::source::column_types::conversion::Binary;
 use crate::postgres::source::column_types::mapping::binary_schema;
 use crate::postgres::source::config::options::{Options, RecordOptions};
 
-/// A row change or truncation.
+/// A row change.
 #[derive(Debug)]
 pub(crate) enum Change {
     /// A row read by a snapshot.
@@ -25,7 +27,6 @@ pub(crate) enum Change {
         new: Row,
     },
     Delete(Row),
-    Truncate,
 }
 
 /// The contents of one change event.
@@ -50,6 +51,10 @@ pub(crate) struct Records {
     counts: Option<Counts>,
     /// The processing time, in epoch milliseconds.
     pub(crate) now_ms: i64,
+    /// The commit LSN of the current transaction.
+    pub(crate) commit_lsn: u64,
+    /// The LSN of the last keyless change, and how many came before it at that LSN.
+    keyless_position: (u64, u32),
     made: Vec<Record>,
 }
 
@@ -73,6 +78,8 @@ impl Records {
             transaction_topic: options.records.transaction_topic.as_str().into(),
             counts: None,
             now_ms: 0,
+            commit_lsn: 0,
+            keyless_position: (0, 0),
             made: Vec::new(),
         }
     }
@@ -100,7 +107,7 @@ impl Records {
             Change::Read(row) => self.push(table, origin, Event { after: Some(row), ..event("r") }),
             Change::Create(row) => self.push(table, origin, Event { after: Some(row), ..event("c") }),
             Change::Delete(row) => self.push(table, origin, Event { before: Some(row), ..event("d") }),
-            Change::Truncate => self.push(table, origin, event("t")),
+
             Change::Update { old: Some(old), new } if old.key != new.key => {
                 let [old_key, new_key] =
                     [("oldkey", &old), ("newkey", &new)].map(|(name, row)| key_header(table, name, row));
@@ -115,11 +122,33 @@ impl Records {
         }
     }
 
+    /// Emits a truncate event, whatever `skipped.operations` says. Nothing else removes the rows of a keyless table.
+    pub(crate) fn clear(&mut self, table: &Table, origin: &Origin) {
+        self.emit(table, origin, Event { operation: "t", before: None, after: None, header: None });
+    }
+
     fn push(&mut self, table: &Table, origin: &Origin, event: Event) {
-        let Event { operation, before, after, header } = event;
-        if !self.options.emits(operation) {
-            return;
+        if self.options.emits(event.operation) {
+            self.emit(table, origin, event);
         }
+    }
+
+    /// Returns the header from which the worker recognises a repeated change of a keyless table.
+    fn position_header(&mut self, origin: &Origin) -> Header {
+        let (lsn, earlier) = self.keyless_position;
+        let number = if lsn == origin.lsn { earlier + 1 } else { 0 };
+        self.keyless_position = (origin.lsn, number);
+        let position = format!("p{:016x}{:016x}{number:08x}", self.commit_lsn, origin.lsn);
+        Header { key: CHANGE_POSITION_HEADER.to_owned(), datum: Datum::schemaless(position.into()) }
+    }
+
+    fn emit(&mut self, table: &Table, origin: &Origin, event: Event) {
+        let Event { operation, before, after, mut header } = event;
+        let is_ordered = table.is_exact && !table.has_key();
+        if is_ordered && origin.transaction.is_some() {
+            header = Some(self.position_header(origin));
+        }
+        let variant = after.as_ref().or(before.as_ref()).and_then(|row| row.envelope.clone());
         let parts = |row: Option<Row>| {
             row.map_or((None, Value::Null), |row| (Some(row.key), Value::Struct(row.fields)))
         };
@@ -136,10 +165,11 @@ impl Records {
             Value::Int64(self.now_ms * 1000),
             Value::Int64(self.now_ms * 1_000_000),
         ]);
-        let value = Datum::new(Arc::clone(&table.envelope), value);
+        let value = Datum::new(variant.unwrap_or_else(|| Arc::clone(&table.envelope)), value);
         let headers = header.into_iter().collect();
-        let record = Record { key, headers, ..Record::new(Arc::clone(&table.topic), value) };
-        let has_tombstone = operation == "d" && self.options.has_tombstones;
+        let partition = is_ordered.then_some(0);
+        let record = Record { key, headers, partition, ..Record::new(Arc::clone(&table.topic), value) };
+        let has_tombstone = operation == "d" && self.options.has_tombstones && !is_ordered;
         let tombstone = has_tombstone.then(|| Record { value: Datum::NULL, ..record.clone() });
         self.made.push(record);
         self.made.extend(tombstone);
@@ -239,11 +269,7 @@ mod tests {
     fn a_delete_has_a_tombstone_also_in_a_table_without_a_key() {
         let options = Options::read(&settings(&[])).unwrap();
         let (table, mut records) = (table(&[("name", 25)], false, &options), Records::new(&options));
-        records.change(
-            &table,
-            &Origin::default(),
-            Change::Delete(Row { key: vec![], fields: vec![], has_placeholder: false }),
-        );
+        records.change(&table, &Origin::default(), Change::Delete(Row::default()));
         let topic = || "x.public.people".to_owned();
         assert_eq!(topics(&mut records), [(topic(), false), (topic(), true)]);
     }

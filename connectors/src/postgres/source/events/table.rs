@@ -1,11 +1,17 @@
 //! The key and row schemas of a captured table, and the conversion of its column values to record fields.
 
 use std::borrow::Cow;
+use std::collections::HashMap;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
+use tidemill_connect_api::AS_TEXT_PARAMETER;
+use tidemill_connect_api::TYPE_PARAMETER;
 use tidemill_connect_api::{Field, Placeholder, Schema, SchemaKind, Value};
 
 use super::envelope;
+use super::losses::Losses;
+use super::row::Row;
 use crate::postgres::source::column_types::conversion::Conversion;
 use crate::postgres::source::column_types::mapping::{ColumnType, ColumnTypes};
 use crate::postgres::source::column_types::placeholders;
@@ -32,6 +38,7 @@ pub(crate) struct ColumnDefinition {
     pub(crate) is_nullable: bool,
     /// The default expression.
     pub(crate) default: Option<String>,
+    pub(crate) is_generated: bool,
 }
 
 /// A captured table: its topic, schemas and column converters.
@@ -44,50 +51,30 @@ pub(crate) struct Table {
     /// `None` if the table has no key.
     pub(super) key_schema: Option<Arc<Schema>>,
     pub(crate) envelope: Arc<Schema>,
-    columns: Vec<Column>,
+    pub(super) columns: Vec<Column>,
     /// Whether a value that cannot be converted becomes null.
-    has_null_for_unreadable: bool,
+    pub(super) has_null_for_unreadable: bool,
+    pub(super) is_exact: bool,
+    pub(crate) losses: Losses,
+    /// Whether [`with_text`](Self::with_text) has made this table.
+    pub(super) is_variant: bool,
+    variants: Mutex<HashMap<usize, Arc<Table>>>,
 }
 
-#[derive(Debug)]
-struct Column {
-    name: String,
+#[derive(Debug, Clone)]
+pub(super) struct Column {
+    pub(super) name: String,
     /// `None` if the column is omitted from records.
-    conversion: Option<Conversion>,
-    kind: SchemaKind,
-    key_index: Option<usize>,
+    pub(super) conversion: Option<Conversion>,
+    pub(super) kind: SchemaKind,
+    pub(super) key_index: Option<usize>,
     /// Whether the column is in the row value, and not only in the key.
-    is_field: bool,
-    mask: Option<Mask>,
+    pub(super) is_field: bool,
+    pub(super) mask: Option<Mask>,
     /// The value emitted for a NULL cell.
-    null: Value,
+    pub(super) null: Value,
     /// The placeholder for an unchanged TOAST value.
-    unchanged: Value,
-}
-
-/// The values of a row.
-#[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Row {
-    pub(crate) key: Vec<Value>,
-    pub(crate) fields: Vec<Value>,
-    /// Whether a field is the placeholder for an unchanged TOASTed value.
-    pub(crate) has_placeholder: bool,
-}
-
-/// Why a row cannot be converted to a record.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum RowError {
-    #[error(transparent)]
-    Decode(#[from] DecodeError),
-    #[error("a row of {table} has a different number of columns than the table")]
-    OtherColumns { table: TableName },
-    #[error(
-        "a change of {table} does not carry the key column {column}, which is not part of the table's replica identity: run ALTER \
-         TABLE {table} REPLICA IDENTITY FULL, then skip this change with event.processing.failure.handling.mode=warn or take a new snapshot"
-    )]
-    KeyNotSent { table: TableName, column: String },
-    #[error("column {column} of {table} has a value that the record's schema cannot represent: {remedy}")]
-    Unreadable { table: TableName, column: String, remedy: &'static str },
+    pub(super) unchanged: Value,
 }
 
 impl Table {
@@ -99,22 +86,23 @@ impl Table {
         placeholder: &Placeholder,
     ) -> Self {
         let TableDefinition { name, columns, key } = definition;
-        let topic = options.topic(&name);
         let key = options.custom_key(&name).map_or(key, <[String]>::to_vec);
         let (mut key_fields, mut row_fields) = (vec![None; key.len()], Vec::new());
         let mut plans = Vec::with_capacity(columns.len());
         for definition in columns {
             let key_index = key.iter().position(|column| *column == definition.name);
-            let is_field = options.selection.has_column(&name, &definition.name);
+            // Without a key, the value of a generated column cannot be looked up.
+            let is_unknown = options.is_exact && definition.is_generated && key.is_empty();
+            let is_field = options.selection.has_column(&name, &definition.name) && !is_unknown;
             let column_type = types.resolve(definition.type_id, definition.type_modifier);
             let Some(column_type) = column_type.filter(|_| is_field || key_index.is_some()) else {
                 plans.push(Column::left_out(definition.name));
                 continue;
             };
-            let schema = column_schema(&definition, &column_type);
+            let schema = column_schema(&definition, &column_type, options.is_exact);
             let field = avro_name(&definition.name, options.has_avro_fields, "_");
             if let Some(place) = key_index {
-                key_fields[place] = Some(Field::new(&field, schema.clone()));
+                key_fields[place] = Some(Field::new(&field, key_schema(&schema, options.is_exact)));
             }
             let (length, _) = source_type::size(&column_type.name, column_type.modifier);
             let mask = MaskRule::mask_of(&options.masks, &format!("{name}.{}", definition.name));
@@ -126,7 +114,12 @@ impl Table {
                         options.described.describe(schema.clone(), &name, &definition, (types, &column_type))
                     }
                 };
-                row_fields.push(Field::new(&field, schema));
+                let exact_type = || types.exact_name(definition.type_id, definition.type_modifier);
+                let is_typed = options.is_exact && mask.is_none();
+                row_fields.push(Field::new(
+                    &field,
+                    if is_typed { schema.parameter(TYPE_PARAMETER, exact_type()) } else { schema },
+                ));
             }
             plans.push(Column {
                 null: null(&schema, &column_type.conversion),
@@ -139,6 +132,18 @@ impl Table {
                 mask,
             });
         }
+        Self::of_fields(name, plans, key_fields, row_fields, options)
+    }
+
+    /// Creates a table from its columns, and the fields of its key and its rows.
+    fn of_fields(
+        name: TableName,
+        mut plans: Vec<Column>,
+        key_fields: Vec<Option<Field>>,
+        row_fields: Vec<Field>,
+        options: &Options,
+    ) -> Self {
+        let topic = options.topics.of(&name);
         let prefix = avro_name(&topic, options.has_avro_schemas, "_.");
         let named = |fields, part| Schema::new(SchemaKind::Struct(fields)).named(&format!("{prefix}.{part}"));
         // If a key column does not exist, the table has no key.
@@ -156,91 +161,66 @@ impl Table {
             topic: topic.into(),
             columns: plans,
             has_null_for_unreadable: options.has_null_for_unreadable,
+            is_exact: options.is_exact,
+            losses: options.losses.clone(),
+            is_variant: false,
+            variants: Mutex::default(),
         }
     }
 
-    /// Converts cells to a row. Unchanged TOAST values are copied from `old`, the complete previous row, if
-    /// it is available.
-    pub(crate) fn row<'a>(
-        &self,
-        cells: impl Iterator<Item = Result<Cell<'a>, DecodeError>>,
-        old: Option<&Row>,
-    ) -> Result<Row, RowError> {
-        let other_columns = || RowError::OtherColumns { table: self.name.clone() };
-        let key_length = self.key_schema.as_ref().map_or(0, |schema| schema.fields().len());
-        let mut row = Row {
-            key: vec![Value::Null; key_length],
-            fields: Vec::with_capacity(self.columns.len()),
-            has_placeholder: false,
+    /// Returns the same table with the column at `position` as text.
+    pub(super) fn with_text(&self, position: usize) -> Arc<Self> {
+        let variant = || {
+            let mut columns = self.columns.clone();
+            columns[position].conversion = Some(Conversion::Text);
+            columns[position].kind = SchemaKind::String;
+            let mut row = (*self.envelope.fields()[0].schema).clone();
+            if let SchemaKind::Struct(fields) = &mut row.kind {
+                let field = &mut fields[columns[..position].iter().filter(|column| column.is_field).count()];
+                let mut text = Schema::new(SchemaKind::String).optional();
+                text.parameters = field.schema.parameters.clone();
+                text.parameters.retain(|name, _| name == TYPE_PARAMETER);
+                field.schema = Arc::new(text.parameter(AS_TEXT_PARAMETER, "true".to_owned()));
+            }
+            let prefix = self.envelope.name.as_deref().and_then(|name| name.strip_suffix(".Envelope"));
+            Arc::new(Self {
+                name: self.name.clone(),
+                name_texts: self.name_texts.clone(),
+                topic: Arc::clone(&self.topic),
+                key_schema: self.key_schema.clone(),
+                envelope: envelope::schema(prefix.unwrap_or_default(), row),
+                columns,
+                losses: self.losses.clone(),
+                is_variant: true,
+                variants: Mutex::default(),
+                ..*self
+            })
         };
-        let mut columns = self.columns.iter();
-        for cell in cells {
-            let column = columns.next().ok_or_else(other_columns)?;
-            let Some(conversion) = &column.conversion else { continue };
-            let value = match (cell?, old) {
-                (Cell::Null, _) => column.null.clone(),
-                (Cell::Unchanged, Some(old)) => {
-                    column.copy(old, &mut row);
-                    continue;
-                }
-                (Cell::Unchanged, None) => {
-                    // An unchanged key column is restored from the old key.
-                    row.has_placeholder |= column.is_field && column.key_index.is_none();
-                    column.unchanged.clone()
-                }
-                (Cell::Text(text), _) => match conversion.read(&text) {
-                    Some(value) => value,
-                    None => self.unreadable(column, conversion)?,
-                },
-            };
-            if let Some(place) = column.key_index {
-                row.key[place] = value.clone();
-            }
-            if column.is_field {
-                row.fields.push(match &column.mask {
-                    Some(mask) => mask.apply(value, &column.kind),
-                    None => value,
-                });
-            }
-        }
-        if columns.next().is_some() { Err(other_columns()) } else { Ok(row) }
+        Arc::clone(self.variants.lock().entry(position).or_insert_with(variant))
     }
 
-    /// Rejects a partial old row that lacks a key column which would be replaced by a zero or a default: its
-    /// record would identify another row. A nullable column of `message.key.columns` becomes null, as in
-    /// Debezium.
-    pub(crate) fn check_old_key<'a>(
-        &self,
-        cells: impl Iterator<Item = Result<Cell<'a>, DecodeError>>,
-    ) -> Result<(), RowError> {
-        let key_fields = self.key_schema.as_deref().map_or(&[][..], Schema::fields);
-        for (column, cell) in self.columns.iter().zip(cells) {
-            let (Some(place), Ok(Cell::Null)) = (column.key_index, cell) else { continue };
-            if !column.null.is_null() || key_fields[place].schema.default.is_some() {
-                return Err(RowError::KeyNotSent { table: self.name.clone(), column: column.name.clone() });
-            }
-            tracing::warn!(table = %self.name, column = column.name, "an old key has NULL for a column outside the replica identity; use REPLICA IDENTITY FULL");
-        }
-        Ok(())
+    pub(crate) fn has_key(&self) -> bool {
+        self.key_schema.is_some()
     }
 
-    /// Copies an unchanged TOASTed key column from the old row, which always carries it.
-    pub(crate) fn restore_key(&self, old: &Row, new: &mut Row) {
-        let mut field = 0;
-        for column in &self.columns {
-            let may_be_toasted =
-                !matches!(column.unchanged, Value::Boolean(_) | Value::Float32(_) | Value::Float64(_))
-                    && column.unchanged.as_integer().is_none();
-            if let Some(place) =
-                column.key_index.filter(|place| may_be_toasted && new.key[*place] == column.unchanged)
-            {
-                new.key[place] = old.key[place].clone();
-                if column.is_field {
-                    new.fields[field] = old.fields[field].clone();
-                }
-            }
-            field += usize::from(column.is_field);
-        }
+    /// Returns a row that has only a key, made of zeros; `None` if a key column has no zero.
+    pub(crate) fn zero_row(&self) -> Option<Row> {
+        let key = self.key_schema.as_ref()?.fields();
+        let types = self.envelope.fields()[0].schema.fields();
+        let zero = |column: &Column| {
+            let Some(place) = column.key_index else { return Some(Cell::Null) };
+            let field = types.iter().find(|field| field.name == key[place].name)?;
+            let type_name = field.schema.parameters.get(TYPE_PARAMETER)?.split('(').next()?;
+            Some(Cell::Text(match (column.conversion.as_ref()?, type_name) {
+                (Conversion::Enum(labels), _) => labels.first()?.clone().into(),
+                (Conversion::Text, "uuid") => "00000000-0000-0000-0000-000000000000".into(),
+                (Conversion::Text, "text" | "varchar" | "bpchar" | "citext") => "0".into(),
+                (Conversion::Text, _) => return None,
+                (conversion, _) => conversion.zero().into(),
+            }))
+        };
+        let cells: Vec<Cell<'_>> = self.columns.iter().map(zero).collect::<Option<_>>()?;
+        self.row(cells.into_iter().map(Ok), None).ok()
     }
 
     /// Returns whether the column at `position` is in the row value.
@@ -271,20 +251,6 @@ impl Table {
             _ => None,
         })
     }
-
-    /// Returns null for a value that cannot be converted, if the configuration and the schema allow it.
-    fn unreadable(&self, column: &Column, conversion: &Conversion) -> Result<Value, RowError> {
-        let error = RowError::Unreadable {
-            table: self.name.clone(),
-            column: column.name.clone(),
-            remedy: remedy(conversion),
-        };
-        if !self.has_null_for_unreadable || !column.null.is_null() {
-            return Err(error);
-        }
-        tracing::warn!("replacing a value with NULL: {error}");
-        Ok(Value::Null)
-    }
 }
 
 impl Column {
@@ -300,15 +266,6 @@ impl Column {
             unchanged: Value::Null,
         }
     }
-
-    fn copy(&self, old: &Row, new: &mut Row) {
-        if let Some(place) = self.key_index {
-            new.key[place] = old.key[place].clone();
-        }
-        if self.is_field {
-            new.fields.push(old.fields[new.fields.len()].clone());
-        }
-    }
 }
 
 /// Makes a name valid for Avro: only letters, digits and `others`, and no leading digit.
@@ -321,11 +278,24 @@ fn avro_name<'a>(name: &'a str, is_avro: bool, others: &str) -> Cow<'a, str> {
     format!("{begin}{}", name.replace(|letter| !is_allowed(letter), "_")).into()
 }
 
-fn column_schema(definition: &ColumnDefinition, column_type: &ColumnType) -> Schema {
+/// In the exact representation, a field has no default and may be null, whatever its column's constraints are now.
+fn column_schema(definition: &ColumnDefinition, column_type: &ColumnType, is_exact: bool) -> Schema {
+    if is_exact {
+        return column_type.schema.clone().optional();
+    }
     let default = definition.default.as_deref();
     let default = default.and_then(|expression| placeholders::default_value(column_type, expression));
     let is_optional = definition.is_nullable || column_type.schema.is_optional;
     Schema { is_optional, default, ..column_type.schema.clone() }
+}
+
+/// A key's bytes can include its schema, so an exact key has none of the parts that change without its values.
+fn key_schema(column: &Schema, is_exact: bool) -> Schema {
+    let mut schema = column.clone();
+    if is_exact {
+        schema.parameters.retain(|name, _| name == "scale");
+    }
+    schema
 }
 
 /// Returns the value for a NULL cell. An old row has NULL for columns outside the replica identity, even `NOT
@@ -342,22 +312,10 @@ fn null(schema: &Schema, conversion: &Conversion) -> Value {
     schema.default.clone().unwrap_or_else(zero)
 }
 
-fn remedy(conversion: &Conversion) -> &'static str {
-    match conversion {
-        Conversion::Decimal { .. } | Conversion::VariableDecimal => {
-            "NaN and Infinity need decimal.handling.mode double or string"
-        }
-        Conversion::Timestamp(_) | Conversion::Date(_) => {
-            "set time.precision.mode to microseconds or isostring"
-        }
-        Conversion::Array { .. } => "multidimensional arrays are not supported; use column.exclude.list",
-        _ => "exclude the column with column.exclude.list",
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::postgres::source::events::row::RowError;
     use crate::postgres::source::fixtures::{self, settings, table};
 
     #[test]

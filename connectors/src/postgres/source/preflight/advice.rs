@@ -1,5 +1,6 @@
 //! Warnings about a valid configuration: where Debezium's documented defaults lose data, and the setting that prevents it.
 
+use sqlx::PgConnection;
 use tidemill_connect_api::TableTopic;
 use tidemill_connect_api::{Config, ConnectorError};
 
@@ -29,38 +30,13 @@ const LOSSY_TYPES: [[&str; 3]; 2] = [
     ],
 ];
 
-/// Returns the warning for nullable columns with a default, unless the converter's handling of them is configured.
-fn null_advice(config: &Config) -> Option<&'static str> {
-    let converter = config.get("value.converter");
-    let is_registered =
-        |class: &String| ["Avro", "Protobuf", "JsonSchema"].iter().any(|name| class.contains(name));
-    let (key, advice) = if converter.is_some_and(is_registered) {
-        (
-            "value.converter.ignore.default.for.nullables",
-            "the converter writes a column's default in place of NULL. To keep NULL, set \
-             value.converter.ignore.default.for.nullables=true on this connector and on its sinks, and \
-             replace.null.with.default=false on Confluent's JDBC sink",
-        )
-    } else {
-        (
-            "value.converter.replace.null.with.default",
-            "JsonConverter writes a column's default in place of NULL. To keep NULL, set \
-             value.converter=org.apache.kafka.connect.json.JsonConverter and \
-             value.converter.replace.null.with.default=false on this connector and on its sinks, and \
-             replace.null.with.default=false on Confluent's JDBC sink",
-        )
-    };
-    (converter.is_none() || !config.contains_key(key)).then_some(advice)
-}
-
 /// Returns the warnings. A key that is explicitly set to its default is a deliberate choice and gets none.
 pub(crate) async fn warnings(options: &Options, config: &Config) -> Result<Vec<String>, ConnectorError> {
     let failed = |error| failure("check the tables", error);
     let mut connection =
         options.server.connect(&options.application_name(), &PARAMETERS).await.map_err(failed)?;
     let version = sqlx::query_scalar(VERSION).fetch_one(&mut connection).await.map_err(failed)?;
-    let mut warnings =
-        Tables::read(&mut connection, options, version).await.map_err(failed)?.warnings(null_advice(config));
+    let mut warnings = Tables::read(&mut connection, options, version).await.map_err(failed)?.warnings();
     warnings.extend(pattern_check::warnings(
         options,
         &pattern_check::tables(&mut connection).await.map_err(failed)?,
@@ -77,11 +53,17 @@ pub(crate) async fn warnings(options: &Options, config: &Config) -> Result<Vec<S
             crate::postgres::connection::quoted(&options.publication.name)
         ));
     }
-    warnings.extend(of_types(&mut Catalog::new(connection, options).await?, options, config).await?);
-    if !config.contains_key("skipped.operations") && options.snapshot.mode.has_changes {
+    warnings.extend(failover_warning(&mut connection, options).await.map_err(failed)?);
+    if !options.is_exact {
+        warnings.extend(of_types(&mut Catalog::new(connection, options).await?, options, config).await?);
+    }
+    if !config.contains_key("skipped.operations")
+        && options.snapshot.mode.has_changes
+        && !options.repairs_drift
+    {
         warnings.push(
-            "TRUNCATE is not captured, so sinks keep the rows. Set skipped.operations=none, and \
-             truncate.enabled=true on a Postgres sink, unless SQL reads the topics: a TRUNCATE event stops its queries".to_owned(),
+            "TRUNCATE is not captured, so sinks and views keep the rows, and the connector's status reports the table. \
+             To delete the rows automatically, set tidemill.drift.action=repair".to_owned(),
         );
     }
     for name in config.keys() {
@@ -104,6 +86,20 @@ pub(crate) async fn warnings(options: &Options, config: &Config) -> Result<Vec<S
         warnings.push(format!("plugin.name={plugin} has no effect: the connector uses pgoutput"));
     }
     Ok(warnings)
+}
+
+/// Warns if the server has a standby that a failover would leave without the slot.
+async fn failover_warning(
+    connection: &mut PgConnection,
+    options: &Options,
+) -> Result<Option<String>, sqlx::Error> {
+    const SQL: &str = "SELECT EXISTS (SELECT FROM pg_stat_replication r WHERE r.application_name <> 'pg_basebackup' \
+         AND NOT EXISTS (SELECT FROM pg_replication_slots s WHERE s.active_pid = r.pid AND s.slot_type = 'logical'))";
+    let has_standby: bool = sqlx::query_scalar(SQL).fetch_one(connection).await?;
+    let warning = "the server has a standby, and a failover would lose the slot. Set slot.failover=true (Postgres 17), \
+         or snapshot.mode=when_needed to take a new snapshot then";
+    Ok((has_standby && !options.is_failover_slot && !options.snapshot.mode.when_missed)
+        .then(|| warning.to_owned()))
 }
 
 /// Returns the topics of the tables that the connector would capture.

@@ -85,13 +85,13 @@ impl SourceTask for Preview {
 
 impl Reading {
     async fn start(context: &TaskContext) -> Result<Self, ConnectorError> {
-        let options = Options::of_task(&context.settings)?;
+        let options = Options::of_task(&context.settings).await?;
         let failed = |error| failure("prepare a preview", error);
         let connection = options.server.connect(&options.application_name(), &PARAMETERS).await;
         let mut catalog = Catalog::new(connection.map_err(failed)?, &options).await?;
         let begin = "BEGIN ISOLATION LEVEL REPEATABLE READ; SAVEPOINT unpublished".to_owned();
         execute(&mut catalog.connection, begin).await.map_err(failed)?;
-        publication::prepare(&mut catalog.connection, &options).await?;
+        publication::prepare(&mut catalog.connection, &options, &[]).await?;
         let tables = catalog.published_tables(&options).await?;
         // Release the publication's locks before rows are read.
         let undo = "ROLLBACK TO unpublished".to_owned();

@@ -46,9 +46,12 @@ pub(crate) async fn problems(options: &Options) -> Vec<ConfigProblem> {
         database: "database.dbname",
         tls: "database.sslmode",
     };
+    const URL: ConnectionKeys =
+        ConnectionKeys { server: "url", user: "url", password: "url", database: "url", tls: "url" };
+    let keys = if options.is_exact { &URL } else { &KEYS };
     let mut connection = match options.server.connect(&options.application_name(), &PARAMETERS).await {
         Ok(connection) => connection,
-        Err(error) => return vec![no_connection(&options.server.options(), &KEYS, error)],
+        Err(error) => return vec![no_connection(&options.server.options(), keys, error)],
     };
     match look(&mut connection, options).await {
         Ok(facts) => {

@@ -10,6 +10,8 @@ use tidemill_connect_api::TableTopic;
 use crate::postgres::connection::quoted;
 use crate::postgres::source::config::options::{Creation, Options};
 use crate::postgres::source::config::selection::{TableName, given};
+use crate::postgres::source::config::topic_names::collision_form;
+use crate::postgres::source::replication::replica_identity::needing_full;
 use crate::postgres::source::replication::replica_identity::{self, IdentityRule};
 
 /// `$1` is the publication.
@@ -37,9 +39,7 @@ const TABLES: &str = "
         EXISTS (SELECT FROM pg_index p JOIN pg_index i ON i.indrelid = p.indrelid AND i.indisreplident
             WHERE p.indrelid = c.oid AND p.indisprimary
             AND NOT (p.indkey::int2[])[:p.indnkeyatts - 1] <@ (i.indkey::int2[])[:i.indnkeyatts - 1]) AS index_lacks_key,
-        EXISTS (SELECT FROM pg_attribute a WHERE a.attrelid = c.oid AND a.attgenerated = 's' AND NOT a.attisdropped) AS has_generated,
-        EXISTS (SELECT FROM pg_attribute a WHERE a.attrelid = c.oid AND a.atthasdef AND NOT a.attnotnull
-            AND a.attgenerated = '') AS has_nullable_default
+        EXISTS (SELECT FROM pg_attribute a WHERE a.attrelid = c.oid AND a.attgenerated = 's' AND NOT a.attisdropped) AS has_generated
     FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
     JOIN pg_class r ON r.oid = coalesce(pg_partition_root(c.oid), c.oid) JOIN pg_namespace rn ON rn.oid = r.relnamespace
     WHERE c.relkind IN ('r', 'p') AND c.relpersistence = 'p' AND n.nspname !~ '^pg_' AND n.nspname <> 'information_schema'
@@ -52,6 +52,8 @@ pub(crate) struct Tables<'a> {
     /// `publish_via_partition_root` of the publication, if that exists.
     via_root: Option<bool>,
     version: i32,
+    /// The tables that the preset will give `REPLICA IDENTITY FULL`.
+    completed: Vec<TableName>,
 }
 
 /// One row of [`TABLES`].
@@ -88,7 +90,14 @@ impl<'a> Tables<'a> {
         let via_root =
             sqlx::query_scalar("SELECT pubviaroot FROM pg_publication WHERE pubname = $1").bind(name);
         let via_root = via_root.fetch_optional(&mut *connection).await?;
+        let needing_full =
+            if options.is_exact { needing_full(connection, options).await? } else { Vec::new() };
         Ok(Self {
+            completed: needing_full
+                .into_iter()
+                .filter(|table| table.statement.is_some())
+                .map(|table| table.table)
+                .collect(),
             options,
             rows: sqlx::query(TABLES).bind(name).fetch_all(connection).await?,
             via_root,
@@ -120,13 +129,16 @@ impl<'a> Tables<'a> {
     pub(crate) fn topics(&self) -> Vec<TableTopic> {
         let topic = |table: KnownTable<'_>| {
             let has_key = table.flag("has_key") || self.options.custom_key(&table.name()).is_some();
-            TableTopic::new(self.options.topic(&table.name()), has_key && !self.options.records.emits("t"))
+            self.options.table_topic(&table.name(), has_key)
         };
         self.all().filter(|table| self.has_own_topic(*table)).map(topic).collect()
     }
 
     /// Returns the replica identity that a table has once the task has started.
     fn identity(&self, table: KnownTable<'_>) -> String {
+        if self.completed.contains(&table.root()) {
+            return "f".to_owned();
+        }
         let rule = IdentityRule::of(self.options, &table.root());
         rule.map_or_else(|| table.0.get("identity"), |rule| rule.code.to_owned())
     }
@@ -143,7 +155,7 @@ impl<'a> Tables<'a> {
         let (name, sql_name) = (table.name(), table.name().quoted());
         let (cause, identity) = match self.identity(table).as_str() {
             _ if !will_be_published || table.flag("is_partitioned") => return None,
-            "f" if self.version >= 18 && table.flag("has_generated") => {
+            "f" if self.version >= 18 && !self.options.is_exact && table.flag("has_generated") => {
                 ("has REPLICA IDENTITY FULL and a stored generated column", "DEFAULT")
             }
             "f" => return None,
@@ -176,12 +188,13 @@ impl<'a> Tables<'a> {
             }
             messages.extend(self.lost_rows(table));
             messages.extend(self.lost_changes(table));
-            let (name, topic) = (table.name(), self.options.topic(&table.name()));
+            let (name, topic) = (table.name(), self.options.topics.of(&table.name()));
             if self.has_own_topic(table)
-                && let Some(other) = topics.insert(topic.clone(), name.clone())
+                && let Some(other) = topics.insert(collision_form(&topic), name.clone())
             {
                 messages.push(format!(
-                    "{other} and {name} would share the topic {topic}: capture them with separate connectors"
+                    "{other} and {name} would share the topic {topic}, in which . and _ count as the same: capture them \
+                     with separate connectors, or use tidemill.PostgresSource"
                 ));
             }
         }
@@ -221,7 +234,7 @@ impl<'a> Tables<'a> {
         if !self.options.snapshot.mode.has_changes || table.flag("is_partitioned") {
             return None;
         }
-        if self.identity(table) == "i" && table.flag("index_lacks_key") {
+        if self.identity(table) == "i" && table.flag("index_lacks_key") && !self.options.repairs_drift {
             return Some(format!(
                 "The replica identity of {name} is an index without the primary key, so deletes would lack their key: run ALTER TABLE \
                  {} REPLICA IDENTITY DEFAULT;",
@@ -269,16 +282,14 @@ impl<'a> Tables<'a> {
     }
 
     /// Returns the set-ups that work as Debezium documents them but may lose data, each with its remedy.
-    pub(crate) fn warnings(&self, null_advice: Option<&str>) -> Vec<String> {
+    pub(crate) fn warnings(&self) -> Vec<String> {
         let (options, selection) = (self.options, &self.options.selection);
         let selected = || self.all().filter(|table| self.is_selected(*table));
         let blocked =
             selected().filter_map(|table| self.blocked_writes(table).filter(|_| self.may_be_a_log(table)));
         let mut warnings: Vec<String> = blocked.collect();
         let mut about = |holds: &dyn Fn(KnownTable<'_>) -> bool, consequence: &str| {
-            let names: Vec<String> =
-                selected().filter(|table| holds(*table)).map(|table| table.name().to_string()).collect();
-            warnings.extend(warning(&names, consequence));
+            warnings.extend(self.warning_about(holds, consequence));
         };
         let lacks_old_rows =
             |table: KnownTable<'_>| !table.flag("is_partitioned") && self.identity(table) != "f";
@@ -308,15 +319,41 @@ impl<'a> Tables<'a> {
             "the replica identity lacks a column of message.key.columns, so a delete has no key: the \
              column is NULL, or the task fails. Use REPLICA IDENTITY FULL",
         );
-        if let Some(advice) = null_advice {
-            about(&|table| table.flag("has_nullable_default"), advice);
-        }
+        warnings.extend(self.uncaptured_changes());
+        warnings
+    }
+
+    /// Returns a warning about the selected tables for which a condition holds, unless there are none.
+    fn warning_about(&self, holds: &dyn Fn(KnownTable<'_>) -> bool, consequence: &str) -> Option<String> {
+        let tables = self.all().filter(|table| self.is_selected(*table) && holds(*table));
+        let names: Vec<String> = tables.map(|table| table.name().to_string()).collect();
+        warning(&names, consequence)
+    }
+
+    /// Returns the warnings about changes that do not reach the topic of their table.
+    fn uncaptured_changes(&self) -> Vec<String> {
+        let options = self.options;
+        let selection = &options.selection;
+        let mut warnings = Vec::new();
+        let mut about = |holds: &dyn Fn(KnownTable<'_>) -> bool, consequence: &str| {
+            warnings.extend(self.warning_about(holds, consequence));
+        };
         about(
             &|table| {
-                table
-                    .columns("generated_columns")
-                    .iter()
-                    .any(|column| selection.has_column(&table.name(), column))
+                table.flag("is_partitioned")
+                    && self.has_own_topic(table)
+                    && !self.via_root.unwrap_or(options.publication.is_via_root)
+            },
+            "changes go to the topics of the partitions, so the topic of the partitioned table will not follow them. \
+             Publish them with publish.via.partition.root=true",
+        );
+        about(
+            &|table| {
+                !options.is_exact
+                    && table
+                        .columns("generated_columns")
+                        .iter()
+                        .any(|column| selection.has_column(&table.name(), column))
             },
             "changes do not carry generated columns, so their snapshot values go stale. List them in column.exclude.list, or on \
              Postgres 18 create the publication with publish_generated_columns = stored",

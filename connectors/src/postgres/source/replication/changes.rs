@@ -1,7 +1,6 @@
 //! Converts the logical replication stream to records, transaction by transaction, and merges in the rows of
 //! incremental snapshots.
 
-use std::collections::BTreeSet;
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 
@@ -9,13 +8,20 @@ use bytes::Bytes;
 use pgwire_replication::ReplicationEvent;
 use tidemill_connect_api::{Record, Value};
 
-use super::pgoutput::{DecodeError, Message, OldRow, Relation, RelationColumn, Tuple, decode};
+use super::deferred_keys::DeferredKeys;
+use super::generated::GeneratedColumns;
+use super::pgoutput::TypeName;
+use super::pgoutput::{DecodeError, Message, Relation, RelationColumn, Tuple, decode};
 use super::reselect::{Request, Reselected};
+use super::row_changes::{old_row, row, update};
 use crate::postgres::source::config::options::Options;
 use crate::postgres::source::config::selection::TableName;
+use crate::postgres::source::definitions::StreamedTable;
+use crate::postgres::source::drift::Incident;
 use crate::postgres::source::events::records::{Change, Records};
+use crate::postgres::source::events::row::{Row, RowError};
 use crate::postgres::source::events::source_block::Origin;
-use crate::postgres::source::events::table::{Row, RowError, Table};
+use crate::postgres::source::events::table::Table;
 use crate::postgres::source::snapshot::chunks::{Chunk, WATERMARK_PREFIX};
 use crate::postgres::source::snapshot::signals::Signal;
 use crate::postgres::source::snapshot::window::Window;
@@ -25,6 +31,7 @@ const EPOCH_MICROS: i64 = 946_684_800_000_000;
 /// Number of recent transaction IDs to keep. It exceeds the number of commits that can be waiting for a
 /// synchronous standby.
 const KNOWN_TRANSACTIONS: usize = 4096;
+const KEY_NOT_SENT: &str = "its replica identity lacked a column of its key";
 
 /// Why a change cannot be converted to a record.
 #[derive(Debug, thiserror::Error)]
@@ -41,9 +48,8 @@ pub(crate) enum ChangeError {
 pub(crate) struct Changes {
     options: Arc<Options>,
     /// Tables by OID; `None` for tables that are not captured.
-    tables: HashMap<u32, Option<Arc<Table>>>,
-    /// The columns of captured tables, from their latest `Relation` message.
-    columns: HashMap<u32, Vec<RelationColumn>>,
+    tables: HashMap<u32, Option<CapturedTable>>,
+    deferred: DeferredKeys,
     /// Enum labels that have already caused a table to be reloaded.
     new_labels: HashSet<(u32, String)>,
     pub(crate) records: Records,
@@ -61,8 +67,28 @@ pub(crate) struct Changes {
     signals: Vec<Signal>,
     /// Reselected values for the next update.
     pub(super) reselected: Vec<Reselected>,
-    /// The tables whose records have had a placeholder for an unchanged TOASTed value.
-    pub(crate) tables_with_placeholders: BTreeSet<TableName>,
+    /// What the changes have revealed about their tables.
+    pub(crate) incidents: Vec<Incident>,
+}
+
+/// A captured table, as of its latest `Relation` message.
+struct CapturedTable {
+    table: Arc<Table>,
+    relation: Relation,
+    /// The columns of `table`.
+    columns: Vec<RelationColumn>,
+    generated: Option<GeneratedColumns>,
+    is_deferred: bool,
+    /// Whether an old row has all columns of the key.
+    sends_old_key: bool,
+}
+
+/// What the catalog must provide before the stream can continue.
+pub(crate) enum Lookup {
+    Table(Relation),
+    Type(TypeName),
+    /// A table with nullable columns, after which the event must be processed again.
+    NullableTable(Relation),
 }
 
 impl Changes {
@@ -73,7 +99,7 @@ impl Changes {
         Self {
             options,
             tables: HashMap::new(),
-            columns: HashMap::new(),
+            deferred: DeferredKeys::default(),
             new_labels: HashSet::new(),
             records,
             origin,
@@ -85,7 +111,7 @@ impl Changes {
             window: None,
             signals: Vec::new(),
             reselected: Vec::new(),
-            tables_with_placeholders: BTreeSet::new(),
+            incidents: Vec::new(),
         }
     }
 
@@ -128,7 +154,7 @@ impl Changes {
     }
 
     /// Discards the pending chunk.
-    pub(super) fn drop_window(&mut self) {
+    pub(crate) fn drop_window(&mut self) {
         self.window = None;
     }
 
@@ -153,7 +179,8 @@ impl Changes {
     /// Before an update, delete or truncate, emits the affected chunk rows that do not include it.
     fn precede(&mut self, relation: u32, old: Option<Tuple<'_>>) {
         if let Some((window, table)) = &mut self.window {
-            let columns = self.columns.get(&relation).map(Vec::as_slice);
+            let columns =
+                self.tables.get(&relation).and_then(Option::as_ref).map(|captured| &captured.columns[..]);
             let rows = window.rows_before(self.origin.transaction, relation, columns.zip(old));
             let table = Arc::clone(table);
             self.read_rows(&table, rows);
@@ -187,21 +214,25 @@ impl Changes {
         let ReplicationEvent::XLogData { data, .. } = event else { return None };
         let [b'I' | b'U', rest @ ..] = &data[..] else { return None };
         let id = u32::from_be_bytes(*rest.first_chunk()?);
-        let table = self.tables.get(&id)?.as_ref().filter(|table| table.has_enums())?;
+        let captured = self.captured(id).filter(|captured| captured.table.has_enums())?;
         let (Message::Insert { new, .. } | Message::Update { new, .. }) = decode(data).ok()? else {
             return None;
         };
-        let label = table.new_label(new.cells())?;
-        let TableName { schema, table } = table.name.clone();
-        let columns = self.columns.get(&id)?.clone();
+        let label = captured.table.new_label(new.cells())?;
+        let relation = captured.relation.clone();
         // Reload once per label: a label that was renamed since will never be found.
-        self.new_labels.insert((id, label)).then_some(Relation {
-            id,
-            schema,
-            table,
-            columns,
-            is_identified_by_key: false,
-        })
+        self.new_labels.insert((id, label)).then_some(relation)
+    }
+
+    fn captured(&self, relation: u32) -> Option<&CapturedTable> {
+        self.tables.get(&relation)?.as_ref()
+    }
+
+    /// Returns the generated columns that must be added to an event.
+    pub(super) fn generated_columns(&self, event: &ReplicationEvent) -> Option<&GeneratedColumns> {
+        let ReplicationEvent::XLogData { data, .. } = event else { return None };
+        let [b'I' | b'U' | b'D', rest @ ..] = &data[..] else { return None };
+        self.captured(u32::from_be_bytes(*rest.first_chunk()?))?.generated.as_ref()
     }
 
     /// Returns the query that completes an event, if it needs one.
@@ -215,16 +246,17 @@ impl Changes {
             return None;
         };
         let Message::Update { relation, old, new } = decode(data).ok()? else { return None };
-        let (table, columns) = (self.tables.get(&relation)?.as_ref()?, self.columns.get(&relation)?);
+        let CapturedTable { table, columns, .. } = self.captured(relation)?;
         reselection.request(table, columns, old.map(|old| old.row), new)
     }
 
-    /// Processes an event. Returns a table that must be [defined](Self::define) before the next one.
-    pub(crate) fn event(&mut self, event: ReplicationEvent) -> Result<Option<Relation>, ChangeError> {
+    /// Processes an event.
+    pub(crate) fn event(&mut self, event: ReplicationEvent) -> Result<Option<Lookup>, ChangeError> {
         match event {
             ReplicationEvent::Begin { final_lsn, xid, commit_time_micros } => {
                 self.reach(final_lsn.as_u64());
                 self.is_in_transaction = true;
+                self.records.commit_lsn = final_lsn.as_u64();
                 if self.known.len() == KNOWN_TRANSACTIONS {
                     self.known.pop_front();
                 }
@@ -241,6 +273,7 @@ impl Changes {
                 return self.message(&data);
             }
             ReplicationEvent::Commit { end_lsn, .. } => {
+                self.emit_deferred();
                 self.origin.lsn = end_lsn.as_u64();
                 self.records.end_transaction(&self.origin);
                 self.origin.last_commit_lsn = Some(end_lsn.as_u64());
@@ -275,117 +308,159 @@ impl Changes {
         }
     }
 
-    fn message(&mut self, message: &[u8]) -> Result<Option<Relation>, ChangeError> {
+    fn message(&mut self, message: &[u8]) -> Result<Option<Lookup>, ChangeError> {
         match decode(message)? {
             Message::Relation(relation) => {
+                self.emit_deferred();
                 let name = TableName { schema: relation.schema.clone(), table: relation.table.clone() };
                 if self.options.selection.has_table(&name) {
-                    self.columns.insert(relation.id, relation.columns.clone());
-                    return Ok(Some(relation));
+                    return Ok(Some(Lookup::Table(relation)));
                 }
                 self.tables.insert(relation.id, None);
+                self.incidents.push(Incident::Ignored { id: relation.id });
             }
+            Message::Type(name) => return Ok(Some(Lookup::Type(name))),
             Message::Insert { relation, new } => {
-                if let Some((table, change)) =
-                    self.read(relation, |table| Ok(Change::Create(row(table, new)?)))?
-                {
-                    self.signal(&table, &change);
-                    self.records.change(&table, &self.origin, change);
-                }
+                return self.change(relation, &|table| Ok(Change::Create(row(table, new)?)));
             }
             Message::Update { relation, old, new } => {
                 self.precede(relation, Some(old.map_or(new, |old| old.row)));
                 let reselected = std::mem::take(&mut self.reselected);
-                self.change(relation, |table| update(table, old, new, &reselected))?;
+                let lookup = self.change(relation, &|table| update(table, old, new, &reselected))?;
+                if lookup.is_some() {
+                    self.reselected = reselected;
+                }
+                return Ok(lookup);
             }
             Message::Delete { relation, old } => {
                 self.precede(relation, Some(old.row));
-                self.change(relation, |table| Ok(Change::Delete(old_row(table, old)?)))?;
+                return self.change(relation, &|table| Ok(Change::Delete(old_row(table, old)?)));
             }
             Message::Truncate { relations } => {
-                for relation in relations {
-                    self.precede(relation, None);
-                    self.change(relation, |_| Ok(Change::Truncate))?;
-                }
+                self.emit_deferred();
+                relations.into_iter().for_each(|relation| self.truncate(relation));
             }
             Message::Origin { lsn, name } => self.origin.server = Some((name, lsn)),
-            Message::Other => {}
         }
         Ok(None)
     }
 
     /// Sets the schemas and converters for subsequent changes of a table.
-    pub(crate) fn define(&mut self, relation: u32, table: Table) {
-        self.tables.insert(relation, Some(Arc::new(table)));
+    pub(crate) fn define(&mut self, relation: Relation, streamed: StreamedTable) {
+        let generated = GeneratedColumns::of(&streamed);
+        let StreamedTable { table, columns, key, .. } = streamed;
+        self.incidents.push(Incident::Defined { table: table.name.clone(), has_key: table.has_key() });
+        let is_sent = |name: &String| columns.iter().any(|column| column.is_identity && column.name == *name);
+        let sends_old_key =
+            key.columns.iter().all(is_sent) || columns.iter().all(|column| !column.is_identity);
+        let is_deferred = key.is_deferrable && self.options.custom_key(&table.name).is_none();
+        let id = relation.id;
+        let captured = CapturedTable {
+            table: Arc::new(table),
+            relation,
+            columns,
+            generated,
+            is_deferred,
+            sends_old_key,
+        };
+        self.tables.insert(id, Some(captured));
+    }
+
+    fn truncate(&mut self, relation: u32) {
+        self.precede(relation, None);
+        let Some(table) = self.captured(relation).map(|captured| Arc::clone(&captured.table)) else { return };
+        let is_emitted = self.options.records.emits("t") || (self.options.repairs_drift && !table.has_key());
+        if is_emitted {
+            self.records.clear(&table, &self.origin);
+        }
+        self.incidents.push(Incident::Truncated {
+            table: table.name.clone(),
+            lsn: self.records.commit_lsn,
+            is_emitted,
+        });
     }
 
     fn change(
         &mut self,
         relation: u32,
-        read: impl FnOnce(&Table) -> Result<Change, RowError>,
-    ) -> Result<(), ChangeError> {
-        if let Some((table, change)) = self.read(relation, read)? {
-            if matches!(&change, Change::Update { new, .. } if new.has_placeholder) {
-                self.tables_with_placeholders.insert(table.name.clone());
+        read: &dyn Fn(&Table) -> Result<Change, RowError>,
+    ) -> Result<Option<Lookup>, ChangeError> {
+        let captured = self.tables.get(&relation).ok_or(ChangeError::UnknownTable(relation))?;
+        let Some(captured) = captured else { return Ok(None) };
+        let table = Arc::clone(&captured.table);
+        let is_deferred = captured.is_deferred;
+        let change = match table.convert(read) {
+            Ok(change) => change,
+            Err(error) => return self.skip(&table, error).map(|()| None),
+        };
+        match &change {
+            Change::Create(new) | Change::Update { new, .. } if new.has_substitute => {
+                return Ok(Some(Lookup::NullableTable(captured.relation.clone())));
             }
-            self.records.change(&table, &self.origin, change);
+            Change::Update { .. } if !captured.sends_old_key => self.note_drift(&table, KEY_NOT_SENT),
+            Change::Update { new, .. } if new.has_placeholder && !self.options.is_exact => {
+                table.losses.note(&table.name, || placeholder_warning(&table.name));
+            }
+            _ => {}
         }
+        self.signal(&table, &change);
+        if !is_deferred {
+            self.records.change(&table, &self.origin, change);
+            return Ok(None);
+        }
+        self.deferred.hold(&table, change);
+        if self.deferred.is_full() {
+            self.note_drift(
+                &table,
+                "a transaction has changed too many rows for its deferrable key to be followed",
+            );
+            self.emit_deferred();
+        }
+        Ok(None)
+    }
+
+    /// Skips a change that cannot be converted, if a repair can replace it or the configuration allows that.
+    fn skip(&mut self, table: &Table, error: RowError) -> Result<(), ChangeError> {
+        if self.options.repairs_drift && matches!(error, RowError::KeyNotSent { .. }) {
+            self.note_drift(table, KEY_NOT_SENT);
+            return Ok(());
+        }
+        if !self.options.records.skips_failures {
+            return Err(error.into());
+        }
+        tracing::warn!(lsn = self.origin.lsn, "skipping change: {error}");
+        table.losses.note(&table.name, || format!("a change was skipped, because {error}"));
         Ok(())
     }
 
-    fn read(
-        &self,
-        relation: u32,
-        read: impl FnOnce(&Table) -> Result<Change, RowError>,
-    ) -> Result<Option<(Arc<Table>, Change)>, ChangeError> {
-        let table = self.tables.get(&relation).ok_or(ChangeError::UnknownTable(relation))?;
-        let Some(table) = table else { return Ok(None) };
-        match read(table) {
-            Ok(change) => Ok(Some((Arc::clone(table), change))),
-            Err(error) if self.options.records.skips_failures => {
-                tracing::warn!(lsn = self.origin.lsn, "skipping change: {error}");
-                Ok(None)
-            }
-            Err(error) => Err(error.into()),
+    fn note_drift(&mut self, table: &Table, cause: &'static str) {
+        let incident = Incident::Drifted { table: table.name.clone(), cause };
+        if self.incidents.last() != Some(&incident) {
+            self.incidents.push(incident);
+        }
+    }
+
+    fn emit_deferred(&mut self) {
+        for (table, change) in self.deferred.take() {
+            self.records.change(&table, &self.origin, change);
         }
     }
 
     /// Parses an insert into the signal table (id, type, data).
     fn signal(&mut self, table: &Table, change: &Change) {
-        let (true, Change::Create(row)) = (self.options.selection.is_signal_table(&table.name), change)
-        else {
+        let Change::Create(row) = change else { return };
+        if !self.options.selection.is_signal_table(&table.name) {
             return;
-        };
+        }
         let [_, Value::String(kind), Value::String(data), ..] = row.fields.as_slice() else { return };
         self.signals.extend(Signal::read(kind, data));
     }
 }
 
-fn row(table: &Table, tuple: Tuple<'_>) -> Result<Row, RowError> {
-    table.row(tuple.cells(), None)
-}
-
-fn old_row(table: &Table, old: OldRow<'_>) -> Result<Row, RowError> {
-    if !old.is_whole {
-        table.check_old_key(old.row.cells())?;
-    }
-    row(table, old.row)
-}
-
-fn update(
-    table: &Table,
-    old: Option<OldRow<'_>>,
-    new: Tuple<'_>,
-    reselected: &[Reselected],
-) -> Result<Change, RowError> {
-    let before = old.map(|old| old_row(table, old)).transpose()?;
-    let whole = before.as_ref().filter(|_| old.is_some_and(|old| old.is_whole));
-    let completed = new.cells().enumerate().map(|(position, cell)| {
-        reselected.iter().find(|(known, _)| *known == position).map_or(cell, |(_, value)| Ok(value.clone()))
-    });
-    let mut new = table.row(completed, whole)?;
-    if let Some(before) = &before {
-        table.restore_key(before, &mut new);
-    }
-    Ok(Change::Update { old: before, new })
+fn placeholder_warning(table: &TableName) -> String {
+    format!(
+        "updates have a placeholder for an unchanged TOASTed value. Compaction can remove the last record with the \
+         value after seven days, so a later view or sink would lack it. Run ALTER TABLE {} REPLICA IDENTITY FULL",
+        table.quoted()
+    )
 }

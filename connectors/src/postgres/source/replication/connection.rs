@@ -53,7 +53,9 @@ pub(crate) async fn export_snapshot(
         if is_failover_slot {
             let version = session.simple_query("SHOW server_version_num").await?;
             let version: Option<u32> = text(&version, 0).and_then(|version| version.parse().ok());
-            if version >= Some(FAILOVER_SLOTS) {
+            let is_standby =
+                text(&session.simple_query("SHOW in_hot_standby").await?, 0).as_deref() == Some("on");
+            if version >= Some(FAILOVER_SLOTS) && !is_standby {
                 form = "(SNAPSHOT 'export', FAILOVER)";
             }
         }

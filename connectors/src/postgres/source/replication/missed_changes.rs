@@ -34,6 +34,10 @@ pub(crate) enum MissedChanges {
 impl MissedChanges {
     /// Converts the gap to a fatal error with recovery steps.
     pub(crate) fn into_error(self, options: &Options) -> ConnectorError {
+        if options.recovers_from_gaps() {
+            // The next start of the task takes a new snapshot.
+            return ConnectorError::retriable("continue without a new snapshot", self);
+        }
         let (slot, publication) = (&options.slot, &options.publication.name);
         let first = match self {
             Self::NoSlot => {
@@ -50,10 +54,9 @@ impl MissedChanges {
             Self::Skipped(_) | Self::OtherServer | Self::PublicationDropped => String::new(),
         };
         let action = format!(
-            "continue without losing changes. {first}To take a new snapshot, stop the connector, delete its \
-             offsets, run SELECT pg_drop_replication_slot('{slot}') if the slot exists, and resume the \
-             connector (snapshot.mode=when_needed does this automatically where possible). A snapshot sends no \
-             deletes, so rows that were deleted during the gap stay in the topics and targets"
+            "continue without losing changes. {first}To take a new snapshot and delete the rows that are gone, set \
+             snapshot.mode=when_needed and tidemill.drift.action=repair. To only take a snapshot, stop the connector, \
+             delete its offsets, run SELECT pg_drop_replication_slot('{slot}') if the slot exists, and resume the connector"
         );
         ConnectorError::failed(action, self)
     }

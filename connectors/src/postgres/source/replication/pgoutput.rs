@@ -4,6 +4,7 @@
 //! ```text
 //! R id schema\0 table\0 identity count { flags name\0 type modifier }     a table, before its first row
 //! I id 'N' row     U id [('K' | 'O') row] 'N' row     D id ('K' | 'O') row     T count options { id }
+//! Y id schema\0 name\0                                                     a type, before the table that uses it
 //! row = count { 'n' | 'u' | 't' length text }
 //! ```
 //!
@@ -48,8 +49,16 @@ pub(crate) enum Message<'a> {
         lsn: u64,
         name: String,
     },
-    /// A `Type` message, which is ignored.
-    Other,
+    Type(TypeName),
+}
+
+/// A type that is not built in, as it was named at the time of the changes that follow.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct TypeName {
+    pub(crate) id: u32,
+    /// Empty for `pg_catalog`.
+    pub(crate) schema: String,
+    pub(crate) name: String,
 }
 
 /// A table's definition at the time of the changes that follow.
@@ -128,7 +137,7 @@ pub(crate) fn decode(message: &[u8]) -> Result<Message<'_>, DecodeError> {
             Message::Truncate { relations: (0..count).map(|_| reader.u32()).collect::<Result<_, _>>()? }
         }
         b'O' => Message::Origin { lsn: reader.u64()?, name: reader.text()? },
-        b'Y' => Message::Other,
+        b'Y' => Message::Type(TypeName { id: reader.u32()?, schema: reader.text()?, name: reader.text()? }),
         tag => return Err(DecodeError::UnknownTag { tag }),
     };
     Ok(message)

@@ -1,6 +1,8 @@
 //! Creates and updates the publication (`publication.autocreate.mode`), and reads its row filters and column
 //! lists.
 
+use std::collections::BTreeSet;
+
 use sqlx::postgres::PgConnection;
 use tidemill_connect_api::ConnectorError;
 
@@ -31,33 +33,53 @@ pub(super) async fn selected_tables(
 }
 
 /// Creates a missing publication, unless that is disabled. In `filtered` mode, an existing one is updated to
-/// match the filters.
-pub(crate) async fn prepare(connection: &mut PgConnection, options: &Options) -> Result<(), ConnectorError> {
+/// match the filters. The `withheld` tables are not added.
+pub(crate) async fn prepare(
+    connection: &mut PgConnection,
+    options: &Options,
+    withheld: &[TableName],
+) -> Result<(), ConnectorError> {
     let name = &options.publication.name;
-    let action = || format!("prepare the publication {name}");
-    let found = find(connection, name).await.map_err(|error| failure(action(), error))?;
+    let failed = |error| failure(format!("prepare the publication {name}"), error);
     let mut statements = Vec::new();
-    let mut selected = Vec::new();
-    if options.publication.creation == Creation::Filtered && found != Some(true) {
-        selected = selected_tables(connection, options).await.map_err(|error| failure(action(), error))?;
-    }
-    if found.is_none() {
-        statements.extend(creation(options, &listed(&selected)));
-    } else if !selected.is_empty() {
-        // `SET TABLE` would erase the row filters and column lists of the tables that stay.
-        let members = members(connection, name).await.map_err(|error| failure(action(), error))?;
-        for (verb, from, without) in [("ADD", &selected, &members), ("DROP", &members, &selected)] {
-            let tables: Vec<TableName> =
-                from.iter().filter(|table| !without.contains(table)).cloned().collect();
-            let statement = || format!("ALTER PUBLICATION {} {verb} TABLE {}", quoted(name), listed(&tables));
-            statements.extend((!tables.is_empty()).then(statement));
-        }
+    if find(connection, name).await.map_err(failed)?.is_some() {
+        let updates = updates(connection, options).await.map_err(failed)?.into_iter();
+        statements.extend(updates.filter(|(table, _)| !withheld.contains(table)).map(|(_, sql)| sql));
+    } else {
+        let mut selected = selected_tables(connection, options).await.map_err(failed)?;
+        selected.retain(|table| !withheld.contains(table));
+        let version = sqlx::query_scalar("SELECT current_setting('server_version_num')::int");
+        let version = version.fetch_one(&mut *connection).await.map_err(failed)?;
+        statements.extend(creation(options, &selected, version));
     }
     for sql in statements {
         tracing::info!(publication = name, "executing {sql}");
-        execute(connection, sql).await.map_err(|error| failure(action(), error))?;
+        execute(connection, sql).await.map_err(failed)?;
     }
     Ok(())
+}
+
+/// Returns the statement for each table that a `filtered` publication must gain or lose. `SET TABLE` would erase the
+/// row filters and column lists of the tables that stay.
+pub(crate) async fn updates(
+    connection: &mut PgConnection,
+    options: &Options,
+) -> Result<Vec<(TableName, String)>, sqlx::Error> {
+    let name = &options.publication.name;
+    if options.publication.creation != Creation::Filtered || find(connection, name).await? != Some(false) {
+        return Ok(Vec::new());
+    }
+    let selected: BTreeSet<TableName> = selected_tables(connection, options).await?.into_iter().collect();
+    let members: BTreeSet<TableName> = members(connection, name).await?.into_iter().collect();
+    let alter = format!("SET LOCAL lock_timeout = '2s'; ALTER PUBLICATION {}", quoted(name));
+    // The lock ends the transactions that have written to the table unpublished, so that a snapshot sees their rows.
+    let added = selected.difference(&members).map(|table| {
+        (table.clone(), format!("{alter} ADD TABLE ONLY {0}; LOCK {0} IN SHARE MODE", table.quoted()))
+    });
+    let dropped = members.difference(&selected).filter(|_| !selected.is_empty());
+    Ok(added
+        .chain(dropped.map(|table| (table.clone(), format!("{alter} DROP TABLE ONLY {}", table.quoted()))))
+        .collect())
 }
 
 /// The row filter and column list of a published table.
@@ -96,6 +118,29 @@ async fn members(connection: &mut PgConnection, name: &str) -> Result<Vec<TableN
     Ok(rows.into_iter().map(|(schema, table)| TableName { schema, table }).collect())
 }
 
+/// Returns the tables whose changes a publication has, with the roots of its partitions.
+pub(super) async fn published(
+    connection: &mut PgConnection,
+    name: &str,
+) -> Result<Vec<TableName>, sqlx::Error> {
+    const SQL: &str = "SELECT n.nspname::text, r.relname::text FROM pg_publication_tables p \
+         CROSS JOIN to_regclass(format('%I.%I', p.schemaname, p.tablename)) AS id \
+         JOIN pg_class r ON r.oid = coalesce(pg_partition_root(id), id) JOIN pg_namespace n ON n.oid = r.relnamespace \
+         WHERE p.pubname = $1";
+    let rows = sqlx::query_as(SQL).bind(name).fetch_all(connection).await?;
+    Ok(rows.into_iter().map(|(schema, table)| TableName { schema, table }).collect())
+}
+
+/// Returns the OID of the publication, if it exists.
+pub(crate) async fn id(
+    connection: &mut PgConnection,
+    options: &Options,
+) -> Result<Option<i64>, ConnectorError> {
+    let query = sqlx::query_scalar("SELECT oid::int8 FROM pg_publication WHERE pubname = $1");
+    let id = query.bind(&options.publication.name).fetch_optional(connection).await;
+    id.map_err(|error| failure("look up the publication", error))
+}
+
 /// Fails if the publication is missing on Postgres 18 or later, which then skips changes instead of reporting an error.
 pub(crate) async fn check_not_skipping(
     connection: &mut PgConnection,
@@ -110,18 +155,23 @@ pub(crate) async fn check_not_skipping(
     Ok(())
 }
 
-fn listed(tables: &[TableName]) -> String {
-    tables.iter().map(TableName::quoted).collect::<Vec<_>>().join(", ")
-}
-
-fn creation(options: &Options, tables: &str) -> Option<String> {
-    let name = quoted(&options.publication.name);
-    let root = if options.publication.is_via_root { " WITH (publish_via_partition_root = true)" } else { "" };
+fn creation(options: &Options, tables: &[TableName], version: i32) -> Option<String> {
+    const GENERATED_COLUMNS: i32 = 180_000;
+    let tables: Vec<String> = tables.iter().map(|table| format!("ONLY {}", table.quoted())).collect();
     let scope = match options.publication.creation {
         Creation::AllTables => " FOR ALL TABLES".to_owned(),
-        Creation::Filtered if !tables.is_empty() => format!(" FOR TABLE {tables}"),
+        Creation::Filtered if !tables.is_empty() => format!(" FOR TABLE {}", tables.join(", ")),
         Creation::NoTables | Creation::Filtered => String::new(),
         Creation::Disabled => return None,
     };
-    Some(format!("CREATE PUBLICATION {name}{scope}{root}"))
+    let mut parameters = Vec::new();
+    if options.publication.is_via_root {
+        parameters.push("publish_via_partition_root = true");
+    }
+    if options.is_exact && version >= GENERATED_COLUMNS {
+        parameters.push("publish_generated_columns = stored");
+    }
+    let with =
+        if parameters.is_empty() { String::new() } else { format!(" WITH ({})", parameters.join(", ")) };
+    Some(format!("CREATE PUBLICATION {}{scope}{with}", quoted(&options.publication.name)))
 }

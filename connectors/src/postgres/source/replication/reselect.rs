@@ -41,9 +41,9 @@ pub(crate) struct Request {
 
 impl Reselection {
     /// Reads `post.processors`. Debezium 3 has `post.processors.NAME.KEY` where Debezium 2 has `NAME.KEY`.
-    pub(crate) fn read(settings: &Settings) -> Result<Self, ConfigProblem> {
+    pub(crate) fn read(settings: &Settings, is_enabled_by_default: bool) -> Result<Self, ConfigProblem> {
         let name = match settings.list(KEY) {
-            [] => return Ok(Self::default()),
+            [] => return Ok(Self { is_enabled: is_enabled_by_default, ..Self::default() }),
             [name] => name,
             _ => {
                 return Err(ConfigProblem::new(
@@ -148,7 +148,7 @@ impl Reselection {
 
 /// Why values cannot be reselected.
 #[derive(Debug, thiserror::Error)]
-enum Missing {
+pub(super) enum Missing {
     #[error("the row no longer exists under its key")]
     Row,
     #[error("{0}")]
@@ -156,7 +156,7 @@ enum Missing {
 }
 
 /// Reads columns as text. It does not use `COPY`, whose failure leaves the driver's connection unusable.
-async fn select(
+pub(super) async fn select(
     connection: &mut PgConnection,
     columns: &[(usize, String)],
     row: &str,

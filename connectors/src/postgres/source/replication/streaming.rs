@@ -1,35 +1,50 @@
 //! The task's streaming phase: receives changes until a snapshot is due, and handles signals, incremental
 //! snapshot chunks and heartbeats.
 
+use std::time::Duration;
+
 use pgwire_replication::ReplicationEvent;
 use tidemill_connect_api::{ConnectorError, SourceBatch};
 use tidemill_environment::Clock;
 
 use super::changes::ChangeError;
+use super::changes::Lookup;
 use super::pgoutput::Relation;
 use crate::postgres::connection::{execute, failure};
+use crate::postgres::source::definitions::History;
+use crate::postgres::source::drift::Incident;
 use crate::postgres::source::position::SnapshotPosition;
 use crate::postgres::source::snapshot::reader::Snapshot;
 use crate::postgres::source::snapshot::signals::Signal;
 use crate::postgres::source::task::{POLL_TIMEOUT, Phase, Running};
+
+/// The poll timeout while a check or a repair waits for its next step.
+const BUSY_POLL_TIMEOUT: Duration = Duration::from_millis(50);
 
 impl Running {
     /// Returns complete transactions, or part of one that exceeds `max.queue.size`.
     pub(crate) async fn read_changes(&mut self) -> Result<SourceBatch, ConnectorError> {
         let is_at_snapshot = self.follow_changes().await?;
         let Some(lsn) = self.changes.position() else {
-            let is_too_large = self.changes.records.count() >= self.options.max_queue;
+            self.note_incidents();
+            // The marks for a TRUNCATE must follow exactly the records before it.
+            let is_too_large =
+                self.changes.records.count() >= self.options.max_queue || self.drift.wants_marks();
             let records = if is_too_large { self.changes.take().0 } else { Vec::new() };
             return Ok(SourceBatch { records, offsets: Vec::new() });
         };
         self.beat().await?;
+        let repaired_tables = self.follow_drift(lsn).await?;
         let (records, signals) = self.changes.take();
         let now = self.clock.now().monotonic;
         let has_moved = lsn > self.told.0 && now.saturating_sub(self.told.1) >= self.options.status_interval;
         self.is_offset_due |= !records.is_empty() || !signals.is_empty() || is_at_snapshot || has_moved;
-        let blocking_tables = self.handle_signals(signals).await?;
+        self.is_offset_due |= self.drift.has_changed() || self.drift.is_sweeping();
+        let mut blocking_tables = self.handle_signals(signals).await?;
+        blocking_tables.extend(repaired_tables);
         if !blocking_tables.is_empty() {
             let whole = self.snapshot.as_ref().is_some_and(|due| due.tables.is_none());
+            blocking_tables.extend(self.snapshot.take().and_then(|due| due.tables).into_iter().flatten());
             let due = SnapshotPosition {
                 tables: (!whole).then_some(blocking_tables),
                 ..SnapshotPosition::default()
@@ -49,7 +64,7 @@ impl Running {
         self.events += records.len();
         self.gauges.set("TotalNumberOfEventsSeen", self.events as f64);
         self.gauges.set("NumberOfCommittedTransactions", self.changes.transactions as f64);
-        Ok(SourceBatch { records, offsets: if emits_offset { vec![self.offset(lsn)] } else { Vec::new() } })
+        Ok(SourceBatch { records, offsets: if emits_offset { self.offsets(lsn) } else { Vec::new() } })
     }
 
     /// Processes events until there are enough records or the poll times out. Returns whether the LSN of the
@@ -57,8 +72,10 @@ impl Running {
     async fn follow_changes(&mut self) -> Result<bool, ConnectorError> {
         /// Number of events between checks of the deadline.
         const DEADLINE_CHECK_EVENTS: usize = 1024;
-        let deadline = self.clock.now().monotonic + POLL_TIMEOUT;
-        let timeout = tokio::time::sleep(POLL_TIMEOUT);
+        let poll_timeout =
+            if self.drift.is_busy() || self.checker.is_busy() { BUSY_POLL_TIMEOUT } else { POLL_TIMEOUT };
+        let deadline = self.clock.now().monotonic + poll_timeout;
+        let timeout = tokio::time::sleep(poll_timeout);
         tokio::pin!(timeout);
         for taken in 1_usize.. {
             let (is_emitted, known) = (!self.changes.has_window(), self.changes.known_transactions());
@@ -102,6 +119,9 @@ impl Running {
                 self.changes.records.now_ms = self.clock.now().wall_ms;
             }
             self.take_event(event).await?;
+            if matches!(self.changes.incidents.last(), Some(Incident::Truncated { .. })) {
+                break;
+            }
         }
         if self.changes.records.count() > 0 {
             self.gauges.set("MilliSecondsBehindSource", self.changes.age_ms() as f64);
@@ -109,19 +129,37 @@ impl Running {
         Ok(false)
     }
 
-    async fn take_event(&mut self, event: ReplicationEvent) -> Result<(), ConnectorError> {
+    async fn take_event(&mut self, mut event: ReplicationEvent) -> Result<(), ConnectorError> {
         let is_idle = matches!(event, ReplicationEvent::KeepAlive { .. });
         let failed = |error: ChangeError| ConnectorError::failed("convert a change to a record", error);
+        if let Some(generated) = self.changes.generated_columns(&event)
+            && let ReplicationEvent::XLogData { data, .. } = &mut event
+        {
+            self.catalog.wait_until_visible(self.changes.transaction()).await?;
+            *data = generated.complete(&mut self.catalog.connection, data.clone()).await?;
+        }
         if let Some(relation) = self.changes.outdated(&event) {
-            self.define(relation).await?;
+            self.define(relation, false).await?;
         }
         if let Some(request) = self.changes.reselection(&event) {
             self.catalog.wait_until_visible(self.changes.transaction()).await?;
             self.changes.reselected =
                 self.options.reselection.run(&mut self.catalog.connection, &request).await?;
         }
-        if let Some(relation) = self.changes.event(event).map_err(failed)? {
-            self.define(relation).await?;
+        match self.changes.event(event.clone()).map_err(failed)? {
+            None => {}
+            Some(Lookup::Type(name)) => self.catalog.note_type(name),
+            Some(Lookup::Table(relation)) => self.define(relation, false).await?,
+            Some(Lookup::NullableTable(relation)) => {
+                let table = format!("{}.{}", relation.schema, relation.table);
+                self.define(relation, true).await?;
+                if self.changes.event(event).map_err(failed)?.is_some() {
+                    return Err(ConnectorError::failed(
+                        format!("convert a change of {table}"),
+                        "a key column is NULL",
+                    ));
+                }
+            }
         }
         if is_idle && self.changes.records.count() == 0 {
             self.gauges.set("MilliSecondsBehindSource", 0.0);
@@ -130,10 +168,11 @@ impl Running {
     }
 
     /// Loads the schemas and converters for subsequent changes of a table.
-    async fn define(&mut self, relation: Relation) -> Result<(), ConnectorError> {
-        let id = relation.id;
+    async fn define(&mut self, relation: Relation, is_nullable: bool) -> Result<(), ConnectorError> {
         self.catalog.wait_until_visible(self.changes.transaction()).await?;
-        self.changes.define(id, self.catalog.table_of_relation(relation, &self.options).await?);
+        let history = History { key: self.drift.key_of(relation.id), is_nullable };
+        let streamed = self.catalog.table_of_relation(relation.clone(), history, &self.options).await?;
+        self.changes.define(relation, streamed);
         Ok(())
     }
 

@@ -64,9 +64,18 @@ impl ChunkReader {
 
     /// Reads a chunk.
     pub(crate) async fn read(&mut self, request: &ChunkRequest) -> Result<Chunk, ConnectorError> {
+        loop {
+            if let Some(chunk) = self.try_read(request).await? {
+                return Ok(chunk);
+            }
+        }
+    }
+
+    /// Returns `None` if the table was rewritten during the read, which then sees none of its rows.
+    async fn try_read(&mut self, request: &ChunkRequest) -> Result<Option<Chunk>, ConnectorError> {
         let (seen, end_lsn) = self.begin(&request.known).await?;
         let (table, columns) = self.catalog.current_table(&request.table, &self.options, false).await?;
-        let key = self.catalog.primary_key(&request.table).await?;
+        let key = self.catalog.chunk_key(&request.table).await?;
         let places = places(&columns, &key);
         if places.is_empty() || places.len() < key.len() {
             let action = format!("take an incremental snapshot of {}", request.table.name);
@@ -96,6 +105,7 @@ impl ChunkReader {
             }
             None => Copied::default(),
         };
+        let is_rewritten = self.catalog.is_rewritten(request.table.id).await?;
         let mark = format!("COMMIT; SELECT pg_logical_emit_message(true, '{WATERMARK_PREFIX}', '')");
         let marked = execute(&mut self.catalog.connection, mark).await;
         marked.map_err(|error| failure("write a watermark to the WAL", error))?;
@@ -106,11 +116,11 @@ impl ChunkReader {
             last = Some(key.clone());
             rows.extend(row(&table, &line, self.options.records.skips_failures)?.map(|row| (key, row)));
         }
-        Ok(Chunk {
+        Ok((!is_rewritten).then(|| Chunk {
             table: Arc::new(table),
             window: Window::new(request.table.id, key, seen, end_lsn, rows),
             next: end.filter(|_| !is_last).map(|end| KeyRange { last, end }),
-        })
+        }))
     }
 
     /// Begins a transaction that sees all `known` transactions. Returns its visibility, and an LSN after
@@ -225,7 +235,11 @@ mod tests {
         let name = TableName { schema: "public".to_owned(), table: "a".to_owned() };
         let request = ChunkRequest {
             table: PublishedTable { name, id: 7, is_partitioned: false },
-            asked: RequestedTable { name: "public.a".to_owned(), condition: Some("x > 1 -- all".to_owned()) },
+            asked: RequestedTable {
+                name: "public.a".to_owned(),
+                condition: Some("x > 1 -- all".to_owned()),
+                is_repair: false,
+            },
             keys: None,
             known: Vec::new(),
         };

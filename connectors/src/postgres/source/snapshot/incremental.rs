@@ -34,6 +34,8 @@ pub(crate) struct Incremental {
     reader: Option<ChunkReader>,
     /// Rows read from the current table.
     rows: usize,
+    /// The tables whose repair has read all rows, or has failed to.
+    pub(crate) ended_repairs: Vec<(String, Result<(), String>)>,
 }
 
 /// The state of the current chunk.
@@ -49,7 +51,15 @@ impl Incremental {
     /// Resumes from a position.
     pub(crate) fn new(options: &Arc<Options>, position: IncrementalPosition) -> Self {
         let options = Arc::clone(options);
-        Self { options, position, table: None, chunk: State::None, reader: None, rows: 0 }
+        Self {
+            options,
+            position,
+            table: None,
+            chunk: State::None,
+            reader: None,
+            rows: 0,
+            ended_repairs: Vec::new(),
+        }
     }
 
     /// Returns the progress, counting only chunks that were completely emitted.
@@ -90,7 +100,7 @@ impl Incremental {
         {
             match next.take() {
                 Some(next) => self.position.keys = Some(next),
-                None => self.end_table(),
+                None => self.end_table(Ok(())),
             }
             self.chunk = State::None;
         }
@@ -105,7 +115,7 @@ impl Incremental {
                 table = asked.name,
                 "skipping the incremental snapshot of a table that is no longer published"
             );
-            self.end_table();
+            self.end_table(Err("it is not published".to_owned()));
             return Ok(());
         };
         let keys = self.position.keys.clone();
@@ -143,7 +153,7 @@ impl Incremental {
                     error = &error as &dyn Error,
                     "abandoning the incremental snapshot of a table"
                 );
-                self.end_table();
+                self.end_table(Err(error.source().map_or_else(|| error.to_string(), ToString::to_string)));
                 Ok(None)
             }
         }
@@ -154,7 +164,29 @@ impl Incremental {
         self.chunk = State::None;
     }
 
-    fn end_table(&mut self) {
+    /// Queues a table for a repair. An earlier repair of it is given up. Returns whether the current chunk is void.
+    pub(crate) fn repair(&mut self, table: String) -> bool {
+        let is_current = self.retain(|queued| !queued.is_repair || queued.name != table);
+        self.ended_repairs.retain(|(ended, _)| *ended != table);
+        self.position.tables.push_back(RequestedTable { name: table, condition: None, is_repair: true });
+        is_current
+    }
+
+    /// Keeps some of the queued tables. Returns whether the current one was removed.
+    fn retain(&mut self, is_wanted: impl Fn(&RequestedTable) -> bool) -> bool {
+        let is_removed = self.position.tables.front().is_some_and(|table| !is_wanted(table));
+        self.position.tables.retain(is_wanted);
+        self.position.is_paused &= !self.position.tables.is_empty();
+        if is_removed {
+            self.discard_chunk();
+            self.position.keys = None;
+            self.table = None;
+            self.rows = 0;
+        }
+        is_removed
+    }
+
+    fn end_table(&mut self, outcome: Result<(), String>) {
         if let Some(table) = self.position.tables.pop_front() {
             let remaining = self.position.tables.len();
             tracing::info!(
@@ -163,6 +195,9 @@ impl Incremental {
                 remaining,
                 "incremental snapshot of a table ended"
             );
+            if table.is_repair {
+                self.ended_repairs.push((table.name, outcome));
+            }
         }
         (self.position.keys, self.table, self.rows) = (None, None, 0);
         if self.position.tables.is_empty() {
@@ -207,7 +242,7 @@ impl Incremental {
         for table in tables {
             let name = table.name.to_string();
             // Chunks need a primary key for their order, and a standby cannot write watermarks.
-            if is_standby || catalog.primary_key(&table).await?.is_empty() {
+            if is_standby || catalog.chunk_key(&table).await?.is_empty() {
                 tracing::warn!(
                     table = name,
                     "using a blocking snapshot: the table has no primary key, or the server is a standby"
@@ -216,7 +251,11 @@ impl Incremental {
                 continue;
             }
             let condition = conditions.iter().find(|condition| matches(&condition.table, &name));
-            let asked = RequestedTable { condition: condition.map(|condition| condition.sql.clone()), name };
+            let asked = RequestedTable {
+                condition: condition.map(|condition| condition.sql.clone()),
+                name,
+                is_repair: false,
+            };
             if !self.position.tables.contains(&asked) {
                 self.position.tables.push_back(asked);
             }
@@ -225,16 +264,10 @@ impl Incremental {
     }
 
     fn remove(&mut self, unwanted: &[String]) {
-        let is_wanted = |table: &RequestedTable| {
-            !unwanted.is_empty() && !unwanted.iter().any(|pattern| matches(pattern, &table.name))
-        };
-        let is_current_wanted = self.position.tables.front().is_some_and(is_wanted);
-        self.position.tables.retain(is_wanted);
-        self.position.is_paused &= !self.position.tables.is_empty();
-        if !is_current_wanted {
-            self.discard_chunk();
-            (self.position.keys, self.table, self.rows) = (None, None, 0);
-        }
+        self.retain(|table| {
+            table.is_repair
+                || !unwanted.is_empty() && !unwanted.iter().any(|pattern| matches(pattern, &table.name))
+        });
     }
 }
 

@@ -22,8 +22,10 @@ use super::ranges::{Range, Ranges, StoredTable};
 use crate::postgres::connection::{execute, failure, quoted};
 use crate::postgres::source::catalog::Catalog;
 use crate::postgres::source::config::options::Options;
+use crate::postgres::source::config::selection::TableName;
 use crate::postgres::source::config::selection::patterns;
-use crate::postgres::source::events::table::{Row, Table};
+use crate::postgres::source::events::row::Row;
+use crate::postgres::source::events::table::Table;
 use crate::postgres::source::position::{NextRows, SnapshotPosition};
 use crate::postgres::source::replication::connection::{ExportedSnapshot, PARAMETERS};
 use crate::postgres::source::replication::pgoutput::Cell;
@@ -64,6 +66,8 @@ pub(crate) struct Snapshot {
     current: Option<RangeRows>,
     held: Option<Portion>,
     ready: VecDeque<Portion>,
+    /// The tables of which only some rows are read.
+    partial: Vec<String>,
 }
 
 struct RangeRows {
@@ -110,7 +114,19 @@ impl Snapshot {
             current: None,
             held: None,
             ready: VecDeque::new(),
+            partial: options
+                .snapshot
+                .statements
+                .keys()
+                .cloned()
+                .chain(from.next.iter().map(|next| next.table.to_string()))
+                .collect(),
         })
+    }
+
+    /// Returns whether all rows of a table are read.
+    pub(super) fn is_whole(&self, table: &TableName) -> bool {
+        !self.partial.contains(&table.to_string())
     }
 
     /// Returns the next rows, or `None` at the end. Cancellation safe.
@@ -239,7 +255,7 @@ impl Reader {
                 from.next.as_ref().is_some_and(|next| selection.is_before(&table.name, &next.table));
             !is_done && wanted.is_none_or(|patterns| patterns.is_match(&table.name.to_string()))
         });
-        self.catalog.stored_tables(tables).await
+        self.catalog.stored_tables(tables, &self.options).await
     }
 
     async fn run(mut self, shared: Arc<Mutex<Work>>) {
@@ -340,11 +356,12 @@ async fn rows(
 /// Converts a `COPY` line to a row. An invalid row fails the task, or is skipped if `skips_failures` is set.
 pub(crate) fn row(table: &Table, line: &[u8], skips_failures: bool) -> Result<Option<Row>, ConnectorError> {
     // An empty line is a row without columns, or a single empty string.
-    let empty = (line == b"\n" && table.width() == 1).then(|| Ok(Cell::Text("".into())));
-    match table.row(copy_text::cells(line).chain(empty), None) {
+    let empty = || (line == b"\n" && table.width() == 1).then(|| Ok(Cell::Text("".into())));
+    match table.convert(&|table| table.row(copy_text::cells(line).chain(empty()), None)) {
         Ok(row) => Ok(Some(row)),
         Err(error) if skips_failures => {
             tracing::warn!("skipping row: {error}");
+            table.losses.note(&table.name, || format!("a row was skipped, because {error}"));
             Ok(None)
         }
         Err(error) => Err(ConnectorError::failed("convert a snapshot row to a record", error)),

@@ -8,6 +8,7 @@ use super::progress::Progress;
 use super::reader::{Portion, Snapshot};
 use crate::postgres::source::events::records::{Change, Records};
 use crate::postgres::source::events::source_block::Origin;
+use crate::postgres::source::events::table::Table;
 use crate::postgres::source::position::NextRows;
 
 /// The task's snapshot phase.
@@ -39,15 +40,28 @@ impl RowReader {
     }
 
     /// Emits the records of the next portion. Returns `None` at the end, or else the resume position if the
-    /// portion ends a range.
+    /// portion ends a range. A keyless table for which `replaces` holds starts with a truncate event, and cannot be
+    /// resumed, because its rows could then be sent twice.
     pub(crate) async fn read(
         &mut self,
         records: &mut Records,
+        replaces: impl Fn(&Table) -> bool,
     ) -> Result<Option<Option<NextRows>>, ConnectorError> {
         let Some(portion) = self.snapshot.next().await? else { return Ok(None) };
         let Portion { table, rows, next, is_first_of_table, is_last_of_table, blocks, remaining_tables } =
             portion;
         let count = rows.len();
+        let is_replaced = !table.has_key() && replaces(&table);
+        self.origin.snapshot = "true";
+        if is_replaced && is_first_of_table {
+            records.clear(&table, &self.origin);
+        }
+        // The delete of a key that an empty table does not have tells its consumers the table's columns.
+        let is_empty =
+            is_first_of_table && is_last_of_table && count == 0 && self.snapshot.is_whole(&table.name);
+        if let Some(row) = is_empty.then(|| table.zero_row()).flatten() {
+            records.change(&table, &self.origin, Change::Delete(row));
+        }
         records.reserve(count);
         for (index, row) in rows.into_iter().enumerate() {
             let is_first = is_first_of_table && index == 0;
@@ -70,6 +84,6 @@ impl RowReader {
             let remaining = self.progress.remaining_tables;
             tracing::info!(table = %table.name, rows = self.rows, remaining, "finished the snapshot of a table");
         }
-        Ok(Some(next))
+        Ok(Some(next.filter(|_| !is_replaced || is_last_of_table)))
     }
 }

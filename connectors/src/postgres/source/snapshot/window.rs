@@ -11,7 +11,7 @@
 
 use std::collections::HashMap;
 
-use crate::postgres::source::events::table::Row;
+use crate::postgres::source::events::row::Row;
 use crate::postgres::source::replication::pgoutput::{Cell, RelationColumn, Tuple};
 
 /// The transactions that are visible to a snapshot.
@@ -137,7 +137,7 @@ mod tests {
 
     fn window(rows: &[&str]) -> Window {
         let row = |id: &&str| {
-            let row = Row { key: Vec::new(), fields: vec![Value::from(*id)], has_placeholder: false };
+            let row = Row { fields: vec![Value::from(*id)], ..Row::default() };
             (vec![(*id).to_owned()], row)
         };
         let seen = SeenTransactions::read("10:20:12,15").unwrap();

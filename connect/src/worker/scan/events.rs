@@ -1,0 +1,64 @@
+//! Interprets the records that a source has written for a captured table, with or without their schemas.
+
+use std::sync::Arc;
+
+use tidemill_connect_api::{Datum, SchemaKind, TableTopic, Value};
+
+/// Returns a field of a struct or map, with its schema if there is one.
+pub(in crate::worker) fn field(datum: &Datum, name: &str) -> Option<Datum> {
+    let schema = datum.schema.as_ref().and_then(|schema| match &schema.kind {
+        SchemaKind::Map(_, value) => Some(Arc::clone(value)),
+        _ => Some(Arc::clone(&schema.fields()[schema.position(name)?].schema)),
+    });
+    Some(Datum { schema, value: datum.field(name)?.clone() })
+}
+
+/// Returns the `op` of a change event, or `None` for a row that a transform has unwrapped.
+pub(in crate::worker) fn operation(value: &Datum) -> Option<&str> {
+    let is_envelope = matches!(value.field("source"), Some(Value::Struct(_) | Value::Map(_)));
+    value.field("op")?.as_text().filter(|_| is_envelope)
+}
+
+/// Returns whether a value belongs to a table, or `None` if it does not name its table.
+pub(in crate::worker) fn is_of_table(value: &Datum, table: &TableTopic) -> Option<bool> {
+    if operation(value).is_none() {
+        let schema_name = value.schema.as_ref()?.name.as_deref()?;
+        return (schema_name.strip_suffix(".Value") == Some(&table.name)).then_some(true);
+    }
+    let source = field(value, "source")?;
+    let is_equal =
+        |(name, expected): &(String, String)| source.field(name).and_then(Value::as_text) == Some(expected);
+    Some(table.origin.iter().all(is_equal))
+}
+
+/// Turns the last change event of a row into its delete event.
+pub(in crate::worker) fn into_delete(mut event: Datum, now_ms: i64) -> Datum {
+    let row = event.field("after").cloned().unwrap_or(Value::Null);
+    set(&mut event, "before", row);
+    set(&mut event, "after", Value::Null);
+    set(&mut event, "transaction", Value::Null);
+    set(&mut event, "op", Value::from("d"));
+    for (name, units_per_ms) in [("ts_ms", 1), ("ts_us", 1_000), ("ts_ns", 1_000_000)] {
+        set(&mut event, name, Value::Int64(now_ms * units_per_ms));
+    }
+    if let Some(mut source) = field(&event, "source") {
+        set(&mut source, "snapshot", Value::from("false"));
+        set(&mut event, "source", source.value);
+    }
+    event
+}
+
+/// Replaces a field, if it exists.
+fn set(datum: &mut Datum, name: &str, value: Value) {
+    let position = datum.schema.as_ref().and_then(|schema| schema.position(name));
+    let place = match &mut datum.value {
+        Value::Struct(values) => position.and_then(|position| values.get_mut(position)),
+        Value::Map(entries) => {
+            entries.iter_mut().find(|(key, _)| key.as_text() == Some(name)).map(|(_, value)| value)
+        }
+        _ => None,
+    };
+    if let Some(place) = place {
+        *place = value;
+    }
+}

@@ -1,0 +1,276 @@
+//! Performs the worker's steps of repairs: marks topics, and deletes their stale keys. One topic is swept at a time.
+//!
+//! The deletes go through the task's producer, so they are ordered with its other records.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value as Json, json};
+use tidemill_client::{BlockingProducer, ProducerRecord};
+use tidemill_connect_api::{DataError, Datum, DeleteRecords, RepairEvent, TableSource, TableTopic, Value};
+
+use super::sweep::{Found, Marks, Scan, StaleRecord};
+use super::topic_watch::TopicWatch;
+use crate::converters::is_outage;
+use crate::transforms::routed_topic;
+use crate::worker::conversion::Conversion;
+use crate::worker::scan::events;
+use crate::worker::task_error::TaskError;
+use crate::worker::task_job::TaskJob;
+use crate::worker::task_thread::Calls;
+
+/// The checkpoint in which a comparison asks something of a source task.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(in crate::worker) struct RepairRequest {
+    /// Identifies the request for the repair of `topics`; 0 if there is none.
+    pub(in crate::worker) id: i64,
+    pub(in crate::worker) topics: Vec<String>,
+    /// Until this time, in epoch milliseconds, the task commits its offsets every second.
+    pub(in crate::worker) commits_until_ms: i64,
+}
+
+impl RepairRequest {
+    /// The name of the checkpoint. No topic name contains a colon.
+    pub(in crate::worker) const NAME: &str = "request:";
+}
+
+/// The repairs of one task.
+pub(super) struct Repairs {
+    job: TaskJob,
+    calls: Arc<Calls>,
+    producer: BlockingProducer,
+    watch: Arc<TopicWatch>,
+    sweep: Option<Sweep>,
+    pub(super) warnings: BTreeSet<String>,
+}
+
+/// The running sweep.
+struct Sweep {
+    table: TableTopic,
+    stored_marks: Json,
+    marks: Marks,
+    topic: Arc<str>,
+    is_shared: bool,
+    /// `None` if there is nothing to find.
+    scan: Option<Scan>,
+    last_key: Option<Bytes>,
+    must_repeat: bool,
+    /// Whether a stale key of a shared topic could not be attributed to a table.
+    has_unknown_keys: bool,
+}
+
+impl Repairs {
+    pub(super) fn new(
+        job: &TaskJob,
+        calls: &Arc<Calls>,
+        producer: BlockingProducer,
+        watch: Arc<TopicWatch>,
+    ) -> Self {
+        Self {
+            job: job.clone(),
+            calls: Arc::clone(calls),
+            producer,
+            watch,
+            sweep: None,
+            warnings: BTreeSet::new(),
+        }
+    }
+
+    /// Passes on the damages of topics and the user's request. Returns whether the offsets are wanted.
+    pub(super) fn notify(&self, source: &mut dyn TableSource) -> bool {
+        for (topic, cause) in self.watch.damages() {
+            source.notify(RepairEvent::Damaged { topic, cause });
+        }
+        let shared = &self.job.shared;
+        let request = shared.offsets.checkpoint::<RepairRequest>(&self.job.id.connector, RepairRequest::NAME);
+        let Some(RepairRequest { id, topics, commits_until_ms }) = request else { return false };
+        source.notify(RepairEvent::Requested { id, topics });
+        let are_offsets_wanted = shared.clock.now().wall_ms < commits_until_ms;
+        if are_offsets_wanted {
+            source.notify(RepairEvent::OffsetsWanted);
+        }
+        are_offsets_wanted
+    }
+
+    /// Marks topics, which are given by their names before transforms.
+    pub(super) fn mark(&self, names: Vec<String>, source: &mut dyn TableSource) -> Result<(), TaskError> {
+        self.producer.flush().map_err(TaskError::Delivery)?;
+        let topics: Vec<String> =
+            names.iter().map(|name| routed_topic(&self.job.connector_config, name)).collect();
+        let described: Vec<&str> = topics.iter().map(String::as_str).collect();
+        let logs = self.calls.ask_cluster(async {
+            self.watch.inspector.describe(&described).await.map_err(TaskError::Topics)
+        })?;
+        for (name, topic) in names.into_iter().zip(&topics) {
+            let log = logs.get(topic);
+            let marks = Marks {
+                topic: topic.clone(),
+                topic_id: log.and_then(|log| log.id.clone()),
+                offsets: log.map(|log| log.end_offsets()).unwrap_or_default(),
+                losses: self.watch.checkpoint(&name).losses,
+            };
+            source.notify(RepairEvent::Marked {
+                topic: name,
+                is_empty: marks.is_at_start(),
+                marks: json!(marks),
+            });
+        }
+        Ok(())
+    }
+
+    pub(super) fn is_sweeping(&self) -> bool {
+        self.sweep.is_some()
+    }
+
+    /// Starts a sweep. `last_key` is the last key that this run has written for the table.
+    pub(super) fn start_sweep(
+        &mut self,
+        table: TableTopic,
+        stored_marks: Json,
+        last_key: Option<Bytes>,
+    ) -> Result<(), TaskError> {
+        let marks: Marks = serde_json::from_value(stored_marks.clone()).unwrap_or_default();
+        let mut sweep = Sweep {
+            is_shared: self.watch.is_shared(&table.name, &marks.topic),
+            topic: marks.topic.as_str().into(),
+            table,
+            stored_marks,
+            marks,
+            scan: None,
+            last_key,
+            must_repeat: false,
+            has_unknown_keys: false,
+        };
+        self.start_scan(&mut sweep)?;
+        self.sweep = Some(sweep);
+        Ok(())
+    }
+
+    fn start_scan(&self, sweep: &mut Sweep) -> Result<(), TaskError> {
+        sweep.scan = None;
+        if sweep.marks.is_at_start() || sweep.table.deletes == DeleteRecords::None {
+            return Ok(());
+        }
+        self.producer.flush().map_err(TaskError::Delivery)?;
+        let described =
+            async { self.watch.inspector.describe_one(&sweep.topic).await.map_err(TaskError::Topics) };
+        let log = self.calls.ask_cluster(described)?;
+        let Some(log) = log.filter(|log| !log.is_recreated(sweep.marks.topic_id.as_deref())) else {
+            sweep.must_repeat = true;
+            return Ok(());
+        };
+        // No row has its last record before the marks of the previous repair.
+        let from = self.watch.checkpoint(&sweep.table.name).complete_from;
+        sweep.scan = Some(Scan::start(&self.job, log, &sweep.marks, from)?);
+        Ok(())
+    }
+
+    /// Notes a record that the task writes, whose key the sweep must then leave alone.
+    pub(super) fn note_written(&mut self, record: &ProducerRecord) {
+        let sweep = self.sweep.as_mut().filter(|sweep| sweep.topic == record.topic);
+        if let Some((scan, key)) = sweep.and_then(|sweep| sweep.scan.as_mut()).zip(record.key.as_ref()) {
+            scan.note_written(key);
+        }
+    }
+
+    /// Returns the deletes for the next stale keys; `None` if none has been found yet. Tells the task when the sweep
+    /// has ended.
+    pub(super) fn next_deletes(
+        &mut self,
+        conversion: &mut Conversion,
+        source: &mut dyn TableSource,
+    ) -> Result<Option<Vec<ProducerRecord>>, TaskError> {
+        let Some(mut sweep) = self.sweep.take() else { return Ok(None) };
+        let found = sweep.scan.as_mut().map_or(Ok(Found::End { is_complete: true }), Scan::next);
+        let deletes = match found {
+            Ok(Found::Nothing) => None,
+            Ok(Found::Records(records)) => {
+                Some(sweep.deletes(records, conversion, self.job.shared.clock.now().wall_ms)?)
+            }
+            Ok(Found::End { is_complete: true }) => return self.finish(sweep, source).map(|()| None),
+            // The topic was deleted, which the next scan finds out.
+            Ok(Found::End { is_complete: false }) | Err(TaskError::Incomparable(_)) => {
+                self.start_scan(&mut sweep)?;
+                None
+            }
+            Err(error) => return Err(error),
+        };
+        self.sweep = Some(sweep);
+        Ok(deletes)
+    }
+
+    fn finish(&mut self, sweep: Sweep, source: &mut dyn TableSource) -> Result<(), TaskError> {
+        let Sweep { table, stored_marks, marks, must_repeat, has_unknown_keys, .. } = sweep;
+        if !must_repeat {
+            self.calls.ask_cluster(self.watch.finish_repair(&table.name, &marks))?;
+        }
+        if has_unknown_keys {
+            self.warnings.insert(format!(
+                "table {}: topic {} may keep deleted rows, because it holds several tables and its records do not \
+                 name theirs. Apply ExtractNewRecordState in the sinks instead of the source",
+                table.table, marks.topic
+            ));
+        }
+        source.notify(RepairEvent::Swept { topic: table.name, marks: stored_marks, must_repeat });
+        Ok(())
+    }
+}
+
+impl Sweep {
+    fn deletes(
+        &mut self,
+        records: Vec<StaleRecord>,
+        conversion: &mut Conversion,
+        now_ms: i64,
+    ) -> Result<Vec<ProducerRecord>, TaskError> {
+        let topic = Arc::clone(&self.topic);
+        let failed = |source| match is_outage(&source) {
+            true => TaskError::Registry(source),
+            false => TaskError::Conversion { topic: topic.to_string(), source },
+        };
+        // A record of an earlier converter cannot be read. Its key gets a tombstone.
+        let readable = |read: Result<Datum, DataError>| match read {
+            Err(error) if is_outage(&error) => Err(failed(error)),
+            read => Ok(read.unwrap_or(Datum::NULL)),
+        };
+        let current_key =
+            self.last_key.as_deref().map(|key| readable(conversion.key.read(&topic, Some(key))));
+        let current_key = current_key.transpose()?;
+        let mut deletes = Vec::new();
+        for StaleRecord { partition, key, value } in records {
+            let last = readable(conversion.value.read(&topic, Some(&value)))?;
+            let is_own = events::is_of_table(&last, &self.table);
+            self.has_unknown_keys |= is_own.is_none() && self.is_shared;
+            if !is_own.unwrap_or(!self.is_shared) || events::operation(&last) == Some("d") {
+                continue;
+            }
+            if let Some(current_key) = current_key.as_ref().filter(|_| !self.must_repeat) {
+                self.must_repeat =
+                    !have_same_form(current_key, &readable(conversion.key.read(&topic, Some(&key)))?);
+            }
+            let tombstone = ProducerRecord::new(Arc::clone(&topic)).partition(partition).key(key);
+            let is_event = events::operation(&last).is_some();
+            if is_event {
+                let value =
+                    conversion.value.write(&topic, &events::into_delete(last, now_ms)).map_err(failed)?;
+                deletes.push(ProducerRecord { value, ..tombstone.clone() });
+            }
+            if !is_event || self.table.deletes == DeleteRecords::EventAndTombstone {
+                deletes.push(tombstone);
+            }
+        }
+        Ok(deletes)
+    }
+}
+
+/// Returns whether two keys have the same schema, or without one the same fields and types.
+fn have_same_form(one: &Datum, other: &Datum) -> bool {
+    let form = |(name, value): &(Value, Value)| (name.clone(), value.kind_name());
+    match (&one.value, &other.value) {
+        (Value::Map(one), Value::Map(other)) => one.iter().map(form).eq(other.iter().map(form)),
+        _ => one.schema == other.schema,
+    }
+}

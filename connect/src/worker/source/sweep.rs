@@ -1,0 +1,216 @@
+//! Finds the keys of a topic whose last record precedes the marks of a repair.
+//!
+//! ```text
+//! read the topic -> sort (partition, key hash, offset) -> keep the last of each key, if it is before the marks
+//!                -> sort (partition, offset) -> read those records -> the task's thread writes their deletes
+//! ```
+//!
+//! The scan runs on its own thread while the task keeps writing. A delete must not follow a record that the scan has
+//! missed, so the task's thread notes the keys that it writes in a Bloom filter, and skips those. A key can be in the
+//! filter by chance, so a scan that has skipped one is repeated with another filter.
+
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher, RandomState};
+use std::sync::mpsc::{self, Receiver, SyncSender, TryRecvError};
+use std::sync::{Arc, Weak};
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use tidemill_client::retention::TopicLog;
+
+use crate::worker::scan::{Sorter, TopicScan};
+use crate::worker::task_error::TaskError;
+use crate::worker::task_job::TaskJob;
+
+/// 8 MiB, which a million keys fill to 3 %.
+const FILTER_BITS: usize = 1 << 26;
+/// A portion of stale records is complete at this size.
+const PORTION_BYTES: usize = 512 * 1024;
+/// The length of a partition and a key hash at the start of a sorted entry.
+const KEY_BYTES: usize = 4 + 16;
+
+/// The end offsets of a topic before a repair sent its rows.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Marks {
+    /// The topic after transforms.
+    pub(super) topic: String,
+    pub(super) topic_id: Option<String>,
+    pub(super) offsets: BTreeMap<i32, i64>,
+    /// `TableCheckpoint::losses` at that time.
+    pub(super) losses: u32,
+}
+
+impl Marks {
+    pub(super) fn is_at_start(&self) -> bool {
+        self.offsets.values().all(|offset| *offset == 0)
+    }
+}
+
+/// The last record of a key that was not written again.
+pub(super) struct StaleRecord {
+    pub(super) partition: i32,
+    pub(super) key: Bytes,
+    pub(super) value: Bytes,
+}
+
+/// The result of asking a scan for records.
+pub(super) enum Found {
+    Records(Vec<StaleRecord>),
+    Nothing,
+    /// The scan has ended. It is complete unless it has skipped a key.
+    End {
+        is_complete: bool,
+    },
+}
+
+/// A running scan, which ends when this value is dropped.
+pub(super) struct Scan {
+    portions: Receiver<Result<Option<Vec<StaleRecord>>, TaskError>>,
+    hasher: RandomState,
+    written: Vec<u64>,
+    has_skipped: bool,
+    _is_wanted: Arc<()>,
+}
+
+impl Scan {
+    /// Starts to scan a log from the offsets `from`. The producer must have been flushed before it was described.
+    pub(super) fn start(
+        job: &TaskJob,
+        log: TopicLog,
+        marks: &Marks,
+        from: BTreeMap<i32, i64>,
+    ) -> Result<Self, TaskError> {
+        let is_wanted = Arc::new(());
+        let wanted: Weak<()> = Arc::downgrade(&is_wanted);
+        let topic = TopicScan::new(job, move || wanted.strong_count() == 0)?;
+        let (sender, portions) = mpsc::sync_channel(4);
+        let search = Search { topic, log, marks: marks.offsets.clone(), from, sender };
+        let run = move || {
+            let outcome = search.run().map(|()| None);
+            // The receiver is gone if the task has stopped.
+            drop(search.sender.send(outcome));
+        };
+        std::thread::Builder::new().name("connect-sweep".to_owned()).spawn(run).map_err(TaskError::Thread)?;
+        let written = vec![0; FILTER_BITS / 64];
+        Ok(Self { portions, hasher: RandomState::new(), written, has_skipped: false, _is_wanted: is_wanted })
+    }
+
+    /// Notes a key that the task has written to the topic.
+    pub(super) fn note_written(&mut self, key: &[u8]) {
+        for bit in self.bits(key) {
+            self.written[bit / 64] |= 1 << (bit % 64);
+        }
+    }
+
+    fn may_be_written(&self, key: &[u8]) -> bool {
+        self.bits(key).iter().all(|bit| self.written[bit / 64] & (1 << (bit % 64)) != 0)
+    }
+
+    fn bits(&self, key: &[u8]) -> [usize; 2] {
+        let hash = self.hasher.hash_one(key);
+        [hash, hash >> 32]
+            .map(|half| usize::try_from(half % FILTER_BITS as u64).expect("the filter fits in memory"))
+    }
+
+    /// Returns the next stale records without waiting. The caller must delete them before it writes anything else.
+    pub(super) fn next(&mut self) -> Result<Found, TaskError> {
+        let portion = match self.portions.try_recv() {
+            Ok(portion) => portion?,
+            Err(TryRecvError::Empty) => return Ok(Found::Nothing),
+            Err(TryRecvError::Disconnected) => {
+                return Err(TaskError::Panicked {
+                    message: "the scan of a topic has ended early".to_owned(),
+                });
+            }
+        };
+        let Some(mut records) = portion else { return Ok(Found::End { is_complete: !self.has_skipped }) };
+        let count = records.len();
+        records.retain(|record| !self.may_be_written(&record.key));
+        self.has_skipped |= records.len() < count;
+        Ok(Found::Records(records))
+    }
+}
+
+/// The work of the scanning thread.
+struct Search {
+    topic: TopicScan,
+    log: TopicLog,
+    marks: BTreeMap<i32, i64>,
+    from: BTreeMap<i32, i64>,
+    sender: SyncSender<Result<Option<Vec<StaleRecord>>, TaskError>>,
+}
+
+impl Search {
+    fn run(&self) -> Result<(), TaskError> {
+        let mut stale = self.stale_offsets()?.sorted()?;
+        for (&partition, &mark) in &self.marks {
+            let place = |entry: &[u8]| entry.strip_prefix(&partition.to_be_bytes()).map(offset_of);
+            let Some(first) = stale.peek().and_then(place) else { continue };
+            let mut portion = Vec::new();
+            let mut size = 0;
+            self.topic.read(&self.log, partition, first..mark, |record| {
+                let offset = record.origin.offset;
+                // Compaction or retention may have removed a record since the first pass.
+                while stale.peek().and_then(place).is_some_and(|next| next < offset) {
+                    stale.next()?;
+                }
+                let is_stale = stale.peek().and_then(place) == Some(offset);
+                let Some((key, value)) = record.key.zip(record.value).filter(|_| is_stale) else {
+                    return Ok(());
+                };
+                size += key.len() + value.len();
+                portion.push(StaleRecord {
+                    partition,
+                    key: Bytes::copy_from_slice(key),
+                    value: Bytes::copy_from_slice(value),
+                });
+                if size >= PORTION_BYTES {
+                    size = 0;
+                    self.send(std::mem::take(&mut portion))?;
+                }
+                Ok(())
+            })?;
+            self.send(portion)?;
+            while stale.peek().and_then(place).is_some() {
+                stale.next()?;
+            }
+        }
+        Ok(())
+    }
+
+    fn send(&self, portion: Vec<StaleRecord>) -> Result<(), TaskError> {
+        self.sender.send(Ok(Some(portion))).map_err(|_| TaskError::Stopped)
+    }
+
+    /// Returns the partition and offset of each last record of a key that has a value and precedes the marks.
+    fn stale_offsets(&self) -> Result<Sorter, TaskError> {
+        let hashers = [RandomState::new(), RandomState::new()];
+        let mut records = Sorter::default();
+        for (&partition, &mark) in &self.marks {
+            let range = self.log.range(partition);
+            let start = range.start.max(self.from.get(&partition).copied().unwrap_or(0));
+            let offsets = if start < mark { start..range.end } else { 0..0 };
+            self.topic.read(&self.log, partition, offsets, |record| {
+                let Some(key) = record.key else { return Ok(()) };
+                let offset = record.origin.offset;
+                let [high, low] = hashers.each_ref().map(|hasher| hasher.hash_one(key).to_be_bytes());
+                let is_stale = u8::from(record.value.is_some() && offset < mark);
+                records.push(&[&partition.to_be_bytes(), &high, &low, &offset.to_be_bytes(), &[is_stale]])
+            })?;
+        }
+        let mut records = records.sorted()?;
+        let mut stale = Sorter::default();
+        while let Some(entry) = records.next()? {
+            let (key, rest) = entry.split_at(KEY_BYTES);
+            let is_last = !records.peek().is_some_and(|next| next.starts_with(key));
+            if is_last && rest.ends_with(&[1]) {
+                stale.push(&[&key[..4], &rest[..8]])?;
+            }
+        }
+        Ok(stale)
+    }
+}
+
+fn offset_of(bytes: &[u8]) -> i64 {
+    i64::from_be_bytes(bytes.try_into().expect("an entry ends with an offset"))
+}

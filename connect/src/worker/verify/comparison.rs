@@ -1,0 +1,245 @@
+//! Compares the changes in a topic with the rows of a table, in bounded memory.
+//!
+//! Both sides are sorted by key. The changes of a key fold to a number of copies and a digest, which must equal those
+//! of the table's rows. The two sides are read at different times, so a key that differs is only a suspect: it is
+//! excused if the topic has a record for it after the compared offsets.
+//!
+//! ```text
+//! entry   key length (4) | key | sequence (8) | kind (1) | digest (8) | version of the row
+//! ```
+
+use tidemill_connect_api::{RowChange, TargetRow};
+
+use super::report::Difference;
+use crate::worker::scan::Sorter;
+use crate::worker::task_error::TaskError;
+
+const PUT: u8 = 0;
+const PUT_PARTIAL: u8 = 1;
+const DELETE: u8 = 2;
+const ADD: u8 = 3;
+const REMOVE: u8 = 4;
+const ROW: u8 = 5;
+const EXCUSE: u8 = 6;
+/// The kinds of a suspect's entry follow, in this order.
+const DIFFERENCES: [Difference; 3] = [Difference::OnlyInTopic, Difference::OnlyInTable, Difference::Values];
+const FIRST_DIFFERENCE: u8 = 7;
+
+/// Sorted entries with their sequence numbers.
+#[derive(Default)]
+struct Entries {
+    sorter: Sorter,
+    sequence: u64,
+}
+
+struct Entry<'a> {
+    sequence: u64,
+    kind: u8,
+    digest: u64,
+    version: &'a [u8],
+}
+
+impl Entries {
+    fn push(&mut self, key: &[u8], kind: u8, digest: u64, version: &[u8]) -> Result<(), TaskError> {
+        self.sequence += 1;
+        let length = u32::try_from(key.len()).unwrap_or(u32::MAX).to_be_bytes();
+        self.sorter.push(&[
+            &length,
+            key,
+            &self.sequence.to_be_bytes(),
+            &[kind],
+            &digest.to_be_bytes(),
+            version,
+        ])
+    }
+
+    /// Folds the entries of each key in their order, and passes the result to `finish`.
+    fn fold<S: Default>(
+        self,
+        add: impl Fn(&mut S, Entry<'_>),
+        mut finish: impl FnMut(&[u8], S) -> Result<(), TaskError>,
+    ) -> Result<(), TaskError> {
+        let number = |bytes: &[u8]| bytes.iter().fold(0, |number, byte| number << 8 | u64::from(*byte));
+        let mut sorted = self.sorter.sorted()?;
+        let mut state = S::default();
+        while let Some(bytes) = sorted.next()? {
+            let length = usize::try_from(number(&bytes[..4])).expect("a length has four bytes");
+            let (key, rest) = bytes.split_at(4 + length);
+            let entry = Entry {
+                sequence: number(&rest[..8]),
+                kind: rest[8],
+                digest: number(&rest[9..17]),
+                version: &rest[17..],
+            };
+            add(&mut state, entry);
+            if !sorted.peek().is_some_and(|next| next.starts_with(key)) {
+                finish(&key[4..], std::mem::take(&mut state))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Both sides of a comparison.
+#[derive(Default)]
+pub(super) struct Comparison {
+    entries: Entries,
+    /// The sequence number of the last change that deleted all rows.
+    cleared: u64,
+    pub(super) rows: u64,
+}
+
+/// What each side has for one key.
+#[derive(Default)]
+struct KeyState {
+    copies: i64,
+    /// `None` if the topic does not determine the values.
+    digest: Option<u64>,
+    rows: i64,
+    row_digest: u64,
+    version: Vec<u8>,
+}
+
+impl Comparison {
+    /// Adds the next change of the topic.
+    pub(super) fn add_change(&mut self, change: &RowChange) -> Result<(), TaskError> {
+        match change {
+            RowChange::Put { key, digest: Some(digest) } => {
+                self.entries.push(key.as_bytes(), PUT, *digest, &[])
+            }
+            RowChange::Put { key, digest: None } => self.entries.push(key.as_bytes(), PUT_PARTIAL, 0, &[]),
+            RowChange::Delete(key) => self.entries.push(key.as_bytes(), DELETE, 0, &[]),
+            RowChange::Add(row) => self.entries.push(row.as_bytes(), ADD, 0, &[]),
+            RowChange::Remove(row) => self.entries.push(row.as_bytes(), REMOVE, 0, &[]),
+            _ => {
+                self.cleared = self.entries.sequence;
+                Ok(())
+            }
+        }
+    }
+
+    pub(super) fn add_row(&mut self, row: &TargetRow) -> Result<(), TaskError> {
+        self.rows += 1;
+        self.entries.push(row.key.as_bytes(), ROW, row.digest, row.version.as_bytes())
+    }
+
+    /// Returns the keys that differ.
+    pub(super) fn suspects(self) -> Result<Suspects, TaskError> {
+        let add = |state: &mut KeyState, entry: Entry<'_>| match entry.kind {
+            ROW => {
+                state.rows += 1;
+                state.row_digest = entry.digest;
+                state.version = entry.version.to_vec();
+            }
+            _ if entry.sequence <= self.cleared => {}
+            PUT | PUT_PARTIAL => {
+                state.copies = 1;
+                state.digest = (entry.kind == PUT).then_some(entry.digest);
+            }
+            ADD => state.copies += 1,
+            REMOVE => state.copies = (state.copies - 1).max(0),
+            _ => state.copies = 0,
+        };
+        let mut suspects = Suspects::default();
+        self.entries.fold(add, |key, state| {
+            let difference = match state.copies.cmp(&state.rows) {
+                std::cmp::Ordering::Greater => 0,
+                std::cmp::Ordering::Less => 1,
+                _ if state.rows > 0 && state.digest.is_some_and(|digest| digest != state.row_digest) => 2,
+                _ => return Ok(()),
+            };
+            suspects.count += 1;
+            suspects.entries.push(key, FIRST_DIFFERENCE + difference, 0, &state.version)
+        })?;
+        Ok(suspects)
+    }
+}
+
+/// The keys that differ, unless they were written during the comparison.
+#[derive(Default)]
+pub(super) struct Suspects {
+    entries: Entries,
+    pub(super) count: u64,
+    are_all_excused: bool,
+}
+
+impl Suspects {
+    /// Adds a change that follows the compared offsets.
+    pub(super) fn excuse(&mut self, change: &RowChange) -> Result<(), TaskError> {
+        match change {
+            RowChange::Put { key, .. }
+            | RowChange::Delete(key)
+            | RowChange::Add(key)
+            | RowChange::Remove(key) => self.entries.push(key.as_bytes(), EXCUSE, 0, &[]),
+            _ => {
+                self.are_all_excused = true;
+                Ok(())
+            }
+        }
+    }
+
+    /// Visits each difference with its row, and returns the number of excused keys.
+    pub(super) fn finish(
+        self,
+        mut visit: impl FnMut(Difference, TargetRow) -> Result<(), TaskError>,
+    ) -> Result<u64, TaskError> {
+        if self.are_all_excused {
+            return Ok(self.count);
+        }
+        // The entry of a suspect precedes its excuses.
+        let add = |state: &mut Option<(Difference, Vec<u8>)>, entry: Entry<'_>| {
+            let index = entry.kind.checked_sub(FIRST_DIFFERENCE);
+            *state = index.map(|index| (DIFFERENCES[usize::from(index)], entry.version.to_vec()));
+        };
+        let mut excused = self.count;
+        self.entries.fold(add, |key, state| {
+            let Some((difference, version)) = state else { return Ok(()) };
+            excused -= 1;
+            let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
+            visit(difference, TargetRow::new(text(key), 0, text(&version)))
+        })?;
+        Ok(excused)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn put(key: &str, digest: u64) -> RowChange {
+        RowChange::Put { key: key.to_owned(), digest: Some(digest) }
+    }
+
+    #[test]
+    fn only_keys_that_differ_and_did_not_change_are_reported() {
+        let mut comparison = Comparison::default();
+        let changes = [
+            put("cleared", 1),
+            RowChange::Clear,
+            put("equal", 1),
+            put("equal", 2),
+            put("edited", 1),
+            put("missing", 1),
+            put("extra", 1),
+            RowChange::Delete("extra".to_owned()),
+            put("busy", 1),
+            RowChange::Add("twice".to_owned()),
+            RowChange::Add("twice".to_owned()),
+        ];
+        changes.iter().for_each(|change| comparison.add_change(change).unwrap());
+        for key in ["equal", "edited", "extra", "busy", "twice"] {
+            comparison.add_row(&TargetRow::new(key.to_owned(), 2, String::new())).unwrap();
+        }
+        let mut suspects = comparison.suspects().unwrap();
+        suspects.excuse(&put("busy", 2)).unwrap();
+        suspects.excuse(&put("unrelated", 2)).unwrap();
+        let mut found = Vec::new();
+        let excused = suspects.finish(|difference, row| {
+            found.push(format!("{} {difference:?}", row.key));
+            Ok(())
+        });
+        found.sort();
+        assert_eq!(found, ["edited Values", "extra OnlyInTable", "missing OnlyInTopic", "twice OnlyInTopic"]);
+        assert_eq!(excused.unwrap(), 1);
+    }
+}

@@ -1,0 +1,269 @@
+//! Compares the targets of a sink with its topics.
+//!
+//! ```text
+//! note the end offsets -> read the topics up to them -> wait until the sink has written them -> read the target
+//!                      -> compare -> excuse the keys written since
+//! ```
+//!
+//! The sink's own tasks repair a target: they read its topics again, and then delete the extra rows.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tidemill_client::retention::TopicLog;
+use tidemill_connect_api::{OpenTarget, Record, RowChange, TargetKind, TargetReader, TargetRow};
+
+use super::comparison::Comparison;
+use super::job::Run;
+use super::report::{Difference, Progress, TableResult};
+use crate::converters::is_outage;
+use crate::transforms::Routing;
+use crate::worker::conversion::Conversion;
+use crate::worker::scan::events::operation;
+use crate::worker::sink::{SinkCheckpoints, subscribed_topics};
+use crate::worker::task_error::TaskError;
+use crate::worker::task_job::TaskJob;
+use crate::worker::task_thread::Calls;
+
+/// The limits of the records that a reader gets at once, and of the rows that it deletes.
+const BATCH_RECORDS: usize = 2000;
+const BATCH_BYTES: usize = 4 * 1024 * 1024;
+/// A sink that has not advanced for this long is compared as it is.
+const STALL_LIMIT: Duration = Duration::from_secs(30);
+
+/// Compares every target, and repairs those that differ if asked to.
+pub(super) fn verify(run: &Run<'_>, repair: bool) -> Result<(), TaskError> {
+    let mut sink = SinkComparison::open(run)?;
+    let targets = sink.targets()?;
+    run.progress.0.lock().total_tables = targets.len();
+    for target in &targets {
+        let result = sink.compare(target, false)?;
+        run.progress.0.lock().tables.push(result);
+    }
+    if !repair {
+        return Ok(());
+    }
+    let checkpoints = SinkCheckpoints::new(run.job);
+    let differing = run.progress.differing();
+    for (index, target) in targets.iter().enumerate() {
+        let is_reported = target.topics.iter().any(|topic| checkpoints.is_reported(topic));
+        if is_reported || differing.contains(&index) {
+            sink.repair(target)?;
+            let remaining = sink.compare(target, false)?.differing;
+            run.progress.0.lock().tables[index].remaining = Some(remaining);
+        }
+    }
+    Ok(())
+}
+
+/// Deletes the rows of a topic's target that none of the target's topics has.
+pub(in crate::worker) fn delete_extra_rows(
+    job: &TaskJob,
+    calls: &Arc<Calls>,
+    topic: &str,
+) -> Result<(), TaskError> {
+    let run = Run::new(job, calls, Progress::default())?;
+    let mut sink = SinkComparison::open(&run)?;
+    for target in sink.targets()?.iter().filter(|target| target.topics.iter().any(|known| known == topic)) {
+        let result = sink.compare(target, true)?;
+        tracing::info!(
+            target = result.table,
+            differing = result.differing,
+            "removed the extra rows of a target"
+        );
+    }
+    Ok(())
+}
+
+/// A table or index, with the topics that the sink writes to it.
+struct Target {
+    open: OpenTarget,
+    topics: Vec<String>,
+}
+
+struct SinkComparison<'a> {
+    run: &'a Run<'a>,
+    reader: Box<dyn TargetReader>,
+    conversion: Conversion,
+}
+
+impl<'a> SinkComparison<'a> {
+    fn open(run: &'a Run<'a>) -> Result<Self, TaskError> {
+        let job = run.job;
+        let reader = run.call(job.plugin.target_reader(&job.context()?))?;
+        let reader = reader.filter(|_| Routing::of(&job.connector_config) != Routing::ByRecord);
+        let reason = "only a sink that writes each topic to one table or index can be verified";
+        let reader = reader.ok_or_else(|| TaskError::Incomparable(reason.to_owned()))?;
+        Ok(Self { run, reader, conversion: Conversion::new(job)? })
+    }
+
+    fn targets(&mut self) -> Result<Vec<Target>, TaskError> {
+        let mut targets: BTreeMap<String, Target> = BTreeMap::new();
+        self.run.progress.begin("finding the targets".to_owned());
+        for name in self.run.call(subscribed_topics(self.run.job))? {
+            let Some(log) = self.run.scan.describe(&name)? else { continue };
+            let newest = self.newest(&log)?;
+            let open = self.run.call(self.reader.open(&newest))?;
+            let target =
+                targets.entry(open.name.clone()).or_insert_with(|| Target { open, topics: Vec::new() });
+            target.topics.push(name);
+        }
+        Ok(targets.into_values().collect())
+    }
+
+    /// Returns the last record that has a row. For a topic without one, that is a tombstone.
+    fn newest(&mut self, log: &TopicLog) -> Result<Record, TaskError> {
+        let mut newest = Vec::new();
+        for &partition in log.offsets.keys() {
+            newest.extend(self.run.scan.find_last(log, partition, |raw| {
+                let record = self.conversion.read(&raw).ok()??;
+                let has_row =
+                    !record.value.value.is_null() && !matches!(operation(&record.value), Some("d" | "t"));
+                has_row.then_some(record)
+            })?);
+        }
+        let topic = crate::transforms::routed_topic(&self.run.job.connector_config, &log.name);
+        let tombstone = || Record::new(topic.into(), tidemill_connect_api::Datum::NULL);
+        Ok(newest.into_iter().max_by_key(|record| record.timestamp).unwrap_or_else(tombstone))
+    }
+
+    fn compare(&mut self, target: &Target, deletes_extra_rows: bool) -> Result<TableResult, TaskError> {
+        let names = target.topics.clone();
+        let mut result = TableResult::new(&target.open.name, names);
+        if target.open.kind == TargetKind::Stream {
+            return Ok(result.skip("the sink appends its records, so they have no key to compare by"));
+        }
+        let mut comparison = Comparison::default();
+        let mut compared = Vec::new();
+        let mut exists = false;
+        for topic in &target.topics {
+            let Some(log) = self.run.scan.describe(topic)? else { continue };
+            self.wait_until_written(&log)?;
+            let newest = self.newest(&log)?;
+            exists = self.run.call(self.reader.open(&newest))?.exists;
+            self.read_topic(&log, |partition| log.range(partition), |change| comparison.add_change(change))?;
+            compared.push(log);
+        }
+        self.run.progress.begin(format!("reading {}", target.open.name));
+        while exists
+            && let rows = self.run.call(self.reader.rows())?
+            && !rows.is_empty()
+        {
+            self.run.progress.count(rows.len());
+            rows.iter().try_for_each(|row| comparison.add_row(row))?;
+        }
+        result.rows = comparison.rows;
+        self.run.progress.begin(format!("comparing {}", target.open.name));
+        let mut suspects = comparison.suspects()?;
+        for before in compared.iter().filter(|_| suspects.count > 0).collect::<Vec<_>>() {
+            let Some(log) = self.run.scan.describe(&before.name)? else { continue };
+            let later = |partition| before.range(partition).end..log.range(partition).end;
+            self.read_topic(&log, later, |change| suspects.excuse(change))?;
+        }
+        let mut extra: Vec<TargetRow> = Vec::new();
+        result.changed = suspects.finish(|difference, row| {
+            let is_extra = difference == Difference::OnlyInTable;
+            if !is_extra || target.open.kind == TargetKind::Table {
+                result.add(&row.key, difference);
+                extra.extend(Some(row).filter(|_| is_extra && deletes_extra_rows));
+            }
+            if extra.len() >= BATCH_RECORDS {
+                self.run.call(self.reader.delete(&std::mem::take(&mut extra)))?;
+            }
+            Ok(())
+        })?;
+        if !extra.is_empty() {
+            self.run.call(self.reader.delete(&extra))?;
+        }
+        Ok(result)
+    }
+
+    /// Visits the changes in a range of each partition. A record that cannot be converted has not reached the target.
+    fn read_topic(
+        &mut self,
+        log: &TopicLog,
+        offsets: impl Fn(i32) -> Range<i64>,
+        mut visit: impl FnMut(&RowChange) -> Result<(), TaskError>,
+    ) -> Result<(), TaskError> {
+        let Self { run, reader, conversion } = self;
+        run.progress.begin(format!("reading topic {}", log.name));
+        let mut flush = |records: &mut Vec<Record>| {
+            run.progress.count(records.len());
+            let changes = run.call(reader.changes(&std::mem::take(records)))?;
+            changes.iter().try_for_each(&mut visit)
+        };
+        let mut records = Vec::new();
+        let mut size = 0;
+        for &partition in log.offsets.keys() {
+            run.scan.read(log, partition, offsets(partition), |raw| {
+                match conversion.read(&raw) {
+                    Err((_, error)) if is_outage(&error) => return Err(TaskError::Registry(error)),
+                    read => records.extend(read.ok().flatten()),
+                }
+                size += raw.value.map_or(0, <[u8]>::len);
+                if records.len() < BATCH_RECORDS && size < BATCH_BYTES {
+                    return Ok(());
+                }
+                size = 0;
+                flush(&mut records)
+            })?;
+        }
+        flush(&mut records)
+    }
+
+    /// Waits until the sink has written a log, or has stopped advancing.
+    fn wait_until_written(&self, log: &TopicLog) -> Result<(), TaskError> {
+        self.run.progress.begin(format!("waiting for the sink to write topic {}", log.name));
+        let checkpoints = SinkCheckpoints::new(self.run.job);
+        let clock = &self.run.job.shared.clock;
+        let mut last_unwritten = i64::MAX;
+        let mut advanced = clock.now().monotonic;
+        loop {
+            let unwritten = checkpoints.unwritten(log);
+            if unwritten != last_unwritten {
+                last_unwritten = unwritten;
+                advanced = clock.now().monotonic;
+            }
+            let is_stalled =
+                clock.now().monotonic - advanced > STALL_LIMIT || checkpoints.is_stopped(&log.name);
+            if unwritten == 0 || is_stalled || self.run.check_running().is_err() {
+                return Ok(());
+            }
+            self.run.pause()?;
+        }
+    }
+
+    /// Has the sink's tasks repair a target, and waits for them.
+    fn repair(&self, target: &Target) -> Result<(), TaskError> {
+        let checkpoints = SinkCheckpoints::new(self.run.job);
+        self.run.check_running()?;
+        for name in &target.topics {
+            let log = self.run.scan.describe(name)?;
+            if let Some(log) = log
+                && self.run.call(async {
+                    self.run.job.inspector()?.has_lost_rows(&log).await.map_err(TaskError::Topics)
+                })?
+            {
+                let reason = format!("topic {name} has lost rows; repair its source first, then this sink");
+                return Err(TaskError::Incomparable(reason));
+            }
+            self.run.call(checkpoints.request_repair(name))?;
+        }
+        self.run.progress.begin(format!("waiting for the repair of {}", target.open.name));
+        let clock = &self.run.job.shared.clock;
+        let mut running = clock.now().monotonic;
+        while let Some(topic) = target.topics.iter().find(|topic| checkpoints.is_repairing(topic)) {
+            self.run.check_running()?;
+            if !checkpoints.is_stopped(topic) {
+                running = clock.now().monotonic;
+            } else if clock.now().monotonic - running > STALL_LIMIT {
+                let reason = format!("the sink has stopped reading topic {topic}; its status has the cause");
+                return Err(TaskError::Incomparable(reason));
+            }
+            self.run.pause()?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,144 @@
+//! The columns and the key of the table that a change event comes from, and the order of such shapes.
+//!
+//! A preset source sends every row again after a change of shape that alters values, and so does a replaced view. A
+//! column can therefore be dropped or converted at the first record of a new shape. Records of the old shape can still
+//! arrive from other partitions, and newer records of the same keys follow them.
+
+use serde::{Deserialize, Serialize};
+use tidemill_connect_api::TYPE_PARAMETER;
+use tidemill_connect_api::{Record, Schema};
+
+use crate::change_event::View;
+use crate::postgres::sink::column_type::column_type;
+
+/// The types to which a key can change and keep its rows, from narrow to wide.
+const KEY_TYPES: [&str; 5] = ["smallint", "integer", "bigint", "numeric", "text"];
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Shape {
+    /// The types are those of the key's schema, which a tombstone has too.
+    pub(super) key: Vec<ShapeColumn>,
+    pub(super) columns: Vec<ShapeColumn>,
+    /// When the source had this shape.
+    pub(super) since: Moment,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct ShapeColumn {
+    pub(super) name: String,
+    /// The type in the source, and the type for a database that lacks that one.
+    pub(super) exact_type: String,
+    pub(super) fallback_type: String,
+}
+
+/// The place of a record in the history of its table.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Moment {
+    /// The LSN of a streamed change or of a snapshot.
+    lsn: Option<i64>,
+    timestamp_ms: i64,
+    #[serde(skip)]
+    is_streamed: bool,
+}
+
+impl Moment {
+    /// A source that replays changes gives them new timestamps, so their LSNs order them. A snapshot always has the
+    /// shape of its time, also on a restored server with lower LSNs.
+    pub(super) fn is_after(self, other: Self) -> bool {
+        match self.lsn.zip(other.lsn) {
+            Some((lsn, other)) if self.is_streamed => lsn > other,
+            _ => self.timestamp_ms > other.timestamp_ms,
+        }
+    }
+}
+
+/// How a record fits the newest shape.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(in crate::postgres::sink) enum Fit {
+    /// It is written without these fields, whose columns are gone or have another type.
+    Without(Vec<String>),
+    /// It has another key, so it does not concern any row of the table.
+    Obsolete,
+}
+
+impl ShapeColumn {
+    fn new(name: &str, schema: &Schema) -> Self {
+        let fallback_type = column_type(schema);
+        let exact_type = schema.parameters.get(TYPE_PARAMETER).unwrap_or(&fallback_type).clone();
+        Self { name: name.to_owned(), exact_type, fallback_type }
+    }
+
+    /// Returns whether a value of this column is also one of `newer`.
+    fn fits(&self, newer: &Self) -> bool {
+        let [own, newer] =
+            [self, newer].map(|column| column.exact_type.split('(').next().unwrap_or_default());
+        own == newer || [own, newer].iter().all(|name| ["text", "varchar"].contains(name))
+    }
+}
+
+impl Shape {
+    /// Returns the shape of a record whose source sends all rows again after a change of shape; otherwise `None`. A
+    /// tombstone has only a key.
+    pub(super) fn of(record: &Record) -> Option<Self> {
+        let columns_of = |schema: Option<&Schema>| {
+            let fields = schema.map_or(&[][..], Schema::fields);
+            fields.iter().map(|field| ShapeColumn::new(&field.name, &field.schema)).collect::<Vec<_>>()
+        };
+        let key = columns_of(record.key.schema.as_deref().filter(|_| !record.key.value.is_null()));
+        if record.value.value.is_null() {
+            return (!key.is_empty()).then(|| Self { key, ..Self::default() });
+        }
+        let envelope = View::of(&record.value).envelope()?;
+        let row = envelope.after.schema?;
+        let is_view = envelope.source.field("connector").and_then(|name| name.as_text()) == Some("tidemill");
+        if !is_view && !row.fields().iter().any(|field| field.schema.parameters.contains_key(TYPE_PARAMETER))
+        {
+            return None;
+        }
+        let own = columns_of(Some(row));
+        let mut columns = key.clone();
+        columns.retain(|column| own.iter().all(|known| known.name != column.name));
+        columns.extend(own);
+        let since = Moment {
+            lsn: envelope.source.field("lsn").and_then(|lsn| lsn.as_integer()),
+            timestamp_ms: record.timestamp.unwrap_or_default(),
+            is_streamed: envelope.source.field("txId").is_some_and(|id| !id.is_null()),
+        };
+        Some(Self { key, columns, since })
+    }
+
+    pub(super) fn column(&self, name: &str) -> Option<&ShapeColumn> {
+        self.columns.iter().find(|column| column.name == name)
+    }
+
+    /// Returns whether both have the same key, and the same columns with the same exact types.
+    pub(super) fn is_same(&self, other: &Self) -> bool {
+        let is_same = |column: &ShapeColumn| {
+            other.column(&column.name).is_some_and(|known| known.exact_type == column.exact_type)
+        };
+        self.key == other.key && self.columns.len() == other.columns.len() && self.columns.iter().all(is_same)
+    }
+
+    /// Returns whether each key of this shape names the same row in `newer`.
+    pub(super) fn has_keys_of(&self, newer: &Self) -> bool {
+        let rank = |column: &ShapeColumn| KEY_TYPES.iter().position(|name| *name == column.exact_type);
+        let is_kept = |old: &ShapeColumn| {
+            newer.key.iter().any(|new| {
+                let is_wider = rank(old).zip(rank(new)).is_some_and(|(old, new)| old <= new);
+                new.name == old.name
+                    && (new == old || is_wider || (old.exact_type == "uuid" && new.exact_type == "text"))
+            })
+        };
+        self.key.len() == newer.key.len() && self.key.iter().all(is_kept)
+    }
+
+    /// Returns how a record of this shape fits a table that has the shape `newest`.
+    pub(super) fn fit(&self, newest: &Self) -> Fit {
+        if !self.has_keys_of(newest) {
+            return Fit::Obsolete;
+        }
+        let is_omitted =
+            |column: &&ShapeColumn| !newest.column(&column.name).is_some_and(|newer| column.fits(newer));
+        Fit::Without(self.columns.iter().filter(is_omitted).map(|column| column.name.clone()).collect())
+    }
+}

@@ -1,0 +1,179 @@
+//! Finds the table for each record of the preset, and brings it to the newest shape of its topic.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use sqlx::{Connection, PgConnection};
+use tidemill_connect_api::{Record, Schema};
+
+use super::migration::Migration;
+use super::registry::{self, Entry};
+use super::shape::{Fit, Shape};
+use crate::change_event::View;
+use crate::postgres::connection::execute;
+use crate::postgres::sink::catalog::{CatalogError, CatalogProblem, DDL_LOCK};
+use crate::postgres::sink::database::{Database, begin};
+use crate::postgres::sink::options::{KeyMode, Options};
+use crate::postgres::sink::table::Table;
+
+/// The number of pairs of key and value schema that are remembered for a topic.
+const MAX_SCHEMAS: usize = 32;
+
+/// The tables of a task, by the topic of their records.
+#[derive(Default)]
+pub(in crate::postgres::sink) struct Mirrors(HashMap<Arc<str>, Mirror>);
+
+struct Mirror {
+    table: Arc<str>,
+    newest: Option<Shape>,
+    seen: Vec<Seen>,
+}
+
+/// The schemas of some records, and how those fit the table.
+struct Seen {
+    key: Option<Arc<Schema>>,
+    value: Option<Arc<Schema>>,
+    fit: Arc<Fit>,
+    /// Whether they have the newest shape, or none.
+    is_current: bool,
+}
+
+/// The table for a record.
+pub(in crate::postgres::sink) struct Placement {
+    /// The quoted name.
+    pub(in crate::postgres::sink) table: Arc<str>,
+    pub(in crate::postgres::sink) fit: Arc<Fit>,
+}
+
+impl Mirrors {
+    /// Returns the placement of a record, if that needs no look at the database.
+    pub(in crate::postgres::sink) fn known(&self, record: &Record) -> Option<Placement> {
+        let mirror = self.0.get(&record.topic)?;
+        let is_same = |known: &Option<Arc<Schema>>, schema: &Option<Arc<Schema>>| {
+            known.as_ref().map(Arc::as_ptr) == schema.as_ref().map(Arc::as_ptr)
+        };
+        let seen = mirror.seen.iter().rev().find(|seen| {
+            is_same(&seen.key, &record.key.schema) && is_same(&seen.value, &record.value.schema)
+        })?;
+        // A table can return to an earlier shape.
+        let is_newer =
+            || Shape::of(record).is_some_and(|shape| supersedes(record, &shape, mirror.newest.as_ref()));
+        (seen.is_current || !is_newer())
+            .then(|| Placement { table: Arc::clone(&mirror.table), fit: Arc::clone(&seen.fit) })
+    }
+
+    /// Makes the next record of each topic look at the database again.
+    pub(in crate::postgres::sink) fn clear(&mut self) {
+        self.0.clear();
+    }
+
+    /// Creates or alters the table of a record if necessary. Returns `None` for a tombstone of an unknown table.
+    /// `epoch` is that of the record's topic.
+    pub(in crate::postgres::sink) async fn prepare(
+        &mut self,
+        database: &mut Database,
+        record: &Record,
+        epoch: &str,
+        options: &Options,
+    ) -> Result<Option<Placement>, CatalogError> {
+        let mut transaction = database.connection.begin_with(begin(database.is_replica)).await?;
+        execute(&mut transaction, DDL_LOCK.to_owned()).await?;
+        let Some(mut entry) = registry::locate(&mut transaction, record, options).await? else {
+            return Ok(None);
+        };
+        check_not_source(&mut transaction, record, &entry).await?;
+        let is_followed = entry.topic == *record.topic
+            && options.key == KeyMode::RecordKey
+            && options.key_fields.is_empty();
+        let shape = Shape::of(record).filter(|_| is_followed);
+        if is_followed {
+            follow(&mut transaction, &mut entry, record, epoch, options).await?;
+        }
+        transaction.commit().await?;
+        let newest = entry.shape.filter(|_| is_followed);
+        // A truncate event has no key.
+        let compared = shape.as_ref().zip(newest.as_ref()).filter(|_| operation(record) != Some("t"));
+        let seen = Seen {
+            key: record.key.schema.clone(),
+            value: record.value.schema.clone(),
+            fit: Arc::new(compared.map_or(Fit::Without(Vec::new()), |(shape, newest)| shape.fit(newest))),
+            is_current: compared
+                .is_none_or(|(shape, newest)| shape.columns.is_empty() || shape.is_same(newest)),
+        };
+        let table: Arc<str> = entry.name.into();
+        let placement = Placement { table: Arc::clone(&table), fit: Arc::clone(&seen.fit) };
+        let earlier = self
+            .0
+            .remove(&record.topic)
+            .filter(|earlier| earlier.newest == newest && earlier.seen.len() < MAX_SCHEMAS);
+        let mut mirror = earlier.unwrap_or(Mirror { table, newest, seen: Vec::new() });
+        if operation(record) != Some("t") {
+            mirror.seen.push(seen);
+        }
+        self.0.insert(Arc::clone(&record.topic), mirror);
+        Ok(Some(placement))
+    }
+}
+
+fn operation(record: &Record) -> Option<&str> {
+    View::of(&record.value).envelope().map(|envelope| envelope.operation)
+}
+
+/// Returns whether the shape of a record replaces the newest one. A repair writes deletes in the shapes of old
+/// records, so only a row can.
+fn supersedes(record: &Record, shape: &Shape, newest: Option<&Shape>) -> bool {
+    let has_row = !matches!(operation(record), Some("d" | "t"));
+    !shape.columns.is_empty()
+        && newest.is_none_or(|newest| has_row && !shape.is_same(newest) && shape.since.is_after(newest.since))
+}
+
+/// Brings the table and its entry up to a record.
+async fn follow(
+    connection: &mut PgConnection,
+    entry: &mut Entry,
+    record: &Record,
+    epoch: &str,
+    options: &Options,
+) -> Result<(), CatalogError> {
+    let name = options.tables.parse(&entry.name).map_err(CatalogProblem::from)?;
+    let old = entry.shape.clone();
+    if let Some(shape) = Shape::of(record).filter(|shape| supersedes(record, shape, old.as_ref())) {
+        entry.shape = Some(shape);
+    }
+    if let Some(new) = &entry.shape {
+        Migration { connection, name: &name, topic: &record.topic, options }.run(old.as_ref(), new).await?;
+    }
+    // A topic that is read again would add the rows of a keyless table a second time.
+    let is_keyless = entry.shape.as_ref().map_or(record.key.value.is_null(), |shape| shape.key.is_empty());
+    if is_keyless
+        && entry.epoch != epoch
+        && !epoch.is_empty()
+        && Table::read(connection, &name, false).await?.is_some()
+    {
+        execute(connection, format!("DELETE FROM {name}")).await?;
+    }
+    epoch.clone_into(&mut entry.epoch);
+    Ok(registry::store(connection, entry).await?)
+}
+
+/// Rejects the table that a record was captured from, which the sink would change in a loop.
+async fn check_not_source(
+    connection: &mut PgConnection,
+    record: &Record,
+    entry: &Entry,
+) -> Result<(), CatalogError> {
+    const SQL: &str = "SELECT FROM pg_replication_slots s JOIN pg_stat_activity a ON a.datname = s.database \
+         WHERE s.database = current_database() AND s.database = $1 AND a.application_name = left('tidemill ' || $2, 63) \
+         AND to_regclass($3) = to_regclass(format('%I.%I', $4::text, $5::text)) LIMIT 1";
+    let Some(envelope) = View::of(&record.value).envelope() else { return Ok(()) };
+    let [Some(database), Some(source), Some(schema), Some(table)] = ["db", "name", "schema", "table"]
+        .map(|name| envelope.source.field(name).and_then(|value| value.as_text()))
+    else {
+        return Ok(());
+    };
+    let query = sqlx::query(SQL).bind(database).bind(source).bind(&entry.name).bind(schema).bind(table);
+    match query.fetch_optional(connection).await? {
+        Some(_) => Err(CatalogProblem::SourceTable { table: entry.name.clone() }.into()),
+        None => Ok(()),
+    }
+}

@@ -1,0 +1,156 @@
+//! The text of the sink's DML statements.
+
+use std::fmt::Write;
+
+use super::table::Column;
+use crate::postgres::connection::quoted;
+
+/// Builds SQL fragments. Rows are passed as one text array per column.
+pub(super) struct Sql<'a> {
+    pub(super) table: &'a str,
+    pub(super) columns: &'a [&'a Column],
+    pub(super) keys: usize,
+    /// For each key column, whether its value is NULL.
+    pub(super) null_keys: &'a [bool],
+}
+
+impl Sql<'_> {
+    fn list(columns: &[&Column], between: &str, write: impl Fn(usize, &Column) -> String) -> String {
+        columns
+            .iter()
+            .enumerate()
+            .map(|(index, column)| write(index, column))
+            .collect::<Vec<_>>()
+            .join(between)
+    }
+
+    pub(super) fn names(&self, prefix: &str) -> String {
+        Self::list(self.columns, ", ", |_, column| format!("{prefix}{}", quoted(&column.name)))
+    }
+
+    /// A subquery that yields the rows, with column names and types.
+    fn rows(&self) -> String {
+        let values = Self::list(self.columns, ", ", |index, column| {
+            format!("c{index}::{} AS {}", column.type_name, quoted(&column.name))
+        });
+        format!("(SELECT {values} FROM {}) AS r", texts(self.columns.len()))
+    }
+
+    fn same_key(&self) -> String {
+        Self::list(&self.columns[..self.keys], " AND ", |index, column| {
+            let name = quoted(&column.name);
+            if self.null_keys[index] { format!("t.{name} IS NULL") } else { format!("t.{name} = r.{name}") }
+        })
+    }
+
+    pub(super) fn delete(&self) -> String {
+        format!("DELETE FROM {} AS t USING {} WHERE {}", self.table, self.rows(), self.same_key())
+    }
+
+    /// Deletes the other rows that have a row's values in one of `unique_keys`. Returns `None` if there is no such key
+    /// apart from the primary key.
+    pub(super) fn delete_conflicts(&self, unique_keys: &[Vec<String>]) -> Option<String> {
+        let is_in = |columns: &[&Column], name: &String| columns.iter().any(|column| column.name == *name);
+        let is_other = |key: &&Vec<String>| {
+            key.iter().all(|name| is_in(self.columns, name))
+                && !self.columns[..self.keys].iter().all(|column| key.contains(&column.name))
+        };
+        let equal = |key: &Vec<String>| {
+            key.iter().map(|name| format!("t.{0} = r.{0}", quoted(name))).collect::<Vec<_>>().join(" AND ")
+        };
+        let conflicts: Vec<String> = unique_keys.iter().filter(is_other).map(equal).collect();
+        let Self { table, .. } = self;
+        (!conflicts.is_empty()).then(|| {
+            format!(
+                "DELETE FROM {table} AS t USING {} WHERE ({}) AND NOT ({})",
+                self.rows(),
+                conflicts.join(" OR "),
+                self.same_key()
+            )
+        })
+    }
+
+    /// Updates or deletes one of the rows that equal the key columns. They are compared as text, because some types
+    /// have no equality.
+    pub(super) fn replace(&self) -> String {
+        let Self { table, columns, keys, .. } = *self;
+        let is_equal = Self::list(&columns[..keys], " AND ", |index, column| {
+            format!(
+                "o.{}::text IS NOT DISTINCT FROM texts.c{index}::{}::text",
+                quoted(&column.name),
+                column.full_type
+            )
+        });
+        let texts = texts(columns.len());
+        let found = format!(
+            "(SELECT o.tableoid AS part, o.ctid AS place, texts.* FROM {texts}, {table} AS o WHERE {is_equal} LIMIT 1) AS r"
+        );
+        let is_found = "t.ctid = r.place AND t.tableoid = r.part";
+        if columns.len() == keys {
+            return format!("DELETE FROM {table} AS t USING {found} WHERE {is_found}");
+        }
+        let assignments = Self::list(&columns[keys..], ", ", |index, column| {
+            format!("{} = r.c{}::{}", quoted(&column.name), keys + index, column.type_name)
+        });
+        format!("UPDATE {table} AS t SET {assignments} FROM {found} WHERE {is_found}")
+    }
+
+    pub(super) fn insert(&self, condition: &str) -> String {
+        let (table, names, rows) = (self.table, self.names(""), self.rows());
+        format!(
+            "INSERT INTO {table} ({names}) OVERRIDING SYSTEM VALUE SELECT {} FROM {rows}{condition}",
+            self.names("r.")
+        )
+    }
+
+    fn updatable(&self) -> Vec<&Column> {
+        self.columns[self.keys..].iter().copied().filter(|column| !column.is_identity).collect()
+    }
+
+    fn assignments(&self, from: &str) -> String {
+        let rest = self.updatable();
+        let columns = if rest.is_empty() { &self.columns[..self.keys] } else { &rest };
+        Self::list(columns, ", ", |_, column| {
+            let name = quoted(&column.name);
+            format!("{name} = {from}.{name}")
+        })
+    }
+
+    pub(super) fn upsert(&self, condition: &str) -> String {
+        let keys = Self::list(&self.columns[..self.keys], ", ", |_, column| quoted(&column.name));
+        let mut sql = format!("{} ON CONFLICT ({keys}) DO ", self.insert(condition));
+        if self.updatable().is_empty() {
+            sql.push_str("NOTHING");
+        } else {
+            write!(sql, "UPDATE SET {}", self.assignments("EXCLUDED"))
+                .expect("writing to a String cannot fail");
+        }
+        sql
+    }
+
+    pub(super) fn update(&self) -> String {
+        format!(
+            "UPDATE {} AS t SET {} FROM {} WHERE {}",
+            self.table,
+            self.assignments("r"),
+            self.rows(),
+            self.same_key()
+        )
+    }
+
+    /// `ON CONFLICT` checks `NOT NULL` before it looks for a conflict, so rows that lack a required column
+    /// are updated first.
+    pub(super) fn update_or_insert(&self) -> String {
+        let keys =
+            Self::list(&self.columns[..self.keys], ", ", |_, column| format!("t.{}", quoted(&column.name)));
+        let condition = format!(" WHERE NOT EXISTS (SELECT FROM updated AS t WHERE {})", self.same_key());
+        format!("WITH updated AS ({} RETURNING {keys}) {}", self.update(), self.upsert(&condition))
+    }
+}
+
+/// Returns a `FROM` item with the text columns `c0`, `c1` and so on, from one array parameter each.
+pub(super) fn texts(count: usize) -> String {
+    let arrays: Vec<String> = (1..=count).map(|number| format!("${number}::text[]")).collect();
+    let names: Vec<String> = (0..count).map(|index| format!("c{index}")).collect();
+    format!("unnest({}) AS texts({})", arrays.join(", "), names.join(", "))
+}

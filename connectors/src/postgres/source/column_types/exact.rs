@@ -1,0 +1,56 @@
+//! The exact representation: which types are sent as their text, and the names from which a sink recreates types.
+
+use super::conversion::Conversion;
+use super::mapping::{ColumnTypes, PostgresType, TypeKind};
+
+impl ColumnTypes {
+    /// Returns whether a type has no schema, or one from which its value cannot be restored.
+    pub(super) fn is_sent_as_text(&self, id: u32, modifier: i32) -> bool {
+        let Some(PostgresType { name, kind }) = self.known.get(&id) else { return false };
+        match kind {
+            TypeKind::Enum(_) => false,
+            TypeKind::Other => true,
+            TypeKind::Domain { base, modifier } => self.is_sent_as_text(*base, *modifier),
+            // The text of a nested array is not that of an array of more dimensions.
+            TypeKind::Array { element, .. } => {
+                self.is_sent_as_text(*element, modifier)
+                    || self.exact_name(*element, modifier).ends_with("[]")
+            }
+            TypeKind::Base => match self.base(name, modifier).map(|(_, conversion)| conversion) {
+                Some(Conversion::Shape(_)) => name != "point",
+                Some(Conversion::Bit) => name == "varbit",
+                None | Some(Conversion::Bits | Conversion::ZonedTime | Conversion::SparseVector) => true,
+                Some(_) => false,
+            },
+        }
+    }
+
+    /// Returns a type in SQL, with its modifier. A domain becomes its base type, and an enum or composite `text`.
+    pub(crate) fn exact_name(&self, id: u32, modifier: i32) -> String {
+        let Some(PostgresType { name, kind }) = self.known.get(&id) else { return "text".to_owned() };
+        match (kind, name.as_str()) {
+            (TypeKind::Enum(_) | TypeKind::Other, _) => "text".to_owned(),
+            (TypeKind::Domain { base, modifier }, _) => self.exact_name(*base, *modifier),
+            (TypeKind::Array { element, .. }, _) => match self.exact_name(*element, modifier) {
+                nested if nested.ends_with("[]") => "text".to_owned(),
+                element => format!("{element}[]"),
+            },
+            // Unquoted, these names stand for a length of 1.
+            (_, "char") => "\"char\"".to_owned(),
+            (_, "bit") if modifier < 0 => "varbit".to_owned(),
+            _ if modifier < 0 => name.clone(),
+            (_, "numeric") => {
+                let packed = modifier - 4;
+                format!("numeric({},{})", packed >> 16 & 0xffff, ((packed & 0x7ff) ^ 0x400) - 0x400)
+            }
+            (_, "varchar" | "bpchar") => format!("{name}({})", modifier - 4),
+            (
+                _,
+                "bit" | "varbit" | "time" | "timetz" | "timestamp" | "timestamptz" | "vector" | "halfvec",
+            ) => {
+                format!("{name}({modifier})")
+            }
+            _ => name.clone(),
+        }
+    }
+}

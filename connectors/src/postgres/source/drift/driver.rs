@@ -1,0 +1,185 @@
+//! Connects the tracker to the stream, the snapshots and the worker.
+
+use std::time::Duration;
+
+use tidemill_connect_api::{ConnectorError, RepairEvent, RepairStep, TableSource};
+use tidemill_environment::Clock;
+
+use super::state::{Rows, Stage, TableState};
+use super::tracker::{FIRST_SNAPSHOT, Incident};
+use crate::postgres::source::catalog::PublishedTable;
+use crate::postgres::source::config::selection::TableName;
+use crate::postgres::source::events::source_block::Origin;
+use crate::postgres::source::events::table::TableDefinition;
+use crate::postgres::source::task::{Phase, Running};
+
+/// The pause before a repair whose snapshot has failed starts again.
+const RETRY_PAUSE: Duration = Duration::from_secs(5);
+
+impl TableSource for Running {
+    fn is_table_topic(&self, topic: &str) -> bool {
+        self.options.is_table_topic(topic)
+    }
+
+    fn has_keyless_events(&self) -> bool {
+        self.options.records.emits("t")
+    }
+
+    fn repair_steps(&self) -> Vec<RepairStep> {
+        // A snapshot that is pending now is older than the marks would be.
+        let is_streaming = matches!(self.phase, Phase::Changes { .. }) && self.snapshot.is_none();
+        let is_caught_up = self.changes.position().is_some_and(|lsn| lsn >= self.drift.resumed_lsn);
+        self.drift.steps(is_streaming && is_caught_up && self.clock.now().monotonic >= self.checker.retry_at)
+    }
+
+    fn notify(&mut self, event: RepairEvent) {
+        match event {
+            RepairEvent::Enabled => self.drift.is_enabled = self.options.snapshot.mode.has_changes,
+            RepairEvent::Marked { topic, marks, is_empty } => self.drift.marked(&topic, marks, is_empty),
+            RepairEvent::Swept { topic, marks, must_repeat } => self.drift.swept(&topic, &marks, must_repeat),
+            RepairEvent::Requested { id, topics } => self.drift.request(id, &topics),
+            RepairEvent::OffsetsWanted => self.is_offset_due = true,
+            RepairEvent::Damaged { topic, cause } if self.options.repairs_drift => {
+                let is_idle = |table: &&TableState| {
+                    table.topic == topic && table.drift.is_none() && table.fingerprint.is_some()
+                };
+                if let Some(table) = self.drift.tables.values().find(is_idle).map(|table| table.name.clone())
+                {
+                    self.drift.note(&table, &format!("its topic has changed: {cause}"), Rows::Own);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn wants_commit(&mut self) -> bool {
+        std::mem::take(&mut self.drift.wants_commit)
+    }
+}
+
+impl Running {
+    /// Passes on what the changes so far have revealed.
+    pub(crate) fn note_incidents(&mut self) {
+        let incidents = std::mem::take(&mut self.changes.incidents);
+        for incident in incidents.into_iter().filter(|_| self.drift.is_enabled).collect::<Vec<_>>() {
+            if matches!(incident, Incident::Defined { .. }) {
+                self.checker.hurry();
+            }
+            self.drift.note_incident(incident, self.changes.records.commit_lsn);
+        }
+        for (table, message) in self.options.losses.take() {
+            self.drift.note_loss(table, message);
+        }
+    }
+
+    /// Advances the checks and the repairs, between two transactions. Returns the patterns of the tables that need a
+    /// blocking snapshot.
+    pub(crate) async fn follow_drift(&mut self, lsn: u64) -> Result<Vec<String>, ConnectorError> {
+        self.note_incidents();
+        if !self.drift.is_enabled {
+            return Ok(Vec::new());
+        }
+        let now = self.clock.now().monotonic;
+        if let Some(observation) = self.checker.poll(&self.drift, lsn, now).await {
+            self.drift.apply(observation);
+        }
+        for (name, outcome) in std::mem::take(&mut self.incremental.ended_repairs) {
+            let copying = self.drift.stages().find(|(table, _)| table.name.to_string() == name);
+            let Some((table, Stage::Copying(marks))) = copying else { continue };
+            let next = match &outcome {
+                Ok(()) => Stage::Sweeping { marks: marks.clone(), has_rows: true },
+                Err(_) => Stage::Marking(Rows::Own),
+            };
+            let table = table.name.clone();
+            self.drift.advance(&table, Some(next));
+            if let Err(error) = outcome {
+                self.checker.retry_at = now + RETRY_PAUSE;
+                self.drift
+                    .note_loss(table, format!("its repair cannot read it, and is tried again: {error}"));
+            }
+        }
+        self.send_marked_tables(lsn).await
+    }
+
+    /// Starts to send the rows of the tables whose topics are marked.
+    async fn send_marked_tables(&mut self, lsn: u64) -> Result<Vec<String>, ConnectorError> {
+        let marked = |(table, stage): (&TableState, &Stage)| match stage {
+            Stage::Marked(marks) => Some((table.clone(), marks.clone())),
+            _ => None,
+        };
+        let mut blocking_tables = Vec::new();
+        for (table, marks) in self.drift.stages().filter_map(marked).collect::<Vec<_>>() {
+            let name = table.name.clone();
+            let next = match table.fingerprint.as_ref().and_then(|known| u32::try_from(known.id).ok()) {
+                None if table.is_gone => {
+                    self.clear_dropped_table(&name, lsn).await?;
+                    Stage::Sweeping { marks, has_rows: false }
+                }
+                // The check that finds the table starts the repair again.
+                None => Stage::Reported,
+                Some(id) => {
+                    let published = PublishedTable { name: name.clone(), id, is_partitioned: false };
+                    if self.catalog.chunk_key(&published).await?.is_empty()
+                        || self.catalog.is_standby().await?
+                    {
+                        blocking_tables.push(regex::escape(&name.to_string()));
+                        Stage::Snapshot(marks)
+                    } else {
+                        if self.incremental.repair(name.to_string()) {
+                            self.changes.drop_window();
+                        }
+                        Stage::Copying(marks)
+                    }
+                }
+            };
+            tracing::info!(table = %name, cause = table.drift.map(|drift| drift.cause), "repairing a table");
+            self.drift.advance(&name, Some(next));
+        }
+        Ok(blocking_tables)
+    }
+
+    /// Emits the truncate event for a keyless table that no longer exists.
+    async fn clear_dropped_table(&mut self, name: &TableName, lsn: u64) -> Result<(), ConnectorError> {
+        let definition = TableDefinition { name: name.clone(), columns: Vec::new(), key: Vec::new() };
+        let table = self.catalog.define(definition, &self.options).await?;
+        let origin = Origin {
+            snapshot: "true",
+            timestamp_us: self.changes.records.now_ms * 1000,
+            lsn,
+            ..Origin::default()
+        };
+        self.changes.records.clear(&table, &origin);
+        Ok(())
+    }
+
+    /// Returns a message for each table that differs from its topic, or that will.
+    pub(crate) fn drift_warnings(&self) -> Vec<String> {
+        let command = format!("tidemill connector verify {} --repair", self.name);
+        let mut warnings = Vec::new();
+        for table in self.drift.tables.values().filter(|_| self.drift.is_enabled) {
+            let TableState { name, topic, .. } = table;
+            warnings.extend(table.drift.as_ref().and_then(|drift| {
+                let cause = &drift.cause;
+                match drift.stage {
+                    _ if cause == FIRST_SNAPSHOT && table.is_repairing() => None,
+                    Stage::Reported if table.fingerprint.is_none() && !table.is_gone => {
+                        Some(format!("table {name} differs from topic {topic}, because {cause}. Publish it again, or exclude it"))
+                    }
+                    Stage::Reported => Some(format!("table {name} differs from topic {topic}, because {cause}. Run: {command}")),
+                    _ => Some(format!("table {name}: repairing topic {topic}, because {cause}")),
+                }
+            }));
+            warnings
+                .extend(table.loss.as_ref().map(|loss| format!("table {name}: {loss}. Then run: {command}")));
+        }
+        let risks = self.drift.risks.iter().filter(|_| self.drift.is_enabled);
+        warnings.extend(risks.map(|(table, risk)| format!("table {table}: {risk}")));
+        warnings.extend(
+            self.checker
+                .error
+                .as_ref()
+                .map(|error| format!("cannot check the tables for changes without events: {error}")),
+        );
+        warnings
+    }
+}

@@ -1,0 +1,122 @@
+//! The identity, storage and columns of a table, and what a change of them means for its rows.
+
+use serde::{Deserialize, Serialize};
+
+/// `text` and `varchar`, between which a change keeps every value.
+const TEXT_TYPES: [i64; 2] = [25, 1043];
+
+/// What the catalog says about a captured table.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Fingerprint {
+    pub(super) id: i64,
+    /// Changes when the table leaves and joins the publication, or gets another row filter.
+    pub(super) membership: String,
+    pub(super) key: Vec<String>,
+    pub(super) columns: Vec<Column>,
+    /// Changes with any alteration of a column.
+    pub(super) columns_version: String,
+    /// The table itself, or its partitions.
+    pub(super) files: Vec<File>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Column {
+    pub(super) number: i32,
+    pub(super) name: String,
+    pub(super) type_id: i64,
+    /// The hashes of the labels of its enum type, in the order in which they were added.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) labels: Vec<i32>,
+    /// Whether the rows that existed when it was added have a value in it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_old_values: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct File {
+    /// The OID of the table or partition.
+    pub(super) id: i64,
+    pub(super) node: i64,
+    /// The OID of its TOAST table. `ALTER TABLE` replaces that, and `TRUNCATE` and `VACUUM FULL` do not.
+    pub(super) toast: i64,
+}
+
+/// A difference between two fingerprints, from least to most certain.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Difference {
+    /// A file was replaced. `VACUUM FULL` and `CLUSTER` keep its rows, and `TRUNCATE` and `SET LOGGED` do not.
+    NewNode(i64),
+    /// A partition was added, which may have had rows.
+    NewPartition(i64),
+    /// Only the records' columns are outdated: a missing field stands for NULL, and an extra one can be ignored.
+    Columns(String),
+    /// Rows differ from their last records.
+    Rows(String),
+}
+
+impl Fingerprint {
+    /// Returns how a table has changed since `old`. The columns differ also if the filters have changed.
+    pub(super) fn differences(&self, old: &Self, has_new_filters: bool) -> Vec<Difference> {
+        let rows = |cause: &str| vec![Difference::Rows(cause.to_owned())];
+        if self.id != old.id {
+            return rows("it was replaced by another table");
+        }
+        if self.membership != old.membership {
+            return rows("its publication has changed");
+        }
+        let mut differences = self.column_differences(old, has_new_filters);
+        if self.key != old.key {
+            differences.extend(rows("its key has changed"));
+        }
+        if old.files.iter().any(|old| self.files.iter().all(|file| file.id != old.id)) {
+            differences.extend(rows("a partition was dropped or detached"));
+        }
+        for file in &self.files {
+            match old.files.iter().find(|old| old.id == file.id) {
+                None => differences.push(Difference::NewPartition(file.id)),
+                Some(earlier) if earlier.node == file.node => {}
+                Some(earlier)
+                    if self.columns_version != old.columns_version
+                        || (earlier.toast != file.toast && file.toast != 0) =>
+                {
+                    differences.extend(rows("ALTER TABLE has rewritten it"));
+                }
+                Some(_) => differences.push(Difference::NewNode(file.id)),
+            }
+        }
+        differences
+    }
+
+    fn column_differences(&self, old: &Self, has_new_filters: bool) -> Vec<Difference> {
+        let dropped =
+            old.columns.iter().filter(|old| self.columns.iter().all(|column| column.number != old.number));
+        let dropped =
+            dropped.map(|column| match self.columns.iter().any(|other| other.name == column.name) {
+                true => Difference::Rows(format!("column {} was replaced", column.name)),
+                false => Difference::Columns(format!("column {} was removed", column.name)),
+            });
+        let difference = |column: &Column| {
+            let name = &column.name;
+            let Some(earlier) = old.columns.iter().find(|old| old.number == column.number) else {
+                let cause = format!("column {name} was added");
+                return Some(if column.has_old_values || has_new_filters {
+                    Difference::Rows(cause)
+                } else {
+                    Difference::Columns(cause)
+                });
+            };
+            let are_texts = [earlier, column].iter().all(|column| TEXT_TYPES.contains(&column.type_id));
+            let cause = if earlier.name != *name {
+                format!("column {} was renamed to {name}", earlier.name)
+            } else if earlier.type_id != column.type_id && !are_texts {
+                format!("the type of column {name} has changed")
+            } else if !column.labels.starts_with(&earlier.labels) {
+                format!("a label in the type of column {name} was renamed")
+            } else {
+                return None;
+            };
+            Some(Difference::Rows(cause))
+        };
+        self.columns.iter().filter_map(difference).chain(dropped).collect()
+    }
+}

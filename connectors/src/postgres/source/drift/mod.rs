@@ -1,0 +1,17 @@
+//! Finds the tables whose rows have changed without change events, and reports or repairs them.
+//!
+//! A `checker` makes an `observation` of the catalog every few seconds, and compares each table's `fingerprint` with
+//! the stored one. The `tracker` holds the `state` of each table, and `repair` advances it. `driver` connects them to
+//! the task and to the worker.
+
+mod checker;
+mod driver;
+mod fingerprint;
+mod observation;
+mod repair;
+mod state;
+mod tracker;
+
+pub(super) use checker::Checker;
+pub(super) use state::StoredTables;
+pub(super) use tracker::{Incident, Tracker};

@@ -1,0 +1,364 @@
+//! Reads the fingerprints of all captured tables, and decides for each changed one whether its rows have drifted.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use sqlx::{AssertSqlSafe, Connection, PgConnection, Row};
+
+use super::fingerprint::{Difference, Fingerprint};
+use crate::postgres::source::config::options::{Creation, Options};
+use crate::postgres::source::config::selection::TableName;
+use crate::postgres::source::definitions::{KEY_COLUMNS, key_index};
+
+/// `$1` is the publication. A standby has no timeline function.
+const SERVER: &str = "
+SELECT (CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END - '0/0'::pg_lsn)::int8,
+  pg_snapshot_xmax(pg_current_snapshot())::text::int8, (SELECT oid::int8 FROM pg_publication WHERE pubname = $1),
+  CASE WHEN NOT pg_is_in_recovery() THEN left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) END,
+  coalesce(current_setting('synchronized_standby_slots', true), '') <> ''";
+
+const TABLES: &str = "
+WITH published AS MATERIALIZED (SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = $1)
+SELECT c.oid::int8, n.nspname::text, c.relname::text, (n.nspname, c.relname) IN (SELECT * FROM published),
+  c.relpersistence = 'u', c.relispartition, c.relkind = 'p', EXISTS (SELECT FROM pg_inherits WHERE inhparent = c.oid)
+FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE c.relkind IN ('r', 'p') AND c.relpersistence <> 't' AND n.nspname !~ '^pg_' ORDER BY 2, 3";
+
+/// `$2` has the OIDs of the tables, and `$3` says whether keys are strict. Rows of system columns are never updated,
+/// so theirs tell when a table was created. A rename updates the row of its type.
+const DETAILS: &str = "
+WITH RECURSIVE parts(whole, id, attached) AS (
+  SELECT oid, oid, NULL::xid FROM pg_class WHERE oid IN (SELECT unnest($2::int8[])::oid) UNION ALL
+  SELECT whole, i.inhrelid, CASE WHEN age(attached) < age(i.xmin) THEN attached ELSE i.xmin END FROM parts
+  JOIN pg_class p ON p.oid = id AND p.relkind = 'p' JOIN pg_inherits i ON i.inhparent = id),
+files AS MATERIALIZED (SELECT whole, json_agg(json_build_object('id', f.oid::int8, 'node', f.relfilenode::int8,
+    'toast', f.reltoastrelid::int8, 'name', f.oid::regclass::text, 'written', f.xmin::text, 'attached', attached::text) ORDER BY f.oid) AS list
+  FROM parts JOIN pg_class f ON f.oid = id AND f.relkind = 'r' GROUP BY whole)
+SELECT json_build_object('id', c.oid::int8,
+  'membership', concat_ws('/', p.oid, m.oid), 'is_listed', m.oid IS NOT NULL, 'sends_truncates', p.pubtruncate,
+  'sends_generated', coalesce(to_jsonb(p)->>'pubgencols' = 's', false),
+  'key', coalesce((SELECT KEY_COLUMNS FROM (KEY_INDEX) i), '{}'), 'files', coalesce(files.list, '[]'),
+  'columns_version', (SELECT left(md5(string_agg(xmin::text, ',' ORDER BY attnum)), 12) FROM pg_attribute WHERE attrelid = c.oid),
+  'columns', coalesce((SELECT json_agg(json_build_object('number', a.attnum, 'name', a.attname, 'type_id', a.atttypid::int8,
+      'is_generated', a.attgenerated <> '', 'has_old_values', a.atthasmissing OR a.attgenerated <> '' OR c.relkind = 'p' AND a.atthasdef,
+      'labels', ARRAY(SELECT hashtext(e.enumlabel) FROM pg_enum e WHERE e.enumtypid IN (t.oid, t.typelem, t.typbasetype) ORDER BY e.oid))
+      ORDER BY a.attnum) FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid
+    WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped), '[]'),
+  'created', (SELECT xmin::text FROM pg_attribute WHERE attrelid = c.oid AND attnum = -1),
+  'named', (SELECT xmin::text FROM pg_type WHERE oid = c.reltype))::text
+FROM pg_class c LEFT JOIN files ON files.whole = c.oid JOIN pg_publication p ON p.pubname = $1
+LEFT JOIN pg_publication_rel m ON m.prpubid = p.oid AND m.prrelid = coalesce(pg_partition_root(c.oid), c.oid)
+WHERE c.oid IN (SELECT unnest($2::int8[])::oid)";
+
+/// The state of the server that concerns all tables.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct ServerState {
+    /// The OID of the publication.
+    pub(super) publication: Option<i64>,
+    pub(super) timeline: Option<String>,
+    /// Whether standbys receive each change before the connector does.
+    pub(super) waits_for_standbys: bool,
+    /// The version of the table and column filters, and the first transaction ID under them.
+    pub(super) filters: String,
+    pub(super) filtered_since: i64,
+}
+
+/// What the previous check has found.
+#[derive(Default)]
+pub(super) struct Known {
+    /// `None` before the first check.
+    pub(super) server: Option<ServerState>,
+    pub(super) tables: BTreeMap<TableName, Arc<Fingerprint>>,
+}
+
+/// The result of a check.
+pub(crate) struct Observation {
+    /// Every change that the check has seen is before this LSN.
+    pub(super) lsn: u64,
+    pub(super) server: ServerState,
+    pub(super) tables: BTreeMap<TableName, ObservedTable>,
+    /// The selected tables that exist and are not captured, with the reasons.
+    pub(super) uncaptured: BTreeMap<TableName, Uncaptured>,
+    /// Lasting reasons why a topic cannot follow its table, with their remedies.
+    pub(super) risks: BTreeMap<TableName, String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Uncaptured {
+    Unlogged,
+    Unpublished,
+    /// Its changes go to the topics of its partitions, or to that of its root.
+    Partitioning,
+}
+
+pub(super) struct ObservedTable {
+    pub(super) fingerprint: Arc<Fingerprint>,
+    pub(super) verdict: Verdict,
+}
+
+/// Whether the rows of a table still equal their last records.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Verdict {
+    Equal,
+    /// The table is new. It has no rows, or the stream has had all of them.
+    New,
+    /// The rows are gone, which the stream explains if it has had a TRUNCATE.
+    Emptied,
+    OutdatedColumns(String),
+    Drifted(String),
+}
+
+/// A row of [`DETAILS`], apart from its fingerprint.
+#[derive(Deserialize)]
+struct Details {
+    is_listed: bool,
+    sends_truncates: bool,
+    sends_generated: bool,
+    columns: Vec<ColumnDetails>,
+    files: Vec<FileDetails>,
+    /// The transactions that have created the table, and that have last named it.
+    created: String,
+    named: String,
+}
+
+#[derive(Deserialize)]
+struct ColumnDetails {
+    name: String,
+    is_generated: bool,
+}
+
+#[derive(Deserialize)]
+struct FileDetails {
+    id: i64,
+    node: i64,
+    name: String,
+    /// The transactions that have last changed its row in `pg_class`, and that have attached it.
+    written: String,
+    attached: Option<String>,
+}
+
+/// Checks all tables in one transaction.
+pub(super) async fn observe(
+    connection: &mut PgConnection,
+    options: &Options,
+    known: &Known,
+) -> Result<Observation, sqlx::Error> {
+    // Holding one lock while waiting long for another could make a migration the victim of a deadlock.
+    const BEGIN: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL lock_timeout = '200ms'; SET LOCAL jit = off";
+    let publication = &options.publication.name;
+    let mut transaction = connection.begin_with(BEGIN).await?;
+    let row = sqlx::query(SERVER).bind(publication).fetch_one(&mut *transaction).await?;
+    let filters = options.selection.version();
+    let same_filters = known.server.as_ref().filter(|server| server.filters == filters);
+    let server = ServerState {
+        publication: row.get(2),
+        timeline: row.get(3),
+        waits_for_standbys: row.get(4),
+        filtered_since: same_filters.map_or_else(|| row.get(1), |server| server.filtered_since),
+        filters,
+    };
+    let lsn = row.get::<Option<i64>, _>(0).unwrap_or_default().cast_unsigned();
+    let mut observation = Observation {
+        lsn,
+        server,
+        tables: BTreeMap::new(),
+        uncaptured: BTreeMap::new(),
+        risks: BTreeMap::new(),
+    };
+    let names = list_tables(&mut transaction, options, &mut observation).await?;
+    let sql = DETAILS.replace("KEY_COLUMNS", KEY_COLUMNS).replace("KEY_INDEX", &key_index("c.oid", "$3"));
+    let query = sqlx::query_scalar::<_, String>(AssertSqlSafe(sql)).bind(publication);
+    let query = query.bind(names.keys().copied().collect::<Vec<i64>>()).bind(options.is_exact);
+    for json in query.fetch_all(&mut *transaction).await? {
+        let invalid = |error: serde_json::Error| sqlx::Error::Decode(error.into());
+        let mut fingerprint: Fingerprint = serde_json::from_str(&json).map_err(invalid)?;
+        let details: Details = serde_json::from_str(&json).map_err(invalid)?;
+        let name = &names[&fingerprint.id];
+        fingerprint.columns.retain(|column| options.reads_column(name, &column.name, &fingerprint.key));
+        if let Some(key) = options.custom_key(name) {
+            fingerprint.key = key.to_vec();
+        }
+        observation
+            .risks
+            .extend(generated_risk(name, &fingerprint, &details, options).map(|risk| (name.clone(), risk)));
+        let mut judge = Judge { connection: &mut transaction, details: &details };
+        let verdict = match known.tables.get(name) {
+            _ if known.server.is_none() => Verdict::Equal,
+            Some(old) => judge.changed_table(fingerprint.differences(old, same_filters.is_none())).await?,
+            None => judge.new_table(observation.server.filtered_since).await?,
+        };
+        observation
+            .tables
+            .insert(name.clone(), ObservedTable { fingerprint: Arc::new(fingerprint), verdict });
+    }
+    transaction.commit().await?;
+    Ok(observation)
+}
+
+/// Returns the captured tables by OID, and notes the other selected ones.
+async fn list_tables(
+    connection: &mut PgConnection,
+    options: &Options,
+    observation: &mut Observation,
+) -> Result<BTreeMap<i64, TableName>, sqlx::Error> {
+    let mut captured = BTreeMap::new();
+    for row in sqlx::query(TABLES).bind(&options.publication.name).fetch_all(connection).await? {
+        let name = TableName { schema: row.get(1), table: row.get(2) };
+        if !options.selection.has_table(&name) || options.selection.is_signal_table(&name) {
+            continue;
+        }
+        let [is_published, is_unlogged, is_partition, is_partitioned, has_children]: [bool; 5] =
+            [3, 4, 5, 6, 7].map(|index| row.get(index));
+        let is_wanted = options.publication.creation == Creation::Filtered;
+        if is_published {
+            if has_children && !is_partitioned && !options.is_exact {
+                let risk = "its snapshot has the rows of the tables that inherit from it, and their changes go to their own topics";
+                observation.risks.insert(name.clone(), risk.to_owned());
+            }
+            // Colliding topic names are assigned in this order.
+            options.topics.of(&name);
+            captured.insert(row.get(0), name);
+            continue;
+        }
+        let reason = match () {
+            () if is_unlogged => Uncaptured::Unlogged,
+            () if is_partition || (is_partitioned && !options.publication.is_via_root) => {
+                Uncaptured::Partitioning
+            }
+            () => Uncaptured::Unpublished,
+        };
+        let is_split = is_partitioned && has_children && !is_partition && reason == Uncaptured::Partitioning;
+        if is_split && options.publication.creation != Creation::Disabled {
+            let risk = "its changes go to the topics of its partitions, so its own topic does not follow it. Run ALTER \
+                 PUBLICATION .. SET (publish_via_partition_root = true), and set publish.via.partition.root=true";
+            observation.risks.insert(name.clone(), risk.to_owned());
+        } else if reason == Uncaptured::Unpublished && is_wanted {
+            let risk = format!(
+                "it is not captured, because it cannot be added to the publication. The user must own it, and it needs a \
+                 primary key or ALTER TABLE {} REPLICA IDENTITY FULL",
+                name.quoted()
+            );
+            observation.risks.insert(name.clone(), risk);
+        }
+        observation.uncaptured.insert(name, reason);
+    }
+    Ok(captured)
+}
+
+fn generated_risk(
+    table: &TableName,
+    fingerprint: &Fingerprint,
+    details: &Details,
+    options: &Options,
+) -> Option<String> {
+    let is_captured =
+        |column: &&ColumnDetails| column.is_generated && options.selection.has_column(table, &column.name);
+    let name = &details.columns.iter().find(is_captured)?.name;
+    let remedy = match options.is_exact {
+        true if fingerprint.key.is_empty() => "give the table a key",
+        false if !details.sends_generated => "use tidemill.PostgresSource",
+        _ => return None,
+    };
+    Some(format!("its changes lack the generated column {name}. List it in column.exclude.list, or {remedy}"))
+}
+
+/// Looks at the rows of a table where the catalog leaves its fate open.
+struct Judge<'a> {
+    connection: &'a mut PgConnection,
+    details: &'a Details,
+}
+
+impl Judge<'_> {
+    async fn changed_table(&mut self, differences: Vec<Difference>) -> Result<Verdict, sqlx::Error> {
+        let details = self.details;
+        let file = |id: i64| details.files.iter().find(|file| file.id == id);
+        let mut verdict = Verdict::Equal;
+        for difference in differences {
+            match difference {
+                Difference::Rows(cause) => return Ok(Verdict::Drifted(cause)),
+                Difference::Columns(cause) if verdict == Verdict::Equal => {
+                    verdict = Verdict::OutdatedColumns(cause)
+                }
+                Difference::Columns(_) => {}
+                Difference::NewPartition(id) => {
+                    let Some(FileDetails { name, attached: Some(attached), .. }) = file(id) else { continue };
+                    if self.has_row(name, &format!("age(xmin) >= age('{attached}'::xid)")).await?
+                        != Some(false)
+                    {
+                        return Ok(Verdict::Drifted(format!("partition {name} was attached with rows")));
+                    }
+                }
+                Difference::NewNode(id) => {
+                    let Some(file) = file(id) else { continue };
+                    if !self.has_kept_its_rows(file).await? {
+                        verdict = Verdict::Emptied;
+                    }
+                    if verdict == Verdict::Emptied
+                        && file.attached.is_some()
+                        && details.files.len() > 1
+                        && !self.are_all_new(file)
+                    {
+                        return Ok(Verdict::Drifted(format!("partition {} was truncated", file.name)));
+                    }
+                }
+            }
+        }
+        Ok(verdict)
+    }
+
+    /// Returns whether one transaction has replaced all files, as the TRUNCATE of a partitioned table does.
+    fn are_all_new(&self, replaced: &FileDetails) -> bool {
+        self.details.files.iter().all(|file| file.written == replaced.written)
+    }
+
+    /// Returns whether a new file has the rows of the old one. Only `VACUUM FULL` and `CLUSTER` keep rows that are older
+    /// than the file.
+    async fn has_kept_its_rows(&mut self, file: &FileDetails) -> Result<bool, sqlx::Error> {
+        // The stream has the TRUNCATE of a table that is not a partition. A listed table cannot be made unlogged.
+        let sends_truncates = self.details.sends_truncates && file.attached.is_none();
+        if sends_truncates
+            && (self.details.is_listed || self.has_row(&file.name, "true").await? == Some(false))
+        {
+            return Ok(true);
+        }
+        Ok(self.has_row(&file.name, &format!("age(xmin) > age('{}'::xid)", file.written)).await?
+            == Some(true))
+    }
+
+    /// The stream has all rows of a table that has been published, logged and selected since its creation.
+    async fn new_table(&mut self, filtered_since: i64) -> Result<Verdict, sqlx::Error> {
+        let Details { created, named, files, is_listed, .. } = self.details;
+        let since = u32::try_from(filtered_since & i64::from(u32::MAX)).unwrap_or_default();
+        let is_recent =
+            created.parse::<u32>().is_ok_and(|created| created.wrapping_sub(since).cast_signed() >= 0);
+        for file in files {
+            let unstreamed = match &file.attached {
+                _ if *is_listed || !is_recent || file.node != file.id => "true".to_owned(),
+                Some(attached) => format!("age(xmin) >= age('{attached}'::xid)"),
+                None if named != created => format!("age(xmin) >= age('{named}'::xid)"),
+                None => continue,
+            };
+            if self.has_row(&file.name, &unstreamed).await? != Some(false) {
+                return Ok(Verdict::Drifted("it had rows before it was captured".to_owned()));
+            }
+        }
+        Ok(Verdict::New)
+    }
+
+    /// Returns whether a row meets a condition; `None` if the user may not read the file.
+    async fn has_row(&mut self, file: &str, condition: &str) -> Result<Option<bool>, sqlx::Error> {
+        const INSUFFICIENT_PRIVILEGE: &str = "42501";
+        let mut savepoint = self.connection.begin().await?;
+        let sql = AssertSqlSafe(format!("SELECT FROM ONLY {file} WHERE {condition} LIMIT 1"));
+        let rows = sqlx::raw_sql(sql).fetch_all(&mut *savepoint).await;
+        savepoint.rollback().await?;
+        match rows {
+            Err(sqlx::Error::Database(error)) if error.code().as_deref() == Some(INSUFFICIENT_PRIVILEGE) => {
+                Ok(None)
+            }
+            rows => Ok(Some(!rows?.is_empty())),
+        }
+    }
+}

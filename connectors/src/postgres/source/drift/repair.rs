@@ -1,0 +1,108 @@
+//! Advances the repairs of tables by the worker's events and the end of snapshots.
+
+use serde_json::Value as Json;
+use tidemill_connect_api::RepairStep;
+
+use super::state::{Rows, Stage, TableState};
+use super::tracker::Tracker;
+use crate::postgres::source::config::selection::TableName;
+
+impl Tracker {
+    /// Accepts a request for the repair of some topics, and of all reported tables.
+    pub(super) fn request(&mut self, id: i64, topics: &[String]) {
+        if id <= self.shared.request {
+            return;
+        }
+        self.shared.request = id;
+        self.is_shared_changed = true;
+        for table in self.tables.clone().into_values() {
+            let is_wanted = topics.contains(&table.topic) || table.drift.is_some() || table.loss.is_some();
+            let cause =
+                table.drift.as_ref().map_or("a comparison has found differences", |drift| &drift.cause);
+            if is_wanted && (table.is_gone || table.fingerprint.is_some()) {
+                self.set_drift(
+                    &table.name,
+                    cause,
+                    Stage::Marking(if table.is_gone { Rows::None } else { Rows::Own }),
+                );
+            }
+        }
+    }
+
+    /// Returns the tables with a running repair, with its stage.
+    pub(super) fn stages(&self) -> impl Iterator<Item = (&TableState, &Stage)> {
+        let tables = self.repairing.iter().filter_map(|name| self.tables.get(name));
+        tables.filter_map(|table| Some((table, table.stage()?)))
+    }
+
+    /// Returns what the worker must do. A snapshot of its own waits until `can_copy`.
+    pub(super) fn steps(&self, can_copy: bool) -> Vec<RepairStep> {
+        let step = |(table, stage): (&TableState, &Stage)| match stage {
+            Stage::Marking(Rows::Own) if !can_copy => None,
+            Stage::Marking(Rows::None) if table.is_gone && !can_copy => None,
+            Stage::Marking(_) => Some(RepairStep::Mark { topic: table.topic.clone() }),
+            Stage::Sweeping { marks, .. } => Some(RepairStep::Sweep {
+                table: self.options.table_topic(&table.name, table.has_key),
+                marks: marks.clone(),
+            }),
+            _ => None,
+        };
+        self.stages().filter_map(step).collect()
+    }
+
+    pub(super) fn marked(&mut self, topic: &str, marks: Json, is_empty: bool) {
+        let marking = self.stages().find(|(table, _)| table.topic == topic);
+        let Some((table, Stage::Marking(rows))) = marking else { return };
+        let next = match rows {
+            Rows::First => (!is_empty).then_some(Stage::Reported),
+            Rows::Shared => Some(Stage::Snapshot(marks)),
+            Rows::None if table.has_key => Some(Stage::Sweeping { marks, has_rows: false }),
+            Rows::None | Rows::Own => Some(Stage::Marked(marks)),
+        };
+        let name = table.name.clone();
+        let sends_rows = matches!(rows, Rows::Shared | Rows::Own);
+        self.advance(&name, next);
+        if let Some(table) = self.tables.get_mut(&name).filter(|_| sends_rows) {
+            table.loss = None;
+        }
+    }
+
+    pub(super) fn swept(&mut self, topic: &str, swept: &Json, must_repeat: bool) {
+        let sweeping = self.stages().find(|(table, _)| table.topic == topic);
+        let Some((table, Stage::Sweeping { marks, .. })) = sweeping else { return };
+        if marks == swept {
+            let next = (must_repeat && !table.is_gone).then_some(Stage::Marking(Rows::Own));
+            tracing::debug!(table = %table.name, must_repeat, "swept the topic of a table");
+            self.advance(&table.name.clone(), next);
+        }
+    }
+
+    /// Notes that a blocking snapshot has sent all rows of its tables.
+    pub(crate) fn end_snapshot(&mut self) {
+        let sent = |(table, stage): (&TableState, &Stage)| match stage {
+            Stage::Snapshot(marks) => Some((table.name.clone(), marks.clone())),
+            _ => None,
+        };
+        for (table, marks) in self.stages().filter_map(sent).collect::<Vec<_>>() {
+            self.advance(&table, Some(Stage::Sweeping { marks, has_rows: true }));
+        }
+    }
+
+    /// Returns whether a blocking snapshot is sending a table for its repair.
+    pub(crate) fn is_copying(&self, table: &TableName) -> bool {
+        matches!(self.tables.get(table).and_then(TableState::stage), Some(Stage::Snapshot(_)))
+    }
+
+    pub(crate) fn wants_marks(&self) -> bool {
+        self.is_enabled && self.stages().any(|(_, stage)| *stage == Stage::Marking(Rows::None))
+    }
+
+    pub(crate) fn is_sweeping(&self) -> bool {
+        self.stages().any(|(_, stage)| matches!(stage, Stage::Sweeping { .. }))
+    }
+
+    /// Returns whether a repair is running.
+    pub(crate) fn is_busy(&self) -> bool {
+        self.is_enabled && !self.repairing.is_empty()
+    }
+}

@@ -1,0 +1,404 @@
+//! Decides what each finding means for a table, and stores that. It does no I/O.
+//!
+//! ```text
+//! Reported -> Marking -> Marked -> Copying or Snapshot -> Sweeping -> no drift
+//! ```
+//!
+//! A new finding starts the repair of its table again.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::sync::Arc;
+
+use tidemill_connect_api::{SourceOffset, StoredOffsets};
+
+use super::observation::{Known, Observation, ObservedTable, Uncaptured, Verdict};
+use super::state::{
+    Drift, Rows, SharedState, Stage, StoredTables, TableState, shared_checkpoint, table_checkpoint,
+};
+use crate::postgres::source::config::options::Options;
+use crate::postgres::source::config::selection::TableName;
+use crate::postgres::source::position::Position;
+use crate::postgres::source::start_plan::{Plan, Start};
+
+/// The cause for the sweep that follows a first snapshot.
+pub(super) const FIRST_SNAPSHOT: &str = "its topic had records before the first snapshot";
+/// The limit on remembered tables that are not captured.
+const MAX_IGNORED: usize = 100_000;
+
+/// What the change stream reveals about a table.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Incident {
+    /// A `Relation` message has described a captured table.
+    Defined {
+        table: TableName,
+        has_key: bool,
+    },
+    /// A table that is not captured has changed.
+    Ignored {
+        id: u32,
+    },
+    Truncated {
+        table: TableName,
+        lsn: u64,
+        is_emitted: bool,
+    },
+    /// A change could not be followed.
+    Drifted {
+        table: TableName,
+        cause: &'static str,
+    },
+}
+
+/// The state of all tables.
+pub(crate) struct Tracker {
+    pub(super) options: Arc<Options>,
+    /// Whether the worker takes part in repairs. Without it, the topics do not hold tables.
+    pub(super) is_enabled: bool,
+    pub(super) shared: SharedState,
+    pub(super) tables: BTreeMap<TableName, TableState>,
+    /// The tables with a running repair.
+    pub(super) repairing: BTreeSet<TableName>,
+    /// The tables whose checkpoints must be written, and whether the shared one must.
+    changed: BTreeSet<TableName>,
+    pub(super) is_shared_changed: bool,
+    generation: u64,
+    /// No repair starts before the stream is at this LSN, up to which an earlier run had come.
+    pub(super) resumed_lsn: u64,
+    /// The OIDs of tables whose changes were ignored.
+    ignored: HashSet<i64>,
+    /// The lasting problems that the last check has found.
+    pub(super) risks: BTreeMap<TableName, String>,
+    pub(super) wants_commit: bool,
+}
+
+impl Tracker {
+    /// Loads the state that belongs to `position`.
+    pub(crate) fn load(
+        options: &Arc<Options>,
+        offsets: &dyn StoredOffsets,
+        position: Option<&Position>,
+    ) -> Self {
+        let StoredTables { shared, tables } = StoredTables::load(options, offsets);
+        let mut tracker = Self {
+            options: Arc::clone(options),
+            is_enabled: false,
+            generation: tables.values().map(|table| table.generation).max().unwrap_or(0),
+            repairing: tables
+                .values()
+                .filter(|table| table.is_repairing())
+                .map(|table| table.name.clone())
+                .collect(),
+            shared,
+            tables,
+            changed: BTreeSet::new(),
+            is_shared_changed: false,
+            resumed_lsn: 0,
+            ignored: HashSet::new(),
+            risks: BTreeMap::new(),
+            wants_commit: false,
+        };
+        for (name, table) in tracker.tables.clone() {
+            match position {
+                Some(position) if table.topic == options.topics.of(&name) => tracker.resume(&table, position),
+                _ => tracker.forget(&name),
+            }
+        }
+        match position {
+            Some(position) => tracker.generation = tracker.generation.max(position.generation),
+            None => tracker.shared.server = None,
+        }
+        tracker
+    }
+
+    /// Starts a repair again, unless the offset has its progress.
+    fn resume(&mut self, table: &TableState, position: &Position) {
+        let name = table.name.to_string();
+        let is_ahead = table.generation > position.generation;
+        let is_queued =
+            position.incremental.tables.iter().any(|queued| queued.is_repair && queued.name == name);
+        let can_continue = match table.stage() {
+            Some(Stage::Reported) => return,
+            None | Some(Stage::Sweeping { has_rows: false, .. } | Stage::Marked(_)) => true,
+            Some(Stage::Copying(_)) => is_queued,
+            Some(Stage::Snapshot(_) | Stage::Marking(Rows::Shared | Rows::First)) => {
+                position.snapshot.is_some()
+            }
+            // An interrupted sweep does not know whether its deletes have hit keys of another encoding.
+            Some(Stage::Marking(_) | Stage::Sweeping { .. }) => false,
+        };
+        if is_ahead || !can_continue {
+            self.resumed_lsn = self.resumed_lsn.max(table.lsn);
+            let cause = table.drift.as_ref().map_or("its repair was interrupted", |drift| &drift.cause);
+            self.set_drift(
+                &table.name,
+                cause,
+                Stage::Marking(if table.is_gone { Rows::None } else { Rows::Own }),
+            );
+        }
+    }
+
+    /// Takes the tables as they are before a snapshot of all of them, or before the first check.
+    pub(crate) fn start(&mut self, observation: Option<Observation>, start: &Start) {
+        let Some(observation) = observation else { return };
+        let names: Vec<TableName> = observation.tables.keys().cloned().collect();
+        if start.has_gap {
+            self.resumed_lsn = 0;
+            self.shared.server = None;
+        }
+        self.apply(observation);
+        let has_snapshot = matches!(
+            start.plan,
+            Plan::CreateSlot { snapshot: Some(_) } | Plan::Resume { snapshot: Some(_), .. }
+        );
+        let is_new = start.is_first || (self.options.repairs_drift && start.is_without_offsets);
+        for name in names.iter().filter(|_| has_snapshot && (start.has_gap || is_new)) {
+            let snapshot = &self.options.snapshot;
+            let is_whole = self.is_snapshotted(name) && !snapshot.statements.contains_key(&name.to_string());
+            match start.has_gap {
+                true if is_whole => self.set_drift(name, "changes were lost", Stage::Marking(Rows::Shared)),
+                true => self.note(name, "changes were lost", Rows::Own),
+                false if is_whole => {
+                    let rows = if self.options.repairs_drift { Rows::Shared } else { Rows::First };
+                    self.set_drift(name, FIRST_SNAPSHOT, Stage::Marking(rows));
+                }
+                false => {}
+            }
+        }
+    }
+
+    /// Returns whether the user wants the rows that a table has when its capture begins.
+    fn is_snapshotted(&self, table: &TableName) -> bool {
+        let snapshot = &self.options.snapshot;
+        snapshot.mode.at_first
+            && snapshot.tables.as_ref().is_none_or(|tables| tables.is_match(&table.to_string()))
+    }
+
+    pub(super) fn known(&self) -> Known {
+        let fingerprint =
+            |table: &TableState| Some((table.name.clone(), Arc::clone(table.fingerprint.as_ref()?)));
+        Known {
+            server: self.shared.server.clone(),
+            tables: self.tables.values().filter_map(fingerprint).collect(),
+        }
+    }
+
+    /// Returns the OID that the publication had at the last check.
+    pub(crate) fn publication(&self) -> Option<i64> {
+        self.shared.server.as_ref()?.publication
+    }
+
+    /// Returns the key that a table had at the last check.
+    pub(crate) fn key_of(&self, id: u32) -> Vec<String> {
+        let mut fingerprints = self.tables.values().filter_map(|table| table.fingerprint.as_ref());
+        fingerprints
+            .find(|known| known.id == i64::from(id))
+            .map(|known| known.key.clone())
+            .unwrap_or_default()
+    }
+
+    /// Takes in an observation that the stream has passed.
+    pub(super) fn apply(&mut self, observation: Observation) {
+        let Observation { lsn, server, tables, uncaptured, risks } = observation;
+        // A standby that was behind the connector lacks changes that are in the topics.
+        let earlier = self
+            .shared
+            .server
+            .as_ref()
+            .filter(|earlier| self.options.repairs_drift && !earlier.waits_for_standbys);
+        let timelines = earlier.and_then(|earlier| earlier.timeline.as_ref()).zip(server.timeline.as_ref());
+        let has_failed_over = timelines.is_some_and(|(earlier, current)| earlier != current);
+        self.is_shared_changed |= self.shared.server.as_ref() != Some(&server);
+        self.shared.server = Some(server);
+        self.risks = risks;
+        let missing = self.tables.values().filter(|table| {
+            !tables.contains_key(&table.name) && (table.lsn <= lsn || table.fingerprint.is_some())
+        });
+        for name in missing.map(|table| table.name.clone()).collect::<Vec<_>>() {
+            self.apply_missing(&name, uncaptured.get(&name).copied());
+        }
+        for (name, mut observed) in tables {
+            if has_failed_over {
+                observed.verdict = Verdict::Drifted("the database has failed over".to_owned());
+            }
+            self.apply_table(&name, observed, lsn);
+        }
+    }
+
+    fn apply_table(&mut self, name: &TableName, observed: ObservedTable, lsn: u64) {
+        let ObservedTable { fingerprint, verdict } = observed;
+        let was_ignored = self.ignored.remove(&fingerprint.id);
+        let earlier = self.tables.get(name).cloned();
+        let mut table = earlier.clone().unwrap_or_else(|| TableState::new(name, &self.options, false));
+        let was_truncated = table.truncated_lsn.is_some();
+        let is_new = table.fingerprint.is_none();
+        // The topic has the rows of an earlier table, or of an earlier capture.
+        let has_history = is_new && (table.is_gone || table.drift.is_some());
+        table.truncated_lsn.take_if(|truncated| *truncated < lsn);
+        table.has_key = !fingerprint.key.is_empty();
+        table.fingerprint = Some(fingerprint);
+        table.is_gone = false;
+        if earlier.as_ref() != Some(&table) {
+            self.changed.insert(name.clone());
+            self.tables.insert(name.clone(), table);
+        }
+        let repairs = self.options.repairs_drift;
+        let cause = match verdict {
+            _ if has_history => "it was replaced by another table".to_owned(),
+            _ if is_new && !self.is_snapshotted(name) => return,
+            Verdict::New if repairs || was_ignored => "it is newly captured".to_owned(),
+            Verdict::Emptied if !was_truncated => {
+                "it was truncated, or loaded while it was unlogged".to_owned()
+            }
+            Verdict::OutdatedColumns(cause) if repairs => cause,
+            Verdict::Drifted(cause) => cause,
+            _ => return,
+        };
+        self.note(name, &cause, Rows::Own);
+    }
+
+    fn apply_missing(&mut self, name: &TableName, reason: Option<Uncaptured>) {
+        let Some(table) = self.tables.get_mut(name) else { return };
+        if !self.options.selection.has_table(name) {
+            return self.forget(name);
+        }
+        let was_captured = table.fingerprint.take().is_some();
+        let cause = match reason {
+            None if table.is_gone => return,
+            None => {
+                table.is_gone = true;
+                return self.note(name, "it was dropped or renamed", Rows::None);
+            }
+            Some(_) if !was_captured && table.drift.is_some() => return,
+            // Postgres also describes a partition whose changes it publishes through the root.
+            Some(Uncaptured::Partitioning) if !was_captured => return self.forget(name),
+            Some(Uncaptured::Unlogged) => "it is unlogged, so its changes are not captured",
+            Some(Uncaptured::Unpublished) => "it is no longer in the publication",
+            Some(Uncaptured::Partitioning) => {
+                "its changes now go to the topic of another table of its partition tree"
+            }
+        };
+        self.set_drift(name, cause, Stage::Reported);
+    }
+
+    pub(super) fn note_incident(&mut self, incident: Incident, lsn: u64) {
+        match incident {
+            Incident::Ignored { id } if self.ignored.len() < MAX_IGNORED => {
+                self.ignored.insert(id.into());
+            }
+            Incident::Ignored { .. } => {}
+            Incident::Defined { table, .. } if self.options.selection.is_signal_table(&table) => {}
+            Incident::Defined { table, has_key } if !self.tables.contains_key(&table) => {
+                // The table may be dropped before a check sees it. A check before `lsn` does not count.
+                let state = TableState { lsn, ..TableState::new(&table, &self.options, has_key) };
+                self.changed.insert(table.clone());
+                self.tables.insert(table, state);
+            }
+            Incident::Defined { table, .. } => {
+                // Its records follow the marks for the table that was dropped.
+                if let Some(state) = self.tables.get_mut(&table).filter(|state| state.is_gone) {
+                    state.is_gone = false;
+                    state.lsn = lsn;
+                    self.set_drift(&table, "it was replaced by another table", Stage::Reported);
+                }
+            }
+            Incident::Truncated { table, lsn, is_emitted } => {
+                let Some(state) = self.tables.get_mut(&table) else { return };
+                state.truncated_lsn = Some(lsn);
+                let is_sweep_enough =
+                    matches!(state.stage(), None | Some(Stage::Sweeping { has_rows: false, .. }));
+                self.changed.insert(table.clone());
+                if !is_emitted && self.options.records.emits("d") {
+                    self.note(
+                        &table,
+                        "it was truncated",
+                        if is_sweep_enough { Rows::None } else { Rows::Own },
+                    );
+                }
+            }
+            Incident::Drifted { table, cause } => self.note(&table, cause, Rows::Own),
+        }
+    }
+
+    pub(super) fn note_loss(&mut self, table: TableName, message: String) {
+        if let Some(state) = self.tables.get_mut(&table).filter(|state| state.loss.is_none()) {
+            state.loss = Some(message);
+            self.changed.insert(table);
+        }
+    }
+
+    /// Reports a drift, or starts its repair.
+    pub(super) fn note(&mut self, table: &TableName, cause: &str, rows: Rows) {
+        let Some(state) = self.tables.get(table) else { return };
+        if self.options.repairs_drift || state.is_repairing() {
+            self.set_drift(table, cause, Stage::Marking(rows));
+        } else if state.drift.is_none() {
+            self.set_drift(table, cause, Stage::Reported);
+        } else {
+            self.changed.insert(table.clone());
+        }
+    }
+
+    pub(super) fn set_drift(&mut self, table: &TableName, cause: &str, stage: Stage) {
+        self.update(table, Some(Drift { cause: cause.to_owned(), stage }));
+    }
+
+    /// Moves a repair to its next stage; `None` ends it.
+    pub(super) fn advance(&mut self, table: &TableName, stage: Option<Stage>) {
+        let Some(state) = self.tables.get(table) else { return };
+        if stage.is_none() && state.is_gone {
+            return self.forget(table);
+        }
+        let cause = state.drift.as_ref().map(|drift| drift.cause.clone()).unwrap_or_default();
+        self.update(table, stage.map(|stage| Drift { cause, stage }));
+    }
+
+    fn update(&mut self, table: &TableName, drift: Option<Drift>) {
+        let Some(state) = self.tables.get_mut(table) else { return };
+        let was_copying = state.is_repairing() && !matches!(state.stage(), Some(Stage::Marking(_)));
+        state.drift = drift;
+        if was_copying || (state.is_repairing() && state.stage() != Some(&Stage::Marking(Rows::First))) {
+            self.generation += 1;
+            state.generation = self.generation;
+        }
+        if state.is_repairing() {
+            self.repairing.insert(table.clone());
+        } else {
+            self.repairing.remove(table);
+        }
+        self.changed.insert(table.clone());
+    }
+
+    fn forget(&mut self, table: &TableName) {
+        self.tables.remove(table);
+        self.repairing.remove(table);
+        self.changed.insert(table.clone());
+    }
+
+    pub(crate) fn has_changed(&self) -> bool {
+        self.is_enabled && (self.is_shared_changed || !self.changed.is_empty())
+    }
+
+    pub(crate) fn generation(&self) -> u64 {
+        if self.is_enabled { self.generation } else { 0 }
+    }
+
+    /// Returns the checkpoints that have changed, for an offset at `lsn`.
+    pub(crate) fn take_checkpoints(&mut self, lsn: u64) -> Vec<SourceOffset> {
+        if !self.has_changed() {
+            return Vec::new();
+        }
+        self.wants_commit = true;
+        let mut checkpoints = Vec::new();
+        for name in std::mem::take(&mut self.changed) {
+            let table = self.tables.get_mut(&name).map(|table| {
+                table.lsn = lsn.max(self.resumed_lsn);
+                &*table
+            });
+            checkpoints.push(table_checkpoint(&name, table));
+        }
+        if std::mem::take(&mut self.is_shared_changed) {
+            checkpoints.push(shared_checkpoint(&self.shared));
+        }
+        checkpoints
+    }
+}

@@ -1,0 +1,102 @@
+//! Adds the generated columns that the server does not send to a change. Their values are read from the table by the
+//! row's key, so they can be newer than the change; the later changes of the row then follow.
+
+use bytes::{BufMut, Bytes};
+use sqlx::PgConnection;
+use tidemill_connect_api::ConnectorError;
+
+use super::pgoutput::{Cell, Message, Tuple, decode};
+use super::reselect::select;
+use crate::postgres::connection::quoted;
+use crate::postgres::source::definitions::StreamedTable;
+use crate::postgres::source::snapshot::chunks::literals;
+
+/// The generated columns of one table.
+pub(super) struct GeneratedColumns {
+    table: String,
+    /// The position and the quoted name of each generated column, and of each key column.
+    columns: Vec<(usize, String)>,
+    key: Vec<(usize, String)>,
+}
+
+impl GeneratedColumns {
+    /// Returns `None` if the server sends all columns.
+    pub(super) fn of(streamed: &StreamedTable) -> Option<Self> {
+        let named = |position: usize| (position, quoted(&streamed.columns[position].name));
+        let key = (0..streamed.columns.len())
+            .filter(|position| streamed.key.columns.contains(&streamed.columns[*position].name));
+        (!streamed.generated.is_empty()).then(|| Self {
+            table: streamed.table.name.quoted(),
+            columns: streamed.generated.iter().copied().map(named).collect(),
+            key: key.map(named).collect(),
+        })
+    }
+
+    /// Returns an insert, update or delete message with all columns. Those of an old row are NULL.
+    pub(super) async fn complete(
+        &self,
+        connection: &mut PgConnection,
+        message: Bytes,
+    ) -> Result<Bytes, ConnectorError> {
+        let (old, new) = match decode(&message) {
+            Ok(Message::Insert { new, .. }) => (None, Some(new)),
+            Ok(Message::Update { old, new, .. }) => (old, Some(new)),
+            Ok(Message::Delete { old, .. }) => (Some(old), None),
+            _ => return Ok(message),
+        };
+        // The kind of the message and its table.
+        let mut completed = message[..5].to_vec();
+        let old_cells = old.map(|old| self.padded(old.row)).unwrap_or_default();
+        if let Some(old) = old {
+            write_row(&mut completed, if old.is_whole { b'O' } else { b'K' }, &old_cells);
+        }
+        if let Some(new) = new {
+            let mut cells = self.padded(new);
+            if let Some(row) = self.row_clauses(&cells, &old_cells) {
+                // A row that no longer exists gets NULL, and its delete follows.
+                for (position, value) in select(connection, &self.columns, &row).await?.unwrap_or_default() {
+                    cells[position] = value;
+                }
+            }
+            write_row(&mut completed, b'N', &cells);
+        }
+        Ok(completed.into())
+    }
+
+    fn padded<'a>(&self, row: Tuple<'a>) -> Vec<Cell<'a>> {
+        let mut cells: Vec<Cell<'a>> = row.cells().map(|cell| cell.unwrap_or(Cell::Null)).collect();
+        for (position, _) in &self.columns {
+            cells.insert((*position).min(cells.len()), Cell::Null);
+        }
+        cells
+    }
+
+    /// Returns the `FROM` and `WHERE` clauses for a row.
+    fn row_clauses(&self, new: &[Cell<'_>], old: &[Cell<'_>]) -> Option<String> {
+        let value = |(position, _): &(usize, String)| {
+            [new, old].iter().find_map(|cells| match cells.get(*position) {
+                Some(Cell::Text(text)) => Some(text.to_string()),
+                _ => None,
+            })
+        };
+        let values: Vec<String> = self.key.iter().map(value).collect::<Option<_>>()?;
+        let names: Vec<&str> = self.key.iter().map(|(_, name)| name.as_str()).collect();
+        Some(format!("FROM {} WHERE ({}) = ({})", self.table, names.join(", "), literals(&values)))
+    }
+}
+
+fn write_row(message: &mut Vec<u8>, tag: u8, cells: &[Cell<'_>]) {
+    message.put_u8(tag);
+    message.put_u16(u16::try_from(cells.len()).unwrap_or(u16::MAX));
+    for cell in cells {
+        match cell {
+            Cell::Null => message.put_u8(b'n'),
+            Cell::Unchanged => message.put_u8(b'u'),
+            Cell::Text(text) => {
+                message.put_u8(b't');
+                message.put_u32(u32::try_from(text.len()).unwrap_or(u32::MAX));
+                message.put_slice(text.as_bytes());
+            }
+        }
+    }
+}

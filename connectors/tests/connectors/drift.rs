@@ -1,0 +1,158 @@
+//! Tables whose rows change without change events are repaired by the presets, and reported by Debezium's class.
+
+use serde_json::{Value as Json, json};
+use tidemill_testkit::eventually;
+
+use crate::drift_events::{EVENTS, setup};
+use crate::postgres_copy::with_schemas;
+use crate::postgres_source::Source;
+use crate::whole_database::DatabaseCopy;
+
+const TABLE: &str =
+    "CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t SELECT n, n FROM generate_series(1, 10) n";
+
+fn follows_every_event(more: &Json, is_stopped: bool) {
+    let copy = DatabaseCopy::start(&setup(), "SELECT", more);
+    let mut tables: Vec<&str> = EVENTS.iter().map(|event| event.table).collect();
+    copy.wait_until_equal(&tables);
+    let Source { server, connect } = &copy.0;
+    let change = || {
+        EVENTS.iter().for_each(|event| drop(server.query(&event.change())));
+        server.query("CREATE TABLE later (id int PRIMARY KEY, v text); INSERT INTO later VALUES (1, 'a')");
+    };
+    if is_stopped {
+        connect.while_stopped("db", change)
+    } else {
+        change()
+    }
+    tables.extend(["bill", "later"]);
+    copy.wait_until_equal(&tables);
+    copy.assert_verified();
+}
+
+#[test]
+fn the_presets_follow_every_event() {
+    follows_every_event(&json!({}), false);
+}
+
+#[test]
+fn the_presets_follow_events_that_happened_while_the_source_was_stopped() {
+    let partitions =
+        json!({ "topic.creation.default.partitions": "3", "topic.creation.default.replication.factor": "1" });
+    follows_every_event(&partitions, true);
+}
+
+#[test]
+fn the_debezium_class_reports_drift_and_repairs_it_on_request() {
+    let source = Source::start(&setup());
+    source.create(&with_schemas(&json!({ "publish.via.partition.root": "true" })));
+    source.wait_for_changes();
+    assert_eq!(source.connect.warnings("db"), [""; 0]);
+    EVENTS.iter().for_each(|event| drop(source.server.query(&event.change())));
+    source.server.query("CREATE TABLE later (id int PRIMARY KEY); COMMIT; INSERT INTO later VALUES (1)");
+    let is_reported = |table: &str| {
+        source.connect.warnings("db").iter().any(|warning| warning.contains(&format!("public.{table} ")))
+    };
+    eventually(|| match EVENTS.iter().find(|event| event.drifts && !is_reported(event.table)) {
+        Some(event) => Err(format!("{} is not in {:#?}", event.table, source.connect.warnings("db"))),
+        None => Ok(()),
+    });
+    let found = source.connect.verify("db", false);
+    for table in EVENTS.iter().filter(|event| !event.drifts).map(|event| event.table).chain(["later"]) {
+        assert!(!is_reported(table), "{table}: {:#?}", source.connect.warnings("db"));
+        assert_eq!(found[&format!("public.{table}")]["differing"], 0, "{table}");
+    }
+    assert_eq!(found["public.truncated"]["differing"], 19);
+
+    for (table, result) in source.connect.verify("db", true) {
+        assert!(result["differing"] == 0 || result["remaining"] == 0, "{table}: {result}");
+    }
+    eventually(|| {
+        Some(source.connect.warnings("db"))
+            .filter(|warnings| !warnings.is_empty())
+            .map_or(Ok(()), |warnings| Err(format!("{warnings:#?}")))
+    });
+}
+
+#[test]
+fn a_sweep_writes_a_delete_event_and_a_tombstone() {
+    let source = Source::start(TABLE);
+    source.create(&json!({ "tidemill.drift.action": "repair" }));
+    let mut topic = source.topic("db.public.t");
+    topic.next(10);
+    source.wait_for_changes();
+    source.server.query("TRUNCATE t; INSERT INTO t SELECT n, 0 FROM generate_series(2, 10) n");
+    let records = topic.next(11);
+    assert_eq!(records[9].value["op"], "d");
+    assert_eq!(records[9].value["before"], json!({ "id": 1, "v": 1 }));
+    assert_eq!((&records[10].key, &records[10].value), (&json!({ "id": 1 }), &Json::Null));
+}
+
+#[test]
+fn a_sweep_leaves_the_other_tables_of_a_shared_topic() {
+    let source = Source::start(&format!(
+        "{TABLE}; CREATE TABLE u (LIKE t INCLUDING ALL); INSERT INTO u VALUES (50, 1)"
+    ));
+    source.create(&json!({
+        "tidemill.drift.action": "repair", "transforms": "route", "transforms.route.type": "RegexRouter",
+        "transforms.route.regex": ".*", "transforms.route.replacement": "all",
+    }));
+    source.wait_for_changes();
+    source.server.query("TRUNCATE u");
+    let mut topic = source.topic("all");
+    assert_eq!(topic.next(13)[12].key, json!({ "id": 50 }));
+    source.server.query("INSERT INTO t VALUES (11, 11)");
+    assert_eq!(topic.next(1)[0].key, json!({ "id": 11 }));
+}
+
+#[test]
+fn the_presets_recover_from_a_lost_slot_and_a_dropped_publication() {
+    let copy = DatabaseCopy::start(TABLE, "SELECT", &json!({}));
+    copy.wait_until_equal(&["t"]);
+    let Source { server, connect } = &copy.0;
+    connect.while_stopped("db", || {
+        eventually(|| server.psql("SELECT pg_drop_replication_slot('tidemill_db')"));
+        server.query("DELETE FROM t WHERE id < 4; UPDATE t SET v = 0");
+    });
+    copy.wait_until_equal(&["t"]);
+    server.query("DROP PUBLICATION tidemill_db; COMMIT; DELETE FROM t WHERE id = 5");
+    copy.wait_until_equal(&["t"]);
+}
+
+#[test]
+fn the_presets_recover_from_expired_records_and_a_deleted_topic() {
+    let copy = DatabaseCopy::start(TABLE, "SELECT", &json!({}));
+    copy.wait_until_equal(&["t"]);
+    let Source { server, connect } = &copy.0;
+    connect.while_stopped("copy", || {
+        server.query("DELETE FROM t WHERE id < 4");
+        copy.0.topic("db.public.t").next(16);
+        connect.broker.expire_records("db.public.t");
+        connect.broker.alter_topic("db.public.t", &[("cleanup.policy", "compact")]);
+    });
+    copy.wait_until_equal(&["t"]);
+    connect.while_stopped("copy", || {
+        server.query("DELETE FROM t WHERE id = 5");
+        copy.0.topic("db.public.t").until(|entry| entry.value.is_null());
+        connect.broker.delete_topic("db.public.t");
+    });
+    copy.wait_until_equal(&["t"]);
+}
+
+#[test]
+fn a_repair_survives_crashes_while_rows_change() {
+    let rows = "CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t SELECT n, n FROM generate_series(1, 3000) n;
+        CREATE TABLE log (v int); INSERT INTO log VALUES (1), (1), (2)";
+    let mut copy = DatabaseCopy::start(rows, "SELECT", &json!({ "incremental.snapshot.chunk.size": "50" }));
+    copy.wait_until_equal(&["t", "log"]);
+    copy.0.server.query("ALTER TABLE t ALTER id TYPE int USING id * 2");
+    for round in 0..4 {
+        copy.0.server.query(&format!(
+            "INSERT INTO t VALUES ({round} * 2 + 1, 0); DELETE FROM t WHERE id = {round} * 100;
+             INSERT INTO log VALUES (3), (3); DELETE FROM log WHERE ctid = (SELECT min(ctid) FROM log)"
+        ));
+        eventually(|| copy.differences(&["log"]));
+        copy.0.connect.crash();
+    }
+    copy.wait_until_equal(&["t", "log"]);
+}

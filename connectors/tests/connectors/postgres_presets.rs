@@ -1,0 +1,163 @@
+//! `tidemill.PostgresSource` and `tidemill.PostgresSink` copy a whole database exactly.
+
+use serde_json::json;
+use tidemill_testkit::eventually;
+
+use crate::postgres_copy::LONG_TEXT;
+use crate::postgres_source::Source;
+use crate::whole_database::DatabaseCopy;
+
+#[test]
+fn every_type_arrives_exactly() {
+    let columns = [
+        ("numeric", "1.500", "NaN"),
+        ("numeric(10,2)", "NaN", "1.20"),
+        ("int[]", "{{1,2},{3,4}}", "[0:1]={1,NULL}"),
+        ("varbit(9)", "00101", ""),
+        ("bit(3)", "001", "100"),
+        ("interval", "1 year -2 days 03:04:05.678901", "-1 mon"),
+        ("timetz", "13:51:30.5+02", "24:00+00"),
+        ("timestamptz", "2026-01-02 03:04:05.678901+05", "infinity"),
+        ("timestamp(3)", "0044-03-15 12:00 BC", "2026-01-02 03:04:05.678"),
+        ("money", "12.34", "-1"),
+        ("char(4)", "ab", ""),
+        ("\"char\"", "x", "y"),
+        ("json", "{\"b\": 1,  \"a\": 2}", "null"),
+        ("box[]", "{(1,2),(0,0);(3,3),(1,1)}", "{}"),
+        ("polygon", "((0,0),(1,0),(1,1))", "((0,0))"),
+        ("point", "(1.5,2)", "(0,0)"),
+        ("int4multirange", "{[1,3),[5,7)}", "{}"),
+        ("tsquery", "a & b", "c"),
+        ("hstore", "a=>1", ""),
+        ("real", "1.1", "NaN"),
+    ];
+    let definitions: Vec<String> =
+        columns.iter().zip(0..).map(|((name, ..), number)| format!("c{number} {name}")).collect();
+    let insert = |id: i32| {
+        let first = columns.map(|(_, value, _)| value).join("', '");
+        let second = columns.map(|(.., value)| value).join("', '");
+        format!(
+            "INSERT INTO t VALUES ({id}, '{first}'), ({id} + 1, '{second}'); INSERT INTO t VALUES ({id} + 2)"
+        )
+    };
+    let sql = format!(
+        "CREATE EXTENSION hstore; CREATE TABLE t (id int PRIMARY KEY, {}); {}",
+        definitions.join(", "),
+        insert(1)
+    );
+    let copy = DatabaseCopy::start(&sql, "CREATE EXTENSION hstore", &json!({}));
+    copy.wait_until_equal(&["t"]);
+    copy.0.server.query(&format!("{}; UPDATE t SET c0 = 'Infinity', c2 = '{{1}}' WHERE id = 1", insert(10)));
+    copy.wait_until_equal(&["t"]);
+    let types = "SELECT attname, format_type(atttypid, atttypmod) FROM pg_attribute WHERE attrelid = 't'::regclass ORDER BY attnum";
+    assert_eq!(copy.0.server.psql_in("copy", types), copy.0.server.psql(types));
+    copy.assert_verified();
+}
+
+#[test]
+fn awkward_tables_are_copied() {
+    let sql = format!(
+        r#"CREATE TABLE "Item" (id int PRIMARY KEY, v text DEFAULT 'G'); INSERT INTO "Item" VALUES (1, NULL);
+        CREATE TABLE item (id int PRIMARY KEY); INSERT INTO item VALUES (2);
+        CREATE SCHEMA sales; CREATE TABLE sales.eu_orders (id int PRIMARY KEY); INSERT INTO sales.eu_orders VALUES (3);
+        CREATE SCHEMA sales_eu; CREATE TABLE sales_eu.orders (id int PRIMARY KEY); INSERT INTO sales_eu.orders VALUES (4);
+        CREATE TABLE links (a int, b json); INSERT INTO links VALUES (1, '1'), (1, '1'), (NULL, '2');
+        CREATE TABLE nullable (code int UNIQUE, v int); INSERT INTO nullable VALUES (NULL, 1), (NULL, 2);
+        CREATE TABLE large (id int PRIMARY KEY, n int, body text); INSERT INTO large VALUES (1, 0, repeat({LONG_TEXT}, 110));
+        CREATE TABLE computed (id int PRIMARY KEY, twice int GENERATED ALWAYS AS (a * 2) STORED, a int); INSERT INTO computed (id, a) VALUES (1, 1);
+        CREATE TABLE empty (id uuid PRIMARY KEY); CREATE TABLE empty_log (line text);
+        CREATE TABLE parent (id int PRIMARY KEY); CREATE TABLE child (v int) INHERITS (parent); INSERT INTO child VALUES (1, 1)"#
+    );
+    let copy = DatabaseCopy::start(&sql, "SELECT", &json!({}));
+    let tables = [
+        r#""Item""#,
+        "item",
+        "sales.eu_orders",
+        "sales_eu.orders",
+        "links",
+        "nullable",
+        "large",
+        "computed",
+        "empty",
+        "empty_log",
+        "ONLY parent",
+        "child",
+    ];
+    copy.wait_until_equal(&tables);
+    copy.0.server.query(
+        "UPDATE large SET n = 1; UPDATE computed SET a = 5; INSERT INTO computed (id, a) VALUES (2, 2); UPDATE child SET v = 2;
+         DELETE FROM links WHERE ctid = '(0,1)'; UPDATE links SET b = '3' WHERE a IS NULL; TRUNCATE nullable; INSERT INTO nullable VALUES (1, 1)",
+    );
+    copy.wait_until_equal(&tables);
+    copy.0.server.query("ALTER TABLE links ADD c int DEFAULT 7; ALTER TABLE nullable ADD PRIMARY KEY (code); ALTER TABLE item DROP CONSTRAINT item_pkey");
+    copy.wait_until_equal(&tables);
+    copy.assert_verified();
+}
+
+#[test]
+fn a_target_with_the_constraints_and_triggers_of_the_source_is_filled() {
+    let schema = "CREATE TYPE mood AS ENUM ('ok', 'sad');
+        CREATE TABLE parents (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, email text UNIQUE DEFERRABLE, mood mood, touched int DEFAULT 0);
+        CREATE TABLE children (id int PRIMARY KEY, parent int NOT NULL REFERENCES parents ON DELETE CASCADE);
+        CREATE FUNCTION touch() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.touched = OLD.touched + 7; RETURN NEW; END';
+        CREATE TRIGGER touch BEFORE UPDATE ON parents FOR EACH ROW EXECUTE FUNCTION touch()";
+    let rows = "INSERT INTO parents (email, mood) VALUES ('a', 'ok'), ('b', NULL); INSERT INTO children VALUES (1, 1), (2, 2)";
+    let copy =
+        DatabaseCopy::start(&format!("{schema}; {rows}"), &schema.replace(" DEFERRABLE", ""), &json!({}));
+    copy.wait_until_equal(&["parents", "children"]);
+    copy.0.server.query("UPDATE parents SET email = CASE email WHEN 'a' THEN 'b' ELSE 'a' END");
+    copy.wait_until_equal(&["parents", "children"]);
+    copy.0.server.query("TRUNCATE parents CASCADE; INSERT INTO parents (email) VALUES ('a')");
+    copy.wait_until_equal(&["parents", "children"]);
+}
+
+#[test]
+fn a_failing_table_stops_only_its_own_topic() {
+    let sql = "CREATE TABLE bad (id int PRIMARY KEY); INSERT INTO bad VALUES (1); CREATE TABLE good (id int PRIMARY KEY); INSERT INTO good VALUES (1)";
+    let copy = DatabaseCopy::start(
+        sql,
+        "CREATE TABLE bad (id int PRIMARY KEY CONSTRAINT large CHECK (id > 5))",
+        &json!({}),
+    );
+    let Source { server, connect } = &copy.0;
+    connect.wait_for_status("copy", "RUNNING", "stopped reading topic db.public.bad");
+    server.query("INSERT INTO good VALUES (2)");
+    eventually(|| copy.differences(&["good"]));
+
+    connect.update("copy", &json!({ "tidemill.lost.records.action": "fail" }));
+    connect.wait_for_status("copy", "FAILED", "violates check constraint");
+    server.query("INSERT INTO good VALUES (3)");
+    eventually(|| copy.differences(&["good"]));
+
+    connect.update("copy", &json!({ "tidemill.lost.records.action": "repair" }));
+    connect.wait_for_status("copy", "RUNNING", "The sink keeps trying it");
+    server.psql_in("copy", "ALTER TABLE bad DROP CONSTRAINT large").unwrap();
+    copy.wait_until_equal(&["bad", "good"]);
+}
+
+#[test]
+fn only_the_selected_tables_are_published() {
+    let sql = "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (1)";
+    let copy = DatabaseCopy::start(sql, "SELECT", &json!({ "table.include.list": "public.t" }));
+    copy.wait_until_equal(&["t"]);
+    let Source { server, connect } = &copy.0;
+    server.query("CREATE TABLE scratch (a int); INSERT INTO scratch VALUES (1); DELETE FROM scratch");
+    connect.update("db", &json!({ "table.include.list": "public.t,public.u" }));
+    copy.wait_until_equal(&["t", "u"]);
+}
+
+#[test]
+fn the_source_skips_a_host_that_is_down_and_the_sink_refuses_its_source_table() {
+    let source = Source::start("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)");
+    let url = format!(
+        "postgres://postgres@127.0.0.1:{},127.0.0.1:{}/postgres",
+        tidemill_testkit::free_port(),
+        source.server.port()
+    );
+    source.connect.create("db", &json!({ "connector.class": "tidemill.PostgresSource", "url": url }));
+    source.connect.create(
+        "loop",
+        &json!({ "connector.class": "tidemill.PostgresSink", "url": url, "topics": "db.public.t" }),
+    );
+    source.connect.wait_for_status("loop", "RUNNING", "the table that the record was captured from");
+}

@@ -1,0 +1,64 @@
+//! `verify` compares a sink with its targets and a source with its topics, and repairs them.
+
+use serde_json::{Value as Json, json};
+
+use crate::postgres_source::Source;
+use crate::whole_database::DatabaseCopy;
+
+const TABLES: &str =
+    "CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t SELECT n, n FROM generate_series(1, 5000) n;
+    CREATE TABLE log (v int); INSERT INTO log VALUES (1), (1), (2)";
+
+fn listed(result: &Json) -> Vec<String> {
+    let keys = result["keys"].as_array().unwrap().iter();
+    let mut keys: Vec<String> = keys
+        .map(|key| format!("{} {}", key["key"].as_str().unwrap(), key["difference"].as_str().unwrap()))
+        .collect();
+    keys.sort();
+    keys
+}
+
+#[test]
+fn rows_edited_in_a_target_are_listed_and_repaired() {
+    let copy = DatabaseCopy::start(TABLES, "SELECT", &json!({}));
+    copy.wait_until_equal(&["t", "log"]);
+    let Source { server, connect } = &copy.0;
+    let edits = "UPDATE t SET v = NULL WHERE id = 1; DELETE FROM t WHERE id = 2; INSERT INTO t VALUES (0, 0); INSERT INTO log VALUES (1)";
+    server.psql_in("copy", edits).unwrap();
+    let found = connect.verify("copy", false);
+    assert_eq!(listed(&found[r#""public"."t""#]), ["(0) only_in_table", "(1) values", "(2) only_in_topic"]);
+    assert_eq!(found[r#""public"."log""#]["differing"], 1);
+
+    assert!(connect.verify("copy", true).values().all(|table| table["remaining"] == 0));
+    copy.wait_until_equal(&["t", "log"]);
+}
+
+#[test]
+fn records_that_the_source_did_not_write_are_listed_and_repaired() {
+    let source = Source::start(TABLES);
+    source.create(&json!({ "table.include.list": "public.t", "publication.autocreate.mode": "filtered" }));
+    source.wait_for_changes();
+    let event = r#"{"op":"c","after":{"id":0,"v":0},"source":{"name":"db","schema":"public","table":"t"}}"#;
+    source.connect.send("db.public.t", &[(r#"{"id":0}"#, event), (r#"{"id":2}"#, "")]);
+    assert_eq!(
+        listed(&source.connect.verify("db", false)["public.t"]),
+        ["id=0 only_in_topic", "id=2 only_in_table"]
+    );
+    assert_eq!(source.connect.verify("db", true)["public.t"]["remaining"], 0);
+}
+
+#[test]
+fn concurrent_writes_are_no_differences() {
+    let copy = DatabaseCopy::start(TABLES, "SELECT", &json!({}));
+    copy.wait_until_equal(&["t", "log"]);
+    let Source { server, connect } = &copy.0;
+    std::thread::scope(|scope| {
+        let verifying = scope.spawn(|| ["db", "copy"].map(|name| connect.verify(name, false)));
+        for round in (0..).take_while(|_| !verifying.is_finished()) {
+            server.query(&format!("UPDATE t SET v = v + 1 WHERE id % 200 = {round} % 200; DELETE FROM t WHERE id = {round}; INSERT INTO log VALUES ({round})"));
+        }
+        for results in verifying.join().unwrap() {
+            assert!(results.values().all(|table| table["differing"] == 0), "{results:#?}");
+        }
+    });
+}

@@ -1,0 +1,68 @@
+//! Fixture: the presets copy the database `postgres` to the database `copy`.
+
+use serde_json::{Value as Json, json};
+use tidemill_testkit::eventually;
+
+use crate::configs::with;
+use crate::postgres_server::PostgresServer;
+use crate::postgres_source::Source;
+
+pub(crate) struct DatabaseCopy(pub(crate) Source);
+
+impl DatabaseCopy {
+    /// Runs `sql` in the source and `target_sql` in the copy, and starts both connectors with the keys in `more`.
+    pub(crate) fn start(sql: &str, target_sql: &str, more: &Json) -> Self {
+        let source = Source::start(sql);
+        source.server.query("CREATE DATABASE copy");
+        source.server.psql_in("copy", target_sql).unwrap();
+        let url =
+            |database: &str| format!("postgres://postgres@127.0.0.1:{}/{database}", source.server.port());
+        let config = json!({
+            "connector.class": "tidemill.PostgresSource", "url": url("postgres"), "status.update.interval.ms": "200",
+        });
+        source.connect.create("db", &with(config, more.clone()));
+        let sink = json!({ "connector.class": "tidemill.PostgresSink", "url": url("copy"), "topics.regex": "db\\..*" });
+        source.connect.create("copy", &with(sink, more.clone()));
+        Self(source)
+    }
+
+    /// Returns the rows of some tables of the copy that differ from the source. A dropped table must be empty.
+    pub(crate) fn differences(&self, tables: &[&str]) -> Result<(), String> {
+        let differences: String =
+            tables.iter().filter_map(|table| difference(&self.0.server, table)).collect();
+        if differences.is_empty() { Ok(()) } else { Err(differences) }
+    }
+
+    /// Asserts that `verify` finds no difference for either connector.
+    pub(crate) fn assert_verified(&self) {
+        for name in ["db", "copy"] {
+            for (table, result) in self.0.connect.verify(name, false) {
+                assert_eq!(result["differing"], 0, "{name}, {table}: {result}");
+            }
+        }
+    }
+
+    /// Waits until some tables are equal, and neither connector reports anything.
+    pub(crate) fn wait_until_equal(&self, tables: &[&str]) {
+        eventually(|| {
+            let warnings = ["db", "copy"].map(|name| self.0.connect.warnings(name)).concat();
+            self.differences(tables).map_err(|differences| format!("{differences}{warnings:#?}"))?;
+            if warnings.is_empty() { Ok(()) } else { Err(format!("{warnings:#?}")) }
+        });
+    }
+}
+
+fn difference(server: &PostgresServer, table: &str) -> Option<String> {
+    let query = format!(
+        "SELECT (SELECT jsonb_object_agg(key, value) FROM json_each_text(to_json(r)))::text FROM {table} r ORDER BY 1"
+    );
+    let [source, copy] = ["postgres", "copy"].map(|database| server.psql_in(database, &query));
+    let is_equal = copy.as_deref() == Ok(source.as_deref().unwrap_or_default());
+    (!is_equal).then(|| {
+        format!(
+            "{table}: the source has\n{:.1500}the copy has\n{:.1500}\n",
+            source.unwrap_or_default(),
+            copy.unwrap_or_else(|error| error)
+        )
+    })
+}
