@@ -109,6 +109,12 @@ fn text(entity: &Json) -> String {
         "connector_info" => format!("Created connector {}\n", cell(&entity["info"]["name"])),
         "drop_connector" => format!("Dropped connector {}\n", cell(&entity["connectorName"])),
         "describe_function" => function(entity),
+        "show_create" => entity["statement"]
+            .as_str()
+            .unwrap_or_default()
+            .lines()
+            .map(|line| printable(line) + "\n")
+            .collect(),
         "type_list" => {
             let types = entity["types"].as_object().into_iter().flatten();
             aligned(&["NAME", "TYPE"], types.map(|(name, schema)| vec![printable(name), sql_type(schema)]))

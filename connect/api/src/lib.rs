@@ -19,6 +19,7 @@ mod placeholder;
 mod record;
 mod schema;
 mod sink;
+pub mod sort;
 mod source;
 mod target;
 mod value;

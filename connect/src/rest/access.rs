@@ -41,7 +41,7 @@ pub(super) async fn check(
         connector = Some(name_in(&json).to_owned()).filter(|name| !name.is_empty());
         request = Request::from_parts(head, text.into());
     }
-    let operation = if changes || request.uri().path().ends_with(super::verification::SUFFIX) {
+    let operation = if changes || super::verification::is_path(request.uri().path()) {
         Operation::Alter
     } else {
         Operation::Describe

@@ -28,7 +28,7 @@ pub(super) async fn to_leader(
 ) -> Response {
     let changes = !matches!(*request.method(), Method::GET | Method::HEAD);
     let is_of_connectors = request.uri().path().starts_with("/connectors");
-    let is_verification = request.uri().path().ends_with(super::verification::SUFFIX);
+    let is_verification = super::verification::is_path(request.uri().path());
     let leader =
         if (changes || is_verification) && is_of_connectors { await_leader(&herder).await } else { None };
     match leader {

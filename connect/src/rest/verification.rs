@@ -12,8 +12,11 @@ use crate::worker::Herder;
 
 type Worker = State<Arc<Herder>>;
 
-/// The end of the path. Every request for it needs the right to alter the connector, and goes to the leader.
-pub(super) const SUFFIX: &str = "/verification";
+/// Returns whether a path is that of a verification. Every request for one needs the right to alter the connector,
+/// and goes to the leader.
+pub(super) fn is_path(path: &str) -> bool {
+    path.trim_matches('/').split('/').nth(2) == Some("verification")
+}
 
 /// Starts a verification. The body may be `{"repair": true}`.
 pub(super) async fn start(

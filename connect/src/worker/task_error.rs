@@ -11,6 +11,7 @@ use tidemill_client::{
     SendError, SubscribeError, TransactionError,
 };
 use tidemill_config::ProviderError;
+use tidemill_connect_api::sort::SortError;
 use tidemill_connect_api::{ConfigProblem, ConnectorError, DataError};
 use tidemill_recovery::{Recoverable, Recovery};
 
@@ -58,8 +59,8 @@ pub(super) enum TaskError {
     Inspect(#[source] InspectError),
     #[error("the Kafka cluster did not respond within {limit:?}")]
     ClusterTimeout { limit: Duration },
-    #[error("cannot sort keys in a temporary file; set TMPDIR to a directory with free space")]
-    Spill(#[source] io::Error),
+    #[error(transparent)]
+    Sort(#[from] SortError),
     #[error("cannot convert a record of topic {topic}")]
     Conversion { topic: String, source: DataError },
     #[error("{0}")]

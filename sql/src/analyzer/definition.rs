@@ -23,11 +23,23 @@ pub(crate) fn define(
     let missing =
         || AnalysisError::new("Missing required property \"KAFKA_TOPIC\" which has no default value.");
     let topic = with.get("KAFKA_TOPIC").ok_or_else(missing)?.into();
-    let schema = schema(statement)?;
+    let mut schema = schema(statement)?;
     check_replaced(statement, catalog)?;
     let is_table = statement.kind == SourceKind::Table;
     if is_table && schema.key().next().is_none() {
-        return Err(AnalysisError::new("Tables require a PRIMARY KEY. Please define the PRIMARY KEY."));
+        let has_change_events =
+            formats_of(&with, defaults).is_ok_and(|[_, value]| debezium::is_format(&value.name));
+        if !has_change_events || !statement.is_read_only {
+            let hint = if has_change_events {
+                " A captured table without a key needs CREATE SOURCE TABLE."
+            } else {
+                ""
+            };
+            return Err(AnalysisError::new(format!(
+                "Tables require a PRIMARY KEY. Please define the PRIMARY KEY.{hint}"
+            )));
+        }
+        schema.columns.insert(0, Column::key(crate::schema::ROW_KEY, SqlType::String));
     }
     let window = with.window()?;
     if window.is_some() && schema.key().next().is_none() {
@@ -40,6 +52,7 @@ pub(crate) fn define(
     check_formats(&schema, &key, &value, &with)?;
     let timestamp = with.timestamp(&schema)?;
     Ok(Source {
+        origin: statement.origin,
         logical_types: with.column_types(&schema, &value)?,
         name: statement.name.clone(),
         kind: statement.kind,

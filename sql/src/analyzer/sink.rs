@@ -147,6 +147,7 @@ pub(super) fn new_sink(
         Some((Arc::clone(&column.name), logical))
     });
     Ok(Source {
+        origin: crate::ast::TableOrigin::default(),
         logical_types: copied.chain(with.column_types(&plan.schema, &value)?).collect(),
         name: Arc::clone(target.name),
         kind: plan.kind,

@@ -75,11 +75,8 @@ pub(crate) fn transient_query(query: &Query, catalog: &Catalog) -> Result<Transi
     check_formats_of_sources(query, &sources)?;
     let Input { node, mut selected, has_groups, .. } = Input::new(query, &sources)?;
     // A push query keeps the key of a view, which identifies the row that a tombstone deletes.
-    if query.emit.is_none()
-        && query.select.iter().any(|item| matches!(item, SelectItem::All { .. }))
-        && sources.list[0].source.is_view()
-    {
-        selected.retain(|column| &*column.name != crate::schema::VIEW_KEY);
+    if query.emit.is_none() && query.select.iter().any(|item| matches!(item, SelectItem::All { .. })) {
+        selected.retain(|column| !sources.list[0].source.is_hidden(&column.name));
     }
     if has_groups {
         // Fails if the query has aggregates but no GROUP BY.

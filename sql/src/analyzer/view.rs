@@ -247,6 +247,7 @@ fn table(
         Some((Arc::clone(&field.name), *sources[source].logical_types.get(column)?))
     });
     Ok(Source {
+        origin: crate::ast::TableOrigin::default(),
         logical_types: copied.chain(with.column_types(&schema, &value)?).collect(),
         name: Arc::clone(&create.name),
         kind: SourceKind::Table,

@@ -22,5 +22,5 @@ pub(crate) use query::{
 };
 pub(crate) use statement::{
     AssertSchema, AssertTopic, ColumnConstraint, ColumnDefinition, CreateSource, CreateSourceAs, CreateView,
-    InsertValues, Pause, PrintTopic, Properties, Shown, SourceKind, Statement,
+    InsertValues, Pause, PrintTopic, Properties, Shown, SourceKind, Statement, TableOrigin,
 };

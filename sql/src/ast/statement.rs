@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use super::expression::{Expression, Span};
 use super::query::Query;
 use crate::schema::SqlType;
@@ -33,7 +35,14 @@ pub(crate) enum Statement {
         span: Span,
         if_exists: bool,
         deletes_topic: bool,
+        /// `CASCADE`
+        cascades: bool,
     },
+    /// `REFRESH MATERIALIZED VIEW`
+    RefreshView(Arc<str>),
+    /// `ALTER TABLE .. REFRESH`
+    RefreshTable(Arc<str>),
+    ShowCreate(Arc<str>),
     AlterSource {
         kind: SourceKind,
         name: Arc<str>,
@@ -117,6 +126,18 @@ pub(crate) struct CreateSource {
     pub(crate) is_read_only: bool,
     pub(crate) columns: Vec<ColumnDefinition>,
     pub(crate) properties: Properties,
+    pub(crate) origin: TableOrigin,
+}
+
+/// What the server has found out about a table of change events. It is stored beside the statement.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct TableOrigin {
+    /// Whether the columns come from the topic, so that their types may follow it.
+    pub(crate) is_inferred: bool,
+    /// Whether a preset source writes the topic. It keeps each key in its partition, and sends all rows again when
+    /// the table gains or loses its key.
+    pub(crate) is_preset: bool,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -153,6 +174,7 @@ pub(crate) struct CreateView {
     pub(crate) name: Arc<str>,
     /// The span of the name.
     pub(crate) span: Span,
+    pub(crate) or_replace: bool,
     pub(crate) if_not_exists: bool,
     /// New names for the first columns of the query.
     pub(crate) columns: Vec<Arc<str>>,

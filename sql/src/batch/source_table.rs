@@ -22,7 +22,7 @@ use super::{columns, table_state, topic_scan};
 use crate::ast::SourceKind;
 use crate::catalog::{ROWOFFSET, Source, extended, starred};
 use crate::engine::{AnswerRow, QueryError};
-use crate::schema::{Column, SqlType, VIEW_KEY};
+use crate::schema::{Column, SqlType};
 
 /// The maximum number of rows in a record batch.
 const ROWS: usize = 1_000;
@@ -44,7 +44,7 @@ pub(crate) fn source_columns(source: &Source, query: &StandardQuery) -> Vec<Colu
     // Tables do not store the offset of the record that produced a row.
     let provenance =
         query.provenance.iter().filter(|name| source.kind == SourceKind::Stream || **name != ROWOFFSET);
-    let visible = starred(&all).into_iter().filter(|name| !(source.is_view() && **name == *VIEW_KEY));
+    let visible = starred(&all).into_iter().filter(|name| !source.is_hidden(name));
     visible
         .chain(provenance.map(|name| name.as_str().into()))
         .filter_map(|name| all.find(&name).cloned())

@@ -8,8 +8,10 @@ use tidemill_connect_api::LogicalType;
 use tidemill_registry_client::{RegistryClient, Side};
 
 use crate::ast::SourceKind;
+use crate::ast::TableOrigin;
 use crate::formats::{debezium, registered};
 use crate::schema::Schema;
+use crate::schema::{Column, ROW_KEY, VIEW_KEY};
 
 /// A stream or table.
 #[derive(Debug, Clone, PartialEq)]
@@ -23,6 +25,7 @@ pub(crate) struct Source {
     pub(crate) is_read_only: bool,
     /// The Connect types of the columns whose SQL type does not imply one, such as JSON in a `STRING`.
     pub(crate) logical_types: BTreeMap<Arc<str>, LogicalType>,
+    pub(crate) origin: TableOrigin,
 }
 
 /// The topic of a stream or table.
@@ -128,6 +131,34 @@ impl Source {
     /// Returns whether it is a materialized view.
     pub(crate) fn is_view(&self) -> bool {
         self.is_read_only && self.schema.view_key().is_some()
+    }
+
+    /// Returns whether it is a table of change events without a primary key.
+    pub(crate) fn is_keyless(&self) -> bool {
+        self.is_read_only && self.has_change_events() && self.schema.key().any(|key| *key.name == *ROW_KEY)
+    }
+
+    /// Returns whether a column is a generated key, which `*` omits.
+    pub(crate) fn is_hidden(&self, column: &str) -> bool {
+        (column == VIEW_KEY && self.is_view()) || (column == ROW_KEY && self.is_keyless())
+    }
+
+    /// Returns whether both have the same keys, byte for byte.
+    pub(crate) fn has_key_of(&self, other: &Self) -> bool {
+        let key = self.schema.record_key();
+        let has_same_type =
+            |column: &Column| self.logical_types.get(&column.name) == other.logical_types.get(&column.name);
+        key == other.schema.record_key() && key.iter().all(has_same_type)
+    }
+
+    /// Returns a column that both have, with different types.
+    pub(crate) fn retyped_column(&self, other: &Self) -> Option<&Column> {
+        self.schema.value().find(|column| {
+            other.schema.find(&column.name).is_some_and(|known| {
+                known.kind != column.kind
+                    || self.logical_types.get(&column.name) != other.logical_types.get(&column.name)
+            })
+        })
     }
 
     /// Returns whether it is a table whose rows never expire, so that its topic must keep the last record of each key.

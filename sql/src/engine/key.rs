@@ -16,7 +16,8 @@ use crate::value::{Row, Value};
 pub(super) struct Key {
     pub(super) columns: Option<Row>,
     pub(super) window: Option<Window>,
-    /// The deserialization error of an unreadable key. Only the first step after a source sees such keys.
+    /// The deserialization error of an unreadable key, whose only column is then its bytes. Only the steps of a source
+    /// see such keys.
     pub(super) problem: Option<Arc<SerdeError>>,
 }
 

@@ -135,6 +135,8 @@ pub(crate) struct Problems {
     tally: Arc<Tally>,
     /// The partition counts of the source topics whose keys must lie in the partition of their hash.
     keyed_topics: Arc<BTreeMap<String, i32>>,
+    /// The partition counts of the source topics. Only a persistent query on a server has them.
+    partition_counts: Option<Arc<BTreeMap<String, i32>>>,
     /// Whether large computed values count toward the memory limit of a pull query.
     is_pulled: bool,
 }
@@ -150,6 +152,7 @@ impl Problems {
             log: None,
             tally: Arc::default(),
             keyed_topics: Arc::default(),
+            partition_counts: None,
             is_pulled: false,
         }
     }
@@ -172,6 +175,19 @@ impl Problems {
     /// Enables the key placement check for these topics, given with their partition counts.
     pub(crate) fn with_keyed_topics(self, topics: BTreeMap<String, i32>) -> Self {
         Self { keyed_topics: Arc::new(topics), ..self }
+    }
+
+    /// Marks a query whose status is watched, so that it can continue after an unreadable change event.
+    pub(crate) fn persistent(self, partition_counts: BTreeMap<String, i32>) -> Self {
+        Self { partition_counts: Some(Arc::new(partition_counts)), ..self }
+    }
+
+    pub(super) fn is_persistent(&self) -> bool {
+        self.partition_counts.is_some()
+    }
+
+    pub(super) fn has_one_partition(&self, topic: &str) -> bool {
+        self.partition_counts.as_ref().is_some_and(|counts| counts.get(topic) == Some(&1))
     }
 
     pub(super) fn partitions_of_keyed(&self, topic: &str) -> Option<i32> {

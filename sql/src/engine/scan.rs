@@ -56,7 +56,7 @@ pub(crate) struct ScanCounts {
 }
 
 impl TopicScan {
-    /// Creates the scan for a query. Returns `None` if the plan has a join, an aggregation or a key change.
+    /// Creates the scan for a query. Returns `None` if the plan has a join, an aggregation, a key change or a keyless table.
     ///
     /// # Errors
     /// [`LoweringError`] if the plan is invalid; the analyzer should have rejected it.
@@ -66,6 +66,9 @@ impl TopicScan {
     ) -> Result<Option<Self>, LoweringError> {
         let Some(steps) = RowSteps::of(&query.plan, problems)? else { return Ok(None) };
         let source = query.plan.sources()[0];
+        if source.is_keyless() {
+            return Ok(None);
+        }
         let reader = RecordReader::new(source, &query.plan.needed(), problems)?;
         Ok(Some(Self {
             query: Arc::clone(query),

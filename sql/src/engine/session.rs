@@ -2,10 +2,13 @@
 //! cluster.
 //!
 //! `definitions` creates, alters, rebuilds and drops streams and tables. `inference` and `subjects` connect them to a
-//! Schema Registry. `views` creates materialized views. `started_query` is the state of one query.
+//! Schema Registry. `views` creates materialized views, `replacements` replaces them and refreshes tables, and
+//! `dependents` finds the queries that a change affects. `started_query` is the state of one query.
 
 mod definitions;
+mod dependents;
 mod inference;
+mod replacements;
 mod started_query;
 mod subjects;
 mod views;
@@ -18,8 +21,10 @@ use tidemill_streams::Topology;
 
 use self::definitions::Definition;
 pub(crate) use self::inference::{declaration, property};
-pub(crate) use self::started_query::{LOST_RECORDS_ACTION, QueryOrigin, StartedQuery};
+pub(crate) use self::replacements::{CommandDetails, Replacement, Stage, Transition};
+pub(crate) use self::started_query::{LOST_RECORDS_ACTION, QueryOrigin, StartedQuery, application_id};
 pub(crate) use self::subjects::{Registration, registry_of};
+pub(crate) use self::views::PartitionCounts;
 use super::codec::ValueCodec;
 use super::insert::{InsertedRecord, insert, is_key};
 use super::lowering::topology;
@@ -121,6 +126,10 @@ pub struct Session {
     stored_plan: Option<Arc<crate::views::plan::ViewPlan>>,
     /// The origin of the queries that the next statement starts.
     origin: Arc<QueryOrigin>,
+    /// What was stored beside the next statement.
+    details: CommandDetails,
+    /// `ksql.service.id`, if a server runs the queries.
+    service: Option<Arc<str>>,
 }
 
 impl Session {
@@ -201,7 +210,10 @@ impl Session {
     /// As [`execute`](Self::execute).
     pub(crate) fn execute_again(&mut self, text: &str) -> Result<Statement, SqlError> {
         let (text, mut statements) = self.parsed(text)?;
-        let parsed = statements.pop().ok_or_else(|| SqlError("There is no statement".to_owned()))?;
+        let mut parsed = statements.pop().ok_or_else(|| SqlError("There is no statement".to_owned()))?;
+        if let Statement::CreateSource(create) = &mut parsed.statement {
+            create.origin = self.details.origin;
+        }
         self.execute_parsed(&parsed, &text)?;
         Ok(parsed.statement)
     }
@@ -260,17 +272,9 @@ impl Session {
             Statement::InsertValues(values) => {
                 return Ok(ExecutedStatement::Inserted(insert(&self.catalog, values)?));
             }
-            Statement::DropSource { kind, name, span, if_exists, is_view, .. } => {
-                if self.catalog.source(name).is_some_and(|source| source.is_view() != *is_view) {
-                    let advice = if *is_view {
-                        "is not a materialized view; use DROP STREAM or DROP TABLE"
-                    } else {
-                        "is a materialized view; use DROP MATERIALIZED VIEW"
-                    };
-                    return Err(AnalysisError::at(*span, format!("{name} {advice}")));
-                }
-                self.drop_source(*kind, (name, *span), *if_exists)?
-            }
+            Statement::DropSource { .. } => self.drop_with_dependents(parsed)?,
+            Statement::RefreshView(name) => self.refresh_view(name)?,
+            Statement::RefreshTable(name) => self.refresh_table(name)?,
             Statement::AlterSource { kind, name, span, columns } => {
                 self.alter(*kind, (name, *span), columns, &parsed.text)?
             }
@@ -326,7 +330,7 @@ impl Session {
             let message = format!("Cannot terminate query '{id}' as it is linked to a source table.");
             return Err(AnalysisError::new(message));
         }
-        if started.query.sink.is_view() {
+        if started.query.sink.is_view() && started.stage() != Some(Stage::Building) {
             let name = &started.query.sink.name;
             return Err(AnalysisError::new(format!(
                 "Cannot terminate query '{id}', which maintains a view; use PAUSE, or DROP MATERIALIZED VIEW {name}"

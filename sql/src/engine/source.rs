@@ -1,5 +1,12 @@
 //! Reads the records of a stream or table as rows. A row has the value columns, followed by the header
 //! columns, the pseudo columns, the key columns and the window bounds.
+//!
+//! For tables of change events, `last_rows` keeps the row of each key, `keyless` counts the rows of a table without a
+//! key, and `withheld` tracks the rows whose last record is unreadable.
+
+mod keyless;
+mod last_rows;
+mod withheld;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -44,6 +51,9 @@ pub(super) fn read(
     (needed, rows): (&Needed, Option<&Arc<SharedRows>>),
     properties: &BTreeMap<String, String>,
 ) -> Result<Stream, LoweringError> {
+    if source.is_keyless() {
+        return keyless::read(builder, source, problems);
+    }
     let columns = columns(source);
     let value = SourceSerde::new(source, needed, rows)?;
     let key = KeySerde::new(&source.schema, &source.topic.key)?;
@@ -65,12 +75,19 @@ pub(super) fn read(
     }
     let stream = builder.stream(&source.topic.name, consumed);
     let key = KeySerde::new(&source.schema, &source.internal_key_format())?;
+    if source.has_change_events() && source.kind == SourceKind::Table {
+        return Ok(last_rows::read(builder, &stream, extension, key));
+    }
     let stream = stream.process_values(move || extension.clone(), &[]).key_serde(key.clone());
-    Ok(if source.has_change_events() {
-        unchanged_columns::restore(builder, &stream, source, key, problems)
-    } else {
-        stream
-    })
+    if !source.has_change_events() {
+        return Ok(stream);
+    }
+    let problems = problems.clone();
+    let filled = move |mut row: Option<Row>| {
+        row.iter_mut().for_each(|row| unchanged_columns::fill(row, None, &problems));
+        row
+    };
+    Ok(stream.map_values(filled).key_serde(key))
 }
 
 /// Deserializes source keys. An unreadable key carries its error to the next processor, which knows the
@@ -87,7 +104,10 @@ impl Serde<Key> for SourceKeySerde {
 
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<Key, SerdeError> {
         match Serde::<Key>::deserialize(&self.inner, bytes) {
-            Err(error) if !error.is_unavailable() => Ok(Key { problem: Some(Arc::new(error)), ..Key::NULL }),
+            Err(error) if !error.is_unavailable() => {
+                let serialized = Value::Bytes(bytes.unwrap_or_default().into());
+                Ok(Key { problem: Some(Arc::new(error)), ..Key::new([serialized]) })
+            }
             key => key
                 .inspect(|_| self.schemas.iter().zip(bytes).for_each(|(schemas, key)| schemas.observe(key))),
         }
@@ -238,27 +258,10 @@ impl Processor<Key, Read, Key, Option<Row>> for Extension {
         context: &mut ProcessorContext<'_, '_, Key, Option<Row>>,
     ) -> Result<(), ProcessError> {
         let place = context.record_position().unwrap_or_default();
-        let is_row = record.key.problem.is_none() && matches!(record.value, Ok(Some(_)));
-        if self.must_be_readable && !is_row {
-            let of_key = record.key.problem.as_ref().map(ToString::to_string);
-            if let Some(reason) = of_key.or_else(|| record.value.as_ref().err().map(ToString::to_string)) {
-                return Err(ProcessError::user(format!(
-                    "cannot deserialize record {} of {}-{}: {reason} ({FAILS_IF_UNREADABLE})",
-                    place.1, self.source.topic.name, place.0
-                )));
-            }
+        if let Some(message) = self.unreadable(&record, place) {
+            return Err(ProcessError::user(message));
         }
-        if self.needs_time && is_row && !self.has_time(&record) {
-            return Err(ProcessError::user(format!(
-                "Fatal user code error in TimestampExtractor callback for record {} of {}-{}: its TIMESTAMP column is null or invalid ({THROWS})",
-                place.1, self.source.topic.name, place.0
-            )));
-        }
-        if let Some(placement) = &mut self.placement {
-            let place = || RecordPlace { topic: Arc::clone(&self.source.topic.name), position: place };
-            placement.check(&record.key, place, &self.problems);
-        }
-        if let Some(row) = self.row(&mut record, place) {
+        if let Some(row) = self.checked_row(&mut record, place)? {
             context.forward(record.with_value(row));
         }
         Ok(())
@@ -266,7 +269,7 @@ impl Processor<Key, Read, Key, Option<Row>> for Extension {
 
     /// Prevents a failed query from committing.
     fn flush(&mut self, _: &mut ProcessorContext<'_, '_, Key, Option<Row>>) -> Result<(), ProcessError> {
-        self.problems.tally().failure().map_or(Ok(()), |reason| Err(ProcessError::user(reason.to_owned())))
+        self.check_not_failed()
     }
 }
 
@@ -285,8 +288,48 @@ impl Extension {
             needs_time: false,
             must_be_readable: false,
             placement: None,
-            key_schemas: (source.kind == SourceKind::Table && source.has_schema_in_keys()).then(Arc::default),
+            key_schemas: (source.kind == SourceKind::Table
+                && source.has_schema_in_keys()
+                && !source.origin.is_preset)
+                .then(Arc::default),
         }
+    }
+
+    fn check_not_failed(&self) -> Result<(), ProcessError> {
+        self.problems.tally().failure().map_or(Ok(()), |reason| Err(ProcessError::user(reason.to_owned())))
+    }
+
+    /// Describes an unreadable record that must not be skipped.
+    fn unreadable(&self, record: &Record<Key, Read>, position: (i32, i64)) -> Option<String> {
+        if !self.must_be_readable {
+            return None;
+        }
+        let of_key = record.key.problem.as_ref().map(ToString::to_string);
+        let reason = of_key.or_else(|| record.value.as_ref().err().map(ToString::to_string))?;
+        Some(format!(
+            "cannot deserialize record {} of {}-{}: {reason} ({FAILS_IF_UNREADABLE})",
+            position.1, self.source.topic.name, position.0
+        ))
+    }
+
+    /// As [`Self::row`], with the checks of a persistent query.
+    fn checked_row(
+        &mut self,
+        record: &mut Record<Key, Read>,
+        place: (i32, i64),
+    ) -> Result<Option<Option<Row>>, ProcessError> {
+        let is_readable = record.key.problem.is_none();
+        if self.needs_time && is_readable && matches!(record.value, Ok(Some(_))) && !self.has_time(record) {
+            return Err(ProcessError::user(format!(
+                "Fatal user code error in TimestampExtractor callback for record {} of {}-{}: its TIMESTAMP column is null or invalid ({THROWS})",
+                place.1, self.source.topic.name, place.0
+            )));
+        }
+        if let Some(placement) = self.placement.as_mut().filter(|_| is_readable) {
+            let place = || RecordPlace { topic: Arc::clone(&self.source.topic.name), position: place };
+            placement.check(&record.key, place, &self.problems);
+        }
+        Ok(self.row(record, place))
     }
 
     fn key_serde(&self, inner: KeySerde) -> SourceKeySerde {

@@ -18,6 +18,8 @@ pub(crate) struct Tally {
     counts: Mutex<[(u64, String); 4]>,
     notes: Mutex<Vec<String>>,
     failure: OnceLock<String>,
+    /// Why rows of a table are missing or outdated, by topic and partition.
+    withheld: Mutex<BTreeMap<(Arc<str>, i32), String>>,
     pulled_bytes: AtomicUsize,
     /// The changes that each node of a view has emitted.
     emitted: Mutex<BTreeMap<usize, Arc<AtomicU64>>>,
@@ -66,6 +68,20 @@ impl Tally {
 
     pub(crate) fn failure(&self) -> Option<&str> {
         self.failure.get().map(String::as_str)
+    }
+
+    /// Sets why a partition has rows whose last record cannot be read; `None` if it has none.
+    pub(super) fn set_withheld(&self, topic: &Arc<str>, partition: i32, reason: Option<String>) {
+        let place = (Arc::clone(topic), partition);
+        match reason {
+            Some(reason) => self.withheld.lock().insert(place, reason),
+            None => self.withheld.lock().remove(&place),
+        };
+    }
+
+    /// Returns why the result is wrong until later records replace the unreadable ones.
+    pub(crate) fn withheld(&self) -> Option<String> {
+        self.withheld.lock().values().next().cloned()
     }
 
     /// Counts a large computed value of a pull query.

@@ -96,7 +96,9 @@ pub(crate) enum FormatError {
         "key column {name} has more digits than {kind} keeps, so different rows could merge; declare it as STRING"
     )]
     KeyPrecision { name: String, kind: SqlType },
-    #[error("a TRUNCATE cannot be applied to a table in SQL; recreate the topic and the table")]
+    #[error(
+        "a TRUNCATE event applies only to a table whose topic has one partition; use tidemill.PostgresSource, or tidemill.drift.action=repair with skipped.operations=t"
+    )]
     Truncate,
     #[error(
         "the key has the fields {known}; declare all of them as key columns, or different rows would merge"

@@ -8,7 +8,7 @@ use super::error::ParseError;
 use super::lexer::{Token, TokenKind};
 use crate::ast::{
     ColumnConstraint, ColumnDefinition, CreateSource, CreateSourceAs, Expression, InsertValues, Properties,
-    Query, SourceKind, Span, Statement,
+    Query, SourceKind, Span, Statement, TableOrigin,
 };
 use crate::schema::{SqlType, StructField};
 
@@ -19,14 +19,8 @@ impl Parser<'_> {
             return self.create_type();
         }
         let or_replace = self.take_all(&["OR", "REPLACE"]);
-        if self.is("MATERIALIZED") && or_replace {
-            return Err(self.invalid(
-                self.token().span,
-                "a materialized view cannot be replaced; drop it and create it again",
-            ));
-        }
         if self.take_all(&["MATERIALIZED", "VIEW"]) {
-            return self.create_view();
+            return self.create_view(or_replace);
         }
         if self.is("VIEW") {
             return Err(self.invalid(
@@ -52,8 +46,17 @@ impl Parser<'_> {
         }
         self.check_columns(kind, &columns, columns_span)?;
         let is_read_only = is_source;
-        let create =
-            CreateSource { kind, name, span, or_replace, if_not_exists, is_read_only, columns, properties };
+        let create = CreateSource {
+            kind,
+            name,
+            span,
+            or_replace,
+            if_not_exists,
+            is_read_only,
+            columns,
+            properties,
+            origin: TableOrigin::default(),
+        };
         Ok(Statement::CreateSource(create))
     }
 
@@ -239,6 +242,10 @@ impl Parser<'_> {
         let kind = self.source_kind()?;
         let span = self.token().span;
         let name = self.source_name()?;
+        if kind == SourceKind::Table && self.take("REFRESH") {
+            self.take("COLUMNS");
+            return Ok(Statement::RefreshTable(name));
+        }
         let columns = self.list(|parser| {
             parser.expect("ADD")?;
             // `COLUMN` is an optional keyword, but also a valid column name.

@@ -15,7 +15,7 @@ use crate::ast::{
 pub(super) const MAX_TEXT_BYTES: usize = 1 << 20;
 
 /// The keywords that start a statement.
-const COMMANDS: [&str; 18] = [
+const COMMANDS: [&str; 19] = [
     "SELECT",
     "CREATE",
     "INSERT",
@@ -34,6 +34,7 @@ const COMMANDS: [&str; 18] = [
     "UNSET",
     "ASSERT",
     "ALTER",
+    "REFRESH",
 ];
 
 /// A statement and its source text, including the semicolon.
@@ -141,7 +142,9 @@ impl Parser<'_> {
             "DESCRIBE" => self.describe(),
             "PRINT" => self.print(),
             "EXPLAIN" => self.explain(),
+            "SHOW" if self.take("CREATE") => self.show_create(),
             "SHOW" | "LIST" => self.show(),
+            "REFRESH" => self.refresh_view(),
             "TERMINATE" => Ok(Statement::Terminate(self.query_id()?)),
             "PAUSE" | "RESUME" => {
                 Ok(Statement::Pause(Pause { query: self.query_id()?, resumes: command == "RESUME" }))
@@ -272,6 +275,7 @@ impl Parser<'_> {
             is_view,
             // Rows that stayed in the topic would appear in the next view of this name.
             deletes_topic: self.take_all(&["DELETE", "TOPIC"]) || is_view,
+            cascades: self.take("CASCADE"),
         })
     }
 

@@ -8,10 +8,33 @@ use super::lexer::TokenKind;
 use crate::ast::{CreateView, Statement};
 
 impl Parser<'_> {
+    /// Parses the rest of `REFRESH MATERIALIZED VIEW`. A refresh never blocks readers, so `CONCURRENTLY` changes nothing.
+    pub(super) fn refresh_view(&mut self) -> Parsed<Statement> {
+        self.expect("MATERIALIZED")?;
+        self.expect("VIEW")?;
+        if self.is_name_after(1) {
+            self.take("CONCURRENTLY");
+        }
+        self.source_name().map(Statement::RefreshView)
+    }
+
+    /// Parses the rest of `SHOW CREATE`.
+    pub(super) fn show_create(&mut self) -> Parsed<Statement> {
+        const KINDS: [&[&str]; 5] =
+            [&["MATERIALIZED", "VIEW"], &["SOURCE", "TABLE"], &["VIEW"], &["TABLE"], &["STREAM"]];
+        if !self.is_after(1, ";") {
+            KINDS.iter().any(|words| self.take_all(words));
+        }
+        self.source_name().map(Statement::ShowCreate)
+    }
+
     /// Parses the rest of `CREATE MATERIALIZED VIEW`.
-    pub(super) fn create_view(&mut self) -> Parsed<Statement> {
+    pub(super) fn create_view(&mut self, or_replace: bool) -> Parsed<Statement> {
         let if_not_exists = self.take_all(&["IF", "NOT", "EXISTS"]);
         let span = self.token().span;
+        if or_replace && if_not_exists {
+            return Err(self.invalid(span, "OR REPLACE and IF NOT EXISTS cannot be combined"));
+        }
         let name = self.source_name()?;
         let columns = if self.take("(") { self.list_until(")", Self::name)? } else { Vec::new() };
         let properties = if self.take("WITH") { upper_case(self.properties()?) } else { Vec::new() };
@@ -31,6 +54,7 @@ impl Parser<'_> {
         Ok(Statement::CreateView(CreateView {
             name,
             span,
+            or_replace,
             if_not_exists,
             columns,
             properties,

@@ -8,7 +8,6 @@ use super::portal::Portal;
 use crate::ast::SourceKind;
 use crate::catalog::{Catalog, Source};
 use crate::parser::token_texts;
-use crate::schema::VIEW_KEY;
 
 const SCHEMA: &str = "public";
 /// The queries for policies, statistics, publications and inheritance, none of which exist.
@@ -17,7 +16,8 @@ const OF_ABSENT_OBJECTS: [&str; 4] =
 
 /// Returns the name and the type of each column that `SELECT *` has.
 pub(super) fn columns(source: &Source) -> Vec<[String; 2]> {
-    let shown = source.schema.key().chain(source.schema.value()).filter(|column| &*column.name != VIEW_KEY);
+    let shown =
+        source.schema.key().chain(source.schema.value()).filter(|column| !source.is_hidden(&column.name));
     shown.map(|column| [shown_name(&column.name), type_name(&column.kind)]).collect()
 }
 

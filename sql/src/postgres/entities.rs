@@ -37,6 +37,12 @@ pub(super) fn listing(entity: &Json, catalog: &Catalog) -> Portal {
     if let Some(plan) = entity["queryDescription"]["executionPlan"].as_str() {
         return Portal::listing(names(&["QUERY PLAN"]), plan.lines().map(|line| vec![Some(line.to_owned())]));
     }
+    if entity["@type"] == "show_create" {
+        return Portal::listing(
+            names(&["name", "statement"]),
+            [vec![cell(&entity["name"]), cell(&entity["statement"])]],
+        );
+    }
     let described = &entity["sourceDescription"];
     if let Some(source) = described["name"]
         .as_str()

@@ -114,7 +114,11 @@ fn command_tag(words: &[&str]) -> String {
     const OF_TAGS: [&str; 9] =
         ["MATERIALIZED", "VIEW", "STREAM", "TABLE", "TYPE", "SOURCE", "SINK", "CONNECTOR", "SYSTEM"];
     if words[0] != "INSERT" {
-        let object = words[1..].iter().take(2).take_while(|word| OF_TAGS.contains(word));
+        let object = words[1..]
+            .iter()
+            .skip_while(|word| ["OR", "REPLACE"].contains(word))
+            .take(2)
+            .take_while(|word| OF_TAGS.contains(word));
         return words[..1].iter().chain(object).copied().collect::<Vec<_>>().join(" ");
     }
     let (mut depth, mut rows) = (0, 0);

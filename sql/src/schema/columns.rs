@@ -9,6 +9,8 @@ use super::sql_type::{SqlType, quoted};
 
 /// The only key column of a materialized view: a struct of the columns that identify a row. A pull query's `*` omits it.
 pub(crate) const VIEW_KEY: &str = "_VIEW_KEY";
+/// The generated key column of a captured table without a primary key.
+pub(crate) const ROW_KEY: &str = "_ROW_ID";
 
 /// The part of a record that stores a column.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]

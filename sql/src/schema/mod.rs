@@ -5,6 +5,6 @@ mod columns;
 mod needed;
 mod sql_type;
 
-pub(crate) use columns::{Column, Namespace, Schema, VIEW_KEY};
+pub(crate) use columns::{Column, Namespace, ROW_KEY, Schema, VIEW_KEY};
 pub(crate) use needed::Needed;
 pub(crate) use sql_type::{SqlType, StructField, quoted};

@@ -155,7 +155,9 @@ impl SqlServerConfig {
 
     /// Returns a session without statements.
     pub(crate) fn session(&self) -> crate::engine::Session {
-        let session = crate::engine::Session::new(&self.shared()).with_registry(self.registry.clone());
+        let session = crate::engine::Session::new(&self.shared())
+            .with_registry(self.registry.clone())
+            .with_service(&self.service_id);
         self.functions.iter().cloned().fold(session, crate::engine::Session::with_function)
     }
 

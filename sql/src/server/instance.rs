@@ -18,10 +18,10 @@ use super::describe::diagnostics::Diagnostics;
 use super::describe::listings::Listings;
 use super::describe::queries::QueryDescriber;
 use super::describe::sources::SourceDescriber;
+use super::persistent::following::Follower;
 use super::persistent::rebuilds::Rebuilds;
 use super::persistent::registry::PersistentQueries;
 use super::pull::table_rows::PullQueries;
-use super::request::Request;
 use super::statements::assertions::Assertions;
 use super::statements::connectors::ConnectorStatements;
 use super::statements::executor::StatementExecutor;
@@ -140,8 +140,10 @@ impl Instance {
     pub(super) fn watch_topics(&self) {
         /// Bounds how long a deleted topic goes unnoticed.
         const INTERVAL: Duration = Duration::from_secs(3);
+        let mut follower = Follower::new(&self.context, &self.commands, &self.persistent);
         while !self.context.is_stopping.load(Ordering::Acquire) {
-            self.persistent.check_topics(|| self.commands.session(&Request::default()));
+            self.persistent.check_topics(|| self.commands.current());
+            follower.check();
             std::thread::sleep(INTERVAL);
         }
     }

@@ -8,6 +8,7 @@
 //! * `context` holds the Kafka clients, `access` the authorizer and `processing_log` the log of failed records.
 //! * A `request` goes to `statements`, which writes `commands` or calls `describe`, or to the `transient` queries.
 //! * `persistent` runs the queries that commands start, and `pull` reads their tables across the `cluster`.
+//! * `range_reader` reads parts of topics, and `shapes` finds the current columns of a captured table in them.
 
 mod access;
 mod cluster;
@@ -20,8 +21,10 @@ mod keys;
 mod persistent;
 mod processing_log;
 mod pull;
+mod range_reader;
 mod request;
 mod service;
+mod shapes;
 mod statements;
 mod transient;
 

@@ -34,6 +34,16 @@ impl ViewPlan {
         self.version > 1 && self.key.is_none() && self.nodes.last().is_some_and(|root| root.is_append_only)
     }
 
+    /// Returns the same plan, with its rows in a store. The topic of a replaced view has updates and deletes, so it
+    /// cannot serve as the list of rows.
+    pub(crate) fn with_stored_rows(&self) -> Self {
+        let mut plan = self.clone();
+        if let Some(root) = plan.nodes.last_mut().filter(|_| self.only_appends()) {
+            root.is_append_only = false;
+        }
+        plan
+    }
+
     /// Returns the scans.
     pub(crate) fn scans(&self) -> impl Iterator<Item = (&Arc<str>, &Scan)> {
         self.nodes.iter().filter_map(|node| match &node.operator {

@@ -6,7 +6,12 @@ use tidemill_client::ProducerRecord;
 use crate::cluster::{Cluster, Server};
 
 /// Returns the change event of a row whose first `keys` fields are its key; it deletes the row unless `is_live`.
-fn event(topic: &str, fields: &[(&str, Json, Json)], keys: usize, is_live: bool) -> ProducerRecord {
+pub(crate) fn event(
+    topic: &str,
+    fields: &[(&str, Json, Json)],
+    keys: usize,
+    is_live: bool,
+) -> ProducerRecord {
     let typed = |fields: &[(&str, Json, Json)]| {
         let schemas = fields.iter().map(|(name, schema, _)| {
             let mut schema = if schema.is_string() { json!({ "type": schema }) } else { schema.clone() };

@@ -140,6 +140,23 @@ impl Server {
         wait_for(statements, || self.execute(statements), is_right);
     }
 
+    /// Waits until the first view is in a state, and its warnings contain a text.
+    pub(crate) fn wait_for_view(&self, state: &str, warning: &str) {
+        self.wait_for("SHOW MATERIALIZED VIEWS;", |shown| {
+            shown[0]["views"][0]["state"] == state && shown[0]["warnings"].to_string().contains(warning)
+        });
+    }
+
+    /// Waits until all views are running, without lag or warnings.
+    pub(crate) fn wait_for_views(&self) {
+        self.wait_for("SHOW MATERIALIZED VIEWS;", |shown| {
+            let is_idle = |view: &Json| {
+                view["state"] == "RUNNING" && view["sourceLag"] == 0 && view["internalLag"] == 0
+            };
+            shown[0]["views"].as_array().unwrap().iter().all(is_idle) && shown[0]["warnings"] == json!([])
+        });
+    }
+
     /// Returns the rows of a query.
     pub(crate) fn rows(&self, query: &str) -> Vec<Json> {
         let (status, body) = self.post("/query", &json!({ "ksql": query }));

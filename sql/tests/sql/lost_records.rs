@@ -17,12 +17,6 @@ fn with_table(cluster: &Cluster) -> Server {
     server
 }
 
-fn wait_for_view(server: &Server, state: &str, warning: &str) {
-    server.wait_for("SHOW MATERIALIZED VIEWS;", |shown| {
-        shown[0]["views"][0]["state"] == state && shown[0]["warnings"].to_string().contains(warning)
-    });
-}
-
 /// Writes the rows 4 to 9, which expire while no server runs, and then row 10.
 fn lose_rows(cluster: &Cluster, server: Server) -> Server {
     server.execute("PAUSE ALL; INSERT INTO t VALUES (4, 4), (5, 5), (6, 6), (7, 7), (8, 8), (9, 9);");
@@ -58,7 +52,7 @@ fn an_expiring_table_gets_a_warning_and_a_view_keeps_its_history() {
     cluster.broker.alter_topic("t", &[("cleanup.policy", "delete")]);
     let command = "tidemill topic alter t --config cleanup.policy=compact";
     assert!(server.execute(COUNT)[0]["warnings"].to_string().contains(command));
-    wait_for_view(&server, "RUNNING", command);
+    server.wait_for_view("RUNNING", command);
     assert_eq!(cluster.broker.topic_config("V", "delete.retention.ms"), "604800000");
 }
 
@@ -69,10 +63,10 @@ fn a_view_stops_at_expired_records_until_told_to_skip() {
     let id = server.execute(COUNT)[0]["commandStatus"]["queryId"].take();
     server.expect("SELECT n FROM v;", &json!([[3]]));
     let server = lose_rows(&cluster, server);
-    wait_for_view(&server, "ERROR", "expired before they were read");
+    server.wait_for_view("ERROR", "expired before they were read");
 
     server.execute(&format!("SET 'tidemill.lost.records.action'='skip'; RESUME {};", id.as_str().unwrap()));
-    wait_for_view(&server, "RUNNING", "topic t of T has lost records");
+    server.wait_for_view("RUNNING", "topic t of T has lost records");
     server.expect("SELECT n FROM v;", &json!([[4]]));
 }
 
@@ -101,7 +95,7 @@ fn a_reader_of_a_stream_continues_with_a_warning() {
     server.expect("SELECT n FROM v;", &json!([[1]]));
     let server = lose_rows(&cluster, server);
     server.expect("SELECT n FROM v;", &json!([[2]]));
-    wait_for_view(&server, "RUNNING", "offsets 1 to 6 of partition 0 expired");
+    server.wait_for_view("RUNNING", "offsets 1 to 6 of partition 0 expired");
 }
 
 #[test]
@@ -112,12 +106,12 @@ fn a_view_fails_when_one_of_its_topics_is_deleted() {
         server.execute(COUNT);
         server.expect("SELECT n FROM v;", &json!([[3]]));
         cluster.broker.delete_topic(topic);
-        wait_for_view(&server, "ERROR", "was deleted");
+        server.wait_for_view("ERROR", "was deleted");
         assert!(cluster.broker.admin().list_topics().unwrap().iter().all(|found| *found.name != *topic));
 
         server.stop();
         cluster.broker.create_topic(topic, 2);
-        wait_for_view(&cluster.plain_server("a"), "ERROR", "was deleted and created again");
+        cluster.plain_server("a").wait_for_view("ERROR", "was deleted and created again");
     }
 }
 

@@ -311,6 +311,12 @@ impl Application {
         self.state()
     }
 
+    /// Like [`close`](Self::close), but static members leave the group too, so that their tasks move at once.
+    pub fn close_and_leave(&self, timeout: Duration) -> ApplicationState {
+        self.status.leave_group();
+        self.close(timeout)
+    }
+
     /// Returns the counters summed over all tasks since the start.
     #[must_use]
     pub fn metrics(&self) -> TaskMetrics {

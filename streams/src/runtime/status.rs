@@ -44,6 +44,7 @@ pub(super) enum ThreadPhase {
 /// Shared by an application and its threads.
 pub(crate) struct Status {
     stopping: AtomicBool,
+    leaves_group: AtomicBool,
     paused: AtomicBool,
     threads: Mutex<Threads>,
     changed: Condvar,
@@ -85,6 +86,7 @@ impl Status {
     pub(super) fn new() -> Self {
         Self {
             stopping: AtomicBool::new(false),
+            leaves_group: AtomicBool::new(false),
             paused: AtomicBool::new(false),
             threads: Mutex::new(Threads::default()),
             changed: Condvar::new(),
@@ -195,6 +197,16 @@ impl Status {
     /// Returns whether a thread must stop.
     pub(super) fn is_stopping(&self, thread: usize) -> bool {
         self.are_all_stopping() || self.is_leaving(thread)
+    }
+
+    /// Makes every thread leave its group when it stops.
+    pub(super) fn leave_group(&self) {
+        self.leaves_group.store(true, Ordering::Release);
+    }
+
+    /// Returns whether a thread that stops gives up its static membership.
+    pub(super) fn leaves_group(&self, thread: usize) -> bool {
+        self.leaves_group.load(Ordering::Acquire) || self.is_leaving(thread)
     }
 
     /// Returns whether a thread is being removed while the others continue.

@@ -17,8 +17,9 @@ use std::sync::{Arc, Weak};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tidemill_client::retention::TopicLog;
+use tidemill_connect_api::sort::Sorter;
 
-use crate::worker::scan::{Sorter, TopicScan};
+use crate::worker::scan::TopicScan;
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::TaskJob;
 
@@ -152,7 +153,7 @@ impl Search {
                 let offset = record.origin.offset;
                 // Compaction or retention may have removed a record since the first pass.
                 while stale.peek().and_then(place).is_some_and(|next| next < offset) {
-                    stale.next()?;
+                    stale.next_entry()?;
                 }
                 let is_stale = stale.peek().and_then(place) == Some(offset);
                 let Some((key, value)) = record.key.zip(record.value).filter(|_| is_stale) else {
@@ -172,7 +173,7 @@ impl Search {
             })?;
             self.send(portion)?;
             while stale.peek().and_then(place).is_some() {
-                stale.next()?;
+                stale.next_entry()?;
             }
         }
         Ok(())
@@ -195,12 +196,18 @@ impl Search {
                 let offset = record.origin.offset;
                 let [high, low] = hashers.each_ref().map(|hasher| hasher.hash_one(key).to_be_bytes());
                 let is_stale = u8::from(record.value.is_some() && offset < mark);
-                records.push(&[&partition.to_be_bytes(), &high, &low, &offset.to_be_bytes(), &[is_stale]])
+                Ok(records.push(&[
+                    &partition.to_be_bytes(),
+                    &high,
+                    &low,
+                    &offset.to_be_bytes(),
+                    &[is_stale],
+                ])?)
             })?;
         }
         let mut records = records.sorted()?;
         let mut stale = Sorter::default();
-        while let Some(entry) = records.next()? {
+        while let Some(entry) = records.next_entry()? {
             let (key, rest) = entry.split_at(KEY_BYTES);
             let is_last = !records.peek().is_some_and(|next| next.starts_with(key));
             if is_last && rest.ends_with(&[1]) {

@@ -8,10 +8,10 @@
 //! entry   key length (4) | key | sequence (8) | kind (1) | digest (8) | version of the row
 //! ```
 
+use tidemill_connect_api::sort::Sorter;
 use tidemill_connect_api::{RowChange, TargetRow};
 
 use super::report::Difference;
-use crate::worker::scan::Sorter;
 use crate::worker::task_error::TaskError;
 
 const PUT: u8 = 0;
@@ -43,14 +43,14 @@ impl Entries {
     fn push(&mut self, key: &[u8], kind: u8, digest: u64, version: &[u8]) -> Result<(), TaskError> {
         self.sequence += 1;
         let length = u32::try_from(key.len()).unwrap_or(u32::MAX).to_be_bytes();
-        self.sorter.push(&[
+        Ok(self.sorter.push(&[
             &length,
             key,
             &self.sequence.to_be_bytes(),
             &[kind],
             &digest.to_be_bytes(),
             version,
-        ])
+        ])?)
     }
 
     /// Folds the entries of each key in their order, and passes the result to `finish`.
@@ -62,7 +62,7 @@ impl Entries {
         let number = |bytes: &[u8]| bytes.iter().fold(0, |number, byte| number << 8 | u64::from(*byte));
         let mut sorted = self.sorter.sorted()?;
         let mut state = S::default();
-        while let Some(bytes) = sorted.next()? {
+        while let Some(bytes) = sorted.next_entry()? {
             let length = usize::try_from(number(&bytes[..4])).expect("a length has four bytes");
             let (key, rest) = bytes.split_at(4 + length);
             let entry = Entry {

@@ -15,6 +15,7 @@ use crate::analyzer::{
     PersistentQuery, Target, altered, check_query_upgrade, check_source_upgrade, define, materialized_source,
     persistent_query,
 };
+use crate::ast::ColumnDefinition;
 use crate::ast::{CreateSource, CreateSourceAs, Properties, Query, SourceKind, Span, Statement};
 use crate::catalog::Source;
 use crate::engine::lowering::queryable_topology;
@@ -24,7 +25,7 @@ use crate::parser::ParsedStatement;
 use crate::schema::SqlType;
 
 /// The latest definition of a stream or table.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Definition {
     /// The statement text.
     pub(crate) text: Arc<str>,
@@ -34,6 +35,29 @@ pub(crate) struct Definition {
     pub(super) partitions: Option<i32>,
     /// The sink topic according to the statement. A rebuild may have chosen a different one.
     pub(super) requested_topic: Option<Arc<str>>,
+    /// The statement that declares the current columns, unless a query creates them.
+    pub(crate) declaration: Option<Arc<CreateSource>>,
+}
+
+impl Definition {
+    pub(super) fn declared(create: &CreateSource, text: &Arc<str>) -> Self {
+        Self {
+            text: Arc::clone(text),
+            is_of_query: false,
+            partitions: partitions::declared(&create.properties),
+            requested_topic: None,
+            declaration: Some(Arc::new(CreateSource {
+                or_replace: false,
+                if_not_exists: false,
+                ..create.clone()
+            })),
+        }
+    }
+
+    /// Returns a statement that creates the stream, table or view as it is now.
+    pub(crate) fn statement(&self) -> String {
+        self.declaration.as_ref().map_or_else(|| self.text.to_string(), ToString::to_string)
+    }
 }
 
 fn word(kind: SourceKind) -> &'static str {
@@ -53,9 +77,7 @@ impl Session {
             let query = materialized_source(&source, &self.defaults)?;
             self.start(&format!("CST_{}_{}", source.name, self.executed), query, text)?;
         }
-        let partitions = partitions::declared(&create.properties);
-        let text = Arc::clone(text);
-        self.put(source, Definition { text, is_of_query: false, partitions, requested_topic: None });
+        self.put(source, Definition::declared(create, text));
         Ok(())
     }
 
@@ -85,6 +107,7 @@ impl Session {
             is_of_query: true,
             partitions: partitions::declared(properties).or_else(first),
             requested_topic: Some(Arc::clone(&query.sink.topic.name)),
+            declaration: None,
         };
         let mut upgrade = Ok(());
         if let Some(existing) = &existing {
@@ -157,7 +180,8 @@ impl Session {
         target: Target<'_>,
     ) -> Result<PersistentQuery, AnalysisError> {
         let planned = persistent_query(query, target, &self.catalog, &self.defaults)?;
-        self.check_not_rebuilding(&planned).map(|()| planned)
+        self.check_not_rebuilding(&planned)?;
+        self.check_not_replaced(&planned).map(|()| planned)
     }
 
     /// A query may not read or write a stream or table that is being rebuilt, because the cutover would leave it on an
@@ -201,6 +225,8 @@ impl Session {
             properties: Arc::clone(&self.properties),
             is_paused: replaced.is_some_and(|replaced| replaced.is_paused),
             rebuild: None,
+            replacement: None,
+            is_successor: false,
         };
         Arc::make_mut(&mut self.queries).insert(id.into(), started);
     }
@@ -267,9 +293,19 @@ impl Session {
             return Err(AnalysisError::new(message));
         }
         let altered = altered(existing, columns)?;
-        let partitions = definition.and_then(|definition| definition.partitions);
-        let text = Arc::clone(text);
-        self.put(altered, Definition { text, is_of_query: false, partitions, requested_topic: None });
+        let mut definition =
+            definition.cloned().ok_or_else(|| AnalysisError::new(format!("{name} has no definition")))?;
+        definition.text = Arc::clone(text);
+        if let Some(declaration) = &mut definition.declaration {
+            let added = columns.iter().cloned().map(|(name, kind, span)| ColumnDefinition {
+                name,
+                kind,
+                constraint: None,
+                span,
+            });
+            Arc::make_mut(declaration).columns.extend(added);
+        }
+        self.put(altered, definition);
         Ok(())
     }
 
@@ -315,14 +351,14 @@ impl Session {
     }
 
     /// Returns the ids of the queries that read a stream or table.
-    fn readers(&self, name: &Arc<str>) -> Vec<&str> {
+    pub(super) fn readers(&self, name: &Arc<str>) -> Vec<&str> {
         let reads =
             |started: &StartedQuery| !started.only_materializes && started.query.sources.contains(name);
         self.queries.iter().filter(|(_, started)| reads(started)).map(|(id, _)| &**id).collect()
     }
 
     /// Returns the ids of the queries that write a stream or table.
-    fn writers(&self, name: &Arc<str>) -> Vec<&Arc<str>> {
+    pub(super) fn writers(&self, name: &Arc<str>) -> Vec<&Arc<str>> {
         let writes = |started: &StartedQuery| !started.only_materializes && started.query.sink.name == *name;
         self.queries.iter().filter(|(_, started)| writes(started)).map(|(id, _)| id).collect()
     }

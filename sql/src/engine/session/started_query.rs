@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::definitions::Rebuild;
+use super::replacements::{Replacement, Stage};
 use crate::analyzer::PersistentQuery;
 
 /// The key that lets a query continue without the records that a table's topic has lost.
 pub(crate) const LOST_RECORDS_ACTION: &str = "tidemill.lost.records.action";
 
 /// When a query was created, and on which logs.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct QueryOrigin {
     /// Epoch milliseconds.
     pub(crate) time_ms: i64,
@@ -34,9 +35,25 @@ pub(crate) struct StartedQuery {
     pub(crate) only_materializes: bool,
     /// The pending rebuild that this query performs. `None` after the cutover.
     pub(crate) rebuild: Option<Rebuild>,
+    /// Set until the query has taken the place of another one, whose topic it keeps.
+    pub(crate) replacement: Option<Replacement>,
+    /// Whether it has taken, or is taking, such a place.
+    pub(crate) is_successor: bool,
+}
+
+/// Returns a query's application id, which is its group id and the prefix of its internal topics.
+pub(crate) fn application_id(service: &str, query: &str) -> String {
+    let is_plain = |character: char| character.is_ascii_alphanumeric() || "._-".contains(character);
+    let query: String =
+        query.chars().map(|character| if is_plain(character) { character } else { '_' }).collect();
+    format!("_tidemill-sql-{service}-query-{query}")
 }
 
 impl StartedQuery {
+    pub(crate) fn stage(&self) -> Option<Stage> {
+        self.replacement.as_ref().map(|replacement| replacement.stage)
+    }
+
     /// Returns whether the query continues when a table's topic has lost records.
     pub(crate) fn skips_lost_records(&self) -> bool {
         self.properties

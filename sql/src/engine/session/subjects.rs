@@ -105,6 +105,18 @@ impl Registration {
         )))
     }
 
+    /// Registers the schema of a replaced view. Earlier versions that it is incompatible with are soft-deleted, as they
+    /// would be by `DROP`; records that name them stay readable.
+    pub(crate) fn supersede(&self) -> Result<(), RegistryError> {
+        match self.registry.register(&self.subject, &self.definition, false) {
+            Err(RegistryError::Rejected { code: 409, .. }) => {
+                self.registry.delete(&self.subject, None, false)?;
+                self.registry.register(&self.subject, &self.definition, false).map(drop)
+            }
+            registered => registered.map(drop),
+        }
+    }
+
     /// Registers the schema.
     ///
     /// # Errors
@@ -132,6 +144,10 @@ impl Session {
         else {
             return Ok(Vec::new());
         };
+        if let Some((_, replacement)) = self.replacement_of(name) {
+            // They are registered when the difference is published.
+            return self.schemas_of(&replacement.view, false).map(|_| Vec::new());
+        }
         // A rebuild registers the schemas of its new topic with its first record.
         let is_defined_here = self
             .definitions
@@ -140,8 +156,16 @@ impl Session {
         let Some(source) = self.catalog.source(name).filter(|_| is_defined_here) else {
             return Ok(Vec::new());
         };
-        let (topic, keeps_existing) =
-            (source.typed_topic(), matches!(executed.statement, Statement::CreateSource(_)));
+        self.schemas_of(source, matches!(executed.statement, Statement::CreateSource(_)))
+    }
+
+    /// Returns the schemas of a stream, table or view.
+    pub(crate) fn schemas_of(
+        &self,
+        source: &Source,
+        keeps_existing: bool,
+    ) -> Result<Vec<Registration>, AnalysisError> {
+        let topic = source.typed_topic();
         let mut registrations = Vec::new();
         for (side, info, wrapping) in [
             (Side::Key, &topic.key.info, topic.key.wrapping),

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use super::Session;
 use super::definitions::Definition;
-use crate::analyzer::{view_plan, view_query};
+use super::{Session, StartedQuery};
+use crate::analyzer::{PersistentQuery, view_plan, view_query};
 use crate::ast::{CreateView, Statement};
 use crate::batch::StandardQuery;
 use crate::catalog::Source;
@@ -18,6 +18,16 @@ pub(crate) type PartitionCounts = Arc<dyn Fn(&str) -> Option<i32> + Send + Sync>
 const HINT: &str =
     "A materialized view may run this query: CREATE MATERIALIZED VIEW name AS SELECT ..., without EMIT.";
 
+pub(super) fn definition_of(text: &Arc<str>, plan: &ViewPlan) -> Definition {
+    Definition {
+        text: Arc::clone(text),
+        is_of_query: true,
+        partitions: Some(plan.partitions),
+        requested_topic: None,
+        declaration: None,
+    }
+}
+
 impl Session {
     /// Makes views use the actual partition counts instead of the declared ones.
     pub(crate) fn with_partition_counts(self, counts: PartitionCounts) -> Self {
@@ -29,48 +39,80 @@ impl Session {
         self.stored_plan = plan;
     }
 
-    /// Returns the plan of a view.
-    pub(crate) fn plan_of(&self, name: &str) -> Option<&Arc<ViewPlan>> {
-        let writer = self.queries.values().find(|started| *started.query.sink.name == *name)?;
-        writer.query.plan.view().map(|view| &view.plan)
+    /// Returns the newest query of a view.
+    pub(crate) fn newest_query(&self, name: &str) -> Option<(&Arc<str>, &StartedQuery)> {
+        self.queries
+            .iter()
+            .filter(|(_, started)| *started.query.sink.name == *name)
+            .max_by_key(|(_, started)| started.order)
     }
 
-    fn plan(&self, create: &CreateView) -> Result<ViewPlan, AnalysisError> {
+    /// Returns the newest plan of a view.
+    pub(crate) fn plan_of(&self, name: &str) -> Option<&Arc<ViewPlan>> {
+        self.newest_query(name)?.1.query.plan.view().map(|view| &view.plan)
+    }
+
+    /// Plans a view against the columns that its sources will have once their replacements are complete.
+    pub(super) fn plan(&self, create: &CreateView) -> Result<ViewPlan, AnalysisError> {
         let partitions = |source: &Source| {
             let actual = self.partition_counts.as_ref().and_then(|count| count(&source.topic.name));
             actual.or_else(|| self.definitions.get(&source.name)?.partitions).unwrap_or(1)
         };
-        view_plan(create, &self.catalog, &partitions)
+        view_plan(create, &self.future_catalog(), &partitions)
     }
 
     pub(super) fn create_view(&mut self, create: &CreateView, text: &Arc<str>) -> Result<(), AnalysisError> {
-        let (name, stored) = (&create.name, self.stored_plan.take());
-        if self.catalog.source(name).is_some() {
-            let message = format!(
-                "Cannot add materialized view '{name}': a stream, table or view with the same name already exists"
-            );
-            return if create.if_not_exists { Ok(()) } else { Err(AnalysisError::at(create.span, message)) };
+        let name = &create.name;
+        let stored = self.stored_plan.take();
+        match self.catalog.source(name) {
+            Some(existing) if create.or_replace && existing.is_view() => {
+                return self.replace_view(create, text, stored, false);
+            }
+            Some(_) if create.if_not_exists => return Ok(()),
+            Some(_) => {
+                let message = format!(
+                    "Cannot add materialized view '{name}': a stream, table or view with the same name already exists"
+                );
+                return Err(AnalysisError::at(create.span, message));
+            }
+            None => {}
         }
         let is_new = stored.is_none();
         let plan = stored.map_or_else(|| self.plan(create).map(Arc::new), Ok)?;
-        let query = view_query(create, Arc::clone(&plan), &self.catalog, &self.defaults)?;
-        self.check_not_rebuilding(&query)?;
-        let (id, sink) = (format!("VIEW_{name}_{}", self.executed), query.sink.clone());
-        // A stored view that cannot run, for lack of a user's function for example, must keep its name and its state.
+        let definition = definition_of(text, &plan);
+        let query = self.view_query(create, plan)?;
+        let sink = query.sink.clone();
+        self.start_view(query, text, is_new)?;
+        self.put(sink, definition);
+        Ok(())
+    }
+
+    pub(super) fn view_query(
+        &self,
+        create: &CreateView,
+        plan: Arc<ViewPlan>,
+    ) -> Result<PersistentQuery, AnalysisError> {
+        let query = view_query(create, plan, &self.future_catalog(), &self.defaults)?;
+        self.check_not_rebuilding(&query).map(|()| query)
+    }
+
+    /// Returns the id for the query of a view that the current statement starts.
+    pub(super) fn view_id(&self, name: &str) -> String {
+        format!("VIEW_{name}_{}", self.executed)
+    }
+
+    pub(super) fn start_view(
+        &mut self,
+        query: PersistentQuery,
+        text: &Arc<str>,
+        is_new: bool,
+    ) -> Result<(), AnalysisError> {
+        let id = self.view_id(&query.sink.name);
         if is_new {
-            self.start(&id, query, text)?
-        } else {
-            self.register(&id, query, text)
+            return self.start(&id, query, text);
         }
-        self.put(
-            sink,
-            Definition {
-                text: Arc::clone(text),
-                is_of_query: true,
-                partitions: Some(plan.partitions),
-                requested_topic: None,
-            },
-        );
+        // A stored view that cannot run, for lack of a user's function for example, must keep its name and its state.
+        self.register(&id, query, text);
         Ok(())
     }
 

@@ -8,11 +8,13 @@
 //!
 //! `schema` maps Connect schemas to SQL types and back, `read` and `write` convert values, and `column_types`
 //! handles the `COLUMN_TYPES` property. `avro` applies the same rules to `DEBEZIUM_AVRO`.
+//! `shape` describes the table that a record comes from.
 
 mod avro;
 mod column_types;
 mod read;
 mod schema;
+mod shape;
 mod write;
 
 use std::collections::BTreeMap;
@@ -28,6 +30,7 @@ pub(crate) use column_types::{ColumnTypes, fits, read_column_types, write_column
 pub(crate) use read::is_unavailable;
 pub(super) use read::{rounded, temporal};
 pub(crate) use schema::infer_columns;
+pub(crate) use shape::RecordShape;
 pub(super) use write::zoned_text;
 
 use self::schema::ConnectSchema;
@@ -46,6 +49,9 @@ pub(crate) fn is_format(name: &str) -> bool {
 /// The format property with the list of `COLUMN_TYPES`.
 pub(crate) const COLUMN_TYPES: &str = "columnTypes";
 
+/// The format property that makes the columns those of the envelope, such as `before` and `op`.
+pub(crate) const ENVELOPE: &str = "envelope";
+
 pub(super) const FORMAT: Format = Format {
     name: NAME,
     description: "Debezium's change events, with or without Connect's schema wrapper; see [CDC](cdc.md)",
@@ -56,7 +62,7 @@ pub(super) const FORMAT: Format = Format {
         wraps_single: true,
         unwraps_single: false,
     },
-    properties: &[COLUMN_TYPES],
+    properties: &[COLUMN_TYPES, ENVELOPE],
     check: json::FORMAT.check,
     make: |columns, options| {
         columns.iter().try_for_each(|column| (json::FORMAT.check)(&column.kind))?;
@@ -70,6 +76,7 @@ pub(super) const FORMAT: Format = Format {
         Ok(Box::new(ChangeEvents {
             columns: columns.to_vec(),
             is_key,
+            reads_envelope: options.properties.contains_key(ENVELOPE),
             head,
             zoned,
             last_schema: Mutex::default(),
@@ -83,6 +90,7 @@ type Object<'a> = BTreeMap<String, &'a RawValue>;
 struct ChangeEvents {
     columns: Vec<Column>,
     is_key: bool,
+    reads_envelope: bool,
     /// The constant JSON prefix that precedes the row in every written record.
     head: String,
     /// The columns that are written as ISO 8601 with a zone.
@@ -140,6 +148,7 @@ impl ChangeEvents {
         let schema = schema.as_deref();
         match (object(payload.value), &self.columns[..]) {
             (Some(fields), _) if self.is_key => read::key(&self.columns, &fields, schema).map(Some),
+            (Some(fields), _) if self.reads_envelope => read::row(&self.columns, &fields, schema).map(Some),
             (Some(fields), _) => read::change(&self.columns, &fields, schema),
             // The transform ExtractField$Key leaves the bare value.
             (None, [only]) if self.is_key => Ok(Some(vec![read::value(payload.value, schema, &only.kind)?])),

@@ -97,7 +97,7 @@ pub(super) fn change(
     }
 }
 
-fn row(
+pub(super) fn row(
     columns: &[Column],
     fields: &Object<'_>,
     schema: Option<&ConnectSchema>,

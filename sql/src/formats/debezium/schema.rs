@@ -16,7 +16,7 @@ use crate::schema::{Column, SqlType, StructField};
 /// Maximum precision of a SQL decimal.
 const MAX_DIGITS: u32 = 38;
 /// The type of a `numeric` that declares neither precision nor scale.
-const UNBOUNDED_DECIMAL: SqlType = SqlType::Decimal { precision: MAX_DIGITS, scale: 10 };
+pub(super) const UNBOUNDED_DECIMAL: SqlType = SqlType::Decimal { precision: MAX_DIGITS, scale: 10 };
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
@@ -69,6 +69,12 @@ impl ConnectSchema {
 
     pub(super) fn scale(&self) -> i32 {
         self.parameters.get("scale").and_then(|scale| scale.parse().ok()).unwrap_or(0)
+    }
+
+    /// Returns whether a column of the row has a parameter.
+    pub(super) fn has_column_with(&self, parameter: &str) -> bool {
+        let row = self.field("after").filter(|_| self.is_envelope()).unwrap_or(self);
+        row.fields.iter().any(|field| field.parameters.contains_key(parameter))
     }
 
     pub(super) fn is_envelope(&self) -> bool {

@@ -59,7 +59,7 @@ pub(super) const DEBEZIUM_AVRO: Format = Format {
     name: debezium::AVRO_NAME,
     description: "Debezium's change events as `AvroConverter` writes them; see [CDC](cdc.md)",
     features: ONLY_WRAPS,
-    properties: &[SUBJECT, debezium::COLUMN_TYPES],
+    properties: &[SUBJECT, debezium::COLUMN_TYPES, debezium::ENVELOPE],
     check: check_avro,
     make: |columns, options| make(&DEBEZIUM_AVRO, columns, options),
 };

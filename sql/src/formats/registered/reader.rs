@@ -22,6 +22,7 @@ pub(super) struct Reader {
     columns: Vec<Column>,
     is_unwrapped: bool,
     has_change_events: bool,
+    reads_envelope: bool,
     pub(super) needed: Needed,
     plans: Mutex<Plans>,
 }
@@ -55,6 +56,7 @@ impl Reader {
             columns: columns.to_vec(),
             is_unwrapped: options.is_unwrapped,
             has_change_events: format.name == debezium::AVRO_NAME,
+            reads_envelope: options.properties.contains_key(debezium::ENVELOPE),
             needed: Needed::Whole,
             plans: Mutex::new(Plans { last: None, recent: SchemaCache::new(MAX_PLANS) }),
         }
@@ -110,7 +112,9 @@ impl Reader {
     fn shape(&self, schema: &tidemill_connect_api::Schema) -> Result<Shape, FormatError> {
         let is_struct = matches!(schema.kind, tidemill_connect_api::SchemaKind::Struct(_));
         match &self.columns[..] {
-            _ if self.has_change_events => ChangeReader::new(schema, &self.columns).map(Shape::ChangeEvent),
+            _ if self.has_change_events && !self.reads_envelope => {
+                ChangeReader::new(schema, &self.columns).map(Shape::ChangeEvent)
+            }
             // A Protobuf wrapper message is decoded as its value.
             [only] if self.is_unwrapped || !is_struct => {
                 Ok(Shape::Unwrapped(Coercion::new(schema, &only.kind, Rules::Plain)))
@@ -121,7 +125,8 @@ impl Reader {
             ))),
             columns => {
                 let columns: Vec<_> = columns.iter().map(|column| (&column.name, &column.kind)).collect();
-                let fields = Coercion::of_fields(schema.fields(), &columns, Rules::Plain).into_iter();
+                let rules = if self.has_change_events { Rules::ChangeEvents } else { Rules::Plain };
+                let fields = Coercion::of_fields(schema.fields(), &columns, rules).into_iter();
                 Ok(Shape::Fields(
                     fields
                         .map(|target| target.filter(|target| self.needed.of(&target.name).is_some()))

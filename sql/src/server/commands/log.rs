@@ -24,13 +24,16 @@ use tidemill_client::{
 };
 use tidemill_environment::{Clock, SystemClock};
 
+use crate::engine::{CommandDetails, Transition};
 use crate::server::config::SqlServerConfig;
 use crate::server::statements::topics;
 use crate::views::plan::ViewPlan;
 
 /// The planner version. Since version 2, `CREATE OR REPLACE` may rebuild. Versions 3 to 6 have the plans of materialized
-/// views in their versions 1 to 4.
-const VERSION: u32 = 6;
+/// views in their versions 1 to 4. Version 7 adds replacements, refreshes, `CASCADE` and tables without a key.
+const VERSION: u32 = 7;
+/// The version of the other statements about views.
+const VERSION_OF_VIEWS: u32 = 6;
 /// The version of all other statements, which earlier releases can therefore read.
 const VERSION_WITHOUT_VIEWS: u32 = 2;
 
@@ -66,6 +69,12 @@ pub(crate) struct Command {
     /// The ids of the topics that a new query reads and writes, by name. Earlier releases ignore the field.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) topic_ids: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) details: CommandDetails,
+}
+
+fn is_default(details: &CommandDetails) -> bool {
+    *details == CommandDetails::default()
 }
 
 impl Command {
@@ -76,12 +85,24 @@ impl Command {
             properties,
             plan: None,
             topic_ids: BTreeMap::new(),
+            details: CommandDetails::default(),
         }
     }
 
     /// Marks a statement about a materialized view.
     pub(crate) fn of_view(self, plan: Option<Arc<ViewPlan>>) -> Self {
-        Self { version: VERSION, plan, ..self }
+        Self { version: VERSION_OF_VIEWS, plan, ..self }
+    }
+
+    /// Marks a statement that only the newest version can execute.
+    pub(crate) fn of_newest_version(self) -> Self {
+        Self { version: VERSION, ..self }
+    }
+
+    /// Creates a step of the replacement by the query `id`.
+    pub(crate) fn transition(id: &str, transition: Transition) -> Self {
+        let details = CommandDetails { transition: Some(transition), ..CommandDetails::default() };
+        Self { details, ..Self::new(id, Properties::new()).of_newest_version() }
     }
 }
 

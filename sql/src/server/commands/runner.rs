@@ -3,8 +3,9 @@
 use super::log::{Command, CommandLogError, CommandReader, CommandWriter, LoggedCommand};
 use super::status::CommandStatus;
 use crate::catalog::Source;
+use crate::engine::CommandDetails;
 use crate::engine::QueryOrigin;
-use crate::engine::{Session, SqlError, StartedQuery};
+use crate::engine::{Session, SqlError};
 use crate::server::cluster::membership::{TERMINATE, TERMINATED};
 use crate::server::context::ServerContext;
 use crate::server::keys::full_name;
@@ -153,7 +154,13 @@ impl CommandRunner {
             session.set_number(usize::try_from(offset).unwrap_or_default());
             session.set_stored_plan(command.plan);
             session.set_origin(QueryOrigin { time_ms, topic_ids: command.topic_ids });
+            let transition = command.details.transition;
+            session.set_details(command.details);
             let executed = match command.statement.strip_prefix(CUTOVER_COMMAND) {
+                _ if let Some(transition) = transition => {
+                    session.advance(&command.statement, transition);
+                    Ok(CommandStatus::done("The replacement has advanced.", Some(command.statement.into())))
+                }
                 _ if is_end => Ok(CommandStatus::done(TERMINATED, None)),
                 Some(id) => {
                     session.cut_over(id);
@@ -173,6 +180,8 @@ impl CommandRunner {
             statuses.push((id, status));
             next = Some(offset + 1);
         }
+        session.set_details(CommandDetails::default());
+        session.set_stored_plan(None);
         let mut properties = self.context.config.shared();
         properties.extend(session.system().iter().map(|(name, value)| (full_name(name), value.clone())));
         let session = Arc::new(session.with_properties(&properties));
@@ -238,10 +247,9 @@ impl CommandRunner {
         properties
     }
 
-    /// Returns the rebuilding queries, by id.
-    pub(crate) fn rebuilds(&self) -> BTreeMap<Arc<str>, StartedQuery> {
-        let progress = self.progress.lock();
-        progress.session.rebuilds().map(|(id, started, _)| (Arc::clone(id), started.clone())).collect()
+    /// Returns the session without the overrides of a request.
+    pub(crate) fn current(&self) -> Arc<Session> {
+        Arc::clone(&self.progress.lock().session)
     }
 
     /// Returns the number of rebuilds that have cut over since the server started.
@@ -249,11 +257,13 @@ impl CommandRunner {
         self.progress.lock().cutovers
     }
 
-    /// Returns whether a stream or table has since moved to another topic.
+    /// Returns whether a stream or table has since moved to another topic, or been replaced with other columns.
     pub(crate) fn has_moved(&self, source: &Source) -> bool {
         let progress = self.progress.lock();
         let known = progress.session.catalog().source(&source.name);
-        known.is_some_and(|known| known.topic.name != source.topic.name)
+        known.is_some_and(|known| {
+            known.topic.name != source.topic.name || (known.is_read_only && known.schema != source.schema)
+        })
     }
 
     /// Returns the status name of the latest command with each id.

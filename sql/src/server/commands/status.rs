@@ -45,7 +45,10 @@ impl CommandStatus {
         let query = started(statement, session, offset);
         let message = match (statement, &query) {
             (
-                Statement::CreateSourceAs(_) | Statement::CreateView(_) | Statement::InsertInto { .. },
+                Statement::CreateSourceAs(_)
+                | Statement::CreateView(_)
+                | Statement::RefreshView(_)
+                | Statement::InsertInto { .. },
                 Some(query),
             ) => {
                 format!("Created query with ID {query}")
@@ -53,6 +56,8 @@ impl CommandStatus {
             (Statement::CreateSource(create), _) => {
                 format!("{} created", if create.kind == SourceKind::Stream { "Stream" } else { "Table" })
             }
+            (Statement::CreateView(create), None) => format!("View {} is unchanged.", create.name),
+            (Statement::RefreshTable(name), _) => format!("Table {name} refreshed."),
             (Statement::DropSource { name, .. }, _) => format!("Source `{name}` was dropped."),
             (Statement::AlterSource { kind, name, .. }, _) => {
                 format!("{} {name} altered.", if *kind == SourceKind::Stream { "Stream" } else { "Table" })

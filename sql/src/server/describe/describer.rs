@@ -12,6 +12,7 @@ use super::listings::Listings;
 use super::queries::QueryDescriber;
 use super::sources::SourceDescriber;
 use crate::ast::Statement;
+use crate::engine::Stage;
 use crate::engine::{Session, SqlError};
 use crate::expressions::{AnalysisError, unknown_function};
 use crate::parser::ParsedStatement;
@@ -73,6 +74,18 @@ pub(crate) fn entity(kind: &str, text: &str, fields: Json) -> Json {
     entity
 }
 
+/// Returns the result of `SHOW CREATE`, if the name exists.
+fn show_create(name: &str, session: &Session, text: &str) -> Option<Json> {
+    let statement = session.definition(name)?.statement();
+    let pending = session.newest_query(name).filter(|(_, started)| started.stage() == Some(Stage::Building));
+    let pending = pending.map(|(_, started)| format!("{name} is being replaced by: {}", started.text));
+    Some(entity(
+        "show_create",
+        text,
+        json!({ "name": name, "statement": statement, "warnings": warnings(pending) }),
+    ))
+}
+
 /// Dispatches the statements that bypass the command log.
 pub(crate) struct Describer {
     pub(crate) rebuilds: Arc<Rebuilds>,
@@ -110,10 +123,16 @@ impl Describer {
                     failed(format!("Could not find STREAM/TABLE '{source}' in the Metastore.{meant}"))
                 })?;
                 let described = self.source_describer.source_description(found, session, *is_extended)?;
-                let progress = warnings(self.rebuilds.rebuild_progress(session, Some(source)));
+                let notices = self.rebuilds.persistent.notices(source);
+                let progress = warnings(
+                    self.rebuilds.rebuild_progress(session, Some(source)).into_iter().chain(notices),
+                );
                 let described = json!({ "sourceDescription": described, "warnings": progress });
                 Ok(entity("sourceDescription", text, described))
             }
+            Statement::ShowCreate(name) => show_create(name, session, text).ok_or_else(|| {
+                failed(format!("{name} does not exist.{}", session.catalog().suggestion(name)))
+            }),
             Statement::DescribeAll { kind, is_extended } => self
                 .source_describer
                 .sources(*kind, *is_extended, session)

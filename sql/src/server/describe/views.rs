@@ -7,6 +7,7 @@ use tidemill_client::OffsetSpec;
 
 use super::describer::{entity, warnings};
 use crate::engine::Session;
+use crate::engine::{Replacement, Stage};
 use crate::server::context::ServerContext;
 use crate::server::persistent::registry::PersistentQueries;
 use crate::server::persistent::running_query::application_id;
@@ -34,7 +35,9 @@ struct Progress {
 impl ViewListing {
     pub(crate) fn show(&self, session: &Session, text: &str) -> Result<Json, RequestError> {
         let (mut views, mut notes) = (Vec::new(), Vec::new());
-        for (id, started) in session.started().iter().filter(|(_, started)| started.query.sink.is_view()) {
+        for (id, started) in session.started().iter().filter(|(id, started)| {
+            started.query.sink.is_view() && session.revision(&started.query.sink.name) == ***id
+        }) {
             let (sink, group) = (&started.query.sink, application_id(&self.context.config, id));
             let internal = internal_topics(&self.context.admin, &group)?;
             let repartition: Vec<&str> = internal
@@ -46,7 +49,15 @@ impl ViewListing {
             let (sources, in_flight) =
                 (self.progress(&group, &started.query.plan.topics())?, self.progress(&group, &repartition)?);
             let percent = (100 * sources.done).checked_div(sources.done + sources.left).unwrap_or(100);
-            let state = self.persistent.query_state(id);
+            let mut state = self.persistent.query_state(id);
+            if let Some(replacement) = &started.replacement {
+                state = if state == "RUNNING" { "REPLACING" } else { state };
+                notes.extend(
+                    self.replacement_notes(id, replacement).map(|note| format!("{}: {note}", sink.name)),
+                );
+            }
+            let topic =
+                &started.replacement.as_ref().map_or(sink, |replacement| &replacement.view).topic.name;
             let error = self
                 .persistent
                 .query_errors(id)
@@ -57,15 +68,35 @@ impl ViewListing {
             notes.extend(
                 counted
                     .into_iter()
+                    .chain(self.persistent.notices(&sink.name))
                     .chain(error.and_then(|error| error.as_str().map(str::to_owned)))
                     .map(|note| format!("{}: {note}", sink.name)),
             );
             views.push(json!({
-                "name": sink.name, "queryId": id, "state": state, "topic": sink.topic.name,
+                "name": sink.name, "queryId": id, "state": state, "topic": topic,
                 "progress": format!("{percent}%"), "sourceLag": sources.left, "internalLag": in_flight.left,
             }));
         }
         Ok(entity("materialized_views", text, json!({ "views": views, "warnings": warnings(notes) })))
+    }
+
+    fn replacement_notes(&self, id: &str, replacement: &Replacement) -> impl Iterator<Item = String> {
+        let old = &replacement.replaced;
+        let stage = match replacement.stage {
+            Stage::Building => format!(
+                "{old} ({}) serves the view until {id} has caught up; TERMINATE {id}; cancels the change",
+                self.persistent.query_state(old)
+            ),
+            _ => format!(
+                "{id} serves the view, and the difference is being written to topic {}",
+                replacement.view.topic.name
+            ),
+        };
+        let error = self
+            .persistent
+            .publication_error(id)
+            .map(|error| format!("the last attempt to write it failed: {error}"));
+        std::iter::once(stage).chain(error)
     }
 
     fn progress(&self, group: &str, topics: &[&str]) -> Result<Progress, RequestError> {

@@ -2,9 +2,13 @@
 //!
 //! `registry` starts and stops them, `running_query` is one application, and `query_errors` keeps its recent failures.
 //! `query_topics` stops a query whose topics have lost records. `rebuilds` cuts over to the query that
-//! `CREATE OR REPLACE` started. `topic_offsets` and `unread` measure the progress of a query.
+//! `CREATE OR REPLACE` started; for a view, `publisher` then writes the `difference` to its topic. `following`
+//! refreshes the tables and views whose sources have changed. `topic_offsets` and `unread` measure the progress of a query.
 
+mod difference;
+pub(super) mod following;
 pub(crate) mod metrics;
+mod publisher;
 pub(crate) mod query_errors;
 pub(super) mod query_topics;
 pub(super) mod rebuilds;

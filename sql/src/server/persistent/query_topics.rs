@@ -11,6 +11,7 @@
 //! With `tidemill.lost.records.action=skip`, a table is read like a stream. So is a windowed table, whose rows are
 //! meant to expire.
 
+use std::collections::BTreeSet;
 use std::collections::{BTreeMap, HashMap};
 use std::error::Error;
 use std::sync::Arc;
@@ -44,6 +45,8 @@ struct Findings {
     position_ids: HashMap<TopicPartition, Option<String>>,
     /// The gap that has stopped the query.
     gap: Option<String>,
+    /// The topics whose lost records have stopped the query.
+    lost: BTreeSet<String>,
     /// The last gap that was skipped in each topic.
     skipped: BTreeMap<Arc<str>, String>,
     /// The results of the last periodic check.
@@ -76,7 +79,7 @@ pub(crate) fn expiry_warning(table: &Source, log: &TopicLog) -> Option<String> {
              Run: {}",
             log.name,
             table.name,
-            TableCleanup::Compact.command(&log.name)
+            if table.is_keyless() { TableCleanup::KeepAll } else { TableCleanup::Compact }.command(&log.name)
         )
     })
 }
@@ -96,6 +99,10 @@ impl QueryTopics {
     pub(super) fn failure(&self) -> Option<String> {
         let findings = self.findings.lock();
         findings.failure.clone().or_else(|| findings.gap.clone())
+    }
+
+    pub(super) fn lost_topics(&self) -> BTreeSet<String> {
+        self.findings.lock().lost.clone()
     }
 
     pub(super) fn skipped_gaps(&self) -> Vec<String> {
@@ -135,6 +142,7 @@ impl QueryTopics {
             }
             let cause = format!("topic {topic} of {} was deleted and created again", source.name);
             if self.stops_for(topic) {
+                findings.lost.insert(topic.to_owned());
                 failure = Some(self.stop_message(&cause));
             } else {
                 warnings.push(cause);
@@ -190,7 +198,9 @@ impl QueryTopics {
         let cause = format!("topic {topic} of {name} has lost records: {cause}");
         if stops {
             let message = self.stop_message(&cause);
-            self.findings.lock().gap = Some(message.clone());
+            let mut findings = self.findings.lock();
+            findings.gap = Some(message.clone());
+            findings.lost.insert(topic.to_string());
             return Ok(PositionResponse::Fail(message));
         }
         tracing::warn!(query = %self.id, "{cause}");
@@ -224,6 +234,16 @@ impl QueryTopics {
     }
 
     fn repair(&self) -> String {
-        format!("Drop {} and create it again.", self.started.query.sink.name)
+        let sink = &self.started.query.sink;
+        match sink.name.as_ref() {
+            name if sink.is_view() => format!(
+                "Once its sources have all their rows, run: REFRESH MATERIALIZED VIEW {};",
+                quoted(name)
+            ),
+            name if self.started.only_materializes && sink.has_change_events() => {
+                format!("Once the topic has all rows, run: ALTER TABLE {} REFRESH;", quoted(name))
+            }
+            name => format!("Drop {name} and create it again."),
+        }
     }
 }

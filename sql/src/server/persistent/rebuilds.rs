@@ -7,20 +7,23 @@
 //!
 //! Every server monitors the committed offsets of the new query and writes the cutover command once it has
 //! caught up. All servers cut over at that command's position in the log; a duplicate has no effect.
+//! The replacement of a view catches up in the same way, and then needs a `publisher`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::thread::ScopedJoinHandle;
 use std::time::Duration;
 
 use tidemill_client::{AdminError, OffsetSpec, Properties, TopicPartition};
 
+use super::publisher::Publisher;
 use super::registry::PersistentQueries;
 use super::running_query::application_id;
 use super::topic_offsets::{ends, internal_topics, offsets};
 use super::unread::retain_unread;
-use crate::engine::{Session, StartedQuery};
+use crate::engine::{Session, Stage, StartedQuery, Transition};
 use crate::server::commands::log::Command;
 use crate::server::commands::runner::CommandRunner;
 use crate::server::context::ServerContext;
@@ -30,6 +33,7 @@ pub(crate) const CUTOVER_COMMAND: &str = "CHANGE OVER TO ";
 
 /// The interval between progress checks.
 const PAUSE: Duration = Duration::from_millis(500);
+const PUBLICATION_BACKOFF: Duration = Duration::from_secs(2);
 /// The number of polls that look for unread records before the end offsets.
 const POLLS: u32 = 50;
 
@@ -70,24 +74,65 @@ impl Rebuilds {
     /// Cuts over to each rebuild that has caught up. Runs until the server stops.
     pub(crate) fn watch_rebuilds(&self) {
         let mut goals: BTreeMap<Arc<str>, Goal> = BTreeMap::new();
-        while !self.context.is_stopping.load(Ordering::Acquire) {
-            let rebuilds = self.commands.rebuilds();
-            goals.retain(|id, _| rebuilds.contains_key(id));
-            for (id, started) in &rebuilds {
-                match self.has_caught_up(id, started, goals.entry(Arc::clone(id)).or_default()) {
-                    Ok(true) if self.commands.check_commands().is_ok() => self.cut_over(id),
-                    Ok(_) => {}
-                    Err(error) => {
-                        tracing::debug!(query = %id, %error, "cannot check the progress of a rebuild")
+        std::thread::scope(|scope| {
+            let mut publishers: BTreeMap<Arc<str>, ScopedJoinHandle<'_, ()>> = BTreeMap::new();
+            while !self.context.is_stopping.load(Ordering::Acquire) {
+                let session = self.commands.current();
+                goals.retain(|id, _| session.started().contains_key(id));
+                publishers.retain(|_, thread| !thread.is_finished());
+                for (id, started) in session.started() {
+                    match started.stage() {
+                        Some(Stage::Publishing | Stage::Handover) if !publishers.contains_key(id) => {
+                            let query = Arc::clone(id);
+                            let started = started.clone();
+                            publishers
+                                .insert(Arc::clone(id), scope.spawn(move || self.publish(&query, &started)));
+                        }
+                        Some(Stage::Publishing | Stage::Handover) => {}
+                        None if started.rebuild.is_none() => {}
+                        // The result is complete only when that of its sources is.
+                        _ if started
+                            .query
+                            .sources
+                            .iter()
+                            .any(|name| session.replacement_of(name).is_some()) =>
+                        {
+                            goals.remove(id);
+                        }
+                        _ => {
+                            self.cut_over_if_caught_up(id, started, goals.entry(Arc::clone(id)).or_default())
+                        }
                     }
                 }
+                std::thread::sleep(PAUSE);
             }
-            std::thread::sleep(PAUSE);
+        });
+    }
+
+    fn publish(&self, id: &Arc<str>, started: &StartedQuery) {
+        let Some(replacement) = &started.replacement else { return };
+        let publisher =
+            Publisher { context: &self.context, commands: &self.commands, id, started, replacement };
+        let error = publisher.run().err().map(|error| error.to_string());
+        self.persistent.set_publication_error(id, error.clone());
+        if let Some(error) = error.filter(|_| !self.context.is_stopping.load(Ordering::Acquire)) {
+            tracing::warn!(query = %id, error, "cannot publish the difference of a replaced view; retrying");
+            std::thread::sleep(PUBLICATION_BACKOFF);
         }
     }
 
-    fn cut_over(&self, id: &str) {
-        let command = Command::new(&format!("{CUTOVER_COMMAND}{id}"), Properties::new());
+    fn cut_over_if_caught_up(&self, id: &str, started: &StartedQuery, goal: &mut Goal) {
+        match self.has_caught_up(id, started, goal) {
+            Ok(true) if self.commands.check_commands().is_ok() => {}
+            Ok(_) => return,
+            Err(error) => {
+                return tracing::debug!(query = %id, %error, "cannot check the progress of a rebuild");
+            }
+        }
+        let command = match started.replacement {
+            Some(_) => Command::transition(id, Transition::CaughtUp),
+            None => Command::new(&format!("{CUTOVER_COMMAND}{id}"), Properties::new()),
+        };
         match self.commands.submit(&format!("query/{id}/replace"), &command) {
             Ok(offset) => tracing::info!(query = id, offset, "a rebuild has caught up and cut over"),
             Err(error) => tracing::warn!(query = id, %error, "cannot cut over to a rebuild; retrying"),
@@ -106,7 +151,10 @@ impl Rebuilds {
             return Ok(false);
         }
         let own = internal_topics(&self.context.admin, &group)?;
-        let own = own.iter().map(|topic| &**topic).filter(|topic| !topic.ends_with("-changelog"));
+        let own = own
+            .iter()
+            .map(|topic| &**topic)
+            .filter(|topic| !topic.ends_with("-changelog") && **topic != *started.query.sink.topic.name);
         let read: Vec<&str> = started.query.plan.topics().into_iter().chain(own).collect();
         Ok(goal.reach(ends(&self.context.admin, &read)?))
     }

@@ -4,6 +4,7 @@ use super::query_topics::used_sources;
 use super::running_query::{Host, RunningQuery};
 use crate::catalog::Source;
 use crate::engine::Problems;
+use crate::engine::Stage;
 use crate::engine::{Session, StartedQuery};
 use crate::plan::Node;
 use crate::server::context::ServerContext;
@@ -18,23 +19,64 @@ pub(crate) struct PersistentQueries {
     context: Arc<ServerContext>,
     /// By query id.
     running: RwLock<BTreeMap<Arc<str>, Arc<RunningQuery>>>,
+    /// The warnings about tables and views that do not follow their sources, by name.
+    notices: RwLock<BTreeMap<Arc<str>, Vec<String>>>,
+    /// Why the difference of a replacement could not be written, by query id.
+    publication_errors: RwLock<BTreeMap<Arc<str>, String>>,
 }
 
 impl PersistentQueries {
     pub(crate) fn new(context: Arc<ServerContext>) -> Self {
-        Self { context, running: RwLock::default() }
+        Self {
+            context,
+            running: RwLock::default(),
+            notices: RwLock::default(),
+            publication_errors: RwLock::default(),
+        }
+    }
+
+    pub(super) fn set_notices(&self, notices: BTreeMap<Arc<str>, Vec<String>>) {
+        let earlier = std::mem::replace(&mut *self.notices.write(), notices.clone());
+        for (name, messages) in
+            notices.iter().filter(|(name, messages)| earlier.get(*name) != Some(*messages))
+        {
+            messages.iter().for_each(|message| tracing::warn!(source = %name, "{message}"));
+        }
+    }
+
+    pub(crate) fn notices(&self, name: &str) -> Vec<String> {
+        let mut notices = self.notices.read().get(name).cloned().unwrap_or_default();
+        notices.dedup();
+        notices
+    }
+
+    pub(super) fn set_publication_error(&self, id: &Arc<str>, error: Option<String>) {
+        match error {
+            Some(error) => self.publication_errors.write().insert(Arc::clone(id), error),
+            None => self.publication_errors.write().remove(id),
+        };
+    }
+
+    pub(crate) fn publication_error(&self, id: &str) -> Option<String> {
+        self.publication_errors.read().get(id).cloned()
     }
 
     pub(crate) fn run_queries(&self, session: &Session) {
         let wanted = session.started();
         let others: Vec<&StartedQuery> = wanted.values().collect();
+        let is_closed = |started: &StartedQuery| started.stage() == Some(Stage::Handover);
         for (id, query) in self.running() {
-            let started = wanted.get(&id).filter(|started| query.runs(started));
+            let started = wanted.get(&id).filter(|started| query.runs(started) && !is_closed(started));
             match started {
                 Some(started) if !query.is_failed() => query.set_paused(started.is_paused),
                 _ => {
                     self.running.write().remove(&id);
-                    query.close();
+                    // A publisher waits until the group is empty.
+                    if wanted.get(&id).is_none_or(is_closed) {
+                        query.close_and_leave()
+                    } else {
+                        query.close()
+                    }
                     if !wanted.contains_key(&id) {
                         query.clean_up(&self.context.admin);
                     }
@@ -42,7 +84,7 @@ impl PersistentQueries {
             }
         }
         for (id, started) in wanted {
-            if !self.running.read().contains_key(id) {
+            if !is_closed(started) && !self.running.read().contains_key(id) {
                 let problems = self.context.problems.problems(id, &started.query.plan, &others);
                 let ServerContext { config, admin, inspector, shared, .. } = &*self.context;
                 let host =

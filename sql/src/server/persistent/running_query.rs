@@ -62,10 +62,7 @@ pub(crate) struct RunningQuery {
 
 /// Returns a query's application id, which is its group id and the prefix of its internal topics.
 pub(crate) fn application_id(config: &SqlServerConfig, query: &str) -> String {
-    let is_plain = |character: char| character.is_ascii_alphanumeric() || "._-".contains(character);
-    let query: String =
-        query.chars().map(|character| if is_plain(character) { character } else { '_' }).collect();
-    format!("_tidemill-sql-{}-query-{query}", config.service_id)
+    crate::engine::application_id(&config.service_id, query)
 }
 
 /// The keys that set where a query starts; a later one takes precedence.
@@ -190,7 +187,10 @@ impl RunningQuery {
             &started.query.plan,
             &started.properties,
         );
-        let problems = problems.with_keyed_topics(keyed_topics(admin, &started.query.plan));
+        let count = |topic: &str| Some((topic.to_owned(), partitions(&find(admin, topic).ok()??)));
+        let counts = started.query.plan.topics().into_iter().filter_map(count).collect();
+        let problems =
+            problems.with_keyed_topics(keyed_topics(admin, &started.query.plan)).persistent(counts);
         let fails_on_production_error = config.fails_on_production_error(&started.properties);
         let pre_aggregates =
             streams.as_ref().is_ok_and(|streams| pre_aggregates(fails_on_production_error, streams));
@@ -232,7 +232,7 @@ impl RunningQuery {
     }
 
     /// Returns whether this is the query that `started` describes, with the same settings.
-    pub(super) fn runs(&self, started: &StartedQuery) -> bool {
+    pub(crate) fn runs(&self, started: &StartedQuery) -> bool {
         Arc::ptr_eq(&started.query, &self.started.query)
             && started.skips_lost_records() == self.started.skips_lost_records()
     }
@@ -260,7 +260,7 @@ impl RunningQuery {
             Ok(application) if application.is_paused() => "PAUSED",
             Ok(application) => match application.state() {
                 ApplicationState::Failed => "ERROR",
-                _ if application.is_failing() => "ERROR",
+                _ if application.is_failing() || self.tally().withheld().is_some() => "ERROR",
                 _ => "RUNNING",
             },
         }
@@ -311,7 +311,8 @@ impl RunningQuery {
     /// Returns the recent errors in ksqlDB's format, oldest first.
     pub(crate) fn errors(&self) -> Vec<Json> {
         let mut errors = self.errors.list();
-        errors.extend(self.topics.failure().map(|failure| query_errors::entry(&failure, "USER")));
+        let failures = self.tally().withheld().into_iter().chain(self.topics.failure());
+        errors.extend(failures.map(|failure| query_errors::entry(&failure, "USER")));
         errors
     }
 
@@ -330,6 +331,13 @@ impl RunningQuery {
     pub(crate) fn close(&self) {
         if let Ok(application) = &self.application {
             application.close(CLOSE_TIMEOUT);
+        }
+    }
+
+    /// Stops the query, and removes this server from its group.
+    pub(super) fn close_and_leave(&self) {
+        if let Ok(application) = &self.application {
+            application.close_and_leave(CLOSE_TIMEOUT);
         }
     }
 
@@ -354,6 +362,19 @@ fn run(
         // A rebuild's topic name contains the command's offset, so it could not be created before the command
         // was logged.
         let topic = NeededTopic::of(sink, &rebuild.properties, plan.sources().first().copied());
+        topic
+            .create_if_missing(admin, &started.text)
+            .map_err(|error| QueryError::SinkTopic { reason: error.to_string() })?;
+    }
+    // A new staging topic would lack the rows that the query has already written.
+    if let Some(replacement) = started.replacement.as_ref().filter(|_| !started.only_materializes)
+        && admin.list_group_offsets(&streams.application_id, None)?.is_empty()
+    {
+        let view = Arc::new(replacement.view.clone());
+        let mut topic = NeededTopic::of(sink, &replacement.properties, Some(&view));
+        if let (None, Some(view)) = (find(admin, &view.topic.name)?, plan.view()) {
+            topic = topic.with_default_partitions(view.plan.partitions);
+        }
         topic
             .create_if_missing(admin, &started.text)
             .map_err(|error| QueryError::SinkTopic { reason: error.to_string() })?;

@@ -37,7 +37,7 @@ pub(super) struct SharedTable<'a> {
     pub(crate) kept: &'a MaterializedTable,
     pub(crate) application: &'a Application,
     pub(crate) request: &'a Request,
-    /// The topic of the table.
+    /// The topic of the table, or the id of its query if that has replaced another on the same topic.
     pub(crate) topic: &'a str,
     pub(crate) rules: PullRules,
     /// The address at which other servers reach this one.

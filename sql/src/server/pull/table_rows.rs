@@ -20,6 +20,7 @@ use super::routing::SharedTable;
 use crate::analyzer::TransientQuery;
 use crate::batch::{BatchEngine, Offsets};
 use crate::catalog::Source;
+use crate::engine::Stage;
 use crate::engine::{AnswerRow, Pages, TopicScan};
 use crate::engine::{PullRules, QueryError};
 use crate::server::cluster::forwarding;
@@ -39,6 +40,21 @@ const START_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long the client may take to accept a row. The store snapshot occupies disk space until the last row is
 /// sent.
 const SEND_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// How often, and at what interval, a read is tried while one query takes over from another.
+const MAX_RETRIES: usize = 300;
+const PAUSE: Duration = Duration::from_millis(50);
+
+/// The query that holds the rows of a table.
+struct Serving {
+    id: Arc<str>,
+    /// `None` if the table is read from its topic.
+    maintainer: Option<Arc<RunningQuery>>,
+    /// What all servers must agree on: the topic, or the id of a query that has replaced another on the same topic.
+    revision: Arc<str>,
+    /// Whether other servers may be at another stage of a replacement.
+    is_changing: bool,
+}
 
 /// A result whose first rows have been read.
 #[derive(Default)]
@@ -171,12 +187,93 @@ impl PullQueries {
         source: &Source,
         (properties, request): (&Properties, &Request),
     ) -> Result<mpsc::Receiver<AnswerRow>, QueryError> {
+        let mut retries = 0;
+        loop {
+            let server = self.serving(source, request)?;
+            let rows = self.read(query, &server, properties, request);
+            // A query that was replaced meanwhile has stopped, so its rows may be incomplete.
+            let is_current = |running: &Arc<RunningQuery>| {
+                self.persistent.get(&server.id).is_some_and(|now| Arc::ptr_eq(&now, running))
+            };
+            let has_stopped = source.is_read_only && !server.maintainer.as_ref().is_none_or(is_current);
+            if !has_stopped && !matches!(rows, Err(QueryError::RemoteServer { .. }) if server.is_changing) {
+                return rows;
+            }
+            if retries == MAX_RETRIES / 5 || request.must_not_wait || self.commands.has_moved(source) {
+                return rows.and(Err(QueryError::CuttingOver { name: source.name.to_string() }));
+            }
+            retries += 1;
+            block_in_place(|| std::thread::sleep(PAUSE));
+        }
+    }
+
+    /// Finds the query that holds the rows of a table, and waits for one that is being handed over.
+    fn serving(&self, source: &Source, request: &Request) -> Result<Serving, QueryError> {
+        let name = || source.name.to_string();
+        for _ in 0..MAX_RETRIES {
+            let session = self.commands.current();
+            let Some((id, started)) = session.serving_query(&source.name).filter(|_| source.is_read_only)
+            else {
+                let maintainer = self.persistent.maintainer(source);
+                return Ok(Serving {
+                    id: "".into(),
+                    maintainer,
+                    revision: Arc::clone(&source.topic.name),
+                    is_changing: false,
+                });
+            };
+            let running = self.persistent.get(id).filter(|running| running.runs(started));
+            let revision = Arc::clone(if started.is_successor { id } else { &source.topic.name });
+            let is_changing = started.is_successor || session.replacement_of(&source.name).is_some();
+            let serving = |maintainer| Serving {
+                id: Arc::clone(id),
+                maintainer,
+                revision: Arc::clone(&revision),
+                is_changing,
+            };
+            match started.stage() {
+                _ if self.commands.has_moved(source) => return Err(QueryError::CuttingOver { name: name() }),
+                // The table is read from its topic meanwhile, unless its query has to report an error.
+                Some(Stage::Loading)
+                    if !source.is_keyless()
+                        && running.as_ref().is_none_or(|running| running.state() != "ERROR") =>
+                {
+                    return Ok(serving(None));
+                }
+                Some(Stage::Loading)
+                    if running.as_ref().is_some_and(|running| running.state() == "ERROR") =>
+                {
+                    return Ok(serving(running));
+                }
+                Some(Stage::Handover | Stage::Loading) => {}
+                _ if running.is_some() || !started.is_successor => return Ok(serving(running)),
+                _ => {}
+            }
+            if request.must_not_wait {
+                break;
+            }
+            block_in_place(|| std::thread::sleep(PAUSE));
+        }
+        Err(QueryError::Restoring { name: name() })
+    }
+
+    fn read(
+        &self,
+        query: &Arc<TransientQuery>,
+        server: &Serving,
+        properties: &Properties,
+        request: &Request,
+    ) -> Result<mpsc::Receiver<AnswerRow>, QueryError> {
+        let source = &**query.plan.sources()[0];
         let moved = || QueryError::CuttingOver { name: source.name.to_string() };
         let forwarded_topic = forwarding::forwarded_topic(request);
-        if forwarded_topic.is_some_and(|topic| *topic != *source.topic.name) {
+        if forwarded_topic.is_some_and(|topic| *topic != *server.revision) {
             return Err(moved());
         }
-        let maintainer = self.persistent.maintainer(source);
+        let maintainer = &server.maintainer;
+        for notice in self.persistent.notices(&source.name) {
+            request.inherited.note(&notice);
+        }
         let kept = maintainer.as_ref().map(|running| running.kept()).transpose();
         let kept = kept.map_err(|error| QueryError::NotStarted { reason: error.to_string() })?.flatten();
         let rules = self.rules(properties);
@@ -211,7 +308,7 @@ impl PullQueries {
             kept,
             application,
             request,
-            topic: &source.topic.name,
+            topic: &server.revision,
             rules,
             own: self.context.advertised_address(),
             http: &self.context.config.http,

@@ -3,6 +3,7 @@
 use tidemill_access::{AclOperation, Operation, Resource};
 
 use super::step::{LogStep, Step};
+use crate::ast::CreateView;
 use crate::ast::{CreateSourceAs, Statement};
 use crate::engine::Session;
 use crate::server::access::AccessControl;
@@ -45,13 +46,14 @@ pub(super) fn authorize_step(
             }
             access.authorize_topics(caller, Operation::Read, sources(query), session)
         }
-        Statement::CreateView(create) => {
-            let read = session
-                .plan_of(&create.name)
-                .into_iter()
-                .flat_map(|plan| plan.scans())
-                .map(|(name, _)| &**name);
-            access.authorize_topics(caller, Operation::Write, [&*create.name], session)?;
+        Statement::CreateView(CreateView { name, .. }) | Statement::RefreshView(name) => {
+            // A replacement may have to create the topic again.
+            if let Some((_, replacement)) = session.replacement_of(name) {
+                access.authorize(caller, Operation::Alter, Resource::Topic(&replacement.view.topic.name))?;
+            }
+            let read =
+                session.plan_of(name).into_iter().flat_map(|plan| plan.scans()).map(|(name, _)| &**name);
+            access.authorize_topics(caller, Operation::Write, [&**name], session)?;
             access.authorize_topics(caller, Operation::Read, read, session)
         }
         Statement::CreateConnector { name, .. } | Statement::DropConnector { name, .. } => {

@@ -9,21 +9,22 @@ use tidemill_access::AclOperation;
 
 use super::authorization::authorize_step;
 use super::connectors::ConnectorStatements;
-use super::guarantee::with_default_guarantee;
 use super::inference::ColumnInference;
 use super::inserts::Inserts;
 use super::schemas::{SchemaChanges, subjects_of};
 use super::settings;
-use super::step::{LogStep, Step, check_property, command_id, deleted_topic, no_op_response};
+use super::step::{
+    LogStep, Step, check_property, command_id, command_of, deleted_topic, no_op_response,
+    replacement_consequence,
+};
 use super::table_logs::QueryLogs;
-use super::topics::{NeededTopic, find, needed_topic, partitions};
+use super::topics::{NeededTopic, find, needed_topic, partition_counts, partitions};
 use crate::analyzer::admit_statement;
 use crate::ast::Statement;
 use crate::engine::{ExecutedStatement, Session, SqlError};
 use crate::expressions::AnalysisError;
 use crate::parser::ParsedStatement;
 use crate::server::access::Caller;
-use crate::server::commands::log::Command;
 use crate::server::commands::runner::CommandRunner;
 use crate::server::commands::status::CommandStatus;
 use crate::server::context::ServerContext;
@@ -62,11 +63,8 @@ impl StatementExecutor {
         if let Some(after) = request.after {
             self.commands.wait_for(after)?;
         }
-        let context = Arc::clone(&self.context);
-        let count =
-            move |topic: &str| find(&context.admin, topic).ok().flatten().map(|found| partitions(&found));
-        let mut session =
-            Session::clone(&self.commands.session(request)).with_partition_counts(Arc::new(count));
+        let mut session = Session::clone(&self.commands.session(request))
+            .with_partition_counts(partition_counts(&self.context));
         let mut properties = self.commands.properties(&request.properties);
         let (text, statements) = self
             .inference
@@ -74,7 +72,7 @@ impl StatementExecutor {
             .map_err(|error| error.with_hint(session.view_hint(&request.text)))?;
         let mut warnings = request.warnings.clone();
         let mut steps = Vec::with_capacity(statements.len());
-        for parsed in &statements {
+        for parsed in statements {
             match &parsed.statement {
                 Statement::SetProperty { name, value } => {
                     let set = settings::set(&mut properties, name, value);
@@ -87,17 +85,25 @@ impl StatementExecutor {
                     properties.extend(self.commands.properties(&BTreeMap::new()).remove_entry(&name));
                 }
                 _ => {
-                    let step = self.step(parsed, &mut session, &text, &properties);
-                    let step = step.map_err(|error| error.with_hint(session.view_hint(&parsed.text)))?;
-                    authorize_step(
-                        &self.context.access,
-                        &request.caller,
-                        &parsed.statement,
-                        &step,
-                        &session,
-                    )?;
-                    self.connectors.check_connector(&request.caller, &parsed.statement)?;
-                    steps.push((parsed, step));
+                    for parsed in session.cascade(&parsed).into_iter().chain([parsed]) {
+                        if let Statement::RefreshTable(name) = &parsed.statement {
+                            let details = self.inference.refreshed(name, &session, &request.caller);
+                            session.set_details(
+                                details.map_err(|error| error.at(parsed.subject, &text, &parsed.text))?,
+                            );
+                        }
+                        let step = self.step(&parsed, &mut session, &text, &properties);
+                        let step = step.map_err(|error| error.with_hint(session.view_hint(&parsed.text)))?;
+                        authorize_step(
+                            &self.context.access,
+                            &request.caller,
+                            &parsed.statement,
+                            &step,
+                            &session,
+                        )?;
+                        self.connectors.check_connector(&request.caller, &parsed.statement)?;
+                        steps.push((parsed, step));
+                    }
                     continue;
                 }
             }
@@ -110,7 +116,7 @@ impl StatementExecutor {
         self.check_topics(&request.caller, &steps, &text)?;
         let mut answers = Vec::new();
         for (parsed, step) in steps {
-            answers.extend(self.execute_step(&request.caller, parsed, step, &text)?);
+            answers.extend(self.execute_step(&request.caller, &parsed, step, &text)?);
         }
         Ok(Executed { entities: answers, warnings })
     }
@@ -162,9 +168,11 @@ impl StatementExecutor {
             (ExecutedStatement::Inserted(record), _) => Ok(Step::Insert(record)),
             (ExecutedStatement::Done, None) => Ok(Step::Nothing),
             (ExecutedStatement::Done, Some(id)) => {
-                let topic = needed_topic(statement, session);
+                let topic = needed_topic(statement, &before, session);
                 let command = command_of(parsed, session, properties);
-                let consequence = session.rebuild_consequence(statement).or(consequence);
+                let replaced = replacement_consequence(statement, session)
+                    .map_err(|message| placed(refused(SqlError(message))))?;
+                let consequence = replaced.or(session.rebuild_consequence(statement)).or(consequence);
                 let schemas = SchemaChanges::checked(parsed, text, session, dropped)?;
                 let mut queries = session.started().iter();
                 let new_query = queries
@@ -188,7 +196,7 @@ impl StatementExecutor {
     fn check_topics(
         &self,
         caller: &Caller,
-        steps: &[(&ParsedStatement, Step)],
+        steps: &[(ParsedStatement, Step)],
         text: &str,
     ) -> Result<(), RequestError> {
         // Topics that an earlier statement creates or deletes, whose current state is therefore irrelevant.
@@ -306,15 +314,4 @@ fn topic_to_delete(parsed: &ParsedStatement, session: &Session) -> Result<Option
         message,
         text: parsed.text.to_string(),
     })
-}
-
-/// Returns the command for a statement that `session` has executed.
-fn command_of(parsed: &ParsedStatement, session: &Session, properties: &BTreeMap<String, String>) -> Command {
-    let statement = &parsed.statement;
-    let command = Command::new(&parsed.text, with_default_guarantee(statement, session, properties));
-    match statement {
-        Statement::CreateView(create) => command.of_view(session.plan_of(&create.name).cloned()),
-        Statement::DropSource { is_view: true, .. } => command.of_view(None),
-        _ => command,
-    }
 }

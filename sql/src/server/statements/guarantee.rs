@@ -25,7 +25,7 @@ pub(super) fn with_default_guarantee(
         Statement::CreateSourceAs(CreateSourceAs { query, .. }) | Statement::InsertInto { query, .. } => {
             derive_from_change_events(sources(query).collect(), session)
         }
-        Statement::CreateView(_) => true,
+        Statement::CreateView(_) | Statement::RefreshView(_) => true,
         _ => false,
     };
     if needs_exactly_once {

@@ -6,32 +6,26 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidemill_access::{Operation, Resource};
-use tidemill_client::{AdminError, Consumer, OffsetSpec, Properties};
+use tidemill_client::AdminError;
 
-use super::topics::find;
+use crate::analyzer::declared_formats;
+use crate::ast::{ColumnConstraint, TableOrigin};
 use crate::ast::{CreateSource, SourceKind, Statement};
+use crate::engine::CommandDetails;
 use crate::engine::{Session, SqlError, declaration, property};
 use crate::formats::FormatError;
 use crate::formats::debezium;
+use crate::formats::debezium::RecordShape;
 use crate::parser::ParsedStatement;
-use crate::schema::{Column, Namespace};
 use crate::server::access::Caller;
 use crate::server::context::ServerContext;
-use crate::server::persistent::topic_offsets::offsets;
+use crate::server::range_reader::RangeReader;
 use crate::server::request::RequestError;
+use crate::server::shapes::{newest_shape, redeclared};
 
-/// How many offsets before the end of each partition are searched for a record that is not a tombstone.
-const SEARCHED_OFFSETS: i64 = 200;
 const POLL: Duration = Duration::from_millis(100);
 /// The number of times to check a missing or empty topic before giving up.
 const MAX_WAITS: usize = 100;
-const MAX_EMPTY_POLLS: usize = 150;
-
-struct Sample {
-    timestamp: i64,
-    key: Option<Vec<u8>>,
-    value: Vec<u8>,
-}
 
 /// Returns the topic of a statement whose columns must be inferred.
 fn inferred_topic(create: &CreateSource, session: &Session) -> Option<String> {
@@ -47,8 +41,6 @@ fn inferred_topic(create: &CreateSource, session: &Session) -> Option<String> {
 enum InferenceError {
     #[error("a headless server would infer them again at each start; declare the columns")]
     Headless,
-    #[error("its records have no key fields; give the source table a primary key, or create a stream")]
-    NoKey,
     #[error("it has no recent row. Write a row to the source table, or declare the columns.")]
     NoRecord,
     #[error(
@@ -91,24 +83,109 @@ impl ColumnInference {
         let parse = |text: &str| session.parsed(text).map_err(|error| RequestError::statement(error, text));
         let (mut text, mut statements) = parse(script)?;
         let length = text.len();
+        let has_no_columns = |parsed: &ParsedStatement| matches!(&parsed.statement, Statement::CreateSource(create) if create.columns.is_empty());
+        let are_inferred: Vec<bool> = statements.iter().map(has_no_columns).collect();
         for parsed in statements.iter().rev() {
             let Statement::CreateSource(create) = &parsed.statement else { continue };
             let Some(topic) = &inferred_topic(create, session) else { continue };
             self.context.access.authorize(caller, Operation::Read, Resource::Topic(topic))?;
-            let (columns, types) =
-                self.columns_of(topic, create.kind).map_err(|reason| RequestError::Statement {
-                    message: format!("Cannot infer columns from topic '{topic}': {reason}"),
-                    text: parsed.text.to_string(),
-                })?;
-            declaration(&mut text, create, &columns, &types);
+            let shape = self.await_shape(topic).map_err(|reason| RequestError::Statement {
+                message: format!("Cannot infer columns from topic '{topic}': {reason}"),
+                text: parsed.text.to_string(),
+            })?;
+            declaration(&mut text, create, &shape.columns, &debezium::write_column_types(&shape.types));
         }
         if text.len() > length {
             (text, statements) = parse(&text)?;
         }
         let permit = |create: &CreateSource| self.permit(create, caller).map_err(Refusal::Request);
-        session.with_inferred_columns((text, statements), &permit).map_err(|refusal| match refusal {
-            Refusal::Request(error) => error,
-            Refusal::Statement(error) => RequestError::statement(error, script),
+        let (text, mut statements) =
+            session.with_inferred_columns((text, statements), &permit).map_err(|refusal| match refusal {
+                Refusal::Request(error) => error,
+                Refusal::Statement(error) => RequestError::statement(error, script),
+            })?;
+        for (parsed, is_inferred) in statements.iter_mut().zip(are_inferred) {
+            if let Statement::CreateSource(create) = &mut parsed.statement {
+                let origin = self.origin(create, session, caller);
+                let is_preset = origin
+                    .map_err(|message| RequestError::Statement { message, text: parsed.text.to_string() })?;
+                create.origin = is_preset
+                    .map_or_else(TableOrigin::default, |is_preset| TableOrigin { is_inferred, is_preset });
+            }
+        }
+        Ok((text, statements))
+    }
+
+    /// For a table of change events, returns whether a preset source writes its topic.
+    ///
+    /// # Errors
+    /// A message if its records have a key and the table has none.
+    fn origin(
+        &self,
+        create: &CreateSource,
+        session: &Session,
+        caller: &Caller,
+    ) -> Result<Option<bool>, String> {
+        let Ok([_, format]) = declared_formats(create, session.defaults()) else { return Ok(None) };
+        let topic = property(create, "KAFKA_TOPIC").unwrap_or_default();
+        let may_read =
+            || self.context.access.authorize(caller, Operation::Read, Resource::Topic(&topic)).is_ok();
+        if create.kind != SourceKind::Table
+            || !debezium::is_format(&format.name)
+            || self.context.is_headless()
+            || !may_read()
+        {
+            return Ok(None);
+        }
+        let shape = self.newest_shape(&topic, &format.name).ok().flatten();
+        let has_key =
+            create.columns.iter().any(|column| column.constraint == Some(ColumnConstraint::PrimaryKey));
+        if !has_key && shape.as_ref().is_some_and(RecordShape::has_key) {
+            return Err(format!(
+                "Tables require a PRIMARY KEY. Please define the PRIMARY KEY. The records of topic {topic} have a key."
+            ));
+        }
+        Ok(Some(shape.is_some_and(|shape| shape.is_preset)))
+    }
+
+    /// Returns the details of `ALTER TABLE .. REFRESH`: all columns of the topic's newest record.
+    pub(super) fn refreshed(
+        &self,
+        name: &str,
+        session: &Session,
+        caller: &Caller,
+    ) -> Result<CommandDetails, RequestError> {
+        let Some(table) = session.catalog().source(name) else { return Ok(CommandDetails::default()) };
+        let declaration = session.definition(name).and_then(|definition| definition.declaration.as_deref());
+        let Some(declaration) =
+            declaration.filter(|_| table.kind == SourceKind::Table && table.has_change_events())
+        else {
+            return Err(RequestError::BadRequest(format!(
+                "{name} is not a table over change events. A view is refreshed with REFRESH MATERIALIZED VIEW."
+            )));
+        };
+        let topic = &*table.topic.name;
+        self.context.access.authorize(caller, Operation::Read, Resource::Topic(topic))?;
+        let shape = match self.newest_shape(topic, &table.topic.value.info.name) {
+            Ok(Some(shape)) => shape,
+            // The table is loaded again with the columns that it has.
+            Ok(None) | Err(InferenceError::Format(FormatError::MissingSchema)) => {
+                return Ok(CommandDetails {
+                    origin: table.origin,
+                    definition: Some(declaration.to_string()),
+                    ..CommandDetails::default()
+                });
+            }
+            Err(reason) => {
+                return Err(RequestError::BadRequest(format!(
+                    "Cannot infer columns from topic '{topic}': {reason}"
+                )));
+            }
+        };
+        Ok(CommandDetails {
+            origin: TableOrigin { is_inferred: true, is_preset: shape.is_preset },
+            definition: Some(redeclared(declaration, &shape, |_| true).to_string()),
+            ..CommandDetails::default()
         })
     }
 
@@ -127,60 +204,24 @@ impl ColumnInference {
         Ok(())
     }
 
-    /// Returns the columns and the value of `COLUMN_TYPES`.
-    fn columns_of(&self, topic: &str, kind: SourceKind) -> Result<(Vec<Column>, String), InferenceError> {
+    /// Returns the shape of the newest record, waiting for a connector that has just started.
+    fn await_shape(&self, topic: &str) -> Result<RecordShape, InferenceError> {
         if self.context.is_headless() {
             return Err(InferenceError::Headless);
         }
-        let sample = self.await_record(topic)?;
-        let (columns, types) = debezium::infer_columns(sample.key.as_deref(), &sample.value)?;
-        let is_key = |column: &Column| column.namespace == Namespace::Key;
-        if kind == SourceKind::Table && !columns.iter().any(is_key) {
-            return Err(InferenceError::NoKey);
-        }
-        Ok((columns, debezium::write_column_types(&types)))
-    }
-
-    /// Returns the newest record, waiting for a connector that has just started.
-    fn await_record(&self, topic: &str) -> Result<Sample, InferenceError> {
-        let mut exists = false;
         for _ in 0..MAX_WAITS {
-            exists = find(&self.context.admin, topic)?.is_some();
-            if exists && let Some(sample) = self.newest_record(topic).map_err(InferenceError::Read)? {
-                return Ok(sample);
+            match self.newest_shape(topic, debezium::NAME) {
+                Ok(None) | Err(InferenceError::NoTopic) => std::thread::sleep(POLL),
+                found => return found?.ok_or(InferenceError::NoRecord),
             }
-            std::thread::sleep(POLL);
         }
-        Err(if exists { InferenceError::NoRecord } else { InferenceError::NoTopic })
+        self.newest_shape(topic, debezium::NAME)?.ok_or(InferenceError::NoRecord)
     }
 
-    fn newest_record(&self, topic: &str) -> Result<Option<Sample>, Box<dyn std::error::Error>> {
-        let starts = offsets(&self.context.admin, &[topic], OffsetSpec::Earliest)?;
-        let mut ends = offsets(&self.context.admin, &[topic], OffsetSpec::Latest)?;
-        let consumer = Consumer::connect(self.context.config.consumer(&Properties::new())?)?.blocking();
-        consumer.assign(ends.keys().cloned().collect())?;
-        for (partition, end) in &ends {
-            consumer
-                .seek(partition, (end - SEARCHED_OFFSETS).max(starts.get(partition).copied().unwrap_or(0)))?;
-        }
-        let (mut newest, mut empty_polls): (Option<Sample>, _) = (None, 0);
-        loop {
-            ends.retain(|partition, end| consumer.position(partition).is_ok_and(|position| position < *end));
-            if ends.is_empty() || empty_polls == MAX_EMPTY_POLLS {
-                return Ok(newest);
-            }
-            let polled = consumer.poll(POLL)?;
-            empty_polls += usize::from(polled.is_empty());
-            for batch in polled.batches() {
-                for record in batch.records() {
-                    let record = record?;
-                    let is_newer = newest.as_ref().is_none_or(|newest| newest.timestamp <= record.timestamp);
-                    if let Some(value) = record.value.filter(|_| is_newer) {
-                        let key = record.key.map(<[u8]>::to_vec);
-                        newest = Some(Sample { timestamp: record.timestamp, key, value: value.to_vec() });
-                    }
-                }
-            }
-        }
+    fn newest_shape(&self, topic: &str, format: &str) -> Result<Option<RecordShape>, InferenceError> {
+        let log = self.context.inspector.describe_one(topic)?.ok_or(InferenceError::NoTopic)?;
+        let found = RangeReader::new(&self.context)
+            .and_then(|reader| newest_shape(&reader, format, &log.name, &log.offsets));
+        Ok(found.map_err(InferenceError::Read)?.transpose()?)
     }
 }

@@ -15,6 +15,6 @@ pub(super) mod inference;
 pub(super) mod inserts;
 mod schemas;
 pub(super) mod settings;
-mod step;
+pub(super) mod step;
 pub(super) mod table_logs;
 pub(super) mod topics;

@@ -3,10 +3,13 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
+use tidemill_client::Properties;
 
+use super::guarantee::with_default_guarantee;
 use super::schemas::SchemaChanges;
 use super::settings;
 use super::topics::NeededTopic;
+use crate::ast::CreateView;
 use crate::ast::{SourceKind, Statement};
 use crate::engine::StartedQuery;
 use crate::engine::{InsertedRecord, Session};
@@ -51,6 +54,7 @@ pub(super) fn command_id(statement: &Statement) -> Option<String> {
         Statement::CreateSource(create) => format!("{}/{}/create", word(create.kind), create.name),
         Statement::CreateSourceAs(create) => format!("{}/{}/create", word(create.kind), create.name),
         Statement::CreateView(create) => format!("table/{}/create", create.name),
+        Statement::RefreshView(name) | Statement::RefreshTable(name) => format!("table/{name}/refresh"),
         Statement::InsertInto { target, .. } => format!("stream/{target}/create"),
         Statement::DropSource { kind, name, .. } => format!("{}/{name}/drop", word(*kind)),
         Statement::AlterSource { kind, name, .. } => format!("{}/{name}/alter", word(*kind)),
@@ -120,6 +124,68 @@ pub(super) fn deleted_topic(name: &str, session: &Session) -> Result<Option<Stri
     Err(AnalysisError::new(format!(
         "Refusing to delete topic. Found other data sources ({others}) using topic {topic}"
     )))
+}
+
+/// Returns the command for a statement that `session` has executed.
+pub(crate) fn command_of(parsed: &ParsedStatement, session: &Session, properties: &Properties) -> Command {
+    let statement = &parsed.statement;
+    let mut command = Command::new(&parsed.text, with_default_guarantee(statement, session, properties));
+    let is_keyless = |name: &str| session.catalog().source(name).is_some_and(|table| table.is_keyless());
+    match statement {
+        Statement::CreateView(create) if !create.or_replace => {
+            command.of_view(session.plan_of(&create.name).cloned())
+        }
+        Statement::CreateView(CreateView { name, .. }) | Statement::RefreshView(name) => {
+            command.of_view(session.plan_of(name).cloned()).of_newest_version()
+        }
+        Statement::RefreshTable(name) => {
+            command.details.definition =
+                session.definition(name).map(|definition| definition.text.to_string());
+            command.details.origin =
+                session.catalog().source(name).map(|table| table.origin).unwrap_or_default();
+            command.of_newest_version()
+        }
+        Statement::CreateSource(create) => {
+            command.details.origin = create.origin;
+            if is_keyless(&create.name) { command.of_newest_version() } else { command }
+        }
+        Statement::DropSource { cascades: true, .. } => command.of_newest_version(),
+        Statement::DropSource { is_view: true, .. } => command.of_view(None),
+        _ => command,
+    }
+}
+
+/// Returns the note about a view or table that `session` has replaced.
+///
+/// # Errors
+/// The readers that could not follow the new definition of a view. Those of a table only get a warning, because the
+/// database has changed already.
+pub(super) fn replacement_consequence(
+    statement: &Statement,
+    session: &Session,
+) -> Result<Option<String>, String> {
+    let (Statement::CreateView(CreateView { name, or_replace: true, .. })
+    | Statement::RefreshView(name)
+    | Statement::RefreshTable(name)) = statement
+    else {
+        return Ok(None);
+    };
+    let stranded = session.stranded_readers(name).join("; ");
+    if matches!(statement, Statement::RefreshTable(_)) {
+        return Ok(
+            (!stranded.is_empty()).then(|| format!("Replace or drop these readers of {name}: {stranded}"))
+        );
+    }
+    if !stranded.is_empty() {
+        return Err(format!("Cannot replace {name}: {stranded}. Replace or drop that reader first."));
+    }
+    Ok(session.replacement_of(name).map(|(_, replacement)| {
+        format!(
+            "{name} keeps its old definition until the new query has caught up; SHOW MATERIALIZED VIEWS shows the progress. \
+             Topic {} then receives the difference.",
+            replacement.view.topic.name
+        )
+    }))
 }
 
 #[cfg(test)]

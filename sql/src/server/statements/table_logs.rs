@@ -31,14 +31,14 @@ pub(crate) fn note_lost_rows(
 }
 
 /// The existing topics of a new query.
-pub(super) struct QueryLogs<'a> {
+pub(in crate::server) struct QueryLogs<'a> {
     inspector: &'a BlockingLogInspector,
     query: &'a StartedQuery,
     logs: BTreeMap<String, TopicLog>,
 }
 
 impl<'a> QueryLogs<'a> {
-    pub(super) fn describe(
+    pub(in crate::server) fn describe(
         inspector: &'a BlockingLogInspector,
         query: &'a StartedQuery,
     ) -> Result<Self, AdminError> {
@@ -47,17 +47,17 @@ impl<'a> QueryLogs<'a> {
     }
 
     /// Ignores the topics that an earlier statement of the request deletes.
-    pub(super) fn without(mut self, is_deleted: impl Fn(&str) -> bool) -> Self {
+    pub(in crate::server) fn without(mut self, is_deleted: impl Fn(&str) -> bool) -> Self {
         self.logs.retain(|topic, _| !is_deleted(topic));
         self
     }
 
-    pub(super) fn topic_ids(&self) -> BTreeMap<String, String> {
+    pub(in crate::server) fn topic_ids(&self) -> BTreeMap<String, String> {
         self.logs.values().filter_map(|log| Some((log.name.clone(), log.id.clone()?))).collect()
     }
 
     /// Returns a warning for each table that lacks rows or will lose some.
-    pub(super) fn warnings(&self) -> Result<Vec<String>, AdminError> {
+    pub(in crate::server) fn warnings(&self) -> Result<Vec<String>, AdminError> {
         let mut warnings: Vec<String> =
             self.incomplete_tables()?.into_iter().map(lost_rows_message).collect();
         let expiring = |source: &Source| expiry_warning(source, self.logs.get(&*source.topic.name)?);
@@ -67,7 +67,7 @@ impl<'a> QueryLogs<'a> {
     }
 
     /// Rejects a query whose result would be wrong from the start.
-    pub(super) fn check_complete(&self) -> Result<(), RequestError> {
+    pub(in crate::server) fn check_complete(&self) -> Result<(), RequestError> {
         let incomplete = self.incomplete_tables()?;
         let Some(table) = incomplete.first().filter(|_| !self.query.skips_lost_records()) else {
             return Ok(());

@@ -10,8 +10,10 @@ use tidemill_text::nearest;
 
 use crate::ast::{Expression, ExpressionKind, Properties, SourceKind, Span, Statement};
 use crate::catalog::Source;
+use crate::engine::PartitionCounts;
 use crate::engine::Session;
 use crate::expressions::AnalysisError;
+use crate::server::context::ServerContext;
 use crate::server::request::RequestError;
 
 /// The topic that a statement needs.
@@ -60,7 +62,10 @@ impl NeededTopic {
                 .map(|retention| ("retention.ms", retention.to_string())),
         );
         let mut defaults = BTreeMap::new();
-        if source.needs_whole_log() && (source.is_view() || source.has_change_events()) {
+        if source.is_keyless() {
+            configs.clear();
+            defaults = TableCleanup::KeepAll.defaults(&BTreeMap::new());
+        } else if source.needs_whole_log() && (source.is_view() || source.has_change_events()) {
             let given = configs.iter().map(|(key, value)| ((*key).to_owned(), value.clone())).collect();
             defaults = TableCleanup::Compact.defaults(&given);
         }
@@ -205,10 +210,16 @@ pub(crate) fn find(admin: &BlockingAdmin, name: &str) -> Result<Option<TopicMeta
 }
 
 /// Returns the topic that a statement needs. `session` has already executed the statement.
-pub(super) fn needed_topic(statement: &Statement, session: &Session) -> Option<NeededTopic> {
+pub(super) fn needed_topic(
+    statement: &Statement,
+    before: &Session,
+    session: &Session,
+) -> Option<NeededTopic> {
     let (name, properties) = match statement {
         Statement::CreateSource(create) => (&create.name, &create.properties),
         Statement::CreateSourceAs(create) => (&create.name, &create.properties),
+        // The query of an existing view has its topic, or publishes to it later.
+        Statement::CreateView(create) if before.catalog().source(&create.name).is_some() => return None,
         Statement::CreateView(create) => {
             let (plan, catalog) = (session.plan_of(&create.name)?, session.catalog());
             let first = plan.scans().next().and_then(|(name, _)| catalog.source(name));
@@ -229,4 +240,10 @@ pub(super) fn needed_topic(statement: &Statement, session: &Session) -> Option<N
         _ => None,
     };
     Some(NeededTopic::of(source, properties, first))
+}
+
+/// Returns a lookup of the partition counts of existing topics.
+pub(crate) fn partition_counts(context: &Arc<ServerContext>) -> PartitionCounts {
+    let context = Arc::clone(context);
+    Arc::new(move |topic| find(&context.admin, topic).ok().flatten().map(|found| partitions(&found)))
 }

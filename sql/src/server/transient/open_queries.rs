@@ -161,7 +161,7 @@ impl OpenQueries {
     }
 
     /// Closes the push queries whose source has moved to a new topic after a rebuild. The old topic gets no
-    /// more records.
+    /// more records. The same applies to a view or table that was replaced with other columns.
     pub(crate) fn end_outdated(&self, has_moved: impl Fn(&Source) -> bool) {
         let is_outdated = |watch: &PushDiagnostics| {
             let sources = watch.query.plan.sources();

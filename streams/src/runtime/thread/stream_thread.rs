@@ -162,7 +162,7 @@ impl StreamThread {
             }
         }
         self.owned.with_tasks(|tasks| tasks.close(&self.consumer))?;
-        self.leave(status.is_leaving(number));
+        self.leave(status.leaves_group(number));
         Ok(())
     }
 

@@ -6,16 +6,19 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, Read, Seek, Write};
 use std::ops::Range;
 
-use crate::worker::task_error::TaskError;
-
 /// The memory for the entries of one run, including their index.
 const RUN_BYTES: usize = 24 * 1024 * 1024;
 /// More runs are merged into one, which bounds the open files and their buffers.
 const MAX_RUNS: usize = 128;
 const FILE_BUFFER_BYTES: usize = 64 * 1024;
 
+/// A temporary file could not be written or read.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot sort keys in a temporary file; set TMPDIR to a directory with free space")]
+pub struct SortError(#[source] io::Error);
+
 /// Collects entries.
-pub(in crate::worker) struct Sorter {
+pub struct Sorter {
     run_bytes: usize,
     bytes: Vec<u8>,
     entries: Vec<Range<usize>>,
@@ -30,19 +33,25 @@ impl Default for Sorter {
 
 impl Sorter {
     /// Adds the concatenation of `parts`.
-    pub(in crate::worker) fn push(&mut self, parts: &[&[u8]]) -> Result<(), TaskError> {
+    ///
+    /// # Errors
+    /// [`SortError`] if a temporary file fails.
+    pub fn push(&mut self, parts: &[&[u8]]) -> Result<(), SortError> {
         let start = self.bytes.len();
         parts.iter().for_each(|part| self.bytes.extend_from_slice(part));
         self.entries.push(start..self.bytes.len());
         if self.bytes.len() + size_of_val(self.entries.as_slice()) >= self.run_bytes {
-            self.spill().map_err(TaskError::Spill)?;
+            self.spill().map_err(SortError)?;
         }
         Ok(())
     }
 
     /// Returns the entries in ascending order.
-    pub(in crate::worker) fn sorted(mut self) -> Result<Sorted, TaskError> {
-        self.spill().and_then(|()| Sorted::merge(self.runs)).map_err(TaskError::Spill)
+    ///
+    /// # Errors
+    /// [`SortError`] if a temporary file fails.
+    pub fn sorted(mut self) -> Result<Sorted, SortError> {
+        self.spill().and_then(|()| Sorted::merge(self.runs)).map_err(SortError)
     }
 
     fn spill(&mut self) -> io::Result<()> {
@@ -76,7 +85,7 @@ fn write_run(entries: impl Iterator<Item = io::Result<impl AsRef<[u8]>>>) -> io:
 }
 
 /// The sorted entries.
-pub(in crate::worker) struct Sorted {
+pub struct Sorted {
     runs: Vec<BufReader<File>>,
     /// The next entry of each unfinished run, with the index of the run.
     heads: BinaryHeap<Reverse<(Vec<u8>, usize)>>,
@@ -109,13 +118,18 @@ impl Sorted {
         Ok(Some(entry))
     }
 
-    /// Returns the entry that `next` will return.
-    pub(in crate::worker) fn peek(&self) -> Option<&[u8]> {
+    /// Returns the entry that `next_entry` will return.
+    #[must_use]
+    pub fn peek(&self) -> Option<&[u8]> {
         self.heads.peek().map(|Reverse((entry, _))| entry.as_slice())
     }
 
-    pub(in crate::worker) fn next(&mut self) -> Result<Option<Vec<u8>>, TaskError> {
-        self.pop().map_err(TaskError::Spill)
+    /// Removes and returns the smallest entry.
+    ///
+    /// # Errors
+    /// [`SortError`] if a temporary file fails.
+    pub fn next_entry(&mut self) -> Result<Option<Vec<u8>>, SortError> {
+        self.pop().map_err(SortError)
     }
 }
 
@@ -133,7 +147,7 @@ mod tests {
             entries.iter().for_each(|entry| sorter.push(&[entry]).unwrap());
             let mut sorted = sorter.sorted().unwrap();
             entries.sort();
-            prop_assert_eq!(std::iter::from_fn(|| sorted.next().unwrap()).collect::<Vec<_>>(), entries);
+            prop_assert_eq!(std::iter::from_fn(|| sorted.next_entry().unwrap()).collect::<Vec<_>>(), entries);
         }
     }
 }

@@ -1,0 +1,101 @@
+//! Finds the current columns of a captured table in its topic, and declares a table with them.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use tidemill_client::TopicPartition;
+
+use super::range_reader::{Outcome, RangeReader};
+use crate::ast::{ColumnConstraint, ColumnDefinition, CreateSource, Expression, ExpressionKind, Span};
+use crate::engine::property;
+use crate::formats::FormatError;
+use crate::formats::debezium::{self, RecordShape};
+use crate::schema::{Column, Namespace, SqlType};
+
+/// The numbers of offsets before the end of a partition that are searched for a row, in turn.
+const WINDOWS: [i64; 3] = [4, 200, 5_000];
+
+/// Returns the shape of the newest record in some ranges, preferring one with a row; `None` if they have only tombstones.
+pub(crate) fn newest_shape(
+    reader: &RangeReader<'_>,
+    format: &str,
+    topic: &str,
+    ranges: &BTreeMap<i32, Range<i64>>,
+) -> Outcome<Option<Result<RecordShape, FormatError>>> {
+    let registry = reader.context.config.registry.as_ref();
+    let mut newest = None;
+    let mut best = (false, i64::MIN);
+    for (partition, range) in ranges.iter().filter(|(_, range)| !range.is_empty()) {
+        let partition = TopicPartition::new(topic, *partition);
+        let end = range.end.min(reader.stable_end(&partition)?);
+        let mut has_row = false;
+        for window in WINDOWS {
+            reader.read(&partition, range.start.max(end - window)..end, |record| {
+                let Some(value) = record.value else { return Ok(()) };
+                let shape = match format {
+                    debezium::NAME => RecordShape::of_json(record.key, value),
+                    _ => RecordShape::of_avro(registry, record.key, value),
+                };
+                if let Err(FormatError::Unavailable(reason)) = shape {
+                    return Err(reason.into());
+                }
+                let rank = (shape.as_ref().is_ok_and(|shape| shape.is_current), record.timestamp);
+                has_row |= rank.0 || shape.is_err();
+                if rank >= best {
+                    best = rank;
+                    newest = Some(shape);
+                }
+                Ok(())
+            })?;
+            if has_row || end - window <= range.start {
+                break;
+            }
+        }
+    }
+    Ok(newest)
+}
+
+/// Returns a declaration with the key of `shape`, and with those of its other columns that are `wanted`.
+pub(crate) fn redeclared(
+    declaration: &CreateSource,
+    shape: &RecordShape,
+    wanted: impl Fn(&str) -> bool,
+) -> CreateSource {
+    let definition = |column: &Column| {
+        let is_key = column.namespace == Namespace::Key;
+        let is_text =
+            |declared: &ColumnDefinition| declared.name == column.name && declared.kind == SqlType::String;
+        // An earlier key has had more digits than this type keeps.
+        let stays_text = is_key
+            && matches!(column.kind, SqlType::Timestamp | SqlType::Time | SqlType::Decimal { .. })
+            && declaration.columns.iter().any(is_text);
+        ColumnDefinition {
+            name: column.name.clone(),
+            kind: if stays_text { SqlType::String } else { column.kind.clone() },
+            constraint: is_key.then_some(ColumnConstraint::PrimaryKey),
+            span: Span::default(),
+        }
+    };
+    let is_header = |column: &&ColumnDefinition| {
+        matches!(column.constraint, Some(ColumnConstraint::Headers | ColumnConstraint::Header(_)))
+    };
+    let kept =
+        shape.columns.iter().filter(|column| column.namespace == Namespace::Key || wanted(&column.name));
+    let columns: Vec<_> =
+        kept.map(definition).chain(declaration.columns.iter().filter(is_header).cloned()).collect();
+    // The user may have named a type that the records do not have.
+    let mut types = debezium::read_column_types(&property(declaration, "COLUMN_TYPES").unwrap_or_default())
+        .unwrap_or_default();
+    types.retain(|_, _| !shape.is_preset);
+    types.extend(shape.types.clone());
+    types.retain(|name, logical| {
+        columns.iter().any(|column| column.name == *name && debezium::fits(*logical, &column.kind))
+    });
+    let mut properties = declaration.properties.clone();
+    properties.retain(|(name, _)| &**name != "COLUMN_TYPES");
+    if !types.is_empty() {
+        let kind = ExpressionKind::String(debezium::write_column_types(&types).into());
+        properties.push(("COLUMN_TYPES".into(), Expression { kind, span: Span::default() }));
+    }
+    CreateSource { columns, properties, ..declaration.clone() }
+}
