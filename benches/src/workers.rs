@@ -144,6 +144,24 @@ impl Worker {
         .with_context(|| format!("{connector} does not move {records} records"))
     }
 
+    /// Waits until the first task of a connector reports no problem and no repair.
+    pub(crate) fn wait_without_warnings(&self, connector: &str) -> anyhow::Result<()> {
+        clock::until(WORK, LOOK, || {
+            self.check(connector)?;
+            let status = ask(&self.address, "GET", &format!("/connectors/{connector}/status"), None)?;
+            Ok(status["tasks"][0]["warnings"].as_array().is_none_or(Vec::is_empty).then_some(()))
+        })
+    }
+
+    /// Compares a connector with its topics, and returns the report.
+    pub(crate) fn verify(&self, connector: &str) -> anyhow::Result<Json> {
+        let path = format!("/connectors/{connector}/verification");
+        ask(&self.address, "POST", &path, None)?;
+        clock::until(2 * WORK, LOOK, || {
+            Ok(Some(ask(&self.address, "GET", &path, None)?).filter(|report| report["state"] != "RUNNING"))
+        })
+    }
+
     /// Fails if the connector or one of its tasks has failed.
     fn check(&self, connector: &str) -> anyhow::Result<()> {
         let status = ask(&self.address, "GET", &format!("/connectors/{connector}/status"), None)?;

@@ -10,6 +10,7 @@ mod native;
 mod nexmark;
 mod paced;
 mod produce;
+mod repair;
 mod schemas;
 mod secured;
 mod sink;
@@ -50,6 +51,7 @@ pub(crate) const GROUPS: &[(&str, Group)] = &[
     ("views growth", views::measure),
     ("queries growth", sql_load::measure_growth),
     ("sources growth", source::measure_growth),
+    ("repair", repair::measure),
 ];
 
 /// The groups, and the rows of other groups, that a run without `BENCH_ROWS` has.

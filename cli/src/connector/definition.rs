@@ -48,6 +48,9 @@ impl Definition {
     fn parse(content: &str) -> anyhow::Result<Self> {
         let mut initial_state = None;
         let uncommented = without_leading_comments(content);
+        if uncommented.trim_start().starts_with("```") {
+            return Err(anyhow!("the file starts with a Markdown code fence; remove the lines with ```"));
+        }
         let config = if uncommented.trim_start().starts_with(['{', '[', '/']) {
             let json: Json = serde_json::from_str(&uncommented).context("invalid JSON")?;
             let mut config = of_object(json.get("config").unwrap_or(&json))?;
@@ -147,6 +150,8 @@ mod tests {
         assert_eq!(Definition::parse("name=a\ntasks.max=2\n").unwrap(), expected);
         let error = Definition::parse(r#"{ "config": {} }"#).unwrap_err();
         assert!(error.to_string().contains("missing connector name"), "{error}");
+        let error = Definition::parse(&format!("```json\n{posted}\n```")).unwrap_err();
+        assert!(error.to_string().contains("code fence"), "{error}");
     }
 
     #[test]

@@ -18,6 +18,11 @@ pub trait TableSource: Send {
     /// Returns whether the records of a topic are the changes of one table.
     fn is_table_topic(&self, topic: &str) -> bool;
 
+    /// Returns whether the table of such a topic is still captured, or has yet to be removed from it.
+    fn has_table(&self, _topic: &str) -> bool {
+        true
+    }
+
     /// Returns whether a table that has a key can also produce a record without one, such as a truncate event.
     fn has_keyless_events(&self) -> bool;
 

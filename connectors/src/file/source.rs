@@ -152,6 +152,19 @@ impl LineReader {
 }
 
 impl SourceTask for LineReader {
+    fn warnings(&self) -> Vec<String> {
+        let unfinished = self.buffer.rsplit(|byte| *byte == b'\n').next().unwrap_or_default();
+        // A last CR may be the start of CRLF.
+        let has_cr = unfinished.split_last().is_some_and(|(_, before)| before.contains(&b'\r'));
+        let message = || {
+            format!(
+                "{} has lines that end with CR alone, which are not read; convert them to LF",
+                self.path.display()
+            )
+        };
+        has_cr.then(message).into_iter().collect()
+    }
+
     fn start(
         &mut self,
         context: TaskContext,
@@ -188,6 +201,15 @@ impl SourceTask for LineReader {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn lines_that_end_with_cr_alone_cause_a_warning() {
+        let mut reader = LineReader::new(Folder(PathBuf::new()));
+        for (text, warnings) in [("one\r\ntwo\r", 0), ("one\rtwo\r", 1)] {
+            reader.buffer = text.into();
+            assert_eq!(reader.warnings().len(), warnings, "{text:?}");
+        }
+    }
 
     #[test]
     fn only_complete_lines_are_emitted_and_the_offset_follows_them() {

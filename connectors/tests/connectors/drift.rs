@@ -156,3 +156,16 @@ fn a_repair_survives_crashes_while_rows_change() {
     }
     copy.wait_until_equal(&["t", "log"]);
 }
+
+#[test]
+fn the_presets_follow_changes_under_another_name_and_report_a_narrowed_publication() {
+    let copy = DatabaseCopy::start(TABLE, "SELECT", &json!({ "table.include.list": "public.t" }));
+    copy.wait_until_equal(&["t"]);
+    let Source { server, connect } = &copy.0;
+    server.query("ALTER TABLE t RENAME TO hidden; UPDATE hidden SET v = 0; ALTER TABLE hidden RENAME TO t");
+    copy.wait_until_equal(&["t"]);
+    server.query("ALTER PUBLICATION tidemill_db SET (publish = 'insert')");
+    connect.wait_for_status("db", "RUNNING", "its publication omits");
+    server.query("DELETE FROM t WHERE id < 5; COMMIT; ALTER PUBLICATION tidemill_db SET (publish = 'insert, update, delete, truncate')");
+    copy.wait_until_equal(&["t"]);
+}

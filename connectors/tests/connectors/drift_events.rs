@@ -71,6 +71,12 @@ pub(crate) const EVENTS: &[Event] = &[
         PARTITIONS,
         "CREATE TABLE $T_3 (LIKE $T); INSERT INTO $T_3 VALUES (25, 1); ALTER TABLE $T ATTACH PARTITION $T_3 FOR VALUES FROM (20) TO (30)",
     ),
+    drifting(
+        "reattached_partition",
+        PARTITIONS,
+        "ALTER TABLE $T DETACH PARTITION $T_1; ALTER TABLE $T_1 RENAME TO loose; ALTER TABLE loose REPLICA IDENTITY FULL; UPDATE loose SET v = 0;
+         ALTER TABLE loose RENAME TO $T_1; ALTER TABLE $T ATTACH PARTITION $T_1 FOR VALUES FROM (0) TO (10)",
+    ),
     drifting("renamed_label", ENUM, "ALTER TYPE $T_state RENAME VALUE 'legacy' TO 'old'"),
     drifting(
         "removed_label",

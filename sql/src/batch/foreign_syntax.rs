@@ -6,9 +6,10 @@ use datafusion::sql::sqlparser::tokenizer::{Span, Token, TokenWithSpan};
 const GROUP_WINDOW: &str =
     "put the window in FROM, as in FROM TUMBLE(source, time, size), and group by WINDOW_START";
 const JSON_AGGREGATE: &str = "use ARRAY_AGG, and TO_JSON_STRING for text";
+const JSON_OBJECT: &str = "use STRUCT(name := value, ..), and TO_JSON_STRING for text";
 
 /// The first tokens of each construct, and its alternative.
-const CONSTRUCTS: [(&str, &str); 14] = [
+const CONSTRUCTS: [(&str, &str); 16] = [
     ("FOR SYSTEM_TIME", "a plain join uses the current rows of a table"),
     ("CUMULATE (", "use TUMBLE with a running total, as in SUM(..) OVER (ORDER BY WINDOW_START)"),
     ("MATCH_RECOGNIZE (", "use LAG and LEAD, or a self-join"),
@@ -23,6 +24,8 @@ const CONSTRUCTS: [(&str, &str); 14] = [
     ("ROWS WITH TIES", "filter on RANK() OVER (ORDER BY ..)"),
     ("JSON_AGG (", JSON_AGGREGATE),
     ("JSONB_AGG (", JSON_AGGREGATE),
+    ("JSON_BUILD_OBJECT (", JSON_OBJECT),
+    ("JSONB_BUILD_OBJECT (", JSON_OBJECT),
 ];
 
 /// Returns a message that starts with the position of `span`.

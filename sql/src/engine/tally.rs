@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
+use tidemill_client::TopicPartition;
 
 /// Limit on the total size of large computed values in the result of a pull query, in bytes. Its rows are
 /// computed page by page.
@@ -18,8 +19,8 @@ pub(crate) struct Tally {
     counts: Mutex<[(u64, String); 4]>,
     notes: Mutex<Vec<String>>,
     failure: OnceLock<String>,
-    /// Why rows of a table are missing or outdated, by topic and partition.
-    withheld: Mutex<BTreeMap<(Arc<str>, i32), String>>,
+    /// For each partition of a table that this server reads, why some of its rows are outdated; empty if none is.
+    withheld: Mutex<BTreeMap<TopicPartition, String>>,
     pulled_bytes: AtomicUsize,
     /// The changes that each node of a view has emitted.
     emitted: Mutex<BTreeMap<usize, Arc<AtomicU64>>>,
@@ -70,18 +71,16 @@ impl Tally {
         self.failure.get().map(String::as_str)
     }
 
-    /// Sets why a partition has rows whose last record cannot be read; `None` if it has none.
-    pub(super) fn set_withheld(&self, topic: &Arc<str>, partition: i32, reason: Option<String>) {
-        let place = (Arc::clone(topic), partition);
+    /// Sets why a partition has rows whose last record cannot be read; `None` when its task closes.
+    pub(super) fn set_withheld(&self, partition: TopicPartition, reason: Option<String>) {
         match reason {
-            Some(reason) => self.withheld.lock().insert(place, reason),
-            None => self.withheld.lock().remove(&place),
+            Some(reason) => self.withheld.lock().insert(partition, reason),
+            None => self.withheld.lock().remove(&partition),
         };
     }
 
-    /// Returns why the result is wrong until later records replace the unreadable ones.
-    pub(crate) fn withheld(&self) -> Option<String> {
-        self.withheld.lock().values().next().cloned()
+    pub(crate) fn withheld(&self) -> BTreeMap<TopicPartition, String> {
+        self.withheld.lock().clone()
     }
 
     /// Counts a large computed value of a pull query.

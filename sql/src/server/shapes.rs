@@ -43,7 +43,7 @@ pub(crate) fn newest_shape(
                 has_row |= rank.0 || shape.is_err();
                 if rank >= best {
                     best = rank;
-                    newest = Some(shape);
+                    newest = Some(shape.map(|shape| RecordShape { timestamp: record.timestamp, ..shape }));
                 }
                 Ok(())
             })?;

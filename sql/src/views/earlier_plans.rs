@@ -157,7 +157,7 @@ fn with_invalid_exponent(string: Scalar) -> Result<Scalar> {
 
 fn warn(tally: &Tally, fault: &str) {
     tally.note(&format!(
-        "the view was created by an earlier release, in which {fault}; drop it and create it again to correct that"
+        "the view was created by an earlier release, in which {fault}; REFRESH MATERIALIZED VIEW corrects that"
     ));
 }
 

@@ -129,3 +129,19 @@ fn a_table_without_a_key_is_rejected_for_records_with_one() {
         .refused("CREATE SOURCE TABLE t (id INT, x INT) WITH (KAFKA_TOPIC='t', FORMAT='DEBEZIUM_JSON');");
     assert!(error["message"].as_str().unwrap().contains("Tables require a PRIMARY KEY"), "{error}");
 }
+
+#[test]
+fn every_server_reports_a_row_that_one_cannot_read() {
+    let cluster = Cluster::start();
+    let servers = ["a", "b"].map(|name| cluster.plain_server(name));
+    servers[0].execute(
+        "CREATE SOURCE TABLE t (id INT PRIMARY KEY, x INT) WITH (KAFKA_TOPIC='t', FORMAT='DEBEZIUM_JSON', PARTITIONS=2);
+         CREATE MATERIALIZED VIEW v AS SELECT id, x FROM t;",
+    );
+    cluster.write_all([row(1, "x", "int64", json!(1_i64 << 40))]);
+    servers.iter().for_each(|server| {
+        server.wait_for("SHOW QUERIES;", |shown| shown.to_string().matches(r#""state":"ERROR""#).count() == 2)
+    });
+    cluster.write_all([row(1, "x", "int64", json!(1))]);
+    servers.iter().for_each(Server::wait_for_views);
+}

@@ -2,7 +2,7 @@
 
 import functools
 import os
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
@@ -32,6 +32,11 @@ def search_address() -> str:
     return ScriptServer("elasticsearch").start().address
 
 
+def delete_indexes(address: str, prefix: str) -> None:
+    for index in request(address, "GET", f"/{prefix}*/_alias"):
+        request(address, "DELETE", f"/{index}")
+
+
 @contextmanager
 def postgres_server() -> Iterator[Database]:
     """Yields the maintenance database of a server whose new databases have schema.sql, and pgvector if it is installed."""
@@ -53,11 +58,12 @@ class Tidemill(ServerGroup):
     With `avro`, there is also a Schema Registry, and the worker's converters use it.
     """
 
-    def __init__(self, name: str, avro: bool) -> None:
+    def __init__(self, name: str, avro: bool, broker_settings: Sequence[str] = ()) -> None:
         super().__init__(name)
         self.uses_avro = avro
-        broker = self._start("broker", "-Xlisteners=PLAINTEXT://127.0.0.1:0", "-Xlog.dirs=log", f"-Xnum.partitions={PARTITIONS}")
-        cluster = ["--bootstrap-server", broker.addresses["kafka"]]
+        broker = self._start("broker", "-Xlisteners=PLAINTEXT://127.0.0.1:0", "-Xlog.dirs=log", f"-Xnum.partitions={PARTITIONS}", *broker_settings)
+        self.bootstrap_server = broker.addresses["kafka"]
+        cluster = ["--bootstrap-server", self.bootstrap_server]
         worker_keys = []
         sql_keys = [f"-Xksql.streams.state.dir={self.directory}/state"]
         if avro:
@@ -65,10 +71,11 @@ class Tidemill(ServerGroup):
             sql_keys.append(f"-Xksql.schema.registry.url={url}")
             for converter in ("key.converter", "value.converter"):
                 worker_keys += [f"-X{converter}={AVRO_CONVERTER}", f"-X{converter}.schema.registry.url={url}"]
-        # The worker keeps its port across restarts.
+        # The worker and the SQL server keep their ports across restarts.
         self.worker_address = f"127.0.0.1:{free_port()}"
         self.worker = self._start("connect", *cluster, "--listen", self.worker_address, *worker_keys)
-        self.sql_address = self._start("sql", *cluster, "--listen", "127.0.0.1:0", *sql_keys).addresses["sql"]
+        self.sql_address = f"127.0.0.1:{free_port()}"
+        self.sql = self._start("sql", *cluster, "--listen", self.sql_address, *sql_keys)
 
     def _start(self, role: str, *arguments: str) -> Server:
         return self.start(role, [TIDEMILL, role, *arguments])

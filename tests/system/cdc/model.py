@@ -1,5 +1,6 @@
 """Runs seeds in batches. Postgres is the oracle for its copies in Postgres, a search index and SQL."""
 
+import os
 import re
 import textwrap
 import time
@@ -9,7 +10,7 @@ from dataclasses import dataclass
 from system.cdc import self_test
 from system.cdc.batch import Batch
 from system.cdc.column_types import ARRAYS, PGVECTOR, SCALARS
-from system.cdc.deployment import Tidemill, has_pgvector, postgres_server, request, search_address
+from system.cdc.deployment import Tidemill, delete_indexes, has_pgvector, postgres_server, search_address
 from system.cdc.pipeline import Environment
 from system.cdc.workload import Workload
 from system.support.checks import require
@@ -57,13 +58,17 @@ class Model:
                     self_test.run(batch.passing[0])
                     print("self-test: the corruption of every target and column was detected")
         finally:
-            for index in request(search, "GET", f"/{prefix}*/_alias"):
-                request(search, "DELETE", f"/{index}")
+            delete_indexes(search, prefix)
         for seed, reason in sorted(batch.failures.items()):
             print(f"seed {seed} FAILED; logs and data are in {tidemill.directory}\n{textwrap.indent(reason, '    ')}")
         if not batch.failures:
             discard_directory(tidemill.directory)
         return batch
+
+
+def slow_seeds() -> range:
+    first = int(os.environ.get("SEED", "0"))
+    return range(first, first + int(os.environ.get("ROUNDS", "200")))
 
 
 def run_model(config, seeds: range, avro: bool = False, has_self_test: bool = False) -> None:

@@ -29,6 +29,10 @@ class Database:
     port: int
     name: str
 
+    @property
+    def url(self) -> str:
+        return f"postgres://postgres@127.0.0.1:{self.port}/{self.name}"
+
     def execute(self, sql: str) -> str:
         connection = f"host=127.0.0.1 port={self.port} user=postgres dbname={self.name} client_encoding=UTF8"
         result = run(psql(), "-XqAt", "-v", "ON_ERROR_STOP=1", connection, stdin=sql, environment={"PGOPTIONS": SESSION}, timeout=2 * TIMEOUT)

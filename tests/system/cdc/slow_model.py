@@ -1,16 +1,11 @@
 """ROUNDS seeds of the model (200) in each format, starting at SEED (0)."""
 
-import os
-
-from system.cdc.model import run_model
-
-FIRST_SEED = int(os.environ.get("SEED", "0"))
-SEEDS = range(FIRST_SEED, FIRST_SEED + int(os.environ.get("ROUNDS", "200")))
+from system.cdc.model import run_model, slow_seeds
 
 
 def test_json(pytestconfig):
-    run_model(pytestconfig, SEEDS)
+    run_model(pytestconfig, slow_seeds())
 
 
 def test_avro(pytestconfig):
-    run_model(pytestconfig, SEEDS, avro=True)
+    run_model(pytestconfig, slow_seeds(), avro=True)

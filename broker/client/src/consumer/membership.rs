@@ -136,6 +136,8 @@ pub(super) struct Membership {
     /// Number of the work that the owner is executing.
     pub(super) busy: Option<u64>,
     pub(super) leading: bool,
+    /// The members of a static leader that has got its earlier assignment back, until it has checked that assignment.
+    pub(super) unassigned_members: Option<Vec<JoinedMember>>,
     pub(super) assignments: Vec<(String, Bytes)>,
     pub(super) rejoin: bool,
     /// Number of the latest request or work. Earlier numbers are obsolete.
@@ -166,6 +168,7 @@ impl Membership {
             work: None,
             busy: None,
             leading: false,
+            unassigned_members: None,
             assignments: Vec::new(),
             rejoin: false,
             number: 0,

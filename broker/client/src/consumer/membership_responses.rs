@@ -23,12 +23,14 @@ impl Membership {
                 self.joined_as = self.identity.clone();
                 self.protocol.clone_from(&joined.protocol);
                 self.assignments.clear();
+                self.unassigned_members = None;
                 if joined.is_leader && !joined.skip_assignment {
                     self.phase = Phase::Leading;
                     self.number += 1;
                     let (protocol, members) = (joined.protocol, joined.members);
                     self.work = Some(OwnerWork::Assign { number: self.number, protocol, members });
                 } else {
+                    self.unassigned_members = joined.is_leader.then_some(joined.members);
                     self.sync();
                 }
             }

@@ -130,6 +130,29 @@ impl Consumer {
         refreshed.unwrap_or_else(|_| cluster.metadata())
     }
 
+    /// Checks the assignment that a restarted static leader has got back. The coordinator does not rebalance for it,
+    /// even if topics or partitions were added meanwhile. Only a sole member knows the whole assignment.
+    async fn check_kept_assignment(&self, assigned: &BTreeSet<TopicPartition>) {
+        let members =
+            self.shared.state.lock().membership.as_ref().and_then(|member| member.unassigned_members.clone());
+        let Some(members) = members else { return };
+        let is_alone = members.len() == 1;
+        let subscriptions = members.into_iter().filter_map(|member| subscription(member).ok());
+        let topics: BTreeSet<Arc<str>> = subscriptions.flat_map(|member| member.topics).collect();
+        let view = self.view_of(&topics).await;
+        let counts: BTreeMap<Arc<str>, usize> =
+            topics.iter().map(|topic| (Arc::clone(topic), partition_count(&view, topic))).collect();
+        let is_whole = assigned.len() == counts.values().sum::<usize>()
+            && assigned.iter().all(|partition| topics.contains(&partition.topic));
+        self.shared.change(|state| state.assigned_counts = counts);
+        self.shared.change_member(|member, _| {
+            member.unassigned_members = None;
+            if is_alone && !is_whole {
+                member.request_rejoin();
+            }
+        });
+    }
+
     /// Applies a new assignment, revoking owned partitions that are not in it.
     async fn adopt(&self, number: u64, assignment: Bytes) {
         let (partitions, user_data) = decode_assignment(assignment).unwrap_or_else(|error| {
@@ -137,6 +160,7 @@ impl Consumer {
             (Vec::new(), None)
         });
         let assigned: BTreeSet<TopicPartition> = partitions.iter().cloned().collect();
+        self.check_kept_assignment(&assigned).await;
         let (owned, protocol) = {
             let state = self.shared.state.lock();
             let Some(member) = &state.membership else { return };

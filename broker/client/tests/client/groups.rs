@@ -209,6 +209,25 @@ fn a_static_member_restarts_without_a_rebalance() {
 }
 
 #[test]
+fn a_static_member_that_restarts_with_more_topics_gets_them() {
+    let names = [topic("static-first", 2), topic("static-second", 2)];
+    let group = fresh("group");
+    for count in [1, 2] {
+        let member = consumer(|config| {
+            config.group_id = Some(group.clone());
+            config.group_instance_id = Some("only".to_owned());
+        });
+        let topics: Vec<&str> = names[..count].iter().map(String::as_str).collect();
+        member.subscribe(&topics).unwrap();
+        tidemill_testkit::wait_until("the assignment of all partitions", || {
+            member.poll(Duration::from_millis(20)).unwrap();
+            member.assignment().len() == 2 * count
+        });
+        member.close(TIMEOUT);
+    }
+}
+
+#[test]
 fn a_pattern_finds_topics_that_exist_and_those_that_come() {
     let prefix = fresh("pattern");
     let create = |suffix: &str| {

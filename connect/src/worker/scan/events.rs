@@ -19,11 +19,14 @@ pub(in crate::worker) fn operation(value: &Datum) -> Option<&str> {
     value.field("op")?.as_text().filter(|_| is_envelope)
 }
 
-/// Returns whether a value belongs to a table, or `None` if it does not name its table.
-pub(in crate::worker) fn is_of_table(value: &Datum, table: &TableTopic) -> Option<bool> {
+/// Returns whether a value in `topic` belongs to a table, or `None` if it does not name its table.
+pub(in crate::worker) fn is_of_table(value: &Datum, table: &TableTopic, topic: &str) -> Option<bool> {
     if operation(value).is_none() {
-        let schema_name = value.schema.as_ref()?.name.as_deref()?;
-        return (schema_name.strip_suffix(".Value") == Some(&table.name)).then_some(true);
+        let origin = value.schema.as_ref()?.name.as_deref()?.strip_suffix(".Value")?;
+        // The name may have been adjusted for Avro, or replaced by that of the routed topic.
+        let letters = |name: &str| name.chars().filter(char::is_ascii_alphanumeric).collect::<String>();
+        let is_own = letters(origin) == letters(&table.name);
+        return (is_own || letters(origin) != letters(topic)).then_some(is_own);
     }
     let source = field(value, "source")?;
     let is_equal =

@@ -129,7 +129,7 @@ impl Output {
     /// Tells a source about its topics and the user's requests. Returns whether its offsets are wanted.
     pub(super) fn notify(&mut self, source: &mut dyn TableSource) -> bool {
         self.tables.as_mut().is_some_and(|tables| {
-            tables.topics.forget_resized();
+            tables.topics.forget_outdated(source);
             tables.repairs.notify(source)
         })
     }

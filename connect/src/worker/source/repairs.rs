@@ -134,7 +134,8 @@ impl Repairs {
     ) -> Result<(), TaskError> {
         let marks: Marks = serde_json::from_value(stored_marks.clone()).unwrap_or_default();
         let mut sweep = Sweep {
-            is_shared: self.watch.is_shared(&table.name, &marks.topic),
+            // Another connector may route its records to the same topic.
+            is_shared: marks.topic != table.name || self.watch.is_shared(&table.name, &marks.topic),
             topic: marks.topic.as_str().into(),
             table,
             stored_marks,
@@ -162,9 +163,7 @@ impl Repairs {
             sweep.must_repeat = true;
             return Ok(());
         };
-        // No row has its last record before the marks of the previous repair.
-        let from = self.watch.checkpoint(&sweep.table.name).complete_from;
-        sweep.scan = Some(Scan::start(&self.job, log, &sweep.marks, from)?);
+        sweep.scan = Some(Scan::start(&self.job, log, &sweep.marks)?);
         Ok(())
     }
 
@@ -209,7 +208,7 @@ impl Repairs {
         }
         if has_unknown_keys {
             self.warnings.insert(format!(
-                "table {}: topic {} may keep deleted rows, because it holds several tables and its records do not \
+                "table {}: topic {} may keep deleted rows, because it can hold several tables and its records do not \
                  name theirs. Apply ExtractNewRecordState in the sinks instead of the source",
                 table.table, marks.topic
             ));
@@ -242,7 +241,7 @@ impl Sweep {
         let mut deletes = Vec::new();
         for StaleRecord { partition, key, value } in records {
             let last = readable(conversion.value.read(&topic, Some(&value)))?;
-            let is_own = events::is_of_table(&last, &self.table);
+            let is_own = events::is_of_table(&last, &self.table, &topic);
             self.has_unknown_keys |= is_own.is_none() && self.is_shared;
             if !is_own.unwrap_or(!self.is_shared) || events::operation(&last) == Some("d") {
                 continue;

@@ -74,18 +74,13 @@ pub(super) struct Scan {
 }
 
 impl Scan {
-    /// Starts to scan a log from the offsets `from`. The producer must have been flushed before it was described.
-    pub(super) fn start(
-        job: &TaskJob,
-        log: TopicLog,
-        marks: &Marks,
-        from: BTreeMap<i32, i64>,
-    ) -> Result<Self, TaskError> {
+    /// Starts to scan a log. The producer must have been flushed before it was described.
+    pub(super) fn start(job: &TaskJob, log: TopicLog, marks: &Marks) -> Result<Self, TaskError> {
         let is_wanted = Arc::new(());
         let wanted: Weak<()> = Arc::downgrade(&is_wanted);
         let topic = TopicScan::new(job, move || wanted.strong_count() == 0)?;
         let (sender, portions) = mpsc::sync_channel(4);
-        let search = Search { topic, log, marks: marks.offsets.clone(), from, sender };
+        let search = Search { topic, log, marks: marks.offsets.clone(), sender };
         let run = move || {
             let outcome = search.run().map(|()| None);
             // The receiver is gone if the task has stopped.
@@ -137,7 +132,7 @@ struct Search {
     topic: TopicScan,
     log: TopicLog,
     marks: BTreeMap<i32, i64>,
-    from: BTreeMap<i32, i64>,
+
     sender: SyncSender<Result<Option<Vec<StaleRecord>>, TaskError>>,
 }
 
@@ -189,8 +184,7 @@ impl Search {
         let mut records = Sorter::default();
         for (&partition, &mark) in &self.marks {
             let range = self.log.range(partition);
-            let start = range.start.max(self.from.get(&partition).copied().unwrap_or(0));
-            let offsets = if start < mark { start..range.end } else { 0..0 };
+            let offsets = if range.start < mark { range } else { 0..0 };
             self.topic.read(&self.log, partition, offsets, |record| {
                 let Some(key) = record.key else { return Ok(()) };
                 let offset = record.origin.offset;

@@ -63,7 +63,8 @@ impl TableTopics {
         source: &dyn TableSource,
         calls: &Arc<Calls>,
     ) -> Result<Self, TaskError> {
-        let watch = Arc::new(TopicWatch::new(job, |topic| source.is_table_topic(topic))?);
+        let watch =
+            Arc::new(TopicWatch::new(job, |topic| source.is_table_topic(topic) && source.has_table(topic))?);
         calls.spawn(Arc::clone(&watch).run());
         let producer = job.shared.config.producer(&job.connector_config).map_err(TaskError::Client)?;
         Ok(Self {
@@ -118,9 +119,15 @@ impl TableTopics {
         self.prepared.get(name)?.last_key.clone()
     }
 
-    /// Forgets the topics that were recreated with another number of partitions.
-    pub(super) fn forget_resized(&mut self) {
+    /// Forgets the topics of tables that are no longer captured, which may then be deleted, and the placement in topics
+    /// that were recreated with another number of partitions.
+    pub(super) fn forget_outdated(&mut self, source: &dyn TableSource) {
         let watch = &self.watch;
+        // A running check would add them again.
+        if let Ok(_changes) = watch.changes.try_lock() {
+            watch.topics.lock().retain(|name, _| source.has_table(name));
+            self.prepared.retain(|name, _| source.has_table(name));
+        }
         self.prepared.retain(|name, prepared| {
             prepared.placement.partitions.is_none_or(|count| watch.checkpoint(name).partitions == Some(count))
         });

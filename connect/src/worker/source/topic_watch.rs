@@ -60,6 +60,9 @@ impl TableCheckpoint {
             topic: topic.to_owned(),
             has_keyless_records: self.has_keyless_records,
             losses: self.losses,
+            // Records may be on their way to the new topic, so their keys must stay in place.
+            key_schemas: self.key_schemas.clone(),
+            key_schema: self.key_schema,
             ..Self::default()
         };
         moved.note_loss(cause);
@@ -130,7 +133,10 @@ impl TopicWatch {
     }
 
     pub(super) fn checkpoint(&self, name: &str) -> TableCheckpoint {
-        self.topics.lock().get(name).map(|watched| watched.checkpoint.clone()).unwrap_or_default()
+        let watched = self.topics.lock().get(name).map(|watched| watched.checkpoint.clone());
+        watched
+            .or_else(|| self.job.shared.offsets.checkpoint(&self.job.id.connector, name))
+            .unwrap_or_default()
     }
 
     /// Checks some topics, and creates those that are missing. The caller holds `changes`.

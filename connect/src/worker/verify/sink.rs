@@ -137,14 +137,20 @@ impl<'a> SinkComparison<'a> {
         }
         let mut comparison = Comparison::default();
         let mut compared = Vec::new();
-        let mut exists = false;
+        let mut newest = Vec::new();
         for topic in &target.topics {
             let Some(log) = self.run.scan.describe(topic)? else { continue };
             self.wait_until_written(&log)?;
-            let newest = self.newest(&log)?;
-            exists = self.run.call(self.reader.open(&newest))?.exists;
-            self.read_topic(&log, |partition| log.range(partition), |change| comparison.add_change(change))?;
+            newest.push(self.newest(&log)?);
             compared.push(log);
+        }
+        // The newest row of all topics determines the key and the columns.
+        let newest =
+            newest.into_iter().max_by_key(|record| (!record.value.value.is_null(), record.timestamp));
+        let Some(newest) = newest else { return Ok(result.skip("its topics were deleted")) };
+        let exists = self.run.call(self.reader.open(&newest))?.exists;
+        for log in &compared {
+            self.read_topic(log, |partition| log.range(partition), |change| comparison.add_change(change))?;
         }
         self.run.progress.begin(format!("reading {}", target.open.name));
         while exists

@@ -151,7 +151,7 @@ impl SourceComparison<'_> {
                 let value = self.conversion.value.read(&log.name, record.value).map_err(failed)?;
                 // A table that has gained a key has sent all of its rows again, with keys.
                 let is_superseded = table.has_keys && key.value.is_null() && operation(&value) != Some("t");
-                if is_superseded || is_of_table(&value, table) == Some(false) {
+                if is_superseded || is_of_table(&value, table, &log.name) == Some(false) {
                     return Ok(());
                 }
                 self.digests.changes(&key, &value).iter().try_for_each(&mut visit)

@@ -208,6 +208,12 @@ impl Running {
         let index = self.indexes.of(&first.row).await?.name.clone();
         let version_base = self.version_bases.get(&self.targets, topic, &index).await?;
         self.writer.flush().await?;
+        let start = records[0].origin.as_ref().filter(|origin| origin.offset == 0 && version_base > 0);
+        if let Some(origin) = start {
+            // The topic is read again, which would add each row a second time. Only older versions are deleted.
+            self.delete_all(&records[0], origin, &index, version_base - 1).await?;
+            self.writer.flush().await?;
+        }
         for record in keyless::documents(&self.client, &index, version_base, changes).await? {
             self.put(&record).await?;
         }
@@ -250,7 +256,7 @@ impl Running {
 
     /// Deletes the documents that precede a truncate event.
     async fn truncate(&mut self, event: &Record, origin: &Origin) -> Result<(), ConnectorError> {
-        let mut delete = Record { key: Datum::NULL, value: Datum::NULL, ..event.clone() };
+        let delete = Record { key: Datum::NULL, value: Datum::NULL, ..event.clone() };
         let index = self.indexes.of(&delete).await?.name.clone();
         let is_routed = event.topic != origin.partition.topic;
         let is_other = |other: &TopicPartition| {
@@ -278,7 +284,19 @@ impl Running {
         }
         self.writer.flush().await?;
         let version_base = self.version_bases.get(&self.targets, &origin.partition.topic, &index).await?;
-        let mut documents = Scroll::new(&index, false);
+        self.delete_all(event, origin, &index, version_base).await
+    }
+
+    /// Deletes every document of an index, with the version of a record.
+    async fn delete_all(
+        &mut self,
+        event: &Record,
+        origin: &Origin,
+        index: &str,
+        version_base: i64,
+    ) -> Result<(), ConnectorError> {
+        let mut delete = Record { key: Datum::NULL, value: Datum::NULL, ..event.clone() };
+        let mut documents = Scroll::new(index, false);
         loop {
             let ids: Vec<String> =
                 documents.next(&self.client).await?.into_iter().map(|hit| hit.id).collect();
@@ -288,7 +306,7 @@ impl Running {
             for id in ids {
                 delete.key = Datum::schemaless(id.into());
                 let destination =
-                    Destination { index: &index, raw_fields: &[], current: &RawFields::new(), version_base };
+                    Destination { index, raw_fields: &[], current: &RawFields::new(), version_base };
                 match self.config.documents.operation(&delete, origin, destination) {
                     Ok(Some(operation)) => self.writer.write(operation).await?,
                     Ok(None) => {}

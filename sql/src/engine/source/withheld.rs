@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tidemill_client::TopicPartition;
 use tidemill_streams::serde::bytes;
 use tidemill_streams::{ProcessError, ProcessorContext, StoreBuilder, StreamsBuilder};
 
@@ -66,7 +67,11 @@ impl TableStore {
     }
 
     pub(super) fn close(&self) {
-        self.report(None);
+        self.problems.tally().set_withheld(self.topic_partition(), None);
+    }
+
+    fn topic_partition(&self) -> TopicPartition {
+        TopicPartition::new(Arc::clone(&self.source.topic.name), self.partition)
     }
 
     fn report(&self, reason: Option<String>) {
@@ -74,7 +79,7 @@ impl TableStore {
         let message = reason.map(|reason| {
             format!("{reason}. The row of {table} is outdated until it changes again. If the columns have changed, run: ALTER TABLE {} REFRESH;", crate::schema::quoted(table))
         });
-        self.problems.tally().set_withheld(&self.source.topic.name, self.partition, message);
+        self.problems.tally().set_withheld(self.topic_partition(), Some(message.unwrap_or_default()));
     }
 
     /// Notes that the last record of a row is unreadable. A query that nobody watches fails instead.

@@ -20,6 +20,8 @@ pub(crate) struct RecordShape {
     /// Whether the table had these columns when the record was written. A repair writes its deletes with the schemas
     /// of old records, and a single value can make its column text.
     pub(crate) is_current: bool,
+    /// The timestamp of the record, once the reader has set it.
+    pub(crate) timestamp: i64,
 }
 
 impl RecordShape {
@@ -56,6 +58,7 @@ impl RecordShape {
         Self {
             columns,
             types,
+            timestamp: 0,
             is_preset: schema.has_column_with(TYPE_PARAMETER),
             is_current: has_row && !schema.has_column_with(AS_TEXT_PARAMETER),
         }

@@ -78,12 +78,12 @@ impl Difference {
         Ok(Self { deleted: deleted.sorted()?, written: written.sorted()? })
     }
 
-    /// Visits the records of `new` that must be written.
+    /// Visits the records of `new` from the first that must be written on, and says for each whether it must.
     pub(super) fn visit_written(
         mut self,
         reader: &RangeReader<'_>,
         new: &Side,
-        mut visit: impl FnMut(RecordRef<'_>) -> Outcome<()>,
+        mut visit: impl FnMut(RecordRef<'_>, bool) -> Outcome<()>,
     ) -> Outcome<()> {
         let next = |written: &Sorted| {
             written.peek().and_then(|offset| Some(i64::from_be_bytes(offset.try_into().ok()?)))
@@ -94,7 +94,8 @@ impl Difference {
             while next(&self.written).is_some_and(|offset| offset < record.offset) {
                 self.written.next_entry()?;
             }
-            if next(&self.written) == Some(record.offset) { visit(record) } else { Ok(()) }
+            let is_written = next(&self.written) == Some(record.offset);
+            visit(record, is_written)
         })
     }
 }

@@ -117,10 +117,16 @@ impl<'a> Follower<'a> {
                 Some(reader) => reader,
                 none => none.insert(RangeReader::new(self.context)?),
             };
-            let found =
-                newest_shape(reader, &table.topic.value.info.name, &log.name, &ranges)?.and_then(Result::ok);
-            let earlier = known.and_then(|known| known.shape.clone());
-            let shape = found.filter(|found| found.is_current || earlier.is_none()).or(earlier);
+            let found = match newest_shape(reader, &table.topic.value.info.name, &log.name, &ranges) {
+                Ok(found) => found.and_then(Result::ok),
+                Err(error) => {
+                    tracing::debug!(topic = log.name, %error, "cannot read the newest record of a table");
+                    continue;
+                }
+            };
+            // An idle partition still ends with a record of an earlier shape.
+            let shapes = known.and_then(|known| known.shape.clone()).into_iter().chain(found);
+            let shape = shapes.max_by_key(|shape| (shape.is_current, shape.timestamp));
             self.samples.insert(Arc::clone(&table.topic.name), Sample { log: log.clone(), shape });
         }
         Ok(())

@@ -4,6 +4,7 @@
 //! `query_topics` stops a query whose topics have lost records. `rebuilds` cuts over to the query that
 //! `CREATE OR REPLACE` started; for a view, `publisher` then writes the `difference` to its topic. `following`
 //! refreshes the tables and views whose sources have changed. `topic_offsets` and `unread` measure the progress of a query.
+//! `withheld_rows` shares unreadable rows between servers.
 
 mod difference;
 pub(super) mod following;
@@ -16,3 +17,4 @@ pub(super) mod registry;
 pub(super) mod running_query;
 pub(super) mod topic_offsets;
 pub(super) mod unread;
+mod withheld_rows;

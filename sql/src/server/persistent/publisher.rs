@@ -14,6 +14,7 @@ use tidemill_client::{
     AutoOffsetReset, BlockingConsumer, BlockingProducer, Consumer, Producer, ProducerRecord, Properties,
     TopicPartition, murmur2_partition,
 };
+use tidemill_environment::{Clock, SystemClock};
 use tidemill_registry_client::Side as SchemaSide;
 
 use super::difference::{Difference, Side};
@@ -31,8 +32,8 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
 /// The publisher does not poll while it works.
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(7 * 24 * 3_600);
-/// A transaction is committed at this size, so that it does not time out.
-const TRANSACTION_BYTES: usize = 64 << 20;
+/// A transaction is committed at this age, so that it does not time out.
+const TRANSACTION_AGE: Duration = Duration::from_secs(10);
 /// The new query is closed once a copy has had fewer offsets than this, or after this many copies.
 const SMALL_COPY: i64 = 1_000;
 const MAX_COPIES: usize = 10;
@@ -176,8 +177,9 @@ impl Publisher<'_> {
             while let Some(key) = difference.deleted.next_entry()? {
                 output.write(number, &key, None)?;
             }
-            difference.visit_written(reader, &new, |record| {
-                output.write(number, record.key.unwrap_or_default(), record.value)
+            difference.visit_written(reader, &new, |record, is_written| match is_written {
+                true => output.write(number, record.key.unwrap_or_default(), record.value),
+                false => output.commit_if_due(),
             })?;
             positions.insert(number, new.offsets.end);
         }
@@ -278,8 +280,9 @@ fn has_misplaced_key(reader: &RangeReader<'_>, log: &TopicLog) -> Outcome<bool> 
 struct Output {
     producer: BlockingProducer,
     topic: Arc<str>,
-    /// The size of the open transaction.
-    bytes: Option<usize>,
+    clock: SystemClock,
+    /// The monotonic time at which the open transaction began.
+    begun: Option<Duration>,
 }
 
 impl Output {
@@ -289,25 +292,29 @@ impl Output {
         config.linger = PAUSE;
         let producer = Producer::connect_without_topic_creation(config)?.blocking();
         producer.init_transactions()?;
-        Ok(Self { producer, topic: Arc::clone(topic), bytes: None })
+        Ok(Self { producer, topic: Arc::clone(topic), clock: SystemClock::new(), begun: None })
     }
 
     fn write(&mut self, partition: i32, key: &[u8], value: Option<&[u8]>) -> Outcome<()> {
-        if self.bytes.is_none() {
+        if self.begun.is_none() {
             self.producer.begin_transaction()?;
+            self.begun = Some(self.clock.now().monotonic);
         }
         let record = ProducerRecord::new(Arc::clone(&self.topic))
             .partition(partition)
             .key(Bytes::copy_from_slice(key));
         // The commit fails if the delivery does.
         drop(self.producer.send(ProducerRecord { value: value.map(Bytes::copy_from_slice), ..record })?);
-        let bytes = self.bytes.get_or_insert(0);
-        *bytes += key.len() + value.map_or(0, <[u8]>::len);
-        if *bytes >= TRANSACTION_BYTES { self.commit() } else { Ok(()) }
+        self.commit_if_due()
+    }
+
+    fn commit_if_due(&mut self) -> Outcome<()> {
+        let is_due = self.begun.is_some_and(|begun| self.clock.now().monotonic - begun >= TRANSACTION_AGE);
+        if is_due { self.commit() } else { Ok(()) }
     }
 
     fn commit(&mut self) -> Outcome<()> {
-        if self.bytes.take().is_some() {
+        if self.begun.take().is_some() {
             self.producer.commit_transaction()?;
         }
         Ok(())

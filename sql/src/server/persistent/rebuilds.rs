@@ -146,6 +146,7 @@ impl Rebuilds {
         goal: &mut Goal,
     ) -> Result<bool, Box<dyn Error>> {
         let group = application_id(&self.context.config, id);
+        self.persistent.get(id).inspect(|running| running.share_withheld(&self.context.admin));
         // A paused or failed query must not start serving pull queries, whatever its offsets.
         if self.persistent.query_state(id) != "RUNNING" || !self.has_read(&group, &goal.ends)? {
             return Ok(false);

@@ -108,6 +108,7 @@ impl PersistentQueries {
         for (id, query) in &running {
             if let Some(started) = session.started().get(id) {
                 query.topics.check_logs(&logs);
+                query.share_withheld(&self.context.admin);
                 query.set_paused(started.is_paused);
             }
         }

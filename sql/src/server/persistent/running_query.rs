@@ -18,6 +18,7 @@ use super::query_errors;
 use super::query_errors::QueryErrors;
 use super::query_topics::QueryTopics;
 use super::topic_offsets::{internal_topics, skip_to_end};
+use super::withheld_rows::{self, RemoteReason};
 use crate::ast::SourceKind;
 use crate::engine::{
     MaterializedTable, Problems, QueryError, SharedRows, StartedQuery, Tally, queryable_topology,
@@ -58,6 +59,7 @@ pub(crate) struct RunningQuery {
     /// The startup error and later failures.
     errors: QueryErrors,
     pub(super) topics: Arc<QueryTopics>,
+    remote_withheld: RemoteReason,
 }
 
 /// Returns a query's application id, which is its group id and the prefix of its internal topics.
@@ -171,7 +173,9 @@ pub(crate) fn clean_up(admin: &BlockingAdmin, config: &StreamsConfig) {
         tracing::warn!(%error, "cannot delete the internal topics of a query");
     }
     // The group may still have a member whose session has not expired. Its offsets expire in any case.
-    if let Err(error) = admin.delete_groups(&[&config.application_id]) {
+    if let Err(error) =
+        admin.delete_groups(&[&config.application_id, &withheld_rows::group(&config.application_id)])
+    {
         tracing::debug!(%error, "cannot delete the consumer group of a query");
     }
 }
@@ -217,7 +221,16 @@ impl RunningQuery {
                 errors.add(&error.to_string(), "UNKNOWN");
             }
         }
-        Self { started, config: Some(streams), application, kept, problems, errors, topics }
+        Self {
+            started,
+            config: Some(streams),
+            application,
+            kept,
+            problems,
+            errors,
+            topics,
+            remote_withheld: RemoteReason::default(),
+        }
     }
 
     fn failed(
@@ -228,7 +241,16 @@ impl RunningQuery {
     ) -> Self {
         let errors = QueryErrors::default();
         errors.add(&error.to_string(), "UNKNOWN");
-        Self { started, config: None, application: Err(error), kept: None, problems, errors, topics }
+        Self {
+            started,
+            config: None,
+            application: Err(error),
+            kept: None,
+            problems,
+            errors,
+            topics,
+            remote_withheld: RemoteReason::default(),
+        }
     }
 
     /// Returns whether this is the query that `started` describes, with the same settings.
@@ -260,9 +282,31 @@ impl RunningQuery {
             Ok(application) if application.is_paused() => "PAUSED",
             Ok(application) => match application.state() {
                 ApplicationState::Failed => "ERROR",
-                _ if application.is_failing() || self.tally().withheld().is_some() => "ERROR",
+                _ if application.is_failing() || self.withheld().is_some() => "ERROR",
                 _ => "RUNNING",
             },
+        }
+    }
+
+    /// Returns why the result is wrong until later records replace unreadable ones.
+    fn withheld(&self) -> Option<String> {
+        self.tally()
+            .withheld()
+            .into_values()
+            .find(|reason| !reason.is_empty())
+            .or_else(|| self.remote_withheld.get())
+    }
+
+    /// Exchanges the unreadable rows with the other servers of the query, if it has any.
+    pub(super) fn share_withheld(&self, admin: &BlockingAdmin) {
+        let has_tables = self.started.query.plan.sources().iter().any(|source| source.has_change_events());
+        let Some(config) = self.config.as_ref().filter(|_| has_tables && self.hosts().len() > 1) else {
+            return self.remote_withheld.clear();
+        };
+        if let Err(error) =
+            self.remote_withheld.exchange(admin, &config.application_id, &self.tally().withheld())
+        {
+            tracing::debug!(%error, "cannot share the unreadable rows of a query");
         }
     }
 
@@ -311,7 +355,7 @@ impl RunningQuery {
     /// Returns the recent errors in ksqlDB's format, oldest first.
     pub(crate) fn errors(&self) -> Vec<Json> {
         let mut errors = self.errors.list();
-        let failures = self.tally().withheld().into_iter().chain(self.topics.failure());
+        let failures = self.withheld().into_iter().chain(self.topics.failure());
         errors.extend(failures.map(|failure| query_errors::entry(&failure, "USER")));
         errors
     }

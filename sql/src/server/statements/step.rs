@@ -180,10 +180,14 @@ pub(super) fn replacement_consequence(
         return Err(format!("Cannot replace {name}: {stranded}. Replace or drop that reader first."));
     }
     Ok(session.replacement_of(name).map(|(_, replacement)| {
+        let topic = &replacement.view.topic.name;
+        let exception = match replacement.has_new_key {
+            true => format!(" The key changes, so if {topic} has several partitions, it is created again and its consumers must start over."),
+            false => String::new(),
+        };
         format!(
             "{name} keeps its old definition until the new query has caught up; SHOW MATERIALIZED VIEWS shows the progress. \
-             Topic {} then receives the difference.",
-            replacement.view.topic.name
+             Topic {topic} then receives the difference.{exception}"
         )
     }))
 }

@@ -114,7 +114,7 @@ impl Evaluator {
                 && *kind != field.kind
             {
                 return plan_err!(
-                    "the view stores {} as {}, but that expression now returns {kind}; drop the view and create it again",
+                    "the view stores {} as {}, but that expression now returns {kind}; run REFRESH MATERIALIZED VIEW",
                     field.name,
                     field.kind
                 );

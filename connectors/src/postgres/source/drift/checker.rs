@@ -22,6 +22,8 @@ use crate::postgres::source::start_plan::Start;
 const INTERVAL: Duration = Duration::from_secs(5);
 /// Each pause is at least this many times as long as the check before it.
 const PAUSE_FACTOR: u32 = 10;
+/// Temporary errors are reported once they have lasted this long.
+const MAX_SILENCE: Duration = Duration::from_secs(60);
 const MIN_PAUSE: Duration = Duration::from_millis(100);
 
 type Outcome = Result<(PgConnection, Observation), sqlx::Error>;
@@ -37,6 +39,8 @@ pub(crate) struct Checker {
     /// The monotonic times from which the next check may start, and at which it is due.
     earliest: Duration,
     due: Duration,
+    /// The monotonic time of the first failure since the last successful check.
+    failing_since: Option<Duration>,
     /// Why the last check has failed, unless that is temporary.
     pub(super) error: Option<String>,
     /// The monotonic time before which no repair starts its snapshot, because one has failed.
@@ -52,6 +56,7 @@ impl Checker {
             waiting: None,
             earliest: Duration::ZERO,
             due: Duration::ZERO,
+            failing_since: None,
             error: None,
             retry_at: Duration::ZERO,
         }
@@ -89,7 +94,7 @@ impl Checker {
     pub(super) async fn poll(&mut self, tracker: &Tracker, lsn: u64, now: Duration) -> Option<Observation> {
         if let Some((check, began)) = self.running.take_if(|(check, _)| check.is_finished()) {
             self.earliest = now + ((now - began).min(INTERVAL) * PAUSE_FACTOR).max(MIN_PAUSE);
-            self.finish(check.await.unwrap_or(Err(sqlx::Error::WorkerCrashed)));
+            self.finish(check.await.unwrap_or(Err(sqlx::Error::WorkerCrashed)), now);
         }
         if !self.is_busy() && now >= self.due.max(self.earliest) {
             self.due = now + INTERVAL.min(self.options.status_interval);
@@ -99,12 +104,13 @@ impl Checker {
         self.waiting.take_if(|observation| lsn >= observation.lsn)
     }
 
-    fn finish(&mut self, outcome: Outcome) {
+    fn finish(&mut self, outcome: Outcome, now: Duration) {
         match outcome {
             Ok((connection, observation)) => {
                 self.connection = Some(connection);
                 self.waiting = Some(observation);
                 self.error = None;
+                self.failing_since = None;
             }
             Err(error) => {
                 // A concurrent DROP makes the catalog's functions fail with these codes.
@@ -114,7 +120,8 @@ impl Checker {
                 let error = DescribedError(error).to_string();
                 tracing::debug!("cannot check the tables: {error}");
                 self.earliest = Duration::ZERO;
-                self.error = (!is_temporary).then_some(error);
+                let has_lasted = now - *self.failing_since.get_or_insert(now) > MAX_SILENCE;
+                self.error = (!is_temporary || has_lasted).then_some(error);
             }
         }
     }

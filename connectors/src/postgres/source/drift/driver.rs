@@ -21,6 +21,10 @@ impl TableSource for Running {
         self.options.is_table_topic(topic)
     }
 
+    fn has_table(&self, topic: &str) -> bool {
+        self.drift.shared.server.is_none() || self.drift.tables.values().any(|table| table.topic == topic)
+    }
+
     fn has_keyless_events(&self) -> bool {
         self.options.records.emits("t")
     }

@@ -9,7 +9,8 @@ const TEXT_TYPES: [i64; 2] = [25, 1043];
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Fingerprint {
     pub(super) id: i64,
-    /// Changes when the table leaves and joins the publication, or gets another row filter.
+    /// Changes when the table leaves and joins the publication, gets another row filter, or when the publication
+    /// sends other operations.
     pub(super) membership: String,
     pub(super) key: Vec<String>,
     pub(super) columns: Vec<Column>,
@@ -39,6 +40,9 @@ pub(super) struct File {
     pub(super) node: i64,
     /// The OID of its TOAST table. `ALTER TABLE` replaces that, and `TRUNCATE` and `VACUUM FULL` do not.
     pub(super) toast: i64,
+    /// The transaction that has attached a partition.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) attached: Option<String>,
 }
 
 /// A difference between two fingerprints, from least to most certain.
@@ -74,6 +78,9 @@ impl Fingerprint {
         for file in &self.files {
             match old.files.iter().find(|old| old.id == file.id) {
                 None => differences.push(Difference::NewPartition(file.id)),
+                Some(earlier) if earlier.attached != file.attached => {
+                    differences.extend(rows("a partition was detached and attached again"))
+                }
                 Some(earlier) if earlier.node == file.node => {}
                 Some(earlier)
                     if self.columns_version != old.columns_version

@@ -36,7 +36,8 @@ files AS MATERIALIZED (SELECT whole, json_agg(json_build_object('id', f.oid::int
     'toast', f.reltoastrelid::int8, 'name', f.oid::regclass::text, 'written', f.xmin::text, 'attached', attached::text) ORDER BY f.oid) AS list
   FROM parts JOIN pg_class f ON f.oid = id AND f.relkind = 'r' GROUP BY whole)
 SELECT json_build_object('id', c.oid::int8,
-  'membership', concat_ws('/', p.oid, m.oid), 'is_listed', m.oid IS NOT NULL, 'sends_truncates', p.pubtruncate,
+  'membership', concat_ws('/', p.oid, m.oid, p.pubinsert, p.pubupdate, p.pubdelete),
+  'sends_changes', p.pubinsert AND p.pubupdate AND p.pubdelete, 'is_listed', m.oid IS NOT NULL, 'sends_truncates', p.pubtruncate,
   'sends_generated', coalesce(to_jsonb(p)->>'pubgencols' = 's', false),
   'key', coalesce((SELECT KEY_COLUMNS FROM (KEY_INDEX) i), '{}'), 'files', coalesce(files.list, '[]'),
   'columns_version', (SELECT left(md5(string_agg(xmin::text, ',' ORDER BY attnum)), 12) FROM pg_attribute WHERE attrelid = c.oid),
@@ -114,6 +115,7 @@ pub(super) enum Verdict {
 #[derive(Deserialize)]
 struct Details {
     is_listed: bool,
+    sends_changes: bool,
     sends_truncates: bool,
     sends_generated: bool,
     columns: Vec<ColumnDetails>,
@@ -183,6 +185,10 @@ pub(super) async fn observe(
         observation
             .risks
             .extend(generated_risk(name, &fingerprint, &details, options).map(|risk| (name.clone(), risk)));
+        if !details.sends_changes {
+            let risk = "its publication omits inserts, updates or deletes. Run ALTER PUBLICATION .. SET (publish = 'insert, update, delete, truncate')";
+            observation.risks.insert(name.clone(), risk.to_owned());
+        }
         let mut judge = Judge { connection: &mut transaction, details: &details };
         let verdict = match known.tables.get(name) {
             _ if known.server.is_none() => Verdict::Equal,

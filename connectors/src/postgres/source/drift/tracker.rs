@@ -251,6 +251,7 @@ impl Tracker {
             }
             Verdict::OutdatedColumns(cause) if repairs => cause,
             Verdict::Drifted(cause) => cause,
+            _ if was_ignored => "it has changed under a name that is not captured".to_owned(),
             _ => return,
         };
         self.note(name, &cause, Rows::Own);

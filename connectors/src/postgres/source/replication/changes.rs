@@ -376,7 +376,8 @@ impl Changes {
         self.incidents.push(Incident::Truncated {
             table: table.name.clone(),
             lsn: self.records.commit_lsn,
-            is_emitted,
+            // SQL ignores the keyless records of a preset's table that has a key.
+            is_emitted: is_emitted && !(self.options.is_exact && table.has_key()),
         });
     }
 
