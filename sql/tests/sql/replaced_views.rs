@@ -210,3 +210,23 @@ fn cascade_drops_all_dependents() {
     server.execute(statement.as_str().unwrap());
     server.expect("SELECT * FROM t WHERE id = 1;", &json!([[1, 1, null]]));
 }
+
+/// The fixture has a keyless table and its refresh, a cascade, a complete replacement, and a paused one.
+#[test]
+fn stored_commands_of_version_7_are_replayed() {
+    const COMMANDS: &str = "_tidemill-sql-default_-commands";
+    let cluster = Cluster::start();
+    cluster.plain_server("a").stop();
+    for topic in ["k", "V"] {
+        cluster.broker.create_topic(topic, 1);
+        cluster.broker.alter_topic(topic, &[("retention.ms", "-1")]);
+    }
+    cluster.write("k", r#"{"op":"c","before":null,"after":{"v":1}}"#);
+    include_str!("../commands/version-7.jsonl").lines().for_each(|command| cluster.write(COMMANDS, command));
+    let server = cluster.plain_server("a");
+    server.wait_for_view("PAUSED", "serves the view until");
+    server.execute("RESUME ALL;");
+    server.wait_for_views();
+    server.expect("SELECT * FROM v;", &json!([[2]]));
+    assert_eq!(server.execute("SHOW TABLES;")[0]["tables"].as_array().unwrap().len(), 2);
+}

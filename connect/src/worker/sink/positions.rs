@@ -384,6 +384,36 @@ impl Positions {
         Ok(())
     }
 
+    /// Stores the identity of the targets that were created since the last check, before the task ends.
+    pub(super) fn store_new_targets(&mut self, delivery: &mut Delivery) -> Result<(), TaskError> {
+        /// An outage must not keep the task from stopping.
+        const LIMIT: Duration = Duration::from_secs(2);
+        if self.routing == Routing::ByRecord || delivery.calls.is_abandoned() {
+            return Ok(());
+        }
+        for (partition, assigned) in &mut self.assigned {
+            let stored = assigned.stored.as_ref();
+            let is_new = stored.is_none_or(|stored| stored.target.is_none() && stored.delivered_end == 0);
+            let checkpoint =
+                assigned.checkpoint.as_mut().filter(|checkpoint| is_new && checkpoint.delivered_end > 0);
+            let name = delivery.task.target().map(|target| target.name(&partition.topic));
+            let (Some(checkpoint), Some(TargetName::One(name))) = (checkpoint, name) else { continue };
+            let targets = TargetIds::look_up(delivery, vec![name])?;
+            checkpoint.target =
+                delivery.task.target().and_then(|target| targets.current(target, &partition.topic, None));
+            let offsets = &self.job.shared.offsets;
+            let entry = offsets.checkpoint_entry(
+                &self.job.id.connector,
+                &partition_name(&partition.topic, partition.partition),
+                checkpoint,
+            );
+            let written =
+                delivery.calls.wait(async { tokio::time::timeout(LIMIT, offsets.write(vec![entry])).await });
+            written.map_err(|_| TaskError::ClusterTimeout { limit: LIMIT })??;
+        }
+        Ok(())
+    }
+
     fn store_checkpoints(&mut self, delivery: &Delivery) -> Result<(), TaskError> {
         let offsets = &self.job.shared.offsets;
         let mut entries = Vec::new();

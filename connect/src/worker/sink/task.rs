@@ -60,6 +60,12 @@ fn run_once(
     }
     let consumer = subscribed(job, Arc::new(Rebalances(Arc::downgrade(&sink))))?;
     let copied = copy(job, calls, &consumer, &mut input, &sink);
+    if matches!(copied, Ok(()) | Err(TaskError::Stopped)) {
+        let Sink { delivery, positions, .. } = &mut *sink.lock();
+        if let Err(error) = positions.store_new_targets(delivery) {
+            tracing::debug!(%error, "cannot store the identity of a new target");
+        }
+    }
     // Closing revokes the partitions, which first flushes the sink and commits its offsets.
     consumer.close_and_leave(job.shared.config.shutdown_timeout);
     let mut sink = sink.lock();
