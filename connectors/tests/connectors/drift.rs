@@ -169,3 +169,18 @@ fn the_presets_follow_changes_under_another_name_and_report_a_narrowed_publicati
     server.query("DELETE FROM t WHERE id < 5; COMMIT; ALTER PUBLICATION tidemill_db SET (publish = 'insert, update, delete, truncate')");
     copy.wait_until_equal(&["t"]);
 }
+
+#[test]
+fn repairs_and_verification_work_with_exactly_once_delivery() {
+    let mut source = Source::start(&setup());
+    source.connect.properties.extend([("exactly.once.source.support".to_owned(), "enabled".to_owned())]);
+    source.connect.restart();
+    let mut copy = DatabaseCopy::start_on(source, "SELECT", &json!({}));
+    let mut tables: Vec<&str> = EVENTS.iter().map(|event| event.table).collect();
+    copy.wait_until_equal(&tables);
+    EVENTS.iter().for_each(|event| drop(copy.0.server.query(&event.change())));
+    copy.0.connect.crash();
+    tables.push("bill");
+    copy.wait_until_equal(&tables);
+    copy.assert_verified();
+}

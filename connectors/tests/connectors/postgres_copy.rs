@@ -180,3 +180,22 @@ fn the_representation_of_a_value_alters_no_column() {
     Pipeline::start(schema, "SELECT", &more)
         .check_columns("INSERT INTO t VALUES (1, '2024-02-29', 1.5)", "*, pg_typeof(at), pg_typeof(n)");
 }
+
+#[test]
+fn a_new_column_gets_no_invented_value_in_older_rows() {
+    let pipeline = Pipeline::start("SELECT", "CREATE TABLE t (id int PRIMARY KEY)", &json!({}));
+    pipeline.check("INSERT INTO t VALUES (1)");
+    let Source { server, connect } = &pipeline.0;
+    server.query(
+        "ALTER TABLE t ADD created timestamptz NOT NULL DEFAULT now(), ADD token uuid DEFAULT gen_random_uuid(), ADD seq serial;
+         ALTER TABLE t ADD plan text; ALTER TABLE t ALTER plan SET DEFAULT 'free'; INSERT INTO t (id) VALUES (2)",
+    );
+    let nulls = "SELECT id, num_nulls(created, token, seq, plan) FROM t ORDER BY id";
+    eventually(|| match server.psql_in("copy", nulls)? {
+        rows if rows == "1|4\n2|0\n" => Ok(()),
+        rows => Err(rows),
+    });
+    connect.wait_for_status("db", "RUNNING", "table public.t differs");
+    connect.verify("db", true);
+    pipeline.check("SELECT");
+}

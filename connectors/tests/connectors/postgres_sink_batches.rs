@@ -139,3 +139,35 @@ fn dots_and_quotes_in_a_source_table_stay_in_the_name() {
     connect.create("events", &confluent(&server, &sink));
     wait_for_rows(&connect, &server, r#"TABLE "other.v2" UNION ALL TABLE "a""b""#, "1\n1");
 }
+
+#[test]
+fn keys_of_a_batch_are_compared_by_the_database() {
+    let (connect, server) = (Connect::start(), PostgresServer::start());
+    server.query("CREATE EXTENSION citext; CREATE COLLATION caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false)");
+    let spellings = [
+        ("uuid", "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11", "A0EEBC99-9C0B-4EF8-BB6D-6BB9BD380A11"),
+        ("citext", "ada", "ADA"),
+        ("text COLLATE caseless", "ada", "ADA"),
+        ("numeric", "1.5", "1.50"),
+        ("float8", "0", "-0"),
+        ("int", "7", "07"),
+        ("char(4)", "ab", "ab "),
+        ("timestamptz", "2026-01-01T12:00:00Z", "2026-01-01T13:00:00+01:00"),
+        ("inet", "::1", "0::1"),
+    ];
+    let row = |v: i64| json!({ "v": v });
+    for (number, (kind, first, second)) in spellings.into_iter().enumerate() {
+        let histories = [
+            ("kept", vec![(first, row(1)), (second, Json::Null), (first, row(2))], "2"),
+            ("updated", vec![(first, row(1)), (second, row(2)), (first, row(3))], "3"),
+            ("deleted", vec![(first, Json::Null), (second, row(1)), (first, Json::Null)], ""),
+        ];
+        for (name, records, expected) in histories {
+            let table = format!("{name}{number}");
+            server.query(&format!("CREATE TABLE {table} (id {kind} PRIMARY KEY, v int); INSERT INTO {table} VALUES ('{first}', 0)"));
+            produce(&connect, &table, &records);
+            connect.create(&table, &upserts(&server, &table));
+            wait_for_rows(&connect, &server, &format!("SELECT v FROM {table}"), expected);
+        }
+    }
+}

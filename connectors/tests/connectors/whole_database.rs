@@ -12,7 +12,11 @@ pub(crate) struct DatabaseCopy(pub(crate) Source);
 impl DatabaseCopy {
     /// Runs `sql` in the source and `target_sql` in the copy, and starts both connectors with the keys in `more`.
     pub(crate) fn start(sql: &str, target_sql: &str, more: &Json) -> Self {
-        let source = Source::start(sql);
+        Self::start_on(Source::start(sql), target_sql, more)
+    }
+
+    /// Like [`Self::start`], with a database and a worker that have no connector yet.
+    pub(crate) fn start_on(source: Source, target_sql: &str, more: &Json) -> Self {
         source.server.query("CREATE DATABASE copy");
         source.server.psql_in("copy", target_sql).unwrap();
         let url =

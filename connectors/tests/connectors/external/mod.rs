@@ -3,6 +3,7 @@
 //! * `search_server`: the fixture for a real Elasticsearch or OpenSearch server;
 //! * `search_sink`, `search_source`: the Elasticsearch sink and source;
 //! * `search_changes`: CDC pipelines from Postgres to Elasticsearch;
+//! * `search_preset`: `tidemill.ElasticsearchSink` and its verification;
 //! * `search_manual`: the Elasticsearch examples in `docs/connectors`;
 //! * `search_worker_kills`: workers killed while they read Elasticsearch;
 //! * `pgvector`: vector columns, on Postgres 18 from conda-forge;
@@ -12,6 +13,7 @@ mod java_workers;
 mod pgvector;
 mod search_changes;
 mod search_manual;
+mod search_preset;
 mod search_server;
 mod search_sink;
 mod search_source;

@@ -1,0 +1,121 @@
+//! `tidemill.ElasticsearchSink` indexes a whole database, and `verify` compares and repairs its indexes.
+
+use serde_json::{Value as Json, json};
+use tidemill_testkit::eventually;
+
+use super::search_server::SearchServer;
+use super::search_sink::wait_for_documents;
+use crate::postgres_source::Source;
+
+/// Starts both presets. `name` is the source's name and the prefix of the indexes; the sink is `search`.
+fn indexed(name: &str, sql: &str) -> Source {
+    let source = Source::start(sql);
+    let url = format!("postgres://postgres@127.0.0.1:{}/postgres", source.server.port());
+    let config = json!({ "connector.class": "tidemill.PostgresSource", "url": url, "status.update.interval.ms": "200" });
+    source.connect.create(name, &config);
+    let sink = json!({
+        "connector.class": "tidemill.ElasticsearchSink", "url": SearchServer::shared().url(),
+        "topics.regex": format!("{name}\\..*"),
+    });
+    source.connect.create("search", &sink);
+    source
+}
+
+/// Waits until the documents of all indexes that match `pattern` are `expected`, whatever their ids.
+fn wait_for_sources(source: &Source, pattern: &str, expected: &[Json]) {
+    let server = SearchServer::shared();
+    eventually(|| {
+        server.ask("POST", &format!("/{pattern}/_refresh"), &Json::Null);
+        let found = server.ask("POST", &format!("/{pattern}/_search"), &json!({ "size": 100 }));
+        let hits = found["hits"]["hits"].as_array().into_iter().flatten();
+        let mut documents: Vec<Json> = hits.map(|hit| hit["_source"].clone()).collect();
+        documents.sort_by_key(Json::to_string);
+        if documents == expected {
+            Ok(())
+        } else {
+            Err(format!("{documents:?}; {:?}", source.connect.warnings("search")))
+        }
+    });
+}
+
+fn assert_verified(source: &Source) {
+    for (index, result) in source.connect.verify("search", false) {
+        assert_eq!((&result["differing"], &result["skipped"]), (&json!(0), &Json::Null), "{index}: {result}");
+    }
+    assert_eq!(source.connect.warnings("search"), [""; 0]);
+}
+
+#[test]
+fn awkward_tables_are_indexed() {
+    let columns: Vec<String> = (0..520).map(|number| format!("c{number} text DEFAULT 'x'")).collect();
+    let sql = format!(
+        r#"CREATE TABLE "Item" (id int PRIMARY KEY, v int); INSERT INTO "Item" VALUES (1, 1);
+        CREATE TABLE item (id int PRIMARY KEY, v int); INSERT INTO item VALUES (1, 2);
+        CREATE TABLE reserved (id int PRIMARY KEY, _version int, _id text); INSERT INTO reserved VALUES (1, 5, 'a');
+        CREATE TABLE nulls (id int PRIMARY KEY, rating text DEFAULT 'G'); INSERT INTO nulls VALUES (1, NULL);
+        CREATE TABLE wide (id int PRIMARY KEY, {}); INSERT INTO wide (id) VALUES (1)"#,
+        columns.join(", ")
+    );
+    let source = indexed("awkward", &sql);
+    wait_for_sources(
+        &source,
+        "awkward.public.item*",
+        &[json!({ "id": 1, "v": 1 }), json!({ "id": 1, "v": 2 })],
+    );
+    wait_for_sources(&source, "awkward.public.reserved", &[json!({ "id": 1, "_version_": 5, "_id_": "a" })]);
+    wait_for_sources(&source, "awkward.public.nulls", &[json!({ "id": 1, "rating": null })]);
+    let mut wide: Json = (0..520).map(|number| (format!("c{number}"), "x")).collect();
+    wide["id"] = json!(1);
+    wait_for_sources(&source, "awkward.public.wide", &[wide]);
+    assert_verified(&source);
+}
+
+#[test]
+fn the_index_follows_changed_types_and_keys() {
+    let source =
+        indexed("changed", "CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 1), (2, 2)");
+    let wait = |expected: Json| wait_for_documents(&source.connect, "changed.public.t", &expected);
+    wait(json!({ "1": { "id": 1, "v": 1 }, "2": { "id": 2, "v": 2 } }));
+    source.server.query("DELETE FROM t WHERE id = 2; ALTER TABLE t ALTER v TYPE text USING 'n' || v");
+    wait(json!({ "1": { "id": 1, "v": "n1" } }));
+    source.server.query("ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (id, v)");
+    wait(json!({ r#"[1,"n1"]"#: { "id": 1, "v": "n1" } }));
+    assert_verified(&source);
+}
+
+#[test]
+fn equal_rows_of_a_table_without_a_key_are_separate_documents() {
+    let mut source = indexed("keyless", "CREATE TABLE t (v int); INSERT INTO t VALUES (1), (1), (1), (2)");
+    let rows = |values: &[i32]| values.iter().map(|v| json!({ "v": v })).collect::<Vec<_>>();
+    wait_for_sources(&source, "keyless.public.t", &rows(&[1, 1, 1, 2]));
+    source.server.query(
+        "DELETE FROM t WHERE ctid = '(0,1)'; UPDATE t SET v = 3 WHERE v = 2; INSERT INTO t VALUES (3)",
+    );
+    wait_for_sources(&source, "keyless.public.t", &rows(&[1, 1, 3, 3]));
+    source.connect.crash();
+    source.server.query("INSERT INTO t VALUES (4)");
+    wait_for_sources(&source, "keyless.public.t", &rows(&[1, 1, 3, 3, 4]));
+    assert_verified(&source);
+}
+
+#[test]
+fn documents_edited_in_the_index_are_listed_and_repaired() {
+    let source =
+        indexed("edited", "CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 1), (2, 2)");
+    let expected = json!({ "1": { "id": 1, "v": 1 }, "2": { "id": 2, "v": 2 } });
+    wait_for_documents(&source.connect, "edited.public.t", &expected);
+    let server = SearchServer::shared();
+    // Each edit raises the document's version above the offset of its record.
+    for _ in 0..5 {
+        server.ask("PUT", "/edited.public.t/_doc/1", &json!({ "id": 1, "v": 0 }));
+    }
+    server.ask("DELETE", "/edited.public.t/_doc/2", &Json::Null);
+    server.ask("PUT", "/edited.public.t/_doc/3", &json!({ "id": 3, "v": 3 }));
+    assert_eq!(source.connect.verify("search", false)["edited.public.t"]["differing"], 3);
+    assert_eq!(source.connect.verify("search", true)["edited.public.t"]["remaining"], 0);
+    wait_for_documents(&source.connect, "edited.public.t", &expected);
+
+    source.server.query("DELETE FROM t WHERE id = 1; INSERT INTO t VALUES (3, 0)");
+    let expected = json!({ "2": { "id": 2, "v": 2 }, "3": { "id": 3, "v": 0 } });
+    wait_for_documents(&source.connect, "edited.public.t", &expected);
+}
