@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use tidemill_http::metrics::{Labels, Registry, counter, gauge, single};
 
+use crate::plugins::with_defaults;
 use crate::storage::{StoredConnector, TaskId, TaskState};
 use crate::worker::{Herder, TaskCounts, TaskMetrics};
 
@@ -95,10 +96,13 @@ impl Running {
         vec![("connector", self.id.connector.clone()), ("task", self.id.number.to_string())]
     }
 
-    /// Returns the labels for a Debezium metric, if the connector is configured with a Debezium class.
+    /// Returns the labels for a Debezium metric, if the connector has a Debezium class or a preset of one.
     fn debezium_labels(&self, metric: &str) -> Option<Labels> {
         let value = |key: &str| self.connector.config.get(key).map_or("", |value| value.trim());
-        let class = value("connector.class").strip_prefix("io.debezium.connector.")?;
+        let class = match value("connector.class") {
+            "tidemill.PostgresSource" => "PostgresConnector",
+            class => class.strip_prefix("io.debezium.connector.")?,
+        };
         let simple = class.rsplit('.').next().unwrap_or(class);
         let plugin = simple.trim_end_matches("Connector").to_ascii_lowercase();
         let server = value("topic.prefix").to_owned();
@@ -112,7 +116,12 @@ impl Running {
 pub(crate) async fn collect(herder: &Herder) -> Registry {
     let metrics = herder.metrics().await;
     let running = metrics.into_iter().filter_map(|(id, metrics)| {
-        let connector = herder.connector(&id.connector).ok()?;
+        let mut connector = herder.connector(&id.connector).ok()?;
+        if let Some(plugin) =
+            connector.config.get("connector.class").and_then(|class| herder.plugins().find(class))
+        {
+            connector.config = with_defaults(plugin.as_ref(), &connector.config);
+        }
         let state = herder.status(&id.connector, Some(id.number)).state;
         let is_sink = herder.is_sink(&connector.config);
         Some(Running { counts: metrics.counts(), id, metrics, connector, state, is_sink })

@@ -44,6 +44,13 @@ pub const CHANGE_POSITION_HEADER: &str = "tidemill.position";
 /// again whenever their records become wrong.
 pub const TYPE_PARAMETER: &str = "tidemill.type";
 
+/// The schema parameter with the number of a column in its table, which stays when the column is renamed.
+pub const COLUMN_NUMBER_PARAMETER: &str = "tidemill.column";
+
+/// The schema parameter with the unique indexes that begin with a column, other than the primary key. Each is a list of
+/// column numbers, as in `2,2 5` for two indexes.
+pub const UNIQUE_PARAMETER: &str = "tidemill.unique";
+
 /// The schema parameter of a column that is text in some records only, because its usual schema cannot represent
 /// one of their values, such as `NaN` in a decimal.
 pub const AS_TEXT_PARAMETER: &str = "tidemill.as.text";

@@ -7,6 +7,7 @@ use std::error::Error;
 use std::fmt;
 use std::sync::Arc;
 
+use crate::Record;
 use crate::connector::{BoxFuture, ConnectorError};
 use crate::record::TopicPartition;
 
@@ -56,6 +57,15 @@ pub trait SinkTarget: Send {
 
     /// Called before the first record of a topic, and again when its epoch changes.
     fn bind(&mut self, topic: &Arc<str>, binding: TopicBinding);
+
+    /// Returns whether the task wants [`preview`](Self::preview) to be called.
+    fn wants_previews(&self) -> bool {
+        false
+    }
+
+    /// Shows the newest row of a topic before the task gets its first record. An existing target may already have the
+    /// columns of that row instead of those of the first.
+    fn preview(&mut self, _newest: &Record) {}
 
     /// Returns the target of a consumed topic.
     fn name(&self, topic: &str) -> TargetName;

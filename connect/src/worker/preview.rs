@@ -170,9 +170,10 @@ fn of_sink(job: &TaskJob, calls: &Calls, seen: &Seen) -> Result<(), TaskError> {
 
 /// Finds the partitions of a sink's topics.
 fn partitions(job: &TaskJob, calls: &Calls) -> Result<Vec<TopicPartition>, TaskError> {
-    let topics = calls.wait(subscribed_topics(job))?;
+    let inspector = job.inspector()?;
+    let topics = calls.wait(subscribed_topics(job, &inspector))?;
     let topics: Vec<&str> = topics.iter().map(String::as_str).collect();
-    let logs = calls.wait(job.inspector()?.describe(&topics)).map_err(TaskError::Topics)?;
+    let logs = calls.wait(inspector.describe(&topics)).map_err(TaskError::Topics)?;
     let of_log = |log: &TopicLog| {
         log.offsets.keys().map(|number| TopicPartition::new(log.name.as_str(), *number)).collect::<Vec<_>>()
     };

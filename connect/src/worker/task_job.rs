@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use tidemill_client::Admin;
+use tidemill_client::ConsumerConfig;
 use tidemill_client::retention::LogInspector;
 use tidemill_connect_api::{Config, Connector, Settings, TaskContext};
 use tidemill_connect_api::{OffsetMap, StoredOffsets};
@@ -13,6 +14,7 @@ use super::task_health::TaskHealth;
 use super::task_metrics::TaskMetrics;
 use crate::config::WorkerConfig;
 use crate::plugins::Plugins;
+use crate::plugins::is_sink;
 use crate::plugins::with_defaults;
 use crate::secrets::Masked;
 use crate::storage::{ConfigTopic, OffsetTopic, StatusTopic, TaskId};
@@ -99,13 +101,27 @@ impl TaskJob {
         format!("tidemill connector verify {} --repair", self.id.connector)
     }
 
-    /// Connects an inspector of topics, with the connector's client overrides.
-    pub(super) fn inspector(&self) -> Result<LogInspector, TaskError> {
+    /// Returns the configuration of a consumer that looks at the connector's topics. It has the cluster and the identity
+    /// of the client that reads or writes them, which the worker's other clients need not share.
+    pub(super) fn topic_reader(&self) -> Result<ConsumerConfig, TaskError> {
         let worker = &self.shared.config;
-        let admin =
-            worker.admin(&self.connector_config).and_then(Admin::connect).map_err(TaskError::Client)?;
-        let consumer = worker.consumer(None, &self.connector_config).map_err(TaskError::Client)?;
-        Ok(LogInspector::new(admin, consumer))
+        let mut config = worker.consumer(None, &self.connector_config).map_err(TaskError::Client)?;
+        if !is_sink(self.plugin.as_ref()) {
+            config.connection =
+                worker.producer(&self.connector_config).map_err(TaskError::Client)?.connection;
+        }
+        Ok(config)
+    }
+
+    /// Connects an admin client with the cluster and the identity of [`Self::topic_reader`].
+    pub(super) fn topic_admin(&self) -> Result<Admin, TaskError> {
+        let mut config = self.shared.config.admin(&self.connector_config).map_err(TaskError::Client)?;
+        config.connection = self.topic_reader()?.connection;
+        Admin::connect(config).map_err(TaskError::Client)
+    }
+
+    pub(super) fn inspector(&self) -> Result<LogInspector, TaskError> {
+        Ok(LogInspector::new(self.topic_admin()?, self.topic_reader()?))
     }
 
     /// Returns the context that is passed to the connector's task when it starts.

@@ -161,3 +161,36 @@ fn the_source_skips_a_host_that_is_down_and_the_sink_refuses_its_source_table() 
     );
     source.connect.wait_for_status("loop", "RUNNING", "the table that the record was captured from");
 }
+
+#[test]
+fn a_sink_without_topics_and_two_sources_with_one_prefix_are_reported() {
+    let table = "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)";
+    let copy = DatabaseCopy::start(table, "SELECT", &json!({}));
+    let Source { server, connect } = &copy.0;
+    let url = |database: &str| format!("postgres://postgres@127.0.0.1:{}/{database}", server.port());
+    connect.create(
+        "listed",
+        &json!({ "connector.class": "tidemill.PostgresSink", "url": url("copy"), "topics": "db.*" }),
+    );
+    connect.create(
+        "pattern",
+        &json!({ "connector.class": "tidemill.PostgresSink", "url": url("copy"), "topics.regex": "db" }),
+    );
+    server.query("CREATE DATABASE other");
+    server.psql_in("other", table).unwrap();
+    connect.create(
+        "other",
+        &json!({ "connector.class": "tidemill.PostgresSource", "url": url("other"), "topic.prefix": "db" }),
+    );
+
+    connect.wait_for_status("db", "RUNNING", "connector other also writes to topic db.public.t");
+    connect.wait_for_status("listed", "RUNNING", "topic db.* does not exist");
+    connect.wait_for_status("pattern", "RUNNING", "no topic matches topics.regex=db");
+    connect.ask("POST", "/connectors/pattern/verification", None);
+    let report = eventually(|| {
+        Some(connect.get("/connectors/pattern/verification"))
+            .filter(|report| report["state"] != "RUNNING")
+            .ok_or("running".to_owned())
+    });
+    assert!(report["error"].as_str().unwrap().contains("none of its topics exists"), "{report}");
+}

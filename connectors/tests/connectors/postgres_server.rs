@@ -72,6 +72,30 @@ impl PostgresServer {
         }
     }
 
+    /// Restarts the server, and keeps a copy of its files and slots: a standby that receives nothing more.
+    pub(crate) fn detach_standby(&mut self) {
+        self.query("CHECKPOINT");
+        self.stop();
+        copy(&self.dir.path().join("data"), &self.dir.path().join("standby"));
+        self.restart();
+    }
+
+    /// Replaces the server by the detached standby, and promotes that.
+    pub(crate) fn promote_standby(&mut self) {
+        self.stop();
+        let data = self.dir.path().join("data");
+        std::fs::remove_dir_all(&data).unwrap();
+        std::fs::rename(self.dir.path().join("standby"), &data).unwrap();
+        self.restart_on_new_timeline();
+    }
+
+    /// Restarts the server as a standby and promotes it: a failover that loses nothing.
+    pub(crate) fn restart_on_new_timeline(&mut self) {
+        std::fs::write(self.dir.path().join("data/standby.signal"), "").unwrap();
+        self.restart();
+        self.query("SELECT pg_promote()");
+    }
+
     /// Returns the port on 127.0.0.1. User and database are `postgres`, without a password.
     pub(crate) fn port(&self) -> u16 {
         self.port

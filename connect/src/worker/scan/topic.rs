@@ -30,8 +30,7 @@ impl TopicScan {
         job: &TaskJob,
         is_stopped: impl Fn() -> bool + Send + 'static,
     ) -> Result<Self, TaskError> {
-        let mut config =
-            job.shared.config.consumer(None, &job.connector_config).map_err(TaskError::Client)?;
+        let mut config = job.topic_reader()?;
         config.group_id = None;
         config.group_instance_id = None;
         config.allow_auto_create_topics = false;

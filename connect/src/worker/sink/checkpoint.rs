@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use tidemill_client::TopicPartition;
 use tidemill_client::retention::TopicLog;
 
+use super::key_changes::KeyUse;
 use super::rules;
 use crate::storage::TaskState;
 use crate::storage::{OffsetTopic, StorageError};
@@ -142,6 +143,7 @@ pub(super) struct PartitionCheckpoint {
     pub(super) target: Option<StoredTarget>,
     /// The gap that the sink has skipped on request.
     pub(super) skipped: Option<String>,
+    pub(super) keys: KeyUse,
 }
 
 /// A table or index that has received records.

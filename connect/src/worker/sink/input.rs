@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use tidemill_client::ConsumedBatch;
+use tidemill_client::retention::LogInspector;
 use tidemill_connect_api::{Record, TopicPartition};
 
 use crate::transforms::{full_match_regex, names};
@@ -44,13 +45,16 @@ impl Input {
 }
 
 /// Returns the existing topics that a sink subscribes to.
-pub(in crate::worker) async fn subscribed_topics(job: &TaskJob) -> Result<Vec<String>, TaskError> {
+pub(in crate::worker) async fn subscribed_topics(
+    job: &TaskJob,
+    inspector: &LogInspector,
+) -> Result<Vec<String>, TaskError> {
     let config = &job.connector_config;
     let named = names(config, "topics");
     let pattern = config.get("topics.regex").and_then(|pattern| full_match_regex(pattern.trim()).ok());
     let is_meant = |topic: &String| {
         named.contains(topic) || pattern.as_ref().is_some_and(|pattern| pattern.is_match(topic))
     };
-    let topics = job.inspector()?.admin().list_topics().await.map_err(TaskError::Topics)?;
+    let topics = inspector.admin().list_topics().await.map_err(TaskError::Topics)?;
     Ok(topics.iter().map(|topic| topic.name.to_string()).filter(is_meant).collect())
 }

@@ -3,7 +3,8 @@
 //! `task` is the loop and `input` converts its records. `delivery` calls the connector, and `errant` handles the
 //! records that it cannot write. `positions` compares the stored `checkpoint`s with the topics and `targets`, and
 //! `partition` decides from where each partition is read, by the `rules` for lost records. `isolation` stops
-//! the topics whose targets fail, and `cleanup` ends a repair.
+//! the topics whose targets fail, and `cleanup` ends a repair, also after `key_changes`. `new_topics` and
+//! `stored_positions` are parts of `positions`.
 
 mod checkpoint;
 mod cleanup;
@@ -11,9 +12,12 @@ mod delivery;
 mod errant;
 mod input;
 mod isolation;
+mod key_changes;
+mod new_topics;
 mod partition;
 mod positions;
 mod rules;
+mod stored_positions;
 mod targets;
 mod task;
 

@@ -17,15 +17,17 @@ use tidemill_client::retention::{LogInspector, TopicLog};
 use tidemill_client::{AutoOffsetReset, BlockingConsumer, TopicPartition};
 use tidemill_connect_api::{TargetKind, TargetName, TopicBinding};
 
+use super::checkpoint::PartitionCheckpoint;
 use super::checkpoint::SinkCheckpoints;
-use super::checkpoint::{StoredTarget, TopicCheckpoint, partition_name};
+use super::checkpoint::{StoredTarget, TopicCheckpoint};
 use super::cleanup::{self, Cleanups};
 use super::delivery::Delivery;
 use super::isolation::FailedTopics;
+use super::key_changes::{KeyUse, has_gained_key};
 use super::partition::{Assigned, PartitionReader, Phase};
 use super::rules::{self, LossAction};
 use super::targets::TargetIds;
-use crate::transforms::{Routing, names};
+use crate::transforms::Routing;
 use crate::worker::task_error::{TaskError, explain};
 use crate::worker::task_health::Health;
 use crate::worker::task_job::TaskJob;
@@ -37,14 +39,16 @@ const WAIT_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The positions of one sink task.
 pub(super) struct Positions {
-    job: TaskJob,
-    inspector: LogInspector,
+    pub(super) job: TaskJob,
+    pub(super) inspector: LogInspector,
+    /// When the task started, in epoch milliseconds.
+    pub(super) started_ms: i64,
     action: LossAction,
     reset: AutoOffsetReset,
-    routing: Routing,
-    assigned: BTreeMap<TopicPartition, Assigned>,
+    pub(super) routing: Routing,
+    pub(super) assigned: BTreeMap<TopicPartition, Assigned>,
     /// Whether the checkpoints of new partitions must be read.
-    has_new_partitions: bool,
+    pub(super) has_new_partitions: bool,
     /// The monotonic time of the next check.
     next_check: Duration,
     /// The warnings about whole topics, as of the last check; `None` before the first.
@@ -66,6 +70,7 @@ impl Positions {
         Ok(Self {
             job: job.clone(),
             inspector: job.inspector()?,
+            started_ms: job.shared.clock.now().wall_ms,
             action: LossAction::read(job)?,
             reset: consumer.auto_offset_reset,
             routing: Routing::of(&job.connector_config),
@@ -105,8 +110,8 @@ impl Positions {
         }
     }
 
-    /// Notes that a record has reached the connector.
-    pub(super) fn note_delivery(&mut self, partition: &TopicPartition, offset: i64) {
+    /// Notes that records up to `offset` have reached the connector.
+    pub(super) fn note_delivery(&mut self, partition: &TopicPartition, offset: i64, keys: KeyUse) {
         let Some(checkpoint) =
             self.assigned.get_mut(partition).and_then(|assigned| assigned.checkpoint.as_mut())
         else {
@@ -117,6 +122,7 @@ impl Positions {
             self.next_check = Duration::ZERO;
         }
         checkpoint.delivered_end = offset + 1;
+        checkpoint.keys.extend(keys);
     }
 
     pub(super) fn is_check_due(&self, now: Duration) -> bool {
@@ -178,14 +184,13 @@ impl Positions {
         self.load_checkpoints(delivery)?;
         let topics: BTreeSet<Arc<str>> =
             self.assigned.keys().map(|partition| Arc::clone(&partition.topic)).collect();
-        let watched = self.watched_topics();
-        let described: Vec<&str> =
-            topics.iter().map(|topic| &**topic).chain(watched.iter().map(String::as_str)).collect();
+
+        let described: Vec<&str> = topics.iter().map(|topic| &**topic).collect();
         let logs = delivery
             .calls
             .ask_cluster(async { self.inspector.describe(&described).await.map_err(TaskError::Topics) })?;
-        let missing = watched.iter().filter(|topic| !logs.contains_key(*topic));
-        let mut warnings: Vec<String> = missing.map(|topic| rules::deleted_message(topic)).collect();
+        let mut warnings = self.missing_topics(delivery, &logs)?;
+        self.preview_topics(delivery, &logs)?;
         let mut target_names = Vec::new();
         for (topic, log) in topics.iter().filter_map(|topic| Some((topic, logs.get(&**topic)?))) {
             let checkpoint = self.topic_checkpoint(topic).unwrap_or_default();
@@ -220,10 +225,23 @@ impl Positions {
     /// Advances the deletion of stale rows. Returns the message about them, if some may remain.
     fn clean_up(
         &mut self,
-        delivery: &Delivery,
+        delivery: &mut Delivery,
         log: &TopicLog,
         mut checkpoint: TopicCheckpoint,
     ) -> Result<Option<String>, TaskError> {
+        let can_clean_up = self.action == LossAction::Repair && delivery.kind(&log.name) == TargetKind::Table;
+        if can_clean_up
+            && !checkpoint.deletes_stale_rows
+            && has_gained_key(&self.partition_checkpoints(log, &checkpoint))
+        {
+            checkpoint.stale_rows = Some("its table has gained a key".to_owned());
+            checkpoint.deletes_stale_rows = true;
+            delivery.calls.ask_cluster(SinkCheckpoints::new(&self.job).put(&log.name, &checkpoint))?;
+            let first = self.assigned.get_mut(&TopicPartition::new(log.name.as_str(), 0));
+            if let Some(first) = first.and_then(|assigned| assigned.checkpoint.as_mut()) {
+                first.keys.has_keyless_rows = false;
+            }
+        }
         if checkpoint.deletes_stale_rows
             && self.cleanups.advance(&self.job, &delivery.calls, log, &checkpoint)?
         {
@@ -237,13 +255,6 @@ impl Positions {
         Ok(message.map(|message| message + &error.unwrap_or_default()))
     }
 
-    /// Returns the listed topics that the sink has read before. The first task reports those that are deleted.
-    fn watched_topics(&self) -> Vec<String> {
-        let mut topics = names(&self.job.connector_config, "topics");
-        topics.retain(|topic| self.job.id.number == 0 && self.topic_checkpoint(topic).is_some());
-        topics
-    }
-
     fn leads(&self, log: &TopicLog) -> bool {
         self.assigned.contains_key(&TopicPartition::new(log.name.as_str(), 0))
     }
@@ -252,33 +263,19 @@ impl Positions {
         SinkCheckpoints::new(&self.job).topic(topic)
     }
 
-    fn load_checkpoints(&mut self, delivery: &Delivery) -> Result<(), TaskError> {
-        if !self.has_new_partitions {
-            return Ok(());
-        }
-        let offsets = &self.job.shared.offsets;
-        // Another worker may have owned the partitions.
-        delivery.calls.ask_cluster(async { Ok(offsets.catch_up().await?) })?;
-        for (partition, assigned) in
-            self.assigned.iter_mut().filter(|(_, assigned)| assigned.checkpoint.is_none())
-        {
-            let name = partition_name(&partition.topic, partition.partition);
-            assigned.stored = offsets.checkpoint(&self.job.id.connector, &name);
-            assigned.checkpoint.clone_from(&assigned.stored);
-        }
-        self.has_new_partitions = false;
-        Ok(())
-    }
-
-    /// Returns the targets that the partitions of a topic have written to in its current epoch.
-    fn stored_targets(&self, log: &TopicLog, topic: &TopicCheckpoint) -> Vec<StoredTarget> {
+    /// Returns the checkpoints of a topic's partitions in its current epoch.
+    fn partition_checkpoints(&self, log: &TopicLog, topic: &TopicCheckpoint) -> Vec<PartitionCheckpoint> {
         let checkpoint =
             |partition: &i32| match self.assigned.get(&TopicPartition::new(log.name.as_str(), *partition)) {
                 Some(assigned) => assigned.checkpoint.clone(),
                 None => SinkCheckpoints::new(&self.job).partition(&log.name, *partition),
             };
-        let current =
-            log.offsets.keys().filter_map(checkpoint).filter(|partition| partition.epoch == topic.epoch);
+        log.offsets.keys().filter_map(checkpoint).filter(|partition| partition.epoch == topic.epoch).collect()
+    }
+
+    /// Returns the targets that the partitions of a topic have written to in its current epoch.
+    fn stored_targets(&self, log: &TopicLog, topic: &TopicCheckpoint) -> Vec<StoredTarget> {
+        let current = self.partition_checkpoints(log, topic).into_iter();
         let mut targets: Vec<StoredTarget> = current.filter_map(|partition| partition.target).collect();
         targets.dedup();
         targets
@@ -380,54 +377,6 @@ impl Positions {
         let target = delivery.task.target().filter(|_| self.routing != Routing::ByRecord);
         if let Some((checkpoint, target)) = checkpoint.zip(target) {
             checkpoint.target = facts.targets.current(target, &partition.topic, checkpoint.target.as_ref());
-        }
-        Ok(())
-    }
-
-    /// Stores the identity of the targets that were created since the last check, before the task ends.
-    pub(super) fn store_new_targets(&mut self, delivery: &mut Delivery) -> Result<(), TaskError> {
-        /// An outage must not keep the task from stopping.
-        const LIMIT: Duration = Duration::from_secs(2);
-        if self.routing == Routing::ByRecord || delivery.calls.is_abandoned() {
-            return Ok(());
-        }
-        for (partition, assigned) in &mut self.assigned {
-            let stored = assigned.stored.as_ref();
-            let is_new = stored.is_none_or(|stored| stored.target.is_none() && stored.delivered_end == 0);
-            let checkpoint =
-                assigned.checkpoint.as_mut().filter(|checkpoint| is_new && checkpoint.delivered_end > 0);
-            let name = delivery.task.target().map(|target| target.name(&partition.topic));
-            let (Some(checkpoint), Some(TargetName::One(name))) = (checkpoint, name) else { continue };
-            let targets = TargetIds::look_up(delivery, vec![name])?;
-            checkpoint.target =
-                delivery.task.target().and_then(|target| targets.current(target, &partition.topic, None));
-            let offsets = &self.job.shared.offsets;
-            let entry = offsets.checkpoint_entry(
-                &self.job.id.connector,
-                &partition_name(&partition.topic, partition.partition),
-                checkpoint,
-            );
-            let written =
-                delivery.calls.wait(async { tokio::time::timeout(LIMIT, offsets.write(vec![entry])).await });
-            written.map_err(|_| TaskError::ClusterTimeout { limit: LIMIT })??;
-        }
-        Ok(())
-    }
-
-    fn store_checkpoints(&mut self, delivery: &Delivery) -> Result<(), TaskError> {
-        let offsets = &self.job.shared.offsets;
-        let mut entries = Vec::new();
-        for (partition, assigned) in self.assigned.iter().filter(|(_, assigned)| assigned.is_worth_storing())
-        {
-            let name = partition_name(&partition.topic, partition.partition);
-            entries.push(offsets.checkpoint_entry(&self.job.id.connector, &name, &assigned.checkpoint));
-        }
-        if entries.is_empty() || delivery.calls.is_abandoned() {
-            return Ok(());
-        }
-        delivery.calls.ask_cluster(async { Ok(offsets.write(entries).await?) })?;
-        for assigned in self.assigned.values_mut().filter(|assigned| assigned.is_worth_storing()) {
-            assigned.stored.clone_from(&assigned.checkpoint);
         }
         Ok(())
     }

@@ -111,3 +111,17 @@ pub(super) fn deleted_message(topic: &str) -> String {
         "topic {topic} no longer exists, so its target keeps its last rows. Create the topic again, or remove it from topics"
     )
 }
+
+/// Returns the status message for a listed topic that has never existed.
+pub(super) fn unknown_topic_message(topic: &str) -> String {
+    format!(
+        "topic {topic} does not exist, so the sink waits for it. Topic names are case-sensitive, and a pattern needs topics.regex"
+    )
+}
+
+/// Returns the status message for a pattern that matches no topic.
+pub(super) fn unmatched_pattern_message(pattern: &str) -> String {
+    format!(
+        "no topic matches topics.regex={pattern}, so the sink waits for one. The pattern must match the whole name"
+    )
+}

@@ -14,6 +14,7 @@ use super::delivery::Delivery;
 use super::errant::ErrantReporter;
 use super::input::Input;
 use super::isolation::FailedTopics;
+use super::key_changes::KeyUse;
 use super::positions::Positions;
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::{SharedState, TaskJob};
@@ -104,10 +105,11 @@ fn copy(
             let records = input.read(batch).map_err(of_topic)?;
             let last_offset =
                 records.last().and_then(|record| record.origin.as_ref()).map(|origin| origin.offset);
+            let keys = KeyUse::of(&records);
             delivery.put(batch, records)?;
-            last_offset
-                .into_iter()
-                .for_each(|offset| positions.note_delivery(batch.topic_partition(), offset));
+            if let Some(offset) = last_offset {
+                positions.note_delivery(batch.topic_partition(), offset, keys);
+            }
         }
         let now = clock.now().monotonic;
         let is_check_due = positions.is_check_due(now);

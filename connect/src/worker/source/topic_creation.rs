@@ -27,8 +27,13 @@ impl TopicCreator {
         if !worker.creates_topics || (rules.is_none() && !captures_tables) {
             return Ok(None);
         }
-        let admin =
-            worker.admin(&job.connector_config).and_then(Admin::connect).map_err(TaskError::Client)?;
+        let admin = match rules {
+            Some(_) => {
+                worker.admin(&job.connector_config).and_then(Admin::connect).map_err(TaskError::Client)?
+            }
+            // This replaces the creation by the broker, which needs the producer's permission.
+            None => job.topic_admin()?,
+        };
         let defaults = keys_with_prefix(&job.defaults(), "topic.creation.default.");
         Ok(Some(Self { admin, rules, defaults }))
     }

@@ -14,7 +14,9 @@ use tidemill_client::retention::{LogInspector, TableCleanup, TopicLog};
 use super::key_placement::StoredSchema;
 use super::sweep::Marks;
 use super::topic_creation::TopicCreator;
+use crate::storage::TargetState;
 use crate::worker::task_error::{TaskError, explain};
+use crate::worker::task_job::SharedState;
 use crate::worker::task_job::TaskJob;
 
 /// The time between checks.
@@ -75,6 +77,8 @@ impl TableCheckpoint {
 pub(super) struct WatchedTopic {
     pub(super) checkpoint: TableCheckpoint,
     pub(super) log: Option<TopicLog>,
+    /// Another running source that writes the same table to it.
+    rival: Option<String>,
     /// When the topic was last marked as complete, in epoch milliseconds.
     marked_ms: i64,
 }
@@ -159,9 +163,23 @@ impl TopicWatch {
             }
             self.store(name, &checkpoint).await?;
             self.topics.lock().entry(name.clone()).or_default().log = log;
+            let rival = self.rival(name, &checkpoint);
+            self.topics.lock().entry(name.clone()).or_default().rival = rival;
             self.mark_complete(name).await;
         }
         Ok(())
+    }
+
+    /// Returns another running source that has the same topic prefix, and captures a table of the same name.
+    fn rival(&self, name: &str, own: &TableCheckpoint) -> Option<String> {
+        let SharedState { configs, offsets, .. } = &*self.job.shared;
+        let is_rival = |connector: &String| {
+            let checkpoint = offsets.checkpoint::<TableCheckpoint>(connector, name);
+            *connector != self.job.id.connector
+                && checkpoint.is_some_and(|other| other.topic == own.topic && other.topic_id == own.topic_id)
+                && configs.get(connector).is_some_and(|other| other.target == TargetState::Started)
+        };
+        configs.names().into_iter().find(is_rival)
     }
 
     /// Records that a repair has sent every row after `marks`. It began when the topic had had `losses` losses.
@@ -248,6 +266,11 @@ impl TopicWatch {
                 let command = self.job.repair_command();
                 warnings.push(format!(
                     "{origin}topic {topic} differs from its table, because {cause}. Run: {command}"
+                ));
+            }
+            if let Some(rival) = &watched.rival {
+                warnings.push(format!(
+                    "{origin}connector {rival} also writes to topic {topic}, so their rows overwrite each other. Give each source its own topic.prefix"
                 ));
             }
             let used = checkpoint.partitions.and_then(|used| usize::try_from(used).ok());

@@ -21,7 +21,6 @@ use super::report::{Difference, Progress, TableResult};
 use crate::converters::is_outage;
 use crate::transforms::Routing;
 use crate::worker::conversion::Conversion;
-use crate::worker::scan::events::operation;
 use crate::worker::sink::{SinkCheckpoints, subscribed_topics};
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::TaskJob;
@@ -37,6 +36,11 @@ const STALL_LIMIT: Duration = Duration::from_secs(30);
 pub(super) fn verify(run: &Run<'_>, repair: bool) -> Result<(), TaskError> {
     let mut sink = SinkComparison::open(run)?;
     let targets = sink.targets()?;
+    if targets.is_empty() {
+        return Err(TaskError::Incomparable(
+            "none of its topics exists; check topics or topics.regex".to_owned(),
+        ));
+    }
     run.progress.0.lock().total_tables = targets.len();
     for target in &targets {
         let result = sink.compare(target, false)?;
@@ -47,13 +51,17 @@ pub(super) fn verify(run: &Run<'_>, repair: bool) -> Result<(), TaskError> {
     }
     let checkpoints = SinkCheckpoints::new(run.job);
     let differing = run.progress.differing();
-    for (index, target) in targets.iter().enumerate() {
-        let is_reported = target.topics.iter().any(|topic| checkpoints.is_reported(topic));
-        if is_reported || differing.contains(&index) {
-            sink.repair(target)?;
-            let remaining = sink.compare(target, false)?.differing;
-            run.progress.0.lock().tables[index].remaining = Some(remaining);
-        }
+    let is_wrong = |index: &usize| {
+        differing.contains(index) || targets[*index].topics.iter().any(|topic| checkpoints.is_reported(topic))
+    };
+    let wrong: Vec<usize> = (0..targets.len()).filter(is_wrong).collect();
+    for &index in &wrong {
+        sink.request_repair(&targets[index])?;
+    }
+    for index in wrong {
+        sink.wait_until_repaired(&targets[index])?;
+        let remaining = sink.compare(&targets[index], false)?.differing;
+        run.progress.0.lock().tables[index].remaining = Some(remaining);
     }
     Ok(())
 }
@@ -102,7 +110,7 @@ impl<'a> SinkComparison<'a> {
     fn targets(&mut self) -> Result<Vec<Target>, TaskError> {
         let mut targets: BTreeMap<String, Target> = BTreeMap::new();
         self.run.progress.begin("finding the targets".to_owned());
-        for name in self.run.call(subscribed_topics(self.run.job))? {
+        for name in self.run.call(subscribed_topics(self.run.job, &self.run.job.inspector()?))? {
             let Some(log) = self.run.scan.describe(&name)? else { continue };
             let newest = self.newest(&log)?;
             let open = self.run.call(self.reader.open(&newest))?;
@@ -115,18 +123,10 @@ impl<'a> SinkComparison<'a> {
 
     /// Returns the last record that has a row. For a topic without one, that is a tombstone.
     fn newest(&mut self, log: &TopicLog) -> Result<Record, TaskError> {
-        let mut newest = Vec::new();
-        for &partition in log.offsets.keys() {
-            newest.extend(self.run.scan.find_last(log, partition, |raw| {
-                let record = self.conversion.read(&raw).ok()??;
-                let has_row =
-                    !record.value.value.is_null() && !matches!(operation(&record.value), Some("d" | "t"));
-                has_row.then_some(record)
-            })?);
-        }
+        let newest = self.run.scan.newest_row(log, &mut self.conversion)?;
         let topic = crate::transforms::routed_topic(&self.run.job.connector_config, &log.name);
         let tombstone = || Record::new(topic.into(), tidemill_connect_api::Datum::NULL);
-        Ok(newest.into_iter().max_by_key(|record| record.timestamp).unwrap_or_else(tombstone))
+        Ok(newest.unwrap_or_else(tombstone))
     }
 
     fn compare(&mut self, target: &Target, deletes_extra_rows: bool) -> Result<TableResult, TaskError> {
@@ -241,8 +241,8 @@ impl<'a> SinkComparison<'a> {
         }
     }
 
-    /// Has the sink's tasks repair a target, and waits for them.
-    fn repair(&self, target: &Target) -> Result<(), TaskError> {
+    /// Has the sink's tasks repair a target.
+    fn request_repair(&self, target: &Target) -> Result<(), TaskError> {
         let checkpoints = SinkCheckpoints::new(self.run.job);
         self.run.check_running()?;
         for name in &target.topics {
@@ -257,6 +257,11 @@ impl<'a> SinkComparison<'a> {
             }
             self.run.call(checkpoints.request_repair(name))?;
         }
+        Ok(())
+    }
+
+    fn wait_until_repaired(&self, target: &Target) -> Result<(), TaskError> {
+        let checkpoints = SinkCheckpoints::new(self.run.job);
         self.run.progress.begin(format!("waiting for the repair of {}", target.open.name));
         let clock = &self.run.job.shared.clock;
         let mut running = clock.now().monotonic;

@@ -71,6 +71,10 @@ impl IndexComparer {
         let documents = &self.config.documents;
         let applies_deletes = documents.kind(&record.topic) == TargetKind::Table;
         if keyless::is_row_change(record, &self.config) {
+            // The table has gained a key since.
+            if self.open.as_ref().is_some_and(|open| !open.is_keyless) {
+                return Vec::new();
+            }
             let changes =
                 keyless::row_changes(record, &mut self.rows, documents).unwrap_or_default().into_iter();
             return changes

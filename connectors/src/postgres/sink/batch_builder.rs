@@ -41,6 +41,13 @@ impl Failure {
     fn of_catalog(error: CatalogError, table: &str, topic: &Arc<str>) -> Self {
         match error {
             CatalogError::Record(problem) => Self::Record(problem.into()),
+            CatalogError::Migration(error) => {
+                let action = format!(
+                    "alter the table {table} to follow its source. Apply the source's migration to the target, or drop the \
+                     objects that prevent it"
+                );
+                Self::Task(failure(action, error).of_topic(topic))
+            }
             CatalogError::Database(error) => {
                 Self::Task(failure(format!("prepare table {table}"), error).of_topic(topic))
             }
@@ -118,10 +125,9 @@ impl BatchBuilder {
             return Ok(false);
         };
         let table = match placement.as_ref().map(|placement| (&placement.table, &*placement.fit)) {
+            Some((table, Fit::Whole)) => Cow::Borrowed(&**table),
             Some((table, Fit::Without(omitted))) => {
-                if !omitted.is_empty() {
-                    event.omit(|name| omitted.iter().any(|omitted| omitted == name));
-                }
+                event.omit(|name| omitted.iter().any(|omitted| omitted == name));
                 Cow::Borrowed(&**table)
             }
             Some((_, Fit::Obsolete)) => return Ok(false),

@@ -10,6 +10,7 @@ use super::column_type::column_type;
 use super::database::Database;
 use super::event::{Event, Field, Operation};
 use super::evolution::alterations;
+use super::evolution::label_additions;
 use super::options::Options;
 use super::statement::Statement;
 use super::table::Table;
@@ -60,6 +61,8 @@ pub(super) enum CatalogProblem {
 pub(super) enum CatalogError {
     Record(CatalogProblem),
     Database(sqlx::Error),
+    /// A table of the preset cannot be altered to follow its source.
+    Migration(sqlx::Error),
 }
 
 impl From<CatalogProblem> for CatalogError {
@@ -137,7 +140,13 @@ async fn prepare(
     event: &Event<'_>,
     options: &Options,
 ) -> Result<Option<Table>, CatalogError> {
-    let table = Table::read(connection, name, *is_replica).await.map_err(CatalogError::Database)?;
+    let mut table = Table::read(connection, name, *is_replica).await?;
+    let additions = table.as_ref().map(|table| label_additions(table, event, options)).unwrap_or_default();
+    if !additions.is_empty() {
+        tracing::info!(table = %name, ?additions, "adding enum labels");
+        change(connection, &additions.join("; ")).await.map_err(CatalogError::Migration)?;
+        table = Table::read(connection, name, *is_replica).await?;
+    }
     let missing: Vec<&Field<'_>> = match &table {
         Some(table) => event.fields.iter().filter(|field| table.column(field.name).is_none()).collect(),
         None if !options.creates_tables => return Err(CatalogProblem::NoTable { table: name.clone() }.into()),

@@ -51,6 +51,8 @@ pub(super) enum EventProblem {
 pub(super) struct Field<'a> {
     pub(super) name: &'a str,
     pub(super) schema: Option<&'a Schema>,
+    /// Its schema in the row. That of a key field lacks the parameters.
+    pub(super) row_schema: Option<&'a Schema>,
     pub(super) value: Cow<'a, Value>,
 }
 
@@ -72,7 +74,7 @@ pub(super) struct Event<'a> {
     /// The first `keys` fields form the primary key.
     pub(super) fields: Vec<Field<'a>>,
     pub(super) keys: usize,
-    /// Whether fields were omitted because they hold the placeholder for an unchanged TOAST value.
+    /// Whether values are unknown: their fields hold the TOAST placeholder, or belong to an earlier form of the table.
     pub(super) is_partial: bool,
     /// Whether its schema describes a table of a source database: it is a change event, or the row of one.
     pub(super) is_captured: bool,
@@ -115,8 +117,11 @@ impl<'a> Event<'a> {
         let mut is_partial = false;
         fields.reserve(row.len());
         for (name, value) in row {
-            let is_key = fields[..keys].iter().any(|field| field.name == name);
-            if is_key || !options.fields.keeps(&record.topic, name) {
+            if let Some(key) = fields[..keys].iter_mut().find(|field| field.name == name) {
+                key.row_schema = value.schema;
+                continue;
+            }
+            if !options.fields.keeps(&record.topic, name) {
                 continue;
             }
             if options.placeholder.matches(value.value) {
@@ -163,9 +168,11 @@ impl<'a> Event<'a> {
         if self.operation == Operation::Replace { 0 } else { self.keys }
     }
 
-    /// Removes the fields that are not in the primary key and for which `is_omitted` holds.
+    /// Removes the fields that are not in the primary key and for which `is_omitted` holds. A later record has the
+    /// whole row.
     pub(super) fn omit(&mut self, is_omitted: impl Fn(&str) -> bool) {
         let primary_keys = self.primary_keys();
+        self.is_partial |= self.operation == Operation::Write && primary_keys > 0;
         self.keys -=
             self.fields[primary_keys..self.keys].iter().filter(|field| is_omitted(field.name)).count();
         let mut index = 0..;
@@ -250,6 +257,7 @@ fn coordinates<'a>(record: &Record, options: &'a Options) -> Vec<Field<'a>> {
     let field = |((name, schema), value): ((&'a String, _), _)| Field {
         name,
         schema: Some(schema),
+        row_schema: None,
         value: Cow::Owned(value),
     };
     names.zip(values).map(field).collect()
@@ -276,7 +284,7 @@ impl<'a> FieldStyle<'a> {
         } else {
             schema
         };
-        Field { name, schema, value: Cow::Borrowed(value) }
+        Field { name, schema, row_schema: schema, value: Cow::Borrowed(value) }
     }
 }
 

@@ -6,11 +6,13 @@
 use std::mem::discriminant;
 
 use tidemill_connect_api::TYPE_PARAMETER;
+use tidemill_connect_api::Value;
 use tidemill_connect_api::{LogicalType, Schema, SchemaKind};
 
 use super::column_type::column_type;
 use super::event::{Event, Field, Operation};
 use super::options::{FieldFilter, Options};
+use super::table::EnumType;
 use super::table::{Column, Table};
 use crate::postgres::connection::quoted;
 
@@ -38,6 +40,8 @@ pub(super) struct ComparedFields(Vec<ComparedField>);
 struct ComparedField {
     schema: Option<Schema>,
     refuses_null: bool,
+    /// The enum type to which the sink may add labels.
+    enum_type: Option<EnumType>,
 }
 
 impl ComparedFields {
@@ -46,6 +50,7 @@ impl ComparedFields {
         let compared = |(index, field): (usize, &Field<'_>)| ComparedField {
             schema: field.schema.cloned(),
             refuses_null: index >= event.keys && table.column(field.name).is_some_and(is_relaxable),
+            enum_type: extensible_enum(table, field, options).cloned(),
         };
         Self(event.fields.iter().enumerate().filter(|_| evolves(event, options)).map(compared).collect())
     }
@@ -55,6 +60,10 @@ impl ComparedFields {
         !event.is_captured
             || self.0.iter().zip(&event.fields).all(|(known, field)| {
                 !(known.refuses_null && field.value.is_null())
+                    && known
+                        .enum_type
+                        .as_ref()
+                        .is_none_or(|known| missing_labels(known, &field.value).is_empty())
                     && known.schema.as_ref().zip(field.schema).is_none_or(|(old, new)| is_same_type(old, new))
             })
     }
@@ -80,7 +89,7 @@ pub(super) fn alterations(table: &Table, event: &Event<'_>, options: &Options) -
     let has_all_columns = event.operation == Operation::Write
         && !event.is_partial
         && options.fields == FieldFilter::All
-        && event.keys > 0;
+        && (event.keys > 0 || options.is_preset);
     let mut clauses = nullable_key(table, event, options);
     for column in table.columns.iter().filter(|column| evolves(event, options) && !column.is_generated) {
         let name = quoted(&column.name);
@@ -109,6 +118,36 @@ pub(super) fn alterations(table: &Table, event: &Event<'_>, options: &Options) -
         clauses.extend(wider.map(|wider| format!("ALTER COLUMN {name} TYPE {wider}")));
     }
     clauses
+}
+
+/// Returns the statements that add the enum labels of an event to their types.
+pub(super) fn label_additions(table: &Table, event: &Event<'_>, options: &Options) -> Vec<String> {
+    let mut statements = Vec::new();
+    for field in event.fields.iter().filter(|_| evolves(event, options)) {
+        let Some(known) = extensible_enum(table, field, options) else { continue };
+        for label in missing_labels(known, &field.value) {
+            let literal = label.replace('\\', "\\\\").replace('\'', "''");
+            statements.push(format!("ALTER TYPE {} ADD VALUE IF NOT EXISTS E'{literal}'", known.name));
+        }
+    }
+    statements
+}
+
+/// Returns the enum type of a field's column, if the preset has captured the field from an enum too.
+fn extensible_enum<'a>(table: &'a Table, field: &Field<'_>, options: &Options) -> Option<&'a EnumType> {
+    let mut schema = field.schema.filter(|_| options.is_preset)?;
+    if let SchemaKind::Array(element) = &schema.kind {
+        schema = element;
+    }
+    table.column(field.name)?.enum_type.as_ref().filter(|_| schema.is_named("io.debezium.data.Enum"))
+}
+
+fn missing_labels<'a>(known: &EnumType, value: &'a Value) -> Vec<&'a str> {
+    let values = match value {
+        Value::Array(elements) => &elements[..],
+        _ => std::slice::from_ref(value),
+    };
+    values.iter().filter_map(Value::as_text).filter(|label| !known.labels.contains(*label)).collect()
 }
 
 /// Returns the clauses that let the primary key of an event be NULL, as a group key can be. They need Postgres 15.

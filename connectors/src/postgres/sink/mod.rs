@@ -14,6 +14,7 @@
 //!   tables);
 //! * `table`, `catalog`, `evolution`, `column_type`: table definitions and DDL; `mirror`: the tables of the preset, which
 //!   follow their sources; `statement`, `sql`: DML; `key_equality`: which keys can be compared as text;
+//!   `unique_keys`: which collisions reveal a stale row;
 //! * `column_text`, `json_text`, `temporal_text`: value encoding; `row_text`: row encoding; `batch`: the row
 //!   buffer;
 //! * `writer`: background writes; `plan`: grouping of rows into statements; `execute`: their execution;
@@ -49,6 +50,7 @@ mod target;
 mod target_reader;
 mod task;
 mod temporal_text;
+mod unique_keys;
 mod url;
 mod writer;
 

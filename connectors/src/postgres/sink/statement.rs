@@ -9,6 +9,7 @@ use super::row_text::{add_length_prefixed, add_to_line, end_line};
 use super::sql::Sql;
 use super::table::{Column, Coupling, Table};
 use super::table_name::TableName;
+use super::unique_keys::{SourceIndexes, shared_unique_keys};
 
 /// What a statement does with its rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,6 +76,7 @@ pub(super) struct Statement {
     pub(super) basis: Option<Basis>,
     is_partial: bool,
     compared: ComparedFields,
+    source_indexes: SourceIndexes,
     operation: Operation,
     /// For each field of the primary key, whether it is NULL, and the equality of its column.
     null_keys: Vec<bool>,
@@ -106,15 +108,13 @@ impl Statement {
         let keys = found[..event.keys].iter().filter(|(_, column)| column.is_some()).count();
         let text = Sql { table: &name, columns: &columns, keys, null_keys: &null_keys };
         let mut sql = Vec::new();
-        // The source has no two rows with the same unique value, so the other row is stale, and a later event of it
-        // brings it back or deletes it.
-        if action == Action::Upsert
+
+        if matches!(action, Action::Upsert | Action::PartialUpsert)
             && options.is_preset
             && is_ordered
             && event.is_captured
-            && !event.is_partial
         {
-            sql.extend(text.delete_conflicts(&table.unique_keys));
+            sql.extend(text.delete_conflicts(&shared_unique_keys(table, event)));
         }
         sql.push(main_sql(action, &text, lacks_required, options));
         let fields =
@@ -139,6 +139,7 @@ impl Statement {
             },
             is_partial: event.is_partial,
             compared: ComparedFields::new(table, event, options),
+            source_indexes: SourceIndexes::new(table, event),
             basis: Some(Basis {
                 name: table.name.clone(),
                 columns: columns.iter().copied().cloned().collect(),
@@ -169,6 +170,7 @@ impl Statement {
             basis: None,
             is_partial: false,
             compared: ComparedFields::default(),
+            source_indexes: SourceIndexes::default(),
             operation: Operation::Write,
             null_keys: Vec::new(),
             equalities: Vec::new(),
@@ -200,6 +202,7 @@ impl Statement {
                 .zip(&event.fields)
                 .all(|(is_null, field)| *is_null == field.value.is_null())
             && self.compared.cover(event)
+            && self.source_indexes.are_those_of(event)
     }
 
     /// Encodes an event's row for this statement's action, and returns the end of its key. `COPY` rows have

@@ -1,5 +1,7 @@
 //! Reads the definition of a target table from the Postgres catalog.
 
+use std::collections::BTreeSet;
+
 use sqlx::Connection;
 use sqlx::Row;
 use sqlx::postgres::PgConnection;
@@ -26,6 +28,15 @@ pub(super) struct Column {
     /// The type with its modifier.
     pub(super) full_type: String,
     pub(super) equality: Equality,
+    /// The enum type of the column or of its elements.
+    pub(super) enum_type: Option<EnumType>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct EnumType {
+    /// The name in SQL.
+    pub(super) name: String,
+    pub(super) labels: BTreeSet<String>,
 }
 
 /// The definition of a table or view.
@@ -80,8 +91,10 @@ const COLUMNS: &str = "
         (SELECT e.typname::text FROM pg_type e WHERE e.oid = t.typelem AND t.typcategory = 'A'),
         a.attgenerated <> '', a.attidentity = 'a', a.attnotnull AND NOT a.atthasdef AND a.attidentity = '', a.attnotnull,
   format_type(a.atttypid, a.atttypmod),
-  a.atttypmod < 0 AND a.atttypid = t.oid, coalesce((SELECT collisdeterministic FROM pg_collation WHERE oid = a.attcollation), true)
-FROM base JOIN pg_type t ON t.oid = id AND t.typtype <> 'd'
+  a.atttypmod < 0 AND a.atttypid = t.oid, coalesce((SELECT collisdeterministic FROM pg_collation WHERE oid = a.attcollation), true),
+        (SELECT e.oid::regtype::text FROM pg_type e WHERE e.oid IN (t.oid, t.typelem) AND e.typtype = 'e'),
+        ARRAY(SELECT enumlabel::text FROM pg_enum WHERE enumtypid IN (t.oid, t.typelem))
+    FROM base JOIN pg_type t ON t.oid = id AND t.typtype <> 'd'
     JOIN pg_attribute a ON a.attrelid = to_regclass($1) AND a.attnum = number
     ORDER BY number";
 
@@ -101,6 +114,9 @@ impl Column {
             is_required: row.get(6),
             is_not_null: row.get(7),
             full_type: row.get(8),
+            enum_type: row
+                .get::<Option<String>, _>(11)
+                .map(|name| EnumType { name, labels: row.get::<Vec<String>, _>(12).into_iter().collect() }),
             equality: if row.get(10) { Equality::of(base, row.get(9)) } else { Equality::Unknown },
         }
     }

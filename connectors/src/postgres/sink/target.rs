@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use sqlx::{AssertSqlSafe, Connection as _, PgConnection};
+use tidemill_connect_api::Record;
 use tidemill_connect_api::{
     BoxFuture, ConnectorError, SinkTarget, TargetKind, TargetName, TopicBinding, TopicPartition,
 };
@@ -21,6 +22,14 @@ impl SinkTarget for BatchBuilder {
         if self.targets.bind(topic, binding) {
             self.mirrors.clear();
         }
+    }
+
+    fn wants_previews(&self) -> bool {
+        self.options.is_preset
+    }
+
+    fn preview(&mut self, newest: &Record) {
+        self.mirrors.preview(newest);
     }
 
     fn name(&self, topic: &str) -> TargetName {

@@ -282,7 +282,7 @@ impl TargetReader for TableComparer {
             let action = format!("find the table of topic {}", newest.topic);
             self.open_table(newest).await.map_err(|error| match error {
                 CatalogError::Record(problem) => ConnectorError::failed(action, problem),
-                CatalogError::Database(error) => failure(action, error),
+                CatalogError::Database(error) | CatalogError::Migration(error) => failure(action, error),
             })
         })
     }

@@ -91,6 +91,8 @@ impl Catalog {
                     || (history.is_nullable && !key.columns.contains(&column.name)),
                 default: known.and_then(|known| known.default.clone()),
                 is_generated: known.is_some_and(|known| known.is_generated),
+                number: known.and_then(|known| known.number),
+                unique_indexes: known.and_then(|known| known.unique_indexes.clone()),
             }
         };
         let definitions = columns.iter().map(definition).collect();
@@ -183,7 +185,10 @@ impl Catalog {
 
     async fn columns(&mut self, table: &TableName, id: u32) -> Result<Vec<ColumnDefinition>, ConnectorError> {
         const SQL: &str = "SELECT a.attname::text, a.atttypid::int8, a.atttypmod, NOT a.attnotnull, \
-             CASE a.attgenerated WHEN '' THEN pg_get_expr(d.adbin, d.adrelid) END, a.attgenerated <> '' FROM pg_attribute a \
+             CASE a.attgenerated WHEN '' THEN pg_get_expr(d.adbin, d.adrelid) END, a.attgenerated <> '', a.attnum, \
+             (SELECT string_agg(array_to_string((i.indkey::int2[])[:i.indnkeyatts - 1], ' '), ',' ORDER BY i.indexrelid) FROM pg_index i \
+             WHERE i.indrelid = a.attrelid AND i.indkey[0] = a.attnum AND i.indisunique AND i.indisvalid AND NOT i.indisprimary \
+             AND i.indpred IS NULL AND i.indexprs IS NULL) FROM pg_attribute a \
              LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum \
              WHERE a.attrelid = $1::oid AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum";
         let rows = sqlx::query(SQL).bind(i64::from(id)).fetch_all(&mut self.connection).await;
@@ -195,6 +200,8 @@ impl Catalog {
             is_nullable: row.get(3),
             default: row.get(4),
             is_generated: row.get(5),
+            number: row.get(6),
+            unique_indexes: row.get(7),
         };
         Ok(rows.iter().map(column).collect())
     }

@@ -29,6 +29,8 @@ pub(super) fn table(columns: &[(&str, u32)], has_key: bool, options: &Options) -
         is_nullable: true,
         default: None,
         is_generated: false,
+        number: None,
+        unique_indexes: None,
     };
     let definition = TableDefinition {
         name: TableName { schema: "public".to_owned(), table: "people".to_owned() },

@@ -176,6 +176,9 @@ impl Running {
         let incremental = position.as_ref().map(|position| position.incremental.clone()).unwrap_or_default();
         let start = start_plan::prepare(&mut catalog, &options, position, drift.publication()).await?;
         let mut checker = Checker::new(&options);
+        if let Plan::Resume { lsn, .. } = start.plan {
+            drift.compare_timelines(&mut catalog.connection, lsn).await?;
+        }
         drift.start(checker.first_observation(&drift, &start).await?, &start);
         tracing::info!(slot = options.slot, plan = %start.plan, "starting Postgres source");
         let (phase, lsn, snapshot) = match start.plan {

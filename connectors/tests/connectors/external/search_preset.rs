@@ -119,3 +119,16 @@ fn documents_edited_in_the_index_are_listed_and_repaired() {
     let expected = json!({ "2": { "id": 2, "v": 2 }, "3": { "id": 3, "v": 0 } });
     wait_for_documents(&source.connect, "edited.public.t", &expected);
 }
+
+#[test]
+fn a_table_that_gains_a_key_keeps_one_document_for_each_row() {
+    let source = indexed("gained", "CREATE TABLE t (v int); INSERT INTO t VALUES (1), (2)");
+    let rows = [json!({ "v": 1 }), json!({ "v": 2 })];
+    wait_for_sources(&source, "gained.public.t", &rows);
+    source.server.query("ALTER TABLE t ADD PRIMARY KEY (v)");
+    wait_for_documents(&source.connect, "gained.public.t", &json!({ "1": rows[0], "2": rows[1] }));
+    assert_eq!(source.connect.verify("search", false)["gained.public.t"]["differing"], 0);
+
+    source.server.query("ALTER TABLE t DROP CONSTRAINT t_pkey; INSERT INTO t VALUES (2)");
+    wait_for_sources(&source, "gained.public.t", &[rows[0].clone(), rows[1].clone(), rows[1].clone()]);
+}

@@ -339,7 +339,7 @@ impl Session {
         if !readers.is_empty() || !writers.is_empty() {
             return Err(AnalysisError::new(format!(
                 "Cannot drop {name}.\nThe following queries read from this source: [{}].\nThe following queries write into this source: \
-                 [{}].\nYou need to terminate them before dropping {name}.",
+                 [{}].\nYou need to terminate them before dropping {name}. To drop what depends on it too, add CASCADE.",
                 readers.join(", "),
                 writers.join(", ")
             )));

@@ -25,15 +25,14 @@ impl StartedQuery {
     pub(crate) fn difference_from(&self, current: &Source) -> Option<String> {
         let name = &current.name;
         let known = self.query.plan.sources().into_iter().find(|known| known.name == *name)?;
+        let mut missing = known.schema.value().filter(|column| current.schema.find(&column.name).is_none());
+        if let Some(column) = missing.find(|column| self.reads_column(name, &column.name)) {
+            return Some(format!("{name} no longer has the column {}", column.name));
+        }
         if !known.has_key_of(current) {
             return Some(format!("the key of {name} has changed"));
         }
-        if let Some(column) = known.retyped_column(current) {
-            return Some(format!("the type of {name}.{} has changed", column.name));
-        }
-        let mut missing = known.schema.value().filter(|column| current.schema.find(&column.name).is_none());
-        let column = missing.find(|column| self.reads_column(name, &column.name))?;
-        Some(format!("{name} no longer has the column {}", column.name))
+        known.retyped_column(current).map(|column| format!("the type of {name}.{} has changed", column.name))
     }
 }
 
@@ -64,7 +63,10 @@ impl Session {
                 .and_then(|(create, _)| self.plan(&create))
                 .err()
                 .filter(|_| is_newest)?;
-            Some(format!("view {reader} cannot follow, because {cause}: {}", error.message))
+            Some(format!(
+                "view {reader} cannot follow, because {cause}: {}",
+                error.message.trim_end_matches('.')
+            ))
         };
         self.readers(name).into_iter().filter_map(stranded).collect()
     }

@@ -74,6 +74,8 @@ MIGRATIONS = {
     "shift deferrable keys": "UPDATE seats SET id = id + 1",
     "truncate a keyless table": "TRUNCATE links; INSERT INTO links " + rows(1, 4),
     "add a keyless column": "ALTER TABLE links ADD weight int DEFAULT 2",
+    "add a key": "ALTER TABLE links ADD code serial PRIMARY KEY",
+    "drop the key": "ALTER TABLE seats DROP CONSTRAINT seats_pkey",
     "rename a table": "ALTER TABLE notes RENAME TO memos",
     "create a table": f"CREATE TABLE fresh ({COLUMNS}, PRIMARY KEY (id)); INSERT INTO fresh {rows(1, 9)}",
 }

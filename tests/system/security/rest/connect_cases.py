@@ -79,7 +79,8 @@ CASES = [
     case("PUT /connectors/{name}/resume", "alter_connector", name="own-spare", ok=202, undo=stop_spare),
     case("PUT /connectors/{name}/topics/reset", "alter_connector", ok=202),
     case("POST /connectors/{name}/verification", "configure_sink", {}, ok=202, undo=as_admin("DELETE", "/connectors/own-running/verification")),
-    case("DELETE /connectors/{name}/verification", "alter_connector", ok=204),
+        case("GET /connectors/{name}/verification", "configure_sink", ok=404),
+case("DELETE /connectors/{name}/verification", "alter_connector", ok=204),
     case("DELETE /connectors/{name}/offsets", "alter_connector", name="own-stopped", undo=SET_OFFSETS),
     case(
         "PATCH /connectors/{name}/offsets",

@@ -1,12 +1,11 @@
 //! Creates a table from a shape, and alters it from one shape to the next. The caller has a transaction open.
 
-use std::sync::LazyLock;
+use std::collections::BTreeSet;
 
-use regex::Regex;
-use sqlx::{Connection, PgConnection};
+use sqlx::PgConnection;
 
 use super::shape::{Shape, ShapeColumn};
-use crate::postgres::connection::{Verdict, execute, quoted};
+use crate::postgres::connection::{execute, quoted};
 use crate::postgres::sink::options::Options;
 use crate::postgres::sink::table::Table;
 use crate::postgres::sink::table_name::TableName;
@@ -22,13 +21,24 @@ pub(super) struct Migration<'a> {
 impl Migration<'_> {
     /// Makes the table fit `new`. `old` is the shape that it has followed so far.
     pub(super) async fn run(&mut self, old: Option<&Shape>, new: &Shape) -> Result<(), sqlx::Error> {
-        let Some(table) = Table::read(self.connection, self.name, false).await? else {
+        let Some(mut table) = Table::read(self.connection, self.name, false).await? else {
             return if self.options.creates_tables { self.create(new).await } else { Ok(()) };
         };
         if !self.options.adds_columns {
             return Ok(());
         }
-        let has_new_key = old.is_some_and(|old| !old.has_keys_of(new));
+        // Records with another name for the key cannot delete the rows, so a rename also counts as a new key.
+        if old.is_some_and(|old| !old.has_keys_of(new)) {
+            self.execute(format!("DELETE FROM {}", self.name)).await?;
+        }
+        if let Some(old) = old {
+            self.rename_columns(&mut table, old, new).await?;
+        }
+        let renamed = old.map(|old| old.renamed(new));
+        let old = renamed.as_ref();
+        // The user may have replaced the key already.
+        let has_new_key =
+            old.is_some_and(|old| old.key_names() != new.key_names()) && !has_only_key_of(&table, old, new);
         if let Some(old) = old.filter(|_| has_new_key) {
             self.drop_key(&table, old).await?;
         }
@@ -43,7 +53,7 @@ impl Migration<'_> {
                     if !existing.is_generated
                         && earlier.is_some_and(|earlier| earlier.exact_type != column.exact_type) =>
                 {
-                    self.convert(&existing.name, column).await?;
+                    self.convert(existing, column).await?;
                 }
                 Some(_) => {}
             }
@@ -62,7 +72,7 @@ impl Migration<'_> {
     }
 
     /// Returns the columns that pass the sink's field filter.
-    fn written<'s>(&self, shape: &'s Shape) -> Vec<&'s ShapeColumn> {
+    pub(super) fn written<'s>(&self, shape: &'s Shape) -> Vec<&'s ShapeColumn> {
         let is_key = |column: &ShapeColumn| shape.key.iter().any(|key| key.name == column.name);
         shape
             .columns
@@ -95,12 +105,35 @@ impl Migration<'_> {
         quoted(&self.options.tables.cased(&column.name))
     }
 
-    /// Deletes the rows, which the source sends again under their new keys, and drops the constraint on the old key.
+    async fn rename_columns(
+        &mut self,
+        table: &mut Table,
+        old: &Shape,
+        new: &Shape,
+    ) -> Result<(), sqlx::Error> {
+        for column in self.written(old) {
+            let written = self.written(new);
+            let is_needed = |name: &&str| {
+                table.column(name).is_none() && written.iter().any(|column| column.name == *name)
+            };
+            let Some(name) = old.new_name(&column.name, new).filter(is_needed) else { continue };
+            let Some(existing) = table.column(&column.name).map(|existing| existing.name.clone()) else {
+                continue;
+            };
+            let name = self.options.tables.cased(name).into_owned();
+            self.alter(&format!("RENAME {} TO {}", quoted(&existing), quoted(&name))).await?;
+            if let Some(renamed) = table.columns.iter_mut().find(|column| column.name == existing) {
+                renamed.name = name;
+            }
+        }
+        Ok(())
+    }
+
+    /// Drops the constraint on the old key.
     async fn drop_key(&mut self, table: &Table, old: &Shape) -> Result<(), sqlx::Error> {
         const SQL: &str = "SELECT conname::text FROM pg_constraint c WHERE conrelid = to_regclass($1) AND (contype = 'p' \
              OR contype = 'u' AND (SELECT array_agg(attname::text) <@ $2 AND array_agg(attname::text) @> $2 \
              FROM pg_attribute WHERE attrelid = conrelid AND attnum = ANY (conkey)))";
-        self.execute(format!("DELETE FROM {}", self.name)).await?;
         let columns: Vec<&str> =
             old.key.iter().filter_map(|key| Some(table.column(&key.name)?.name.as_str())).collect();
         let query = sqlx::query_scalar::<_, String>(SQL).bind(self.name.to_string()).bind(columns);
@@ -110,53 +143,30 @@ impl Migration<'_> {
         Ok(())
     }
 
-    /// Changes the type of a column. Values that cannot be converted become NULL until the source has sent them again.
-    async fn convert(&mut self, existing: &str, column: &ShapeColumn) -> Result<(), sqlx::Error> {
-        let name = quoted(existing);
-        let type_name = self.type_name(column).await?;
-        let change = format!("ALTER COLUMN {name} TYPE {type_name} USING");
-        for clauses in
-            [format!("{change} {name}::{type_name}"), format!("{change} {name}::text::{type_name}")]
-        {
-            let mut savepoint = self.connection.begin().await?;
-            match execute(&mut savepoint, format!("ALTER TABLE {} {clauses}", self.name)).await {
-                Ok(()) => return savepoint.commit().await,
-                Err(error) if Verdict::of(&error) == Verdict::Transient => return Err(error),
-                Err(_) => savepoint.rollback().await?,
-            }
-        }
-        self.alter(&format!(
-            "ALTER COLUMN {name} DROP NOT NULL, ALTER COLUMN {name} DROP DEFAULT, {change} NULL"
-        ))
-        .await
-    }
-
     async fn definition(&mut self, column: &ShapeColumn) -> Result<String, sqlx::Error> {
         Ok(format!("{} {}", self.column_name(column), self.type_name(column).await?))
     }
 
-    /// Returns the exact type if this database has it. Its name comes from a record, so only a plain one is used.
-    async fn type_name(&mut self, column: &ShapeColumn) -> Result<String, sqlx::Error> {
-        static PLAIN: LazyLock<Regex> = LazyLock::new(|| {
-            Regex::new(r#"^([a-z][a-z0-9_]*|"char")(\([0-9]+(,-?[0-9]+)?\))?(\[\])?$"#)
-                .expect("the pattern is valid")
-        });
-        let ShapeColumn { exact_type, fallback_type, .. } = column;
-        if exact_type == fallback_type || !PLAIN.is_match(exact_type) {
-            return Ok(fallback_type.clone());
-        }
-        let mut savepoint = self.connection.begin().await?;
-        let exists = execute(&mut savepoint, format!("SELECT NULL::{exact_type}")).await.is_ok();
-        savepoint.rollback().await?;
-        Ok(if exists { exact_type } else { fallback_type }.clone())
-    }
-
-    async fn alter(&mut self, clauses: &str) -> Result<(), sqlx::Error> {
+    pub(super) async fn alter(&mut self, clauses: &str) -> Result<(), sqlx::Error> {
         self.execute(format!("ALTER TABLE {} {clauses}", self.name)).await
     }
 
-    async fn execute(&mut self, sql: String) -> Result<(), sqlx::Error> {
+    pub(super) async fn execute(&mut self, sql: String) -> Result<(), sqlx::Error> {
         tracing::info!(table = %self.name, "executing {sql}");
         execute(self.connection, sql).await
     }
+}
+
+/// Returns whether a table is unique on the key of `new`, and not on that of `old`.
+fn has_only_key_of(table: &Table, old: Option<&Shape>, new: &Shape) -> bool {
+    let is_unique_on = |shape: &Shape| {
+        let key: BTreeSet<&str> =
+            shape.key.iter().filter_map(|key| Some(table.column(&key.name)?.name.as_str())).collect();
+        key.len() == shape.key.len()
+            && table
+                .unique_keys
+                .iter()
+                .any(|unique| unique.iter().map(String::as_str).collect::<BTreeSet<_>>() == key)
+    };
+    is_unique_on(new) && !old.is_some_and(is_unique_on)
 }

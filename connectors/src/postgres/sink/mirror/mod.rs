@@ -1,8 +1,10 @@
 //! The tables of `tidemill.PostgresSink`, each of which follows the columns and the key of its topic.
 //!
 //! `shape` describes the table that a record comes from, and `registry` stores the newest shape of each topic in the
-//! database. `tables` finds the table for a record and decides how an older record fits it. `migration` alters it.
+//! database. `tables` finds the table for a record and decides how an older record fits it. `migration` alters it,
+//! with `column_types`.
 
+mod column_types;
 mod migration;
 mod registry;
 mod shape;

@@ -4,7 +4,10 @@
 //! column can therefore be dropped or converted at the first record of a new shape. Records of the old shape can still
 //! arrive from other partitions, and newer records of the same keys follow them.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
+use tidemill_connect_api::COLUMN_NUMBER_PARAMETER;
 use tidemill_connect_api::TYPE_PARAMETER;
 use tidemill_connect_api::{Record, Schema};
 
@@ -29,6 +32,9 @@ pub(super) struct ShapeColumn {
     /// The type in the source, and the type for a database that lacks that one.
     pub(super) exact_type: String,
     pub(super) fallback_type: String,
+    /// Its number in the source table.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    number: Option<i16>,
 }
 
 /// The place of a record in the history of its table.
@@ -55,7 +61,9 @@ impl Moment {
 /// How a record fits the newest shape.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::postgres::sink) enum Fit {
-    /// It is written without these fields, whose columns are gone or have another type.
+    Whole,
+    /// It lacks the value of some column. It is written without these fields, whose columns are gone or have another
+    /// type.
     Without(Vec<String>),
     /// It has another key, so it does not concern any row of the table.
     Obsolete,
@@ -65,7 +73,8 @@ impl ShapeColumn {
     fn new(name: &str, schema: &Schema) -> Self {
         let fallback_type = column_type(schema);
         let exact_type = schema.parameters.get(TYPE_PARAMETER).unwrap_or(&fallback_type).clone();
-        Self { name: name.to_owned(), exact_type, fallback_type }
+        let number = schema.parameters.get(COLUMN_NUMBER_PARAMETER).and_then(|number| number.parse().ok());
+        Self { name: name.to_owned(), exact_type, fallback_type, number }
     }
 
     /// Returns whether a value of this column is also one of `newer`.
@@ -107,8 +116,30 @@ impl Shape {
         Some(Self { key, columns, since })
     }
 
+    pub(super) fn key_names(&self) -> BTreeSet<&str> {
+        self.key.iter().map(|column| column.name.as_str()).collect()
+    }
+
     pub(super) fn column(&self, name: &str) -> Option<&ShapeColumn> {
         self.columns.iter().find(|column| column.name == name)
+    }
+
+    /// Returns the name that a column of this shape has in `newer`, if it was renamed to one that was unused.
+    pub(super) fn new_name<'a>(&self, name: &str, newer: &'a Self) -> Option<&'a str> {
+        let number = self.column(name)?.number?;
+        let renamed = newer.columns.iter().find(|column| column.number == Some(number))?;
+        (newer.column(name).is_none() && self.column(&renamed.name).is_none()).then_some(&renamed.name)
+    }
+
+    /// Returns this shape with the names that its columns have in `newer`.
+    pub(super) fn renamed(&self, newer: &Self) -> Self {
+        let mut renamed = self.clone();
+        for column in renamed.key.iter_mut().chain(&mut renamed.columns) {
+            if let Some(name) = self.new_name(&column.name, newer) {
+                name.clone_into(&mut column.name);
+            }
+        }
+        renamed
     }
 
     /// Returns whether both have the same key, and the same columns with the same exact types.
@@ -139,6 +170,10 @@ impl Shape {
         }
         let is_omitted =
             |column: &&ShapeColumn| !newest.column(&column.name).is_some_and(|newer| column.fits(newer));
-        Fit::Without(self.columns.iter().filter(is_omitted).map(|column| column.name.clone()).collect())
+        let omitted: Vec<String> =
+            self.columns.iter().filter(is_omitted).map(|column| column.name.clone()).collect();
+        let is_tombstone = self.columns.is_empty();
+        let is_whole = omitted.is_empty() && self.columns.len() == newest.columns.len();
+        if is_tombstone || is_whole { Fit::Whole } else { Fit::Without(omitted) }
     }
 }

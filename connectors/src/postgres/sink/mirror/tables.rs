@@ -21,7 +21,11 @@ const MAX_SCHEMAS: usize = 32;
 
 /// The tables of a task, by the topic of their records.
 #[derive(Default)]
-pub(in crate::postgres::sink) struct Mirrors(HashMap<Arc<str>, Mirror>);
+pub(in crate::postgres::sink) struct Mirrors {
+    by_topic: HashMap<Arc<str>, Mirror>,
+    /// The shape at the end of each topic that was unread when it was assigned.
+    previews: HashMap<Arc<str>, Shape>,
+}
 
 struct Mirror {
     table: Arc<str>,
@@ -48,7 +52,7 @@ pub(in crate::postgres::sink) struct Placement {
 impl Mirrors {
     /// Returns the placement of a record, if that needs no look at the database.
     pub(in crate::postgres::sink) fn known(&self, record: &Record) -> Option<Placement> {
-        let mirror = self.0.get(&record.topic)?;
+        let mirror = self.by_topic.get(&record.topic)?;
         let is_same = |known: &Option<Arc<Schema>>, schema: &Option<Arc<Schema>>| {
             known.as_ref().map(Arc::as_ptr) == schema.as_ref().map(Arc::as_ptr)
         };
@@ -62,9 +66,14 @@ impl Mirrors {
             .then(|| Placement { table: Arc::clone(&mirror.table), fit: Arc::clone(&seen.fit) })
     }
 
+    /// Notes the newest row of a topic.
+    pub(in crate::postgres::sink) fn preview(&mut self, newest: &Record) {
+        self.previews.extend(Shape::of(newest).map(|shape| (Arc::clone(&newest.topic), shape)));
+    }
+
     /// Makes the next record of each topic look at the database again.
     pub(in crate::postgres::sink) fn clear(&mut self) {
-        self.0.clear();
+        self.by_topic.clear();
     }
 
     /// Creates or alters the table of a record if necessary. Returns `None` for a tombstone of an unknown table.
@@ -87,6 +96,15 @@ impl Mirrors {
             && options.key_fields.is_empty();
         let shape = Shape::of(record).filter(|_| is_followed);
         if is_followed {
+            if let Some(last) = self.previews.get(&record.topic).filter(|_| entry.shape.is_none()) {
+                let name = options.tables.parse(&entry.name).map_err(CatalogProblem::from)?;
+                let mut migration =
+                    Migration { connection: &mut transaction, name: &name, topic: &record.topic, options };
+                // A table from a recent dump is ahead of the topic's first records.
+                if migration.is_closer_to(last, shape.as_ref()).await? {
+                    entry.shape = Some(last.clone());
+                }
+            }
             follow(&mut transaction, &mut entry, record, epoch, options).await?;
         }
         transaction.commit().await?;
@@ -96,21 +114,21 @@ impl Mirrors {
         let seen = Seen {
             key: record.key.schema.clone(),
             value: record.value.schema.clone(),
-            fit: Arc::new(compared.map_or(Fit::Without(Vec::new()), |(shape, newest)| shape.fit(newest))),
+            fit: Arc::new(compared.map_or(Fit::Whole, |(shape, newest)| shape.fit(newest))),
             is_current: compared
                 .is_none_or(|(shape, newest)| shape.columns.is_empty() || shape.is_same(newest)),
         };
         let table: Arc<str> = entry.name.into();
         let placement = Placement { table: Arc::clone(&table), fit: Arc::clone(&seen.fit) };
         let earlier = self
-            .0
+            .by_topic
             .remove(&record.topic)
             .filter(|earlier| earlier.newest == newest && earlier.seen.len() < MAX_SCHEMAS);
         let mut mirror = earlier.unwrap_or(Mirror { table, newest, seen: Vec::new() });
         if operation(record) != Some("t") {
             mirror.seen.push(seen);
         }
-        self.0.insert(Arc::clone(&record.topic), mirror);
+        self.by_topic.insert(Arc::clone(&record.topic), mirror);
         Ok(Some(placement))
     }
 }
@@ -141,7 +159,8 @@ async fn follow(
         entry.shape = Some(shape);
     }
     if let Some(new) = &entry.shape {
-        Migration { connection, name: &name, topic: &record.topic, options }.run(old.as_ref(), new).await?;
+        let mut migration = Migration { connection, name: &name, topic: &record.topic, options };
+        migration.run(old.as_ref(), new).await.map_err(CatalogError::Migration)?;
     }
     // A topic that is read again would add the rows of a keyless table a second time.
     let is_keyless = entry.shape.as_ref().map_or(record.key.value.is_null(), |shape| shape.key.is_empty());

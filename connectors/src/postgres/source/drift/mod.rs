@@ -2,10 +2,11 @@
 //!
 //! A `checker` makes an `observation` of the catalog every few seconds, and compares each table's `fingerprint` with
 //! the stored one. The `tracker` holds the `state` of each table, and `repair` advances it. `driver` connects them to
-//! the task and to the worker.
+//! the task and to the worker. `failover` compares timelines.
 
 mod checker;
 mod driver;
+mod failover;
 mod fingerprint;
 mod observation;
 mod repair;

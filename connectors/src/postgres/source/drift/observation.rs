@@ -6,17 +6,17 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use sqlx::{AssertSqlSafe, Connection, PgConnection, Row};
 
+use super::failover::TIMELINE;
 use super::fingerprint::{Difference, Fingerprint};
 use crate::postgres::source::config::options::{Creation, Options};
 use crate::postgres::source::config::selection::TableName;
 use crate::postgres::source::definitions::{KEY_COLUMNS, key_index};
 
-/// `$1` is the publication. A standby has no timeline function.
+/// `$1` is the publication.
 const SERVER: &str = "
 SELECT (CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END - '0/0'::pg_lsn)::int8,
   pg_snapshot_xmax(pg_current_snapshot())::text::int8, (SELECT oid::int8 FROM pg_publication WHERE pubname = $1),
-  CASE WHEN NOT pg_is_in_recovery() THEN left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) END,
-  coalesce(current_setting('synchronized_standby_slots', true), '') <> ''";
+  TIMELINE, coalesce(current_setting('synchronized_standby_slots', true), '') <> ''";
 
 const TABLES: &str = "
 WITH published AS MATERIALIZED (SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = $1)
@@ -151,7 +151,10 @@ pub(super) async fn observe(
     const BEGIN: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL lock_timeout = '200ms'; SET LOCAL jit = off";
     let publication = &options.publication.name;
     let mut transaction = connection.begin_with(BEGIN).await?;
-    let row = sqlx::query(SERVER).bind(publication).fetch_one(&mut *transaction).await?;
+    let row = sqlx::query(AssertSqlSafe(SERVER.replace("TIMELINE", TIMELINE)))
+        .bind(publication)
+        .fetch_one(&mut *transaction)
+        .await?;
     let filters = options.selection.version();
     let same_filters = known.server.as_ref().filter(|server| server.filters == filters);
     let server = ServerState {

@@ -64,6 +64,8 @@ pub(crate) struct Tracker {
     generation: u64,
     /// No repair starts before the stream is at this LSN, up to which an earlier run had come.
     pub(super) resumed_lsn: u64,
+    /// Whether the stored offset is beyond the point at which a promoted standby left its timeline.
+    pub(super) is_ahead_of_server: bool,
     /// The OIDs of tables whose changes were ignored.
     ignored: HashSet<i64>,
     /// The lasting problems that the last check has found.
@@ -93,6 +95,7 @@ impl Tracker {
             changed: BTreeSet::new(),
             is_shared_changed: false,
             resumed_lsn: 0,
+            is_ahead_of_server: false,
             ignored: HashSet::new(),
             risks: BTreeMap::new(),
             wants_commit: false,
@@ -199,14 +202,7 @@ impl Tracker {
     /// Takes in an observation that the stream has passed.
     pub(super) fn apply(&mut self, observation: Observation) {
         let Observation { lsn, server, tables, uncaptured, risks } = observation;
-        // A standby that was behind the connector lacks changes that are in the topics.
-        let earlier = self
-            .shared
-            .server
-            .as_ref()
-            .filter(|earlier| self.options.repairs_drift && !earlier.waits_for_standbys);
-        let timelines = earlier.and_then(|earlier| earlier.timeline.as_ref()).zip(server.timeline.as_ref());
-        let has_failed_over = timelines.is_some_and(|(earlier, current)| earlier != current);
+        let has_failed_over = self.has_lost_changes(server.timeline.as_ref());
         self.is_shared_changed |= self.shared.server.as_ref() != Some(&server);
         self.shared.server = Some(server);
         self.risks = risks;

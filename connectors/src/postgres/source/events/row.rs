@@ -31,7 +31,8 @@ pub(crate) enum RowError {
     OtherColumns { table: TableName },
     #[error(
         "a change of {table} does not carry the key column {column}, which is not part of the table's replica identity: run ALTER \
-         TABLE {table} REPLICA IDENTITY FULL, then skip this change with event.processing.failure.handling.mode=warn or take a new snapshot"
+         TABLE {table} REPLICA IDENTITY FULL, then set tidemill.drift.action=repair to send the table again, \
+         or event.processing.failure.handling.mode=warn to skip this change"
     )]
     KeyNotSent { table: TableName, column: String },
     #[error("column {column} of {table} has a value that the record's schema cannot represent: {remedy}")]

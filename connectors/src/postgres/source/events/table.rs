@@ -6,7 +6,9 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tidemill_connect_api::AS_TEXT_PARAMETER;
+use tidemill_connect_api::COLUMN_NUMBER_PARAMETER;
 use tidemill_connect_api::TYPE_PARAMETER;
+use tidemill_connect_api::UNIQUE_PARAMETER;
 use tidemill_connect_api::{Field, Placeholder, Schema, SchemaKind, Value};
 
 use super::envelope;
@@ -39,6 +41,10 @@ pub(crate) struct ColumnDefinition {
     /// The default expression.
     pub(crate) default: Option<String>,
     pub(crate) is_generated: bool,
+    /// `attnum`; `None` if the column has been renamed or dropped since the change.
+    pub(crate) number: Option<i16>,
+    /// The value of [`UNIQUE_PARAMETER`].
+    pub(crate) unique_indexes: Option<String>,
 }
 
 /// A captured table: its topic, schemas and column converters.
@@ -114,11 +120,10 @@ impl Table {
                         options.described.describe(schema.clone(), &name, &definition, (types, &column_type))
                     }
                 };
-                let exact_type = || types.exact_name(definition.type_id, definition.type_modifier);
                 let is_typed = options.is_exact && mask.is_none();
                 row_fields.push(Field::new(
                     &field,
-                    if is_typed { schema.parameter(TYPE_PARAMETER, exact_type()) } else { schema },
+                    if is_typed { exactly_typed(schema, &definition, types) } else { schema },
                 ));
             }
             plans.push(Column {
@@ -179,7 +184,9 @@ impl Table {
                 let field = &mut fields[columns[..position].iter().filter(|column| column.is_field).count()];
                 let mut text = Schema::new(SchemaKind::String).optional();
                 text.parameters = field.schema.parameters.clone();
-                text.parameters.retain(|name, _| name == TYPE_PARAMETER);
+                text.parameters.retain(|name, _| {
+                    [TYPE_PARAMETER, COLUMN_NUMBER_PARAMETER, UNIQUE_PARAMETER].contains(&name.as_str())
+                });
                 field.schema = Arc::new(text.parameter(AS_TEXT_PARAMETER, "true".to_owned()));
             }
             let prefix = self.envelope.name.as_deref().and_then(|name| name.strip_suffix(".Envelope"));
@@ -294,6 +301,18 @@ fn key_schema(column: &Schema, is_exact: bool) -> Schema {
     let mut schema = column.clone();
     if is_exact {
         schema.parameters.retain(|name, _| name == "scale");
+    }
+    schema
+}
+
+/// Adds the parameters with which a sink can follow the column.
+fn exactly_typed(schema: Schema, column: &ColumnDefinition, types: &ColumnTypes) -> Schema {
+    let mut schema = schema.parameter(TYPE_PARAMETER, types.exact_name(column.type_id, column.type_modifier));
+    if let Some(number) = column.number {
+        schema = schema.parameter(COLUMN_NUMBER_PARAMETER, number.to_string());
+    }
+    if let Some(indexes) = &column.unique_indexes {
+        schema = schema.parameter(UNIQUE_PARAMETER, indexes.clone());
     }
     schema
 }

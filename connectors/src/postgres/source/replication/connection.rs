@@ -71,6 +71,30 @@ pub(crate) async fn export_snapshot(
     Ok(ExportedSnapshot { name, lsn, _session: session })
 }
 
+/// Returns the LSN up to which the server has the WAL of an earlier timeline, which is 0 if it has none of it.
+pub(crate) async fn end_of_timeline(
+    options: &Options,
+    earlier: u32,
+    current: u32,
+) -> Result<u64, ConnectorError> {
+    if current < earlier {
+        return Ok(0);
+    }
+    let read = |config| async move {
+        let mut session = ReplicationClient::connect_gated(config).await?;
+        session.simple_query(&format!("TIMELINE_HISTORY {current}")).await
+    };
+    let rows = log_in(config(options, 0, 0), read).await;
+    let rows = rows.map_err(|error| failure("read the history of the server's timeline", error))?;
+    // Each line has the number of a timeline, the LSN of its end and a reason.
+    let end = |line: &str| {
+        let mut fields = line.split_whitespace();
+        fields.next().filter(|number| number.parse() == Ok(earlier))?;
+        fields.next()?.parse::<Lsn>().ok()
+    };
+    Ok(text(&rows, 1).unwrap_or_default().lines().find_map(end).map_or(0, Lsn::as_u64))
+}
+
 /// Returns a column of the first row.
 fn text(rows: &[Vec<Option<Bytes>>], column: usize) -> Option<String> {
     let value = rows.first()?.get(column)?.as_deref()?;

@@ -1,0 +1,134 @@
+//! Chooses, compares and changes the types of a migrated table's columns.
+
+use std::sync::LazyLock;
+
+use regex::Regex;
+use sqlx::Connection;
+
+use super::migration::Migration;
+use super::shape::{Shape, ShapeColumn};
+use crate::postgres::connection::{Verdict, execute, quoted};
+use crate::postgres::sink::table::{Column, Table};
+
+/// The foreign keys from or to column `$2` of table `$1`: the table, name and definition of each.
+const FOREIGN_KEYS: &str = "
+    SELECT c.conrelid::regclass::text, c.conname::text, pg_get_constraintdef(c.oid)
+    FROM pg_constraint c JOIN pg_attribute a ON a.attrelid = to_regclass($1) AND a.attname = $2
+    WHERE c.contype = 'f' AND c.conparentid = 0
+        AND (c.conrelid = a.attrelid AND a.attnum = ANY (c.conkey) OR c.confrelid = a.attrelid AND a.attnum = ANY (c.confkey))";
+
+impl Migration<'_> {
+    /// Returns whether the table exists, and differs less from `shape` than from `other`.
+    pub(super) async fn is_closer_to(
+        &mut self,
+        shape: &Shape,
+        other: Option<&Shape>,
+    ) -> Result<bool, sqlx::Error> {
+        let Some(table) = Table::read(self.connection, self.name, false).await? else { return Ok(false) };
+        let Some(other) = other else { return Ok(false) };
+        Ok(self.differences(&table, shape).await? < self.differences(&table, other).await?)
+    }
+
+    /// Counts the columns that only one of them has, or that have different types.
+    async fn differences(&mut self, table: &Table, shape: &Shape) -> Result<usize, sqlx::Error> {
+        let mut count = table.columns.len();
+        for column in self.written(shape) {
+            let Some(existing) = table.column(&column.name) else {
+                count += 1;
+                continue;
+            };
+            let type_name = self.type_name(column).await?;
+            count = count.saturating_sub(usize::from(self.has_type(existing, &type_name).await?));
+        }
+        Ok(count)
+    }
+
+    async fn has_type(&mut self, column: &Column, type_name: &str) -> Result<bool, sqlx::Error> {
+        let query =
+            sqlx::query_scalar::<_, Option<String>>("SELECT format_type(to_regtype($1), -1)").bind(type_name);
+        let base = query.fetch_one(&mut *self.connection).await?;
+        // The source sends the values of an enum as text.
+        let is_enum = column.enum_type.is_some() && type_name.trim_end_matches("[]") == "text";
+        Ok(is_enum
+            || (base.as_ref() == Some(&column.type_name)
+                && modifier(type_name) == modifier(&column.full_type)))
+    }
+
+    /// Changes the type of a column. Values that cannot be converted become NULL until the source has sent them again.
+    ///
+    /// Postgres would check the column's foreign keys, which do not hold while topics are read in no common order. They
+    /// are therefore created again, without the check if it fails.
+    pub(super) async fn convert(
+        &mut self,
+        existing: &Column,
+        column: &ShapeColumn,
+    ) -> Result<(), sqlx::Error> {
+        let type_name = self.type_name(column).await?;
+        if self.has_type(existing, &type_name).await? {
+            return Ok(());
+        }
+        let query = sqlx::query_as::<_, (String, String, String)>(FOREIGN_KEYS)
+            .bind(self.name.to_string())
+            .bind(&existing.name);
+        let foreign_keys = query.fetch_all(&mut *self.connection).await?;
+        for (table, constraint, _) in &foreign_keys {
+            self.execute(format!("ALTER TABLE {table} DROP CONSTRAINT {}", quoted(constraint))).await?;
+        }
+        let name = quoted(&existing.name);
+        let alter = format!("ALTER TABLE {}", self.name);
+        let change = format!("ALTER COLUMN {name} TYPE {type_name} USING");
+        self.execute_any(&[
+            format!("{alter} {change} {name}::{type_name}"),
+            format!("{alter} {change} {name}::text::{type_name}"),
+            format!("{alter} ALTER COLUMN {name} DROP DEFAULT, {change} {name}::text::{type_name}"),
+            format!(
+                "{alter} ALTER COLUMN {name} DROP NOT NULL, ALTER COLUMN {name} DROP DEFAULT, {change} NULL"
+            ),
+        ])
+        .await?;
+        for (table, constraint, definition) in &foreign_keys {
+            let add = format!("ALTER TABLE {table} ADD CONSTRAINT {} {definition}", quoted(constraint));
+            self.execute_any(&[add.clone(), format!("{add} NOT VALID")]).await?;
+        }
+        Ok(())
+    }
+
+    /// Executes the first of some statements that succeeds. Otherwise, returns the error of the first.
+    async fn execute_any(&mut self, alternatives: &[String]) -> Result<(), sqlx::Error> {
+        let mut first_error = None;
+        for sql in alternatives {
+            let mut savepoint = self.connection.begin().await?;
+            match execute(&mut savepoint, sql.clone()).await {
+                Ok(()) => {
+                    tracing::info!(table = %self.name, "executed {sql}");
+                    return savepoint.commit().await;
+                }
+                Err(error) if Verdict::of(&error) == Verdict::Transient => return Err(error),
+                Err(error) => first_error = first_error.or(Some(error)),
+            }
+            savepoint.rollback().await?;
+        }
+        first_error.map_or(Ok(()), Err)
+    }
+
+    /// Returns the exact type if this database has it. Its name comes from a record, so only a plain one is used.
+    pub(super) async fn type_name(&mut self, column: &ShapeColumn) -> Result<String, sqlx::Error> {
+        static PLAIN: LazyLock<Regex> = LazyLock::new(|| {
+            Regex::new(r#"^([a-z][a-z0-9_]*|"char")(\([0-9]+(,-?[0-9]+)?\))?(\[\])?$"#)
+                .expect("the pattern is valid")
+        });
+        let ShapeColumn { exact_type, fallback_type, .. } = column;
+        if exact_type == fallback_type || !PLAIN.is_match(exact_type) {
+            return Ok(fallback_type.clone());
+        }
+        let mut savepoint = self.connection.begin().await?;
+        let exists = execute(&mut savepoint, format!("SELECT NULL::{exact_type}")).await.is_ok();
+        savepoint.rollback().await?;
+        Ok(if exists { exact_type } else { fallback_type }.clone())
+    }
+}
+
+/// Returns the text between the parentheses of a type.
+fn modifier(type_name: &str) -> Option<&str> {
+    type_name.split(['(', ')']).nth(1)
+}

@@ -1,0 +1,48 @@
+//! Finds the unique indexes of a target that its source table has too.
+//!
+//! The source has no two rows with the same values in such an index. A row of the target that an event collides with
+//! is therefore stale, and a later event brings it back or deletes it. Any other collision must remain an error.
+
+use tidemill_connect_api::{COLUMN_NUMBER_PARAMETER, UNIQUE_PARAMETER};
+
+use super::event::{Event, Field};
+use super::table::Table;
+
+/// The unique indexes that the fields of an event declare. Empty if they do not matter.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct SourceIndexes(Vec<Option<String>>);
+
+impl SourceIndexes {
+    pub(super) fn new(table: &Table, event: &Event<'_>) -> Self {
+        let fields = event.fields.iter().filter(|_| table.unique_keys.len() > 1);
+        Self(fields.map(|field| parameter(field, UNIQUE_PARAMETER).map(str::to_owned)).collect())
+    }
+
+    /// Returns whether an event with the same field names declares the same indexes.
+    pub(super) fn are_those_of(&self, event: &Event<'_>) -> bool {
+        self.0
+            .iter()
+            .zip(&event.fields)
+            .all(|(known, field)| known.as_deref() == parameter(field, UNIQUE_PARAMETER))
+    }
+}
+
+fn parameter<'a>(field: &Field<'a>, name: &str) -> Option<&'a str> {
+    field.row_schema?.parameters.get(name).map(String::as_str)
+}
+
+/// Returns the unique keys of a table that contain all columns of a unique index of the source.
+pub(super) fn shared_unique_keys(table: &Table, event: &Event<'_>) -> Vec<Vec<String>> {
+    let is_shared = |key: &&Vec<String>| {
+        let is_in_key =
+            |field: &&Field<'_>| table.column(field.name).is_some_and(|column| key.contains(&column.name));
+        let fields = || event.fields.iter().filter(is_in_key);
+        let numbers: Vec<&str> =
+            fields().filter_map(|field| parameter(field, COLUMN_NUMBER_PARAMETER)).collect();
+        let mut indexes = fields()
+            .filter_map(|field| parameter(field, UNIQUE_PARAMETER))
+            .flat_map(|indexes| indexes.split(','));
+        indexes.any(|index| index.split(' ').all(|number| numbers.contains(&number)))
+    };
+    table.unique_keys.iter().filter(is_shared).cloned().collect()
+}
