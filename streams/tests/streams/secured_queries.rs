@@ -99,14 +99,13 @@ fn each_route_is_authorized_as_its_caller_on_any_instance() {
         (Some("admin:admin"), 200, 200),
     ] {
         let client = client.clone().with_authorization(credentials.map(basic_authorization).as_deref());
-        let status = |path: &str| {
-            client
-                .request(Method::GET, &format!("https://{}{path}", server.address()))
-                .send()
-                .unwrap()
-                .status
-                .as_u16()
+        let request = |path: &str| {
+            let url = format!("https://{}{path}", server.address());
+            client.request(Method::GET, &url).send().unwrap().status.as_u16()
         };
+        // A store is unavailable during a rebalance, which a stalled machine can cause at any time.
+        let status =
+            |path: &str| wait_for("the store is available", || request(path), |status| *status != 503);
         assert_eq!(
             KEYS.map(|key| status(&format!("/stores/counts/text/{key}"))),
             [of_store; KEYS.len()],
