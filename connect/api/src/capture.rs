@@ -11,6 +11,8 @@
 //!
 //! The task stores the progress of a repair with its offsets.
 
+use std::collections::HashSet;
+
 use serde_json::Value as Json;
 
 /// A source task whose topics hold tables. Topics have the names that the task gives its records, before transforms.
@@ -18,9 +20,9 @@ pub trait TableSource: Send {
     /// Returns whether the records of a topic are the changes of one table.
     fn is_table_topic(&self, topic: &str) -> bool;
 
-    /// Returns whether the table of such a topic is still captured, or has yet to be removed from it.
-    fn has_table(&self, _topic: &str) -> bool {
-        true
+    /// Returns the topics whose tables are captured or have yet to be removed from them, if the task knows all of them.
+    fn captured_topics(&self) -> Option<HashSet<&str>> {
+        None
     }
 
     /// Returns whether a table that has a key can also produce a record without one, such as a truncate event.
@@ -47,8 +49,8 @@ pub const TYPE_PARAMETER: &str = "tidemill.type";
 /// The schema parameter with the number of a column in its table, which stays when the column is renamed.
 pub const COLUMN_NUMBER_PARAMETER: &str = "tidemill.column";
 
-/// The schema parameter with the unique indexes that begin with a column, other than the primary key. Each is a list of
-/// column numbers, as in `2,2 5` for two indexes.
+/// The schema parameter with the unique indexes that begin with a column and held at the change, other than the primary
+/// key. Each is a list of column numbers, as in `2,2 5` for two indexes.
 pub const UNIQUE_PARAMETER: &str = "tidemill.unique";
 
 /// The schema parameter of a column that is text in some records only, because its usual schema cannot represent

@@ -102,13 +102,39 @@ fn a_target_with_the_constraints_and_triggers_of_the_source_is_filled() {
         CREATE FUNCTION touch() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.touched = OLD.touched + 7; RETURN NEW; END';
         CREATE TRIGGER touch BEFORE UPDATE ON parents FOR EACH ROW EXECUTE FUNCTION touch()";
     let rows = "INSERT INTO parents (email, mood) VALUES ('a', 'ok'), ('b', NULL); INSERT INTO children VALUES (1, 1), (2, 2)";
-    let copy =
-        DatabaseCopy::start(&format!("{schema}; {rows}"), &schema.replace(" DEFERRABLE", ""), &json!({}));
+    let copy = DatabaseCopy::start(&format!("{schema}; {rows}"), schema, &json!({}));
     copy.wait_until_equal(&["parents", "children"]);
     copy.0.server.query("UPDATE parents SET email = CASE email WHEN 'a' THEN 'b' ELSE 'a' END");
     copy.wait_until_equal(&["parents", "children"]);
     copy.0.server.query("TRUNCATE parents CASCADE; INSERT INTO parents (email) VALUES ('a')");
     copy.wait_until_equal(&["parents", "children"]);
+}
+
+#[test]
+fn a_duplicate_that_the_source_allowed_deletes_no_row_of_the_target() {
+    let table =
+        |name: &str, unique: &str| format!("CREATE TABLE {name} (id int PRIMARY KEY, email text {unique});");
+    let rows = "INSERT INTO deferred VALUES (1, 'a'), (2, 'b'); INSERT INTO later TABLE deferred";
+    let source = table("deferred", "UNIQUE DEFERRABLE INITIALLY DEFERRED") + &table("later", "") + rows;
+    let copy =
+        DatabaseCopy::start(&source, &(table("deferred", "UNIQUE") + &table("later", "UNIQUE")), &json!({}));
+    copy.wait_until_equal(&["deferred", "later"]);
+    let Source { server, connect } = &copy.0;
+    // A batch would skip the superseded changes.
+    connect.update("copy", &json!({ "consumer.override.max.poll.records": "1" }));
+    connect.while_stopped("db", || {
+        server.query(
+            "UPDATE deferred SET email = 'b' WHERE id = 1; UPDATE deferred SET email = 'c' WHERE id = 1",
+        );
+        server.query("UPDATE later SET email = 'b' WHERE id = 1");
+        server.query("UPDATE later SET email = 'c' WHERE id = 1");
+        server.query("CREATE UNIQUE INDEX ON later (email)");
+    });
+    for table in ["deferred", "later"] {
+        connect.wait_for_status("copy", "RUNNING", &format!("stopped reading topic db.public.{table}"));
+        let email = server.psql_in("copy", &format!("SELECT email FROM {table} WHERE id = 2")).unwrap();
+        assert_eq!(email.trim(), "b");
+    }
 }
 
 #[test]

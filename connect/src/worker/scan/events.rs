@@ -19,19 +19,34 @@ pub(in crate::worker) fn operation(value: &Datum) -> Option<&str> {
     value.field("op")?.as_text().filter(|_| is_envelope)
 }
 
+/// Returns whether a value is a row, or an event that writes one.
+pub(in crate::worker) fn has_row(value: &Datum) -> bool {
+    !value.value.is_null() && !matches!(operation(value), Some("d" | "t"))
+}
+
 /// Returns whether a value in `topic` belongs to a table, or `None` if it does not name its table.
 pub(in crate::worker) fn is_of_table(value: &Datum, table: &TableTopic, topic: &str) -> Option<bool> {
     if operation(value).is_none() {
         let origin = value.schema.as_ref()?.name.as_deref()?.strip_suffix(".Value")?;
-        // The name may have been adjusted for Avro, or replaced by that of the routed topic.
-        let letters = |name: &str| name.chars().filter(char::is_ascii_alphanumeric).collect::<String>();
-        let is_own = letters(origin) == letters(&table.name);
-        return (is_own || letters(origin) != letters(topic)).then_some(is_own);
+        return is_name_of(origin, &table.name, topic);
     }
     let source = field(value, "source")?;
     let is_equal =
         |(name, expected): &(String, String)| source.field(name).and_then(Value::as_text) == Some(expected);
     Some(table.origin.iter().all(is_equal))
+}
+
+/// Returns whether the name of a row's schema is that of a table, whose topic is `own` before transforms.
+///
+/// The name may have been adjusted for Avro, or replaced by a transform. It therefore counts as that of another table
+/// only in a routed topic, and only if it has other letters than both topics.
+fn is_name_of(name: &str, own: &str, topic: &str) -> Option<bool> {
+    if name == own || name == own.replace('-', "_") {
+        return Some(true);
+    }
+    let letters = |name: &str| name.chars().filter(char::is_ascii_alphanumeric).collect::<String>();
+    let is_other = topic != own && letters(name) != letters(own) && letters(name) != letters(topic);
+    is_other.then_some(false)
 }
 
 /// Turns the last change event of a row into its delete event.
@@ -63,5 +78,19 @@ fn set(datum: &mut Datum, name: &str, value: Value) {
     };
     if let Some(place) = place {
         *place = value;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_name_of;
+
+    #[test]
+    fn a_schema_name_is_attributed_only_if_it_is_unambiguous() {
+        assert_eq!(is_name_of("my_db.public.t", "my-db.public.t", "all"), Some(true));
+        assert_eq!(is_name_of("db.public.u", "db.public.t", "all"), Some(false));
+        assert_eq!(is_name_of("db.public.a_b", "db.public.ab", "all"), None);
+        assert_eq!(is_name_of("all", "db.public.t", "all"), None);
+        assert_eq!(is_name_of("com.example", "db.public.t", "db.public.t"), None);
     }
 }

@@ -4,9 +4,13 @@ use tidemill_client::retention::TopicLog;
 use tidemill_connect_api::Record;
 
 use super::TopicScan;
-use super::events::operation;
+use super::events::has_row;
+use crate::converters::is_outage;
 use crate::worker::conversion::Conversion;
 use crate::worker::task_error::TaskError;
+
+/// The search in a partition ends after this many records that cannot be read or that a transform drops.
+const MAX_SKIPPED: usize = 64;
 
 impl TopicScan {
     /// Returns the last record that has a row, as a sink would get it.
@@ -17,12 +21,20 @@ impl TopicScan {
     ) -> Result<Option<Record>, TaskError> {
         let mut newest = Vec::new();
         for &partition in log.offsets.keys() {
-            newest.extend(self.find_last(log, partition, |raw| {
-                let record = conversion.read(&raw).ok()??;
-                let has_row =
-                    !record.value.value.is_null() && !matches!(operation(&record.value), Some("d" | "t"));
-                has_row.then_some(record)
-            })?);
+            let mut skipped = 0;
+            let mut outage = None;
+            let found = self.find_last(log, partition, |raw| {
+                match conversion.read(&raw) {
+                    Ok(Some(record)) => return has_row(&record.value).then_some(Some(record)),
+                    Err((_, error)) if is_outage(&error) => outage = Some(error),
+                    Ok(None) | Err(_) => skipped += 1,
+                }
+                (outage.is_some() || skipped == MAX_SKIPPED).then_some(None)
+            })?;
+            if let Some(error) = outage {
+                return Err(TaskError::Registry(error));
+            }
+            newest.extend(found.flatten());
         }
         Ok(newest.into_iter().max_by_key(|record| record.timestamp))
     }

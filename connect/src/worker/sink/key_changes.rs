@@ -6,44 +6,41 @@
 use tidemill_connect_api::Record;
 
 use super::checkpoint::PartitionCheckpoint;
-use crate::worker::scan::events::operation;
+use crate::worker::scan::events::{has_row, operation};
 
-/// The keys of some consecutive records of a partition.
+/// The keys of the rows in some consecutive records of a partition. Deletes do not count, because a table that loses
+/// its key deletes the old keys after its first keyless rows.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(default)]
 pub(super) struct KeyUse {
-    /// Whether a change event has had a row and no key.
-    pub(super) has_keyless_rows: bool,
-    /// Whether the last record has a key.
-    ends_with_key: bool,
+    /// The timestamp of the last row without a key.
+    pub(super) keyless_ms: Option<i64>,
+    /// The timestamp of the last row, if that has a key.
+    keyed_ms: Option<i64>,
 }
 
 impl KeyUse {
     pub(super) fn of(records: &[Record]) -> Self {
-        let is_keyless_row = |record: &Record| {
-            record.key.value.is_null() && operation(&record.value).is_some_and(|operation| operation != "t")
-        };
-        // Keyless changes are all in partition 0. Elsewhere, tombstones also remain from a key that was dropped.
-        let is_keyed = |record: &Record| {
-            let is_first_partition =
-                record.origin.as_ref().is_some_and(|origin| origin.partition.partition == 0);
-            !record.key.value.is_null() && (is_first_partition || !record.value.value.is_null())
-        };
+        let has_row = |record: &&Record| has_row(&record.value);
+        let is_keyless = |record: &&Record| record.key.value.is_null() && operation(&record.value).is_some();
+        let timestamp = |record: &Record| record.timestamp.unwrap_or_default();
         Self {
-            has_keyless_rows: records.iter().any(is_keyless_row),
-            ends_with_key: records.last().is_some_and(is_keyed),
+            keyless_ms: records.iter().filter(is_keyless).rfind(has_row).map(timestamp),
+            keyed_ms: records.iter().rfind(has_row).filter(|last| !last.key.value.is_null()).map(timestamp),
         }
     }
 
     /// Adds the use of later records.
     pub(super) fn extend(&mut self, later: Self) {
-        self.has_keyless_rows |= later.has_keyless_rows;
-        self.ends_with_key = later.ends_with_key;
+        if later != Self::default() {
+            self.keyless_ms = later.keyless_ms.or(self.keyless_ms);
+            self.keyed_ms = later.keyed_ms;
+        }
     }
 }
 
-/// Returns whether keyed records have followed keyless rows, given the checkpoints of a topic's partitions.
+/// Returns whether keyed rows have followed keyless rows, given the checkpoints of a topic's partitions.
 pub(super) fn has_gained_key(partitions: &[PartitionCheckpoint]) -> bool {
-    partitions.iter().any(|partition| partition.keys.has_keyless_rows)
-        && partitions.iter().any(|partition| partition.keys.ends_with_key)
+    let keyless_ms = partitions.iter().filter_map(|partition| partition.keys.keyless_ms).max();
+    keyless_ms.is_some() && partitions.iter().any(|partition| partition.keys.keyed_ms >= keyless_ms)
 }

@@ -24,6 +24,7 @@ use super::cleanup::{self, Cleanups};
 use super::delivery::Delivery;
 use super::isolation::FailedTopics;
 use super::key_changes::{KeyUse, has_gained_key};
+use super::new_topics::{missing_topics, preview_topics};
 use super::partition::{Assigned, PartitionReader, Phase};
 use super::rules::{self, LossAction};
 use super::targets::TargetIds;
@@ -40,9 +41,9 @@ const WAIT_INTERVAL: Duration = Duration::from_millis(500);
 /// The positions of one sink task.
 pub(super) struct Positions {
     pub(super) job: TaskJob,
-    pub(super) inspector: LogInspector,
+    inspector: LogInspector,
     /// When the task started, in epoch milliseconds.
-    pub(super) started_ms: i64,
+    started_ms: i64,
     action: LossAction,
     reset: AutoOffsetReset,
     pub(super) routing: Routing,
@@ -184,13 +185,12 @@ impl Positions {
         self.load_checkpoints(delivery)?;
         let topics: BTreeSet<Arc<str>> =
             self.assigned.keys().map(|partition| Arc::clone(&partition.topic)).collect();
-
         let described: Vec<&str> = topics.iter().map(|topic| &**topic).collect();
         let logs = delivery
             .calls
             .ask_cluster(async { self.inspector.describe(&described).await.map_err(TaskError::Topics) })?;
-        let mut warnings = self.missing_topics(delivery, &logs)?;
-        self.preview_topics(delivery, &logs)?;
+        let mut warnings = missing_topics(&self.job, &self.inspector, self.started_ms, delivery, &logs)?;
+        preview_topics(&self.job, delivery, &self.unread_topics(&logs))?;
         let mut target_names = Vec::new();
         for (topic, log) in topics.iter().filter_map(|topic| Some((topic, logs.get(&**topic)?))) {
             let checkpoint = self.topic_checkpoint(topic).unwrap_or_default();
@@ -222,6 +222,20 @@ impl Positions {
         self.store_checkpoints(delivery)
     }
 
+    /// Returns the topics that the task is about to read for the first time.
+    fn unread_topics<'a>(&self, logs: &'a BTreeMap<String, TopicLog>) -> Vec<&'a TopicLog> {
+        let mut unread = BTreeSet::new();
+        for (partition, assigned) in &self.assigned {
+            let is_unread = assigned.checkpoint.as_ref().is_none_or(|checkpoint| checkpoint.target.is_none());
+            if is_unread && matches!(assigned.phase, Phase::Unchecked(_)) {
+                unread.insert(&*partition.topic);
+            }
+        }
+        let now = self.job.shared.clock.now().monotonic;
+        unread.retain(|topic| self.failed.stop_message(topic, now).is_none());
+        unread.into_iter().filter_map(|topic| logs.get(topic)).collect()
+    }
+
     /// Advances the deletion of stale rows. Returns the message about them, if some may remain.
     fn clean_up(
         &mut self,
@@ -239,7 +253,7 @@ impl Positions {
             delivery.calls.ask_cluster(SinkCheckpoints::new(&self.job).put(&log.name, &checkpoint))?;
             let first = self.assigned.get_mut(&TopicPartition::new(log.name.as_str(), 0));
             if let Some(first) = first.and_then(|assigned| assigned.checkpoint.as_mut()) {
-                first.keys.has_keyless_rows = false;
+                first.keys.keyless_ms = None;
             }
         }
         if checkpoint.deletes_stale_rows

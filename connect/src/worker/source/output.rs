@@ -136,8 +136,7 @@ impl Output {
 
     /// Returns the problems of the topics of tables.
     pub(super) fn warnings(&self) -> Vec<String> {
-        let Some(CapturedTables { topics, repairs }) = &self.tables else { return Vec::new() };
-        topics.watch.warnings().into_iter().chain(repairs.warnings.iter().cloned()).collect()
+        self.tables.as_ref().map(|tables| tables.topics.watch.warnings()).unwrap_or_default()
     }
 
     /// Sends records, blocking only while the producer's buffer is full.

@@ -2,7 +2,6 @@
 //!
 //! The deletes go through the task's producer, so they are ordered with its other records.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -44,7 +43,6 @@ pub(super) struct Repairs {
     producer: BlockingProducer,
     watch: Arc<TopicWatch>,
     sweep: Option<Sweep>,
-    pub(super) warnings: BTreeSet<String>,
 }
 
 /// The running sweep.
@@ -69,14 +67,7 @@ impl Repairs {
         producer: BlockingProducer,
         watch: Arc<TopicWatch>,
     ) -> Self {
-        Self {
-            job: job.clone(),
-            calls: Arc::clone(calls),
-            producer,
-            watch,
-            sweep: None,
-            warnings: BTreeSet::new(),
-        }
+        Self { job: job.clone(), calls: Arc::clone(calls), producer, watch, sweep: None }
     }
 
     /// Passes on the damages of topics and the user's request. Returns whether the offsets are wanted.
@@ -204,14 +195,7 @@ impl Repairs {
     fn finish(&mut self, sweep: Sweep, source: &mut dyn TableSource) -> Result<(), TaskError> {
         let Sweep { table, stored_marks, marks, must_repeat, has_unknown_keys, .. } = sweep;
         if !must_repeat {
-            self.calls.ask_cluster(self.watch.finish_repair(&table.name, &marks))?;
-        }
-        if has_unknown_keys {
-            self.warnings.insert(format!(
-                "table {}: topic {} may keep deleted rows, because it can hold several tables and its records do not \
-                 name theirs. Apply ExtractNewRecordState in the sinks instead of the source",
-                table.table, marks.topic
-            ));
+            self.calls.ask_cluster(self.watch.finish_repair(&table.name, &marks, has_unknown_keys))?;
         }
         source.notify(RepairEvent::Swept { topic: table.name, marks: stored_marks, must_repeat });
         Ok(())

@@ -132,7 +132,6 @@ struct Search {
     topic: TopicScan,
     log: TopicLog,
     marks: BTreeMap<i32, i64>,
-
     sender: SyncSender<Result<Option<Vec<StaleRecord>>, TaskError>>,
 }
 

@@ -63,8 +63,11 @@ impl TableTopics {
         source: &dyn TableSource,
         calls: &Arc<Calls>,
     ) -> Result<Self, TaskError> {
-        let watch =
-            Arc::new(TopicWatch::new(job, |topic| source.is_table_topic(topic) && source.has_table(topic))?);
+        let captured = source.captured_topics();
+        let is_captured = |topic: &str| {
+            source.is_table_topic(topic) && captured.as_ref().is_none_or(|captured| captured.contains(topic))
+        };
+        let watch = Arc::new(TopicWatch::new(job, is_captured)?);
         calls.spawn(Arc::clone(&watch).run());
         let producer = job.shared.config.producer(&job.connector_config).map_err(TaskError::Client)?;
         Ok(Self {
@@ -124,9 +127,9 @@ impl TableTopics {
     pub(super) fn forget_outdated(&mut self, source: &dyn TableSource) {
         let watch = &self.watch;
         // A running check would add them again.
-        if let Ok(_changes) = watch.changes.try_lock() {
-            watch.topics.lock().retain(|name, _| source.has_table(name));
-            self.prepared.retain(|name, _| source.has_table(name));
+        if let (Ok(_changes), Some(captured)) = (watch.changes.try_lock(), source.captured_topics()) {
+            watch.topics.lock().retain(|name, _| captured.contains(name.as_str()));
+            self.prepared.retain(|name, _| captured.contains(&**name));
         }
         self.prepared.retain(|name, prepared| {
             prepared.placement.partitions.is_none_or(|count| watch.checkpoint(name).partitions == Some(count))

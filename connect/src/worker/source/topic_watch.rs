@@ -37,6 +37,8 @@ pub(super) struct TableCheckpoint {
     pub(super) loss: Option<String>,
     /// Counts the losses, so that a repair clears only those before its marks.
     pub(super) losses: u32,
+    /// Whether the last repair has left stale keys that may belong to another table.
+    pub(super) has_unknown_keys: bool,
     /// The marks of the last repair: every row has a record at or after them.
     pub(super) complete_from: BTreeMap<i32, i64>,
     /// The number of partitions over which keys are hashed.
@@ -182,8 +184,13 @@ impl TopicWatch {
         configs.names().into_iter().find(is_rival)
     }
 
-    /// Records that a repair has sent every row after `marks`. It began when the topic had had `losses` losses.
-    pub(super) async fn finish_repair(&self, name: &str, marks: &Marks) -> Result<(), TaskError> {
+    /// Records that a repair has sent every row after `marks`.
+    pub(super) async fn finish_repair(
+        &self,
+        name: &str,
+        marks: &Marks,
+        has_unknown_keys: bool,
+    ) -> Result<(), TaskError> {
         let _changes = self.changes.lock().await;
         let mut checkpoint = self.checkpoint(name);
         if checkpoint.losses != marks.losses || (checkpoint.loss.is_none() && marks.is_at_start()) {
@@ -191,6 +198,7 @@ impl TopicWatch {
         }
         checkpoint.topic.clone_from(&marks.topic);
         checkpoint.loss = None;
+        checkpoint.has_unknown_keys = has_unknown_keys;
         checkpoint.complete_from.clone_from(&marks.offsets);
         self.store(name, &checkpoint).await?;
         self.topics.lock().entry(name.to_owned()).or_default().marked_ms = 0;
@@ -266,6 +274,13 @@ impl TopicWatch {
                 let command = self.job.repair_command();
                 warnings.push(format!(
                     "{origin}topic {topic} differs from its table, because {cause}. Run: {command}"
+                ));
+            }
+            if checkpoint.has_unknown_keys {
+                warnings.push(format!(
+                    "{origin}topic {topic} may keep deleted rows, because it can hold several tables and its records do not \
+                     name theirs. Apply ExtractNewRecordState in the sinks instead of the source, and run: {}",
+                    self.job.repair_command()
                 ));
             }
             if let Some(rival) = &watched.rival {

@@ -71,7 +71,6 @@ impl SinkTask for IndexWriter {
                 rows: ChangeRows::new(config.is_preset),
                 partitions: BTreeSet::new(),
                 targets: TopicTargets::default(),
-
                 bad_records,
                 config,
             });
@@ -210,14 +209,32 @@ impl Running {
         self.writer.flush().await?;
         let start = records[0].origin.as_ref().filter(|origin| origin.offset == 0 && version_base > 0);
         if let Some(origin) = start {
-            // The topic is read again, which would add each row a second time. Only older versions are deleted.
-            self.delete_all(&records[0], origin, &index, version_base - 1).await?;
-            self.writer.flush().await?;
+            self.clear_for_rereading(&records[0], origin, &index, version_base).await?;
         }
         for record in keyless::documents(&self.client, &index, version_base, changes).await? {
             self.put(&record).await?;
         }
         Ok(())
+    }
+
+    /// Empties the index of a keyless table whose topic is read again, which would add each row a second time.
+    async fn clear_for_rereading(
+        &mut self,
+        first: &Record,
+        origin: &Origin,
+        index: &str,
+        version_base: i64,
+    ) -> Result<(), ConnectorError> {
+        if self.indexes.is_shared(index) {
+            let reason = format!(
+                "the topic of a table without a key is read again, but index {index} cannot be emptied, because other \
+                 topics write to it: give the topic its own index"
+            );
+            return self.bad_records.report(self.config.on_invalid, origin, reason).await;
+        }
+        // Only older versions are deleted.
+        self.delete_all(first, origin, index, version_base - 1).await?;
+        self.writer.flush().await
     }
 
     async fn put(&mut self, record: &Record) -> Result<(), ConnectorError> {

@@ -108,7 +108,6 @@ impl Statement {
         let keys = found[..event.keys].iter().filter(|(_, column)| column.is_some()).count();
         let text = Sql { table: &name, columns: &columns, keys, null_keys: &null_keys };
         let mut sql = Vec::new();
-
         if matches!(action, Action::Upsert | Action::PartialUpsert)
             && options.is_preset
             && is_ordered

@@ -59,6 +59,8 @@ pub(super) struct History {
     pub(super) key: Vec<String>,
     /// Whether a change has had NULL in a column that is `NOT NULL` now.
     pub(super) is_nullable: bool,
+    /// The transaction of the change.
+    pub(super) transaction: Option<u32>,
 }
 
 impl Catalog {
@@ -71,7 +73,7 @@ impl Catalog {
         options: &Options,
     ) -> Result<StreamedTable, ConnectorError> {
         let name = TableName { schema: relation.schema.clone(), table: relation.table.clone() };
-        let current = self.columns(&name, relation.id).await?;
+        let current = self.columns(&name, relation.id, history.transaction).await?;
         let mut key = self.key(&name, relation.id, options.is_exact).await?;
         key.columns = key_at_change(&relation, key.columns, history.key, !current.is_empty());
         let mut columns = relation.columns;
@@ -123,7 +125,7 @@ impl Catalog {
         options: &Options,
         includes_generated: bool,
     ) -> Result<(Table, Vec<String>), ConnectorError> {
-        let mut columns = self.columns(&published.name, published.id).await?;
+        let mut columns = self.columns(&published.name, published.id, None).await?;
         let listed = publication::restriction(&mut self.connection, options, &published.name).await?.columns;
         let key = self.key(&published.name, published.id, options.is_exact).await?.columns;
         columns.retain(|column| {
@@ -183,15 +185,24 @@ impl Catalog {
         }
     }
 
-    async fn columns(&mut self, table: &TableName, id: u32) -> Result<Vec<ColumnDefinition>, ConnectorError> {
+    /// Returns the current columns of a table. A unique index counts only if it has held for each change of
+    /// `transaction`, so neither a deferrable index nor one that was created later does.
+    async fn columns(
+        &mut self,
+        table: &TableName,
+        id: u32,
+        transaction: Option<u32>,
+    ) -> Result<Vec<ColumnDefinition>, ConnectorError> {
         const SQL: &str = "SELECT a.attname::text, a.atttypid::int8, a.atttypmod, NOT a.attnotnull, \
              CASE a.attgenerated WHEN '' THEN pg_get_expr(d.adbin, d.adrelid) END, a.attgenerated <> '', a.attnum, \
              (SELECT string_agg(array_to_string((i.indkey::int2[])[:i.indnkeyatts - 1], ' '), ',' ORDER BY i.indexrelid) FROM pg_index i \
              WHERE i.indrelid = a.attrelid AND i.indkey[0] = a.attnum AND i.indisunique AND i.indisvalid AND NOT i.indisprimary \
-             AND i.indpred IS NULL AND i.indexprs IS NULL) FROM pg_attribute a \
+             AND i.indimmediate AND i.indpred IS NULL AND i.indexprs IS NULL \
+             AND (age(i.xmin) BETWEEN 0 AND age($2::text::xid) - 1) IS NOT TRUE) FROM pg_attribute a \
              LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum \
              WHERE a.attrelid = $1::oid AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum";
-        let rows = sqlx::query(SQL).bind(i64::from(id)).fetch_all(&mut self.connection).await;
+        let query = sqlx::query(SQL).bind(i64::from(id)).bind(transaction.map(|id| id.to_string()));
+        let rows = query.fetch_all(&mut self.connection).await;
         let rows = rows.map_err(|error| failure(format!("read the columns of {table}"), error))?;
         let column = |row: &PgRow| ColumnDefinition {
             name: row.get(0),

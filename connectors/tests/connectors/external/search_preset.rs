@@ -131,4 +131,8 @@ fn a_table_that_gains_a_key_keeps_one_document_for_each_row() {
 
     source.server.query("ALTER TABLE t DROP CONSTRAINT t_pkey; INSERT INTO t VALUES (2)");
     wait_for_sources(&source, "gained.public.t", &[rows[0].clone(), rows[1].clone(), rows[1].clone()]);
+
+    source.server.query("ALTER TABLE t ADD id serial PRIMARY KEY");
+    let documents = json!({ "1": { "v": 1, "id": 1 }, "2": { "v": 2, "id": 2 }, "3": { "v": 2, "id": 3 } });
+    wait_for_documents(&source.connect, "gained.public.t", &documents);
 }

@@ -84,3 +84,4 @@ def run_lifecycle(seeds: range, avro: bool, has_presets: bool, batch_size: int) 
     result = f"FAILED seeds {failed}" if failed else "0 unreported differences"
     print(f"cdc lifecycle: {len(seeds)} seeds, {counts}, {result}, {time.monotonic() - started:.0f} s")
     require(not failed, result)
+    require(any(oracle.compared_rows for oracle in passed), "no row was compared")

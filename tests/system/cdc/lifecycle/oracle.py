@@ -8,7 +8,7 @@ from typing import Any
 
 from system.cdc.deployment import request
 from system.cdc.forms import canonical, parse_json
-from system.cdc.lifecycle.history import STEADY, VIEW_TABLES, VIEWS, Action
+from system.cdc.lifecycle.history import MIGRATED, STEADY, VIEW_TABLES, VIEWS, Action
 from system.cdc.lifecycle.pipeline import SINKS, Pipeline
 from system.cdc.postgres import Database
 from system.support.checks import CheckFailed, require
@@ -62,12 +62,18 @@ class Oracle:
         unwanted = [line for line in reports if pipeline.has_presets or (steady.search(line) and not has_lost_slot)]
         self.compared_rows = 0
         self.reported_targets = 0
-        if not pipeline.has_presets and any(line.startswith("FAILED") and "replica identity" in line for line in self._statuses["source"]):
+        if self._has_stopped_at_identity_index():
             # Like Debezium, the source stops at a change without its key, and every target stays behind.
             self.has_stopped = True
             return
         differences = [*self._table_differences(), *self._view_differences()]
         require(not differences and not unwanted, "\n".join([*differences, *(line[:700] for line in reports)]))
+
+    def _has_stopped_at_identity_index(self) -> bool:
+        failures = [line for line in self._statuses["source"] if line.startswith("FAILED") and "replica identity" in line]
+        history = self.pipeline.history.describe()
+        tables = [table for table in MIGRATED if f"identity index ({table})" in history]
+        return not self.pipeline.has_presets and any(f"public.{table}" in line for table in tables for line in failures)
 
     def _table_differences(self) -> Iterator[str]:
         pipeline = self.pipeline

@@ -26,6 +26,10 @@ impl Migration<'_> {
     ) -> Result<bool, sqlx::Error> {
         let Some(table) = Table::read(self.connection, self.name, false).await? else { return Ok(false) };
         let Some(other) = other else { return Ok(false) };
+        if other.columns.is_empty() {
+            // A tombstone shows only the key. If the table has that, the first row decides.
+            return Ok(other.key.iter().any(|column| table.column(&column.name).is_none()));
+        }
         Ok(self.differences(&table, shape).await? < self.differences(&table, other).await?)
     }
 

@@ -147,7 +147,7 @@ impl Migration<'_> {
         Ok(format!("{} {}", self.column_name(column), self.type_name(column).await?))
     }
 
-    pub(super) async fn alter(&mut self, clauses: &str) -> Result<(), sqlx::Error> {
+    async fn alter(&mut self, clauses: &str) -> Result<(), sqlx::Error> {
         self.execute(format!("ALTER TABLE {} {clauses}", self.name)).await
     }
 

@@ -1,5 +1,6 @@
 //! Connects the tracker to the stream, the snapshots and the worker.
 
+use std::collections::HashSet;
 use std::time::Duration;
 
 use tidemill_connect_api::{ConnectorError, RepairEvent, RepairStep, TableSource};
@@ -21,8 +22,9 @@ impl TableSource for Running {
         self.options.is_table_topic(topic)
     }
 
-    fn has_table(&self, topic: &str) -> bool {
-        self.drift.shared.server.is_none() || self.drift.tables.values().any(|table| table.topic == topic)
+    fn captured_topics(&self) -> Option<HashSet<&str>> {
+        let topics = || self.drift.tables.values().map(|table| table.topic.as_str()).collect();
+        self.drift.shared.server.is_some().then(topics)
     }
 
     fn has_keyless_events(&self) -> bool {

@@ -169,8 +169,9 @@ impl Running {
 
     /// Loads the schemas and converters for subsequent changes of a table.
     async fn define(&mut self, relation: Relation, is_nullable: bool) -> Result<(), ConnectorError> {
-        self.catalog.wait_until_visible(self.changes.transaction()).await?;
-        let history = History { key: self.drift.key_of(relation.id), is_nullable };
+        let transaction = self.changes.transaction();
+        self.catalog.wait_until_visible(transaction).await?;
+        let history = History { key: self.drift.key_of(relation.id), is_nullable, transaction };
         let streamed = self.catalog.table_of_relation(relation.clone(), history, &self.options).await?;
         self.changes.define(relation, streamed);
         Ok(())
