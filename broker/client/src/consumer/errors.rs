@@ -80,6 +80,19 @@ pub enum PollError {
     Closed,
 }
 
+impl PollError {
+    /// Returns the partition, if the error is about its position, so that a seek resolves it.
+    pub(super) fn invalid_position(&self) -> Option<&TopicPartition> {
+        match self {
+            Self::OffsetOutOfRange { partition, .. }
+            | Self::NoOffset { partition }
+            | Self::Truncated { partition, .. }
+            | Self::Corrupt { partition, .. } => Some(partition),
+            _ => None,
+        }
+    }
+}
+
 fn rejected_member(group_id: &str, code: ErrorCode) -> String {
     if code == ErrorCode::SaslAuthenticationFailed {
         return "TLS or SASL authentication with the cluster failed; a warning in the log has the cause"

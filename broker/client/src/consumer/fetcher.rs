@@ -121,6 +121,7 @@ impl Fetcher {
     pub(super) fn remove(&mut self, partition: &TopicPartition) {
         self.partitions.remove(partition);
         self.turn.retain(|known| known != partition);
+        self.forget_position_errors(partition);
     }
 
     /// Allows fetching of newly assigned partitions, after the rebalance listener has seen them.
@@ -306,7 +307,13 @@ impl Fetcher {
             return false;
         };
         state.restart(generation, phase, position);
+        self.forget_position_errors(partition);
         true
+    }
+
+    /// Drops the queued errors about a position that the partition no longer has.
+    fn forget_position_errors(&mut self, partition: &TopicPartition) {
+        self.errors.retain(|error| error.invalid_position() != Some(partition));
     }
 
     fn mark_asking<'a>(&mut self, partitions: impl Iterator<Item = &'a TopicPartition>) {

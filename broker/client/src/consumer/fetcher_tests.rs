@@ -204,6 +204,25 @@ fn an_offset_out_of_range_is_reset_or_reported() {
 }
 
 #[test]
+fn a_position_error_is_dropped_with_its_position() {
+    let moves: [fn(&mut Fetcher); 2] =
+        [|fetcher| assert!(fetcher.seek_to_time(&only(0), EARLIEST)), |fetcher| fetcher.remove(&only(0))];
+    for move_away in moves {
+        let mut strict = fetcher(AutoOffsetReset::None);
+        strict.add(only(0), true, false);
+        strict.seek(&only(0), Position { offset: 10, epoch: -1 });
+        let targets = fetches(&strict.drain(at(0), &cluster(&[("t", 1)])).0);
+        answered(&mut strict, targets, answer(ErrorCode::OffsetOutOfRange, Bytes::new()));
+        strict.add(only(1), false, false);
+        move_away(&mut strict);
+        assert!(
+            matches!(strict.take_error(), Some(PollError::NoOffset { partition }) if partition == only(1))
+        );
+        assert!(strict.take_error().is_none());
+    }
+}
+
+#[test]
 fn a_truncated_log_is_read_again_from_where_it_diverges() {
     let (mut fetcher, targets) = fetching();
     let diverging = FetchResult { diverging_end: Some(7), ..answer(ErrorCode::None, Bytes::new()) };
