@@ -157,7 +157,8 @@ pub(crate) struct Scan {
     pub(crate) columns: Vec<Field>,
 }
 
-/// Whether the record has a value, and its partition, offset and time. The offset keeps equal upserts apart.
+/// Whether the record has a value, and its partition, sequence number and time. The sequence number keeps the equal
+/// upserts of a batch apart; stored plans call it `offset`.
 pub(crate) const UPSERT_COLUMNS: [(&str, SqlType); 4] = [
     ("is_present", SqlType::Boolean),
     ("partition", SqlType::Integer),

@@ -122,6 +122,29 @@ fn a_table_without_a_key_counts_its_rows() {
 }
 
 #[test]
+fn equal_changes_within_one_millisecond_all_reach_a_view() {
+    let cluster = Cluster::start();
+    cluster.broker.create_topic("t", 3);
+    cluster.broker.alter_topic("t", &[("retention.ms", "-1")]);
+    let earlier = [keyless("c", None, Some(1)), keyless("c", None, Some(2))];
+    cluster.write_all(earlier.map(|change| change.partition(0).timestamp(500)));
+    let changes = [
+        keyless("t", None, None),
+        keyless("c", None, Some(1)),
+        keyless("d", Some(1), None),
+        keyless("c", None, Some(3)),
+        keyless("d", Some(3), None),
+        keyless("c", None, Some(3)),
+    ];
+    cluster.write_all(changes.map(|change| change.partition(0).timestamp(1_000)));
+    let server = cluster.plain_server("a");
+    server.execute(&format!(
+        "{TABLE} CREATE MATERIALIZED VIEW v AS SELECT v, COUNT(*) AS n FROM t GROUP BY v;"
+    ));
+    server.expect("SELECT * FROM v;", &json!([[3, 1]]));
+}
+
+#[test]
 fn a_table_without_a_key_is_rejected_for_records_with_one() {
     let cluster = Cluster::start();
     let server = start(&cluster, [row(1, "x", "int32", json!(1))], "SHOW TABLES;");

@@ -39,7 +39,7 @@ pub(super) fn lower(
         .map(locate)
         .collect::<Option<_>>()
         .ok_or(LoweringError::InvalidPlan("a source lacks a column"))?;
-    let batcher = Batcher { source: Arc::clone(source), columns, batch };
+    let batcher = Batcher { source: Arc::clone(source), columns, batch, record_count: 0 };
     let records = source::read(
         &lowering.builder,
         source,
@@ -56,6 +56,8 @@ struct Batcher {
     /// The positions in the rows of the source.
     columns: Vec<(usize, SqlType)>,
     batch: Batch,
+    /// Numbers the upserts. Offsets cannot, because one record can cause several, as a TRUNCATE does.
+    record_count: i64,
 }
 
 /// Gives a decimal the scale of its column, so that equal values have equal encodings.
@@ -84,11 +86,11 @@ impl Processor<Key, Option<Row>, (), Message> for Batcher {
         context: &mut Context<'_, '_>,
     ) -> Result<(), ProcessError> {
         let is_table = self.source.kind == SourceKind::Table;
-        let (partition, offset) = context.record_position().unwrap_or_default();
+        self.record_count += 1;
         let upsert = [
             Value::Boolean(record.value.is_some()),
-            Value::Integer(partition),
-            Value::Bigint(offset),
+            Value::Integer(context.task_id().partition),
+            Value::Bigint(self.record_count),
             Value::Bigint(record.timestamp),
         ];
         // As in other queries, a stream record without a value is no row.
