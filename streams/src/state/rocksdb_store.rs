@@ -159,6 +159,8 @@ impl RocksDbBackend {
         options.set_write_buffer_manager(&memory.write_buffers);
         options.set_max_open_files(MAX_OPEN_FILES);
         options.set_keep_log_file_num(1);
+        // The default reserves 4 MiB of disk for each task.
+        options.set_manifest_preallocation_size(64 << 10);
         options.set_max_background_jobs(2);
         let known = if path.join("CURRENT").exists() {
             DB::list_cf(&options, path).map_err(failed)?
