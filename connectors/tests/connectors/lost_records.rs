@@ -1,6 +1,7 @@
 //! Sources, sinks and workers whose topics expire, are deleted, or have the wrong settings.
 
 use serde_json::json;
+use tidemill_client::ProducerRecord;
 use tidemill_connect::{Plugins, Worker, WorkerConfig};
 use tidemill_testkit::{TestBroker, eventually, properties};
 
@@ -111,6 +112,25 @@ fn a_dropped_target_is_written_again() {
 
     server.psql_in("copy", "DROP TABLE t").unwrap();
     pipeline.check("SELECT");
+}
+
+#[test]
+fn a_target_that_is_dropped_after_a_failed_first_run_is_written_again() {
+    let pipeline = copied_table();
+    let Source { server, connect } = &pipeline.0;
+    let mut config = connect.get("/connectors/copy/config");
+    assert_eq!(connect.ask("DELETE", "/connectors/copy", None).0, 204);
+    server.psql_in("copy", "DROP TABLE t").unwrap();
+    // The new sink receives the rows and this record in one poll, so it fails before its first periodic check.
+    connect.broker.produce_all([ProducerRecord::new(TOPIC).key("{").value("{")]);
+    config["name"] = "second".into();
+    connect.create("second", &config);
+    connect.wait_for_status("second", "FAILED", "offset 10");
+    pipeline.check("SELECT");
+
+    server.psql_in("copy", "DROP TABLE t").unwrap();
+    connect.update("second", &json!({ "errors.tolerance": "all" }));
+    pipeline.check("UPDATE t SET v = 0 WHERE id = 1");
 }
 
 #[test]

@@ -141,13 +141,15 @@ pub(super) struct PartitionCheckpoint {
     /// See [`ReadPosition::caught_up_ms`](tidemill_client::retention::ReadPosition::caught_up_ms).
     pub(super) caught_up_ms: i64,
     pub(super) target: Option<StoredTarget>,
+    /// Whether records after `offset` may have reached a target whose identity is not stored yet.
+    pub(super) is_first_write: bool,
     /// The gap that the sink has skipped on request.
     pub(super) skipped: Option<String>,
     pub(super) keys: KeyUse,
 }
 
-/// A table or index that has received records.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+/// A table or index that has received records. An empty name or id is unknown, and equals that of no target.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct StoredTarget {
     pub(super) name: String,
     pub(super) id: String,

@@ -37,6 +37,14 @@ impl KeyUse {
             self.keyed_ms = later.keyed_ms;
         }
     }
+
+    /// Returns whether this use tells [`has_gained_key`] more than an `earlier` one of the same partition.
+    /// `topic_keyless_ms` is the time of the last keyless row in any partition.
+    pub(super) fn differs_in_kind(self, earlier: Self, topic_keyless_ms: Option<i64>) -> bool {
+        let follows_keyless = |keys: Self| keys.keyed_ms.is_some() && keys.keyed_ms >= topic_keyless_ms;
+        self.keyless_ms.is_some() != earlier.keyless_ms.is_some()
+            || follows_keyless(self) != follows_keyless(earlier)
+    }
 }
 
 /// Returns whether keyed rows have followed keyless rows, given the checkpoints of a topic's partitions.

@@ -7,7 +7,7 @@ use tidemill_client::{AutoOffsetReset, BlockingConsumer, TopicPartition};
 use tidemill_connect_api::TargetKind;
 
 use super::checkpoint::SinkCheckpoints;
-use super::checkpoint::{PartitionCheckpoint, partition_name};
+use super::checkpoint::{PartitionCheckpoint, StoredTarget, partition_name};
 use super::delivery::Delivery;
 use super::rules::{self, Loss, LossAction};
 use crate::worker::task_error::TaskError;
@@ -95,6 +95,16 @@ impl PartitionReader<'_> {
             Phase::Unchecked(None) => self.committed()?,
             Phase::Stopped { position, .. } => *position,
         };
+        if let Some(checkpoint) = &mut assigned.checkpoint
+            && checkpoint.is_first_write
+            && position.is_some_and(|position| position > checkpoint.offset)
+        {
+            // An earlier task ended before it could identify its target, which may have been replaced since.
+            checkpoint.is_first_write = false;
+            checkpoint.target = Some(StoredTarget::default());
+            assigned.phase = Phase::Unchecked(position);
+            return Ok(());
+        }
         match (position, assigned.checkpoint.as_ref()) {
             (Some(position), Some(checkpoint)) => {
                 self.resume(delivery, assigned, checkpoint.position(position))

@@ -23,7 +23,7 @@ use super::checkpoint::{StoredTarget, TopicCheckpoint};
 use super::cleanup::{self, Cleanups};
 use super::delivery::Delivery;
 use super::isolation::FailedTopics;
-use super::key_changes::{KeyUse, has_gained_key};
+use super::key_changes::has_gained_key;
 use super::new_topics::{missing_topics, preview_topics};
 use super::partition::{Assigned, PartitionReader, Phase};
 use super::rules::{self, LossAction};
@@ -44,14 +44,14 @@ pub(super) struct Positions {
     inspector: LogInspector,
     /// When the task started, in epoch milliseconds.
     started_ms: i64,
-    action: LossAction,
+    pub(super) action: LossAction,
     reset: AutoOffsetReset,
     pub(super) routing: Routing,
     pub(super) assigned: BTreeMap<TopicPartition, Assigned>,
     /// Whether the checkpoints of new partitions must be read.
     pub(super) has_new_partitions: bool,
     /// The monotonic time of the next check.
-    next_check: Duration,
+    pub(super) next_check: Duration,
     /// The warnings about whole topics, as of the last check; `None` before the first.
     topic_warnings: Option<Vec<String>>,
     pub(super) failed: FailedTopics,
@@ -109,21 +109,6 @@ impl Positions {
             assigned.phase = Phase::Unchecked(Some(offset));
             self.next_check = Duration::ZERO;
         }
-    }
-
-    /// Notes that records up to `offset` have reached the connector.
-    pub(super) fn note_delivery(&mut self, partition: &TopicPartition, offset: i64, keys: KeyUse) {
-        let Some(checkpoint) =
-            self.assigned.get_mut(partition).and_then(|assigned| assigned.checkpoint.as_mut())
-        else {
-            return;
-        };
-        // The first record creates the target, whose identity must be stored before anyone can drop it.
-        if checkpoint.target.is_none() && checkpoint.delivered_end == 0 {
-            self.next_check = Duration::ZERO;
-        }
-        checkpoint.delivered_end = offset + 1;
-        checkpoint.keys.extend(keys);
     }
 
     pub(super) fn is_check_due(&self, now: Duration) -> bool {
@@ -391,6 +376,7 @@ impl Positions {
         let target = delivery.task.target().filter(|_| self.routing != Routing::ByRecord);
         if let Some((checkpoint, target)) = checkpoint.zip(target) {
             checkpoint.target = facts.targets.current(target, &partition.topic, checkpoint.target.as_ref());
+            checkpoint.is_first_write = false;
         }
         Ok(())
     }

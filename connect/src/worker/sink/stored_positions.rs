@@ -1,12 +1,16 @@
 //! Loads and stores the checkpoints of a sink task's partitions.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use tidemill_connect_api::TargetName;
+use tidemill_client::TopicPartition;
+use tidemill_connect_api::{Record, TargetName};
 
-use super::checkpoint::partition_name;
+use super::checkpoint::{SinkCheckpoints, partition_name};
 use super::delivery::Delivery;
+use super::key_changes::KeyUse;
 use super::positions::Positions;
+use super::rules::LossAction;
 use super::targets::TargetIds;
 use crate::transforms::Routing;
 use crate::worker::task_error::TaskError;
@@ -30,32 +34,82 @@ impl Positions {
         Ok(())
     }
 
-    /// Stores the identity of the targets that were created since the last check, before the task ends.
+    /// Notes that records are about to reach the connector.
+    ///
+    /// A connector can commit offsets together with its records, and checkpoints are stored only at the next check.
+    /// What a later task must know about these records is therefore stored first: that they create the target, and
+    /// that they change the use of keys.
+    pub(super) fn prepare_delivery(
+        &mut self,
+        delivery: &mut Delivery,
+        partition: &TopicPartition,
+        records: &[Record],
+    ) -> Result<(), TaskError> {
+        let Some(origin) = records.last().and_then(|record| record.origin.as_ref()) else { return Ok(()) };
+        let keys = if self.action == LossAction::Repair { KeyUse::of(records) } else { KeyUse::default() };
+        let topic_keyless_ms = self.keyless_ms(partition);
+        let has_target = self.routing != Routing::ByRecord && delivery.task.target().is_some();
+        let Some(assigned) = self.assigned.get_mut(partition) else { return Ok(()) };
+        let Some(checkpoint) = &mut assigned.checkpoint else { return Ok(()) };
+        let earlier = assigned.stored.as_ref().unwrap_or(checkpoint);
+        let mut ahead = earlier.clone();
+        if has_target && checkpoint.target.is_none() && checkpoint.delivered_end == 0 {
+            checkpoint.is_first_write = true;
+            // The identity of the target must be read before anyone can drop it.
+            self.next_check = Duration::ZERO;
+        }
+        checkpoint.delivered_end = origin.offset + 1;
+        checkpoint.keys.extend(keys);
+        if checkpoint.is_first_write == ahead.is_first_write
+            && !checkpoint.keys.differs_in_kind(ahead.keys, topic_keyless_ms)
+        {
+            return Ok(());
+        }
+        ahead.is_first_write = checkpoint.is_first_write;
+        ahead.keys = checkpoint.keys;
+        let name = partition_name(&partition.topic, partition.partition);
+        delivery.calls.ask_cluster(SinkCheckpoints::new(&self.job).put(&name, &ahead))?;
+        assigned.stored = Some(ahead);
+        Ok(())
+    }
+
+    /// Returns the time of the last keyless row in the topic of a partition. A source writes these rows to partition 0.
+    fn keyless_ms(&self, partition: &TopicPartition) -> Option<i64> {
+        if self.action != LossAction::Repair {
+            return None;
+        }
+        match self.assigned.get(&TopicPartition { topic: Arc::clone(&partition.topic), partition: 0 }) {
+            Some(first) => first.checkpoint.as_ref()?.keys.keyless_ms,
+            None => SinkCheckpoints::new(&self.job).partition(&partition.topic, 0)?.keys.keyless_ms,
+        }
+    }
+
+    /// Stores the identity of the targets that were created since the last check, before their partitions are revoked.
     pub(super) fn store_new_targets(&mut self, delivery: &mut Delivery) -> Result<(), TaskError> {
         /// An outage must not keep the task from stopping.
         const LIMIT: Duration = Duration::from_secs(2);
-        if self.routing == Routing::ByRecord || delivery.calls.is_abandoned() {
+        if delivery.calls.is_abandoned() {
             return Ok(());
         }
         for (partition, assigned) in &mut self.assigned {
-            let stored = assigned.stored.as_ref();
-            let is_new = stored.is_none_or(|stored| stored.target.is_none() && stored.delivered_end == 0);
-            let checkpoint =
-                assigned.checkpoint.as_mut().filter(|checkpoint| is_new && checkpoint.delivered_end > 0);
+            let checkpoint = assigned.checkpoint.as_mut().filter(|checkpoint| checkpoint.is_first_write);
             let name = delivery.task.target().map(|target| target.name(&partition.topic));
             let (Some(checkpoint), Some(TargetName::One(name))) = (checkpoint, name) else { continue };
             let targets = TargetIds::look_up(delivery, vec![name])?;
-            checkpoint.target =
+            let target =
                 delivery.task.target().and_then(|target| targets.current(target, &partition.topic, None));
-            let offsets = &self.job.shared.offsets;
-            let entry = offsets.checkpoint_entry(
-                &self.job.id.connector,
-                &partition_name(&partition.topic, partition.partition),
-                checkpoint,
-            );
-            let written =
-                delivery.calls.wait(async { tokio::time::timeout(LIMIT, offsets.write(vec![entry])).await });
+            if target.is_none() || checkpoint.delivered_end == 0 {
+                continue;
+            }
+            checkpoint.target = target;
+            checkpoint.is_first_write = false;
+            let checkpoints = SinkCheckpoints::new(&self.job);
+            let name = partition_name(&partition.topic, partition.partition);
+            let written = delivery
+                .calls
+                .wait(async { tokio::time::timeout(LIMIT, checkpoints.put(&name, checkpoint)).await });
             written.map_err(|_| TaskError::ClusterTimeout { limit: LIMIT })??;
+            assigned.stored = Some(checkpoint.clone());
         }
         Ok(())
     }

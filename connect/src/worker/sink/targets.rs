@@ -14,6 +14,7 @@ pub(super) struct TargetIds(BTreeMap<String, Option<String>>);
 
 impl TargetIds {
     pub(super) fn look_up(delivery: &mut Delivery, mut names: Vec<String>) -> Result<Self, TaskError> {
+        names.retain(|name| !name.is_empty());
         names.sort();
         names.dedup();
         match delivery.task.target().filter(|_| !names.is_empty()) {
@@ -61,6 +62,7 @@ impl TargetIds {
             _ => return Ok(false),
         };
         match self.0.get(&name) {
+            None if name.is_empty() => Ok(kind != TargetKind::Stream),
             None => Ok(true),
             Some(None) => Ok(false),
             Some(Some(id)) if *id == stored.id => Ok(false),

@@ -14,7 +14,7 @@ use super::delivery::Delivery;
 use super::errant::ErrantReporter;
 use super::input::Input;
 use super::isolation::FailedTopics;
-use super::key_changes::KeyUse;
+
 use super::positions::Positions;
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::{SharedState, TaskJob};
@@ -61,12 +61,6 @@ fn run_once(
     }
     let consumer = subscribed(job, Arc::new(Rebalances(Arc::downgrade(&sink))))?;
     let copied = copy(job, calls, &consumer, &mut input, &sink);
-    if matches!(copied, Ok(()) | Err(TaskError::Stopped)) {
-        let Sink { delivery, positions, .. } = &mut *sink.lock();
-        if let Err(error) = positions.store_new_targets(delivery) {
-            tracing::debug!(%error, "cannot store the identity of a new target");
-        }
-    }
     // Closing revokes the partitions, which first flushes the sink and commits its offsets.
     consumer.close_and_leave(job.shared.config.shutdown_timeout);
     let mut sink = sink.lock();
@@ -103,13 +97,8 @@ fn copy(
             let of_topic =
                 |error| TaskError::OfTopic { topic: Arc::clone(batch.topic()), source: Box::new(error) };
             let records = input.read(batch).map_err(of_topic)?;
-            let last_offset =
-                records.last().and_then(|record| record.origin.as_ref()).map(|origin| origin.offset);
-            let keys = KeyUse::of(&records);
+            positions.prepare_delivery(delivery, batch.topic_partition(), &records)?;
             delivery.put(batch, records)?;
-            if let Some(offset) = last_offset {
-                positions.note_delivery(batch.topic_partition(), offset, keys);
-            }
         }
         let now = clock.now().monotonic;
         let is_check_due = positions.is_check_due(now);
@@ -202,6 +191,9 @@ impl RebalanceListener for Rebalances {
     fn on_revoked(&self, consumer: &BlockingConsumer, partitions: &[TopicPartition]) {
         self.with_sink(|sink| {
             let flushed = sink.delivery.flush(consumer);
+            if let Err(error) = sink.positions.store_new_targets(&mut sink.delivery) {
+                tracing::debug!(%error, "cannot store the identity of a new target");
+            }
             sink.positions.revoke(partitions);
             flushed.and(sink.delivery.close(partitions))
         });

@@ -121,6 +121,21 @@ fn documents_edited_in_the_index_are_listed_and_repaired() {
 }
 
 #[test]
+fn keyless_documents_are_remembered_across_a_crash() {
+    let mut source = indexed("crashed", "CREATE TABLE t (v int PRIMARY KEY); INSERT INTO t VALUES (1)");
+    wait_for_sources(&source, "crashed.public.t", &[json!({ "v": 1 })]);
+    source.server.query("ALTER TABLE t DROP CONSTRAINT t_pkey; INSERT INTO t VALUES (1)");
+    wait_for_sources(&source, "crashed.public.t", &[json!({ "v": 1 }), json!({ "v": 1 })]);
+    // The sink commits when it is idle, long before its next periodic checkpoint.
+    std::thread::sleep(std::time::Duration::from_secs(1));
+    source.connect.crash();
+
+    source.server.query("ALTER TABLE t ADD id serial PRIMARY KEY");
+    let documents = json!({ "1": { "v": 1, "id": 1 }, "2": { "v": 1, "id": 2 } });
+    wait_for_documents(&source.connect, "crashed.public.t", &documents);
+}
+
+#[test]
 fn a_table_that_gains_a_key_keeps_one_document_for_each_row() {
     let source = indexed("gained", "CREATE TABLE t (v int); INSERT INTO t VALUES (1), (2)");
     let rows = [json!({ "v": 1 }), json!({ "v": 2 })];
