@@ -67,7 +67,8 @@ class Tidemill(ServerGroup):
         worker_keys = []
         sql_keys = [f"-Xksql.streams.state.dir={self.directory}/state"]
         if avro:
-            url = f"http://{self._start('registry', *cluster, '--listen', '127.0.0.1:0').addresses['registry']}"
+            self.registry_address = self._start("registry", *cluster, "--listen", "127.0.0.1:0").addresses["registry"]
+            url = f"http://{self.registry_address}"
             sql_keys.append(f"-Xksql.schema.registry.url={url}")
             for converter in ("key.converter", "value.converter"):
                 worker_keys += [f"-X{converter}={AVRO_CONVERTER}", f"-X{converter}.schema.registry.url={url}"]

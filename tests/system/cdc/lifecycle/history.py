@@ -63,7 +63,7 @@ MIGRATIONS = {
     "remove an enum value": """UPDATE {t} SET state = 'done' WHERE state = 'legacy'; ALTER TYPE {t}_state RENAME TO old_state;
         CREATE TYPE {t}_state AS ENUM ('new', 'done');
         ALTER TABLE {t} ALTER state DROP DEFAULT, ALTER state TYPE {t}_state USING state::text::{t}_state, ALTER state SET DEFAULT 'new';
-        DROP TYPE old_state""",
+        DROP TYPE old_state CASCADE""",
     "swap": """CREATE TABLE stage (LIKE {t} INCLUDING ALL); INSERT INTO stage SELECT * FROM {t} WHERE id % 2 = 0;
         UPDATE stage SET amount = 1; ALTER TABLE {t} RENAME TO retired; ALTER TABLE retired RENAME CONSTRAINT {t}_pkey TO retired_pkey;
         ALTER TABLE stage RENAME TO {t}; ALTER TABLE {t} RENAME CONSTRAINT stage_pkey TO {t}_pkey""",

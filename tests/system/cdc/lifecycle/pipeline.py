@@ -9,7 +9,7 @@ from typing import Any
 from system.cdc.deployment import delete_indexes, request
 from system.cdc.lifecycle.history import SETUP, VIEW_TABLES, VIEWS, Action, Event, History
 from system.cdc.pipeline import Environment
-from system.support.checks import eventually, require
+from system.support.checks import CheckFailed, eventually, require
 from system.support.commands import output_of
 from system.support.files import TIDEMILL
 
@@ -62,6 +62,11 @@ class Pipeline:
     def execute(self, statement: str) -> Any:
         return request(self.environment.tidemill.sql_address, "POST", "/ksql", {"ksql": statement})
 
+    def accept_schema(self, subject: str) -> None:
+        """Follows the advice of a source whose new schema the registry has rejected."""
+        request(self.environment.tidemill.registry_address, "PUT", f"/config/{subject}", {"compatibility": "NONE"})
+        self.call_worker("POST", "source", "/tasks/0/restart")
+
     def _run(self, event: Event) -> None:
         topic = self.topic(event.subject)
         match event.action:
@@ -73,8 +78,7 @@ class Pipeline:
                     eventually(lambda: self.source.execute(drop))
                     self.source.execute(event.writes)
             case Action.INCLUDE_TABLE:
-                self._excluded.remove(event.subject)
-                self._put("source")
+                self._include(event.subject)
             case Action.EXPIRE:
                 with self._stopped("copy"), self._stopped("search"):
                     self.source.execute(event.writes)
@@ -93,6 +97,20 @@ class Pipeline:
             case Action.RECREATE_SINK:
                 self._recreate(event.subject)
         self.source.execute(event.writes)
+
+    def _include(self, table: str) -> None:
+        self._excluded.remove(table)
+
+        def put() -> None:
+            try:
+                request(self.environment.tidemill.worker_address, "PUT", f"/connectors/{self.name}-source/config", self._source_config())
+            except CheckFailed as error:
+                # Debezium's class rejects every configuration while a table has such an identity.
+                if self.has_presets or "is an index without the primary key" not in str(error):
+                    raise
+                self.history.tables.remove(table)
+
+        eventually(put)
 
     def _execute_eventually(self, statement: str) -> None:
         eventually(lambda: self.execute(statement))
