@@ -8,7 +8,8 @@ export default defineConfig({
   ],
   // The tests share one `tidemill dev`, and each uses names of its own.
   workers: 1,
-  timeout: 120_000,
+  // Each step has its own limit. The longest test takes two minutes beside another stage on a slow machine.
+  timeout: 480_000,
   expect: { timeout: 30_000 },
   forbidOnly: true,
   reporter: "list",

@@ -58,15 +58,15 @@ test("a change in Postgres arrives in a view of a new connector", async ({ page 
     .poll(() => cli(dev, ["sql", `--server=http://${dev.at.sql}`, "-e", "SELECT total FROM revenue WHERE country = 'NO';"]))
     .toContain(total);
 
-  // Steady changes give the graph its rates.
-  const writer = setInterval(
-    () => postgres.psql("UPDATE orders SET amount = amount + 1 WHERE id % 97 = floor(random() * 97)"),
-    400,
-  );
+  // Steady changes give the graph its rates. psql blocks this process, so the pause begins when it has returned.
+  const writer = setTimeout(() => {
+    postgres.psql("UPDATE orders SET amount = amount + 1 WHERE id % 97 = floor(random() * 97)");
+    writer.refresh();
+  }, 400);
   await expect(graph.getByRole("link", { name: /^Source/ })).toContainText(/[1-9][\d.]*\/s/);
   await expect(page.getByText("Created connector reports.")).toBeHidden();
   await audit(page, "pipeline");
-  clearInterval(writer);
+  clearTimeout(writer);
 
   await call(`http://${dev.at.connect}/connectors/reports/pause`, "PUT");
   await expect(graph.getByRole("link", { name: /^Sink/ })).toContainText("Paused");
