@@ -50,6 +50,8 @@ pub(super) struct StreamedTable {
     /// The positions of the generated columns that the server does not send.
     pub(super) generated: Vec<usize>,
     pub(super) key: Key,
+    /// Whether the transaction of the change has created a unique index, which `table` lacks.
+    pub(super) has_new_index: bool,
 }
 
 /// What is known about a table at the time of a change, beyond its `Relation` message.
@@ -101,7 +103,22 @@ impl Catalog {
         let table = self
             .define(TableDefinition { name, columns: definitions, key: key.columns.clone() }, options)
             .await?;
-        Ok(StreamedTable { table, columns, generated, key })
+        let has_new_index = self.has_new_index(&table.name, relation.id, history.transaction).await?;
+        Ok(StreamedTable { table, columns, generated, key, has_new_index })
+    }
+
+    /// Returns whether a transaction has created a unique index of a table, other than its primary key.
+    async fn has_new_index(
+        &mut self,
+        table: &TableName,
+        id: u32,
+        transaction: Option<u32>,
+    ) -> Result<bool, ConnectorError> {
+        const SQL: &str = "SELECT EXISTS (SELECT FROM pg_index \
+             WHERE indrelid = $1::oid AND indisunique AND NOT indisprimary AND xmin = $2::text::xid)";
+        let query = sqlx::query_scalar(SQL).bind(i64::from(id)).bind(transaction.map(|id| id.to_string()));
+        let found = query.fetch_one(&mut self.connection).await;
+        found.map_err(|error| failure(format!("read the indexes of {table}"), error))
     }
 
     /// Remembers a type from its `Type` message, for the case that it is dropped before its changes are read. The
@@ -186,7 +203,7 @@ impl Catalog {
     }
 
     /// Returns the current columns of a table. A unique index counts only if it has held for each change of
-    /// `transaction`, so neither a deferrable index nor one that was created later does.
+    /// `transaction`, so neither a deferrable index nor one that was created in or after it does.
     async fn columns(
         &mut self,
         table: &TableName,
@@ -198,7 +215,7 @@ impl Catalog {
              (SELECT string_agg(array_to_string((i.indkey::int2[])[:i.indnkeyatts - 1], ' '), ',' ORDER BY i.indexrelid) FROM pg_index i \
              WHERE i.indrelid = a.attrelid AND i.indkey[0] = a.attnum AND i.indisunique AND i.indisvalid AND NOT i.indisprimary \
              AND i.indimmediate AND i.indpred IS NULL AND i.indexprs IS NULL \
-             AND (age(i.xmin) BETWEEN 0 AND age($2::text::xid) - 1) IS NOT TRUE) FROM pg_attribute a \
+             AND (age(i.xmin) BETWEEN 0 AND age($2::text::xid)) IS NOT TRUE) FROM pg_attribute a \
              LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum \
              WHERE a.attrelid = $1::oid AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum";
         let query = sqlx::query(SQL).bind(i64::from(id)).bind(transaction.map(|id| id.to_string()));
