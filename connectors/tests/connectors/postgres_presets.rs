@@ -114,11 +114,15 @@ fn a_target_with_the_constraints_and_triggers_of_the_source_is_filled() {
 fn a_duplicate_that_the_source_allowed_deletes_no_row_of_the_target() {
     let table =
         |name: &str, unique: &str| format!("CREATE TABLE {name} (id int PRIMARY KEY, email text {unique});");
-    let rows = "INSERT INTO deferred VALUES (1, 'a'), (2, 'b'); INSERT INTO later TABLE deferred";
-    let source = table("deferred", "UNIQUE DEFERRABLE INITIALLY DEFERRED") + &table("later", "") + rows;
-    let copy =
-        DatabaseCopy::start(&source, &(table("deferred", "UNIQUE") + &table("later", "UNIQUE")), &json!({}));
-    copy.wait_until_equal(&["deferred", "later"]);
+    let rows = "INSERT INTO deferred VALUES (1, 'a'), (2, 'b'); INSERT INTO later TABLE deferred; INSERT INTO same TABLE deferred";
+    let tables = ["deferred", "later", "same"];
+    let source = table("deferred", "UNIQUE DEFERRABLE INITIALLY DEFERRED")
+        + &table("later", "")
+        + &table("same", "")
+        + rows;
+    let target = tables.map(|name| table(name, "UNIQUE")).concat();
+    let copy = DatabaseCopy::start(&source, &target, &json!({}));
+    copy.wait_until_equal(&tables);
     let Source { server, connect } = &copy.0;
     // A batch would skip the superseded changes.
     connect.update("copy", &json!({ "consumer.override.max.poll.records": "1" }));
@@ -129,12 +133,45 @@ fn a_duplicate_that_the_source_allowed_deletes_no_row_of_the_target() {
         server.query("UPDATE later SET email = 'b' WHERE id = 1");
         server.query("UPDATE later SET email = 'c' WHERE id = 1");
         server.query("CREATE UNIQUE INDEX ON later (email)");
+        server.query("UPDATE same SET email = 'b' WHERE id = 1; UPDATE same SET email = 'c' WHERE id = 1; CREATE UNIQUE INDEX ON same (email)");
     });
-    for table in ["deferred", "later"] {
+    for table in tables {
         connect.wait_for_status("copy", "RUNNING", &format!("stopped reading topic db.public.{table}"));
         let email = server.psql_in("copy", &format!("SELECT email FROM {table} WHERE id = 2")).unwrap();
         assert_eq!(email.trim(), "b");
     }
+}
+
+#[test]
+fn a_unique_index_counts_after_the_transaction_that_created_it() {
+    let table = |unique: &str| format!("CREATE TABLE t (id int PRIMARY KEY, email text {unique});");
+    let copy =
+        DatabaseCopy::start(&(table("") + "INSERT INTO t VALUES (1, 'a')"), &table("UNIQUE"), &json!({}));
+    copy.wait_until_equal(&["t"]);
+    let Source { server, connect } = &copy.0;
+    server.query("CREATE UNIQUE INDEX ON t (email); INSERT INTO t VALUES (2, 'b')");
+    copy.wait_until_equal(&["t"]);
+    // The sink may delete this row only if it knows of the source's index.
+    server.psql_in("copy", "INSERT INTO t VALUES (9, 'c')").unwrap();
+    server.query("UPDATE t SET email = 'c' WHERE id = 1");
+    copy.wait_until_equal(&["t"]);
+    assert_eq!(connect.warnings("copy"), [""; 0]);
+}
+
+#[test]
+fn a_keyless_table_cannot_empty_a_shared_target() {
+    let sql =
+        "CREATE TABLE a (id int PRIMARY KEY); INSERT INTO a VALUES (1); CREATE TABLE b (id int PRIMARY KEY)";
+    let copy = DatabaseCopy::start(sql, "SELECT", &json!({ "table.name.format": "a" }));
+    copy.wait_until_equal(&["a"]);
+    let Source { server, connect } = &copy.0;
+    server.query("CREATE TABLE keyless (id int); INSERT INTO keyless VALUES (2)");
+    connect.wait_for_status("copy", "RUNNING", "has the same target");
+    server.query("INSERT INTO a VALUES (3)");
+    eventually(|| match server.psql_in("copy", "SELECT array_agg(id ORDER BY id) FROM a").unwrap().trim() {
+        "{1,3}" => Ok(()),
+        other => Err(other.to_owned()),
+    });
 }
 
 #[test]

@@ -9,15 +9,14 @@ use crate::converters::is_outage;
 use crate::worker::conversion::Conversion;
 use crate::worker::task_error::TaskError;
 
-/// The search in a partition ends after this many records that cannot be read or that a transform drops.
-const MAX_SKIPPED: usize = 64;
-
 impl TopicScan {
-    /// Returns the last record that has a row, as a sink would get it.
+    /// Returns the last record that has a row, as a sink would get it. The search in a partition ends after
+    /// `max_skipped` records that cannot be read or that a transform drops.
     pub(in crate::worker) fn newest_row(
         &self,
         log: &TopicLog,
         conversion: &mut Conversion,
+        max_skipped: Option<usize>,
     ) -> Result<Option<Record>, TaskError> {
         let mut newest = Vec::new();
         for &partition in log.offsets.keys() {
@@ -29,7 +28,7 @@ impl TopicScan {
                     Err((_, error)) if is_outage(&error) => outage = Some(error),
                     Ok(None) | Err(_) => skipped += 1,
                 }
-                (outage.is_some() || skipped == MAX_SKIPPED).then_some(None)
+                (outage.is_some() || Some(skipped) == max_skipped).then_some(None)
             })?;
             if let Some(error) = outage {
                 return Err(TaskError::Registry(error));

@@ -22,7 +22,7 @@ pub(super) struct KeyUse {
 impl KeyUse {
     pub(super) fn of(records: &[Record]) -> Self {
         let has_row = |record: &&Record| has_row(&record.value);
-        let is_keyless = |record: &&Record| record.key.value.is_null() && operation(&record.value).is_some();
+        let is_keyless = |record: &&Record| is_keyless_event(record);
         let timestamp = |record: &Record| record.timestamp.unwrap_or_default();
         Self {
             keyless_ms: records.iter().filter(is_keyless).rfind(has_row).map(timestamp),
@@ -40,11 +40,15 @@ impl KeyUse {
 
     /// Returns whether this use tells [`has_gained_key`] more than an `earlier` one of the same partition.
     /// `topic_keyless_ms` is the time of the last keyless row in any partition.
-    pub(super) fn differs_in_kind(self, earlier: Self, topic_keyless_ms: Option<i64>) -> bool {
+    pub(super) fn affects_key_detection(self, earlier: Self, topic_keyless_ms: Option<i64>) -> bool {
         let follows_keyless = |keys: Self| keys.keyed_ms.is_some() && keys.keyed_ms >= topic_keyless_ms;
         self.keyless_ms.is_some() != earlier.keyless_ms.is_some()
             || follows_keyless(self) != follows_keyless(earlier)
     }
+}
+
+pub(super) fn is_keyless_event(record: &Record) -> bool {
+    record.key.value.is_null() && operation(&record.value).is_some()
 }
 
 /// Returns whether keyed rows have followed keyless rows, given the checkpoints of a topic's partitions.

@@ -17,6 +17,7 @@ mod new_topics;
 mod partition;
 mod positions;
 mod rules;
+mod shared_targets;
 mod stored_positions;
 mod targets;
 mod task;

@@ -15,6 +15,9 @@ use crate::worker::scan::TopicScan;
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::TaskJob;
 
+/// A preview is only a hint, so it gives up after this many unusable records at the end of a partition.
+const MAX_SKIPPED: usize = 64;
+
 /// A sink and its source are often created together, so a topic may be missing for this long without a warning.
 const GRACE_MS: i64 = 20_000;
 
@@ -66,7 +69,7 @@ pub(super) fn preview_topics(
     let scan = TopicScan::new(job, move || calls.is_stopped())?;
     let mut conversion = Conversion::new(job)?;
     for log in unread {
-        match scan.newest_row(log, &mut conversion) {
+        match scan.newest_row(log, &mut conversion, Some(MAX_SKIPPED)) {
             // The topic was deleted meanwhile.
             Ok(None) | Err(TaskError::Incomparable(_)) => {}
             Ok(Some(newest)) => target.preview(&newest),

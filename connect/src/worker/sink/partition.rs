@@ -4,7 +4,7 @@ use std::slice;
 
 use tidemill_client::retention::{LogInspector, ReadPosition, TopicLog};
 use tidemill_client::{AutoOffsetReset, BlockingConsumer, TopicPartition};
-use tidemill_connect_api::TargetKind;
+use tidemill_connect_api::{TargetKind, TargetName};
 
 use super::checkpoint::SinkCheckpoints;
 use super::checkpoint::{PartitionCheckpoint, StoredTarget, partition_name};
@@ -101,7 +101,11 @@ impl PartitionReader<'_> {
         {
             // An earlier task ended before it could identify its target, which may have been replaced since.
             checkpoint.is_first_write = false;
-            checkpoint.target = Some(StoredTarget::default());
+            let name = match delivery.task.target().map(|target| target.name(&self.log.name)) {
+                Some(TargetName::One(name)) => name,
+                _ => String::new(),
+            };
+            checkpoint.target = Some(StoredTarget { name, id: String::new() });
             assigned.phase = Phase::Unchecked(position);
             return Ok(());
         }

@@ -27,6 +27,7 @@ use super::key_changes::has_gained_key;
 use super::new_topics::{missing_topics, preview_topics};
 use super::partition::{Assigned, PartitionReader, Phase};
 use super::rules::{self, LossAction};
+use super::shared_targets::SharedTargets;
 use super::targets::TargetIds;
 use crate::transforms::Routing;
 use crate::worker::task_error::{TaskError, explain};
@@ -56,6 +57,7 @@ pub(super) struct Positions {
     topic_warnings: Option<Vec<String>>,
     pub(super) failed: FailedTopics,
     cleanups: Cleanups,
+    pub(super) shared_targets: SharedTargets,
 }
 
 /// What one check knows about a topic.
@@ -81,6 +83,7 @@ impl Positions {
             topic_warnings: None,
             failed,
             cleanups: Cleanups::default(),
+            shared_targets: SharedTargets::default(),
         })
     }
 
@@ -184,6 +187,9 @@ impl Positions {
                 target_names.push(name);
             }
             target_names.extend(self.stored_targets(log, &checkpoint).into_iter().map(|target| target.name));
+        }
+        if self.action == LossAction::Repair {
+            self.shared_targets.update(&self.job, &self.inspector, delivery, &described)?;
         }
         let is_tracked = self.routing != Routing::ByRecord;
         let targets = TargetIds::look_up(delivery, if is_tracked { target_names } else { Vec::new() })?;
@@ -303,9 +309,13 @@ impl Positions {
         let mut checkpoint = stored.clone().unwrap_or_default();
         let is_recreated = log.is_recreated(checkpoint.topic_id.as_deref());
         let mut has_new_target = false;
+        // A target whose identity was never stored may still be the same one, with its stale rows.
+        let mut is_replaced = false;
         if self.routing != Routing::ByRecord {
             for target in self.stored_targets(log, &checkpoint) {
-                has_new_target |= targets.is_void(delivery, &log.name, &target)?;
+                let is_void = targets.is_void(delivery, &log.name, &target)?;
+                has_new_target |= is_void;
+                is_replaced |= is_void && !target.id.is_empty();
             }
         }
         if !self.leads(log) {
@@ -315,16 +325,19 @@ impl Positions {
         let request = checkpoints.pending_repair(&log.name);
         if is_recreated || has_new_target || request.is_some() {
             let cause = match () {
-                () if has_new_target => "its target was replaced",
+                () if is_replaced => "its target was replaced",
                 () if is_recreated => "the topic was recreated",
-                () => cleanup::REQUESTED,
+                () if request.is_some() => cleanup::REQUESTED,
+                () => "its target may have been replaced",
             };
             tracing::warn!(topic = log.name, "reading a topic from its beginning, because {cause}");
-            let keeps_rows =
-                (!has_new_target || request.is_some()) && delivery.kind(&log.name) == TargetKind::Table;
-            checkpoint.stale_rows = keeps_rows.then(|| cause.to_owned());
-            checkpoint.deletes_stale_rows =
-                keeps_rows && (request.is_some() || self.action == LossAction::Repair);
+            if is_replaced || is_recreated || request.is_some() {
+                let keeps_rows =
+                    (!is_replaced || request.is_some()) && delivery.kind(&log.name) == TargetKind::Table;
+                checkpoint.stale_rows = keeps_rows.then(|| cause.to_owned());
+                checkpoint.deletes_stale_rows =
+                    keeps_rows && (request.is_some() || self.action == LossAction::Repair);
+            }
             checkpoint.repair_id = request.unwrap_or(checkpoint.repair_id);
             checkpoint.epoch = self.job.shared.clock.now().wall_ms.to_string();
         }

@@ -46,6 +46,7 @@ impl Positions {
         records: &[Record],
     ) -> Result<(), TaskError> {
         let Some(origin) = records.last().and_then(|record| record.origin.as_ref()) else { return Ok(()) };
+        self.shared_targets.check(&partition.topic, records)?;
         let keys = if self.action == LossAction::Repair { KeyUse::of(records) } else { KeyUse::default() };
         let topic_keyless_ms = self.keyless_ms(partition);
         let has_target = self.routing != Routing::ByRecord && delivery.task.target().is_some();
@@ -61,7 +62,7 @@ impl Positions {
         checkpoint.delivered_end = origin.offset + 1;
         checkpoint.keys.extend(keys);
         if checkpoint.is_first_write == ahead.is_first_write
-            && !checkpoint.keys.differs_in_kind(ahead.keys, topic_keyless_ms)
+            && !checkpoint.keys.affects_key_detection(ahead.keys, topic_keyless_ms)
         {
             return Ok(());
         }

@@ -55,6 +55,10 @@ impl TargetIds {
         stored: &StoredTarget,
     ) -> Result<bool, TaskError> {
         let kind = delivery.kind(topic);
+        // Only some tasks may know the name by now, and all must give the same answer.
+        if stored.name.is_empty() {
+            return Ok(kind != TargetKind::Stream);
+        }
         let Some(target) = delivery.task.target() else { return Ok(false) };
         let name = match target.name(topic) {
             TargetName::One(name) => name,
@@ -62,7 +66,6 @@ impl TargetIds {
             _ => return Ok(false),
         };
         match self.0.get(&name) {
-            None if name.is_empty() => Ok(kind != TargetKind::Stream),
             None => Ok(true),
             Some(None) => Ok(false),
             Some(Some(id)) if *id == stored.id => Ok(false),

@@ -226,11 +226,11 @@ impl Running {
         version_base: i64,
     ) -> Result<(), ConnectorError> {
         if self.indexes.is_shared(index) {
-            let reason = format!(
-                "the topic of a table without a key is read again, but index {index} cannot be emptied, because other \
-                 topics write to it: give the topic its own index"
-            );
-            return self.bad_records.report(self.config.on_invalid, origin, reason).await;
+            // Skipping the record would not help, so `errors.tolerance` does not apply.
+            return Err(ConnectorError::failed(
+                format!("empty index {index} before a table without a key is read again"),
+                "other topics write to it: give the topic its own index",
+            ));
         }
         // Only older versions are deleted.
         self.delete_all(first, origin, index, version_base - 1).await?;

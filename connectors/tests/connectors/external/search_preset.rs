@@ -1,6 +1,7 @@
 //! `tidemill.ElasticsearchSink` indexes a whole database, and `verify` compares and repairs its indexes.
 
 use serde_json::{Value as Json, json};
+use tidemill_client::ProducerRecord;
 use tidemill_testkit::eventually;
 
 use super::search_server::SearchServer;
@@ -118,6 +119,39 @@ fn documents_edited_in_the_index_are_listed_and_repaired() {
     source.server.query("DELETE FROM t WHERE id = 1; INSERT INTO t VALUES (3, 0)");
     let expected = json!({ "2": { "id": 2, "v": 2 }, "3": { "id": 3, "v": 0 } });
     wait_for_documents(&source.connect, "edited.public.t", &expected);
+}
+
+#[test]
+fn a_repair_keeps_keyless_documents_whose_topic_ends_in_unreadable_records() {
+    let source = indexed("unreadable", "CREATE TABLE t (v int); INSERT INTO t VALUES (1), (2)");
+    let rows = [json!({ "v": 1 }), json!({ "v": 2 })];
+    wait_for_sources(&source, "unreadable.public.t", &rows);
+    source.connect.update("search", &json!({ "errors.tolerance": "all" }));
+    let unreadable = |_| ProducerRecord::new("unreadable.public.t").partition(0).value("{");
+    source.connect.broker.produce_all((0..100).map(unreadable));
+    let result = &source.connect.verify("search", true)["unreadable.public.t"];
+    assert_eq!(result["differing"], 0, "{result}");
+    wait_for_sources(&source, "unreadable.public.t", &rows);
+}
+
+#[test]
+fn a_keyless_table_is_rejected_only_if_it_is_routed_to_a_shared_index() {
+    let table =
+        |name: &str, key: &str| format!("CREATE TABLE {name} (v int {key}); INSERT INTO {name} VALUES (1);");
+    let source = indexed("merged", &(table("a1", "PRIMARY KEY") + &table("a2", "") + &table("b1", "")));
+    wait_for_sources(&source, "merged.public.*", &vec![json!({ "v": 1 }); 3]);
+    let sink = json!({
+        "connector.class": "tidemill.ElasticsearchSink", "url": SearchServer::shared().url(),
+        "topics.regex": "merged.public.*", "errors.tolerance": "all",
+        "transforms": "route", "transforms.route.type": "org.apache.kafka.connect.transforms.RegexRouter",
+        "transforms.route.regex": "merged.public.(.).", "transforms.route.replacement": "merged-$1",
+    });
+    source.connect.create("routed", &sink);
+    source.connect.wait_for_status("routed", "RUNNING", "topic merged.public.a1 has the same target");
+    source.server.query("TRUNCATE a2; INSERT INTO a1 VALUES (2); INSERT INTO b1 VALUES (2)");
+    for index in ["merged-a", "merged-b"] {
+        wait_for_sources(&source, index, &[json!({ "v": 1 }), json!({ "v": 2 })]);
+    }
 }
 
 #[test]
