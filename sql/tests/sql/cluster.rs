@@ -159,10 +159,18 @@ impl Server {
 
     /// Returns the rows of a query.
     pub(crate) fn rows(&self, query: &str) -> Vec<Json> {
+        self.rows_if_available(query).unwrap()
+    }
+
+    /// Returns the rows of a query, or the error that asks for a retry.
+    fn rows_if_available(&self, query: &str) -> Result<Vec<Json>, String> {
         let (status, body) = self.post("/query", &json!({ "ksql": query }));
+        if status != 200 && body.contains("retry the query") {
+            return Err(body);
+        }
         assert_eq!(status, 200, "{body}");
         let parts: Vec<Json> = serde_json::from_str(&body).unwrap();
-        parts.into_iter().filter_map(|part| part.pointer("/row/columns").cloned()).collect()
+        Ok(parts.into_iter().filter_map(|part| part.pointer("/row/columns").cloned()).collect())
     }
 
     /// Returns the error of a query, whether it comes instead of the rows or after them.
@@ -195,12 +203,13 @@ impl Server {
     fn expect_arranged(&self, query: &str, expected: &Json, arrange: fn(&mut [Json])) {
         let mut expected = expected.as_array().unwrap().clone();
         arrange(&mut expected);
-        let rows = || {
-            let mut rows = self.rows(query);
+        let rows = || -> Result<Vec<Json>, String> {
+            let mut rows = self.rows_if_available(query)?;
             arrange(&mut rows);
-            rows
+            Ok(rows)
         };
-        wait_for(&format!("{query} to return {expected:?}"), rows, |rows| *rows == expected);
+        wait_for(&format!("{query} to return {expected:?}"), rows, |rows| rows.as_ref() == Ok(&expected))
+            .unwrap();
     }
 
     /// Starts a query on `/query-stream`, and returns its lines as they arrive.
