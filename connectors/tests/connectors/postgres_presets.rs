@@ -175,6 +175,17 @@ fn a_keyless_table_cannot_empty_a_shared_target() {
 }
 
 #[test]
+fn a_keyless_table_cannot_empty_a_target_that_is_named_by_its_records() {
+    let sql = "CREATE TABLE a (id int PRIMARY KEY); INSERT INTO a VALUES (1)";
+    let copy = DatabaseCopy::start(sql, "SELECT", &json!({ "table.name.format": "${source.table}" }));
+    copy.wait_until_equal(&["a"]);
+    let Source { server, connect } = &copy.0;
+    server.query("CREATE SCHEMA other; CREATE TABLE other.a (id int); INSERT INTO other.a VALUES (2)");
+    connect.wait_for_status("copy", "RUNNING", "belongs to topic db.public.a");
+    assert_eq!(server.psql_in("copy", "SELECT array_agg(id) FROM a").unwrap().trim(), "{1}");
+}
+
+#[test]
 fn a_failing_table_stops_only_its_own_topic() {
     let sql = "CREATE TABLE bad (id int PRIMARY KEY); INSERT INTO bad VALUES (1); CREATE TABLE good (id int PRIMARY KEY); INSERT INTO good VALUES (1)";
     let copy = DatabaseCopy::start(

@@ -64,7 +64,7 @@ impl SharedTargets {
         }
         let reason = format!(
             "topic {other} has the same target, whose rows a snapshot or a truncate event would delete: give the \
-             topic its own table or index"
+             topic its own table or index, or remove the other topic from the sink"
         );
         let error = ConnectorError::failed("apply a change event without a key", reason);
         Err(TaskError::Connector(error.of_topic(topic)))

@@ -202,8 +202,8 @@ impl Catalog {
         }
     }
 
-    /// Returns the current columns of a table. A unique index counts only if it has held for each change of
-    /// `transaction`, so neither a deferrable index nor one that was created in or after it does.
+    /// Returns the current columns of a table. A unique index must have held for each change of `transaction`, so
+    /// it counts only if it is not deferrable and its creation has an older transaction id.
     async fn columns(
         &mut self,
         table: &TableName,

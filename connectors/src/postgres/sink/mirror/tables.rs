@@ -91,6 +91,7 @@ impl Mirrors {
             return Ok(None);
         };
         check_not_source(&mut transaction, record, &entry).await?;
+        check_sharing(record, &entry)?;
         let is_followed = entry.topic == *record.topic
             && options.key == KeyMode::RecordKey
             && options.key_fields.is_empty();
@@ -173,6 +174,16 @@ async fn follow(
     }
     epoch.clone_into(&mut entry.epoch);
     Ok(registry::store(connection, entry).await?)
+}
+
+/// Rejects the table of another topic if either topic has no key, because its snapshot would empty the table.
+fn check_sharing(record: &Record, entry: &Entry) -> Result<(), CatalogProblem> {
+    let is_keyless = record.key.value.is_null() && operation(record).is_some();
+    let has_keyless_owner = entry.shape.as_ref().is_some_and(|shape| shape.key.is_empty());
+    if entry.topic != *record.topic && (is_keyless || has_keyless_owner) {
+        return Err(CatalogProblem::SharedTable { table: entry.name.clone(), owner: entry.topic.clone() });
+    }
+    Ok(())
 }
 
 /// Rejects the table that a record was captured from, which the sink would change in a loop.
