@@ -164,6 +164,17 @@ impl PartitionCheckpoint {
     }
 }
 
+/// Returns whether a log may have lost deletes that a sink with these checkpoints has not read. Reading the log again
+/// then leaves stale rows in a target that was kept.
+pub(super) fn may_lack_deletes(log: &TopicLog, partitions: &[PartitionCheckpoint], now_ms: i64) -> bool {
+    let has_expired = log.offsets.values().any(|range| range.start > 0);
+    let compaction = log.retention.filter(|retention| retention.is_compacted);
+    let is_overtaken = compaction.is_some_and(|retention| {
+        partitions.iter().any(|partition| now_ms - partition.caught_up_ms > retention.tombstone_ms)
+    });
+    has_expired || is_overtaken
+}
+
 /// Returns the name of a partition's checkpoint. No topic name contains a slash.
 pub(super) fn partition_name(topic: &str, partition: i32) -> String {
     format!("{topic}/{partition}")

@@ -19,7 +19,7 @@ use tidemill_connect_api::{TargetKind, TargetName, TopicBinding};
 
 use super::checkpoint::PartitionCheckpoint;
 use super::checkpoint::SinkCheckpoints;
-use super::checkpoint::{StoredTarget, TopicCheckpoint};
+use super::checkpoint::{StoredTarget, TopicCheckpoint, may_lack_deletes};
 use super::cleanup::{self, Cleanups};
 use super::delivery::Delivery;
 use super::isolation::FailedTopics;
@@ -324,14 +324,17 @@ impl Positions {
         let checkpoints = SinkCheckpoints::new(&self.job);
         let request = checkpoints.pending_repair(&log.name);
         if is_recreated || has_new_target || request.is_some() {
+            let now_ms = self.job.shared.clock.now().wall_ms;
+            let may_have_missed_deletes =
+                may_lack_deletes(log, &self.partition_checkpoints(log, &checkpoint), now_ms);
             let cause = match () {
                 () if is_replaced => "its target was replaced",
                 () if is_recreated => "the topic was recreated",
-                () if request.is_some() => cleanup::REQUESTED,
+                () if request.is_some() || may_have_missed_deletes => cleanup::REQUESTED,
                 () => "its target may have been replaced",
             };
             tracing::warn!(topic = log.name, "reading a topic from its beginning, because {cause}");
-            if is_replaced || is_recreated || request.is_some() {
+            if is_replaced || is_recreated || request.is_some() || may_have_missed_deletes {
                 let keeps_rows =
                     (!is_replaced || request.is_some()) && delivery.kind(&log.name) == TargetKind::Table;
                 checkpoint.stale_rows = keeps_rows.then(|| cause.to_owned());
@@ -339,7 +342,7 @@ impl Positions {
                     keeps_rows && (request.is_some() || self.action == LossAction::Repair);
             }
             checkpoint.repair_id = request.unwrap_or(checkpoint.repair_id);
-            checkpoint.epoch = self.job.shared.clock.now().wall_ms.to_string();
+            checkpoint.epoch = now_ms.to_string();
         }
         checkpoint.topic_id.clone_from(&log.id);
         if stored.as_ref() != Some(&checkpoint) {
