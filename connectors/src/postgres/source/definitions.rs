@@ -50,8 +50,6 @@ pub(super) struct StreamedTable {
     /// The positions of the generated columns that the server does not send.
     pub(super) generated: Vec<usize>,
     pub(super) key: Key,
-    /// Whether the transaction of the change has created a unique index, which `table` lacks.
-    pub(super) has_new_index: bool,
 }
 
 /// What is known about a table at the time of a change, beyond its `Relation` message.
@@ -103,22 +101,7 @@ impl Catalog {
         let table = self
             .define(TableDefinition { name, columns: definitions, key: key.columns.clone() }, options)
             .await?;
-        let has_new_index = self.has_new_index(&table.name, relation.id, history.transaction).await?;
-        Ok(StreamedTable { table, columns, generated, key, has_new_index })
-    }
-
-    /// Returns whether a transaction has created a unique index of a table, other than its primary key.
-    async fn has_new_index(
-        &mut self,
-        table: &TableName,
-        id: u32,
-        transaction: Option<u32>,
-    ) -> Result<bool, ConnectorError> {
-        const SQL: &str = "SELECT EXISTS (SELECT FROM pg_index \
-             WHERE indrelid = $1::oid AND indisunique AND NOT indisprimary AND xmin = $2::text::xid)";
-        let query = sqlx::query_scalar(SQL).bind(i64::from(id)).bind(transaction.map(|id| id.to_string()));
-        let found = query.fetch_one(&mut self.connection).await;
-        found.map_err(|error| failure(format!("read the indexes of {table}"), error))
+        Ok(StreamedTable { table, columns, generated, key })
     }
 
     /// Remembers a type from its `Type` message, for the case that it is dropped before its changes are read. The

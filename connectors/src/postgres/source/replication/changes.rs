@@ -81,8 +81,6 @@ struct CapturedTable {
     is_deferred: bool,
     /// Whether an old row has all columns of the key.
     sends_old_key: bool,
-    /// The transaction after which a new unique index of the table holds.
-    index_transaction: Option<u32>,
 }
 
 /// What the catalog must provide before the stream can continue.
@@ -210,19 +208,13 @@ impl Changes {
             }
     }
 
-    /// Returns a table that must be [redefined](Self::define) because the event contains a new enum label, or
-    /// follows the transaction that created a unique index. The server sends no `Relation` message for either.
+    /// Returns a table that must be [redefined](Self::define) because the event contains a new enum label.
+    /// The server sends no `Relation` message for that.
     pub(super) fn outdated(&mut self, event: &ReplicationEvent) -> Option<Relation> {
         let ReplicationEvent::XLogData { data, .. } = event else { return None };
         let [b'I' | b'U', rest @ ..] = &data[..] else { return None };
         let id = u32::from_be_bytes(*rest.first_chunk()?);
-        let captured = self.captured(id)?;
-        if captured.index_transaction.is_some_and(|created| Some(created) != self.transaction()) {
-            return Some(captured.relation.clone());
-        }
-        if !captured.table.has_enums() {
-            return None;
-        }
+        let captured = self.captured(id).filter(|captured| captured.table.has_enums())?;
         let (Message::Insert { new, .. } | Message::Update { new, .. }) = decode(data).ok()? else {
             return None;
         };
@@ -356,7 +348,7 @@ impl Changes {
     /// Sets the schemas and converters for subsequent changes of a table.
     pub(crate) fn define(&mut self, relation: Relation, streamed: StreamedTable) {
         let generated = GeneratedColumns::of(&streamed);
-        let StreamedTable { table, columns, key, has_new_index, .. } = streamed;
+        let StreamedTable { table, columns, key, .. } = streamed;
         self.incidents.push(Incident::Defined { table: table.name.clone(), has_key: table.has_key() });
         let is_sent = |name: &String| columns.iter().any(|column| column.is_identity && column.name == *name);
         let sends_old_key =
@@ -370,7 +362,6 @@ impl Changes {
             generated,
             is_deferred,
             sends_old_key,
-            index_transaction: self.transaction().filter(|_| has_new_index),
         };
         self.tables.insert(id, Some(captured));
     }
