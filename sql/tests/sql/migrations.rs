@@ -46,6 +46,28 @@ fn inferred_types_follow_the_topic() {
 }
 
 #[test]
+fn a_view_over_an_expired_stream_is_refreshed_only_by_the_user() {
+    let cluster = Cluster::start();
+    let statements = format!(
+        "{TABLE} CREATE STREAM clicks (id INT) WITH (KAFKA_TOPIC='clicks', VALUE_FORMAT='JSON', PARTITIONS=1);
+         INSERT INTO clicks VALUES (1), (1), (1);
+         CREATE MATERIALIZED VIEW v AS SELECT t.x, COUNT(*) AS n FROM clicks c JOIN t ON c.id = t.id GROUP BY t.x;"
+    );
+    let server = start(&cluster, [row(1, "x", "int32", json!(5))], &statements);
+    server.expect("SELECT * FROM v;", &json!([[5, 3]]));
+    server.wait_for_views();
+    cluster.broker.expire_records("clicks");
+    server.execute("INSERT INTO clicks VALUES (1);");
+    cluster.write_all([row(1, "x", "int64", json!(5))]);
+    server.wait_for_view("RUNNING", "would lose the records of CLICKS");
+    server.expect("SELECT * FROM v;", &json!([[5, 4]]));
+
+    let refreshed = server.execute("REFRESH MATERIALIZED VIEW v;");
+    assert!(refreshed[0]["warnings"].to_string().contains("records of CLICKS"), "{refreshed}");
+    server.expect("SELECT * FROM v;", &json!([[5, 1]]));
+}
+
+#[test]
 fn an_unreadable_row_is_an_error_until_it_is_replaced_or_the_table_is_refreshed() {
     let cluster = Cluster::start();
     let server = start(

@@ -8,6 +8,8 @@
 //! a topic has lost records, and has all rows again       its stopped readers, and those that missed deletes, are refreshed
 //! ```
 //!
+//! A view is not refreshed if it reads a stream whose old records are gone.
+//!
 //! Every server does this. A refresh names the query that it replaces, so a duplicate has no effect.
 
 use std::collections::BTreeMap;
@@ -262,6 +264,14 @@ impl<'a> Follower<'a> {
         if let Some((_, started)) = changed.newest_query(name) {
             let logs = QueryLogs::describe(&self.context.inspector, started)?;
             logs.check_complete()?;
+            if let Some(stream) = logs.partial_streams().first() {
+                let message = format!(
+                    "It is not refreshed automatically, because it would lose the records of {} that topic {} no \
+                     longer has. To accept that, run: {statement}",
+                    stream.name, stream.topic.name
+                );
+                return Err(message.into());
+            }
             command.topic_ids = logs.topic_ids();
         }
         tracing::info!(statement, "following a change of a source");

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use tidemill_client::AdminError;
 use tidemill_client::retention::{BlockingLogInspector, TopicLog};
 
+use crate::ast::SourceKind;
 use crate::catalog::Source;
 use crate::engine::{LOST_RECORDS_ACTION, StartedQuery, Tally};
 use crate::server::RequestError;
@@ -62,8 +63,27 @@ impl<'a> QueryLogs<'a> {
             self.incomplete_tables()?.into_iter().map(lost_rows_message).collect();
         let expiring = |source: &Source| expiry_warning(source, self.logs.get(&*source.topic.name)?);
         warnings.extend(used_sources(self.query).into_iter().filter_map(expiring));
+        if self.query.replacement.is_some() {
+            warnings.extend(self.partial_streams().into_iter().map(|stream| {
+                format!(
+                    "the new result lacks the records of {} that topic {} no longer has",
+                    stream.name, stream.topic.name
+                )
+            }));
+        }
         warnings.dedup();
         Ok(warnings)
+    }
+
+    /// Returns the streams and windowed tables whose topics may no longer have every record that a running query has read.
+    pub(in crate::server) fn partial_streams(&self) -> Vec<&'a Source> {
+        let is_partial = |source: &&Source| {
+            let Some(log) = self.logs.get(&*source.topic.name) else { return false };
+            let has_expired = log.offsets.values().any(|range| range.start > 0);
+            let is_compacted = log.retention.is_some_and(|retention| retention.is_compacted);
+            !source.needs_whole_log() && (has_expired || (is_compacted && source.kind == SourceKind::Stream))
+        };
+        self.query.query.plan.sources().into_iter().map(|source| &**source).filter(is_partial).collect()
     }
 
     /// Rejects a query whose result would be wrong from the start.
