@@ -25,6 +25,8 @@ const PAUSE_FACTOR: u32 = 10;
 /// Temporary errors are reported once they have lasted this long.
 const MAX_SILENCE: Duration = Duration::from_secs(60);
 const MIN_PAUSE: Duration = Duration::from_millis(100);
+/// The pause after a failed check, which has cost a connection.
+const FAILURE_PAUSE: Duration = Duration::from_secs(2);
 
 type Outcome = Result<(PgConnection, Observation), sqlx::Error>;
 
@@ -119,7 +121,7 @@ impl Checker {
                     || code.is_some_and(|code| ["XX000", "42P01"].contains(&&*code));
                 let error = DescribedError(error).to_string();
                 tracing::debug!("cannot check the tables: {error}");
-                self.earliest = Duration::ZERO;
+                self.earliest = now + FAILURE_PAUSE;
                 let has_lasted = now - *self.failing_since.get_or_insert(now) > MAX_SILENCE;
                 self.error = (!is_temporary || has_lasted).then_some(error);
             }
