@@ -176,6 +176,28 @@ fn a_tombstone_without_its_delete_event_finds_the_source_table() {
 }
 
 #[test]
+fn a_tombstone_in_a_routed_topic_finds_its_table_by_the_key_schema() {
+    let (connect, server) = (Connect::start(), PostgresServer::start());
+    server.query("CREATE TABLE a (id int PRIMARY KEY); INSERT INTO a VALUES (1), (2)");
+    server.query("CREATE TABLE b (id int PRIMARY KEY); INSERT INTO b VALUES (1), (2)");
+    let key = |table: &str, id: i32| {
+        let fields = json!([{ "type": "int32", "field": "id" }]);
+        let schema = json!({ "type": "struct", "name": format!("db.public.{table}.Key"), "fields": fields });
+        json!({ "schema": schema, "payload": { "id": id } }).to_string()
+    };
+    connect.broker.create_topic("events", 1);
+    connect.send("events", &[(&key("missing", 1), ""), (&key("a", 1), ""), (&key("b", 2), "")]);
+    let sink = json!({
+        "connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector", "connection.username": "postgres", "topics": "events",
+        "collection.name.format": "${source.schema}.${source.table}",
+        "key.converter": "JsonConverter", "key.converter.schemas.enable": "true",
+        "insert.mode": "upsert", "primary.key.mode": "record_key", "delete.enabled": "true",
+    });
+    connect.create("events", &confluent(&server, &sink));
+    wait_for_rows(&connect, &server, "TABLE a UNION ALL TABLE b", "2\n1");
+}
+
+#[test]
 fn keys_of_a_batch_are_compared_by_the_database() {
     let (connect, server) = (Connect::start(), PostgresServer::start());
     server.query("CREATE EXTENSION citext; CREATE COLLATION caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false)");

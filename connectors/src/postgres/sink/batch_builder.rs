@@ -148,7 +148,9 @@ impl BatchBuilder {
                 Err(NameProblem::NoSource { .. }) if event.operation == Operation::Delete => {
                     let earlier =
                         self.targets.binding(topic).and_then(|binding| binding.earlier_target.as_deref());
-                    let Some(table) = self.tombstones.find(record, earlier) else { return Ok(false) };
+                    let Some(table) = self.tombstones.find(record, earlier, &self.options.tables) else {
+                        return Ok(false);
+                    };
                     Cow::Owned(table)
                 }
                 Err(problem) => return Err(RecordProblem::Catalog(problem.into()).into()),
@@ -171,9 +173,16 @@ impl BatchBuilder {
                     &event,
                     &self.options,
                 );
-                let prepared = prepared.await.map_err(|error| Failure::of_catalog(error, &table, topic))?;
-                let Some(statement) = prepared else { return Ok(false) };
-                statement
+                let is_tombstone = self.names_after_events && record.value.value.is_null();
+                match prepared.await {
+                    Ok(Some(statement)) => statement,
+                    Ok(None) => return Ok(false),
+                    // The sink has written no row to a table that only a key schema names.
+                    Err(CatalogError::Record(CatalogProblem::NoTable { .. })) if is_tombstone => {
+                        return Ok(false);
+                    }
+                    Err(error) => return Err(Failure::of_catalog(error, &table, topic)),
+                }
             }
         };
         self.targets.note(topic, &statement.table);

@@ -1,13 +1,16 @@
 //! Finds the table of a tombstone when the table name format uses the `source` block, which a tombstone lacks.
 //!
 //! Compaction can remove the delete event before a tombstone, so the tombstone itself must delete the row. Its table is
-//! that of the events with the same topic and key schema. Before the first of those, it is the table of an earlier task,
-//! unless the key schema is named after another topic.
+//! that of the events with the same topic and key schema. Before the first of those, it is the table of an earlier task.
+//! If a transform has routed the tombstone to another topic, the name of its key schema, `PREFIX.SCHEMA.TABLE.Key`,
+//! stands in for the `source` block.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
 use tidemill_connect_api::Record;
+
+use super::table_name::TableNames;
 
 #[derive(PartialEq, Eq, Hash)]
 struct KeyOrigin {
@@ -20,6 +23,16 @@ impl KeyOrigin {
         let schema_name = record.key.schema.as_ref().and_then(|schema| schema.name.clone());
         let consumed = record.origin.as_ref().map_or(&record.topic, |origin| &origin.partition.topic);
         Self { topic: Arc::clone(consumed), schema_name }
+    }
+
+    /// Returns a field of the `source` block that the schema name contains.
+    fn source(&self, field: &str) -> Option<&str> {
+        let mut parts = self.schema_name.as_ref()?.strip_suffix(".Key")?.rsplit('.');
+        match field {
+            "table" => parts.next(),
+            "schema" => parts.nth(1),
+            _ => None,
+        }
     }
 
     /// Avro changes the characters of a name, other than letters and digits.
@@ -42,11 +55,17 @@ impl TombstoneTables {
     }
 
     /// Returns the table of a tombstone. `earlier` is the only table to which earlier tasks have written its topic.
-    pub(super) fn find(&self, tombstone: &Record, earlier: Option<&str>) -> Option<String> {
+    pub(super) fn find(
+        &self,
+        tombstone: &Record,
+        earlier: Option<&str>,
+        names: &TableNames,
+    ) -> Option<String> {
         let origin = KeyOrigin::of(tombstone);
         match self.0.get(&origin) {
             Some(known) => known.clone(),
-            None => earlier.filter(|_| origin.is_named_after_topic()).map(str::to_owned),
+            None if origin.is_named_after_topic() => earlier.map(str::to_owned),
+            None => Some(names.text(&tombstone.topic, |field| origin.source(field)).ok()?.into_owned()),
         }
     }
 }
