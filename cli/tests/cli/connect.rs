@@ -6,6 +6,7 @@ use std::process::Command;
 
 use tidemill_testkit::{Process, Signal, wait_for};
 
+use crate::postgres::Postgres;
 use crate::process::{Broker, TIDEMILL};
 
 /// A worker of a test's own, whose connectors may use the files of a folder.
@@ -75,6 +76,42 @@ fn connectors_are_validated_applied_compared_shown_and_deleted() {
     assert_eq!(worker.connector(&["delete", "read"]), (true, "deleted read\n".to_owned()));
     let (succeeded, text) = worker.connector(&["delete", "read"]);
     assert!(!succeeded && text.contains("Connector read not found"), "{text}");
+}
+
+#[test]
+fn verify_lists_the_differing_keys_and_fails_until_they_are_repaired() {
+    let (broker, files) = (Broker::start(), tempfile::tempdir().unwrap());
+    let server = Postgres::start(files.path());
+    let worker = Worker::start(&broker, files.path());
+    server.run("CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 1), (2, 2), (3, 3)");
+    let apply = |name: &str, keys: &str| {
+        let file = files.path().join(format!("{name}.properties"));
+        let url = format!("postgres://postgres@127.0.0.1:{}/postgres", server.port());
+        std::fs::write(&file, format!("name={name}\nurl={url}\n{}", keys.replace(' ', "\n"))).unwrap();
+        assert_eq!(worker.connector(&["apply", file.to_str().unwrap()]), (true, format!("created {name}\n")));
+    };
+    let wait_until_equal = |name: &str| {
+        wait_for(
+            name,
+            || worker.connector(&["verify", name]),
+            |result| result.0 && result.1.contains("equal"),
+        );
+    };
+    apply("db", "connector.class=tidemill.PostgresSource table.include.list=public.t");
+    wait_until_equal("db");
+    apply("copy", "connector.class=tidemill.PostgresSink topics=db.public.t table.name.format=copy");
+    wait_until_equal("copy");
+
+    server.run("UPDATE copy SET v = 0 WHERE id = 1; UPDATE copy SET id = 4 WHERE id = 2");
+    let (succeeded, text) = worker.connector(&["verify", "copy"]);
+    assert!(!succeeded && text.contains("found differences in 1 table; add --repair"), "{text}");
+    for (key, difference) in [('1', "values differ"), ('2', "only in the topic"), ('4', "only in the table")]
+    {
+        assert!(text.lines().any(|line| line.contains(key) && line.ends_with(difference)), "{text}");
+    }
+    let (succeeded, text) = worker.connector(&["verify", "copy", "--repair"]);
+    assert!(succeeded && text.contains("repaired"), "{text}");
+    assert!(worker.connector(&["verify", "copy"]).0);
 }
 
 #[test]

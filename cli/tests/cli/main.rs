@@ -32,6 +32,7 @@ mod groups;
 mod health;
 mod instances;
 mod kill;
+mod postgres;
 mod process;
 mod readme;
 mod records;

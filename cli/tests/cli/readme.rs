@@ -9,10 +9,9 @@ mod session;
 use std::path::Path;
 use std::process::Command;
 
-use tidemill_testkit::Process;
-
 use super::connect::Worker;
 use super::dev::Dev;
+use super::postgres::Postgres;
 use super::process::{Broker, TIDEMILL, run, tidemill};
 
 /// Concatenates the code blocks of one language in a page.
@@ -33,28 +32,13 @@ fn commands(page: &str) -> Vec<String> {
         .collect()
 }
 
-/// The Postgres server of the README example, with one table and one row. It stops when its stdin closes.
-struct Shop(Process);
-
-impl Shop {
-    /// Starts the server and writes the README's `shop.json` with the server's port.
-    fn open(dir: &Path) -> Self {
-        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/postgres");
-        let server = Process::start(Command::new(script).arg("serve"), &dir.join("postgres.log"));
-        let port = server.address("postgres").rsplit(':').next().unwrap();
-        std::fs::write(dir.join("shop.json"), blocks("README.md", "json").replace("5432", port)).unwrap();
-        let sql = "CREATE TABLE orders (id int PRIMARY KEY, item text); INSERT INTO orders VALUES (1, 'tea')";
-        let mut psql = Command::new("psql");
-        psql.args(["-qX", "-h", "127.0.0.1", "-U", "postgres", "-p", port, "-c", sql]);
-        assert!(psql.status().unwrap().success());
-        Self(server)
-    }
-}
-
-impl Drop for Shop {
-    fn drop(&mut self) {
-        self.0.close_stdin_and_wait();
-    }
+/// Starts the Postgres server of the README example, and writes the README's `shop.json` with its port.
+fn open_shop(dir: &Path) -> Postgres {
+    let server = Postgres::start(dir);
+    std::fs::write(dir.join("shop.json"), blocks("README.md", "json").replace("5432", server.port()))
+        .unwrap();
+    server.run("CREATE TABLE orders (id int PRIMARY KEY, item text); INSERT INTO orders VALUES (1, 'tea')");
+    server
 }
 
 /// Runs one line of shell with the binary on the PATH.
@@ -87,7 +71,7 @@ fn assert_make_target(line: &str) {
 #[test]
 fn every_command_of_the_readme_works() {
     let dir = tempfile::tempdir().unwrap();
-    let _shop = Shop::open(dir.path());
+    let _shop = open_shop(dir.path());
     let mut dev = None;
     let commands = commands("README.md");
     assert!(commands.len() > 8, "{commands:?}");

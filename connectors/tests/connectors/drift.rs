@@ -76,6 +76,22 @@ fn the_debezium_class_reports_drift_and_repairs_it_on_request() {
 }
 
 #[test]
+fn an_unlogged_table_is_reported_and_copied_once_it_is_logged_again() {
+    let copy = DatabaseCopy::start(TABLE, "SELECT", &json!({ "publication.autocreate.mode": "all_tables" }));
+    copy.wait_until_equal(&["t"]);
+    let Source { server, connect } = &copy.0;
+    server.query("ALTER TABLE t SET UNLOGGED");
+    server.query("DELETE FROM t WHERE id < 5; INSERT INTO t VALUES (11, 0)");
+    connect.wait_for_status("db", "RUNNING", "it is unlogged");
+    server.query("ALTER TABLE t SET LOGGED");
+    copy.wait_until_equal(&["t"]);
+
+    server.query("ALTER TABLE t SET UNLOGGED; UPDATE t SET v = -1; ALTER TABLE t SET LOGGED");
+    copy.wait_until_equal(&["t"]);
+    copy.assert_verified();
+}
+
+#[test]
 fn the_presets_follow_changes_that_are_undone_before_the_next_check() {
     let sql = format!(
         "{TABLE}; CREATE TYPE pair AS (x int, y int); CREATE TABLE pairs (id int PRIMARY KEY, p pair); INSERT INTO pairs VALUES (1, (1, 2))"
