@@ -35,6 +35,11 @@ impl TopicTargets {
         self.bindings.get(topic)
     }
 
+    /// Returns when the worker last rewound a topic, in epoch milliseconds; 0 if it never has.
+    pub(crate) fn rewound_ms(&self, topic: &str) -> i64 {
+        self.binding(topic).and_then(|binding| binding.epoch.parse().ok()).unwrap_or(0)
+    }
+
     /// Notes that a record of a consumed topic goes to `target`.
     pub(crate) fn note(&mut self, topic: &Arc<str>, target: &str) {
         match self.written.get_mut(topic) {

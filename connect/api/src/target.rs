@@ -41,8 +41,8 @@ pub enum TargetName {
 pub struct TopicBinding {
     /// The topic id, if the cluster has topic ids.
     pub topic_id: Option<String>,
-    /// Changes whenever the worker delivers the topic again from its start; empty before the first time. The
-    /// records of a new epoch replace those of earlier ones, whatever their offsets.
+    /// When the worker last began to deliver the topic again from its start, in epoch milliseconds; empty before the
+    /// first time. The records of a new epoch replace those of earlier ones, whatever their offsets.
     pub epoch: String,
     /// Whether transforms may give the records another topic.
     pub is_routed: bool,
@@ -93,6 +93,15 @@ pub trait SinkTarget: Send {
     /// Returns whether the sink stores its offsets in the target system, in the transactions of their records.
     fn stores_offsets(&self) -> bool {
         false
+    }
+
+    /// Returns whether the last call of [`store_offset`](Self::store_offset) that the target system knows of was made
+    /// before the current epoch of the partition's topic.
+    fn has_earlier_epoch<'a>(
+        &'a mut self,
+        _partition: &'a TopicPartition,
+    ) -> BoxFuture<'a, Result<bool, ConnectorError>> {
+        Box::pin(std::future::ready(Ok(false)))
     }
 
     /// Replaces the offset that the sink stores in the target system for an assigned partition.

@@ -25,16 +25,16 @@ fn a_restored_target_loses_the_rows_whose_deletes_have_expired() {
     copy.wait_until_equal(&["t"]);
 }
 
-/// Has the sinks `t` and `u` write the tables of those names to the table `merged`.
+/// Has the sinks `t` and `u` write the tables of those names to the table `merged`, whose name they spell differently.
 fn merged_tables() -> DatabaseCopy {
     let sql = "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (2)";
     let copy = DatabaseCopy::start(sql, "SELECT", &json!({}));
     copy.wait_until_equal(&["t", "u"]);
     let connect = &copy.0.connect;
     let url = &connect.get("/connectors/copy/config")["url"];
-    for name in ["t", "u"] {
+    for (name, table) in [("t", "merged"), ("u", "public.merged")] {
         let topic = format!("db.public.{name}");
-        let sink = json!({ "connector.class": "tidemill.PostgresSink", "url": url, "topics": topic, "table.name.format": "merged" });
+        let sink = json!({ "connector.class": "tidemill.PostgresSink", "url": url, "topics": topic, "table.name.format": table });
         connect.create(name, &sink);
         // A verification waits until the sink has stored its checkpoint.
         connect.wait_for_status(name, "RUNNING", "");
@@ -114,22 +114,80 @@ fn a_restored_target_keeps_its_rows_while_the_topic_has_lost_them() {
     });
 }
 
-/// Runs `changes`, and then gives the table `t` and the sink's offsets their earlier rows, as a restore of the server's
-/// files does.
+/// Runs `changes`, and then gives the table `t` and the sink's own tables their earlier rows, as a restore of the
+/// server's files does.
 fn restore_in_place(copy: &DatabaseCopy, changes: impl FnOnce()) {
     let Source { server, connect } = &copy.0;
     copy.wait_until_equal(&["t"]);
-    let backup = "CREATE TABLE old_rows AS TABLE t; CREATE TABLE old_offsets AS TABLE __connect_offsets";
+    let backup = "CREATE TABLE old_rows AS TABLE t; CREATE TABLE old_offsets AS TABLE __connect_offsets;
+        CREATE TABLE old_tables AS TABLE __connect_tables";
     server.psql_in("copy", backup).unwrap();
     changes();
     copy.wait_until_equal(&["t"]);
     // A verification waits until the sink has stored its checkpoint.
     connect.verify("copy", false);
     connect.while_stopped("copy", || {
-        let restore = "TRUNCATE t, __connect_offsets; INSERT INTO t TABLE old_rows;
+        let restore = "TRUNCATE t, __connect_offsets, __connect_tables; INSERT INTO t TABLE old_rows;
+            INSERT INTO __connect_offsets TABLE old_offsets; INSERT INTO __connect_tables TABLE old_tables";
+        server.psql_in("copy", restore).unwrap();
+    });
+}
+
+#[test]
+fn a_server_restored_to_before_a_repair_is_repaired_again() {
+    for key in ["PRIMARY KEY", ""] {
+        let sql = format!("CREATE TABLE t (id int {key}); INSERT INTO t VALUES (1), (2)");
+        let copy = DatabaseCopy::start(&sql, "SELECT", &json!({}));
+        let Source { server, connect } = &copy.0;
+        copy.wait_until_equal(&["t"]);
+        restore_in_place(&copy, || {
+            server.psql_in("copy", "INSERT INTO t VALUES (9); INSERT INTO old_rows VALUES (9)").unwrap();
+            connect.verify("copy", true);
+        });
+        server.query("INSERT INTO t VALUES (3)");
+        copy.wait_until_equal(&["t"]);
+    }
+}
+
+#[test]
+fn a_server_restored_to_before_a_new_topic_appends_each_of_its_records_once() {
+    let copy = DatabaseCopy::start("SELECT", "CREATE TABLE events (n int)", &json!({}));
+    let Source { server, connect } = &copy.0;
+    let send = |values: &[&str]| {
+        connect.broker.create_topic("events", 1);
+        connect.send("events", &values.iter().map(|value| ("", *value)).collect::<Vec<_>>());
+    };
+    let wait_for = |expected: &str| {
+        eventually(|| match server.psql_in("copy", "SELECT n FROM events ORDER BY 1")? {
+            rows if rows == expected => Ok(()),
+            rows => Err(rows),
+        });
+    };
+    send(&[r#"{"n":1}"#]);
+    let sink = json!({
+        "connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector",
+        "connection.url": connect.get("/connectors/copy/config")["url"],
+        "topics": "events",
+        "key.converter": "org.apache.kafka.connect.storage.StringConverter",
+        "value.converter": "org.apache.kafka.connect.json.JsonConverter",
+        "value.converter.schemas.enable": "false",
+    });
+    connect.create("append", &sink);
+    wait_for("1\n");
+    server.psql_in("copy", "CREATE TABLE old_offsets AS TABLE __connect_offsets").unwrap();
+    connect.while_stopped("append", || {
+        connect.broker.delete_topic("events");
+        send(&[r#"{"n":2}"#, r#"{"n":3}"#]);
+    });
+    wait_for("1\n2\n3\n");
+    connect.while_stopped("append", || {
+        let restore = "DELETE FROM events WHERE n > 1; DELETE FROM __connect_offsets;
             INSERT INTO __connect_offsets TABLE old_offsets";
         server.psql_in("copy", restore).unwrap();
     });
+    wait_for("1\n2\n3\n");
+    connect.while_stopped("append", || connect.send("events", &[("", r#"{"n":4}"#)]));
+    wait_for("1\n2\n3\n4\n");
 }
 
 #[test]

@@ -54,6 +54,8 @@ pub(in crate::worker) enum Requester {
     User,
     /// A task that has missed records.
     Task,
+    /// A task whose target system was restored to a state of an earlier epoch.
+    RestoredTarget,
 }
 
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
@@ -199,6 +201,8 @@ pub(super) struct PartitionCheckpoint {
     /// The position from which the sink has stored its offsets in a keyed target; `None` if it stores none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) stored_from: Option<i64>,
+    /// Whether the target system has stored an offset at the start of the epoch.
+    pub(super) is_epoch_stored: bool,
 }
 
 /// A table or index that has received records. An empty name or id is unknown, and equals that of no target.
@@ -206,6 +210,14 @@ pub(super) struct PartitionCheckpoint {
 pub(super) struct StoredTarget {
     pub(super) name: String,
     pub(super) id: String,
+}
+
+impl StoredTarget {
+    /// Returns whether two sinks mean the same target. One may name it with its schema, and the other without.
+    pub(super) fn is_same(&self, other: &Self) -> bool {
+        let is_named_alike = self.name.ends_with(&other.name) || other.name.ends_with(&self.name);
+        !self.id.is_empty() && self.id == other.id && is_named_alike
+    }
 }
 
 impl PartitionCheckpoint {

@@ -100,6 +100,16 @@ impl Delivery {
         self.commit(consumer, BTreeMap::from([(partition.clone(), offset)]))
     }
 
+    pub(super) fn stores_offsets(&mut self) -> bool {
+        self.task.target().is_some_and(|target| target.stores_offsets())
+    }
+
+    /// Returns whether the task's target system has the offset of a partition from before the epoch of its topic.
+    pub(super) fn has_earlier_epoch(&mut self, partition: &TopicPartition) -> Result<bool, TaskError> {
+        let Some(target) = self.task.target() else { return Ok(false) };
+        Ok(self.calls.call("has_earlier_epoch", target.has_earlier_epoch(&of_sink(partition)))?)
+    }
+
     /// Assigns partitions to the task, and returns the offsets that it has stored for them.
     pub(super) fn open(
         &mut self,

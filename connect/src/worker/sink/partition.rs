@@ -87,8 +87,17 @@ impl PartitionReader<'_> {
         assigned: &mut Assigned,
         topic: &TopicCheckpoint,
     ) -> Result<(), TaskError> {
-        let stores_offsets = delivery.kind(&self.log.name) != TargetKind::Stream
-            && delivery.task.target().is_some_and(|target| target.stores_offsets());
+        let is_keyed = delivery.kind(&self.log.name) != TargetKind::Stream;
+        if self.is_restored_to_earlier_epoch(delivery, assigned, &topic.epoch)? {
+            if !is_keyed {
+                // The target has no record of this epoch.
+                return self.start_at_beginning(delivery, assigned, &topic.epoch);
+            }
+            let checkpoints = SinkCheckpoints::new(self.job);
+            let request = checkpoints.request_repair(&self.log.name, Requester::RestoredTarget);
+            return delivery.calls.ask_cluster(request);
+        }
+        let stores_offsets = is_keyed && delivery.stores_offsets();
         if let (Phase::Unchecked(position), Some(checkpoint)) =
             (&mut assigned.phase, &mut assigned.checkpoint)
             && stores_offsets
@@ -101,6 +110,22 @@ impl PartitionReader<'_> {
                 stores_offsets.then(|| checkpoint.stored_from.unwrap_or(checkpoint.offset));
         }
         Ok(())
+    }
+
+    /// Returns whether the offset in the target system is void, because it is from a backup that precedes the epoch.
+    fn is_restored_to_earlier_epoch(
+        &self,
+        delivery: &mut Delivery,
+        assigned: &mut Assigned,
+        epoch: &str,
+    ) -> Result<bool, TaskError> {
+        let Phase::Unchecked(stored) = assigned.phase else { return Ok(false) };
+        let is_comparable =
+            |checkpoint: &&mut PartitionCheckpoint| checkpoint.is_epoch_stored && checkpoint.epoch == epoch;
+        let Some(checkpoint) = assigned.checkpoint.as_mut().filter(is_comparable) else { return Ok(false) };
+        // A target system without an offset continues from the checkpoint, and no longer knows the epoch.
+        checkpoint.is_epoch_stored = stored.is_some() && delivery.stores_offsets();
+        Ok(checkpoint.is_epoch_stored && delivery.has_earlier_epoch(self.partition)?)
     }
 
     fn check_position(
@@ -184,6 +209,7 @@ impl PartitionReader<'_> {
             offset: start,
             caught_up_ms: self.now_ms(),
             earlier_target: assigned.checkpoint.as_ref().and_then(PartitionCheckpoint::last_target),
+            is_epoch_stored: !epoch.is_empty() && delivery.stores_offsets(),
             skipped: is_incomplete.then(|| rules::skip_message(&self.log.name, &Loss::Beginning)),
             ..PartitionCheckpoint::default()
         };

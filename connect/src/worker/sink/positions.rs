@@ -29,7 +29,7 @@ use super::partition::{Assigned, PartitionReader, Phase};
 use super::rewind::{Rewind, StaleRowFindings};
 use super::rules::{self, LossAction};
 use super::shared_targets::SharedTargets;
-use super::targets::TargetIds;
+use super::targets::{TargetIds, has_other_name};
 use crate::transforms::Routing;
 use crate::worker::task_error::{TaskError, explain};
 use crate::worker::task_health::Health;
@@ -183,11 +183,11 @@ impl Positions {
         let mut target_names = Vec::new();
         for (topic, log) in topics.iter().filter_map(|topic| Some((topic, logs.get(&**topic)?))) {
             let checkpoint = self.topic_checkpoint(topic).unwrap_or_default();
-            self.bind(delivery, log, &checkpoint);
+            let stored = self.bind(delivery, log, &checkpoint);
             if let Some(TargetName::One(name)) = delivery.task.target().map(|target| target.name(topic)) {
                 target_names.push(name);
             }
-            target_names.extend(self.stored_targets(log, &checkpoint).into_iter().map(|target| target.name));
+            target_names.extend(stored.into_iter().map(|target| target.name));
         }
         if self.action == LossAction::Repair {
             self.shared_targets.update(&self.job, &self.inspector, delivery, &described)?;
@@ -196,6 +196,10 @@ impl Positions {
         let targets = TargetIds::look_up(delivery, if is_tracked { target_names } else { Vec::new() })?;
         for log in topics.iter().filter_map(|topic| logs.get(&**topic)) {
             let checkpoint = self.current_epoch(delivery, log, &targets)?;
+            if let Some(checkpoint) = &checkpoint {
+                // This task or another one may have started an epoch meanwhile.
+                self.bind(delivery, log, checkpoint);
+            }
             let partitions = self.assigned.keys().filter(|partition| *partition.topic == log.name);
             for partition in partitions.cloned().collect::<Vec<TopicPartition>>() {
                 match &checkpoint {
@@ -278,7 +282,7 @@ impl Positions {
             log.offsets.keys().filter_map(|partition| checkpoints.partition(&log.name, *partition));
         let earlier = partitions.flat_map(|partition| [partition.target, partition.earlier_target]);
         let others = checkpoints.targets_of_others();
-        earlier.chain([current]).flatten().any(|target| !target.id.is_empty() && others.contains(&target))
+        earlier.chain([current]).flatten().any(|target| others.iter().any(|other| other.is_same(&target)))
     }
 
     fn leads(&self, log: &TopicLog) -> bool {
@@ -307,18 +311,26 @@ impl Positions {
         targets
     }
 
-    fn bind(&self, delivery: &mut Delivery, log: &TopicLog, checkpoint: &TopicCheckpoint) {
+    /// Tells the connector the log and the epoch of a topic, and returns its [stored targets](Self::stored_targets).
+    fn bind(
+        &self,
+        delivery: &mut Delivery,
+        log: &TopicLog,
+        checkpoint: &TopicCheckpoint,
+    ) -> Vec<StoredTarget> {
+        let stored = self.stored_targets(log, checkpoint);
         let mut binding = TopicBinding::default();
         binding.topic_id.clone_from(&log.id);
         binding.epoch.clone_from(&checkpoint.epoch);
         binding.is_routed = self.routing != Routing::None;
         binding.partitions = log.offsets.len();
-        if let [target] = self.stored_targets(log, checkpoint).as_slice() {
+        if let [target] = stored.as_slice() {
             binding.earlier_target = Some(target.name.clone()).filter(|name| !name.is_empty());
         }
         if let Some(target) = delivery.task.target() {
             target.bind(&log.name.as_str().into(), binding);
         }
+        stored
     }
 
     /// Returns the checkpoint of a topic, after starting a new epoch if the offsets are void. Returns `None` if
@@ -361,7 +373,6 @@ impl Positions {
         checkpoint.topic_id.clone_from(&log.id);
         if stored.as_ref() != Some(&checkpoint) {
             delivery.calls.ask_cluster(checkpoints.put(&log.name, &checkpoint))?;
-            self.bind(delivery, log, &checkpoint);
         }
         Ok(Some(checkpoint))
     }
@@ -385,8 +396,8 @@ impl Positions {
                 let oldest = partitions.iter().map(|partition| partition.caught_up_ms).min();
                 rewind = oldest.map(|caught_up_ms| Rewind::UnknownTarget { caught_up_ms });
             } else if targets.has_rows(delivery, &log.name, &target)? {
-                let may_be_shared = targets.may_be_shared(&self.job, delivery, &log.name, &target);
-                rewind = Some(Rewind::FilledTarget { may_be_shared });
+                let has_other_name = has_other_name(delivery, &log.name, &target);
+                rewind = Some(Rewind::FilledTarget { has_other_name });
                 break;
             } else {
                 return Ok(Some(Rewind::EmptyTarget));

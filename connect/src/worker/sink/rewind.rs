@@ -12,10 +12,10 @@ use super::rules::LossAction;
 pub(super) enum Rewind {
     /// The target is missing or empty.
     EmptyTarget,
-    /// The target is another one and has rows, as after a restore from a backup. Rows that may be those of another
-    /// writer are reported, and not deleted.
+    /// The target is another one and has rows, as after a restore from a backup. If it has another name, its rows
+    /// may be those of another writer, so they are reported, and not deleted.
     FilledTarget {
-        may_be_shared: bool,
+        has_other_name: bool,
     },
     RecreatedTopic,
     Requested(Requester),
@@ -30,6 +30,7 @@ impl Rewind {
         match self {
             Self::EmptyTarget | Self::FilledTarget { .. } => "its target was replaced",
             Self::RecreatedTopic => "the topic was recreated",
+            Self::Requested(Requester::RestoredTarget) => "its target was restored from a backup",
             Self::Requested(_) => cleanup::REQUESTED,
             Self::UnknownTarget { .. } => "its target may have been replaced",
         }
@@ -78,8 +79,8 @@ impl StaleRowFindings<'_> {
         };
         checkpoint.stale_rows = cause.map(str::to_owned);
         let may_delete = match rewind {
-            Rewind::Requested(_) => true,
-            Rewind::FilledTarget { may_be_shared } => repairs && !may_be_shared,
+            Rewind::Requested(Requester::User | Requester::Task) => true,
+            Rewind::FilledTarget { has_other_name } => repairs && !has_other_name,
             _ => repairs,
         };
         checkpoint.deletes_stale_rows = cause.is_some() && may_delete;

@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 
 use tidemill_connect_api::{SinkTarget, TargetKind, TargetName};
 
-use super::checkpoint::{SinkCheckpoints, StoredTarget};
+use super::checkpoint::StoredTarget;
 use super::delivery::Delivery;
 use crate::worker::task_error::TaskError;
-use crate::worker::task_job::TaskJob;
 
 /// The current ids of some targets, by name. A target that does not exist is omitted.
 #[derive(Default)]
@@ -54,20 +53,6 @@ impl TargetIds {
         Ok(!delivery.calls.call("is_empty", target.is_empty(&name))?)
     }
 
-    /// Returns whether the target that has replaced `stored` may have rows of another writer: it has another name, or
-    /// another sink has written to it or to `stored`.
-    pub(super) fn may_be_shared(
-        &self,
-        job: &TaskJob,
-        delivery: &mut Delivery,
-        topic: &str,
-        stored: &StoredTarget,
-    ) -> bool {
-        let current = delivery.task.target().and_then(|target| self.current(target, topic, Some(stored)));
-        let Some(current) = current.filter(|current| current.name == stored.name) else { return true };
-        SinkCheckpoints::new(job).targets_of_others().iter().any(|other| *other == current || other == stored)
-    }
-
     /// Returns whether the records that went to `stored` must be delivered again.
     ///
     /// A second delivery is harmless for keyed rows. Appended rows would be duplicated in a target that was restored
@@ -93,6 +78,12 @@ impl TargetIds {
             Some(Some(_)) => Ok(delivery.calls.call("is_empty", target.is_empty(&name))?),
         }
     }
+}
+
+/// Returns whether the target that has replaced `stored` has another name.
+pub(super) fn has_other_name(delivery: &mut Delivery, topic: &str, stored: &StoredTarget) -> bool {
+    let name = delivery.task.target().and_then(|target| current_name(target, topic, Some(stored)));
+    name.is_none_or(|name| name != stored.name)
 }
 
 /// Returns the name of a topic's target. Until the connector knows it, that is the stored name.

@@ -144,7 +144,7 @@ impl Connector for PostgresSink {
             }
             let mut database = Database::open(&options, context).await?;
             let Some(kept) = &mut database.offsets else { return Ok(()) };
-            let altered = kept.alter(&mut database.connection, offsets).await;
+            let altered = kept.alter(&mut database.connection, offsets, 0).await;
             altered.map_err(|error| failure("change offsets in __connect_offsets", error))
         })
     }

@@ -10,6 +10,9 @@
 //! A task increments a partition's epoch when the partition is assigned to it. This fences the previous
 //! owner: its epoch no longer matches, so its transaction is rolled back.
 //!
+//! When the worker rewinds a topic, the epoch jumps to the time of that rewind. A smaller epoch therefore reveals a
+//! database that was restored from an earlier backup, whose offset belongs to another pass over the topic.
+//!
 //! Older tables lack the `cluster` column. The migration adds it with an empty value, and the first connector
 //! with a matching name that is assigned the partition adopts the row.
 
@@ -63,19 +66,20 @@ impl Offsets {
         Ok(Self { owner, epochs: BTreeMap::new() })
     }
 
-    /// Claims partitions by incrementing their epochs, and returns their stored offsets.
+    /// Claims partitions by incrementing their epochs, to at least `min_epoch`, and returns their stored offsets.
     pub(super) async fn take(
         &mut self,
         connection: &mut PgConnection,
         partitions: &[TopicPartition],
+        min_epoch: i64,
     ) -> Result<BTreeMap<TopicPartition, i64>, sqlx::Error> {
         const ADOPT: &str = "
             UPDATE __connect_offsets AS o SET cluster = $1 FROM unnest($3::text[], $4::int[]) AS p (topic, partition)
             WHERE o.cluster = '' AND o.connector = $2 AND o.topic = p.topic AND o.partition = p.partition";
         const TAKE: &str = "
             INSERT INTO __connect_offsets AS o (cluster, connector, topic, partition, epoch)
-            SELECT $1, $2, p.topic, p.partition, 1 FROM unnest($3::text[], $4::int[]) AS p (topic, partition) ORDER BY 3, 4
-            ON CONFLICT (cluster, connector, topic, partition) DO UPDATE SET epoch = o.epoch + 1
+            SELECT $1, $2, p.topic, p.partition, greatest(1, $5) FROM unnest($3::text[], $4::int[]) AS p (topic, partition) ORDER BY 3, 4
+            ON CONFLICT (cluster, connector, topic, partition) DO UPDATE SET epoch = greatest(o.epoch + 1, $5)
             RETURNING topic, partition, \"offset\", epoch";
         let topics: Vec<&str> = partitions.iter().map(|partition| &*partition.topic).collect();
         let numbers: Vec<i32> = partitions.iter().map(|partition| partition.partition).collect();
@@ -87,7 +91,8 @@ impl Offsets {
             .bind(cluster)
             .bind(connector)
             .bind(topics)
-            .bind(numbers);
+            .bind(numbers)
+            .bind(min_epoch);
         let taken = taken.fetch_all(&mut *transaction).await?;
         transaction.commit().await?;
         let mut places = BTreeMap::new();
@@ -104,6 +109,7 @@ impl Offsets {
         &mut self,
         connection: &mut PgConnection,
         next: &BTreeMap<TopicPartition, Option<i64>>,
+        min_epoch: i64,
     ) -> Result<(), sqlx::Error> {
         const ALTER: &str = "
             UPDATE __connect_offsets AS o SET \"offset\" = n.next
@@ -111,7 +117,7 @@ impl Offsets {
             WHERE o.cluster = $1 AND o.connector = $2 AND o.topic = n.topic AND o.partition = n.partition";
         let partitions: Vec<TopicPartition> = next.keys().cloned().collect();
         // Fence any zombie task that still writes these partitions.
-        self.take(connection, &partitions).await?;
+        self.take(connection, &partitions, min_epoch).await?;
         let topics: Vec<&str> = partitions.iter().map(|partition| &*partition.topic).collect();
         let numbers: Vec<i32> = partitions.iter().map(|partition| partition.partition).collect();
         let offsets: Vec<Option<i64>> = next.values().copied().collect();
@@ -119,6 +125,11 @@ impl Offsets {
         let mut transaction = connection.begin().await?;
         query.bind(topics).bind(numbers).bind(offsets).execute(&mut *transaction).await?;
         transaction.commit().await
+    }
+
+    /// Returns the epoch of an owned partition.
+    pub(super) fn epoch(&self, partition: &TopicPartition) -> Option<i64> {
+        self.epochs.get(partition).copied()
     }
 
     /// Releases revoked partitions.

@@ -70,6 +70,17 @@ impl SinkTarget for BatchBuilder {
         self.options.is_exactly_once
     }
 
+    fn has_earlier_epoch<'a>(
+        &'a mut self,
+        partition: &'a TopicPartition,
+    ) -> BoxFuture<'a, Result<bool, ConnectorError>> {
+        Box::pin(async move {
+            let rewound_ms = self.targets.rewound_ms(&partition.topic);
+            let offsets = self.writer.settled().await?.offsets.as_ref();
+            Ok(offsets.and_then(|offsets| offsets.epoch(partition)).is_some_and(|epoch| epoch < rewound_ms))
+        })
+    }
+
     fn store_offset<'a>(
         &'a mut self,
         partition: &'a TopicPartition,
@@ -79,8 +90,8 @@ impl SinkTarget for BatchBuilder {
             let Database { connection, offsets: Some(offsets), .. } = self.writer.settled().await? else {
                 return Ok(());
             };
-            let altered =
-                offsets.alter(connection, &BTreeMap::from([(partition.clone(), Some(offset))])).await;
+            let next = BTreeMap::from([(partition.clone(), Some(offset))]);
+            let altered = offsets.alter(connection, &next, self.targets.rewound_ms(&partition.topic)).await;
             altered.map_err(|error| failure("change offsets in __connect_offsets", error))
         })
     }

@@ -53,7 +53,7 @@ impl SinkTask for TableWriter {
             let Database { connection, offsets: Some(offsets), .. } = self.settled().await? else {
                 return Ok(BTreeMap::new());
             };
-            let taken = offsets.take(connection, partitions).await;
+            let taken = offsets.take(connection, partitions, 0).await;
             let taken = taken.map_err(|error| failure("read offsets from __connect_offsets", error))?;
             let offset = |(TopicPartition { topic, partition }, offset): (&TopicPartition, &i64)| {
                 format!("{topic}-{partition}:{offset}")
