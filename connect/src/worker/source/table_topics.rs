@@ -209,12 +209,7 @@ impl TableTopics {
     /// Creates or checks `topic` as the topic of a table.
     async fn adopt(&self, name: &str, topic: &str, has_keyless_records: bool) -> Result<(), TaskError> {
         let mut checkpoint = self.watch.checkpoint(name);
-        if checkpoint.topic.is_empty() {
-            topic.clone_into(&mut checkpoint.topic);
-        } else if checkpoint.topic != topic {
-            checkpoint =
-                checkpoint.moved_to(topic, format!("its earlier records went to {}", checkpoint.topic));
-        }
+        checkpoint.route_to(topic);
         checkpoint.has_keyless_records = has_keyless_records;
         self.watch.topics.lock().entry(name.to_owned()).or_default().checkpoint = checkpoint;
         self.watch.check(&[name.to_owned()]).await

@@ -16,6 +16,7 @@ use super::key_placement::StoredSchema;
 use super::sweep::Marks;
 use super::topic_creation::TopicCreator;
 use crate::storage::TargetState;
+use crate::transforms::routed_topic;
 use crate::worker::task_error::{TaskError, explain};
 use crate::worker::task_job::SharedState;
 use crate::worker::task_job::TaskJob;
@@ -61,8 +62,17 @@ impl TableCheckpoint {
         self.losses += 1;
     }
 
+    /// Notes that the records of the table go to `topic` from now on.
+    pub(super) fn route_to(&mut self, topic: &str) {
+        if self.topic.is_empty() {
+            topic.clone_into(&mut self.topic);
+        } else if self.topic != topic {
+            *self = self.moved_to(topic, format!("its earlier records went to {}", self.topic));
+        }
+    }
+
     /// Returns the checkpoint for another topic, which has none of the table's rows.
-    pub(super) fn moved_to(&self, topic: &str, cause: String) -> Self {
+    fn moved_to(&self, topic: &str, cause: String) -> Self {
         let mut moved = Self {
             topic: topic.to_owned(),
             has_keyless_records: self.has_keyless_records,
@@ -114,7 +124,8 @@ impl TopicWatch {
         let offsets = &job.shared.offsets;
         let mut topics = BTreeMap::new();
         for name in offsets.checkpoint_names(&job.id.connector).into_iter().filter(|name| is_captured(name)) {
-            if let Some(checkpoint) = offsets.checkpoint(&job.id.connector, &name) {
+            if let Some(mut checkpoint) = offsets.checkpoint::<TableCheckpoint>(&job.id.connector, &name) {
+                checkpoint.route_to(&routed_topic(&job.connector_config, &name));
                 topics.insert(name, WatchedTopic { checkpoint, ..WatchedTopic::default() });
             }
         }
