@@ -152,7 +152,8 @@ fn delete(arguments: &Named) -> anyhow::Result<()> {
         if let Some(slot) = config.as_ref().and_then(slot_of) {
             eprintln!(
                 "note: deleting {name} does not drop its replication slot {slot}, which retains WAL until \
-                 the database's disk is full; to drop it, run SELECT pg_drop_replication_slot('{slot}')"
+                 the database's disk is full; to drop it, run SELECT pg_drop_replication_slot('{slot}'). \
+                 Its publication remains too"
             );
         }
     }

@@ -173,7 +173,8 @@ impl Running {
                 match drift.stage {
                     _ if cause == FIRST_SNAPSHOT && table.is_repairing() => None,
                     Stage::Reported if table.fingerprint.is_none() && !table.is_gone => {
-                        Some(format!("table {name} differs from topic {topic}, because {cause}. Publish it again, or exclude it"))
+                        Some(format!("table {name} differs from topic {topic}, because {cause}. Undo that change, or list the table in \
+                             table.exclude.list, after which its topic and targets keep their last rows"))
                     }
                     Stage::Reported => Some(format!("table {name} differs from topic {topic}, because {cause}. Run: {command}")),
                     _ => Some(format!("table {name}: repairing topic {topic}, because {cause}")),

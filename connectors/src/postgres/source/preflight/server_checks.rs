@@ -142,7 +142,10 @@ fn slot_problem(options: &Options, facts: &Facts) -> Option<ConfigProblem> {
         ),
         // A running connector holds its own slot.
         Some((_, Some(holder))) if *holder != options.application_name() => {
-            format!("The slot {slot} is in use by {holder}: choose another slot.name")
+            format!(
+                "The slot {slot} is in use by {holder}: choose another slot.name. If that is this connector under \
+                 another topic.prefix, stop it first"
+            )
         }
         None if facts.free_slots < 1 => {
             let remedy = "drop one, or raise max_replication_slots and restart it";
