@@ -56,6 +56,9 @@ pub const COLUMN_NUMBER_PARAMETER: &str = "tidemill.column";
 /// key. Each is a list of column numbers, as in `2,2 5` for two indexes.
 pub const UNIQUE_PARAMETER: &str = "tidemill.unique";
 
+/// The schema parameter of a generated column: a hash of its expression, which stays when a column is renamed.
+pub const GENERATED_PARAMETER: &str = "tidemill.generated";
+
 /// The schema parameter of a column that is text in some records only, because its usual schema cannot represent
 /// one of their values, such as `NaN` in a decimal.
 pub const AS_TEXT_PARAMETER: &str = "tidemill.as.text";

@@ -28,7 +28,7 @@ mod verify;
 pub use calendar::{CalendarTime, Moment, date_of_days, days_of_date};
 pub use capture::{
     AS_TEXT_PARAMETER, CHANGE_POSITION_HEADER, COLUMN_NUMBER_PARAMETER, DROPPED_TABLE_HEADER, DeleteRecords,
-    RepairEvent, RepairStep, TYPE_PARAMETER, TableSource, TableTopic, UNIQUE_PARAMETER,
+    GENERATED_PARAMETER, RepairEvent, RepairStep, TYPE_PARAMETER, TableSource, TableTopic, UNIQUE_PARAMETER,
 };
 pub use config::{Config, ConfigKey, ConfigProblem, ConfigType, DefaultValue, Importance, Settings};
 pub use connector::{BoxFuture, Connector, ConnectorError, Gauges, Task, TaskContext};

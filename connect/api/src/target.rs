@@ -60,6 +60,12 @@ pub trait SinkTarget: Send {
     /// Called before the first record of a topic, and again when its epoch changes.
     fn bind(&mut self, topic: &Arc<str>, binding: TopicBinding);
 
+    /// Returns the configuration keys that decide which rows a record changes, and how. If one of them or a transform
+    /// changes, the worker delivers the topics of keyed targets again, or reports those targets.
+    fn row_keys(&self) -> &'static [&'static str] {
+        &[]
+    }
+
     /// Returns whether the task wants [`preview`](Self::preview) to be called.
     fn wants_previews(&self) -> bool {
         false

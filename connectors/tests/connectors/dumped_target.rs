@@ -107,3 +107,22 @@ fn a_unique_constraint_that_only_the_target_has_deletes_no_row() {
     server.psql_in("copy", migration).unwrap();
     copy.wait_until_equal(&TABLES);
 }
+
+#[test]
+fn a_generated_column_takes_the_values_of_the_source_once_their_expressions_differ() {
+    let table = "CREATE TABLE t (id int PRIMARY KEY, a int GENERATED ALWAYS AS (id * 2) STORED,
+        b int GENERATED ALWAYS AS (id * 3) STORED, c int GENERATED ALWAYS AS (id * 4) STORED)";
+    let copy = DatabaseCopy::start(&format!("{table}; INSERT INTO t VALUES (1), (2)"), table, &json!({}));
+    copy.wait_until_equal(&["t"]);
+    let server = &copy.0.server;
+    server.query("ALTER TABLE t DROP c, ADD c int GENERATED ALWAYS AS (id * 5) STORED");
+    copy.wait_until_equal(&["t"]);
+    server.query("ALTER TABLE t ALTER b DROP EXPRESSION; UPDATE t SET b = 0 WHERE id = 1");
+    copy.wait_until_equal(&["t"]);
+    let generated = "SELECT attname FROM pg_attribute WHERE attrelid = 't'::regclass AND attgenerated <> ''";
+    assert_eq!(server.psql_in("copy", generated).unwrap(), "a\n");
+
+    server.psql_in("copy", "ALTER TABLE t DROP a, ADD a int GENERATED ALWAYS AS (id) STORED").unwrap();
+    let results = copy.0.connect.verify("copy", false);
+    assert_eq!(results.values().next().unwrap()["differing"], 2, "{results:?}");
+}

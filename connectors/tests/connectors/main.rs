@@ -57,6 +57,7 @@ mod postgres_source_slot;
 mod postgres_source_snapshot;
 mod postgres_source_types;
 mod postgres_tls;
+mod reconfigured;
 mod requests;
 mod restored_targets;
 mod schemas;

@@ -10,6 +10,7 @@
 //! become void. Each task then rewinds its partitions, and copies the epoch to their checkpoints. Anyone can
 //! ask for an epoch with a repair request.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use serde::de::DeserializeOwned;
@@ -35,15 +36,30 @@ pub(super) struct TopicCheckpoint {
     pub(super) first_read_ms: i64,
     /// Why the target may have rows that the topic does not have.
     pub(super) stale_rows: Option<String>,
-    /// Whether the task deletes those rows once it has read the topic again.
-    pub(super) deletes_stale_rows: bool,
-    /// Whether the user has asked for that. Otherwise no row is deleted from a target that another sink writes to.
-    pub(super) is_cleanup_requested: bool,
+    /// What the task does about those rows once it has read the topic; `None` if it only reports them.
+    pub(super) cleanup: Option<CleanupMode>,
+    /// The [digest](super::row_settings::digest) of the settings under which the target is written.
+    pub(super) row_settings: Option<String>,
+    /// A topic that the sink has written to the same target before this one, once it has been noted in `stale_rows`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) predecessor: Option<String>,
     /// The last repair request that has started an epoch.
     pub(super) repair_id: i64,
     /// The last [`lost_deletes_ms`](tidemill_client::retention::CompleteMarks::lost_deletes_ms) that the sink has seen.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) lost_deletes_ms: Option<i64>,
+}
+
+/// What a cleanup does, from least to most.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum CleanupMode {
+    /// It deletes nothing, because the rows may be those of another writer. The report ends if there are none.
+    Compare,
+    /// It deletes the extra rows, unless it finds that the target may have another writer.
+    Automatic,
+    /// It deletes them, because the user has asked for that.
+    Requested,
 }
 
 /// Who has asked for the repair of a target.
@@ -114,6 +130,16 @@ impl<'a> SinkCheckpoints<'a> {
         targets
     }
 
+    /// Returns a target of each topic that the sink has ever written.
+    pub(super) fn targets_by_topic(&self) -> BTreeMap<String, StoredTarget> {
+        let names = self.0.shared.offsets.checkpoint_names(&self.0.id.connector);
+        let target = |name: &String| {
+            let (topic, _) = name.split_once('/')?;
+            Some((topic.to_owned(), self.get::<PartitionCheckpoint>(name)?.last_target()?))
+        };
+        names.iter().filter_map(target).collect()
+    }
+
     /// Returns the request for a repair that has not begun.
     pub(super) fn pending_repair(&self, topic: &str) -> Option<RepairRequest> {
         let request: RepairRequest = self.get(&format!("{topic}/repair"))?;
@@ -137,8 +163,7 @@ impl<'a> SinkCheckpoints<'a> {
     }
 
     pub(in crate::worker) fn is_repairing(&self, topic: &str) -> bool {
-        self.pending_repair(topic).is_some()
-            || self.topic(topic).is_some_and(|topic| topic.deletes_stale_rows)
+        self.pending_repair(topic).is_some() || self.topic(topic).is_some_and(|topic| topic.cleanup.is_some())
     }
 
     /// Returns whether the sink's status says that the target of a topic may be wrong.

@@ -8,11 +8,11 @@ use std::thread::JoinHandle;
 
 use tidemill_client::retention::TopicLog;
 
-use super::checkpoint::{SinkCheckpoints, TopicCheckpoint};
+use super::checkpoint::{CleanupMode, SinkCheckpoints, TopicCheckpoint};
 use crate::worker::task_error::{TaskError, explain};
 use crate::worker::task_job::TaskJob;
 use crate::worker::task_thread::Calls;
-use crate::worker::verify::delete_extra_rows;
+use crate::worker::verify::{ExtraRows, find_extra_rows};
 
 /// A recreated topic may still be filling, and its missing rows should stay in the target meanwhile. The cleanup
 /// therefore waits until the topic has stopped growing, but for no longer than this.
@@ -27,53 +27,69 @@ pub(super) struct Cleanups {
     /// For each waiting topic, its log at the previous check.
     waiting: HashMap<String, TopicLog>,
     running: Option<RunningCleanup>,
-    /// The epoch whose cleanup has finished, by topic.
-    finished: HashMap<String, String>,
+    /// By topic.
+    finished: HashMap<String, Outcome>,
     /// The last error, by topic.
     pub(super) errors: HashMap<String, String>,
 }
 
+/// The result of a finished cleanup.
+pub(super) struct Outcome {
+    epoch: String,
+    /// Whether it has only compared, and the target differs from its topics.
+    pub(super) has_differences: bool,
+}
+
 struct RunningCleanup {
     topic: String,
-    epoch: String,
-    thread: JoinHandle<Result<(), TaskError>>,
+    thread: JoinHandle<Result<Outcome, TaskError>>,
 }
 
 impl Cleanups {
-    /// Advances the cleanup of a topic. Returns whether it is complete.
+    /// Advances the cleanup of a topic. Returns its outcome once it is complete.
     pub(super) fn advance(
         &mut self,
         job: &TaskJob,
         calls: &Arc<Calls>,
         log: &TopicLog,
         checkpoint: &TopicCheckpoint,
-    ) -> Result<bool, TaskError> {
+    ) -> Result<Option<Outcome>, TaskError> {
         if let Some(ended) = self.running.take_if(|running| running.thread.is_finished()) {
             let panicked =
                 |_| Err(TaskError::Panicked { message: "the cleanup of a target has panicked".to_owned() });
             match ended.thread.join().unwrap_or_else(panicked) {
-                Ok(()) => {
+                Ok(outcome) => {
                     self.errors.remove(&ended.topic);
-                    self.finished.insert(ended.topic, ended.epoch);
+                    self.finished.insert(ended.topic, outcome);
                 }
                 Err(error) => drop(self.errors.insert(ended.topic, explain(&error))),
             }
         }
-        if self.finished.remove(&log.name).as_ref() == Some(&checkpoint.epoch) {
+        if let Some(outcome) =
+            self.finished.remove(&log.name).filter(|outcome| outcome.epoch == checkpoint.epoch)
+        {
             self.waiting.remove(&log.name);
-            return Ok(true);
+            return Ok(Some(outcome));
         }
         if self.running.is_none() && self.is_ready(job, log, checkpoint) {
             let job = job.clone();
             let calls = Arc::clone(calls);
             let topic = log.name.clone();
-            let cleanup = move || delete_extra_rows(&job, &calls, &topic);
+            let epoch = checkpoint.epoch.clone();
+            let extra = if checkpoint.cleanup == Some(CleanupMode::Compare) {
+                ExtraRows::Keep
+            } else {
+                ExtraRows::Delete
+            };
+            let cleanup = move || {
+                let differing = find_extra_rows(&job, &calls, &topic, extra)?;
+                Ok(Outcome { epoch, has_differences: extra == ExtraRows::Keep && differing > 0 })
+            };
             let thread = std::thread::Builder::new().name("connect-cleanup".to_owned()).spawn(cleanup);
             let thread = thread.map_err(TaskError::Thread)?;
-            self.running =
-                Some(RunningCleanup { topic: log.name.clone(), epoch: checkpoint.epoch.clone(), thread });
+            self.running = Some(RunningCleanup { topic: log.name.clone(), thread });
         }
-        Ok(false)
+        Ok(None)
     }
 
     fn is_ready(&mut self, job: &TaskJob, log: &TopicLog, checkpoint: &TopicCheckpoint) -> bool {

@@ -23,13 +23,15 @@ use super::checkpoint::{StoredTarget, TopicCheckpoint};
 use super::cleanup::Cleanups;
 use super::delivery::Delivery;
 use super::isolation::FailedTopics;
-use super::key_changes::has_gained_key;
+
 use super::new_topics::{missing_topics, preview_topics};
 use super::partition::{Assigned, PartitionReader, Phase};
 use super::rewind::{Rewind, StaleRowFindings};
-use super::rules::{self, LossAction};
+use super::row_settings;
+use super::rules::LossAction;
 use super::shared_targets::SharedTargets;
-use super::targets::{TargetIds, has_other_name};
+use super::stale_rows::FormerTopic;
+use super::targets::TargetIds;
 use crate::transforms::Routing;
 use crate::worker::task_error::{TaskError, explain};
 use crate::worker::task_health::Health;
@@ -43,7 +45,7 @@ const WAIT_INTERVAL: Duration = Duration::from_millis(500);
 /// The positions of one sink task.
 pub(super) struct Positions {
     pub(super) job: TaskJob,
-    inspector: LogInspector,
+    pub(super) inspector: LogInspector,
     /// When the task started, in epoch milliseconds.
     started_ms: i64,
     pub(super) action: LossAction,
@@ -57,7 +59,9 @@ pub(super) struct Positions {
     /// The warnings about whole topics, as of the last check; `None` before the first.
     topic_warnings: Option<Vec<String>>,
     pub(super) failed: FailedTopics,
-    cleanups: Cleanups,
+    pub(super) cleanups: Cleanups,
+    /// `None` until they are first needed.
+    pub(super) former_topics: Option<Vec<FormerTopic>>,
     pub(super) shared_targets: SharedTargets,
 }
 
@@ -84,6 +88,7 @@ impl Positions {
             topic_warnings: None,
             failed,
             cleanups: Cleanups::default(),
+            former_topics: None,
             shared_targets: SharedTargets::default(),
         })
     }
@@ -232,59 +237,6 @@ impl Positions {
         unread.into_iter().filter_map(|topic| logs.get(topic)).collect()
     }
 
-    /// Advances the deletion of stale rows. Returns the message about them, if some may remain.
-    fn clean_up(
-        &mut self,
-        delivery: &mut Delivery,
-        log: &TopicLog,
-        mut checkpoint: TopicCheckpoint,
-        targets: &TargetIds,
-    ) -> Result<Option<String>, TaskError> {
-        let can_clean_up = self.action == LossAction::Repair && delivery.kind(&log.name) == TargetKind::Table;
-        if can_clean_up
-            && !checkpoint.deletes_stale_rows
-            && has_gained_key(&self.partition_checkpoints(log, &checkpoint))
-        {
-            checkpoint.stale_rows = Some("its table has gained a key".to_owned());
-            checkpoint.deletes_stale_rows = true;
-            delivery.calls.ask_cluster(SinkCheckpoints::new(&self.job).put(&log.name, &checkpoint))?;
-            let first = self.assigned.get_mut(&TopicPartition::new(log.name.as_str(), 0));
-            if let Some(first) = first.and_then(|assigned| assigned.checkpoint.as_mut()) {
-                first.keys.keyless_ms = None;
-            }
-        }
-        if checkpoint.deletes_stale_rows
-            && !checkpoint.is_cleanup_requested
-            && self.shares_target(delivery, log, targets)
-        {
-            checkpoint.deletes_stale_rows = false;
-            delivery.calls.ask_cluster(SinkCheckpoints::new(&self.job).put(&log.name, &checkpoint))?;
-        }
-        if checkpoint.deletes_stale_rows
-            && self.cleanups.advance(&self.job, &delivery.calls, log, &checkpoint)?
-        {
-            checkpoint.stale_rows = None;
-            checkpoint.deletes_stale_rows = false;
-            checkpoint.is_cleanup_requested = false;
-            delivery.calls.ask_cluster(SinkCheckpoints::new(&self.job).put(&log.name, &checkpoint))?;
-        }
-        let error =
-            self.cleanups.errors.get(&log.name).map(|error| format!("; the last attempt failed: {error}"));
-        let message = rules::stale_rows_message(&self.job, &log.name, &checkpoint);
-        Ok(message.map(|message| message + &error.unwrap_or_default()))
-    }
-
-    /// Returns whether another sink has written to the target of a topic, or to one that it had before.
-    fn shares_target(&self, delivery: &mut Delivery, log: &TopicLog, targets: &TargetIds) -> bool {
-        let checkpoints = SinkCheckpoints::new(&self.job);
-        let current = delivery.task.target().and_then(|target| targets.current(target, &log.name, None));
-        let partitions =
-            log.offsets.keys().filter_map(|partition| checkpoints.partition(&log.name, *partition));
-        let earlier = partitions.flat_map(|partition| [partition.target, partition.earlier_target]);
-        let others = checkpoints.targets_of_others();
-        earlier.chain([current]).flatten().any(|target| others.iter().any(|other| other.is_same(&target)))
-    }
-
     fn leads(&self, log: &TopicLog) -> bool {
         self.assigned.contains_key(&TopicPartition::new(log.name.as_str(), 0))
     }
@@ -294,7 +246,11 @@ impl Positions {
     }
 
     /// Returns the checkpoints of a topic's partitions in its current epoch.
-    fn partition_checkpoints(&self, log: &TopicLog, topic: &TopicCheckpoint) -> Vec<PartitionCheckpoint> {
+    pub(super) fn partition_checkpoints(
+        &self,
+        log: &TopicLog,
+        topic: &TopicCheckpoint,
+    ) -> Vec<PartitionCheckpoint> {
         let checkpoint =
             |partition: &i32| match self.assigned.get(&TopicPartition::new(log.name.as_str(), *partition)) {
                 Some(assigned) => assigned.checkpoint.clone(),
@@ -304,7 +260,7 @@ impl Positions {
     }
 
     /// Returns the targets that the partitions of a topic have written to in its current epoch.
-    fn stored_targets(&self, log: &TopicLog, topic: &TopicCheckpoint) -> Vec<StoredTarget> {
+    pub(super) fn stored_targets(&self, log: &TopicLog, topic: &TopicCheckpoint) -> Vec<StoredTarget> {
         let current = self.partition_checkpoints(log, topic).into_iter();
         let mut targets: Vec<StoredTarget> = current.filter_map(|partition| partition.target).collect();
         targets.dedup();
@@ -351,8 +307,9 @@ impl Positions {
         }
         let checkpoints = SinkCheckpoints::new(&self.job);
         let request = checkpoints.pending_repair(&log.name);
-        let rewind = request.map(|request| Rewind::Requested(request.requester)).or(found);
+        let mut rewind = request.map(|request| Rewind::Requested(request.requester)).or(found);
         if delivery.kind(&log.name) == TargetKind::Table {
+            rewind = rewind.or(self.follow_settings(delivery, log, &mut checkpoint)?);
             let lost = async { self.inspector.lost_deletes_ms(log).await.map_err(TaskError::Topics) };
             let lost_deletes_ms = delivery.calls.ask_cluster(lost)?;
             if !checkpoints.has_read(log) {
@@ -371,10 +328,37 @@ impl Positions {
             checkpoint.epoch = now_ms.to_string();
         }
         checkpoint.topic_id.clone_from(&log.id);
+        checkpoint.row_settings = self.row_settings(delivery);
         if stored.as_ref() != Some(&checkpoint) {
             delivery.calls.ask_cluster(checkpoints.put(&log.name, &checkpoint))?;
         }
         Ok(Some(checkpoint))
+    }
+
+    fn row_settings(&self, delivery: &mut Delivery) -> Option<String> {
+        Some(row_settings::digest(&self.job, delivery.task.target()?.row_keys()))
+    }
+
+    /// Returns a rewind if the sink has written the target under other settings, and can write it again. If it
+    /// cannot, the checkpoint gets the cause for a report.
+    fn follow_settings(
+        &self,
+        delivery: &mut Delivery,
+        log: &TopicLog,
+        checkpoint: &mut TopicCheckpoint,
+    ) -> Result<Option<Rewind>, TaskError> {
+        let has_changed =
+            checkpoint.row_settings.is_some() && checkpoint.row_settings != self.row_settings(delivery);
+        let has_records = |partition: &PartitionCheckpoint| partition.delivered_end > 0;
+        if !has_changed || !self.partition_checkpoints(log, checkpoint).iter().any(has_records) {
+            return Ok(None);
+        }
+        let has_lost_rows = async { self.inspector.has_lost_rows(log).await.map_err(TaskError::Topics) };
+        if self.action == LossAction::Repair && !delivery.calls.ask_cluster(has_lost_rows)? {
+            return Ok(Some(Rewind::Reconfigured));
+        }
+        checkpoint.stale_rows = Some(Rewind::Reconfigured.cause().to_owned());
+        Ok(None)
     }
 
     /// Returns why the offsets of a topic are void, if its log or its target has changed.
@@ -396,8 +380,7 @@ impl Positions {
                 let oldest = partitions.iter().map(|partition| partition.caught_up_ms).min();
                 rewind = oldest.map(|caught_up_ms| Rewind::UnknownTarget { caught_up_ms });
             } else if targets.has_rows(delivery, &log.name, &target)? {
-                let has_other_name = has_other_name(delivery, &log.name, &target);
-                rewind = Some(Rewind::FilledTarget { has_other_name });
+                rewind = Some(Rewind::FilledTarget);
                 break;
             } else {
                 return Ok(Some(Rewind::EmptyTarget));

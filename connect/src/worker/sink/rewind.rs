@@ -3,7 +3,7 @@
 
 use tidemill_client::retention::TopicLog;
 
-use super::checkpoint::{Requester, TopicCheckpoint};
+use super::checkpoint::{CleanupMode, Requester, TopicCheckpoint};
 use super::cleanup;
 use super::rules::LossAction;
 
@@ -12,11 +12,10 @@ use super::rules::LossAction;
 pub(super) enum Rewind {
     /// The target is missing or empty.
     EmptyTarget,
-    /// The target is another one and has rows, as after a restore from a backup. If it has another name, its rows
-    /// may be those of another writer, so they are reported, and not deleted.
-    FilledTarget {
-        has_other_name: bool,
-    },
+    /// The target is another one and has rows, as after a restore from a backup.
+    FilledTarget,
+    /// The sink has written the target under other [settings](super::row_settings).
+    Reconfigured,
     RecreatedTopic,
     Requested(Requester),
     /// A task ended before it had stored the identity of its target, and was last caught up at this time.
@@ -28,7 +27,8 @@ pub(super) enum Rewind {
 impl Rewind {
     pub(super) fn cause(self) -> &'static str {
         match self {
-            Self::EmptyTarget | Self::FilledTarget { .. } => "its target was replaced",
+            Self::EmptyTarget | Self::FilledTarget => "its target was replaced",
+            Self::Reconfigured => "the connector's configuration has changed",
             Self::RecreatedTopic => "the topic was recreated",
             Self::Requested(Requester::RestoredTarget) => "its target was restored from a backup",
             Self::Requested(_) => cleanup::REQUESTED,
@@ -51,17 +51,17 @@ impl StaleRowFindings<'_> {
     /// Notes whether rows may remain that the topic does not have, and whether the task deletes them.
     pub(super) fn note(&self, checkpoint: &mut TopicCheckpoint) {
         // A running cleanup may miss the rows of later lost deletes, so they wait for the next one.
-        let can_start = self.rewind.is_some() || !checkpoint.deletes_stale_rows;
+        let can_start = self.rewind.is_some() || checkpoint.cleanup.is_none();
         if self.lost_deletes_ms > checkpoint.lost_deletes_ms && can_start {
             checkpoint.lost_deletes_ms = self.lost_deletes_ms;
             checkpoint.stale_rows = Some("its table was repaired after records had expired".to_owned());
-            checkpoint.deletes_stale_rows |= self.action == LossAction::Repair;
+            if self.action == LossAction::Repair {
+                checkpoint.cleanup = checkpoint.cleanup.max(Some(CleanupMode::Automatic));
+            }
         }
         if let Some(rewind) = self.rewind {
             self.note_rewind(rewind, checkpoint);
         }
-        checkpoint.is_cleanup_requested |= self.rewind == Some(Rewind::Requested(Requester::User));
-        checkpoint.is_cleanup_requested &= checkpoint.deletes_stale_rows;
     }
 
     fn note_rewind(&self, rewind: Rewind, checkpoint: &mut TopicCheckpoint) {
@@ -70,20 +70,20 @@ impl StaleRowFindings<'_> {
         let cause = match rewind {
             Rewind::EmptyTarget => None,
             // A backup of the target is no older than the first read of the topic.
-            Rewind::FilledTarget { .. } if !repairs && !lacks_deletes(checkpoint.first_read_ms) => return,
+            Rewind::FilledTarget if !repairs && !lacks_deletes(checkpoint.first_read_ms) => return,
             Rewind::UnknownTarget { caught_up_ms } if !lacks_deletes(caught_up_ms) => return,
             Rewind::UnknownTarget { .. } => Some(cleanup::REQUESTED),
-            Rewind::FilledTarget { .. } | Rewind::RecreatedTopic | Rewind::Requested(_) => {
+            Rewind::FilledTarget | Rewind::Reconfigured | Rewind::RecreatedTopic | Rewind::Requested(_) => {
                 Some(rewind.cause())
             }
         };
         checkpoint.stale_rows = cause.map(str::to_owned);
-        let may_delete = match rewind {
-            Rewind::Requested(Requester::User | Requester::Task) => true,
-            Rewind::FilledTarget { has_other_name } => repairs && !has_other_name,
-            _ => repairs,
+        checkpoint.cleanup = match rewind {
+            Rewind::EmptyTarget => None,
+            Rewind::Requested(Requester::User) => Some(CleanupMode::Requested),
+            _ if repairs => checkpoint.cleanup.max(Some(CleanupMode::Automatic)),
+            _ => None,
         };
-        checkpoint.deletes_stale_rows = cause.is_some() && may_delete;
     }
 }
 

@@ -3,7 +3,7 @@
 use tidemill_client::retention::Gap;
 use tidemill_connect_api::{ConfigKey, ConfigType, Settings, TargetKind};
 
-use super::checkpoint::TopicCheckpoint;
+use super::checkpoint::{CleanupMode, TopicCheckpoint};
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::TaskJob;
 
@@ -96,9 +96,12 @@ pub(super) fn skip_message(topic: &str, loss: &Loss) -> String {
 /// Returns the status message for a target that may have rows which its topic lacks.
 pub(super) fn stale_rows_message(job: &TaskJob, topic: &str, checkpoint: &TopicCheckpoint) -> Option<String> {
     let cause = checkpoint.stale_rows.as_ref()?;
-    Some(match checkpoint.deletes_stale_rows {
-        true => format!("repairing the target of topic {topic}, because {cause}"),
-        false => format!(
+    Some(match checkpoint.cleanup {
+        Some(CleanupMode::Compare) => {
+            format!("checking the target of topic {topic} for extra rows, because {cause}")
+        }
+        Some(_) => format!("repairing the target of topic {topic}, because {cause}"),
+        None => format!(
             "the target of topic {topic} may have rows that the topic does not have, because {cause}. Run: {}",
             job.repair_command()
         ),

@@ -11,4 +11,4 @@ mod sink;
 mod source;
 
 pub(super) use job::Verifications;
-pub(super) use sink::delete_extra_rows;
+pub(super) use sink::{ExtraRows, find_extra_rows};

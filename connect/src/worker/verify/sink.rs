@@ -43,7 +43,7 @@ pub(super) fn verify(run: &Run<'_>, repair: bool) -> Result<(), TaskError> {
     }
     run.progress.0.lock().total_tables = targets.len();
     for target in &targets {
-        let result = sink.compare(target, false)?;
+        let result = sink.compare(target, ExtraRows::Keep)?;
         run.progress.0.lock().tables.push(result);
     }
     if !repair {
@@ -60,30 +60,41 @@ pub(super) fn verify(run: &Run<'_>, repair: bool) -> Result<(), TaskError> {
     }
     for index in wrong {
         sink.wait_until_repaired(&targets[index])?;
-        let remaining = sink.compare(&targets[index], false)?.differing;
+        let remaining = sink.compare(&targets[index], ExtraRows::Keep)?.differing;
         run.progress.0.lock().tables[index].remaining = Some(remaining);
     }
     Ok(())
 }
 
-/// Deletes the rows of a topic's target that none of the target's topics has.
-pub(in crate::worker) fn delete_extra_rows(
+/// What a comparison does with the rows of a target that none of its topics has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::worker) enum ExtraRows {
+    Keep,
+    Delete,
+}
+
+/// Compares the target of a topic with all of its topics, and returns the number of keys that have differed.
+pub(in crate::worker) fn find_extra_rows(
     job: &TaskJob,
     calls: &Arc<Calls>,
     topic: &str,
-) -> Result<(), TaskError> {
+    extra: ExtraRows,
+) -> Result<u64, TaskError> {
     let run = Run::new(job, calls, Progress::default())?;
     let mut sink = SinkComparison::open(&run)?;
+    let mut differing = 0;
     for target in sink.targets()?.iter().filter(|target| target.topics.iter().any(|known| known == topic)) {
         sink.check_complete(target)?;
-        let result = sink.compare(target, true)?;
+        let result = sink.compare(target, extra)?;
         tracing::info!(
             target = result.table,
             differing = result.differing,
-            "removed the extra rows of a target"
+            ?extra,
+            "searched a target for extra rows"
         );
+        differing += result.differing;
     }
-    Ok(())
+    Ok(differing)
 }
 
 /// A table or index, with the topics that the sink writes to it.
@@ -130,7 +141,7 @@ impl<'a> SinkComparison<'a> {
         Ok(newest.unwrap_or_else(tombstone))
     }
 
-    fn compare(&mut self, target: &Target, deletes_extra_rows: bool) -> Result<TableResult, TaskError> {
+    fn compare(&mut self, target: &Target, extra_rows: ExtraRows) -> Result<TableResult, TaskError> {
         let names = target.topics.clone();
         let mut result = TableResult::new(&target.open.name, names);
         if target.open.kind == TargetKind::Stream {
@@ -174,7 +185,7 @@ impl<'a> SinkComparison<'a> {
             let is_extra = difference == Difference::OnlyInTable;
             if !is_extra || target.open.kind == TargetKind::Table {
                 result.add(&row.key, difference);
-                extra.extend(Some(row).filter(|_| is_extra && deletes_extra_rows));
+                extra.extend(Some(row).filter(|_| is_extra && extra_rows == ExtraRows::Delete));
             }
             if extra.len() >= BATCH_RECORDS {
                 self.run.call(self.reader.delete(&std::mem::take(&mut extra)))?;

@@ -126,6 +126,10 @@ impl SinkTarget for Running {
         self.config.documents.kind(topic)
     }
 
+    fn row_keys(&self) -> &'static [&'static str] {
+        &["key.ignore", "behavior.on.null.values", "compact.map.entries"]
+    }
+
     fn bind(&mut self, topic: &Arc<str>, binding: TopicBinding) {
         if self.targets.bind(topic, binding) && self.version_bases.forget(topic) {
             // The index may be new too.

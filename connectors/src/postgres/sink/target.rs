@@ -24,6 +24,21 @@ impl SinkTarget for BatchBuilder {
         }
     }
 
+    fn row_keys(&self) -> &'static [&'static str] {
+        &[
+            "collection.name.format",
+            "table.name.format",
+            "field.include.list",
+            "field.exclude.list",
+            "fields.whitelist",
+            "primary.key.mode",
+            "primary.key.fields",
+            "pk.mode",
+            "pk.fields",
+            "delete.enabled",
+        ]
+    }
+
     fn wants_previews(&self) -> bool {
         self.options.is_preset
     }

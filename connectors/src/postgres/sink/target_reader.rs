@@ -102,16 +102,18 @@ impl TableComparer {
                     let identifies_row = index < event.primary_keys() || event.primary_keys() == 0;
                     Some(if identifies_row { column } else { unrounded(column, field) })
                 };
-                let mut fields: Vec<_> = row
+                // The sink does not write a generated column. Only the exact records of a source always have its value.
+                let is_compared = |index: usize, field: &Field<'_>| {
+                    index < event.primary_keys()
+                        || exact_type(field).is_some()
+                        || !column(field.name).is_some_and(|column| column.is_generated)
+                };
+                let fields = row
                     .iter()
                     .enumerate()
+                    .filter(|(index, field)| is_compared(*index, field))
                     .map(|(index, field)| (field.name.to_owned(), compared(index, field)))
                     .collect();
-                let mut index = 0..;
-                fields.retain(|(_, column)| {
-                    index.next() < Some(event.primary_keys())
-                        || !column.as_ref().is_some_and(|column| column.is_generated)
-                });
                 OpenTable { name: name.clone(), fields, keys: event.primary_keys() }
             }
             // The topic has no rows, so every row of the table is extra.
@@ -284,10 +286,14 @@ impl PendingRow {
     }
 }
 
+/// Returns the type that the column of a field has in its source.
+fn exact_type<'a>(field: &Field<'a>) -> Option<&'a String> {
+    field.row_schema?.parameters.get(TYPE_PARAMETER)
+}
+
 /// Returns a column with a type that keeps the digits of its field.
 fn unrounded(column: Column, field: &Field<'_>) -> Column {
-    let exact_type = field.row_schema.and_then(|schema| schema.parameters.get(TYPE_PARAMETER));
-    match exact_type.and_then(|exact_type| unrounded_type(exact_type, &column)) {
+    match exact_type(field).and_then(|exact_type| unrounded_type(exact_type, &column)) {
         Some(wide) => Column { full_type: wide.to_owned(), kind: ColumnKind::of(wide), ..column },
         None => column,
     }

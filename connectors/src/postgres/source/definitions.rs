@@ -83,7 +83,10 @@ impl Catalog {
         key.columns = key_at_change(&relation, key.columns, history.key, !current.is_empty());
         let mut columns = relation.columns;
         let mut generated = Vec::new();
-        if options.is_exact && !key.columns.is_empty() && current.iter().any(|column| column.is_generated) {
+        if options.is_exact
+            && !key.columns.is_empty()
+            && current.iter().any(|column| column.generation.is_some())
+        {
             let listed = publication::restriction(&mut self.connection, options, &name).await?.columns;
             generated = add_generated(&mut columns, &current, listed.as_deref());
         }
@@ -97,7 +100,7 @@ impl Catalog {
                 is_nullable: known.is_none_or(|known| known.is_nullable)
                     || (history.is_nullable && !key.columns.contains(&column.name)),
                 default: known.and_then(|known| known.default.clone()),
-                is_generated: known.is_some_and(|known| known.is_generated),
+                generation: known.and_then(|known| known.generation.clone()),
                 number: known.and_then(|known| known.number),
                 unique_indexes: known.and_then(|known| known.unique_indexes.clone()),
             }
@@ -134,7 +137,7 @@ impl Catalog {
         let listed = publication::restriction(&mut self.connection, options, &published.name).await?.columns;
         let key = self.key(&published.name, published.id, options.is_exact).await?.columns;
         columns.retain(|column| {
-            (includes_generated || options.is_exact || !column.is_generated)
+            (includes_generated || options.is_exact || column.generation.is_none())
                 && listed.as_ref().is_none_or(|listed| listed.contains(&column.name))
                 && options.reads_column(&published.name, &column.name, &key)
         });
@@ -200,7 +203,8 @@ impl Catalog {
         transaction: Option<u32>,
     ) -> Result<Vec<ColumnDefinition>, ConnectorError> {
         const SQL: &str = "SELECT a.attname::text, a.atttypid::int8, a.atttypmod, NOT a.attnotnull, \
-             CASE a.attgenerated WHEN '' THEN pg_get_expr(d.adbin, d.adrelid) END, a.attgenerated <> '', a.attnum, \
+             CASE a.attgenerated WHEN '' THEN pg_get_expr(d.adbin, d.adrelid) END, \
+             CASE WHEN a.attgenerated <> '' THEN to_hex(hashtext(d.adbin::text)) END, a.attnum, \
              (UNIQUE_INDEXES AND (age(i.xmin) BETWEEN 0 AND age($2::text::xid)) IS NOT TRUE) FROM pg_attribute a \
              LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum \
              WHERE a.attrelid = $1::oid AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum";
@@ -214,7 +218,7 @@ impl Catalog {
             type_modifier: row.get(2),
             is_nullable: row.get(3),
             default: row.get(4),
-            is_generated: row.get(5),
+            generation: row.get(5),
             number: row.get(6),
             unique_indexes: row.get(7),
         };
@@ -310,7 +314,7 @@ fn add_generated(
     for column in current {
         if let Some(position) = sent.iter().position(|known| known.name == column.name) {
             next = next.max(position + 1);
-        } else if column.is_generated && listed.is_none_or(|listed| listed.contains(&column.name)) {
+        } else if column.generation.is_some() && listed.is_none_or(|listed| listed.contains(&column.name)) {
             let ColumnDefinition { name, type_id, type_modifier, .. } = column.clone();
             sent.insert(next, RelationColumn { name, type_id, type_modifier, is_identity: false });
             added.push(next);

@@ -28,7 +28,7 @@ pub(super) fn table(columns: &[(&str, u32)], has_key: bool, options: &Options) -
         type_modifier: -1,
         is_nullable: true,
         default: None,
-        is_generated: false,
+        generation: None,
         number: None,
         unique_indexes: None,
     };

@@ -7,7 +7,7 @@ use sqlx::PgConnection;
 use super::shape::{Shape, ShapeColumn};
 use crate::postgres::connection::{execute, quoted};
 use crate::postgres::sink::options::Options;
-use crate::postgres::sink::table::Table;
+use crate::postgres::sink::table::{Column, Table};
 use crate::postgres::sink::table_name::TableName;
 
 /// The DDL for one table.
@@ -43,20 +43,12 @@ impl Migration<'_> {
             self.drop_key(&table, old).await?;
         }
         for column in self.written(new) {
-            let earlier = old.and_then(|old| old.column(&column.name));
-            match table.column(&column.name) {
-                None => {
-                    let definition = self.definition(column).await?;
-                    self.alter(&format!("ADD COLUMN {definition}")).await?;
-                }
-                Some(existing)
-                    if !existing.is_generated
-                        && earlier.is_some_and(|earlier| earlier.exact_type != column.exact_type) =>
-                {
-                    self.convert(existing, column).await?;
-                }
-                Some(_) => {}
-            }
+            self.follow_column(
+                table.column(&column.name),
+                old.and_then(|old| old.column(&column.name)),
+                column,
+            )
+            .await?;
         }
         for removed in old.map(|old| self.written(old)).unwrap_or_default() {
             if let Some(existing) =
@@ -69,6 +61,28 @@ impl Migration<'_> {
             Some(constraint) => self.alter(&format!("ADD {constraint}")).await,
             None => Ok(()),
         }
+    }
+
+    /// Adds or alters a column of the table. `earlier` is the source's column that it has followed so far.
+    async fn follow_column(
+        &mut self,
+        existing: Option<&Column>,
+        earlier: Option<&ShapeColumn>,
+        column: &ShapeColumn,
+    ) -> Result<(), sqlx::Error> {
+        let Some(existing) = existing else {
+            let definition = self.definition(column).await?;
+            return self.alter(&format!("ADD COLUMN {definition}")).await;
+        };
+        let Some(earlier) = earlier else { return Ok(()) };
+        if existing.is_generated {
+            if !column.has_other_generation(earlier) {
+                return Ok(());
+            }
+            // The column takes the values of the records from now on.
+            self.alter(&format!("ALTER COLUMN {} DROP EXPRESSION", quoted(&existing.name))).await?;
+        }
+        if earlier.exact_type == column.exact_type { Ok(()) } else { self.convert(existing, column).await }
     }
 
     /// Returns the columns that pass the sink's field filter.

@@ -1,9 +1,12 @@
 //! The table `__connect_tables`, which says which topic each table of the preset copies.
 //!
 //! ```text
-//! name                | topic              | shape                     | epoch
-//! "public"."orders"   | shop.public.orders | {"key":..,"columns":..}   | the sink's epoch when it last emptied the table
+//! name              | topic              | shape                   | epoch         | format
+//! "public"."orders" | shop.public.orders | {"key":..,"columns":..} | 1767225600000 |
 //! ```
+//!
+//! `epoch` is the sink's when it last emptied the table. `format` is the table name format that has given the name, and
+//! is empty for the default names. A topic can have a table for each format.
 
 use sqlx::{Connection, PgConnection, Row};
 use tidemill_connect_api::Record;
@@ -16,7 +19,7 @@ use crate::postgres::sink::options::Options;
 use crate::postgres::sink::table_name::{MAX_NAME_BYTES, TableName};
 use crate::preset::with_suffix;
 
-const CREATE: &str = "CREATE TABLE IF NOT EXISTS __connect_tables (name text PRIMARY KEY, topic text NOT NULL, shape text, epoch text)";
+const CREATE: &str = "CREATE TABLE IF NOT EXISTS __connect_tables (name text PRIMARY KEY, topic text NOT NULL, shape text, epoch text, format text)";
 
 /// A row of the registry.
 #[derive(Debug, Clone)]
@@ -32,18 +35,25 @@ async fn exists(connection: &mut PgConnection, table: &str) -> Result<bool, sqlx
     sqlx::query_scalar("SELECT to_regclass($1) IS NOT NULL").bind(table).fetch_one(connection).await
 }
 
-/// Returns the entry of a table, or else of a topic.
+fn name_format(options: &Options) -> &str {
+    if options.names_after_source { "" } else { &options.tables.format }
+}
+
+/// Returns the entry of a table, or else that of a topic under the sink's table name format.
 async fn find(
     connection: &mut PgConnection,
     name: Option<&str>,
     topic: &str,
+    options: &Options,
 ) -> Result<Option<Entry>, sqlx::Error> {
     const SQL: &str = "SELECT name, topic, shape, epoch FROM __connect_tables \
-         WHERE CASE WHEN $1::text IS NULL THEN topic = $2 ELSE name = $1 END ORDER BY to_regclass(name) IS NULL, name LIMIT 1";
+         WHERE CASE WHEN $1::text IS NULL THEN topic = $2 AND format = $3 ELSE name = $1 END \
+         ORDER BY to_regclass(name) IS NULL, name LIMIT 1";
     if !exists(connection, "__connect_tables").await? {
         return Ok(None);
     }
-    let row = sqlx::query(SQL).bind(name).bind(topic).fetch_optional(connection).await?;
+    let row =
+        sqlx::query(SQL).bind(name).bind(topic).bind(name_format(options)).fetch_optional(connection).await?;
     Ok(row.map(|row| Entry {
         name: row.get(0),
         topic: row.get(1),
@@ -73,13 +83,13 @@ pub(super) async fn locate(
     };
     if !options.names_after_source {
         let Ok(text) = options.tables.text(topic, source_text) else {
-            return Ok(find(connection, None, topic).await?);
+            return Ok(find(connection, None, topic, options).await?);
         };
         let entry =
             new(&options.tables.parse(&text).map_err(|problem| CatalogError::Record(problem.into()))?);
-        return Ok(Some(find(connection, Some(&entry.name), topic).await?.unwrap_or(entry)));
+        return Ok(Some(find(connection, Some(&entry.name), topic, options).await?.unwrap_or(entry)));
     }
-    if let Some(known) = find(connection, None, topic).await? {
+    if let Some(known) = find(connection, None, topic, options).await? {
         return Ok(Some(known));
     }
     let mut name = match source_text("schema").zip(source_text("table")) {
@@ -92,8 +102,10 @@ pub(super) async fn locate(
         }
     };
     let plain = name.to_string();
-    let is_taken =
-        find(connection, Some(&plain), topic).await?.is_some() && exists(connection, &plain).await?;
+    let is_taken = match find(connection, Some(&plain), topic, options).await? {
+        Some(known) if known.topic == topic => return Ok(Some(known)),
+        known => known.is_some() && exists(connection, &plain).await?,
+    };
     if is_taken || name.table.len() > MAX_NAME_BYTES {
         name.table = with_suffix(&name.table, topic, MAX_NAME_BYTES);
         tracing::warn!(topic, table = %name, "the name {plain} is taken or too long, so the table gets a suffix");
@@ -113,9 +125,13 @@ pub(in crate::postgres::sink) async fn find_table(
     Ok(entry.map(|entry| entry.name))
 }
 
-pub(super) async fn store(connection: &mut PgConnection, entry: &Entry) -> Result<(), sqlx::Error> {
-    const SQL: &str = "INSERT INTO __connect_tables VALUES ($1, $2, $3, $4) \
-         ON CONFLICT (name) DO UPDATE SET topic = $2, shape = $3, epoch = $4";
+pub(super) async fn store(
+    connection: &mut PgConnection,
+    entry: &Entry,
+    options: &Options,
+) -> Result<(), sqlx::Error> {
+    const SQL: &str = "INSERT INTO __connect_tables VALUES ($1, $2, $3, $4, $5) \
+         ON CONFLICT (name) DO UPDATE SET topic = $2, shape = $3, epoch = $4, format = $5";
     if !exists(connection, "__connect_tables").await? {
         execute(connection, CREATE.to_owned()).await?;
     }
@@ -125,6 +141,7 @@ pub(super) async fn store(connection: &mut PgConnection, entry: &Entry) -> Resul
         .bind(&entry.topic)
         .bind(shape)
         .bind(&entry.epoch)
+        .bind(name_format(options))
         .execute(connection)
         .await
         .map(drop)

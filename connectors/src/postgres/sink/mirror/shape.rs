@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use tidemill_connect_api::COLUMN_NUMBER_PARAMETER;
+use tidemill_connect_api::GENERATED_PARAMETER;
 use tidemill_connect_api::TYPE_PARAMETER;
 use tidemill_connect_api::{Record, Schema};
 
@@ -35,6 +36,9 @@ pub(super) struct ShapeColumn {
     /// Its number in the source table.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     number: Option<i16>,
+    /// The value of its [`GENERATED_PARAMETER`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    generation: Option<String>,
 }
 
 /// The place of a record in the history of its table.
@@ -79,12 +83,18 @@ impl ShapeColumn {
         let fallback_type = column_type(schema);
         let exact_type = schema.parameters.get(TYPE_PARAMETER).unwrap_or(&fallback_type).clone();
         let number = schema.parameters.get(COLUMN_NUMBER_PARAMETER).and_then(|number| number.parse().ok());
-        Self { name: name.to_owned(), exact_type, fallback_type, number }
+        let generation = schema.parameters.get(GENERATED_PARAMETER).cloned();
+        Self { name: name.to_owned(), exact_type, fallback_type, number, generation }
     }
 
     /// Returns whether `exact_type` is that of a captured column, rather than derived from a schema.
     pub(super) fn is_captured(&self) -> bool {
         self.number.is_some()
+    }
+
+    /// Returns whether the source no longer computes this column as it did in `earlier`.
+    pub(super) fn has_other_generation(&self, earlier: &Self) -> bool {
+        self.is_captured() && earlier.is_captured() && self.generation != earlier.generation
     }
 
     /// Returns whether a value of this column is also one of `newer`.
@@ -152,10 +162,12 @@ impl Shape {
         renamed
     }
 
-    /// Returns whether both have the same key, and the same columns with the same exact types.
+    /// Returns whether both have the same key, and the same columns with the same exact types and expressions.
     pub(super) fn is_same(&self, other: &Self) -> bool {
         let is_same = |column: &ShapeColumn| {
-            other.column(&column.name).is_some_and(|known| known.exact_type == column.exact_type)
+            other.column(&column.name).is_some_and(|known| {
+                known.exact_type == column.exact_type && !column.has_other_generation(known)
+            })
         };
         self.key == other.key && self.columns.len() == other.columns.len() && self.columns.iter().all(is_same)
     }

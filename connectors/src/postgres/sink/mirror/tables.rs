@@ -176,7 +176,7 @@ async fn follow(
         execute(connection, format!("DELETE FROM {name}")).await?;
     }
     epoch.clone_into(&mut entry.epoch);
-    Ok(registry::store(connection, entry).await?)
+    Ok(registry::store(connection, entry, options).await?)
 }
 
 /// Rejects the table of another topic if either topic has no key, because its snapshot would empty the table.

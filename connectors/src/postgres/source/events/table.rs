@@ -7,6 +7,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tidemill_connect_api::AS_TEXT_PARAMETER;
 use tidemill_connect_api::COLUMN_NUMBER_PARAMETER;
+use tidemill_connect_api::GENERATED_PARAMETER;
 use tidemill_connect_api::TYPE_PARAMETER;
 use tidemill_connect_api::UNIQUE_PARAMETER;
 use tidemill_connect_api::{Field, Placeholder, Schema, SchemaKind, Value};
@@ -40,7 +41,8 @@ pub(crate) struct ColumnDefinition {
     pub(crate) is_nullable: bool,
     /// The default expression.
     pub(crate) default: Option<String>,
-    pub(crate) is_generated: bool,
+    /// The value of [`GENERATED_PARAMETER`], if the column is generated.
+    pub(crate) generation: Option<String>,
     /// `attnum`; `None` if the column has been renamed or dropped since the change.
     pub(crate) number: Option<i16>,
     /// The value of [`UNIQUE_PARAMETER`].
@@ -98,7 +100,7 @@ impl Table {
         for definition in columns {
             let key_index = key.iter().position(|column| *column == definition.name);
             // Without a key, the value of a generated column cannot be looked up.
-            let is_unknown = options.is_exact && definition.is_generated && key.is_empty();
+            let is_unknown = options.is_exact && definition.generation.is_some() && key.is_empty();
             let is_field = options.selection.has_column(&name, &definition.name) && !is_unknown;
             let column_type = types.resolve(definition.type_id, definition.type_modifier);
             let Some(column_type) = column_type.filter(|_| is_field || key_index.is_some()) else {
@@ -185,7 +187,8 @@ impl Table {
                 let mut text = Schema::new(SchemaKind::String).optional();
                 text.parameters = field.schema.parameters.clone();
                 text.parameters.retain(|name, _| {
-                    [TYPE_PARAMETER, COLUMN_NUMBER_PARAMETER, UNIQUE_PARAMETER].contains(&name.as_str())
+                    [TYPE_PARAMETER, COLUMN_NUMBER_PARAMETER, UNIQUE_PARAMETER, GENERATED_PARAMETER]
+                        .contains(&name.as_str())
                 });
                 field.schema = Arc::new(text.parameter(AS_TEXT_PARAMETER, "true".to_owned()));
             }
@@ -310,6 +313,9 @@ fn exactly_typed(schema: Schema, column: &ColumnDefinition, types: &ColumnTypes)
     let mut schema = schema.parameter(TYPE_PARAMETER, types.exact_name(column.type_id, column.type_modifier));
     if let Some(number) = column.number {
         schema = schema.parameter(COLUMN_NUMBER_PARAMETER, number.to_string());
+    }
+    if let Some(generation) = &column.generation {
+        schema = schema.parameter(GENERATED_PARAMETER, generation.clone());
     }
     if let Some(indexes) = &column.unique_indexes {
         schema = schema.parameter(UNIQUE_PARAMETER, indexes.clone());

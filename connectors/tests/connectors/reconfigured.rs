@@ -1,0 +1,132 @@
+//! The configuration of a running source or sink is edited.
+
+use serde_json::{Value as Json, json};
+use tidemill_testkit::{eventually, wait_until};
+
+use crate::postgres_source::Source;
+use crate::whole_database::DatabaseCopy;
+
+const TABLE: &str =
+    "CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t SELECT n, n FROM generate_series(1, 3) n";
+
+fn wait_for_rows(copy: &DatabaseCopy, query: &str, expected: &str) {
+    eventually(|| match copy.0.server.psql_in("copy", query)? {
+        rows if rows == expected => Ok(()),
+        rows => Err(rows),
+    });
+}
+
+/// Creates another preset sink for the database `copy`.
+fn create_sink(copy: &DatabaseCopy, name: &str, mut keys: Json) {
+    let connect = &copy.0.connect;
+    keys["connector.class"] = "tidemill.PostgresSink".into();
+    keys["url"] = connect.get("/connectors/copy/config")["url"].clone();
+    connect.create(name, &keys);
+}
+
+#[test]
+fn a_sink_returns_to_the_default_table_name() {
+    let copy = DatabaseCopy::start(TABLE, "SELECT", &json!({}));
+    copy.wait_until_equal(&["t"]);
+    let Source { server, connect } = &copy.0;
+    connect.update("copy", &json!({ "collection.name.format": "a" }));
+    server.query("DELETE FROM t WHERE id = 1");
+    wait_for_rows(&copy, "SELECT id FROM a ORDER BY 1", "2\n3\n");
+    connect.update("copy", &json!({ "collection.name.format": "" }));
+    copy.wait_until_equal(&["t"]);
+}
+
+#[test]
+fn a_sink_with_default_names_leaves_the_table_of_another_sink_alone() {
+    let copy = DatabaseCopy::start(
+        TABLE,
+        "SELECT",
+        &json!({ "collection.name.format": "a", "field.exclude.list": "v" }),
+    );
+    wait_for_rows(&copy, "TABLE a ORDER BY 1", "1\n2\n3\n");
+    create_sink(&copy, "whole", json!({ "topics": "db.public.t" }));
+    copy.wait_until_equal(&["t"]);
+    wait_for_rows(&copy, "TABLE a ORDER BY 1", "1\n2\n3\n");
+}
+
+#[test]
+fn a_preset_sink_applies_new_filters_and_transforms_to_old_rows() {
+    let copy = DatabaseCopy::start(TABLE, "SELECT", &json!({ "field.exclude.list": "v" }));
+    wait_for_rows(&copy, "TABLE t ORDER BY 1", "1\n2\n3\n");
+    let connect = &copy.0.connect;
+    connect.update("copy", &json!({ "field.exclude.list": "" }));
+    copy.wait_until_equal(&["t"]);
+
+    let route = json!({
+        "transforms": "route", "transforms.route.type": "RegexRouter",
+        "transforms.route.regex": ".*", "transforms.route.replacement": "routed",
+        "collection.name.format": "${topic}",
+    });
+    let foreign = "CREATE TABLE routed (LIKE t INCLUDING ALL); INSERT INTO routed VALUES (9, 9)";
+    copy.0.server.psql_in("copy", foreign).unwrap();
+    connect.update("copy", &route);
+    connect.wait_for_status("copy", "RUNNING", "may have rows that the topic does not have");
+    wait_for_rows(&copy, "SELECT id FROM routed ORDER BY 1", "1\n2\n3\n9\n");
+}
+
+#[test]
+fn a_java_sink_reports_new_filters_and_not_a_new_batch_size() {
+    let copy = DatabaseCopy::start(TABLE, "SELECT", &json!({}));
+    let connect = &copy.0.connect;
+    let sink = json!({
+        "connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector",
+        "connection.url": connect.get("/connectors/copy/config")["url"],
+        "topics": "db.public.t", "collection.name.format": "java", "field.exclude.list": "v",
+        "key.converter": "JsonConverter", "value.converter": "JsonConverter", "schema.evolution": "basic",
+        "insert.mode": "upsert", "primary.key.mode": "record_key", "delete.enabled": "true",
+    });
+    connect.create("java", &sink);
+    wait_for_rows(&copy, "TABLE java ORDER BY 1", "1\n2\n3\n");
+    connect.update("java", &json!({ "batch.size": "7" }));
+    copy.0.server.query("INSERT INTO t VALUES (4, 4)");
+    wait_for_rows(&copy, "TABLE java ORDER BY 1", "1\n2\n3\n4\n");
+    // A verification waits until the sink has checked its topic.
+    connect.verify("java", false);
+    assert_eq!(connect.warnings("java"), [""; 0]);
+
+    connect.update("java", &json!({ "field.exclude.list": "" }));
+    connect.wait_for_status("java", "RUNNING", "configuration has changed");
+    connect.verify("java", true);
+    wait_for_rows(&copy, "SELECT sum(v) FROM java", "10\n");
+}
+
+#[test]
+fn a_sink_reports_the_rows_of_a_topic_that_it_no_longer_reads() {
+    let sql = format!("{TABLE}; CREATE TABLE u (LIKE t INCLUDING ALL); INSERT INTO u VALUES (1, 0)");
+    let copy = DatabaseCopy::start(&sql, "SELECT", &json!({}));
+    create_sink(&copy, "report", json!({ "topics": "db.public.t", "collection.name.format": "report" }));
+    wait_for_rows(&copy, "SELECT count(*) FROM report", "3\n");
+    let connect = &copy.0.connect;
+    connect.update("report", &json!({ "topics": "db.public.u" }));
+    connect.wait_for_status("report", "RUNNING", "because it was the target of topic db.public.t. Run");
+    wait_for_rows(&copy, "SELECT count(*) FROM report", "3\n");
+    connect.verify("report", true);
+    wait_for_rows(&copy, "TABLE report", "1|0\n");
+}
+
+#[test]
+fn a_source_repairs_the_topic_to_which_it_returns() {
+    let copy = DatabaseCopy::start(TABLE, "SELECT", &json!({}));
+    copy.wait_until_equal(&["t"]);
+    let Source { server, connect } = &copy.0;
+    let route = json!({
+        "transforms": "route", "transforms.route.type": "RegexRouter",
+        "transforms.route.regex": "db\\.public\\.t", "transforms.route.replacement": "routed",
+    });
+    connect.update("db", &route);
+    connect.wait_for_status("db", "RUNNING", "");
+    create_sink(&copy, "routed", json!({ "topics": "routed", "collection.name.format": "routed" }));
+    wait_for_rows(&copy, "SELECT sum(v) FROM routed", "6\n");
+    server.query("DELETE FROM t WHERE id = 1; UPDATE t SET v = 0 WHERE id = 2");
+    wait_for_rows(&copy, "SELECT sum(v) FROM routed", "3\n");
+    wait_until("the repair of the new topic has ended", || connect.warnings("db").is_empty());
+    // A verification makes the source commit its offsets, so that it repeats no change.
+    connect.verify("db", false);
+    connect.update("db", &json!({ "transforms": "" }));
+    copy.wait_until_equal(&["t"]);
+}
