@@ -66,6 +66,13 @@ fn a_preset_sink_applies_new_filters_and_transforms_to_old_rows() {
     copy.0.server.psql_in("copy", foreign).unwrap();
     connect.update("copy", &route);
     connect.wait_for_status("copy", "RUNNING", "may have rows that the topic does not have");
+    copy.0.server.query("UPDATE t SET v = 0");
+    wait_for_rows(&copy, "SELECT sum(v) FROM routed", "9\n");
+    wait_for_rows(&copy, "SELECT id FROM routed ORDER BY 1", "1\n2\n3\n9\n");
+
+    connect.update("copy", &json!({ "field.exclude.list": "v" }));
+    connect.wait_for_status("copy", "RUNNING", "checking the target");
+    connect.wait_for_status("copy", "RUNNING", "may have rows that the topic does not have");
     wait_for_rows(&copy, "SELECT id FROM routed ORDER BY 1", "1\n2\n3\n9\n");
 }
 

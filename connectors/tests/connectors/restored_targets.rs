@@ -150,7 +150,7 @@ fn a_server_restored_to_before_a_repair_is_repaired_again() {
 }
 
 #[test]
-fn a_server_restored_to_before_a_new_topic_appends_each_of_its_records_once() {
+fn a_restored_server_appends_each_record_once_after_a_new_topic_or_a_dropped_table() {
     let copy = DatabaseCopy::start("SELECT", "CREATE TABLE events (n int)", &json!({}));
     let Source { server, connect } = &copy.0;
     let send = |values: &[&str]| {
@@ -188,6 +188,19 @@ fn a_server_restored_to_before_a_new_topic_appends_each_of_its_records_once() {
     wait_for("1\n2\n3\n");
     connect.while_stopped("append", || connect.send("events", &[("", r#"{"n":4}"#)]));
     wait_for("1\n2\n3\n4\n");
+
+    let backup = "DROP TABLE old_offsets; CREATE TABLE old_offsets AS TABLE __connect_offsets;
+        ALTER TABLE events RENAME TO old_events; CREATE TABLE events (n int)";
+    connect.while_stopped("append", || drop(server.psql_in("copy", backup).unwrap()));
+    wait_for("2\n3\n4\n");
+    connect.while_stopped("append", || {
+        let restore =
+            "DROP TABLE events; ALTER TABLE old_events RENAME TO events; DELETE FROM __connect_offsets;
+            INSERT INTO __connect_offsets TABLE old_offsets";
+        server.psql_in("copy", restore).unwrap();
+        connect.send("events", &[("", r#"{"n":5}"#)]);
+    });
+    wait_for("1\n2\n3\n4\n5\n");
 }
 
 #[test]

@@ -32,6 +32,8 @@ pub(super) struct TopicCheckpoint {
     /// Empty until the topic is first rewound.
     pub(super) epoch: String,
     pub(super) topic_id: Option<String>,
+    /// Whether the topic was recreated before the epoch, so that no earlier epoch has delivered its records.
+    pub(super) is_of_new_log: bool,
     /// When the sink first read the topic, in epoch milliseconds; 0 if that is unknown.
     pub(super) first_read_ms: i64,
     /// Why the target may have rows that the topic does not have.

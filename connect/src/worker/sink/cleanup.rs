@@ -36,8 +36,8 @@ pub(super) struct Cleanups {
 /// The result of a finished cleanup.
 pub(super) struct Outcome {
     epoch: String,
-    /// Whether it has only compared, and the target differs from its topics.
-    pub(super) has_differences: bool,
+    /// Whether it has found extra rows and kept them.
+    pub(super) has_extra_rows: bool,
 }
 
 struct RunningCleanup {
@@ -82,8 +82,8 @@ impl Cleanups {
                 ExtraRows::Delete
             };
             let cleanup = move || {
-                let differing = find_extra_rows(&job, &calls, &topic, extra)?;
-                Ok(Outcome { epoch, has_differences: extra == ExtraRows::Keep && differing > 0 })
+                let found = find_extra_rows(&job, &calls, &topic, extra)?;
+                Ok(Outcome { epoch, has_extra_rows: extra == ExtraRows::Keep && found > 0 })
             };
             let thread = std::thread::Builder::new().name("connect-cleanup".to_owned()).spawn(cleanup);
             let thread = thread.map_err(TaskError::Thread)?;
@@ -94,7 +94,8 @@ impl Cleanups {
 
     fn is_ready(&mut self, job: &TaskJob, log: &TopicLog, checkpoint: &TopicCheckpoint) -> bool {
         let Some(previous) = self.waiting.insert(log.name.clone(), log.clone()) else { return false };
-        let age_ms = job.shared.clock.now().wall_ms - checkpoint.epoch.parse::<i64>().unwrap_or_default();
+        let age_ms =
+            job.shared.clock.now().wall_ms - checkpoint.epoch.parse().unwrap_or(checkpoint.first_read_ms);
         let is_filled = checkpoint.stale_rows.as_deref() == Some(REQUESTED)
             || previous.offsets == log.offsets
             || age_ms > MAX_GROWTH_MS;

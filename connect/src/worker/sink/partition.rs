@@ -89,13 +89,15 @@ impl PartitionReader<'_> {
     ) -> Result<(), TaskError> {
         let is_keyed = delivery.kind(&self.log.name) != TargetKind::Stream;
         if self.is_restored_to_earlier_epoch(delivery, assigned, &topic.epoch)? {
-            if !is_keyed {
-                // The target has no record of this epoch.
+            if is_keyed {
+                let checkpoints = SinkCheckpoints::new(self.job);
+                let request = checkpoints.request_repair(&self.log.name, Requester::RestoredTarget);
+                return delivery.calls.ask_cluster(request);
+            }
+            // An appending target has the records before its offset, unless that is one of another log.
+            if topic.is_of_new_log {
                 return self.start_at_beginning(delivery, assigned, &topic.epoch);
             }
-            let checkpoints = SinkCheckpoints::new(self.job);
-            let request = checkpoints.request_repair(&self.log.name, Requester::RestoredTarget);
-            return delivery.calls.ask_cluster(request);
         }
         let stores_offsets = is_keyed && delivery.stores_offsets();
         if let (Phase::Unchecked(position), Some(checkpoint)) =
@@ -112,7 +114,7 @@ impl PartitionReader<'_> {
         Ok(())
     }
 
-    /// Returns whether the offset in the target system is void, because it is from a backup that precedes the epoch.
+    /// Returns whether the offset in the target system is from a backup that precedes the epoch.
     fn is_restored_to_earlier_epoch(
         &self,
         delivery: &mut Delivery,

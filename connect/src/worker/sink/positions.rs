@@ -31,7 +31,7 @@ use super::row_settings;
 use super::rules::LossAction;
 use super::shared_targets::SharedTargets;
 use super::stale_rows::FormerTopic;
-use super::targets::TargetIds;
+use super::targets::{TargetIds, has_other_name};
 use crate::transforms::Routing;
 use crate::worker::task_error::{TaskError, explain};
 use crate::worker::task_health::Health;
@@ -309,7 +309,7 @@ impl Positions {
         let request = checkpoints.pending_repair(&log.name);
         let mut rewind = request.map(|request| Rewind::Requested(request.requester)).or(found);
         if delivery.kind(&log.name) == TargetKind::Table {
-            rewind = rewind.or(self.follow_settings(delivery, log, &mut checkpoint)?);
+            rewind = self.follow_settings(delivery, log, &mut checkpoint)?.or(rewind);
             let lost = async { self.inspector.lost_deletes_ms(log).await.map_err(TaskError::Topics) };
             let lost_deletes_ms = delivery.calls.ask_cluster(lost)?;
             if !checkpoints.has_read(log) {
@@ -326,6 +326,7 @@ impl Positions {
             );
             checkpoint.repair_id = request.map_or(checkpoint.repair_id, |request| request.id);
             checkpoint.epoch = now_ms.to_string();
+            checkpoint.is_of_new_log = log.is_recreated(checkpoint.topic_id.as_deref());
         }
         checkpoint.topic_id.clone_from(&log.id);
         checkpoint.row_settings = self.row_settings(delivery);
@@ -350,7 +351,11 @@ impl Positions {
         let has_changed =
             checkpoint.row_settings.is_some() && checkpoint.row_settings != self.row_settings(delivery);
         let has_records = |partition: &PartitionCheckpoint| partition.delivered_end > 0;
-        if !has_changed || !self.partition_checkpoints(log, checkpoint).iter().any(has_records) {
+        // A target that depends on each record cannot be compared, so nothing could end its report.
+        if !has_changed
+            || self.routing == Routing::ByRecord
+            || !self.partition_checkpoints(log, checkpoint).iter().any(has_records)
+        {
             return Ok(None);
         }
         let has_lost_rows = async { self.inspector.has_lost_rows(log).await.map_err(TaskError::Topics) };
@@ -380,7 +385,8 @@ impl Positions {
                 let oldest = partitions.iter().map(|partition| partition.caught_up_ms).min();
                 rewind = oldest.map(|caught_up_ms| Rewind::UnknownTarget { caught_up_ms });
             } else if targets.has_rows(delivery, &log.name, &target)? {
-                rewind = Some(Rewind::FilledTarget);
+                let has_other_name = has_other_name(delivery, &log.name, &target);
+                rewind = Some(Rewind::FilledTarget { has_other_name });
                 break;
             } else {
                 return Ok(Some(Rewind::EmptyTarget));

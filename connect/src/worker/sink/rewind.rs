@@ -12,8 +12,11 @@ use super::rules::LossAction;
 pub(super) enum Rewind {
     /// The target is missing or empty.
     EmptyTarget,
-    /// The target is another one and has rows, as after a restore from a backup.
-    FilledTarget,
+    /// The target is another one and has rows, as after a restore from a backup. If it has another name, its rows
+    /// may be those of another writer.
+    FilledTarget {
+        has_other_name: bool,
+    },
     /// The sink has written the target under other [settings](super::row_settings).
     Reconfigured,
     RecreatedTopic,
@@ -27,7 +30,7 @@ pub(super) enum Rewind {
 impl Rewind {
     pub(super) fn cause(self) -> &'static str {
         match self {
-            Self::EmptyTarget | Self::FilledTarget => "its target was replaced",
+            Self::EmptyTarget | Self::FilledTarget { .. } => "its target was replaced",
             Self::Reconfigured => "the connector's configuration has changed",
             Self::RecreatedTopic => "the topic was recreated",
             Self::Requested(Requester::RestoredTarget) => "its target was restored from a backup",
@@ -70,19 +73,23 @@ impl StaleRowFindings<'_> {
         let cause = match rewind {
             Rewind::EmptyTarget => None,
             // A backup of the target is no older than the first read of the topic.
-            Rewind::FilledTarget if !repairs && !lacks_deletes(checkpoint.first_read_ms) => return,
+            Rewind::FilledTarget { .. } if !repairs && !lacks_deletes(checkpoint.first_read_ms) => return,
             Rewind::UnknownTarget { caught_up_ms } if !lacks_deletes(caught_up_ms) => return,
             Rewind::UnknownTarget { .. } => Some(cleanup::REQUESTED),
-            Rewind::FilledTarget | Rewind::Reconfigured | Rewind::RecreatedTopic | Rewind::Requested(_) => {
-                Some(rewind.cause())
-            }
+            Rewind::FilledTarget { .. }
+            | Rewind::Reconfigured
+            | Rewind::RecreatedTopic
+            | Rewind::Requested(_) => Some(rewind.cause()),
         };
         checkpoint.stale_rows = cause.map(str::to_owned);
         checkpoint.cleanup = match rewind {
             Rewind::EmptyTarget => None,
             Rewind::Requested(Requester::User) => Some(CleanupMode::Requested),
-            _ if repairs => checkpoint.cleanup.max(Some(CleanupMode::Automatic)),
-            _ => None,
+            _ if !repairs => None,
+            Rewind::Reconfigured | Rewind::FilledTarget { has_other_name: true } => {
+                Some(CleanupMode::Compare)
+            }
+            _ => checkpoint.cleanup.max(Some(CleanupMode::Automatic)),
         };
     }
 }

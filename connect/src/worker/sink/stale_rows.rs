@@ -1,6 +1,6 @@
 //! Finds the causes of stale rows that need no rewind, and decides whether a cleanup may delete rows.
 //!
-//! A cleanup that the user has not requested must not delete the rows of another writer.
+//! A cleanup that the user has not requested must not delete the rows of another sink.
 
 use tidemill_client::TopicPartition;
 use tidemill_client::retention::TopicLog;
@@ -33,17 +33,13 @@ impl Positions {
             self.find_stale_rows(delivery, log, &mut checkpoint)?;
         }
         let stored = checkpoint.clone();
-        if checkpoint.cleanup == Some(CleanupMode::Automatic) {
-            if self.shares_target(delivery, log, targets) {
-                checkpoint.cleanup = None;
-            } else if self.has_other_name(log, &checkpoint) {
-                checkpoint.cleanup = Some(CleanupMode::Compare);
-            }
+        if checkpoint.cleanup == Some(CleanupMode::Automatic) && self.shares_target(delivery, log, targets) {
+            checkpoint.cleanup = None;
         }
         if checkpoint.cleanup.is_some()
             && let Some(outcome) = self.cleanups.advance(&self.job, &delivery.calls, log, &checkpoint)?
         {
-            checkpoint.stale_rows.take_if(|_| !outcome.has_differences);
+            checkpoint.stale_rows.take_if(|_| !outcome.has_extra_rows);
             checkpoint.cleanup = None;
         }
         if checkpoint != stored {
@@ -113,16 +109,5 @@ impl Positions {
         let earlier = partitions.flat_map(|partition| [partition.target, partition.earlier_target]);
         let others = checkpoints.targets_of_others();
         earlier.chain([current]).flatten().any(|target| others.iter().any(|other| other.is_same(&target)))
-    }
-
-    /// Returns whether the topic had a target of another name before its current epoch.
-    fn has_other_name(&self, log: &TopicLog, checkpoint: &TopicCheckpoint) -> bool {
-        let partitions = self.partition_checkpoints(log, checkpoint);
-        let mut earlier = partitions.iter().filter_map(|partition| partition.earlier_target.as_ref());
-        let current = self.stored_targets(log, checkpoint);
-        let is_other = |earlier: &StoredTarget, current: &StoredTarget| {
-            !earlier.name.is_empty() && !current.name.is_empty() && earlier.name != current.name
-        };
-        earlier.any(|earlier| current.iter().any(|current| is_other(earlier, current)))
     }
 }

@@ -80,6 +80,12 @@ impl TargetIds {
     }
 }
 
+/// Returns whether the target that has replaced `stored` has another name.
+pub(super) fn has_other_name(delivery: &mut Delivery, topic: &str, stored: &StoredTarget) -> bool {
+    let name = delivery.task.target().and_then(|target| current_name(target, topic, Some(stored)));
+    name.is_none_or(|name| name != stored.name)
+}
+
 /// Returns the name of a topic's target. Until the connector knows it, that is the stored name.
 fn current_name(target: &dyn SinkTarget, topic: &str, stored: Option<&StoredTarget>) -> Option<String> {
     match target.name(topic) {

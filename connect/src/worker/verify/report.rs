@@ -36,6 +36,9 @@ pub(super) struct TableResult {
     pub(super) topics: Vec<String>,
     pub(super) rows: u64,
     pub(super) differing: u64,
+    /// The number of those keys that only the table has.
+    #[serde(skip)]
+    pub(super) extra: u64,
     /// The first differing keys.
     pub(super) keys: Vec<DifferingKey>,
     /// The keys that were not compared, because they were written during the comparison.
@@ -73,6 +76,7 @@ impl TableResult {
         /// Longer keys are cut.
         const MAX_CHARS: usize = 200;
         self.differing += 1;
+        self.extra += u64::from(difference == Difference::OnlyInTable);
         if self.keys.len() < MAX_LISTED_KEYS {
             self.keys.push(DifferingKey { key: key.chars().take(MAX_CHARS).collect(), difference });
         }

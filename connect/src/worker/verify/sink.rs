@@ -73,7 +73,7 @@ pub(in crate::worker) enum ExtraRows {
     Delete,
 }
 
-/// Compares the target of a topic with all of its topics, and returns the number of keys that have differed.
+/// Compares the target of a topic with all of its topics, and returns the number of extra rows.
 pub(in crate::worker) fn find_extra_rows(
     job: &TaskJob,
     calls: &Arc<Calls>,
@@ -82,7 +82,7 @@ pub(in crate::worker) fn find_extra_rows(
 ) -> Result<u64, TaskError> {
     let run = Run::new(job, calls, Progress::default())?;
     let mut sink = SinkComparison::open(&run)?;
-    let mut differing = 0;
+    let mut found = 0;
     for target in sink.targets()?.iter().filter(|target| target.topics.iter().any(|known| known == topic)) {
         sink.check_complete(target)?;
         let result = sink.compare(target, extra)?;
@@ -92,9 +92,9 @@ pub(in crate::worker) fn find_extra_rows(
             ?extra,
             "searched a target for extra rows"
         );
-        differing += result.differing;
+        found += result.extra;
     }
-    Ok(differing)
+    Ok(found)
 }
 
 /// A table or index, with the topics that the sink writes to it.
