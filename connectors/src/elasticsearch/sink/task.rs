@@ -220,6 +220,8 @@ impl Running {
             .partition
             .topic;
         let index = self.indexes.of(&first.row).await?.name.clone();
+        // Changes that the index already has write no document, and the offsets belong to it all the same.
+        self.targets.note(topic, &index);
         let version_base = self.version_bases.get(&self.targets, topic, &index).await?;
         self.writer.flush().await?;
         let start = records[0].origin.as_ref().filter(|origin| origin.offset == 0 && version_base > 0);

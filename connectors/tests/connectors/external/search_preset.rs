@@ -170,6 +170,26 @@ fn keyless_documents_are_remembered_across_a_crash() {
 }
 
 #[test]
+fn a_deleted_index_is_noticed_by_a_task_that_has_only_repeated_keyless_changes() {
+    let source = indexed("repeated", "CREATE TABLE t (v int); INSERT INTO t VALUES (1), (2)");
+    let rows = [json!({ "v": 1 }), json!({ "v": 2 })];
+    wait_for_sources(&source, "repeated.public.t", &rows);
+    let connect = &source.connect;
+    // The second sink finds every change applied, as a task does after a crash in its first write.
+    let mut sink = connect.get("/connectors/search/config");
+    sink["name"] = "second".into();
+    assert_eq!(connect.ask("PUT", "/connectors/search/stop", None).0, 204);
+    connect.create("second", &sink);
+    connect.wait_for_status("second", "RUNNING", "");
+    // A verification waits until the sink has stored its checkpoint.
+    connect.verify("second", false);
+    connect.while_stopped("second", || {
+        drop(SearchServer::shared().ask("DELETE", "/repeated.public.t", &Json::Null))
+    });
+    wait_for_sources(&source, "repeated.public.t", &rows);
+}
+
+#[test]
 fn a_table_that_gains_a_key_keeps_one_document_for_each_row() {
     let source = indexed("gained", "CREATE TABLE t (v int); INSERT INTO t VALUES (1), (2)");
     let rows = [json!({ "v": 1 }), json!({ "v": 2 })];
