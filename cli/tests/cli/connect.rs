@@ -80,7 +80,8 @@ fn connectors_are_validated_applied_compared_shown_and_deleted() {
 
 #[test]
 fn verify_lists_the_differing_keys_and_fails_until_they_are_repaired() {
-    let (broker, files) = (Broker::start(), tempfile::tempdir().unwrap());
+    let broker = Broker::start();
+    let files = tempfile::tempdir().unwrap();
     let server = Postgres::start(files.path());
     let worker = Worker::start(&broker, files.path());
     server.run("CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 1), (2, 2), (3, 3)");

@@ -177,7 +177,8 @@ fn a_tombstone_without_its_delete_event_finds_the_source_table() {
 
 #[test]
 fn a_tombstone_in_a_routed_topic_finds_its_table_by_the_key_schema() {
-    let (connect, server) = (Connect::start(), PostgresServer::start());
+    let connect = Connect::start();
+    let server = PostgresServer::start();
     server.query("CREATE TABLE a (id int PRIMARY KEY); INSERT INTO a VALUES (1), (2)");
     server.query("CREATE TABLE b (id int PRIMARY KEY); INSERT INTO b VALUES (1), (2)");
     let key = |table: &str, id: i32| {

@@ -38,7 +38,7 @@ pub(super) struct TopicCheckpoint {
     pub(super) first_read_ms: i64,
     /// Why the target may have rows that the topic does not have.
     pub(super) stale_rows: Option<String>,
-    /// What the task does about those rows once it has read the topic; `None` if it only reports them.
+    /// The pending cleanup of those rows, which starts once the topic is read; `None` if they are only reported.
     pub(super) cleanup: Option<CleanupMode>,
     /// The [digest](super::row_settings::digest) of the settings under which the target is written.
     pub(super) row_settings: Option<String>,
@@ -52,7 +52,7 @@ pub(super) struct TopicCheckpoint {
     pub(super) lost_deletes_ms: Option<i64>,
 }
 
-/// What a cleanup does, from least to most.
+/// The modes of a cleanup, ordered by the rows that they may delete.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum CleanupMode {

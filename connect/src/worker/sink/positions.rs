@@ -23,7 +23,6 @@ use super::checkpoint::{StoredTarget, TopicCheckpoint};
 use super::cleanup::Cleanups;
 use super::delivery::Delivery;
 use super::isolation::FailedTopics;
-
 use super::new_topics::{missing_topics, preview_topics};
 use super::partition::{Assigned, PartitionReader, Phase};
 use super::rewind::{Rewind, StaleRowFindings};

@@ -66,7 +66,7 @@ pub(super) fn verify(run: &Run<'_>, repair: bool) -> Result<(), TaskError> {
     Ok(())
 }
 
-/// What a comparison does with the rows of a target that none of its topics has.
+/// The action of a comparison on target rows that are in none of the topics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::worker) enum ExtraRows {
     Keep,

@@ -80,8 +80,8 @@ impl<'a> QueryLogs<'a> {
         let is_partial = |source: &&Source| {
             let Some(log) = self.logs.get(&*source.topic.name) else { return false };
             let has_expired = log.offsets.values().any(|range| range.start > 0);
-            let is_compacted = log.retention.is_some_and(|retention| retention.is_compacted);
-            !source.needs_whole_log() && (has_expired || (is_compacted && source.kind == SourceKind::Stream))
+            !source.needs_whole_log()
+                && (has_expired || (log.is_compacted() && source.kind == SourceKind::Stream))
         };
         self.query.query.plan.sources().into_iter().map(|source| &**source).filter(is_partial).collect()
     }
