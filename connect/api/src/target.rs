@@ -66,6 +66,12 @@ pub trait SinkTarget: Send {
         &[]
     }
 
+    /// Returns the configured address of the target system, without credentials. Rows that the worker finds at a new
+    /// address may be those of another writer, so it deletes them only on request.
+    fn address(&self) -> Option<String> {
+        None
+    }
+
     /// Returns whether the task wants [`preview`](Self::preview) to be called.
     fn wants_previews(&self) -> bool {
         false
@@ -102,10 +108,11 @@ pub trait SinkTarget: Send {
     }
 
     /// Returns whether the last call of [`store_offset`](Self::store_offset) that the target system knows of was made
-    /// before the current epoch of the partition's topic.
+    /// before the [epoch](TopicBinding::epoch) that began at `epoch_ms`.
     fn has_earlier_epoch<'a>(
         &'a mut self,
         _partition: &'a TopicPartition,
+        _epoch_ms: i64,
     ) -> BoxFuture<'a, Result<bool, ConnectorError>> {
         Box::pin(std::future::ready(Ok(false)))
     }

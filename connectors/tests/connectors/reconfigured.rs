@@ -117,6 +117,96 @@ fn a_sink_reports_the_rows_of_a_topic_that_it_no_longer_reads() {
 }
 
 #[test]
+fn a_sink_writes_the_topic_to_which_it_returns_again() {
+    let sql = format!("{TABLE}; CREATE TABLE u (LIKE t INCLUDING ALL); INSERT INTO u VALUES (1, 0)");
+    let copy = DatabaseCopy::start(&sql, "SELECT", &json!({}));
+    create_sink(&copy, "report", json!({ "topics": "db.public.t", "collection.name.format": "report" }));
+    let wait_for = |expected: &str| wait_for_rows(&copy, "TABLE report ORDER BY 1", expected);
+    let connect = &copy.0.connect;
+    wait_for("1|1\n2|2\n3|3\n");
+    connect.update("report", &json!({ "topics": "db.public.u" }));
+    wait_for("1|0\n2|2\n3|3\n");
+    connect.update("report", &json!({ "topics": "db.public.t" }));
+    wait_for("1|1\n2|2\n3|3\n");
+
+    connect.update("report", &json!({ "topics": "db.public.u" }));
+    connect.wait_for_status("report", "RUNNING", "may have rows that the topic does not have");
+    wait_for("1|0\n2|2\n3|3\n");
+    connect.verify("report", true);
+    wait_for("1|0\n");
+    connect.update("report", &json!({ "topics": "db.public.t,db.public.u" }));
+    wait_for_rows(&copy, "SELECT id FROM report ORDER BY 1", "1\n2\n3\n");
+}
+
+#[test]
+fn a_sink_keeps_the_rows_that_it_finds_in_another_database_until_a_repair_is_requested() {
+    let copy = DatabaseCopy::start(TABLE, "SELECT", &json!({}));
+    copy.wait_until_equal(&["t"]);
+    let Source { server, connect } = &copy.0;
+    server.query("CREATE DATABASE other");
+    let foreign = "CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (9, 9)";
+    server.psql_in("other", foreign).unwrap();
+    let ids = || server.psql_in("other", "SELECT id FROM t ORDER BY 1").unwrap();
+    let wait_for_report = |cause: &str| {
+        wait_until("the sink has reported or deleted the row", || {
+            connect.warnings("copy").concat().contains(&format!("{cause}. Run")) || !ids().contains('9')
+        });
+        assert_eq!(ids(), "1\n2\n3\n9\n");
+    };
+    let url = format!("postgres://postgres@127.0.0.1:{}/other", server.port());
+    connect.update("copy", &json!({ "url": url }));
+    wait_for_report("its target was replaced");
+
+    connect.broker.delete_topic("db.public.t");
+    wait_for_report("the topic was recreated");
+    connect.verify("copy", true);
+    assert_eq!(ids(), "1\n2\n3\n");
+
+    server.psql_in("copy", "INSERT INTO t VALUES (9, 9)").unwrap();
+    connect.while_stopped("copy", || {
+        connect.broker.delete_topic("db.public.t");
+        connect.update("copy", &json!({ "url": url.replace("/other", "/copy") }));
+    });
+    connect.wait_for_status("copy", "RUNNING", "the topic was recreated. Run");
+    wait_for_rows(&copy, "SELECT id FROM t ORDER BY 1", "1\n2\n3\n9\n");
+}
+
+#[test]
+fn a_sink_reports_the_rows_of_a_topic_that_an_empty_one_has_replaced() {
+    let copy = DatabaseCopy::start(TABLE, "SELECT", &json!({}));
+    create_sink(&copy, "report", json!({ "topics": "db.public.t", "collection.name.format": "report" }));
+    wait_for_rows(&copy, "SELECT count(*) FROM report", "3\n");
+    let connect = &copy.0.connect;
+    connect.broker.create_topic("empty", 3);
+    connect.update("report", &json!({ "topics": "empty" }));
+    connect.wait_for_status("report", "RUNNING", "the target of topic empty may have rows");
+    connect.broker.create_topic("next", 3);
+    connect.update("report", &json!({ "topics": "next" }));
+    connect.wait_for_status("report", "RUNNING", "the target of topic next may have rows");
+}
+
+#[test]
+fn a_topic_that_is_missing_at_the_start_of_a_sink_is_repaired_once_in_a_shared_table() {
+    let sql = format!("{TABLE}; CREATE TABLE u (LIKE t INCLUDING ALL); INSERT INTO u VALUES (9, 9)");
+    let copy = DatabaseCopy::start(&sql, "SELECT", &json!({}));
+    let keys =
+        json!({ "topics": "db.public.t,db.public.u", "collection.name.format": "report", "tasks.max": "2" });
+    create_sink(&copy, "report", keys);
+    wait_for_rows(&copy, "SELECT id FROM report ORDER BY 1", "1\n2\n3\n9\n");
+    let Source { server, connect } = &copy.0;
+    connect.verify("report", false);
+    connect.while_stopped("db", || {
+        connect.while_stopped("report", || connect.broker.delete_topic("db.public.t"));
+        connect.wait_for_status("report", "RUNNING", "no longer exists");
+        server.query("DELETE FROM t WHERE id = 1");
+        // Only a cleanup can delete this row.
+        server.psql_in("copy", "INSERT INTO report VALUES (5, 5)").unwrap();
+    });
+    wait_for_rows(&copy, "SELECT id FROM report ORDER BY 1", "2\n3\n9\n");
+    wait_until("the repair has ended", || connect.warnings("report").is_empty());
+}
+
+#[test]
 fn a_source_repairs_the_topic_to_which_it_returns() {
     let copy = DatabaseCopy::start(TABLE, "SELECT", &json!({}));
     copy.wait_until_equal(&["t"]);

@@ -193,14 +193,27 @@ fn a_restored_server_appends_each_record_once_after_a_new_topic_or_a_dropped_tab
         ALTER TABLE events RENAME TO old_events; CREATE TABLE events (n int)";
     connect.while_stopped("append", || drop(server.psql_in("copy", backup).unwrap()));
     wait_for("2\n3\n4\n");
+    let restore = "DROP TABLE events; ALTER TABLE old_events RENAME TO events; DELETE FROM __connect_offsets;
+        INSERT INTO __connect_offsets TABLE old_offsets";
     connect.while_stopped("append", || {
-        let restore =
-            "DROP TABLE events; ALTER TABLE old_events RENAME TO events; DELETE FROM __connect_offsets;
-            INSERT INTO __connect_offsets TABLE old_offsets";
         server.psql_in("copy", restore).unwrap();
         connect.send("events", &[("", r#"{"n":5}"#)]);
     });
     wait_for("1\n2\n3\n4\n5\n");
+
+    // This backup precedes both a new topic and a dropped table.
+    connect.while_stopped("append", || {
+        server.psql_in("copy", backup).unwrap();
+        connect.broker.delete_topic("events");
+        send(&[r#"{"n":6}"#; 5]);
+    });
+    wait_for(&"6\n".repeat(5));
+    connect.while_stopped("append", || {
+        server.psql_in("copy", "DROP TABLE events; CREATE TABLE events (n int)").unwrap();
+    });
+    wait_for(&"6\n".repeat(5));
+    connect.while_stopped("append", || drop(server.psql_in("copy", restore).unwrap()));
+    wait_for(&format!("1\n2\n3\n4\n5\n{}", "6\n".repeat(5)));
 }
 
 #[test]

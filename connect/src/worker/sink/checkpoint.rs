@@ -10,7 +10,7 @@
 //! become void. Each task then rewinds its partitions, and copies the epoch to their checkpoints. Anyone can
 //! ask for an epoch with a repair request.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use serde::de::DeserializeOwned;
@@ -32,8 +32,8 @@ pub(super) struct TopicCheckpoint {
     /// Empty until the topic is first rewound.
     pub(super) epoch: String,
     pub(super) topic_id: Option<String>,
-    /// Whether the topic was recreated before the epoch, so that no earlier epoch has delivered its records.
-    pub(super) is_of_new_log: bool,
+    /// The start of the first epoch of a recreated topic, in epoch milliseconds; 0 if it was never recreated.
+    pub(super) recreated_ms: i64,
     /// When the sink first read the topic, in epoch milliseconds; 0 if that is unknown.
     pub(super) first_read_ms: i64,
     /// Why the target may have rows that the topic does not have.
@@ -42,9 +42,15 @@ pub(super) struct TopicCheckpoint {
     pub(super) cleanup: Option<CleanupMode>,
     /// The [digest](super::row_settings::digest) of the settings under which the target is written.
     pub(super) row_settings: Option<String>,
-    /// A topic that the sink has written to the same target before this one, once it has been noted in `stale_rows`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) predecessor: Option<String>,
+    /// The [address](tidemill_connect_api::SinkTarget::address) at which the target is written.
+    pub(super) address: Option<String>,
+    /// Whether the target may have rows of another writer, which only a requested cleanup deletes.
+    pub(super) may_have_foreign_rows: bool,
+    /// Whether the sink has written another topic to the target instead of this one, whose rows may thus be gone.
+    pub(super) is_overwritten: bool,
+    /// The topics that the sink has written to the same target before this one, once they are noted in `stale_rows`.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) predecessors: BTreeSet<String>,
     /// The last repair request that has started an epoch.
     pub(super) repair_id: i64,
     /// The last [`lost_deletes_ms`](tidemill_client::retention::CompleteMarks::lost_deletes_ms) that the sink has seen.
@@ -52,8 +58,27 @@ pub(super) struct TopicCheckpoint {
     pub(super) lost_deletes_ms: Option<i64>,
 }
 
-/// The modes of a cleanup, ordered by the rows that they may delete.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+impl TopicCheckpoint {
+    /// Returns the start of the epoch in epoch milliseconds, which is the first read if the topic was never rewound.
+    pub(super) fn epoch_start_ms(&self) -> i64 {
+        self.epoch.parse().unwrap_or(self.first_read_ms)
+    }
+
+    /// Schedules an unrequested cleanup. It only compares if the target may have rows of another writer.
+    pub(super) fn schedule_cleanup(&mut self) {
+        let mode = if self.may_have_foreign_rows { CleanupMode::Compare } else { CleanupMode::Automatic };
+        self.cleanup = self.cleanup.filter(|pending| *pending == CleanupMode::Requested).or(Some(mode));
+    }
+
+    /// Schedules a comparison. Until one finds no extra rows, unrequested cleanups delete none.
+    pub(super) fn schedule_comparison(&mut self) {
+        self.may_have_foreign_rows = true;
+        self.cleanup = Some(CleanupMode::Compare);
+    }
+}
+
+/// The modes of a cleanup.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum CleanupMode {
     /// It deletes nothing, because the rows may be those of another writer. The report ends if there are none.

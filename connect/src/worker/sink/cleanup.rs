@@ -94,8 +94,7 @@ impl Cleanups {
 
     fn is_ready(&mut self, job: &TaskJob, log: &TopicLog, checkpoint: &TopicCheckpoint) -> bool {
         let Some(previous) = self.waiting.insert(log.name.clone(), log.clone()) else { return false };
-        let age_ms =
-            job.shared.clock.now().wall_ms - checkpoint.epoch.parse().unwrap_or(checkpoint.first_read_ms);
+        let age_ms = job.shared.clock.now().wall_ms - checkpoint.epoch_start_ms();
         let is_filled = checkpoint.stale_rows.as_deref() == Some(REQUESTED)
             || previous.offsets == log.offsets
             || age_ms > MAX_GROWTH_MS;

@@ -104,10 +104,14 @@ impl Delivery {
         self.task.target().is_some_and(|target| target.stores_offsets())
     }
 
-    /// Returns whether the task's target system has the offset of a partition from before the epoch of its topic.
-    pub(super) fn has_earlier_epoch(&mut self, partition: &TopicPartition) -> Result<bool, TaskError> {
+    /// Returns whether the task's target system has the offset of a partition from before the epoch of `epoch_ms`.
+    pub(super) fn has_earlier_epoch(
+        &mut self,
+        partition: &TopicPartition,
+        epoch_ms: i64,
+    ) -> Result<bool, TaskError> {
         let Some(target) = self.task.target() else { return Ok(false) };
-        Ok(self.calls.call("has_earlier_epoch", target.has_earlier_epoch(&of_sink(partition)))?)
+        Ok(self.calls.call("has_earlier_epoch", target.has_earlier_epoch(&of_sink(partition), epoch_ms))?)
     }
 
     /// Assigns partitions to the task, and returns the offsets that it has stored for them.

@@ -49,12 +49,18 @@ pub(in crate::worker) async fn subscribed_topics(
     job: &TaskJob,
     inspector: &LogInspector,
 ) -> Result<Vec<String>, TaskError> {
+    let is_subscribed = subscription(job);
+    let topics = inspector.admin().list_topics().await.map_err(TaskError::Topics)?;
+    Ok(topics.iter().map(|topic| topic.name.to_string()).filter(|topic| is_subscribed(topic)).collect())
+}
+
+/// Returns a test of whether a sink's configuration selects a topic, which need not exist.
+pub(super) fn subscription(job: &TaskJob) -> impl Fn(&str) -> bool {
     let config = &job.connector_config;
     let named = names(config, "topics");
     let pattern = config.get("topics.regex").and_then(|pattern| full_match_regex(pattern.trim()).ok());
-    let is_meant = |topic: &String| {
-        named.contains(topic) || pattern.as_ref().is_some_and(|pattern| pattern.is_match(topic))
-    };
-    let topics = inspector.admin().list_topics().await.map_err(TaskError::Topics)?;
-    Ok(topics.iter().map(|topic| topic.name.to_string()).filter(is_meant).collect())
+    move |topic| {
+        named.iter().any(|name| name == topic)
+            || pattern.as_ref().is_some_and(|pattern| pattern.is_match(topic))
+    }
 }

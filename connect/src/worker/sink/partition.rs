@@ -88,16 +88,17 @@ impl PartitionReader<'_> {
         topic: &TopicCheckpoint,
     ) -> Result<(), TaskError> {
         let is_keyed = delivery.kind(&self.log.name) != TargetKind::Stream;
-        if self.is_restored_to_earlier_epoch(delivery, assigned, &topic.epoch)? {
-            if is_keyed {
-                let checkpoints = SinkCheckpoints::new(self.job);
-                let request = checkpoints.request_repair(&self.log.name, Requester::RestoredTarget);
-                return delivery.calls.ask_cluster(request);
-            }
-            // An appending target has the records before its offset, unless that is one of another log.
-            if topic.is_of_new_log {
+        // An appending target has the records before its offset, unless that is an offset of another log.
+        let oldest_valid_ms = if is_keyed { topic.epoch_start_ms() } else { topic.recreated_ms };
+        if has_comparable_offset(delivery, assigned, &topic.epoch)
+            && delivery.has_earlier_epoch(self.partition, oldest_valid_ms)?
+        {
+            if !is_keyed {
                 return self.start_at_beginning(delivery, assigned, &topic.epoch);
             }
+            let checkpoints = SinkCheckpoints::new(self.job);
+            let request = checkpoints.request_repair(&self.log.name, Requester::RestoredTarget);
+            return delivery.calls.ask_cluster(request);
         }
         let stores_offsets = is_keyed && delivery.stores_offsets();
         if let (Phase::Unchecked(position), Some(checkpoint)) =
@@ -112,22 +113,6 @@ impl PartitionReader<'_> {
                 stores_offsets.then(|| checkpoint.stored_from.unwrap_or(checkpoint.offset));
         }
         Ok(())
-    }
-
-    /// Returns whether the offset in the target system is from a backup that precedes the epoch.
-    fn is_restored_to_earlier_epoch(
-        &self,
-        delivery: &mut Delivery,
-        assigned: &mut Assigned,
-        epoch: &str,
-    ) -> Result<bool, TaskError> {
-        let Phase::Unchecked(stored) = assigned.phase else { return Ok(false) };
-        let is_comparable =
-            |checkpoint: &&mut PartitionCheckpoint| checkpoint.is_epoch_stored && checkpoint.epoch == epoch;
-        let Some(checkpoint) = assigned.checkpoint.as_mut().filter(is_comparable) else { return Ok(false) };
-        // A target system without an offset continues from the checkpoint, and no longer knows the epoch.
-        checkpoint.is_epoch_stored = stored.is_some() && delivery.stores_offsets();
-        Ok(checkpoint.is_epoch_stored && delivery.has_earlier_epoch(self.partition)?)
     }
 
     fn check_position(
@@ -346,4 +331,15 @@ impl PartitionReader<'_> {
             Phase::Stopped { position, message: rules::stop_message(self.job, &self.log.name, loss) };
         self.consumer.pause(slice::from_ref(self.partition)).map_err(TaskError::Seek)
     }
+}
+
+/// Returns whether a new partition's offset in the target system is of `epoch`, unless it is from a backup.
+fn has_comparable_offset(delivery: &mut Delivery, assigned: &mut Assigned, epoch: &str) -> bool {
+    let Phase::Unchecked(stored) = assigned.phase else { return false };
+    let is_comparable =
+        |checkpoint: &&mut PartitionCheckpoint| checkpoint.is_epoch_stored && checkpoint.epoch == epoch;
+    let Some(checkpoint) = assigned.checkpoint.as_mut().filter(is_comparable) else { return false };
+    // A target system without an offset continues from the checkpoint, and no longer knows the epoch.
+    checkpoint.is_epoch_stored = stored.is_some() && delivery.stores_offsets();
+    checkpoint.is_epoch_stored
 }

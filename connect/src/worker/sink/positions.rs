@@ -9,6 +9,7 @@
 //! unread records are gone              -> stop or skip, by `rules`
 //! ```
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,8 +30,7 @@ use super::rewind::{Rewind, StaleRowFindings};
 use super::row_settings;
 use super::rules::LossAction;
 use super::shared_targets::SharedTargets;
-use super::stale_rows::FormerTopic;
-use super::targets::{TargetIds, has_other_name};
+use super::targets::{TargetIds, has_other_address, has_other_name};
 use crate::transforms::Routing;
 use crate::worker::task_error::{TaskError, explain};
 use crate::worker::task_health::Health;
@@ -46,7 +46,7 @@ pub(super) struct Positions {
     pub(super) job: TaskJob,
     pub(super) inspector: LogInspector,
     /// When the task started, in epoch milliseconds.
-    started_ms: i64,
+    pub(super) started_ms: i64,
     pub(super) action: LossAction,
     reset: AutoOffsetReset,
     pub(super) routing: Routing,
@@ -59,8 +59,8 @@ pub(super) struct Positions {
     topic_warnings: Option<Vec<String>>,
     pub(super) failed: FailedTopics,
     pub(super) cleanups: Cleanups,
-    /// `None` until they are first needed.
-    pub(super) former_topics: Option<Vec<FormerTopic>>,
+    /// A target of each topic that the sink has written and no longer subscribes to.
+    pub(super) former_topics: OnceCell<BTreeMap<String, StoredTarget>>,
     pub(super) shared_targets: SharedTargets,
 }
 
@@ -87,7 +87,7 @@ impl Positions {
             topic_warnings: None,
             failed,
             cleanups: Cleanups::default(),
-            former_topics: None,
+            former_topics: OnceCell::new(),
             shared_targets: SharedTargets::default(),
         })
     }
@@ -309,6 +309,7 @@ impl Positions {
         let mut rewind = request.map(|request| Rewind::Requested(request.requester)).or(found);
         if delivery.kind(&log.name) == TargetKind::Table {
             rewind = self.follow_settings(delivery, log, &mut checkpoint)?.or(rewind);
+            checkpoint.may_have_foreign_rows |= rewind.is_some() && has_other_address(delivery, &checkpoint);
             let lost = async { self.inspector.lost_deletes_ms(log).await.map_err(TaskError::Topics) };
             let lost_deletes_ms = delivery.calls.ask_cluster(lost)?;
             if !checkpoints.has_read(log) {
@@ -325,10 +326,14 @@ impl Positions {
             );
             checkpoint.repair_id = request.map_or(checkpoint.repair_id, |request| request.id);
             checkpoint.epoch = now_ms.to_string();
-            checkpoint.is_of_new_log = log.is_recreated(checkpoint.topic_id.as_deref());
+            if log.is_recreated(checkpoint.topic_id.as_deref()) {
+                checkpoint.recreated_ms = now_ms;
+            }
         }
         checkpoint.topic_id.clone_from(&log.id);
         checkpoint.row_settings = self.row_settings(delivery);
+        checkpoint.address = delivery.task.target().and_then(|target| target.address());
+        checkpoint.is_overwritten = false;
         if stored.as_ref() != Some(&checkpoint) {
             delivery.calls.ask_cluster(checkpoints.put(&log.name, &checkpoint))?;
         }
@@ -339,8 +344,8 @@ impl Positions {
         Some(row_settings::digest(&self.job, delivery.task.target()?.row_keys()))
     }
 
-    /// Returns a rewind if the sink has written the target under other settings, and can write it again. If it
-    /// cannot, the checkpoint gets the cause for a report.
+    /// Returns a rewind if the sink has written the target under other settings or from another topic, and can
+    /// write it again. If it cannot, the checkpoint gets the cause for a report.
     fn follow_settings(
         &self,
         delivery: &mut Delivery,
@@ -350,18 +355,23 @@ impl Positions {
         let has_changed =
             checkpoint.row_settings.is_some() && checkpoint.row_settings != self.row_settings(delivery);
         let has_records = |partition: &PartitionCheckpoint| partition.delivered_end > 0;
+        let rewind = if has_changed && self.partition_checkpoints(log, checkpoint).iter().any(has_records) {
+            Rewind::Reconfigured
+        } else if checkpoint.is_overwritten {
+            Rewind::Overwritten
+        } else {
+            return Ok(None);
+        };
         // A target that depends on each record cannot be compared, so nothing could end its report.
-        if !has_changed
-            || self.routing == Routing::ByRecord
-            || !self.partition_checkpoints(log, checkpoint).iter().any(has_records)
-        {
+        if self.routing == Routing::ByRecord {
             return Ok(None);
         }
         let has_lost_rows = async { self.inspector.has_lost_rows(log).await.map_err(TaskError::Topics) };
         if self.action == LossAction::Repair && !delivery.calls.ask_cluster(has_lost_rows)? {
-            return Ok(Some(Rewind::Reconfigured));
+            return Ok(Some(rewind));
         }
-        checkpoint.stale_rows = Some(Rewind::Reconfigured.cause().to_owned());
+        checkpoint.stale_rows = Some(rewind.cause().to_owned());
+        checkpoint.may_have_foreign_rows = true;
         Ok(None)
     }
 

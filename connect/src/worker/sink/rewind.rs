@@ -20,6 +20,8 @@ pub(super) enum Rewind {
     /// The sink has written the target under other [settings](super::row_settings).
     Reconfigured,
     RecreatedTopic,
+    /// The sink has written another topic to the target instead of this one.
+    Overwritten,
     Requested(Requester),
     /// A task ended before it had stored the identity of its target, and was last caught up at this time.
     UnknownTarget {
@@ -33,6 +35,7 @@ impl Rewind {
             Self::EmptyTarget | Self::FilledTarget { .. } => "its target was replaced",
             Self::Reconfigured => "the connector's configuration has changed",
             Self::RecreatedTopic => "the topic was recreated",
+            Self::Overwritten => "the sink has written another topic to its target",
             Self::Requested(Requester::RestoredTarget) => "its target was restored from a backup",
             Self::Requested(_) => cleanup::REQUESTED,
             Self::UnknownTarget { .. } => "its target may have been replaced",
@@ -59,7 +62,7 @@ impl StaleRowFindings<'_> {
             checkpoint.lost_deletes_ms = self.lost_deletes_ms;
             checkpoint.stale_rows = Some("its table was repaired after records had expired".to_owned());
             if self.action == LossAction::Repair {
-                checkpoint.cleanup = checkpoint.cleanup.max(Some(CleanupMode::Automatic));
+                checkpoint.schedule_cleanup();
             }
         }
         if let Some(rewind) = self.rewind {
@@ -72,6 +75,8 @@ impl StaleRowFindings<'_> {
         let lacks_deletes = |since_ms: i64| may_lack_deletes(self.log, self.now_ms - since_ms);
         let cause = match rewind {
             Rewind::EmptyTarget => None,
+            // The stored cause may name the other topic.
+            Rewind::Overwritten => checkpoint.stale_rows.as_deref().or(Some(rewind.cause())),
             // A backup of the target is no older than the first read of the topic.
             Rewind::FilledTarget { .. } if !repairs && !lacks_deletes(checkpoint.first_read_ms) => return,
             Rewind::UnknownTarget { caught_up_ms } if !lacks_deletes(caught_up_ms) => return,
@@ -82,15 +87,18 @@ impl StaleRowFindings<'_> {
             | Rewind::Requested(_) => Some(rewind.cause()),
         };
         checkpoint.stale_rows = cause.map(str::to_owned);
-        checkpoint.cleanup = match rewind {
-            Rewind::EmptyTarget => None,
-            Rewind::Requested(Requester::User) => Some(CleanupMode::Requested),
-            _ if !repairs => None,
-            Rewind::Reconfigured | Rewind::FilledTarget { has_other_name: true } => {
-                Some(CleanupMode::Compare)
+        match rewind {
+            Rewind::EmptyTarget => {
+                checkpoint.cleanup = None;
+                checkpoint.may_have_foreign_rows = false;
             }
-            _ => checkpoint.cleanup.max(Some(CleanupMode::Automatic)),
-        };
+            Rewind::Requested(Requester::User) => checkpoint.cleanup = Some(CleanupMode::Requested),
+            _ if !repairs => checkpoint.cleanup = None,
+            Rewind::Reconfigured | Rewind::Overwritten | Rewind::FilledTarget { has_other_name: true } => {
+                checkpoint.schedule_comparison()
+            }
+            _ => checkpoint.schedule_cleanup(),
+        }
     }
 }
 

@@ -2,23 +2,20 @@
 //!
 //! A cleanup that the user has not requested must not delete the rows of another sink.
 
+use std::collections::BTreeMap;
+
 use tidemill_client::TopicPartition;
 use tidemill_client::retention::TopicLog;
 use tidemill_connect_api::TargetKind;
 
 use super::checkpoint::{CleanupMode, SinkCheckpoints, StoredTarget, TopicCheckpoint};
 use super::delivery::Delivery;
+use super::input::subscription;
 use super::key_changes::has_gained_key;
 use super::positions::Positions;
 use super::rules::{self, LossAction};
 use super::targets::TargetIds;
 use crate::worker::task_error::TaskError;
-
-/// A topic that a sink no longer reads, with a target that it has written to.
-pub(super) struct FormerTopic {
-    name: String,
-    target: StoredTarget,
-}
 
 impl Positions {
     /// Advances the deletion of stale rows. Returns the message about them, if some may remain.
@@ -29,8 +26,9 @@ impl Positions {
         mut checkpoint: TopicCheckpoint,
         targets: &TargetIds,
     ) -> Result<Option<String>, TaskError> {
-        if checkpoint.cleanup.is_none() && delivery.kind(&log.name) == TargetKind::Table {
-            self.find_stale_rows(delivery, log, &mut checkpoint)?;
+        if delivery.kind(&log.name) == TargetKind::Table {
+            self.note_predecessors(delivery, log, &mut checkpoint, targets)?;
+            self.note_gained_key(delivery, log, &mut checkpoint)?;
         }
         let stored = checkpoint.clone();
         if checkpoint.cleanup == Some(CleanupMode::Automatic) && self.shares_target(delivery, log, targets) {
@@ -40,6 +38,7 @@ impl Positions {
             && let Some(outcome) = self.cleanups.advance(&self.job, &delivery.calls, log, &checkpoint)?
         {
             checkpoint.stale_rows.take_if(|_| !outcome.has_extra_rows);
+            checkpoint.may_have_foreign_rows = outcome.has_extra_rows;
             checkpoint.cleanup = None;
         }
         if checkpoint != stored {
@@ -51,53 +50,85 @@ impl Positions {
         Ok(message.map(|message| message + &error.unwrap_or_default()))
     }
 
-    /// Stores a cause that the records and the target of the current epoch reveal.
-    fn find_stale_rows(
+    /// Schedules a cleanup if keyed rows have followed keyless ones in the current epoch.
+    fn note_gained_key(
         &mut self,
         delivery: &mut Delivery,
         log: &TopicLog,
         checkpoint: &mut TopicCheckpoint,
     ) -> Result<(), TaskError> {
-        let repairs = self.action == LossAction::Repair;
-        if repairs && has_gained_key(&self.partition_checkpoints(log, checkpoint)) {
-            checkpoint.stale_rows = Some("its table has gained a key".to_owned());
-            checkpoint.cleanup = Some(CleanupMode::Automatic);
-            delivery.calls.ask_cluster(SinkCheckpoints::new(&self.job).put(&log.name, checkpoint))?;
-            let first = self.assigned.get_mut(&TopicPartition::new(log.name.as_str(), 0));
-            if let Some(first) = first.and_then(|assigned| assigned.checkpoint.as_mut()) {
-                first.keys.keyless_ms = None;
-            }
-        } else if checkpoint.predecessor.is_none()
-            && let Some(predecessor) = self.predecessor(delivery, log, checkpoint)?
-        {
-            checkpoint.stale_rows = Some(format!("it was the target of topic {predecessor}"));
-            checkpoint.cleanup = repairs.then_some(CleanupMode::Compare);
-            checkpoint.predecessor = Some(predecessor);
-            delivery.calls.ask_cluster(SinkCheckpoints::new(&self.job).put(&log.name, checkpoint))?;
+        let can_start = self.action == LossAction::Repair && checkpoint.cleanup.is_none();
+        if !can_start || !has_gained_key(&self.partition_checkpoints(log, checkpoint)) {
+            return Ok(());
+        }
+        checkpoint.stale_rows = Some("its table has gained a key".to_owned());
+        checkpoint.schedule_cleanup();
+        delivery.calls.ask_cluster(SinkCheckpoints::new(&self.job).put(&log.name, checkpoint))?;
+        let first = self.assigned.get_mut(&TopicPartition::new(log.name.as_str(), 0));
+        if let Some(first) = first.and_then(|assigned| assigned.checkpoint.as_mut()) {
+            first.keys.keyless_ms = None;
         }
         Ok(())
     }
 
-    /// Returns a topic that the sink has written to the same target, and no longer reads.
-    fn predecessor(
-        &mut self,
+    /// Stores that the sink has written other topics to the same target, and no longer reads them.
+    ///
+    /// Each topic may have replaced rows of the other. A predecessor is therefore read again when the sink returns to
+    /// it, and this topic too unless it was rewound after the edit. A first read does not suffice, because the
+    /// documents of a predecessor may have higher versions.
+    fn note_predecessors(
+        &self,
         delivery: &mut Delivery,
         log: &TopicLog,
-        checkpoint: &TopicCheckpoint,
-    ) -> Result<Option<String>, TaskError> {
-        if self.former_topics.is_none() {
-            let subscribed =
-                delivery.calls.ask_cluster(super::subscribed_topics(&self.job, &self.inspector))?;
-            let mut written = SinkCheckpoints::new(&self.job).targets_by_topic();
-            written.retain(|topic, _| !subscribed.contains(topic));
-            self.former_topics =
-                Some(written.into_iter().map(|(name, target)| FormerTopic { name, target }).collect());
+        checkpoint: &mut TopicCheckpoint,
+        targets: &TargetIds,
+    ) -> Result<(), TaskError> {
+        let mut own_targets = self.stored_targets(log, checkpoint);
+        // An empty topic has no stored target.
+        own_targets
+            .extend(delivery.task.target().and_then(|target| targets.current(target, &log.name, None)));
+        let predecessors = self.new_predecessors(checkpoint, &own_targets);
+        let Some((first, _)) = predecessors.first_key_value() else { return Ok(()) };
+        checkpoint.stale_rows = Some(format!("it was the target of topic {first}"));
+        checkpoint.predecessors.extend(predecessors.keys().cloned());
+        if self.action == LossAction::Repair {
+            checkpoint.may_have_foreign_rows = true;
+            checkpoint.schedule_cleanup();
+            checkpoint.is_overwritten |=
+                checkpoint.epoch.is_empty() || checkpoint.epoch_start_ms() < self.started_ms;
         }
-        let targets = self.stored_targets(log, checkpoint);
-        let is_predecessor = |former: &&FormerTopic| {
-            former.name != log.name && targets.iter().any(|target| target.is_same(&former.target))
-        };
-        Ok(self.former_topics.iter().flatten().find(is_predecessor).map(|former| former.name.clone()))
+        let checkpoints = SinkCheckpoints::new(&self.job);
+        delivery.calls.ask_cluster(checkpoints.put(&log.name, checkpoint))?;
+        for (name, mut predecessor) in predecessors {
+            predecessor.is_overwritten = true;
+            delivery.calls.ask_cluster(checkpoints.put(&name, &predecessor))?;
+        }
+        Ok(())
+    }
+
+    /// Returns the checkpoints of the predecessors that have not been noted yet, by topic.
+    fn new_predecessors(
+        &self,
+        checkpoint: &TopicCheckpoint,
+        targets: &[StoredTarget],
+    ) -> BTreeMap<String, TopicCheckpoint> {
+        let checkpoints = SinkCheckpoints::new(&self.job);
+        let former_topics = self.former_topics.get_or_init(|| {
+            let is_subscribed = subscription(&self.job);
+            let mut written = checkpoints.targets_by_topic();
+            written.retain(|topic, _| !is_subscribed(topic));
+            written
+        });
+        let mut predecessors = BTreeMap::new();
+        for (topic, former_target) in former_topics {
+            if targets.iter().any(|target| target.is_same(former_target))
+                && let Some(stored) = checkpoints.topic(topic)
+                && !(stored.is_overwritten && checkpoint.predecessors.contains(topic))
+            {
+                predecessors.insert(topic.clone(), stored);
+            }
+        }
+        predecessors
     }
 
     /// Returns whether another sink has written to the target of a topic, or to one that it had before.

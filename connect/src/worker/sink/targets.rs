@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use tidemill_connect_api::{SinkTarget, TargetKind, TargetName};
 
-use super::checkpoint::StoredTarget;
+use super::checkpoint::{StoredTarget, TopicCheckpoint};
 use super::delivery::Delivery;
 use crate::worker::task_error::TaskError;
 
@@ -84,6 +84,12 @@ impl TargetIds {
 pub(super) fn has_other_name(delivery: &mut Delivery, topic: &str, stored: &StoredTarget) -> bool {
     let name = delivery.task.target().and_then(|target| current_name(target, topic, Some(stored)));
     name.is_none_or(|name| name != stored.name)
+}
+
+/// Returns whether the sink has written a topic to another address than its current one.
+pub(super) fn has_other_address(delivery: &mut Delivery, checkpoint: &TopicCheckpoint) -> bool {
+    checkpoint.address.is_some()
+        && checkpoint.address != delivery.task.target().and_then(|target| target.address())
 }
 
 /// Returns the name of a topic's target. Until the connector knows it, that is the stored name.

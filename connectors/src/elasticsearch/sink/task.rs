@@ -130,6 +130,12 @@ impl SinkTarget for Running {
         &["key.ignore", "behavior.on.null.values", "compact.map.entries"]
     }
 
+    fn address(&self) -> Option<String> {
+        let without_credentials =
+            self.config.connection.nodes.iter().filter_map(|node| node.rsplit('@').next());
+        Some(Vec::from_iter(without_credentials).join(","))
+    }
+
     fn bind(&mut self, topic: &Arc<str>, binding: TopicBinding) {
         if self.targets.bind(topic, binding) && self.version_bases.forget(topic) {
             // The index may be new too.

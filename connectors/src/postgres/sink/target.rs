@@ -11,7 +11,7 @@ use tidemill_connect_api::{
 
 use super::batch_builder::BatchBuilder;
 use super::database::Database;
-use crate::postgres::connection::failure;
+use crate::postgres::connection::{failure, place};
 
 impl SinkTarget for BatchBuilder {
     fn kind(&self, _topic: &str) -> TargetKind {
@@ -37,6 +37,11 @@ impl SinkTarget for BatchBuilder {
             "pk.fields",
             "delete.enabled",
         ]
+    }
+
+    fn address(&self) -> Option<String> {
+        let servers: Vec<String> = self.options.servers.iter().map(place).collect();
+        Some(format!("{}/{}", servers.join(","), self.options.connection.get_database().unwrap_or_default()))
     }
 
     fn wants_previews(&self) -> bool {
@@ -88,11 +93,11 @@ impl SinkTarget for BatchBuilder {
     fn has_earlier_epoch<'a>(
         &'a mut self,
         partition: &'a TopicPartition,
+        epoch_ms: i64,
     ) -> BoxFuture<'a, Result<bool, ConnectorError>> {
         Box::pin(async move {
-            let rewound_ms = self.targets.rewound_ms(&partition.topic);
             let offsets = self.writer.settled().await?.offsets.as_ref();
-            Ok(offsets.and_then(|offsets| offsets.epoch(partition)).is_some_and(|epoch| epoch < rewound_ms))
+            Ok(offsets.and_then(|offsets| offsets.epoch(partition)).is_some_and(|epoch| epoch < epoch_ms))
         })
     }
 

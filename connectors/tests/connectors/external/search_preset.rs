@@ -207,6 +207,24 @@ fn a_table_that_gains_a_key_keeps_one_document_for_each_row() {
 }
 
 #[test]
+fn a_new_topic_replaces_the_documents_of_the_earlier_one_in_the_same_index() {
+    let sql = "CREATE TABLE t (id int PRIMARY KEY, v int); CREATE TABLE u (LIKE t INCLUDING ALL);
+        INSERT INTO t VALUES (1, 1); INSERT INTO u VALUES (1, 0)";
+    let source = indexed("switched", sql);
+    let sink = json!({
+        "connector.class": "tidemill.ElasticsearchSink", "url": SearchServer::shared().url(),
+        "topics": "switched.public.t", "transforms": "route", "transforms.route.type": "RegexRouter",
+        "transforms.route.regex": ".*", "transforms.route.replacement": "switched-report",
+    });
+    source.connect.create("report", &sink);
+    wait_for_sources(&source, "switched-report", &[json!({ "id": 1, "v": 1 })]);
+    source.server.query("UPDATE t SET v = 2");
+    wait_for_sources(&source, "switched-report", &[json!({ "id": 1, "v": 2 })]);
+    source.connect.update("report", &json!({ "topics": "switched.public.u" }));
+    wait_for_sources(&source, "switched-report", &[json!({ "id": 1, "v": 0 })]);
+}
+
+#[test]
 fn a_restored_index_loses_its_extra_documents() {
     let source = indexed("restored", "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)");
     let expected = json!({ "1": { "id": 1 } });
