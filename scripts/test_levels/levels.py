@@ -32,6 +32,11 @@ SYSTEM_RUST_TESTS = [
         "connectors: connectors",
         ["faults::postgres_restarts::", "faults::worker_kills::", "however_often_the_worker_crashes"],
     ),
+    RustSelection(
+        "connector repairs",
+        "connectors: connectors",
+        ["drift::", "dumped_target::", "leftover_rows::", "reconfigured::", "restored_targets::"],
+    ),
     RustSelection("elasticsearch", "connectors: connectors", ["external::"]),
     RustSelection(
         "opensearch",

@@ -9,7 +9,9 @@ use tidemill_environment::{Clock, SystemClock};
 /// on two cores that run three test stages, the first copy of forty tables takes 150 s instead of 15.
 pub const TIMEOUT: Duration = Duration::from_secs(360);
 const MIN_PAUSE: Duration = Duration::from_millis(1);
-const MAX_PAUSE: Duration = Duration::from_millis(50);
+/// The pause after a cheap attempt grows up to this.
+const SHORT_PAUSE: Duration = Duration::from_millis(50);
+const MAX_PAUSE: Duration = Duration::from_millis(500);
 
 /// Retries `attempt` until it succeeds. After [`TIMEOUT`], panics with the last error.
 #[track_caller]
@@ -23,14 +25,17 @@ pub fn eventually_within<T>(timeout: Duration, mut attempt: impl FnMut() -> Resu
     let clock = SystemClock::new();
     let start = clock.now().monotonic;
     loop {
+        let attempt_start = clock.now().monotonic;
         let error = match attempt() {
             Ok(value) => return value,
             Err(error) => error,
         };
         let elapsed = clock.now().monotonic - start;
         assert!(elapsed < timeout, "timed out after {timeout:?}: {error}");
-        // The pause grows with the wait, so a short wait ends promptly and a long wait uses little CPU.
-        std::thread::sleep((elapsed / 4).clamp(MIN_PAUSE, MAX_PAUSE));
+        // The pause grows with the wait, so that a short wait ends promptly. A long one spends about a twentieth of its
+        // time on attempts, which may each start a process such as psql.
+        let limit = ((clock.now().monotonic - attempt_start) * 20).clamp(SHORT_PAUSE, MAX_PAUSE);
+        std::thread::sleep((elapsed / 4).clamp(MIN_PAUSE, limit));
     }
 }
 
