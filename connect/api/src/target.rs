@@ -52,7 +52,8 @@ pub struct TopicBinding {
     pub earlier_target: Option<String>,
 }
 
-/// The tables or indexes of a sink task. The worker flushes the task before it calls an asynchronous method.
+/// The tables or indexes of a sink task. The worker flushes the task before it calls an asynchronous method for a
+/// target that the task has written to.
 pub trait SinkTarget: Send {
     /// Returns how the records of a consumed topic are written.
     fn kind(&self, topic: &str) -> TargetKind;
@@ -84,6 +85,14 @@ pub trait SinkTarget: Send {
     /// Returns the target of a consumed topic.
     fn name(&self, topic: &str) -> TargetName;
 
+    /// Returns the name of the target that a record will go to, which need not exist; `None` if it is unknown.
+    fn locate<'a>(
+        &'a mut self,
+        _record: &'a Record,
+    ) -> BoxFuture<'a, Result<Option<String>, ConnectorError>> {
+        Box::pin(std::future::ready(Ok(None)))
+    }
+
     /// Returns whether the task has written to the target of a topic in its current epoch.
     fn has_written(&self, topic: &str) -> bool;
 
@@ -94,8 +103,8 @@ pub trait SinkTarget: Send {
         names: &'a [String],
     ) -> BoxFuture<'a, Result<BTreeMap<String, Option<String>>, ConnectorError>>;
 
-    /// Returns whether an existing target has no rows.
-    fn is_empty<'a>(&'a mut self, name: &'a str) -> BoxFuture<'a, Result<bool, ConnectorError>>;
+    /// Returns whether an existing target has no rows; `None` if the task may not read it.
+    fn is_empty<'a>(&'a mut self, name: &'a str) -> BoxFuture<'a, Result<Option<bool>, ConnectorError>>;
 
     /// Returns whether appended records can be written twice without duplicating their rows.
     fn is_idempotent(&self) -> bool {

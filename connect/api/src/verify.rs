@@ -25,7 +25,14 @@ pub trait TableReader: Send {
 /// Reads the tables or indexes of a sink.
 pub trait TargetReader: Send {
     /// Selects the target of a record, which is the newest row of its topic. Its fields are the ones to compare.
-    fn open<'a>(&'a mut self, newest: &'a Record) -> BoxFuture<'a, Result<OpenTarget, ConnectorError>>;
+    ///
+    /// A topic without rows has a tombstone instead. If that names no target, it is `last_target`, which the sink has
+    /// last written the topic to.
+    fn open<'a>(
+        &'a mut self,
+        newest: &'a Record,
+        last_target: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<OpenTarget, ConnectorError>>;
 
     /// Returns what some records do to the rows of the target, in order.
     fn changes<'a>(

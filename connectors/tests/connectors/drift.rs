@@ -68,6 +68,9 @@ fn the_debezium_class_reports_drift_and_repairs_it_on_request() {
     for (table, result) in source.connect.verify("db", true) {
         assert!(result["differing"] == 0 || result["remaining"] == 0, "{table}: {result}");
     }
+    // This table had a row before it was attached. Its changes now go to the topic of its parent.
+    source.connect.wait_for_status("db", "RUNNING", "db.public.attached_partition_3 is no longer captured");
+    source.connect.broker.delete_topic("db.public.attached_partition_3");
     eventually(|| {
         Some(source.connect.warnings("db"))
             .filter(|warnings| !warnings.is_empty())

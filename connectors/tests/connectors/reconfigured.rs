@@ -1,28 +1,14 @@
 //! The configuration of a running source or sink is edited.
 
-use serde_json::{Value as Json, json};
-use tidemill_testkit::{eventually, wait_until};
+use serde_json::json;
+use tidemill_testkit::wait_until;
 
+use crate::configs::with;
 use crate::postgres_source::Source;
 use crate::whole_database::DatabaseCopy;
 
 const TABLE: &str =
     "CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t SELECT n, n FROM generate_series(1, 3) n";
-
-fn wait_for_rows(copy: &DatabaseCopy, query: &str, expected: &str) {
-    eventually(|| match copy.0.server.psql_in("copy", query)? {
-        rows if rows == expected => Ok(()),
-        rows => Err(rows),
-    });
-}
-
-/// Creates another preset sink for the database `copy`.
-fn create_sink(copy: &DatabaseCopy, name: &str, mut keys: Json) {
-    let connect = &copy.0.connect;
-    keys["connector.class"] = "tidemill.PostgresSink".into();
-    keys["url"] = connect.get("/connectors/copy/config")["url"].clone();
-    connect.create(name, &keys);
-}
 
 #[test]
 fn a_sink_returns_to_the_default_table_name() {
@@ -31,7 +17,7 @@ fn a_sink_returns_to_the_default_table_name() {
     let Source { server, connect } = &copy.0;
     connect.update("copy", &json!({ "collection.name.format": "a" }));
     server.query("DELETE FROM t WHERE id = 1");
-    wait_for_rows(&copy, "SELECT id FROM a ORDER BY 1", "2\n3\n");
+    copy.wait_for_rows("SELECT id FROM a ORDER BY 1", "2\n3\n");
     connect.update("copy", &json!({ "collection.name.format": "" }));
     copy.wait_until_equal(&["t"]);
 }
@@ -43,16 +29,16 @@ fn a_sink_with_default_names_leaves_the_table_of_another_sink_alone() {
         "SELECT",
         &json!({ "collection.name.format": "a", "field.exclude.list": "v" }),
     );
-    wait_for_rows(&copy, "TABLE a ORDER BY 1", "1\n2\n3\n");
-    create_sink(&copy, "whole", json!({ "topics": "db.public.t" }));
+    copy.wait_for_rows("TABLE a ORDER BY 1", "1\n2\n3\n");
+    copy.create_sink("whole", json!({ "topics": "db.public.t" }));
     copy.wait_until_equal(&["t"]);
-    wait_for_rows(&copy, "TABLE a ORDER BY 1", "1\n2\n3\n");
+    copy.wait_for_rows("TABLE a ORDER BY 1", "1\n2\n3\n");
 }
 
 #[test]
 fn a_preset_sink_applies_new_filters_and_transforms_to_old_rows() {
     let copy = DatabaseCopy::start(TABLE, "SELECT", &json!({ "field.exclude.list": "v" }));
-    wait_for_rows(&copy, "TABLE t ORDER BY 1", "1\n2\n3\n");
+    copy.wait_for_rows("TABLE t ORDER BY 1", "1\n2\n3\n");
     let connect = &copy.0.connect;
     connect.update("copy", &json!({ "field.exclude.list": "" }));
     copy.wait_until_equal(&["t"]);
@@ -67,31 +53,24 @@ fn a_preset_sink_applies_new_filters_and_transforms_to_old_rows() {
     connect.update("copy", &route);
     connect.wait_for_status("copy", "RUNNING", "may have rows that the topic does not have");
     copy.0.server.query("UPDATE t SET v = 0");
-    wait_for_rows(&copy, "SELECT sum(v) FROM routed", "9\n");
-    wait_for_rows(&copy, "SELECT id FROM routed ORDER BY 1", "1\n2\n3\n9\n");
+    copy.wait_for_rows("SELECT sum(v) FROM routed", "9\n");
+    copy.wait_for_rows("SELECT id FROM routed ORDER BY 1", "1\n2\n3\n9\n");
 
     connect.update("copy", &json!({ "field.exclude.list": "v" }));
     connect.wait_for_status("copy", "RUNNING", "checking the target");
     connect.wait_for_status("copy", "RUNNING", "may have rows that the topic does not have");
-    wait_for_rows(&copy, "SELECT id FROM routed ORDER BY 1", "1\n2\n3\n9\n");
+    copy.wait_for_rows("SELECT id FROM routed ORDER BY 1", "1\n2\n3\n9\n");
 }
 
 #[test]
 fn a_java_sink_reports_new_filters_and_not_a_new_batch_size() {
     let copy = DatabaseCopy::start(TABLE, "SELECT", &json!({}));
     let connect = &copy.0.connect;
-    let sink = json!({
-        "connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector",
-        "connection.url": connect.get("/connectors/copy/config")["url"],
-        "topics": "db.public.t", "collection.name.format": "java", "field.exclude.list": "v",
-        "key.converter": "JsonConverter", "value.converter": "JsonConverter", "schema.evolution": "basic",
-        "insert.mode": "upsert", "primary.key.mode": "record_key", "delete.enabled": "true",
-    });
-    connect.create("java", &sink);
-    wait_for_rows(&copy, "TABLE java ORDER BY 1", "1\n2\n3\n");
+    copy.create_java_sink("java", &json!({ "field.exclude.list": "v" }));
+    copy.wait_for_rows("TABLE java ORDER BY 1", "1\n2\n3\n");
     connect.update("java", &json!({ "batch.size": "7" }));
     copy.0.server.query("INSERT INTO t VALUES (4, 4)");
-    wait_for_rows(&copy, "TABLE java ORDER BY 1", "1\n2\n3\n4\n");
+    copy.wait_for_rows("TABLE java ORDER BY 1", "1\n2\n3\n4\n");
     // A verification waits until the sink has checked its topic.
     connect.verify("java", false);
     assert_eq!(connect.warnings("java"), [""; 0]);
@@ -99,29 +78,100 @@ fn a_java_sink_reports_new_filters_and_not_a_new_batch_size() {
     connect.update("java", &json!({ "field.exclude.list": "" }));
     connect.wait_for_status("java", "RUNNING", "configuration has changed");
     connect.verify("java", true);
-    wait_for_rows(&copy, "SELECT sum(v) FROM java", "10\n");
+    copy.wait_for_rows("SELECT sum(v) FROM java", "10\n");
+}
+
+#[test]
+fn the_removal_of_a_filter_that_dropped_every_record_is_applied_or_reported() {
+    let copy = DatabaseCopy::start(TABLE, "SELECT", &json!({}));
+    let Source { server, connect } = &copy.0;
+    let filter = json!({ "transforms": "drop", "transforms.drop.type": "Filter" });
+    let keys = json!({ "topics": "db.public.t", "collection.name.format": "preset" });
+    copy.wait_until_equal(&["t"]);
+    copy.create_sink("preset", with(keys, filter.clone()));
+    copy.create_java_sink("java", &filter);
+    for name in ["preset", "java"] {
+        connect.wait_for_status(name, "RUNNING", "");
+        connect.verify(name, false);
+        connect.update(name, &json!({ "transforms": "" }));
+    }
+    connect.wait_for_status("java", "RUNNING", "configuration has changed");
+    copy.wait_for_rows("TABLE preset ORDER BY 1", "1|1\n2|2\n3|3\n");
+
+    connect.update("preset", &filter);
+    connect.wait_for_status("preset", "RUNNING", "may have rows that the topic does not have");
+    server.query("UPDATE t SET v = 0 WHERE id = 1; DELETE FROM t WHERE id = 2");
+    copy.wait_until_equal(&["t"]);
+    connect.verify("preset", false);
+    connect.update("preset", &json!({ "transforms": "" }));
+    copy.wait_for_rows("TABLE preset ORDER BY 1", "1|0\n3|3\n");
+}
+
+#[test]
+fn verify_finds_a_table_that_no_record_names_any_more() {
+    let copy = DatabaseCopy::start(TABLE, "SELECT", &json!({}));
+    let connect = &copy.0.connect;
+    copy.create_java_sink("java", &json!({ "collection.name.format": "java_${source.table}" }));
+    copy.wait_for_rows("SELECT count(*) FROM java_t", "3\n");
+    connect.verify("java", false);
+    connect.update("java", &json!({ "transforms": "drop", "transforms.drop.type": "Filter" }));
+    connect.wait_for_status("java", "RUNNING", "configuration has changed");
+    let results = connect.verify("java", true);
+    assert_eq!(results.values().map(|result| &result["differing"]).collect::<Vec<_>>(), [3]);
+    copy.wait_for_rows("SELECT count(*) FROM java_t", "0\n");
+}
+
+#[test]
+fn a_sink_that_applies_no_deletes_reports_new_filters() {
+    let copy = DatabaseCopy::start(TABLE, "SELECT", &json!({}));
+    let connect = &copy.0.connect;
+    copy.create_java_sink("java", &json!({ "field.exclude.list": "v", "delete.enabled": "false" }));
+    copy.wait_for_rows("TABLE java ORDER BY 1", "1\n2\n3\n");
+    connect.verify("java", false);
+    connect.update("java", &json!({ "field.exclude.list": "" }));
+    connect.wait_for_status("java", "RUNNING", "under the earlier configuration");
+    connect.verify("java", true);
+    copy.wait_for_rows("SELECT sum(v) FROM java", "6\n");
+    wait_until("the report has ended", || connect.warnings("java").is_empty());
+}
+
+#[test]
+fn a_sink_that_routes_each_record_reports_new_filters() {
+    let copy = DatabaseCopy::start(TABLE, "SELECT", &json!({}));
+    let connect = &copy.0.connect;
+    let keys = json!({
+        "field.exclude.list": "v", "transforms": "route", "transforms.route.type": "TimestampRouter",
+    });
+    copy.create_java_sink("java", &keys);
+    copy.wait_for_rows("TABLE java ORDER BY 1", "1\n2\n3\n");
+    connect.update("java", &json!({ "field.exclude.list": "" }));
+    connect.wait_for_status(
+        "java",
+        "RUNNING",
+        "keep the rows that were written under the earlier configuration",
+    );
 }
 
 #[test]
 fn a_sink_reports_the_rows_of_a_topic_that_it_no_longer_reads() {
     let sql = format!("{TABLE}; CREATE TABLE u (LIKE t INCLUDING ALL); INSERT INTO u VALUES (1, 0)");
     let copy = DatabaseCopy::start(&sql, "SELECT", &json!({}));
-    create_sink(&copy, "report", json!({ "topics": "db.public.t", "collection.name.format": "report" }));
-    wait_for_rows(&copy, "SELECT count(*) FROM report", "3\n");
+    copy.create_sink("report", json!({ "topics": "db.public.t", "collection.name.format": "report" }));
+    copy.wait_for_rows("SELECT count(*) FROM report", "3\n");
     let connect = &copy.0.connect;
     connect.update("report", &json!({ "topics": "db.public.u" }));
     connect.wait_for_status("report", "RUNNING", "because it was the target of topic db.public.t. Run");
-    wait_for_rows(&copy, "SELECT count(*) FROM report", "3\n");
+    copy.wait_for_rows("SELECT count(*) FROM report", "3\n");
     connect.verify("report", true);
-    wait_for_rows(&copy, "TABLE report", "1|0\n");
+    copy.wait_for_rows("TABLE report", "1|0\n");
 }
 
 #[test]
 fn a_sink_writes_the_topic_to_which_it_returns_again() {
     let sql = format!("{TABLE}; CREATE TABLE u (LIKE t INCLUDING ALL); INSERT INTO u VALUES (1, 0)");
     let copy = DatabaseCopy::start(&sql, "SELECT", &json!({}));
-    create_sink(&copy, "report", json!({ "topics": "db.public.t", "collection.name.format": "report" }));
-    let wait_for = |expected: &str| wait_for_rows(&copy, "TABLE report ORDER BY 1", expected);
+    copy.create_sink("report", json!({ "topics": "db.public.t", "collection.name.format": "report" }));
+    let wait_for = |expected: &str| copy.wait_for_rows("TABLE report ORDER BY 1", expected);
     let connect = &copy.0.connect;
     wait_for("1|1\n2|2\n3|3\n");
     connect.update("report", &json!({ "topics": "db.public.u" }));
@@ -135,7 +185,7 @@ fn a_sink_writes_the_topic_to_which_it_returns_again() {
     connect.verify("report", true);
     wait_for("1|0\n");
     connect.update("report", &json!({ "topics": "db.public.t,db.public.u" }));
-    wait_for_rows(&copy, "SELECT id FROM report ORDER BY 1", "1\n2\n3\n");
+    copy.wait_for_rows("SELECT id FROM report ORDER BY 1", "1\n2\n3\n");
 }
 
 #[test]
@@ -168,14 +218,14 @@ fn a_sink_keeps_the_rows_that_it_finds_in_another_database_until_a_repair_is_req
         connect.update("copy", &json!({ "url": url.replace("/other", "/copy") }));
     });
     connect.wait_for_status("copy", "RUNNING", "the topic was recreated. Run");
-    wait_for_rows(&copy, "SELECT id FROM t ORDER BY 1", "1\n2\n3\n9\n");
+    copy.wait_for_rows("SELECT id FROM t ORDER BY 1", "1\n2\n3\n9\n");
 }
 
 #[test]
 fn a_sink_reports_the_rows_of_a_topic_that_an_empty_one_has_replaced() {
     let copy = DatabaseCopy::start(TABLE, "SELECT", &json!({}));
-    create_sink(&copy, "report", json!({ "topics": "db.public.t", "collection.name.format": "report" }));
-    wait_for_rows(&copy, "SELECT count(*) FROM report", "3\n");
+    copy.create_sink("report", json!({ "topics": "db.public.t", "collection.name.format": "report" }));
+    copy.wait_for_rows("SELECT count(*) FROM report", "3\n");
     let connect = &copy.0.connect;
     connect.broker.create_topic("empty", 3);
     connect.update("report", &json!({ "topics": "empty" }));
@@ -191,8 +241,8 @@ fn a_topic_that_is_missing_at_the_start_of_a_sink_is_repaired_once_in_a_shared_t
     let copy = DatabaseCopy::start(&sql, "SELECT", &json!({}));
     let keys =
         json!({ "topics": "db.public.t,db.public.u", "collection.name.format": "report", "tasks.max": "2" });
-    create_sink(&copy, "report", keys);
-    wait_for_rows(&copy, "SELECT id FROM report ORDER BY 1", "1\n2\n3\n9\n");
+    copy.create_sink("report", keys);
+    copy.wait_for_rows("SELECT id FROM report ORDER BY 1", "1\n2\n3\n9\n");
     let Source { server, connect } = &copy.0;
     connect.verify("report", false);
     connect.while_stopped("db", || {
@@ -202,7 +252,7 @@ fn a_topic_that_is_missing_at_the_start_of_a_sink_is_repaired_once_in_a_shared_t
         // Only a cleanup can delete this row.
         server.psql_in("copy", "INSERT INTO report VALUES (5, 5)").unwrap();
     });
-    wait_for_rows(&copy, "SELECT id FROM report ORDER BY 1", "2\n3\n9\n");
+    copy.wait_for_rows("SELECT id FROM report ORDER BY 1", "2\n3\n9\n");
     wait_until("the repair has ended", || connect.warnings("report").is_empty());
 }
 
@@ -217,10 +267,10 @@ fn a_source_repairs_the_topic_to_which_it_returns() {
     });
     connect.update("db", &route);
     connect.wait_for_status("db", "RUNNING", "");
-    create_sink(&copy, "routed", json!({ "topics": "routed", "collection.name.format": "routed" }));
-    wait_for_rows(&copy, "SELECT sum(v) FROM routed", "6\n");
+    copy.create_sink("routed", json!({ "topics": "routed", "collection.name.format": "routed" }));
+    copy.wait_for_rows("SELECT sum(v) FROM routed", "6\n");
     server.query("DELETE FROM t WHERE id = 1; UPDATE t SET v = 0 WHERE id = 2");
-    wait_for_rows(&copy, "SELECT sum(v) FROM routed", "3\n");
+    copy.wait_for_rows("SELECT sum(v) FROM routed", "3\n");
     wait_until("the repair of the new topic has ended", || connect.warnings("db").is_empty());
     // A verification makes the source commit its offsets, so that it repeats no change.
     connect.verify("db", false);

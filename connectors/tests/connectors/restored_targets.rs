@@ -149,31 +149,65 @@ fn a_server_restored_to_before_a_repair_is_repaired_again() {
     }
 }
 
-#[test]
-fn a_restored_server_appends_each_record_once_after_a_new_topic_or_a_dropped_table() {
+/// Creates the topic `events` with these records.
+fn create_events(copy: &DatabaseCopy, values: &[&str]) {
+    copy.0.connect.broker.create_topic("events", 1);
+    copy.0.connect.send("events", &values.iter().map(|value| ("", *value)).collect::<Vec<_>>());
+}
+
+/// Has the sink `append` write the topic `events`, which has one record, to the table of that name.
+fn appended_events() -> DatabaseCopy {
     let copy = DatabaseCopy::start("SELECT", "CREATE TABLE events (n int)", &json!({}));
-    let Source { server, connect } = &copy.0;
-    let send = |values: &[&str]| {
-        connect.broker.create_topic("events", 1);
-        connect.send("events", &values.iter().map(|value| ("", *value)).collect::<Vec<_>>());
-    };
-    let wait_for = |expected: &str| {
-        eventually(|| match server.psql_in("copy", "SELECT n FROM events ORDER BY 1")? {
-            rows if rows == expected => Ok(()),
-            rows => Err(rows),
-        });
-    };
-    send(&[r#"{"n":1}"#]);
+    create_events(&copy, &[r#"{"n":1}"#]);
     let sink = json!({
         "connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector",
-        "connection.url": connect.get("/connectors/copy/config")["url"],
+        "connection.url": copy.0.connect.get("/connectors/copy/config")["url"],
         "topics": "events",
         "key.converter": "org.apache.kafka.connect.storage.StringConverter",
         "value.converter": "org.apache.kafka.connect.json.JsonConverter",
         "value.converter.schemas.enable": "false",
     });
-    connect.create("append", &sink);
-    wait_for("1\n");
+    copy.0.connect.create("append", &sink);
+    copy.wait_for_rows("TABLE events", "1\n");
+    copy
+}
+
+#[test]
+fn an_appending_sink_reports_a_target_without_offsets_and_stores_them_again() {
+    let copy = appended_events();
+    let Source { server, connect } = &copy.0;
+    let wait_for = |expected: &str| copy.wait_for_rows("SELECT n FROM events ORDER BY 1", expected);
+    connect.while_stopped("append", || {
+        connect.broker.delete_topic("events");
+        create_events(&copy, &[r#"{"n":2}"#]);
+    });
+    wait_for("1\n2\n");
+    connect.while_stopped("append", || {
+        server.psql_in("copy", "DELETE FROM __connect_offsets").unwrap();
+        connect.send("events", &[("", r#"{"n":3}"#)]);
+    });
+    wait_for("1\n2\n3\n");
+    connect.wait_for_status("append", "RUNNING", "has lost the offset of topic events");
+
+    let backup = "CREATE TABLE old_offsets AS TABLE __connect_offsets;
+        ALTER TABLE events RENAME TO old_events; CREATE TABLE events (n int)";
+    connect.while_stopped("append", || drop(server.psql_in("copy", backup).unwrap()));
+    wait_for("2\n3\n");
+    let restore = "DROP TABLE events; ALTER TABLE old_events RENAME TO events; DELETE FROM __connect_offsets;
+        INSERT INTO __connect_offsets TABLE old_offsets";
+    connect.while_stopped("append", || {
+        server.psql_in("copy", restore).unwrap();
+        connect.send("events", &[("", r#"{"n":4}"#)]);
+    });
+    wait_for("1\n2\n3\n4\n");
+}
+
+#[test]
+fn a_restored_server_appends_each_record_once_after_a_new_topic_or_a_dropped_table() {
+    let copy = appended_events();
+    let Source { server, connect } = &copy.0;
+    let send = |values: &[&str]| create_events(&copy, values);
+    let wait_for = |expected: &str| copy.wait_for_rows("SELECT n FROM events ORDER BY 1", expected);
     server.psql_in("copy", "CREATE TABLE old_offsets AS TABLE __connect_offsets").unwrap();
     connect.while_stopped("append", || {
         connect.broker.delete_topic("events");

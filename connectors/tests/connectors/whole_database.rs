@@ -30,6 +30,35 @@ impl DatabaseCopy {
         Self(source)
     }
 
+    /// Creates another preset sink for the database `copy`.
+    pub(crate) fn create_sink(&self, name: &str, mut keys: Json) {
+        let connect = &self.0.connect;
+        keys["connector.class"] = "tidemill.PostgresSink".into();
+        keys["url"] = connect.get("/connectors/copy/config")["url"].clone();
+        connect.create(name, &keys);
+    }
+
+    /// Creates a sink of Debezium's class that mirrors the table `t` to the table `name` of the database `copy`.
+    pub(crate) fn create_java_sink(&self, name: &str, more: &Json) {
+        let connect = &self.0.connect;
+        let sink = json!({
+            "connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector",
+            "connection.url": connect.get("/connectors/copy/config")["url"],
+            "topics": "db.public.t", "collection.name.format": name,
+            "key.converter": "JsonConverter", "value.converter": "JsonConverter", "schema.evolution": "basic",
+            "insert.mode": "upsert", "primary.key.mode": "record_key", "delete.enabled": "true",
+        });
+        connect.create(name, &with(sink, more.clone()));
+    }
+
+    /// Waits until a query in the database `copy` has this output.
+    pub(crate) fn wait_for_rows(&self, query: &str, expected: &str) {
+        eventually(|| match self.0.server.psql_in("copy", query)? {
+            rows if rows == expected => Ok(()),
+            rows => Err(rows),
+        });
+    }
+
     /// Returns the rows of the first of some tables whose copy differs from the source. A dropped table must be empty.
     pub(crate) fn differences(&self, tables: &[&str]) -> Result<(), String> {
         tables.iter().find_map(|table| difference(&self.0.server, table)).map_or(Ok(()), Err)

@@ -40,13 +40,16 @@ pub(super) struct TopicCheckpoint {
     pub(super) stale_rows: Option<String>,
     /// The pending cleanup of those rows, which starts once the topic is read; `None` if they are only reported.
     pub(super) cleanup: Option<CleanupMode>,
-    /// The [digest](super::row_settings::digest) of the settings under which the target is written.
+    /// The digest of the [settings](super::row_settings) under which the target is written.
     pub(super) row_settings: Option<String>,
     /// The [address](tidemill_connect_api::SinkTarget::address) at which the target is written.
     pub(super) address: Option<String>,
     /// Whether the target may have rows of another writer, which only a requested cleanup deletes.
     pub(super) may_have_foreign_rows: bool,
-    /// Whether the sink has written another topic to the target instead of this one, whose rows may thus be gone.
+    /// Whether the task has acted on [`PartitionCheckpoint::has_found_rows`].
+    pub(super) has_noted_earlier_rows: bool,
+    /// Whether the rows of this topic may be gone, because the sink has written another one to the target instead, or
+    /// has repaired the target without it.
     pub(super) is_overwritten: bool,
     /// The topics that the sink has written to the same target before this one, once they are noted in `stale_rows`.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
@@ -142,6 +145,12 @@ impl<'a> SinkCheckpoints<'a> {
         log.offsets.keys().any(|partition| self.partition(&log.name, *partition).is_some())
     }
 
+    /// Returns the name of the target that the sink has last written a topic to.
+    pub(in crate::worker) fn last_target_name(&self, log: &TopicLog) -> Option<String> {
+        let last_target = |partition: &i32| self.partition(&log.name, *partition)?.last_target();
+        log.offsets.keys().filter_map(last_target).map(|target| target.name).find(|name| !name.is_empty())
+    }
+
     /// Returns the targets that the other connectors of the cluster have written to.
     pub(super) fn targets_of_others(&self) -> Vec<StoredTarget> {
         let TaskJob { id, shared, .. } = self.0;
@@ -165,6 +174,24 @@ impl<'a> SinkCheckpoints<'a> {
             Some((topic.to_owned(), self.get::<PartitionCheckpoint>(name)?.last_target()?))
         };
         names.iter().filter_map(target).collect()
+    }
+
+    /// Stores that a target has no rows but those of `topics`, so that none of the sink's other topics is in it.
+    pub(in crate::worker) async fn note_only_topics(
+        &self,
+        target: &str,
+        topics: &[String],
+    ) -> Result<(), TaskError> {
+        for (topic, written) in self.targets_by_topic() {
+            if written.name == target
+                && !topics.contains(&topic)
+                && let Some(mut checkpoint) = self.topic(&topic).filter(|stored| !stored.is_overwritten)
+            {
+                checkpoint.is_overwritten = true;
+                self.put(&topic, &checkpoint).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Returns the request for a repair that has not begun.
@@ -247,13 +274,15 @@ pub(super) struct PartitionCheckpoint {
     pub(super) earlier_target: Option<StoredTarget>,
     /// Whether records after `offset` may have reached a target whose identity is not stored yet.
     pub(super) is_first_write: bool,
+    /// Whether the target had rows when the sink wrote the topic's first record, from this partition.
+    pub(super) has_found_rows: bool,
     /// The gap that the sink has skipped on request.
     pub(super) skipped: Option<String>,
     pub(super) keys: KeyUse,
-    /// The position from which the sink has stored its offsets in a keyed target; `None` if it stores none.
+    /// The position from which the sink has stored its offsets in the target system; `None` if it stores none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) stored_from: Option<i64>,
-    /// Whether the target system has stored an offset at the start of the epoch.
+    /// Whether the target system has stored an offset with the epoch.
     pub(super) is_epoch_stored: bool,
 }
 
@@ -273,6 +302,11 @@ impl StoredTarget {
 }
 
 impl PartitionCheckpoint {
+    /// Returns whether the partition was never rewound, and none of its records has reached the connector.
+    pub(super) fn is_unwritten(&self) -> bool {
+        self.epoch.is_empty() && self.delivered_end == 0 && !self.is_first_write
+    }
+
     /// Returns the target that has last received records, in any epoch.
     pub(super) fn last_target(&self) -> Option<StoredTarget> {
         self.target.as_ref().or(self.earlier_target.as_ref()).cloned()
@@ -285,12 +319,17 @@ impl PartitionCheckpoint {
         if (self.delivered_end..self.offset).contains(&committed) { self.offset } else { committed }
     }
 
+    /// Returns the position from which the sink has stored its offsets in the target system, if it has stored any.
+    pub(super) fn first_stored(&self) -> Option<i64> {
+        self.stored_from.filter(|from| *from < self.delivered_end)
+    }
+
     /// Returns the position of a sink that has `stored` in its target system; `None` for that of its group.
     ///
     /// A target that was restored from a backup has an earlier offset, or none if the backup precedes the first write.
     /// It is then only known to have been caught up when the sink first read the topic.
     pub(super) fn restore(&mut self, stored: Option<i64>, topic: &TopicCheckpoint) -> Option<i64> {
-        let position = stored.or(self.stored_from.filter(|from| *from < self.delivered_end))?;
+        let position = stored.or(self.first_stored())?;
         if self.position(position) < self.offset {
             self.caught_up_ms = self.caught_up_ms.min(topic.first_read_ms);
         }
@@ -314,7 +353,17 @@ pub(in crate::worker) async fn accept_offsets(
         let topic = name.split('/').next().unwrap_or(name);
         altered.is_none_or(|altered| altered.iter().any(|partition| *partition.topic == *topic))
     };
-    offsets.delete_checkpoints(connector, is_void).await
+    // Rows of another writer stay protected.
+    let mut kept = Vec::new();
+    for name in offsets.checkpoint_names(connector).into_iter().filter(|name| is_void(name)) {
+        let stored = offsets.checkpoint::<TopicCheckpoint>(connector, &name);
+        if stored.is_some_and(|stored| stored.may_have_foreign_rows) {
+            let protected = TopicCheckpoint { may_have_foreign_rows: true, ..TopicCheckpoint::default() };
+            kept.push(offsets.checkpoint_entry(connector, &name, &protected));
+        }
+    }
+    offsets.delete_checkpoints(connector, is_void).await?;
+    offsets.put(kept).await
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Ends the repair of a target: once the sink has read the topic again, deletes the rows that the topic does not have.
 //!
-//! The owner of partition 0 does that on a thread of its own, for one topic at a time.
+//! The owner of partition 0 does that on a thread of its own, for one topic at a time. Comparisons, which delete
+//! nothing, run in batches, because a new sink may have one for each of its tables.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -18,6 +19,13 @@ use crate::worker::verify::{ExtraRows, find_extra_rows};
 /// therefore waits until the topic has stopped growing, but for no longer than this.
 const MAX_GROWTH_MS: i64 = 60_000;
 
+/// The limit on the comparisons of a batch, which delays other cleanups.
+const MAX_BATCH: usize = 32;
+/// The pause before a failed comparison starts again.
+const RETRY_PAUSE_MS: i64 = 30_000;
+/// After this many failures in a row, a comparison is given up and its target stays reported.
+const MAX_ATTEMPTS: u32 = 3;
+
 /// The cause in the checkpoint of a topic that is repaired on request.
 pub(super) const REQUESTED: &str = "it has missed changes";
 
@@ -26,70 +34,111 @@ pub(super) const REQUESTED: &str = "it has missed changes";
 pub(super) struct Cleanups {
     /// For each waiting topic, its log at the previous check.
     waiting: HashMap<String, TopicLog>,
-    running: Option<RunningCleanup>,
+    /// The cleanups that the current check has found ready to start.
+    ready: Vec<Cleanup>,
+    running: Option<RunningCleanups>,
     /// By topic.
     finished: HashMap<String, Outcome>,
-    /// The last error, by topic.
-    pub(super) errors: HashMap<String, String>,
+    /// The last failure, by topic.
+    failures: HashMap<String, Failure>,
+}
+
+/// The cleanup of one topic's target.
+struct Cleanup {
+    topic: String,
+    epoch: String,
+    extra: ExtraRows,
 }
 
 /// The result of a finished cleanup.
 pub(super) struct Outcome {
     epoch: String,
-    /// Whether it has found extra rows and kept them.
+    /// Whether it has kept extra rows, or could not look for them.
     pub(super) has_extra_rows: bool,
 }
 
-struct RunningCleanup {
-    topic: String,
-    thread: JoinHandle<Result<Outcome, TaskError>>,
+struct Failure {
+    message: String,
+    /// When the last attempt ended, in epoch milliseconds.
+    ended_ms: i64,
+    attempts: u32,
+}
+
+struct RunningCleanups {
+    cleanups: Vec<Cleanup>,
+    /// Returns the number of extra rows for each cleanup.
+    thread: JoinHandle<Result<Vec<Result<u64, TaskError>>, TaskError>>,
 }
 
 impl Cleanups {
-    /// Advances the cleanup of a topic. Returns its outcome once it is complete.
+    /// Collects the results of the cleanups that have ended.
+    pub(super) fn begin_check(&mut self, now_ms: i64) {
+        self.ready.clear();
+        let Some(ended) = self.running.take_if(|running| running.thread.is_finished()) else { return };
+        let panicked =
+            |_| Err(TaskError::Panicked { message: "the cleanup of a target has panicked".to_owned() });
+        let results = ended.thread.join().unwrap_or_else(panicked);
+        for (index, Cleanup { topic, epoch, extra }) in ended.cleanups.into_iter().enumerate() {
+            match results.as_ref().and_then(|results| results[index].as_ref()) {
+                Ok(found) => {
+                    self.failures.remove(&topic);
+                    let has_extra_rows = extra == ExtraRows::Keep && *found > 0;
+                    self.finished.insert(topic, Outcome { epoch, has_extra_rows });
+                }
+                Err(error) => {
+                    let attempts = self.failures.get(&topic).map_or(1, |failure| failure.attempts + 1);
+                    let failure = Failure { message: explain(error), ended_ms: now_ms, attempts };
+                    self.failures.insert(topic.clone(), failure);
+                    if extra == ExtraRows::Keep && attempts >= MAX_ATTEMPTS && !error.is_retriable() {
+                        self.finished.insert(topic, Outcome { epoch, has_extra_rows: true });
+                    }
+                }
+            }
+        }
+    }
+
+    /// Returns the outcome of a topic's cleanup once it is complete. Until then, notes whether it can start.
     pub(super) fn advance(
         &mut self,
         job: &TaskJob,
-        calls: &Arc<Calls>,
         log: &TopicLog,
         checkpoint: &TopicCheckpoint,
-    ) -> Result<Option<Outcome>, TaskError> {
-        if let Some(ended) = self.running.take_if(|running| running.thread.is_finished()) {
-            let panicked =
-                |_| Err(TaskError::Panicked { message: "the cleanup of a target has panicked".to_owned() });
-            match ended.thread.join().unwrap_or_else(panicked) {
-                Ok(outcome) => {
-                    self.errors.remove(&ended.topic);
-                    self.finished.insert(ended.topic, outcome);
-                }
-                Err(error) => drop(self.errors.insert(ended.topic, explain(&error))),
-            }
-        }
+    ) -> Option<Outcome> {
         if let Some(outcome) =
             self.finished.remove(&log.name).filter(|outcome| outcome.epoch == checkpoint.epoch)
         {
             self.waiting.remove(&log.name);
-            return Ok(Some(outcome));
+            return Some(outcome);
         }
-        if self.running.is_none() && self.is_ready(job, log, checkpoint) {
-            let job = job.clone();
-            let calls = Arc::clone(calls);
-            let topic = log.name.clone();
-            let epoch = checkpoint.epoch.clone();
-            let extra = if checkpoint.cleanup == Some(CleanupMode::Compare) {
-                ExtraRows::Keep
-            } else {
-                ExtraRows::Delete
-            };
-            let cleanup = move || {
-                let found = find_extra_rows(&job, &calls, &topic, extra)?;
-                Ok(Outcome { epoch, has_extra_rows: extra == ExtraRows::Keep && found > 0 })
-            };
-            let thread = std::thread::Builder::new().name("connect-cleanup".to_owned()).spawn(cleanup);
-            let thread = thread.map_err(TaskError::Thread)?;
-            self.running = Some(RunningCleanup { topic: log.name.clone(), thread });
+        let is_comparison = checkpoint.cleanup == Some(CleanupMode::Compare);
+        let retry_ms = self.failures.get(&log.name).map_or(0, |failure| failure.ended_ms + RETRY_PAUSE_MS);
+        let is_paused = is_comparison && job.shared.clock.now().wall_ms < retry_ms;
+        if self.running.is_none() && !is_paused && self.is_ready(job, log, checkpoint) {
+            let extra = if is_comparison { ExtraRows::Keep } else { ExtraRows::Delete };
+            self.ready.push(Cleanup { topic: log.name.clone(), epoch: checkpoint.epoch.clone(), extra });
         }
-        Ok(None)
+        None
+    }
+
+    /// Starts one of the ready cleanups, or a batch of comparisons. Those that have failed most recently come last.
+    pub(super) fn start_next(&mut self, job: &TaskJob, calls: &Arc<Calls>) -> Result<(), TaskError> {
+        let mut cleanups = std::mem::take(&mut self.ready);
+        cleanups.sort_by_key(|cleanup| self.failures.get(&cleanup.topic).map(|failure| failure.ended_ms));
+        let Some(extra) = cleanups.first().map(|cleanup| cleanup.extra) else { return Ok(()) };
+        cleanups.retain(|cleanup| cleanup.extra == extra);
+        cleanups.truncate(if extra == ExtraRows::Keep { MAX_BATCH } else { 1 });
+        let job = job.clone();
+        let calls = Arc::clone(calls);
+        let topics: Vec<String> = cleanups.iter().map(|cleanup| cleanup.topic.clone()).collect();
+        let run = move || find_extra_rows(&job, &calls, &topics, extra);
+        let thread = std::thread::Builder::new().name("connect-cleanup".to_owned()).spawn(run);
+        self.running = Some(RunningCleanups { cleanups, thread: thread.map_err(TaskError::Thread)? });
+        Ok(())
+    }
+
+    /// Returns why the last cleanup of a topic has failed.
+    pub(super) fn error(&self, topic: &str) -> Option<&str> {
+        self.failures.get(topic).map(|failure| failure.message.as_str())
     }
 
     fn is_ready(&mut self, job: &TaskJob, log: &TopicLog, checkpoint: &TopicCheckpoint) -> bool {

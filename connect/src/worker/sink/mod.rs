@@ -3,12 +3,13 @@
 //! `task` is the loop and `input` converts its records. `delivery` calls the connector, and `errant` handles the
 //! records that it cannot write. `positions` compares the stored `checkpoint`s with the topics and `targets`, and
 //! `partition` decides from where each partition is read, by the `rules` for lost records. `isolation` stops
-//! the topics whose targets fail, and `cleanup` ends a repair after a `rewind` or `key_changes`. `new_topics` and
-//! `stored_positions` are parts of `positions`.
+//! the topics whose targets fail, and `cleanup` ends a repair after a `rewind` or `key_changes`. `new_topics`,
+//! `earlier_rows`, `row_settings`, `stale_rows` and `stored_positions` are parts of `positions`.
 
 mod checkpoint;
 mod cleanup;
 mod delivery;
+mod earlier_rows;
 mod errant;
 mod input;
 mod isolation;

@@ -1,14 +1,17 @@
-//! The topics from which a sink task has had no record: missing ones are reported, and unread ones previewed.
+//! The topics from which a sink task gets no record: missing ones are reported, and unread ones previewed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tidemill_client::retention::LogInspector;
 use tidemill_client::retention::TopicLog;
+use tidemill_connect_api::TargetKind;
 
 use super::checkpoint::SinkCheckpoints;
 use super::delivery::Delivery;
+use super::input::subscription;
 use super::rules;
+use super::targets::TargetIds;
 use crate::transforms::names;
 use crate::worker::conversion::Conversion;
 use crate::worker::scan::TopicScan;
@@ -50,6 +53,40 @@ pub(super) fn missing_topics(
     warnings.extend(
         pattern.filter(|_| existing.is_empty()).map(|pattern| rules::unmatched_pattern_message(pattern)),
     );
+    Ok(warnings)
+}
+
+/// Returns a warning for each deleted topic of `topics.regex` whose rows are still in a keyed target. Only the first
+/// task reports them. `logs` has the task's own topics.
+pub(super) fn deleted_matches(
+    job: &TaskJob,
+    inspector: &LogInspector,
+    delivery: &mut Delivery,
+    logs: &BTreeMap<String, TopicLog>,
+) -> Result<Vec<String>, TaskError> {
+    if job.id.number != 0 || !names(&job.connector_config, "topics").is_empty() {
+        return Ok(Vec::new());
+    }
+    let checkpoints = SinkCheckpoints::new(job);
+    let is_subscribed = subscription(job);
+    let mut written = checkpoints.targets_by_topic();
+    written.retain(|topic, _| {
+        !logs.contains_key(topic) && is_subscribed(topic) && delivery.kind(topic) == TargetKind::Table
+    });
+    written.retain(|topic, _| checkpoints.topic(topic).is_some_and(|stored| !stored.is_overwritten));
+    if written.is_empty() {
+        return Ok(Vec::new());
+    }
+    for existing in delivery.calls.ask_cluster(super::subscribed_topics(job, inspector))? {
+        written.remove(&existing);
+    }
+    let targets = TargetIds::look_up(delivery, written.values().map(|target| target.name.clone()).collect())?;
+    let mut warnings = Vec::new();
+    for (topic, target) in &written {
+        if targets.contains(target) && targets.is_empty(delivery, &target.name)? != Some(true) {
+            warnings.push(rules::deleted_match_message(job, topic, &target.name));
+        }
+    }
     Ok(warnings)
 }
 

@@ -41,7 +41,7 @@ pub(super) struct Assigned {
     goal: Option<ReadPosition>,
     /// When the unread records were last scanned for removed ones, in epoch milliseconds.
     scanned_ms: i64,
-    /// The gap that a reader of a stream has skipped.
+    /// The message about records that a reader of a stream may have skipped.
     pub(super) skipped: Option<String>,
 }
 
@@ -100,17 +100,31 @@ impl PartitionReader<'_> {
             let request = checkpoints.request_repair(&self.log.name, Requester::RestoredTarget);
             return delivery.calls.ask_cluster(request);
         }
-        let stores_offsets = is_keyed && delivery.stores_offsets();
+        let stores_offsets = delivery.stores_offsets();
         if let (Phase::Unchecked(position), Some(checkpoint)) =
             (&mut assigned.phase, &mut assigned.checkpoint)
             && stores_offsets
         {
-            *position = checkpoint.restore(*position, topic);
+            if is_keyed {
+                *position = checkpoint.restore(*position, topic);
+            } else if position.is_none()
+                && checkpoint.epoch == topic.epoch
+                && let Some(first_stored) = checkpoint.first_stored()
+                && self.committed()?.is_some_and(|committed| committed > first_stored)
+            {
+                // Only the offsets may be gone, in which case a second delivery would duplicate the rows.
+                assigned.skipped = Some(rules::lost_offset_message(&self.log.name));
+                checkpoint.stored_from = None;
+            }
         }
         self.check_position(delivery, assigned, &topic.epoch)?;
-        if let Some(checkpoint) = assigned.checkpoint.as_mut().filter(|_| assigned.phase == Phase::Reading) {
-            checkpoint.stored_from =
-                stores_offsets.then(|| checkpoint.stored_from.unwrap_or(checkpoint.offset));
+        let checkpoint = assigned.checkpoint.as_mut().filter(|_| assigned.phase == Phase::Reading);
+        let Some(checkpoint) = checkpoint else { return Ok(()) };
+        checkpoint.stored_from = stores_offsets.then(|| checkpoint.stored_from.unwrap_or(checkpoint.offset));
+        if stores_offsets && !topic.epoch.is_empty() && !checkpoint.is_epoch_stored {
+            // A later backup without the epoch would be taken for one that precedes it.
+            delivery.move_to(self.consumer, self.partition, checkpoint.offset)?;
+            checkpoint.is_epoch_stored = true;
         }
         Ok(())
     }

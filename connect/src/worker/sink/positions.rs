@@ -20,15 +20,14 @@ use tidemill_connect_api::{TargetKind, TargetName, TopicBinding};
 
 use super::checkpoint::PartitionCheckpoint;
 use super::checkpoint::SinkCheckpoints;
-use super::checkpoint::{StoredTarget, TopicCheckpoint};
+use super::checkpoint::{Requester, StoredTarget, TopicCheckpoint};
 use super::cleanup::Cleanups;
 use super::delivery::Delivery;
 use super::isolation::FailedTopics;
-use super::new_topics::{missing_topics, preview_topics};
+use super::new_topics::{deleted_matches, missing_topics, preview_topics};
 use super::partition::{Assigned, PartitionReader, Phase};
 use super::rewind::{Rewind, StaleRowFindings};
-use super::row_settings;
-use super::rules::LossAction;
+use super::rules::{self, LossAction};
 use super::shared_targets::SharedTargets;
 use super::targets::{TargetIds, has_other_address, has_other_name};
 use crate::transforms::Routing;
@@ -48,6 +47,7 @@ pub(super) struct Positions {
     /// When the task started, in epoch milliseconds.
     pub(super) started_ms: i64,
     pub(super) action: LossAction,
+    pub(super) has_other_writers: bool,
     reset: AutoOffsetReset,
     pub(super) routing: Routing,
     pub(super) assigned: BTreeMap<TopicPartition, Assigned>,
@@ -57,10 +57,16 @@ pub(super) struct Positions {
     pub(super) next_check: Duration,
     /// The warnings about whole topics, as of the last check; `None` before the first.
     topic_warnings: Option<Vec<String>>,
+    /// The topics that the sink has written under other settings, and whose targets no cleanup can check.
+    pub(super) outdated_topics: BTreeSet<String>,
     pub(super) failed: FailedTopics,
     pub(super) cleanups: Cleanups,
     /// A target of each topic that the sink has written and no longer subscribes to.
     pub(super) former_topics: OnceCell<BTreeMap<String, StoredTarget>>,
+    /// A target of each topic that the sink has written, as of the current check.
+    pub(super) own_targets: OnceCell<BTreeMap<String, StoredTarget>>,
+    /// The targets of the other connectors, as of the current check.
+    pub(super) targets_of_others: OnceCell<Vec<StoredTarget>>,
     pub(super) shared_targets: SharedTargets,
 }
 
@@ -79,15 +85,19 @@ impl Positions {
             inspector: job.inspector()?,
             started_ms: job.shared.clock.now().wall_ms,
             action: LossAction::read(job)?,
+            has_other_writers: rules::has_other_writers(job)?,
             reset: consumer.auto_offset_reset,
             routing: Routing::of(&job.connector_config),
             assigned: BTreeMap::new(),
             has_new_partitions: false,
             next_check: job.shared.clock.now().monotonic + CHECK_INTERVAL,
             topic_warnings: None,
+            outdated_topics: BTreeSet::new(),
             failed,
             cleanups: Cleanups::default(),
             former_topics: OnceCell::new(),
+            own_targets: OnceCell::new(),
+            targets_of_others: OnceCell::new(),
             shared_targets: SharedTargets::default(),
         })
     }
@@ -128,6 +138,7 @@ impl Positions {
         // The problems of an earlier run stay until they have been checked again.
         let Some(topic_warnings) = &self.topic_warnings else { return };
         warnings.extend_from_slice(topic_warnings);
+        warnings.extend(self.outdated_topics.iter().map(|topic| rules::outdated_message(&self.job, topic)));
         let mut failures = Vec::new();
         for (partition, assigned) in &self.assigned {
             match &assigned.phase {
@@ -176,6 +187,9 @@ impl Positions {
         consumer: &BlockingConsumer,
     ) -> Result<(), TaskError> {
         self.load_checkpoints(delivery)?;
+        self.targets_of_others.take();
+        self.own_targets.take();
+        self.cleanups.begin_check(self.job.shared.clock.now().wall_ms);
         let topics: BTreeSet<Arc<str>> =
             self.assigned.keys().map(|partition| Arc::clone(&partition.topic)).collect();
         let described: Vec<&str> = topics.iter().map(|topic| &**topic).collect();
@@ -183,6 +197,7 @@ impl Positions {
             .calls
             .ask_cluster(async { self.inspector.describe(&described).await.map_err(TaskError::Topics) })?;
         let mut warnings = missing_topics(&self.job, &self.inspector, self.started_ms, delivery, &logs)?;
+        warnings.extend(deleted_matches(&self.job, &self.inspector, delivery, &logs)?);
         preview_topics(&self.job, delivery, &self.unread_topics(&logs))?;
         let mut target_names = Vec::new();
         for (topic, log) in topics.iter().filter_map(|topic| Some((topic, logs.get(&**topic)?))) {
@@ -218,6 +233,7 @@ impl Positions {
                 warnings.extend(self.clean_up(delivery, log, checkpoint, &targets)?);
             }
         }
+        self.cleanups.start_next(&self.job, &delivery.calls)?;
         self.topic_warnings = Some(warnings);
         self.store_checkpoints(delivery)
     }
@@ -234,6 +250,12 @@ impl Positions {
         let now = self.job.shared.clock.now().monotonic;
         unread.retain(|topic| self.failed.stop_message(topic, now).is_none());
         unread.into_iter().filter_map(|topic| logs.get(topic)).collect()
+    }
+
+    pub(super) fn has_lost_rows(&self, delivery: &Delivery, log: &TopicLog) -> Result<bool, TaskError> {
+        delivery
+            .calls
+            .ask_cluster(async { self.inspector.has_lost_rows(log).await.map_err(TaskError::Topics) })
     }
 
     fn leads(&self, log: &TopicLog) -> bool {
@@ -291,7 +313,7 @@ impl Positions {
     /// Returns the checkpoint of a topic, after starting a new epoch if the offsets are void. Returns `None` if
     /// another task must do that first.
     fn current_epoch(
-        &self,
+        &mut self,
         delivery: &mut Delivery,
         log: &TopicLog,
         targets: &TargetIds,
@@ -304,12 +326,17 @@ impl Positions {
         if !self.leads(log) {
             return Ok(found.is_none().then_some(checkpoint));
         }
-        let checkpoints = SinkCheckpoints::new(&self.job);
-        let request = checkpoints.pending_repair(&log.name);
+        let request = SinkCheckpoints::new(&self.job).pending_repair(&log.name);
         let mut rewind = request.map(|request| Rewind::Requested(request.requester)).or(found);
-        if delivery.kind(&log.name) == TargetKind::Table {
-            rewind = self.follow_settings(delivery, log, &mut checkpoint)?.or(rewind);
-            checkpoint.may_have_foreign_rows |= rewind.is_some() && has_other_address(delivery, &checkpoint);
+        let kind = delivery.kind(&log.name);
+        if kind != TargetKind::Stream {
+            let requested = rewind.filter(|rewind| *rewind == Rewind::Requested(Requester::User));
+            rewind = requested.or(self.follow_settings(delivery, log, &mut checkpoint)?).or(rewind);
+        }
+        let checkpoints = SinkCheckpoints::new(&self.job);
+        if kind == TargetKind::Table {
+            checkpoint.may_have_foreign_rows |= rewind.is_some()
+                && (has_other_address(delivery, &checkpoint) || self.is_unwritten(&log.name));
             let lost = async { self.inspector.lost_deletes_ms(log).await.map_err(TaskError::Topics) };
             let lost_deletes_ms = delivery.calls.ask_cluster(lost)?;
             if !checkpoints.has_read(log) {
@@ -326,6 +353,7 @@ impl Positions {
             );
             checkpoint.repair_id = request.map_or(checkpoint.repair_id, |request| request.id);
             checkpoint.epoch = now_ms.to_string();
+            self.outdated_topics.remove(&log.name);
             if log.is_recreated(checkpoint.topic_id.as_deref()) {
                 checkpoint.recreated_ms = now_ms;
             }
@@ -338,41 +366,6 @@ impl Positions {
             delivery.calls.ask_cluster(checkpoints.put(&log.name, &checkpoint))?;
         }
         Ok(Some(checkpoint))
-    }
-
-    fn row_settings(&self, delivery: &mut Delivery) -> Option<String> {
-        Some(row_settings::digest(&self.job, delivery.task.target()?.row_keys()))
-    }
-
-    /// Returns a rewind if the sink has written the target under other settings or from another topic, and can
-    /// write it again. If it cannot, the checkpoint gets the cause for a report.
-    fn follow_settings(
-        &self,
-        delivery: &mut Delivery,
-        log: &TopicLog,
-        checkpoint: &mut TopicCheckpoint,
-    ) -> Result<Option<Rewind>, TaskError> {
-        let has_changed =
-            checkpoint.row_settings.is_some() && checkpoint.row_settings != self.row_settings(delivery);
-        let has_records = |partition: &PartitionCheckpoint| partition.delivered_end > 0;
-        let rewind = if has_changed && self.partition_checkpoints(log, checkpoint).iter().any(has_records) {
-            Rewind::Reconfigured
-        } else if checkpoint.is_overwritten {
-            Rewind::Overwritten
-        } else {
-            return Ok(None);
-        };
-        // A target that depends on each record cannot be compared, so nothing could end its report.
-        if self.routing == Routing::ByRecord {
-            return Ok(None);
-        }
-        let has_lost_rows = async { self.inspector.has_lost_rows(log).await.map_err(TaskError::Topics) };
-        if self.action == LossAction::Repair && !delivery.calls.ask_cluster(has_lost_rows)? {
-            return Ok(Some(rewind));
-        }
-        checkpoint.stale_rows = Some(rewind.cause().to_owned());
-        checkpoint.may_have_foreign_rows = true;
-        Ok(None)
     }
 
     /// Returns why the offsets of a topic are void, if its log or its target has changed.

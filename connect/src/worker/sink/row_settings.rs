@@ -4,14 +4,89 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use sha2::{Digest, Sha256};
+use tidemill_client::TopicPartition;
+use tidemill_client::retention::TopicLog;
+use tidemill_connect_api::TargetKind;
 
+use super::checkpoint::{CleanupMode, TopicCheckpoint};
+use super::delivery::Delivery;
+use super::positions::Positions;
+use super::rewind::Rewind;
+use super::rules::LossAction;
+use crate::transforms::Routing;
+use crate::worker::offsets;
+use crate::worker::task_error::TaskError;
 use crate::worker::task_job::TaskJob;
 
 /// The worker's own keys, each with those below it.
 const WORKER_KEYS: [&str; 2] = ["transforms", "predicates"];
 
+impl Positions {
+    /// Returns the digest of the current settings.
+    pub(super) fn row_settings(&self, delivery: &mut Delivery) -> Option<String> {
+        Some(digest(&self.job, delivery.task.target()?.row_keys()))
+    }
+
+    /// Returns a rewind if the sink has written the target under other settings or from another topic, and can
+    /// write it again. If it cannot, the target is reported.
+    pub(super) fn follow_settings(
+        &mut self,
+        delivery: &mut Delivery,
+        log: &TopicLog,
+        checkpoint: &mut TopicCheckpoint,
+    ) -> Result<Option<Rewind>, TaskError> {
+        let has_changed =
+            checkpoint.row_settings.is_some() && checkpoint.row_settings != self.row_settings(delivery);
+        let rewind = if has_changed && self.has_consumed(delivery, log, checkpoint)? {
+            Rewind::Reconfigured
+        } else if checkpoint.is_overwritten {
+            Rewind::Overwritten
+        } else {
+            return Ok(None);
+        };
+        let is_routed = self.routing == Routing::ByRecord;
+        if self.action == LossAction::Repair && !is_routed && !self.has_lost_rows(delivery, log)? {
+            return Ok(Some(rewind));
+        }
+        if is_routed || delivery.kind(&log.name) == TargetKind::Rows {
+            // No cleanup could end a stored report.
+            self.outdated_topics.insert(log.name.clone());
+        } else {
+            checkpoint.stale_rows = Some(rewind.cause().to_owned());
+            checkpoint.may_have_foreign_rows = true;
+            // A comparison would end the report, although it only looks for extra rows.
+            checkpoint.cleanup.take_if(|mode| *mode == CleanupMode::Compare);
+        }
+        Ok(None)
+    }
+
+    /// Returns whether the sink has written or dropped a record of a topic in its current epoch.
+    fn has_consumed(
+        &self,
+        delivery: &Delivery,
+        log: &TopicLog,
+        topic: &TopicCheckpoint,
+    ) -> Result<bool, TaskError> {
+        if self.partition_checkpoints(log, topic).iter().any(|partition| partition.delivered_end > 0) {
+            return Ok(true);
+        }
+        // The group's offsets include filtered records, and those since the last checkpoint.
+        let group = offsets::group(&self.job.id.connector, &self.job.connector_config);
+        let partitions: Vec<TopicPartition> =
+            log.offsets.keys().map(|partition| TopicPartition::new(log.name.as_str(), *partition)).collect();
+        let committed = delivery.calls.ask_cluster(async {
+            self.inspector
+                .admin()
+                .list_group_offsets(&group, Some(&partitions))
+                .await
+                .map_err(TaskError::Topics)
+        })?;
+        Ok(committed.values().any(|committed| committed.offset > 0))
+    }
+}
+
 /// Returns a digest of these settings, whose values may be secret. `own_keys` are those of the connector.
-pub(super) fn digest(job: &TaskJob, own_keys: &[&str]) -> String {
+fn digest(job: &TaskJob, own_keys: &[&str]) -> String {
     let mut settings = Vec::new();
     for (key, value) in &job.connector_config {
         let group = key.split('.').next().unwrap_or_default();

@@ -4,10 +4,15 @@ use tidemill_client::retention::Gap;
 use tidemill_connect_api::{ConfigKey, ConfigType, Settings, TargetKind};
 
 use super::checkpoint::{CleanupMode, TopicCheckpoint};
+use crate::transforms::Routing;
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::TaskJob;
 
 const ACTION: &str = "tidemill.lost.records.action";
+pub(super) const OTHER_WRITERS: &str = "tidemill.target.has.other.writers";
+
+/// The cause in the checkpoint of a topic whose target was not empty when the sink began.
+pub(super) const EARLIER_ROWS: &str = "it had rows before the sink's first write";
 
 /// Keys that every sink connector has. Exactly one of the first two must be set.
 pub(crate) const KEYS: &[ConfigKey] = &[
@@ -25,7 +30,24 @@ pub(crate) const KEYS: &[ConfigKey] = &[
     .or("fail")
     .one_of(&["fail", "skip", "repair"])
     .group("Error Handling"),
+    ConfigKey::new(
+        OTHER_WRITERS,
+        ConfigType::Boolean,
+        "Whether other applications add rows to the sink's tables or indexes. The sink then does not report the rows \
+         that it finds there, and a repair deletes no extra rows.",
+    )
+    .or("false")
+    .group("Error Handling"),
 ];
+
+fn settings(job: &TaskJob) -> Result<Settings, TaskError> {
+    Settings::read(KEYS, &job.connector_config).map_err(|problems| TaskError::Config { problems })
+}
+
+/// Returns `tidemill.target.has.other.writers`.
+pub(super) fn has_other_writers(job: &TaskJob) -> Result<bool, TaskError> {
+    Ok(settings(job)?.is_set(OTHER_WRITERS))
+}
 
 /// `tidemill.lost.records.action`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,9 +70,7 @@ pub(super) enum Loss {
 
 impl LossAction {
     pub(super) fn read(job: &TaskJob) -> Result<Self, TaskError> {
-        let settings = Settings::read(KEYS, &job.connector_config);
-        let settings = settings.map_err(|problems| TaskError::Config { problems })?;
-        Ok(match settings.text(ACTION).trim().to_ascii_lowercase().as_str() {
+        Ok(match settings(job)?.text(ACTION).trim().to_ascii_lowercase().as_str() {
             "skip" => Self::Skip,
             "repair" => Self::Repair,
             _ => Self::Fail,
@@ -94,24 +114,68 @@ pub(super) fn skip_message(topic: &str, loss: &Loss) -> String {
 }
 
 /// Returns the status message for a target that may have rows which its topic lacks.
-pub(super) fn stale_rows_message(job: &TaskJob, topic: &str, checkpoint: &TopicCheckpoint) -> Option<String> {
+pub(super) fn stale_rows_message(
+    job: &TaskJob,
+    topic: &str,
+    checkpoint: &TopicCheckpoint,
+    has_other_writers: bool,
+) -> Option<String> {
     let cause = checkpoint.stale_rows.as_ref()?;
+    let command = job.repair_command();
+    let finding =
+        format!("the target of topic {topic} may have rows that the topic does not have, because {cause}");
     Some(match checkpoint.cleanup {
         Some(CleanupMode::Compare) => {
             format!("checking the target of topic {topic} for extra rows, because {cause}")
         }
         Some(_) => format!("repairing the target of topic {topic}, because {cause}"),
+        None if has_other_writers => format!(
+            "{finding}. Run: {command}. With {OTHER_WRITERS}=true that ends this warning and only counts the extra \
+             rows, so delete the stale ones yourself"
+        ),
         None => format!(
-            "the target of topic {topic} may have rows that the topic does not have, because {cause}. Run: {}",
-            job.repair_command()
+            "{finding}. Run: {command}. It deletes the extra rows of all targets; if other applications write to them, \
+             first set {OTHER_WRITERS}=true"
         ),
     })
+}
+
+/// Returns the status message for an edited sink that applies no deletes, or routes each record.
+pub(super) fn outdated_message(job: &TaskJob, topic: &str) -> String {
+    let remedy = if Routing::of(&job.connector_config) == Routing::ByRecord {
+        "Only a new sink with new targets writes the records that the topic still has again".to_owned()
+    } else {
+        format!("If the topic still has their records, run: {}", job.repair_command())
+    };
+    format!(
+        "the targets of topic {topic} keep the rows that were written under the earlier configuration. {remedy}. \
+         A restart of the task ends this warning"
+    )
+}
+
+/// Returns the status message for an appending sink whose offset is missing from its target system.
+pub(super) fn lost_offset_message(topic: &str) -> String {
+    format!(
+        "the target database has lost the offset of topic {topic}, so the sink continues at that of its consumer \
+         group. If the database was restored from a backup, it lacks records: stop the sink and set its offsets back"
+    )
 }
 
 /// Returns the status message for a topic that the sink has read, and that was deleted.
 pub(super) fn deleted_message(topic: &str) -> String {
     format!(
-        "topic {topic} no longer exists, so its target keeps its last rows. Create the topic again, or remove it from topics"
+        "topic {topic} no longer exists, so its target keeps its last rows. Have its source write the topic again, or \
+         remove it from topics"
+    )
+}
+
+/// Returns the status message for a deleted topic of `topics.regex` whose target still has rows.
+pub(super) fn deleted_match_message(job: &TaskJob, topic: &str, target: &str) -> String {
+    format!(
+        "topic {topic} no longer exists, so {target} keeps its last rows. Have its source write the topic again, \
+         exclude it from topics.regex, or drop that target if nothing else writes to it. If other topics of this sink \
+         do, run: {}",
+        job.repair_command()
     )
 }
 

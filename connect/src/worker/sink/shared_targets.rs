@@ -1,6 +1,6 @@
-//! Rejects a table without a key whose target is also that of another topic.
+//! Rejects a table without a key whose target is also that of another topic or application.
 //!
-//! The snapshot or repair of such a table empties its target, which would delete the rows of the other topics.
+//! The snapshot or repair of such a table empties its target, which would delete the rows of the others.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,6 +10,7 @@ use tidemill_connect_api::{ConnectorError, Record, TargetKind, TargetName};
 
 use super::delivery::Delivery;
 use super::key_changes::is_keyless_event;
+use super::rules::OTHER_WRITERS;
 use crate::transforms::{Routing, routed_topic};
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::TaskJob;
@@ -57,15 +58,26 @@ impl SharedTargets {
     }
 
     /// Returns an error that stops a topic if its records must not reach their target.
-    pub(super) fn check(&self, topic: &Arc<str>, records: &[Record]) -> Result<(), TaskError> {
-        let Some(other) = self.others.get(&**topic) else { return Ok(()) };
-        if !records.iter().any(is_keyless_event) {
+    pub(super) fn check(
+        &self,
+        topic: &Arc<str>,
+        records: &[Record],
+        has_other_writers: bool,
+    ) -> Result<(), TaskError> {
+        let other = self.others.get(&**topic);
+        if (other.is_none() && !has_other_writers) || !records.iter().any(is_keyless_event) {
             return Ok(());
         }
-        let reason = format!(
-            "topic {other} has the same target, whose rows a snapshot or a truncate event would delete: give the \
-             topic its own table or index, or remove the other topic from the sink"
-        );
+        let reason = match other {
+            Some(other) => format!(
+                "topic {other} has the same target, whose rows a snapshot or a truncate event would delete: give the \
+                 topic its own table or index, or remove the other topic from the sink"
+            ),
+            None => format!(
+                "a snapshot or a truncate event would delete the rows of the target's other writers: copy the topic \
+                 with a sink that does not set {OTHER_WRITERS}"
+            ),
+        };
         let error = ConnectorError::failed("apply a change event without a key", reason);
         Err(TaskError::Connector(error.of_topic(topic)))
     }

@@ -1,6 +1,6 @@
 //! Finds the causes of stale rows that need no rewind, and decides whether a cleanup may delete rows.
 //!
-//! A cleanup that the user has not requested must not delete the rows of another sink.
+//! A cleanup that the user has not requested must not delete the rows of another writer.
 
 use std::collections::BTreeMap;
 
@@ -27,15 +27,25 @@ impl Positions {
         targets: &TargetIds,
     ) -> Result<Option<String>, TaskError> {
         if delivery.kind(&log.name) == TargetKind::Table {
+            self.note_earlier_rows(delivery, log, &mut checkpoint, targets)?;
             self.note_predecessors(delivery, log, &mut checkpoint, targets)?;
             self.note_gained_key(delivery, log, &mut checkpoint)?;
         }
         let stored = checkpoint.clone();
-        if checkpoint.cleanup == Some(CleanupMode::Automatic) && self.shares_target(delivery, log, targets) {
+        if checkpoint.cleanup == Some(CleanupMode::Requested) && self.has_other_writers {
+            // The verification lists the extra rows, and only the user can tell which are stale.
             checkpoint.cleanup = None;
+            checkpoint.stale_rows = None;
+        }
+        if checkpoint.cleanup == Some(CleanupMode::Automatic) {
+            if self.shares_target(delivery, log, targets) {
+                checkpoint.cleanup = None;
+            } else if self.has_protected_sibling(log) {
+                checkpoint.schedule_comparison();
+            }
         }
         if checkpoint.cleanup.is_some()
-            && let Some(outcome) = self.cleanups.advance(&self.job, &delivery.calls, log, &checkpoint)?
+            && let Some(outcome) = self.cleanups.advance(&self.job, log, &checkpoint)
         {
             checkpoint.stale_rows.take_if(|_| !outcome.has_extra_rows);
             checkpoint.may_have_foreign_rows = outcome.has_extra_rows;
@@ -44,9 +54,8 @@ impl Positions {
         if checkpoint != stored {
             delivery.calls.ask_cluster(SinkCheckpoints::new(&self.job).put(&log.name, &checkpoint))?;
         }
-        let error =
-            self.cleanups.errors.get(&log.name).map(|error| format!("; the last attempt failed: {error}"));
-        let message = rules::stale_rows_message(&self.job, &log.name, &checkpoint);
+        let error = self.cleanups.error(&log.name).map(|error| format!("; the last attempt failed: {error}"));
+        let message = rules::stale_rows_message(&self.job, &log.name, &checkpoint, self.has_other_writers);
         Ok(message.map(|message| message + &error.unwrap_or_default()))
     }
 
@@ -131,14 +140,31 @@ impl Positions {
         predecessors
     }
 
-    /// Returns whether another sink has written to the target of a topic, or to one that it had before.
-    fn shares_target(&self, delivery: &mut Delivery, log: &TopicLog, targets: &TargetIds) -> bool {
+    /// Returns whether the sink has found rows of another writer when it wrote another topic to the same target.
+    fn has_protected_sibling(&self, log: &TopicLog) -> bool {
+        let checkpoints = SinkCheckpoints::new(&self.job);
+        let written = self.own_targets.get_or_init(|| checkpoints.targets_by_topic());
+        let Some(own_target) = written.get(&log.name) else { return false };
+        let is_protected = |topic: &str| {
+            checkpoints.topic(topic).is_some_and(|other| other.may_have_foreign_rows && !other.is_overwritten)
+        };
+        written.iter().any(|(topic, target)| {
+            *topic != log.name && target.name == own_target.name && is_protected(topic)
+        })
+    }
+
+    /// Returns whether the configuration declares other writers, or another sink has written to the target of a topic
+    /// or to one that it had before.
+    pub(super) fn shares_target(&self, delivery: &mut Delivery, log: &TopicLog, targets: &TargetIds) -> bool {
+        if self.has_other_writers {
+            return true;
+        }
         let checkpoints = SinkCheckpoints::new(&self.job);
         let current = delivery.task.target().and_then(|target| targets.current(target, &log.name, None));
         let partitions =
             log.offsets.keys().filter_map(|partition| checkpoints.partition(&log.name, *partition));
         let earlier = partitions.flat_map(|partition| [partition.target, partition.earlier_target]);
-        let others = checkpoints.targets_of_others();
+        let others = self.targets_of_others.get_or_init(|| checkpoints.targets_of_others());
         earlier.chain([current]).flatten().any(|target| others.iter().any(|other| other.is_same(&target)))
     }
 }

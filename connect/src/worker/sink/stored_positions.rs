@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidemill_client::TopicPartition;
-use tidemill_connect_api::{Record, TargetName};
+use tidemill_connect_api::{Record, TargetKind, TargetName};
 
 use super::checkpoint::{SinkCheckpoints, partition_name};
 use super::delivery::Delivery;
@@ -37,8 +37,8 @@ impl Positions {
     /// Notes that records are about to reach the connector.
     ///
     /// A connector can commit offsets together with its records, and checkpoints are stored only at the next check.
-    /// What a later task must know about these records is therefore stored first: that they create the target, and
-    /// that they change the use of keys.
+    /// What a later task must know about these records is therefore stored first: that they create the target or
+    /// find rows in it, and that they change the use of keys.
     pub(super) fn prepare_delivery(
         &mut self,
         delivery: &mut Delivery,
@@ -46,16 +46,20 @@ impl Positions {
         records: &[Record],
     ) -> Result<(), TaskError> {
         let Some(origin) = records.last().and_then(|record| record.origin.as_ref()) else { return Ok(()) };
-        self.shared_targets.check(&partition.topic, records)?;
+        let may_empty_target =
+            self.action == LossAction::Repair && delivery.kind(&partition.topic) == TargetKind::Table;
+        self.shared_targets.check(&partition.topic, records, self.has_other_writers && may_empty_target)?;
         let keys = if self.action == LossAction::Repair { KeyUse::of(records) } else { KeyUse::default() };
         let topic_keyless_ms = self.keyless_ms(partition);
         let has_target = self.routing != Routing::ByRecord && delivery.task.target().is_some();
+        let has_found_rows = self.finds_earlier_rows(delivery, partition, records)?;
         let Some(assigned) = self.assigned.get_mut(partition) else { return Ok(()) };
         let Some(checkpoint) = &mut assigned.checkpoint else { return Ok(()) };
         let earlier = assigned.stored.as_ref().unwrap_or(checkpoint);
         let mut ahead = earlier.clone();
         if has_target && checkpoint.target.is_none() && checkpoint.delivered_end == 0 {
             checkpoint.is_first_write = true;
+            checkpoint.has_found_rows |= has_found_rows;
             // The identity of the target must be read before anyone can drop it.
             self.next_check = Duration::ZERO;
         }
@@ -67,6 +71,7 @@ impl Positions {
             return Ok(());
         }
         ahead.is_first_write = checkpoint.is_first_write;
+        ahead.has_found_rows = checkpoint.has_found_rows;
         ahead.keys = checkpoint.keys;
         let name = partition_name(&partition.topic, partition.partition);
         delivery.calls.ask_cluster(SinkCheckpoints::new(&self.job).put(&name, &ahead))?;

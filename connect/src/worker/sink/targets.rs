@@ -40,7 +40,7 @@ impl TargetIds {
         Some(StoredTarget { name, id })
     }
 
-    /// Returns whether the target that has replaced `stored` has rows.
+    /// Returns whether the target that has replaced `stored` may have rows.
     pub(super) fn has_rows(
         &self,
         delivery: &mut Delivery,
@@ -48,9 +48,21 @@ impl TargetIds {
         stored: &StoredTarget,
     ) -> Result<bool, TaskError> {
         let Some(target) = delivery.task.target() else { return Ok(false) };
-        let name = current_name(target, topic, Some(stored)).filter(|name| self.0.contains_key(name));
-        let Some(name) = name else { return Ok(false) };
-        Ok(!delivery.calls.call("is_empty", target.is_empty(&name))?)
+        let Some(name) = current_name(target, topic, Some(stored)) else { return Ok(false) };
+        Ok(self.is_empty(delivery, &name)? != Some(true))
+    }
+
+    /// Returns whether a stored target still exists under its name.
+    pub(super) fn contains(&self, stored: &StoredTarget) -> bool {
+        self.0.get(&stored.name).is_some_and(|id| id.as_ref() == Some(&stored.id))
+    }
+
+    /// Returns whether a target is missing or has no rows; `None` if the task may not read it.
+    pub(super) fn is_empty(&self, delivery: &mut Delivery, name: &str) -> Result<Option<bool>, TaskError> {
+        match delivery.task.target().filter(|_| self.0.contains_key(name)) {
+            Some(target) => Ok(delivery.calls.call("is_empty", target.is_empty(name))?),
+            None => Ok(Some(true)),
+        }
     }
 
     /// Returns whether the records that went to `stored` must be delivered again.
@@ -75,7 +87,7 @@ impl TargetIds {
             Some(None) => Ok(false),
             Some(Some(id)) if *id == stored.id => Ok(false),
             Some(Some(_)) if kind != TargetKind::Stream || target.is_idempotent() => Ok(true),
-            Some(Some(_)) => Ok(delivery.calls.call("is_empty", target.is_empty(&name))?),
+            Some(Some(_)) => Ok(self.is_empty(delivery, &name)? == Some(true)),
         }
     }
 }

@@ -4,11 +4,12 @@
 //! support, `transactions`. `dead_letter` serializes skipped records.
 //!
 //! `topic_creation` creates topics according to `topic_rules`. `table_topics` tracks the topics of captured tables,
-//! and `topic_watch` checks them while the task runs. `key_placement` keeps each key in its partition. `repairs`
-//! performs the worker's steps of a repair, for which `sweep` finds the stale keys.
+//! and `topic_watch` checks them while the task runs, with `former_topics`. `key_placement` keeps each key in its
+//! partition. `repairs` performs the worker's steps of a repair, for which `sweep` finds the stale keys.
 
 mod commit;
 mod dead_letter;
+mod former_topics;
 mod key_placement;
 mod output;
 mod repairs;

@@ -199,6 +199,7 @@ impl Repairs {
         if !must_repeat {
             self.calls.ask_cluster(self.watch.finish_repair(&table, &marks, has_unknown_keys))?;
         }
+        self.calls.ask_cluster(self.watch.note_dropped(&table.name, table.is_dropped))?;
         source.notify(RepairEvent::Swept { topic: table.name, marks: stored_marks, must_repeat });
         Ok(())
     }

@@ -130,6 +130,7 @@ impl TableTopics {
         if let (Ok(_changes), Some(captured)) = (watch.changes.try_lock(), source.captured_topics()) {
             watch.topics.lock().retain(|name, _| captured.contains(name.as_str()));
             self.prepared.retain(|name, _| captured.contains(&**name));
+            *watch.former.captured.lock() = Some(captured.into_iter().map(str::to_owned).collect());
         }
         self.prepared.retain(|name, prepared| {
             prepared.placement.partitions.is_none_or(|count| watch.checkpoint(name).partitions == Some(count))
@@ -211,6 +212,7 @@ impl TableTopics {
         let mut checkpoint = self.watch.checkpoint(name);
         checkpoint.route_to(topic);
         checkpoint.has_keyless_records = has_keyless_records;
+        checkpoint.is_dropped = false;
         self.watch.topics.lock().entry(name.to_owned()).or_default().checkpoint = checkpoint;
         self.watch.check(&[name.to_owned()]).await
     }

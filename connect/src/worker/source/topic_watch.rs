@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use tidemill_client::retention::{CompleteMarks, LogInspector, TableCleanup, TopicLog};
 use tidemill_connect_api::{DeleteRecords, TableTopic};
 
+use super::former_topics::FormerTopics;
 use super::key_placement::StoredSchema;
 use super::sweep::Marks;
 use super::topic_creation::TopicCreator;
@@ -45,6 +46,10 @@ pub(super) struct TableCheckpoint {
     pub(super) complete_from: BTreeMap<i32, i64>,
     /// See [`CompleteMarks::lost_deletes_ms`].
     pub(super) lost_deletes_ms: Option<i64>,
+    /// Whether the source no longer captures the table.
+    pub(super) is_released: bool,
+    /// Whether the table no longer exists, and its keys have been deleted.
+    pub(super) is_dropped: bool,
     /// The number of partitions over which keys are hashed.
     pub(super) partitions: Option<i32>,
     /// The schemas that keys have had, the earliest first, and the index of the one in use.
@@ -109,11 +114,12 @@ impl WatchedTopic {
 
 /// The topics of one task's tables.
 pub(super) struct TopicWatch {
-    job: TaskJob,
+    pub(super) job: TaskJob,
     pub(super) inspector: LogInspector,
     pub(super) creator: Option<TopicCreator>,
     /// By the topic before transforms.
     pub(super) topics: Mutex<BTreeMap<String, WatchedTopic>>,
+    pub(super) former: FormerTopics,
     /// Serializes checks and changes, each of which reads a checkpoint, waits for the cluster and stores it.
     pub(super) changes: tokio::sync::Mutex<()>,
 }
@@ -134,6 +140,7 @@ impl TopicWatch {
             inspector: job.inspector()?,
             creator: TopicCreator::new(job, true)?,
             topics: Mutex::new(topics),
+            former: FormerTopics::default(),
             changes: tokio::sync::Mutex::default(),
         })
     }
@@ -143,7 +150,8 @@ impl TopicWatch {
         loop {
             let changes = self.changes.lock().await;
             let names: Vec<String> = self.topics.lock().keys().cloned().collect();
-            if let Err(error) = self.check(&names).await {
+            let checked = self.check(&names).await;
+            if let Err(error) = checked.and(self.check_former_topics().await) {
                 tracing::debug!("cannot check the topics of a source: {}", explain(&error));
             }
             drop(changes);
@@ -185,16 +193,27 @@ impl TopicWatch {
         Ok(())
     }
 
-    /// Returns another running source that has the same topic prefix, and captures a table of the same name.
+    /// Returns another running source that captures the same table.
     fn rival(&self, name: &str, own: &TableCheckpoint) -> Option<String> {
-        let SharedState { configs, offsets, .. } = &*self.job.shared;
-        let is_rival = |connector: &String| {
-            let checkpoint = offsets.checkpoint::<TableCheckpoint>(connector, name);
-            *connector != self.job.id.connector
-                && checkpoint.is_some_and(|other| other.topic == own.topic && other.topic_id == own.topic_id)
-                && configs.get(connector).is_some_and(|other| other.target == TargetState::Started)
+        let configs = &self.job.shared.configs;
+        let is_started = |connector: &String| {
+            configs.get(connector).is_some_and(|other| other.target == TargetState::Started)
         };
-        configs.names().into_iter().find(is_rival)
+        self.other_writers(name, own).into_iter().find(is_started)
+    }
+
+    /// Returns the other sources that have the same topic prefix, and capture a table of the same name.
+    pub(super) fn other_writers(&self, name: &str, own: &TableCheckpoint) -> Vec<String> {
+        let SharedState { configs, offsets, .. } = &*self.job.shared;
+        let has_same_topic = |other: TableCheckpoint| {
+            !other.is_released && other.topic == own.topic && other.topic_id == own.topic_id
+        };
+        let mut connectors = configs.names();
+        connectors.retain(|connector| {
+            *connector != self.job.id.connector
+                && offsets.checkpoint(connector, name).is_some_and(has_same_topic)
+        });
+        connectors
     }
 
     /// Records that a repair has sent every row after `marks`.
@@ -286,9 +305,9 @@ impl TopicWatch {
         Ok(())
     }
 
-    /// Returns a message for each topic that lacks rows or will lose some.
+    /// Returns a message for each topic that lacks rows, will lose some, or is no longer followed.
     pub(super) fn warnings(&self) -> Vec<String> {
-        let mut warnings = Vec::new();
+        let mut warnings = self.former.warnings.lock().clone();
         for (name, watched) in &*self.topics.lock() {
             let WatchedTopic { checkpoint, log, .. } = watched;
             let topic = &checkpoint.topic;

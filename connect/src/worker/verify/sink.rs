@@ -63,6 +63,9 @@ pub(super) fn verify(run: &Run<'_>, repair: bool) -> Result<(), TaskError> {
         let remaining = sink.compare(&targets[index], ExtraRows::Keep)?.differing;
         run.progress.0.lock().tables[index].remaining = Some(remaining);
     }
+    for target in targets.iter().filter(|target| target.open.kind == TargetKind::Table) {
+        run.call(checkpoints.note_only_topics(&target.open.name, &target.topics))?;
+    }
     Ok(())
 }
 
@@ -73,28 +76,27 @@ pub(in crate::worker) enum ExtraRows {
     Delete,
 }
 
-/// Compares the target of a topic with all of its topics, and returns the number of extra rows.
+/// Compares the target of each topic with all of its topics, and returns the number of extra rows for each.
 pub(in crate::worker) fn find_extra_rows(
     job: &TaskJob,
     calls: &Arc<Calls>,
-    topic: &str,
+    topics: &[String],
     extra: ExtraRows,
-) -> Result<u64, TaskError> {
+) -> Result<Vec<Result<u64, TaskError>>, TaskError> {
     let run = Run::new(job, calls, Progress::default())?;
     let mut sink = SinkComparison::open(&run)?;
-    let mut found = 0;
-    for target in sink.targets()?.iter().filter(|target| target.topics.iter().any(|known| known == topic)) {
-        sink.check_complete(target)?;
-        let result = sink.compare(target, extra)?;
-        tracing::info!(
-            target = result.table,
-            differing = result.differing,
-            ?extra,
-            "searched a target for extra rows"
-        );
-        found += result.extra;
+    let targets = sink.targets()?;
+    let mut results = Vec::new();
+    for topic in topics {
+        let target = targets.iter().find(|target| target.topics.contains(topic));
+        let result = target.map_or(Ok(0), |target| sink.count_extra_rows(target, extra));
+        if result.is_err() {
+            // The reader may be within a failed transaction.
+            sink = SinkComparison::open(&run)?;
+        }
+        results.push(result);
     }
-    Ok(found)
+    Ok(results)
 }
 
 /// A table or index, with the topics that the sink writes to it.
@@ -125,7 +127,8 @@ impl<'a> SinkComparison<'a> {
         for name in self.run.call(subscribed_topics(self.run.job, &self.run.job.inspector()?))? {
             let Some(log) = self.run.scan.describe(&name)? else { continue };
             let newest = self.newest(&log)?;
-            let open = self.run.call(self.reader.open(&newest))?;
+            let last_target = SinkCheckpoints::new(self.run.job).last_target_name(&log);
+            let open = self.run.call(self.reader.open(&newest, last_target.as_deref()))?;
             let target =
                 targets.entry(open.name.clone()).or_insert_with(|| Target { open, topics: Vec::new() });
             target.topics.push(name);
@@ -139,6 +142,18 @@ impl<'a> SinkComparison<'a> {
         let topic = crate::transforms::routed_topic(&self.run.job.connector_config, &log.name);
         let tombstone = || Record::new(topic.into(), tidemill_connect_api::Datum::NULL);
         Ok(newest.unwrap_or_else(tombstone))
+    }
+
+    fn count_extra_rows(&mut self, target: &Target, extra: ExtraRows) -> Result<u64, TaskError> {
+        self.check_complete(target)?;
+        let result = self.compare(target, extra)?;
+        tracing::info!(
+            target = result.table,
+            differing = result.differing,
+            ?extra,
+            "searched a target for extra rows"
+        );
+        Ok(result.extra)
     }
 
     fn compare(&mut self, target: &Target, extra_rows: ExtraRows) -> Result<TableResult, TaskError> {
@@ -160,7 +175,8 @@ impl<'a> SinkComparison<'a> {
         let newest =
             newest.into_iter().max_by_key(|record| (!record.value.value.is_null(), record.timestamp));
         let Some(newest) = newest else { return Ok(result.skip("its topics were deleted")) };
-        let exists = self.run.call(self.reader.open(&newest))?.exists;
+        let existing_name = Some(target.open.name.as_str()).filter(|_| target.open.exists);
+        let exists = self.run.call(self.reader.open(&newest, existing_name))?.exists;
         for log in &compared {
             self.read_topic(log, |partition| log.range(partition), |change| comparison.add_change(change))?;
         }

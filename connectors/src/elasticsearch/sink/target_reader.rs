@@ -108,7 +108,11 @@ fn digest(document: &Json) -> u64 {
 }
 
 impl TargetReader for IndexComparer {
-    fn open<'a>(&'a mut self, newest: &'a Record) -> BoxFuture<'a, Result<OpenTarget, ConnectorError>> {
+    fn open<'a>(
+        &'a mut self,
+        newest: &'a Record,
+        _last_target: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<OpenTarget, ConnectorError>> {
         Box::pin(self.open_index(newest))
     }
 

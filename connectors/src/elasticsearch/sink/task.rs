@@ -148,6 +148,11 @@ impl SinkTarget for Running {
             .name(topic, || self.indexes.configured_name(topic).filter(|_| !self.indexes.is_owned(topic)))
     }
 
+    fn locate<'a>(&'a mut self, record: &'a Record) -> BoxFuture<'a, Result<Option<String>, ConnectorError>> {
+        // The write of the record reports the error.
+        Box::pin(async move { Ok(self.indexes.find(&record.topic).await.ok()) })
+    }
+
     fn has_written(&self, topic: &str) -> bool {
         self.targets.has_written(topic)
     }
@@ -175,15 +180,15 @@ impl SinkTarget for Running {
         })
     }
 
-    fn is_empty<'a>(&'a mut self, name: &'a str) -> BoxFuture<'a, Result<bool, ConnectorError>> {
+    fn is_empty<'a>(&'a mut self, name: &'a str) -> BoxFuture<'a, Result<Option<bool>, ConnectorError>> {
         Box::pin(async move {
             match self.client.call(Method::GET, &format!("/{name}/_count"), None).await {
-                Ok(found) => Ok(found["count"] == 0),
+                Ok(found) => Ok(Some(found["count"] == 0)),
                 Err(error) if error.is_temporary() => {
                     Err(error.during(format!("count the documents of {name}")))
                 }
                 // A user who may only write cannot tell.
-                Err(error) => Ok(error.status() == Some(404)),
+                Err(error) => Ok((error.status() == Some(404)).then_some(true)),
             }
         })
     }

@@ -10,7 +10,12 @@ use tidemill_connect_api::{
 };
 
 use super::batch_builder::BatchBuilder;
+use super::catalog::CatalogError;
 use super::database::Database;
+use super::event::Event;
+use super::mirror::find_table;
+use super::options::Options;
+use super::table_name::TableName;
 use crate::postgres::connection::{failure, place};
 
 impl SinkTarget for BatchBuilder {
@@ -58,6 +63,15 @@ impl SinkTarget for BatchBuilder {
         self.targets.name(topic, || configured().filter(|_| !self.options.names_after_source))
     }
 
+    fn locate<'a>(&'a mut self, record: &'a Record) -> BoxFuture<'a, Result<Option<String>, ConnectorError>> {
+        Box::pin(async move {
+            let connection = &mut self.writer.settled().await?.connection;
+            // The write of the record reports the error.
+            let table = table_of(connection, record, &self.options).await.ok().flatten();
+            Ok(table.map(|table| table.to_string()))
+        })
+    }
+
     fn has_written(&self, topic: &str) -> bool {
         self.targets.has_written(topic)
     }
@@ -74,14 +88,14 @@ impl SinkTarget for BatchBuilder {
         })
     }
 
-    fn is_empty<'a>(&'a mut self, name: &'a str) -> BoxFuture<'a, Result<bool, ConnectorError>> {
+    fn is_empty<'a>(&'a mut self, name: &'a str) -> BoxFuture<'a, Result<Option<bool>, ConnectorError>> {
         Box::pin(async move {
             let connection = &mut self.writer.settled().await?.connection;
             let first = sqlx::raw_sql(AssertSqlSafe(format!("SELECT FROM {name} LIMIT 1")));
             match first.fetch_all(connection).await.map_err(|error| failure(format!("read {name}"), error)) {
                 // A user who may only insert cannot tell.
-                Err(ConnectorError::Failed { .. }) => Ok(false),
-                rows => Ok(rows?.is_empty()),
+                Err(ConnectorError::Failed { .. }) => Ok(None),
+                rows => Ok(Some(rows?.is_empty())),
             }
         })
     }
@@ -115,6 +129,21 @@ impl SinkTarget for BatchBuilder {
             altered.map_err(|error| failure("change offsets in __connect_offsets", error))
         })
     }
+}
+
+/// Returns the table that a record goes to, if the record suffices to name it.
+pub(super) async fn table_of(
+    connection: &mut PgConnection,
+    record: &Record,
+    options: &Options,
+) -> Result<Option<TableName>, CatalogError> {
+    let text = if options.is_preset {
+        find_table(connection, record, options).await?
+    } else {
+        let event = Event::read(record, options).ok().flatten();
+        options.tables.text(&record.topic, |field| event.as_ref()?.source(field)).ok().map(String::from)
+    };
+    Ok(text.and_then(|text| options.tables.parse(&text).ok()))
 }
 
 /// Returns the identity of each existing table: the OIDs of its database and of itself. A view has none, because it

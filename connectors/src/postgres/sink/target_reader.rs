@@ -18,12 +18,12 @@ use super::column_text::write_value;
 use super::database::{begin, is_replica};
 use super::event::{Event, Field, Operation};
 use super::execute::with_rows;
-use super::mirror::find_table;
 use super::options::Options;
 use super::rounding::unrounded_type;
 use super::row_text::add_length_prefixed;
 use super::sql::texts;
 use super::table::{Column, Table};
+use super::target::table_of;
 use crate::postgres::connection::{Verdict, connect, execute, failure, quoted};
 
 const FETCH: &str = "FETCH 5000 FROM rows";
@@ -71,18 +71,16 @@ impl TableComparer {
         Ok(Self { options, connection, is_replica, open: None, has_cursor: false })
     }
 
-    async fn open_table(&mut self, newest: &Record) -> Result<OpenTarget, CatalogError> {
+    async fn open_table(
+        &mut self,
+        newest: &Record,
+        last_target: Option<&str>,
+    ) -> Result<OpenTarget, CatalogError> {
         let options = &self.options;
         let event = Event::read(newest, options).ok().flatten();
-        let text = match options.is_preset {
-            true => find_table(&mut self.connection, newest, options).await?,
-            false => options
-                .tables
-                .text(&newest.topic, |field| event.as_ref()?.source(field))
-                .ok()
-                .map(String::from),
-        };
-        let name = text.and_then(|text| options.tables.parse(&text).ok());
+        // The preset has a registry of its tables instead.
+        let last_table = || options.tables.parse(last_target.filter(|_| !options.is_preset)?).ok();
+        let name = table_of(&mut self.connection, newest, options).await?.or_else(last_table);
         let table = match &name {
             Some(name) => Table::read(&mut self.connection, name, false).await?,
             None => None,
@@ -313,10 +311,14 @@ fn digest_of(reduced: &PgRow) -> u64 {
 }
 
 impl TargetReader for TableComparer {
-    fn open<'a>(&'a mut self, newest: &'a Record) -> BoxFuture<'a, Result<OpenTarget, ConnectorError>> {
-        Box::pin(async {
+    fn open<'a>(
+        &'a mut self,
+        newest: &'a Record,
+        last_target: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<OpenTarget, ConnectorError>> {
+        Box::pin(async move {
             let action = format!("find the table of topic {}", newest.topic);
-            self.open_table(newest).await.map_err(|error| match error {
+            self.open_table(newest, last_target).await.map_err(|error| match error {
                 CatalogError::Record(problem) => ConnectorError::failed(action, problem),
                 CatalogError::Database(error) | CatalogError::Migration(error) => failure(action, error),
             })

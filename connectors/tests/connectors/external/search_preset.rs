@@ -237,3 +237,13 @@ fn a_restored_index_loses_its_extra_documents() {
     });
     wait_for_documents(&source.connect, "restored.public.t", &expected);
 }
+
+#[test]
+fn a_new_sink_reports_the_extra_documents_that_it_finds() {
+    SearchServer::shared().ask("PUT", "/found.public.t/_doc/9?refresh", &json!({ "id": 9 }));
+    let source = indexed("found", "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)");
+    source.connect.wait_for_status("search", "RUNNING", "it had rows before the sink's first write. Run");
+    wait_for_sources(&source, "found.public.t", &[json!({ "id": 1 }), json!({ "id": 9 })]);
+    source.connect.verify("search", true);
+    wait_for_sources(&source, "found.public.t", &[json!({ "id": 1 })]);
+}

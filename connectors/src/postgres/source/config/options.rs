@@ -244,13 +244,14 @@ impl Options {
             || self.custom_key(table).is_some_and(|key| key.contains(column))
     }
 
-    /// Returns whether a topic of this connector belongs to a table, rather than to heartbeats, transactions or
-    /// logical messages.
+    /// Returns whether a topic of this connector belongs to a table, rather than to heartbeats, transactions,
+    /// signals or logical messages.
     pub(crate) fn is_table_topic(&self, topic: &str) -> bool {
         let others = [&self.records.transaction_topic, &self.records.heartbeat_topic];
         topic.starts_with(&self.prefix)
             && others.iter().all(|other| *other != topic)
             && topic.strip_prefix(&self.prefix) != Some(".message")
+            && self.selection.signal_table().is_none_or(|signals| self.topics.of(&signals) != topic)
     }
 }
 

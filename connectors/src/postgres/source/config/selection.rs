@@ -116,6 +116,11 @@ impl Selection {
         }
     }
 
+    pub(crate) fn signal_table(&self) -> Option<TableName> {
+        let (schema, table) = self.signals.as_ref()?.split_once('.')?;
+        Some(TableName { schema: schema.to_owned(), table: table.to_owned() })
+    }
+
     /// Returns whether this is the signal table.
     pub(crate) fn is_signal_table(&self, name: &TableName) -> bool {
         self.signals.as_ref().is_some_and(|signals| *signals == name.to_string())

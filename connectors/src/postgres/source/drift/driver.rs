@@ -174,7 +174,7 @@ impl Running {
                     _ if cause == FIRST_SNAPSHOT && table.is_repairing() => None,
                     Stage::Reported if table.fingerprint.is_none() && !table.is_gone => {
                         Some(format!("table {name} differs from topic {topic}, because {cause}. Undo that change, or list the table in \
-                             table.exclude.list, after which its topic and targets keep their last rows"))
+                             table.exclude.list and delete its topic"))
                     }
                     Stage::Reported => Some(format!("table {name} differs from topic {topic}, because {cause}. Run: {command}")),
                     _ => Some(format!("table {name}: repairing topic {topic}, because {cause}")),

@@ -241,11 +241,6 @@ impl Tracker {
     fn apply_missing(&mut self, name: &TableName, reason: Option<Uncaptured>) {
         let Some(table) = self.tables.get_mut(name) else { return };
         if !self.options.selection.has_table(name) {
-            tracing::warn!(
-                table = %name,
-                topic = table.topic,
-                "a table is no longer selected, so its topic, views and sinks keep its last rows"
-            );
             return self.forget(name);
         }
         let was_captured = table.fingerprint.take().is_some();
