@@ -193,14 +193,13 @@ fn earlier_rows_survive_a_topic_that_is_recreated_before_the_first_write() {
         "CREATE TABLE found (id int PRIMARY KEY); INSERT INTO found VALUES (99)",
         &json!({}),
     );
-    let connect = &copy.0.connect;
-    connect.broker.create_topic("found", 3);
-    copy.create_sink("found", json!({ "topics": "found", "collection.name.format": "found" }));
+    let Source { server, connect } = &copy.0;
+    connect.broker.create_topic("db.public.t", 3);
+    copy.create_sink("found", json!({ "topics": "db.public.t,missing", "collection.name.format": "found" }));
     // This warning shows that the sink has checked its topic.
-    connect.update("found", &json!({ "topics": "found,missing" }));
     wait_for_only_warning(&copy, "found", "topic missing does not exist");
-    connect.broker.delete_topic("found");
-    connect.broker.create_topic("found", 3);
-    connect.wait_for_status("found", "RUNNING", "the topic was recreated. Run");
-    copy.wait_for_rows("TABLE found", "99\n");
+    connect.broker.delete_topic("db.public.t");
+    server.query("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)");
+    connect.wait_for_status("found", "RUNNING", "may have rows that the topic does not have");
+    copy.wait_for_rows("TABLE found ORDER BY 1", "1\n99\n");
 }

@@ -274,6 +274,8 @@ pub(super) struct PartitionCheckpoint {
     pub(super) earlier_target: Option<StoredTarget>,
     /// Whether records after `offset` may have reached a target whose identity is not stored yet.
     pub(super) is_first_write: bool,
+    /// Whether records have reached the connector in an earlier epoch.
+    pub(super) was_written: bool,
     /// Whether the target had rows when the sink wrote the topic's first record, from this partition.
     pub(super) has_found_rows: bool,
     /// The gap that the sink has skipped on request.
@@ -302,9 +304,9 @@ impl StoredTarget {
 }
 
 impl PartitionCheckpoint {
-    /// Returns whether the partition was never rewound, and none of its records has reached the connector.
+    /// Returns whether no record of the partition has ever reached the connector.
     pub(super) fn is_unwritten(&self) -> bool {
-        self.epoch.is_empty() && self.delivered_end == 0 && !self.is_first_write
+        !self.was_written && self.delivered_end == 0 && !self.is_first_write && self.target.is_none()
     }
 
     /// Returns the target that has last received records, in any epoch.

@@ -210,6 +210,7 @@ impl PartitionReader<'_> {
             offset: start,
             caught_up_ms: self.now_ms(),
             earlier_target: assigned.checkpoint.as_ref().and_then(PartitionCheckpoint::last_target),
+            was_written: assigned.checkpoint.as_ref().is_some_and(|earlier| !earlier.is_unwritten()),
             is_epoch_stored: !epoch.is_empty() && delivery.stores_offsets(),
             skipped: is_incomplete.then(|| rules::skip_message(&self.log.name, &Loss::Beginning)),
             ..PartitionCheckpoint::default()

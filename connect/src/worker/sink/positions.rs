@@ -335,8 +335,7 @@ impl Positions {
         }
         let checkpoints = SinkCheckpoints::new(&self.job);
         if kind == TargetKind::Table {
-            checkpoint.may_have_foreign_rows |= rewind.is_some()
-                && (has_other_address(delivery, &checkpoint) || self.is_unwritten(&log.name));
+            checkpoint.may_have_foreign_rows |= rewind.is_some() && has_other_address(delivery, &checkpoint);
             let lost = async { self.inspector.lost_deletes_ms(log).await.map_err(TaskError::Topics) };
             let lost_deletes_ms = delivery.calls.ask_cluster(lost)?;
             if !checkpoints.has_read(log) {

@@ -40,6 +40,10 @@ impl Positions {
         if checkpoint.cleanup == Some(CleanupMode::Automatic) {
             if self.shares_target(delivery, log, targets) {
                 checkpoint.cleanup = None;
+            } else if self.is_unwritten(&log.name) {
+                // None of the target's rows is from this topic. Its first write looks for those of others.
+                checkpoint.cleanup = None;
+                checkpoint.stale_rows = None;
             } else if self.has_protected_sibling(log) {
                 checkpoint.schedule_comparison();
             }
