@@ -93,6 +93,11 @@ pub trait SinkTarget: Send {
         Box::pin(std::future::ready(Ok(None)))
     }
 
+    /// Returns whether a record deletes all rows of its target, or is of a topic whose second delivery does.
+    fn may_empty_target(&self, _record: &Record) -> bool {
+        false
+    }
+
     /// Returns whether the task has written to the target of a topic in its current epoch.
     fn has_written(&self, topic: &str) -> bool;
 

@@ -180,7 +180,7 @@ fn a_sink_with_other_writers_stops_a_table_without_a_key() {
     let copy = DatabaseCopy::start(
         &format!("{table} ('source')"),
         &format!("{table} ('other')"),
-        &json!({ "tidemill.target.has.other.writers": "true" }),
+        &json!({ "tidemill.target.has.other.writers": "true", "delete.enabled": "false" }),
     );
     wait_for_only_warning(&copy, "copy", "would delete the rows of the target's other writers");
     copy.wait_for_rows("TABLE log", "other\n");
@@ -202,4 +202,25 @@ fn earlier_rows_survive_a_topic_that_is_recreated_before_the_first_write() {
     server.query("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)");
     connect.wait_for_status("found", "RUNNING", "may have rows that the topic does not have");
     copy.wait_for_rows("TABLE found ORDER BY 1", "1\n99\n");
+}
+
+#[test]
+fn altered_offsets_keep_the_report_and_the_protection_of_earlier_rows() {
+    let copy = copy_in_three_partitions("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (99)");
+    let Source { server, connect } = &copy.0;
+    wait_for_only_warning(&copy, "copy", EARLIER_ROWS);
+    connect.while_stopped("copy", || {
+        let partition = json!({ "kafka_topic": "db.public.t", "kafka_partition": 0 });
+        let offsets = json!({ "offsets": [{ "partition": partition, "offset": { "kafka_offset": 1 } }] });
+        wait_until("the offset is altered", || {
+            connect.ask("PATCH", "/connectors/copy/offsets", Some(&offsets)).0 == 200
+        });
+    });
+    server.query("INSERT INTO t VALUES (10)");
+    copy.wait_for_rows("SELECT count(*) FROM t", "11\n");
+    connect.verify("copy", false);
+    wait_for_only_warning(&copy, "copy", EARLIER_ROWS);
+    connect.broker.delete_topic("db.public.t");
+    wait_for_only_warning(&copy, "copy", "the topic was recreated. Run");
+    copy.wait_for_rows("SELECT count(*), max(id) FROM t", "11|99\n");
 }

@@ -355,17 +355,26 @@ pub(in crate::worker) async fn accept_offsets(
         let topic = name.split('/').next().unwrap_or(name);
         altered.is_none_or(|altered| altered.iter().any(|partition| *partition.topic == *topic))
     };
-    // Rows of another writer stay protected.
-    let mut kept = Vec::new();
-    for name in offsets.checkpoint_names(connector).into_iter().filter(|name| is_void(name)) {
-        let stored = offsets.checkpoint::<TopicCheckpoint>(connector, &name);
-        if stored.is_some_and(|stored| stored.may_have_foreign_rows) {
-            let protected = TopicCheckpoint { may_have_foreign_rows: true, ..TopicCheckpoint::default() };
-            kept.push(offsets.checkpoint_entry(connector, &name, &protected));
-        }
+    // Rows of another writer stay protected. After an altered offset there is no first write that would look for them,
+    // so the target counts as having some, and keeps its report.
+    let stored = |topic: &str| offsets.checkpoint::<TopicCheckpoint>(connector, topic).unwrap_or_default();
+    let protected: BTreeSet<String> = match altered {
+        Some(altered) => altered.iter().map(|partition| partition.topic.to_string()).collect(),
+        None => offsets
+            .checkpoint_names(connector)
+            .into_iter()
+            .filter(|name| stored(name).may_have_foreign_rows)
+            .collect(),
+    };
+    let mut entries = Vec::new();
+    for topic in &protected {
+        let stale_rows = stored(topic).stale_rows.filter(|_| altered.is_some());
+        let checkpoint =
+            TopicCheckpoint { may_have_foreign_rows: true, stale_rows, ..TopicCheckpoint::default() };
+        entries.push(offsets.checkpoint_entry(connector, topic, &checkpoint));
     }
-    offsets.delete_checkpoints(connector, is_void).await?;
-    offsets.put(kept).await
+    offsets.put(entries).await?;
+    offsets.delete_checkpoints(connector, |name| is_void(name) && !protected.contains(name)).await
 }
 
 #[cfg(test)]

@@ -81,8 +81,10 @@ impl Positions {
             checkpoint.may_have_foreign_rows = true;
             if !self.shares_target(delivery, log, targets) {
                 checkpoint.has_noted_earlier_rows = true;
+                // A comparison must not end the report of another cause.
+                let may_compare = checkpoint.stale_rows.is_none() || checkpoint.cleanup.is_some();
                 checkpoint.stale_rows.get_or_insert_with(|| EARLIER_ROWS.to_owned());
-                if !self.has_lost_rows(delivery, log)? {
+                if may_compare && !self.has_lost_rows(delivery, log)? {
                     checkpoint.schedule_cleanup();
                 }
             }

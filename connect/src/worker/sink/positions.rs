@@ -335,6 +335,11 @@ impl Positions {
         }
         let checkpoints = SinkCheckpoints::new(&self.job);
         if kind == TargetKind::Table {
+            if stored.is_none() && self.action == LossAction::Repair {
+                // A sink that skips the first records does not look for earlier rows. Other tasks may have begun already.
+                checkpoint.may_have_foreign_rows =
+                    self.reset == AutoOffsetReset::Latest || self.has_committed(delivery, &log.name, [0])?;
+            }
             checkpoint.may_have_foreign_rows |= rewind.is_some() && has_other_address(delivery, &checkpoint);
             let lost = async { self.inspector.lost_deletes_ms(log).await.map_err(TaskError::Topics) };
             let lost_deletes_ms = delivery.calls.ask_cluster(lost)?;

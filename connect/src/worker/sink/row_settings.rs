@@ -54,8 +54,8 @@ impl Positions {
         } else {
             checkpoint.stale_rows = Some(rewind.cause().to_owned());
             checkpoint.may_have_foreign_rows = true;
-            // A comparison would end the report, although it only looks for extra rows.
-            checkpoint.cleanup.take_if(|mode| *mode == CleanupMode::Compare);
+            // A cleanup would end the report, although it only looks for extra rows.
+            checkpoint.cleanup.take_if(|mode| *mode != CleanupMode::Requested);
         }
         Ok(None)
     }
@@ -71,9 +71,19 @@ impl Positions {
             return Ok(true);
         }
         // The group's offsets include filtered records, and those since the last checkpoint.
+        self.has_committed(delivery, &log.name, log.offsets.keys().copied())
+    }
+
+    /// Returns whether the sink's group has an offset above 0 for one of a topic's partitions.
+    pub(super) fn has_committed(
+        &self,
+        delivery: &Delivery,
+        topic: &str,
+        partitions: impl IntoIterator<Item = i32>,
+    ) -> Result<bool, TaskError> {
         let group = offsets::group(&self.job.id.connector, &self.job.connector_config);
         let partitions: Vec<TopicPartition> =
-            log.offsets.keys().map(|partition| TopicPartition::new(log.name.as_str(), *partition)).collect();
+            partitions.into_iter().map(|partition| TopicPartition::new(topic, partition)).collect();
         let committed = delivery.calls.ask_cluster(async {
             self.inspector
                 .admin()

@@ -58,27 +58,34 @@ impl SharedTargets {
     }
 
     /// Returns an error that stops a topic if its records must not reach their target.
-    pub(super) fn check(
-        &self,
-        topic: &Arc<str>,
-        records: &[Record],
-        has_other_writers: bool,
-    ) -> Result<(), TaskError> {
-        let other = self.others.get(&**topic);
-        if (other.is_none() && !has_other_writers) || !records.iter().any(is_keyless_event) {
+    pub(super) fn check(&self, topic: &Arc<str>, records: &[Record]) -> Result<(), TaskError> {
+        let Some(other) = self.others.get(&**topic) else { return Ok(()) };
+        if !records.iter().any(is_keyless_event) {
             return Ok(());
         }
-        let reason = match other {
-            Some(other) => format!(
-                "topic {other} has the same target, whose rows a snapshot or a truncate event would delete: give the \
-                 topic its own table or index, or remove the other topic from the sink"
-            ),
-            None => format!(
-                "a snapshot or a truncate event would delete the rows of the target's other writers: copy the topic \
-                 with a sink that does not set {OTHER_WRITERS}"
-            ),
-        };
+        let reason = format!(
+            "topic {other} has the same target, whose rows a snapshot or a truncate event would delete: give the \
+             topic its own table or index, or remove the other topic from the sink"
+        );
         let error = ConnectorError::failed("apply a change event without a key", reason);
         Err(TaskError::Connector(error.of_topic(topic)))
     }
+}
+
+/// Returns an error that stops a topic if its records would delete the rows of the target's other writers.
+pub(super) fn check_other_writers(
+    delivery: &mut Delivery,
+    topic: &Arc<str>,
+    records: &[Record],
+) -> Result<(), TaskError> {
+    let Some(target) = delivery.task.target() else { return Ok(()) };
+    if !records.iter().any(|record| target.may_empty_target(record)) {
+        return Ok(());
+    }
+    let reason = format!(
+        "a snapshot or a truncate event would delete the rows of the target's other writers: remove the topic from \
+         this sink, and copy it to a table or index of its own with a sink that does not set {OTHER_WRITERS}"
+    );
+    let error = ConnectorError::failed("apply a record without a key", reason);
+    Err(TaskError::Connector(error.of_topic(topic)))
 }

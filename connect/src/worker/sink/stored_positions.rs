@@ -4,13 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidemill_client::TopicPartition;
-use tidemill_connect_api::{Record, TargetKind, TargetName};
+use tidemill_connect_api::{Record, TargetName};
 
 use super::checkpoint::{SinkCheckpoints, partition_name};
 use super::delivery::Delivery;
 use super::key_changes::KeyUse;
 use super::positions::Positions;
 use super::rules::LossAction;
+use super::shared_targets::check_other_writers;
 use super::targets::TargetIds;
 use crate::transforms::Routing;
 use crate::worker::task_error::TaskError;
@@ -46,9 +47,10 @@ impl Positions {
         records: &[Record],
     ) -> Result<(), TaskError> {
         let Some(origin) = records.last().and_then(|record| record.origin.as_ref()) else { return Ok(()) };
-        let may_empty_target =
-            self.action == LossAction::Repair && delivery.kind(&partition.topic) == TargetKind::Table;
-        self.shared_targets.check(&partition.topic, records, self.has_other_writers && may_empty_target)?;
+        self.shared_targets.check(&partition.topic, records)?;
+        if self.has_other_writers {
+            check_other_writers(delivery, &partition.topic, records)?;
+        }
         let keys = if self.action == LossAction::Repair { KeyUse::of(records) } else { KeyUse::default() };
         let topic_keyless_ms = self.keyless_ms(partition);
         let has_target = self.routing != Routing::ByRecord && delivery.task.target().is_some();

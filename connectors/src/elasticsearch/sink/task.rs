@@ -153,6 +153,11 @@ impl SinkTarget for Running {
         Box::pin(async move { Ok(self.indexes.find(&record.topic).await.ok()) })
     }
 
+    fn may_empty_target(&self, record: &Record) -> bool {
+        let is_truncate = View::of(&record.value).envelope().is_some_and(|event| event.operation == "t");
+        self.is_keyless(record) || (is_truncate && self.kind(&record.topic) == TargetKind::Table)
+    }
+
     fn has_written(&self, topic: &str) -> bool {
         self.targets.has_written(topic)
     }

@@ -16,6 +16,7 @@ use super::event::Event;
 use super::mirror::find_table;
 use super::options::Options;
 use super::table_name::TableName;
+use crate::change_event::View;
 use crate::postgres::connection::{failure, place};
 
 impl SinkTarget for BatchBuilder {
@@ -70,6 +71,13 @@ impl SinkTarget for BatchBuilder {
             let table = table_of(connection, record, &self.options).await.ok().flatten();
             Ok(table.map(|table| table.to_string()))
         })
+    }
+
+    fn may_empty_target(&self, record: &Record) -> bool {
+        match View::of(&record.value).envelope() {
+            Some(event) if event.operation == "t" => self.options.truncates,
+            _ => self.options.is_preset && record.key.value.is_null(),
+        }
     }
 
     fn has_written(&self, topic: &str) -> bool {
