@@ -1,6 +1,8 @@
 //! Recognises Debezium's change event envelope, for the Postgres and Elasticsearch sinks.
 
-use tidemill_connect_api::{ConfigKey, ConfigType, Datum, Field, Placeholder, Schema, SchemaKind, Value};
+use tidemill_connect_api::{
+    ConfigKey, ConfigType, Datum, Field, Placeholder, Record, Schema, SchemaKind, Value,
+};
 
 /// The sink key that must match the source's placeholder for unchanged TOAST values.
 pub(crate) const PLACEHOLDER: ConfigKey = ConfigKey::new(
@@ -13,6 +15,11 @@ pub(crate) const PLACEHOLDER: ConfigKey = ConfigKey::new(
 /// Returns whether a schema has the name that Debezium gives to rows of a captured table.
 pub(crate) fn is_captured_row(schema: &Schema) -> bool {
     schema.name.as_deref().is_some_and(|name| name.ends_with(".Value"))
+}
+
+/// Returns whether a record is a truncate event.
+pub(crate) fn is_truncate(record: &Record) -> bool {
+    View::of(&record.value).envelope().is_some_and(|event| event.operation == "t")
 }
 
 /// A value with its schema, if it has one.

@@ -1,8 +1,12 @@
 //! Rows that no connector follows: those that a new sink finds, of a deleted topic, and of an excluded table.
 
+use std::collections::BTreeMap;
+
 use serde_json::json;
+use tidemill_client::{OffsetAndMetadata, ProducerRecord, TopicPartition};
 use tidemill_testkit::wait_until;
 
+use crate::postgres_server::psql;
 use crate::postgres_source::Source;
 use crate::whole_database::DatabaseCopy;
 
@@ -15,6 +19,12 @@ fn copy_in_three_partitions(target_sql: &str) -> DatabaseCopy {
         "topic.creation.default.partitions": "3", "topic.creation.default.replication.factor": "1",
     });
     DatabaseCopy::start(TABLES, target_sql, &keys)
+}
+
+/// Returns a struct with the field `id`, as `JsonConverter` writes it.
+fn plain_row(id: i32) -> String {
+    let schema = json!({ "type": "struct", "fields": [{ "field": "id", "type": "int32" }] });
+    json!({ "schema": schema, "payload": { "id": id } }).to_string()
 }
 
 /// Waits until the status of a connector has exactly one message, which contains `text`.
@@ -36,6 +46,24 @@ fn a_new_sink_reports_the_extra_rows_that_it_finds_and_keeps_them_until_a_repair
     copy.wait_for_rows("SELECT count(*), max(id) FROM t", "10|99\n");
     connect.verify("copy", true);
     copy.wait_until_equal(&["t", "u"]);
+}
+
+#[test]
+fn a_new_sink_reports_extra_rows_after_a_failed_lookup_of_its_table() {
+    let copy = DatabaseCopy::start(TABLES, "CREATE TABLE other (id int PRIMARY KEY)", &json!({}));
+    copy.wait_until_equal(&["t", "u"]);
+    let server = &copy.0.server;
+    server.psql_in("copy", "INSERT INTO other VALUES (99)").unwrap();
+    let port = server.port();
+    let lock = std::thread::spawn(move || psql(port, "copy", "LOCK __connect_tables; SELECT pg_sleep(600)"));
+    let holder = "FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
+    copy.wait_for_rows(&format!("SELECT count(*) {holder}"), "1\n");
+    copy.create_sink("other", json!({ "topics": "db.public.t", "collection.name.format": "other" }));
+    let lookup = "FROM pg_stat_activity WHERE wait_event = 'relation'";
+    copy.wait_for_rows(&format!("SELECT pg_cancel_backend(pid) {lookup}"), "t\n");
+    server.query(&format!("SELECT pg_cancel_backend(pid) {holder}"));
+    lock.join().unwrap().unwrap_err();
+    wait_for_only_warning(&copy, "other", EARLIER_ROWS);
 }
 
 #[test]
@@ -184,6 +212,58 @@ fn a_sink_with_other_writers_stops_a_table_without_a_key() {
     );
     wait_for_only_warning(&copy, "copy", "would delete the rows of the target's other writers");
     copy.wait_for_rows("TABLE log", "other\n");
+}
+
+#[test]
+fn a_sink_with_other_writers_accepts_records_whose_key_is_in_the_value() {
+    let table = "CREATE TABLE events (id int PRIMARY KEY); INSERT INTO events VALUES (99)";
+    let copy = DatabaseCopy::start("SELECT", table, &json!({}));
+    copy.0.connect.send("events", &[("", &plain_row(1))]);
+    let keys = json!({
+        "topics": "events", "primary.key.mode": "record_value", "primary.key.fields": "id", "delete.enabled": "false",
+        "tidemill.target.has.other.writers": "true",
+    });
+    copy.create_sink("events", keys);
+    copy.wait_for_rows("TABLE events ORDER BY 1", "1\n99\n");
+}
+
+#[test]
+fn plain_records_without_a_key_cannot_share_a_table() {
+    let copy = DatabaseCopy::start("SELECT", "SELECT", &json!({}));
+    let connect = &copy.0.connect;
+    connect.send("first", &[("", &plain_row(1))]);
+    connect.broker.create_topic("second", 1);
+    copy.create_sink("events", json!({ "topics": "first,second", "collection.name.format": "events" }));
+    copy.wait_for_rows("TABLE events", "1\n");
+    connect.send("second", &[("", &plain_row(2))]);
+    wait_for_only_warning(&copy, "events", "rows without a key cannot share a table");
+    copy.wait_for_rows("TABLE events", "1\n");
+}
+
+#[test]
+fn a_sink_that_inherits_offsets_keeps_earlier_rows_when_repairs_are_enabled_later() {
+    let table = "CREATE TABLE events (id int PRIMARY KEY); INSERT INTO events VALUES (99)";
+    let copy = DatabaseCopy::start("SELECT", table, &json!({}));
+    let connect = &copy.0.connect;
+    let produce = |id: i32| {
+        let row = || Some(plain_row(id).into());
+        let record =
+            ProducerRecord { key: row(), value: row(), ..ProducerRecord::new("events").partition(1) };
+        connect.broker.produce_all([record]);
+    };
+    connect.broker.create_topic("events", 2);
+    produce(1);
+    produce(2);
+    let offsets = BTreeMap::from([(TopicPartition::new("events", 1), OffsetAndMetadata::new(1))]);
+    connect.broker.admin().alter_group_offsets("connect-heir", &offsets).unwrap();
+    copy.create_sink("heir", json!({ "topics": "events", "tidemill.lost.records.action": "fail" }));
+    copy.wait_for_rows("TABLE events ORDER BY 1", "2\n99\n");
+    connect.update("heir", &json!({ "tidemill.lost.records.action": "repair" }));
+    connect.broker.delete_topic("events");
+    connect.broker.create_topic("events", 2);
+    produce(3);
+    wait_for_only_warning(&copy, "heir", "the topic was recreated. Run");
+    copy.wait_for_rows("TABLE events ORDER BY 1", "2\n3\n99\n");
 }
 
 #[test]

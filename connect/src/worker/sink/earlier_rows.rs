@@ -53,11 +53,28 @@ impl Positions {
 
     /// Returns whether no record of a topic has ever reached the connector.
     pub(super) fn is_unwritten(&self, topic: &str) -> bool {
-        let checkpoint = |partition: i32| match self.assigned.get(&TopicPartition::new(topic, partition)) {
-            Some(assigned) => assigned.checkpoint.clone(),
-            None => SinkCheckpoints::new(&self.job).partition(topic, partition),
-        };
+        let checkpoint = |partition: i32| self.partition_checkpoint(topic, partition);
         (0..).map_while(checkpoint).all(|partition| partition.is_unwritten())
+    }
+
+    /// Returns whether the group has offsets that no task has committed, for a topic without a checkpoint.
+    ///
+    /// The owners of partitions other than 0 may have begun already. Each stores a checkpoint before its first write.
+    pub(super) fn has_inherited_offsets(
+        &self,
+        delivery: &Delivery,
+        log: &TopicLog,
+    ) -> Result<bool, TaskError> {
+        let committed = self.committed_partitions(delivery, log)?;
+        if committed.is_empty() {
+            return Ok(false);
+        }
+        delivery.calls.ask_cluster(async { Ok(self.job.shared.offsets.catch_up().await?) })?;
+        let is_written = |partition: i32| {
+            let checkpoint = self.partition_checkpoint(&log.name, partition);
+            checkpoint.is_some_and(|checkpoint| checkpoint.is_first_write || checkpoint.target.is_some())
+        };
+        Ok(committed.into_iter().any(|partition| !is_written(partition)))
     }
 
     /// Starts the report about earlier rows. It is suspended while the target is known to have another writer.

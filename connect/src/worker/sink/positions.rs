@@ -266,17 +266,21 @@ impl Positions {
         SinkCheckpoints::new(&self.job).topic(topic)
     }
 
+    /// Returns the current checkpoint of a partition of this task, or the stored one of another task.
+    pub(super) fn partition_checkpoint(&self, topic: &str, partition: i32) -> Option<PartitionCheckpoint> {
+        match self.assigned.get(&TopicPartition::new(topic, partition)) {
+            Some(assigned) => assigned.checkpoint.clone(),
+            None => SinkCheckpoints::new(&self.job).partition(topic, partition),
+        }
+    }
+
     /// Returns the checkpoints of a topic's partitions in its current epoch.
     pub(super) fn partition_checkpoints(
         &self,
         log: &TopicLog,
         topic: &TopicCheckpoint,
     ) -> Vec<PartitionCheckpoint> {
-        let checkpoint =
-            |partition: &i32| match self.assigned.get(&TopicPartition::new(log.name.as_str(), *partition)) {
-                Some(assigned) => assigned.checkpoint.clone(),
-                None => SinkCheckpoints::new(&self.job).partition(&log.name, *partition),
-            };
+        let checkpoint = |partition: &i32| self.partition_checkpoint(&log.name, *partition);
         log.offsets.keys().filter_map(checkpoint).filter(|partition| partition.epoch == topic.epoch).collect()
     }
 
@@ -335,10 +339,10 @@ impl Positions {
         }
         let checkpoints = SinkCheckpoints::new(&self.job);
         if kind == TargetKind::Table {
-            if stored.is_none() && self.action == LossAction::Repair {
-                // A sink that skips the first records does not look for earlier rows. Other tasks may have begun already.
+            if stored.is_none() {
+                // A sink that skips the first records does not look for earlier rows.
                 checkpoint.may_have_foreign_rows =
-                    self.reset == AutoOffsetReset::Latest || self.has_committed(delivery, &log.name, [0])?;
+                    self.reset == AutoOffsetReset::Latest || self.has_inherited_offsets(delivery, log)?;
             }
             checkpoint.may_have_foreign_rows |= rewind.is_some() && has_other_address(delivery, &checkpoint);
             let lost = async { self.inspector.lost_deletes_ms(log).await.map_err(TaskError::Topics) };

@@ -71,19 +71,18 @@ impl Positions {
             return Ok(true);
         }
         // The group's offsets include filtered records, and those since the last checkpoint.
-        self.has_committed(delivery, &log.name, log.offsets.keys().copied())
+        Ok(!self.committed_partitions(delivery, log)?.is_empty())
     }
 
-    /// Returns whether the sink's group has an offset above 0 for one of a topic's partitions.
-    pub(super) fn has_committed(
+    /// Returns the partitions of a topic for which the sink's group has an offset above 0.
+    pub(super) fn committed_partitions(
         &self,
         delivery: &Delivery,
-        topic: &str,
-        partitions: impl IntoIterator<Item = i32>,
-    ) -> Result<bool, TaskError> {
+        log: &TopicLog,
+    ) -> Result<Vec<i32>, TaskError> {
         let group = offsets::group(&self.job.id.connector, &self.job.connector_config);
         let partitions: Vec<TopicPartition> =
-            partitions.into_iter().map(|partition| TopicPartition::new(topic, partition)).collect();
+            log.offsets.keys().map(|partition| TopicPartition::new(log.name.as_str(), *partition)).collect();
         let committed = delivery.calls.ask_cluster(async {
             self.inspector
                 .admin()
@@ -91,7 +90,8 @@ impl Positions {
                 .await
                 .map_err(TaskError::Topics)
         })?;
-        Ok(committed.values().any(|committed| committed.offset > 0))
+        let advanced = committed.iter().filter(|(_, committed)| committed.offset > 0);
+        Ok(advanced.map(|(partition, _)| partition.partition).collect())
     }
 }
 

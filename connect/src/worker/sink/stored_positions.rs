@@ -38,8 +38,8 @@ impl Positions {
     /// Notes that records are about to reach the connector.
     ///
     /// A connector can commit offsets together with its records, and checkpoints are stored only at the next check.
-    /// What a later task must know about these records is therefore stored first: that they create the target or
-    /// find rows in it, and that they change the use of keys.
+    /// The checkpoint is therefore stored before records that create the target, find rows in it, or change the use
+    /// of keys.
     pub(super) fn prepare_delivery(
         &mut self,
         delivery: &mut Delivery,

@@ -16,7 +16,7 @@ use super::document::id_of;
 use super::indexes::{Indexes, mappings};
 use super::scroll::{Hit, Scroll};
 use super::{keyless, mapping};
-use crate::change_event::View;
+use crate::change_event::{View, is_truncate};
 use crate::elasticsearch::client::{RequestError, SearchClient};
 
 /// A client that compares one index at a time.
@@ -83,7 +83,7 @@ impl IndexComparer {
                 })
                 .collect();
         }
-        if View::of(&record.value).envelope().is_some_and(|event| event.operation == "t") {
+        if is_truncate(record) {
             return Vec::from_iter(applies_deletes.then_some(RowChange::Clear));
         }
         let unwrapped = self.rows.unwrap(record);

@@ -22,7 +22,7 @@ use super::keyless;
 use super::scroll::Scroll;
 use super::versions::VersionBases;
 use super::writer::BulkWriter;
-use crate::change_event::View;
+use crate::change_event::{View, is_truncate};
 use crate::elasticsearch::client::RequestError;
 use crate::elasticsearch::client::SearchClient;
 use crate::topic_targets::TopicTargets;
@@ -149,13 +149,17 @@ impl SinkTarget for Running {
     }
 
     fn locate<'a>(&'a mut self, record: &'a Record) -> BoxFuture<'a, Result<Option<String>, ConnectorError>> {
-        // The write of the record reports the error.
-        Box::pin(async move { Ok(self.indexes.find(&record.topic).await.ok()) })
+        Box::pin(async move {
+            match self.indexes.find(&record.topic).await {
+                // The write of the record reports a permanent error.
+                Err(ConnectorError::Failed { .. }) => Ok(None),
+                name => name.map(Some),
+            }
+        })
     }
 
     fn may_empty_target(&self, record: &Record) -> bool {
-        let is_truncate = View::of(&record.value).envelope().is_some_and(|event| event.operation == "t");
-        self.is_keyless(record) || (is_truncate && self.kind(&record.topic) == TargetKind::Table)
+        self.is_keyless(record) || (is_truncate(record) && self.kind(&record.topic) == TargetKind::Table)
     }
 
     fn has_written(&self, topic: &str) -> bool {
@@ -273,10 +277,7 @@ impl Running {
     async fn put(&mut self, record: &Record) -> Result<(), ConnectorError> {
         let origin = record.origin.as_ref().expect("sink records have a topic, partition and offset");
         let has_id = !self.config.documents.key_ignored.contain(&record.topic);
-        if has_id
-            && record.key.value.is_null()
-            && View::of(&record.value).envelope().is_some_and(|event| event.operation == "t")
-        {
+        if has_id && record.key.value.is_null() && is_truncate(record) {
             return self.truncate(record, origin).await;
         }
         let unwrapped = has_id.then(|| self.rows.unwrap(record)).flatten();

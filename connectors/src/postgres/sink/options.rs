@@ -162,6 +162,11 @@ impl Options {
         }
     }
 
+    /// Returns whether the tables take their columns and keys from the records, and are emptied if those have no key.
+    pub(super) fn follows_source(&self) -> bool {
+        self.is_preset && self.key == KeyMode::RecordKey && self.key_fields.is_empty()
+    }
+
     /// Selects the server that is the primary now.
     pub(super) async fn on_primary(mut self) -> Self {
         self.connection = self.servers[hosts::primary(&self.servers, &self.tls_files).await].clone();

@@ -16,8 +16,8 @@ use super::event::Event;
 use super::mirror::find_table;
 use super::options::Options;
 use super::table_name::TableName;
-use crate::change_event::View;
-use crate::postgres::connection::{failure, place};
+use crate::change_event::is_truncate;
+use crate::postgres::connection::{Verdict, failure, place};
 
 impl SinkTarget for BatchBuilder {
     fn kind(&self, _topic: &str) -> TargetKind {
@@ -67,17 +67,22 @@ impl SinkTarget for BatchBuilder {
     fn locate<'a>(&'a mut self, record: &'a Record) -> BoxFuture<'a, Result<Option<String>, ConnectorError>> {
         Box::pin(async move {
             let connection = &mut self.writer.settled().await?.connection;
-            // The write of the record reports the error.
-            let table = table_of(connection, record, &self.options).await.ok().flatten();
-            Ok(table.map(|table| table.to_string()))
+            match table_of(connection, record, &self.options).await {
+                Ok(table) => Ok(table.map(|table| table.to_string())),
+                Err(CatalogError::Database(error)) if Verdict::of(&error) == Verdict::Transient => {
+                    Err(failure("look up the target table", error))
+                }
+                // The write of the record reports a permanent error.
+                Err(_) => Ok(None),
+            }
         })
     }
 
     fn may_empty_target(&self, record: &Record) -> bool {
-        match View::of(&record.value).envelope() {
-            Some(event) if event.operation == "t" => self.options.truncates,
-            _ => self.options.is_preset && record.key.value.is_null(),
+        if is_truncate(record) {
+            return self.options.truncates;
         }
+        self.options.follows_source() && record.key.value.is_null()
     }
 
     fn has_written(&self, topic: &str) -> bool {

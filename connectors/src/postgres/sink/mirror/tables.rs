@@ -14,7 +14,7 @@ use crate::change_event::View;
 use crate::postgres::connection::execute;
 use crate::postgres::sink::catalog::{CatalogError, CatalogProblem, DDL_LOCK};
 use crate::postgres::sink::database::{Database, begin};
-use crate::postgres::sink::options::{KeyMode, Options};
+use crate::postgres::sink::options::Options;
 use crate::postgres::sink::table::Table;
 
 /// The number of pairs of key and value schema that are remembered for a topic.
@@ -93,10 +93,8 @@ impl Mirrors {
             return Ok(None);
         };
         check_not_source(&mut transaction, record, &entry).await?;
-        check_sharing(record, &entry)?;
-        let is_followed = entry.topic == *record.topic
-            && options.key == KeyMode::RecordKey
-            && options.key_fields.is_empty();
+        check_sharing(record, &entry, options)?;
+        let is_followed = entry.topic == *record.topic && options.follows_source();
         let shape = Shape::of(record).filter(|_| is_followed);
         if is_followed {
             if let Some(last) = self.previews.get(&record.topic).filter(|_| entry.shape.is_none()) {
@@ -180,8 +178,9 @@ async fn follow(
 }
 
 /// Rejects the table of another topic if either topic has no key, because its snapshot would empty the table.
-fn check_sharing(record: &Record, entry: &Entry) -> Result<(), CatalogProblem> {
-    let is_keyless = record.key.value.is_null() && operation(record).is_some();
+fn check_sharing(record: &Record, entry: &Entry, options: &Options) -> Result<(), CatalogProblem> {
+    let is_plain_row = options.follows_source() && !record.value.value.is_null();
+    let is_keyless = record.key.value.is_null() && (operation(record).is_some() || is_plain_row);
     let has_keyless_owner = entry.shape.as_ref().is_some_and(|shape| shape.key.is_empty());
     if entry.topic != *record.topic && (is_keyless || has_keyless_owner) {
         return Err(CatalogProblem::SharedTable { table: entry.name.clone(), owner: entry.topic.clone() });
