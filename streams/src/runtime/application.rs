@@ -146,8 +146,7 @@ impl Application {
         let locations = Locations::new(topology, &plan, Arc::clone(&group));
         let finder = Arc::new(Finder::new(Arc::clone(&published), locations, http_config(config)?));
         let task_timeout = settings.millis("task.timeout.ms");
-        let threads =
-            StreamThreads { config: config.clone(), context, admin: admin.clone(), group, task_timeout };
+        let threads = StreamThreads::new(config.clone(), context, admin.clone(), group, task_timeout);
         let collector = MetricsCollector {
             application_id: config.application_id.clone(),
             topology: topology.clone(),
@@ -314,7 +313,10 @@ impl Application {
     /// Like [`close`](Self::close), but static members leave the group too, so that their tasks move at once.
     pub fn close_and_leave(&self, timeout: Duration) -> ApplicationState {
         self.status.leave_group();
-        self.close(timeout)
+        self.status.stop();
+        let threads = self.threads.lock().clone();
+        let remaining = threads.map_or(timeout, |threads| threads.remove_abandoned_members(timeout));
+        self.close(remaining)
     }
 
     /// Returns the counters summed over all tasks since the start.

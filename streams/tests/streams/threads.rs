@@ -88,6 +88,49 @@ fn failed_thread_is_replaced() {
 }
 
 #[test]
+fn failed_threads_leave_the_group_on_request() {
+    for response in [ThreadFailureResponse::ReplaceThread, ThreadFailureResponse::ShutDownClient] {
+        let cluster = cluster();
+        let failures = Arc::new(AtomicUsize::new(0));
+        let counter = Arc::clone(&failures);
+        let thread_failures = ThreadFailureHandler::new(move |_| {
+            counter.fetch_add(1, Ordering::Relaxed);
+            response
+        });
+        let config = StreamsConfig { thread_failures, ..cluster.config("visits", &cluster.state_dir("one")) };
+        let application = cluster.start_application(&counting(|| panic!("a bad day")), &config);
+        produce(&cluster);
+        if response == ThreadFailureResponse::ReplaceThread {
+            // The sixth backoff is long enough for the request to arrive within it.
+            wait_for("six failures", || failures.load(Ordering::Relaxed), |count| *count >= 6);
+        } else {
+            assert_eq!(application.wait_until_stopped(TIMEOUT), ApplicationState::Failed);
+        }
+        let members = || cluster.admin().describe_groups(&["visits"]).unwrap().remove(0).1.unwrap().members;
+        assert_eq!(members().len(), 1, "{response:?}");
+        application.close_and_leave(TIMEOUT);
+        assert_eq!(members(), [], "{response:?}");
+    }
+}
+
+#[test]
+fn fenced_thread_does_not_remove_its_successor() {
+    let cluster = cluster();
+    let start = |instance: &str| {
+        let mut config = cluster.config("visits", &cluster.state_dir(instance));
+        config.client_properties.insert("group.instance.id".to_owned(), "same".to_owned());
+        cluster.start_application(&counting(|| {}), &config)
+    };
+    let fenced = start("one");
+    let _successor = start("two");
+    assert_eq!(fenced.wait_until_stopped(TIMEOUT), ApplicationState::Failed);
+    let members = || cluster.admin().describe_groups(&["visits"]).unwrap().remove(0).1.unwrap().members;
+    let successor = members().remove(0).member_id;
+    fenced.close_and_leave(TIMEOUT);
+    assert_eq!(members().iter().map(|member| &member.member_id).collect::<Vec<_>>(), [&successor]);
+}
+
+#[test]
 fn threads_can_be_added_and_removed() {
     let cluster = cluster();
     let application =

@@ -1,6 +1,7 @@
 //! The blocking wrapper of the admin client.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use tidemill_access::{AclBinding, AclFilter};
 use tidemill_credentials::{SaltedPassword, ScramHash};
@@ -14,7 +15,7 @@ use super::{
 };
 use crate::cluster::TopicMetadata;
 use crate::network::block_on;
-use crate::{OffsetAndMetadata, OffsetAndTimestamp, TopicPartition};
+use crate::{ConsumerGroupMetadata, OffsetAndMetadata, OffsetAndTimestamp, TopicPartition};
 
 /// An [`Admin`] whose methods block the calling thread. The caller needs no async runtime.
 #[derive(Debug, Clone)]
@@ -237,6 +238,18 @@ impl BlockingAdmin {
         groups: &[&str],
     ) -> Result<ItemResults<String, GroupDescription>, AdminError> {
         block_on(self.admin.describe_groups(groups))
+    }
+
+    /// See [`Admin::remove_static_member`].
+    ///
+    /// # Errors
+    /// The same as for the async method.
+    pub fn remove_static_member(
+        &self,
+        member: &ConsumerGroupMetadata,
+        timeout: Duration,
+    ) -> Result<(), AdminError> {
+        block_on(self.admin.remove_static_member(member, timeout))
     }
 
     /// See [`Admin::delete_groups`].

@@ -1,4 +1,6 @@
-//! Admin calls that list, describe and delete groups.
+//! Admin calls that list, describe and delete groups, and remove their members.
+
+use std::time::Duration;
 
 use bytes::Bytes;
 use tidemill_protocol::ErrorCode;
@@ -7,13 +9,14 @@ use tidemill_protocol::messages::consumer_group_describe::{
 };
 use tidemill_protocol::messages::delete_groups::DeleteGroupsRequest;
 use tidemill_protocol::messages::describe_groups::{DescribeGroupsRequest, DescribedGroup};
+use tidemill_protocol::messages::leave_group::{LeaveGroupRequest, LeaveGroupResponse, MemberIdentity};
 use tidemill_protocol::messages::list_groups::ListGroupsRequest;
 
 use super::{Admin, AdminError, ItemResults};
-use crate::TopicPartition;
 use crate::connection::CallError;
 use crate::consumer::decode_assignment;
 use crate::network::within;
+use crate::{ConsumerGroupMetadata, TopicPartition};
 
 /// A group as returned by [`Admin::list_groups`].
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -145,6 +148,37 @@ impl Admin {
         };
         let absent = [ErrorCode::GroupIdNotFound, ErrorCode::UnsupportedVersion].map(ErrorCode::code);
         Ok(answer.groups.into_iter().find(|row| !absent.contains(&row.error_code)).map(described_consumers))
+    }
+
+    /// Removes a static member whose consumer has closed, so that its group does not wait for the session timeout.
+    ///
+    /// # Errors
+    /// [`AdminError`] if the coordinator does not respond within `timeout`, or if the member is gone or replaced.
+    pub async fn remove_static_member(
+        &self,
+        member: &ConsumerGroupMetadata,
+        timeout: Duration,
+    ) -> Result<(), AdminError> {
+        let subject = format!("member {} of group {}", member.member_id, member.group_id);
+        let identity = MemberIdentity {
+            member_id: member.member_id.clone(),
+            group_instance_id: member.group_instance_id.clone(),
+            reason: None,
+        };
+        let request = LeaveGroupRequest {
+            group_id: member.group_id.to_string(),
+            member_id: String::new(),
+            members: vec![identity],
+        };
+        let code_of = |answer: &LeaveGroupResponse| match answer.error_code {
+            0 => answer.members.first().map_or(0, |member| member.error_code),
+            code => code,
+        };
+        let leaving = self.request_coordinator(&member.group_id, |_| request.clone(), code_of);
+        match within(async { tokio::time::timeout(timeout, leaving).await }).await {
+            Ok(answer) => AdminError::check(&subject, code_of(&answer?), None),
+            Err(elapsed) => Err(AdminError::Timeout { subject, timeout, last: elapsed.to_string() }),
+        }
     }
 
     /// Deletes groups that have no members, with their offsets.

@@ -7,12 +7,13 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use crate::THREAD_STACK_BYTES;
-use tidemill_client::{Admin, AdminError, ConfigError, Consumer, park_until};
+use parking_lot::Mutex;
+use tidemill_client::{Admin, AdminError, ConfigError, Consumer, ConsumerGroupMetadata, park_until};
 use tracing::Instrument as _;
 
 use super::record_sender::RecordSender;
 use super::shared_context::SharedTaskContext;
-use super::stream_thread::{StreamThread, ThreadOptions};
+use super::stream_thread::{LEAVE_TIMEOUT, StreamThread, ThreadOptions};
 use super::tasks::ThreadTasks;
 use super::waiting::caught;
 use crate::runtime::assignor::{GroupView, Inbox, TaskAssignor};
@@ -34,7 +35,9 @@ pub(crate) struct StreamThreads {
     pub(crate) admin: Admin,
     pub(crate) group: Arc<GroupView>,
     /// `task.timeout.ms`.
-    pub(crate) task_timeout: Duration,
+    task_timeout: Duration,
+    /// By thread number, the static member that the last failure has left in the group.
+    abandoned: Mutex<BTreeMap<usize, ConsumerGroupMetadata>>,
 }
 
 /// The handle of a started stream thread.
@@ -60,6 +63,16 @@ impl RunningThread {
 }
 
 impl StreamThreads {
+    pub(crate) fn new(
+        config: StreamsConfig,
+        context: Arc<SharedTaskContext>,
+        admin: Admin,
+        group: Arc<GroupView>,
+        task_timeout: Duration,
+    ) -> Self {
+        Self { config, context, admin, group, task_timeout, abandoned: Mutex::default() }
+    }
+
     /// Starts thread `number`, which is already registered in the status.
     ///
     /// # Errors
@@ -93,6 +106,7 @@ impl StreamThreads {
                 Err(_) => ThreadError::Panicked,
             };
             tracing::error!(thread = number, error = %failure, "stream thread failed");
+            self.abandoned.lock().extend(thread.static_member().map(|member| (number, member)));
             let after_refusal = failure.is_refused_record();
             if thread.has_committed() {
                 timing_out_since = None;
@@ -134,7 +148,27 @@ impl StreamThreads {
                 }
             }
         }
+        self.remove_abandoned_members(LEAVE_TIMEOUT);
         status.note_stopped(number, thread.take_metrics());
+    }
+
+    /// Removes the abandoned members of the threads that are to leave the group, and returns the rest of `timeout`.
+    ///
+    /// The coordinator refuses the request for a member that a later thread or another process has replaced.
+    pub(crate) fn remove_abandoned_members(&self, timeout: Duration) -> Duration {
+        let clock = &self.context.clock;
+        let started = clock.now().monotonic;
+        let remaining = || timeout.saturating_sub(clock.now().monotonic.saturating_sub(started));
+        let status = &self.context.status;
+        let leaving: Vec<_> =
+            self.abandoned.lock().extract_if(.., |number, _| status.leaves_group(*number)).collect();
+        for (number, member) in leaving {
+            let removed = self.admin.blocking().remove_static_member(&member, remaining().min(LEAVE_TIMEOUT));
+            if let Err(error) = removed {
+                tracing::debug!(thread = number, %error, "cannot remove a failed thread from its group");
+            }
+        }
+        remaining()
     }
 
     /// Chooses the response to a failure. Outages restart the thread until they have lasted

@@ -10,7 +10,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidemill_client::PollError;
-use tidemill_client::{BlockingConsumer, Consumer, Polled, RebalanceListener, TopicPartition};
+use tidemill_client::{
+    BlockingConsumer, Consumer, ConsumerGroupMetadata, Polled, RebalanceListener, TopicPartition,
+};
 use tidemill_environment::Clock;
 use tidemill_recovery::{Recoverable, Recovery};
 
@@ -37,7 +39,7 @@ const UNCLAIMED_POLL: Duration = Duration::from_millis(10);
 /// The maximum poll timeout of a thread with standby tasks.
 const STANDBY_POLL: Duration = Duration::from_millis(100);
 /// How long leaving the group may take.
-const LEAVE_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const LEAVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// A shutdown request takes two or three rebalances. Each waits for a busy member, and for the session timeout of a dead
 /// one, which is 45 s by default.
 const SHUTDOWN_REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
@@ -167,6 +169,12 @@ impl StreamThread {
         self.owned.with_tasks(|tasks| tasks.close(&self.consumer))?;
         self.leave(status.leaves_group(number));
         Ok(())
+    }
+
+    /// Returns the identity with which the thread has last joined its group, if it is a static member.
+    pub(super) fn static_member(&self) -> Option<ConsumerGroupMetadata> {
+        let member = self.consumer.group_metadata()?;
+        (member.group_instance_id.is_some() && !member.member_id.is_empty()).then_some(member)
     }
 
     /// Discards all tasks without a commit and closes the consumer. A static member leaves the group only if
