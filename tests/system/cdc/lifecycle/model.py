@@ -35,8 +35,9 @@ class Batch:
     @staticmethod
     def _wait_until_settled(oracle: Oracle) -> None:
         try:
-            # A repair, a refresh and a sink's repair can follow each other, each after a session timeout.
-            eventually(partial(oracle.check, limit=1), 2 * TIMEOUT)
+            # A repair, the refreshes of a table and of two views, and a sink's repair can follow each other, and do so
+            # again for each change of the table.
+            eventually(partial(oracle.check, limit=1), 4 * TIMEOUT)
         except CheckFailed:
             oracle.check()
 
