@@ -1,6 +1,7 @@
 """Record batches that lie: refused with the error Kafka gives, never stored, never paid for in memory."""
 
 import gzip
+import io
 
 from batches import HEADER_BYTES, batch, record, varint
 from codes import (
@@ -14,15 +15,21 @@ from wire import Closed, Wire, i32, produce_body, string
 TWO = [b"first", b"second"]
 GZIP = 1
 BOMB_BYTES = 512 << 20
+CHUNK_BYTES = 1 << 20
 ALLOWED_GROWTH_BYTES = 100 << 20
 
 
 def bomb():
     """One record of half a gibibyte of zeros, in a few hundred kilobytes."""
     head = b"\0" + varint(0) + varint(0) + varint(-1) + varint(BOMB_BYTES)
-    compressor_input = [varint(len(head) + BOMB_BYTES + 1) + head]
-    packed = gzip.compress(b"".join(compressor_input) + bytes(BOMB_BYTES) + varint(0), compresslevel=9)
-    return batch([b""], records=packed, attributes=GZIP)
+    packed = io.BytesIO()
+    # One large copy would hold the interpreter lock for seconds, and delay the checks that measure time.
+    with gzip.open(packed, "wb") as compressor:
+        compressor.write(varint(len(head) + BOMB_BYTES + 1) + head)
+        for _ in range(BOMB_BYTES // CHUNK_BYTES):
+            compressor.write(bytes(CHUNK_BYTES))
+        compressor.write(varint(0))
+    return batch([b""], records=packed.getvalue(), attributes=GZIP)
 
 
 BAD = {
