@@ -171,12 +171,12 @@ impl Status {
         self.wake_up.notified()
     }
 
-    /// Sleeps for `timeout`, or until all threads must stop. Other wake-ups do not shorten the backoff.
-    pub(super) async fn back_off(&self, timeout: Duration) {
+    /// Sleeps for `timeout`, or until `thread` must stop. Other wake-ups do not shorten the backoff.
+    pub(super) async fn back_off(&self, thread: usize, timeout: Duration) {
         let stops = async {
             loop {
                 let woken = self.woken();
-                if self.are_all_stopping() {
+                if self.is_stopping(thread) {
                     return;
                 }
                 woken.await;
@@ -405,16 +405,29 @@ mod tests {
     #[test]
     fn stop_interrupts_backoff() {
         let status = Status::new();
+        let thread = status.add_thread();
         std::thread::scope(|scope| {
-            scope.spawn(|| park_until(status.back_off(Duration::from_secs(3_600))));
+            scope.spawn(|| park_until(status.back_off(thread, Duration::from_secs(3_600))));
             status.stop();
         });
     }
 
     #[test]
+    fn removal_of_a_thread_interrupts_its_backoff() {
+        let status = Status::new();
+        status.add_thread();
+        let thread = status.add_thread();
+        let mut backoff = pin!(status.back_off(thread, Duration::from_secs(3_600)));
+        let mut context = Context::from_waker(Waker::noop());
+        assert!(backoff.as_mut().poll(&mut context).is_pending());
+        assert_eq!(status.remove_thread(), Some(thread));
+        assert!(backoff.as_mut().poll(&mut context).is_ready());
+    }
+
+    #[test]
     fn other_wake_ups_do_not_interrupt_backoff() {
         let status = Status::new();
-        let mut backoff = pin!(status.back_off(Duration::from_secs(3_600)));
+        let mut backoff = pin!(status.back_off(status.add_thread(), Duration::from_secs(3_600)));
         let mut context = Context::from_waker(Waker::noop());
         assert!(backoff.as_mut().poll(&mut context).is_pending());
         status.wake_threads();

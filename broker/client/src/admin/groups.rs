@@ -153,13 +153,18 @@ impl Admin {
     /// Removes a static member whose consumer has closed, so that its group does not wait for the session timeout.
     ///
     /// # Errors
-    /// [`AdminError`] if the coordinator does not respond within `timeout`, or if the member is gone or replaced.
+    /// [`AdminError`] if the coordinator does not respond within `timeout`, or if the member is gone, is replaced
+    /// or has never joined.
     pub async fn remove_static_member(
         &self,
         member: &ConsumerGroupMetadata,
         timeout: Duration,
     ) -> Result<(), AdminError> {
         let subject = format!("member {} of group {}", member.member_id, member.group_id);
+        // Without a member id, the coordinator would remove whichever member has the instance id now.
+        if member.member_id.is_empty() {
+            return AdminError::check(&subject, ErrorCode::UnknownMemberId.code(), None);
+        }
         let identity = MemberIdentity {
             member_id: member.member_id.clone(),
             group_instance_id: member.group_instance_id.clone(),

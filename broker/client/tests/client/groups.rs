@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tidemill_client::{
-    AssignorChoice, BlockingConsumer, CommitError, NewPartitions, NewTopic, OffsetAndMetadata,
-    RebalanceListener, SharedConnections, TopicPartition,
+    AssignorChoice, BlockingConsumer, CommitError, ConsumerGroupMetadata, NewPartitions, NewTopic,
+    OffsetAndMetadata, RebalanceListener, SharedConnections, TopicPartition,
 };
 use tidemill_testkit::{TIMEOUT, wait_until};
 
@@ -225,6 +225,27 @@ fn a_static_member_that_restarts_with_more_topics_gets_them() {
         });
         member.close(TIMEOUT);
     }
+}
+
+#[test]
+fn removing_a_static_member_needs_its_member_id() {
+    let name = topic("static-removed", 1);
+    let group = fresh("group");
+    let member = consumer(|config| {
+        config.group_id = Some(group.clone());
+        config.group_instance_id = Some("only".to_owned());
+    });
+    member.subscribe(&[&name]).unwrap();
+    settle(&[&member], &partitions(&name, 1), 1);
+    let joined = member.group_metadata().unwrap();
+    member.close(TIMEOUT);
+    let member_count = || admin().describe_groups(&[&group]).unwrap().remove(0).1.unwrap().members.len();
+
+    let never_joined = ConsumerGroupMetadata { member_id: String::new(), ..joined.clone() };
+    assert!(admin().remove_static_member(&never_joined, TIMEOUT).is_err());
+    assert_eq!(member_count(), 1);
+    admin().remove_static_member(&joined, TIMEOUT).unwrap();
+    assert_eq!(member_count(), 0);
 }
 
 #[test]

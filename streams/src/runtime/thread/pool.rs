@@ -106,12 +106,15 @@ impl StreamThreads {
                 Err(_) => ThreadError::Panicked,
             };
             tracing::error!(thread = number, error = %failure, "stream thread failed");
-            self.abandoned.lock().extend(thread.static_member().map(|member| (number, member)));
             let after_refusal = failure.is_refused_record();
             if thread.has_committed() {
                 timing_out_since = None;
             }
             let response = self.response_to(&failure, &mut timing_out_since);
+            // A member that broadcasts a shutdown must stay in the group until the others have the request.
+            if response != ThreadFailureResponse::ShutDownApplication {
+                self.abandoned.lock().extend(thread.static_member().map(|member| (number, member)));
+            }
             if self.context.clock.now().monotonic.saturating_sub(started) > MAX_PAUSE {
                 pause = FIRST_PAUSE;
             }
@@ -119,7 +122,7 @@ impl StreamThreads {
                 ThreadFailureResponse::ReplaceThread => {
                     thread.abandon(false);
                     status.note_replaced(number, thread.take_metrics());
-                    status.back_off(pause).await;
+                    status.back_off(number, pause).await;
                     pause = (pause * 2).min(MAX_PAUSE);
                     if status.is_stopping(number) {
                         break;

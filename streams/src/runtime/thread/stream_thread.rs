@@ -298,7 +298,7 @@ impl StreamThread {
             Ok(polled) => Ok(polled),
             Err(error) if matches!(error.recovery(), Recovery::Retry | Recovery::Refresh) => {
                 tracing::warn!(%error, "cannot fetch records; retrying");
-                self.options.status.back_off(self.options.config.poll).await;
+                self.options.status.back_off(self.options.number, self.options.config.poll).await;
                 Ok(Polled::default())
             }
             Err(error) => Err(ThreadError::Poll(error)),
