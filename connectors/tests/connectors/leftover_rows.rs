@@ -241,6 +241,39 @@ fn plain_records_without_a_key_cannot_share_a_table() {
 }
 
 #[test]
+fn keyed_records_cannot_share_the_table_of_plain_records_without_a_key() {
+    let copy = DatabaseCopy::start("SELECT", "CREATE TABLE events (id int PRIMARY KEY)", &json!({}));
+    let connect = &copy.0.connect;
+    connect.send("keyless", &[("", &plain_row(1))]);
+    connect.broker.create_topic("keyed", 1);
+    copy.create_sink("events", json!({ "topics": "keyless,keyed", "collection.name.format": "events" }));
+    copy.wait_for_rows("TABLE events", "1\n");
+    connect.send("keyed", &[(&plain_row(2), &plain_row(2))]);
+    wait_for_only_warning(&copy, "events", "rows without a key cannot share a table");
+    copy.wait_for_rows("TABLE events", "1\n");
+}
+
+#[test]
+fn a_shared_table_is_not_emptied_when_its_first_topic_loses_its_key() {
+    let copy = DatabaseCopy::start("SELECT", "SELECT", &json!({}));
+    let connect = &copy.0.connect;
+    connect.send("first", &[(&plain_row(1), &plain_row(1))]);
+    copy.create_sink("first", json!({ "topics": "first", "collection.name.format": "events" }));
+    copy.wait_for_rows("TABLE events", "1\n");
+    connect.send("second", &[(&plain_row(2), &plain_row(2))]);
+    copy.create_sink("second", json!({ "topics": "second", "collection.name.format": "events" }));
+    copy.wait_for_rows("TABLE events ORDER BY 1", "1\n2\n");
+    connect.broker.delete_topic("first");
+    connect.send("first", &[("", &plain_row(3))]);
+    connect.wait_for_status("first", "RUNNING", "also has rows of topic second");
+    copy.wait_for_rows("TABLE events ORDER BY 1", "1\n2\n");
+
+    assert_eq!(connect.ask("DELETE", "/connectors/second", None).0, 204);
+    copy.0.server.psql_in("copy", "UPDATE __connect_tables SET other_topic = NULL").unwrap();
+    copy.wait_for_rows("TABLE events", "3\n");
+}
+
+#[test]
 fn a_sink_that_inherits_offsets_keeps_earlier_rows_when_repairs_are_enabled_later() {
     let table = "CREATE TABLE events (id int PRIMARY KEY); INSERT INTO events VALUES (99)";
     let copy = DatabaseCopy::start("SELECT", table, &json!({}));

@@ -62,6 +62,20 @@ fn a_shared_target_keeps_the_rows_of_another_connector_after_a_gap_or_a_deleted_
 }
 
 #[test]
+fn a_truncate_event_does_not_delete_the_rows_of_another_connector() {
+    let copy = merged_tables();
+    let Source { server, connect } = &copy.0;
+    connect.while_stopped("db", || connect.update("db", &json!({ "skipped.operations": "none" })));
+    server.query("TRUNCATE t");
+    connect.wait_for_status("t", "RUNNING", "belongs to topic db.public.u");
+    copy.wait_for_rows("SELECT id FROM merged ORDER BY 1", "1\n2\n");
+
+    connect.update("t", &json!({ "truncate.enabled": "false" }));
+    server.query("INSERT INTO t VALUES (3)");
+    copy.wait_for_rows("SELECT id FROM merged WHERE id > 1 ORDER BY 1", "2\n3\n");
+}
+
+#[test]
 fn a_sink_that_has_written_nothing_deletes_no_row_of_another_connector() {
     let copy = merged_tables();
     let Source { server, connect } = &copy.0;

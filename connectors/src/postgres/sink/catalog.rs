@@ -50,10 +50,15 @@ pub(super) enum CatalogProblem {
     #[error("table {table} is the table that the record was captured from: write to another database")]
     SourceTable { table: String },
     #[error(
-        "table {table} belongs to topic {owner}, and rows without a key cannot share a table: give the topic its \
-         own table, or, if {owner} is no longer used, delete its row from __connect_tables"
+        "table {table} belongs to topic {owner}, and truncate events or rows without a key cannot share a table: \
+         give the topic its own table, or, if {owner} is no longer used, delete its row from __connect_tables"
     )]
     SharedTable { table: String, owner: String },
+    #[error(
+        "table {table} also has rows of topic {other}, which a truncate event or rows without a key would delete: \
+         give the topic its own table, or, if those rows may be deleted, set other_topic to NULL in __connect_tables"
+    )]
+    OtherTopicRows { table: String, other: String },
     #[error(
         "fields {other} and {field} both map to column {column} of table {table}: exclude or rename one with \
          the transform ReplaceField"

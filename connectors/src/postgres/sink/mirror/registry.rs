@@ -1,13 +1,15 @@
 //! The table `__connect_tables`, which says which topic each table of the preset copies.
 //!
 //! ```text
-//! name              | topic              | shape                   | epoch         | format
-//! "public"."orders" | shop.public.orders | {"key":..,"columns":..} | 1767225600000 |
+//! name              | topic              | shape                   | epoch         | format | is_keyless | other_topic
+//! "public"."orders" | shop.public.orders | {"key":..,"columns":..} | 1767225600000 |        | false      |
 //! ```
 //!
 //! `epoch` is the sink's when it last emptied the table. `format` is the table name format that has given the name, and
-//! is empty for the default names. A topic can have a table for each format.
+//! is empty for the default names. A topic can have a table for each format. `is_keyless` is set if the topic's rows have
+//! no key. `other_topic` is the first other topic that has written to the table.
 
+use sqlx::postgres::PgRow;
 use sqlx::{Connection, PgConnection, Row};
 use tidemill_connect_api::Record;
 
@@ -19,7 +21,8 @@ use crate::postgres::sink::options::Options;
 use crate::postgres::sink::table_name::{MAX_NAME_BYTES, TableName};
 use crate::preset::with_suffix;
 
-const CREATE: &str = "CREATE TABLE IF NOT EXISTS __connect_tables (name text PRIMARY KEY, topic text NOT NULL, shape text, epoch text, format text)";
+const CREATE: &str = "CREATE TABLE IF NOT EXISTS __connect_tables (name text PRIMARY KEY, topic text NOT NULL, \
+     shape text, epoch text, format text, is_keyless boolean NOT NULL, other_topic text)";
 
 /// A row of the registry.
 #[derive(Debug, Clone)]
@@ -29,6 +32,21 @@ pub(super) struct Entry {
     pub(super) topic: String,
     pub(super) shape: Option<Shape>,
     pub(super) epoch: String,
+    pub(super) is_keyless: bool,
+    pub(super) other_topic: Option<String>,
+}
+
+impl Entry {
+    fn from_row(row: &PgRow) -> Self {
+        Self {
+            name: row.get("name"),
+            topic: row.get("topic"),
+            shape: row.get::<Option<&str>, _>("shape").and_then(|shape| serde_json::from_str(shape).ok()),
+            epoch: row.get::<Option<String>, _>("epoch").unwrap_or_default(),
+            is_keyless: row.get("is_keyless"),
+            other_topic: row.get("other_topic"),
+        }
+    }
 }
 
 async fn exists(connection: &mut PgConnection, table: &str) -> Result<bool, sqlx::Error> {
@@ -46,7 +64,7 @@ async fn find(
     topic: &str,
     options: &Options,
 ) -> Result<Option<Entry>, sqlx::Error> {
-    const SQL: &str = "SELECT name, topic, shape, epoch FROM __connect_tables \
+    const SQL: &str = "SELECT name, topic, shape, epoch, is_keyless, other_topic FROM __connect_tables \
          WHERE CASE WHEN $1::text IS NULL THEN topic = $2 AND format = $3 ELSE name = $1 END \
          ORDER BY to_regclass(name) IS NULL, name LIMIT 1";
     if !exists(connection, "__connect_tables").await? {
@@ -54,12 +72,23 @@ async fn find(
     }
     let row =
         sqlx::query(SQL).bind(name).bind(topic).bind(name_format(options)).fetch_optional(connection).await?;
-    Ok(row.map(|row| Entry {
-        name: row.get(0),
-        topic: row.get(1),
-        shape: row.get::<Option<&str>, _>(2).and_then(|shape| serde_json::from_str(shape).ok()),
-        epoch: row.get::<Option<String>, _>(3).unwrap_or_default(),
-    }))
+    Ok(row.as_ref().map(Entry::from_row))
+}
+
+/// Returns the entry that names the table of `entry` in the other way: with its schema, or without it.
+pub(super) async fn find_alias(
+    connection: &mut PgConnection,
+    entry: &Entry,
+) -> Result<Option<Entry>, sqlx::Error> {
+    const SQL: &str = "SELECT name, topic, shape, epoch, is_keyless, other_topic \
+         FROM __connect_tables, pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
+         WHERE c.oid = to_regclass($1) AND name <> $1 AND (parse_ident(name) = ARRAY[nspname, relname]::text[] \
+         OR parse_ident(name) = ARRAY[relname]::text[] AND pg_table_is_visible(c.oid))";
+    if !exists(connection, "__connect_tables").await? {
+        return Ok(None);
+    }
+    let row = sqlx::query(SQL).bind(&entry.name).fetch_optional(connection).await?;
+    Ok(row.as_ref().map(Entry::from_row))
 }
 
 /// Returns the entry for the topic of a record, without storing it; `None` for a tombstone of an unknown table. The
@@ -80,6 +109,8 @@ pub(super) async fn locate(
         topic: topic.to_owned(),
         shape: None,
         epoch: String::new(),
+        is_keyless: false,
+        other_topic: None,
     };
     if !options.names_after_source {
         let Ok(text) = options.tables.text(topic, source_text) else {
@@ -130,8 +161,9 @@ pub(super) async fn store(
     entry: &Entry,
     options: &Options,
 ) -> Result<(), sqlx::Error> {
-    const SQL: &str = "INSERT INTO __connect_tables VALUES ($1, $2, $3, $4, $5) \
-         ON CONFLICT (name) DO UPDATE SET topic = $2, shape = $3, epoch = $4, format = $5";
+    const SQL: &str = "INSERT INTO __connect_tables VALUES ($1, $2, $3, $4, $5, $6, $7) \
+         ON CONFLICT (name) DO UPDATE SET topic = $2, shape = $3, epoch = $4, format = $5, is_keyless = $6, \
+         other_topic = $7";
     if !exists(connection, "__connect_tables").await? {
         execute(connection, CREATE.to_owned()).await?;
     }
@@ -142,7 +174,19 @@ pub(super) async fn store(
         .bind(shape)
         .bind(&entry.epoch)
         .bind(name_format(options))
+        .bind(entry.is_keyless)
+        .bind(&entry.other_topic)
         .execute(connection)
         .await
         .map(drop)
+}
+
+/// Stores that `topic` writes to the table of another topic.
+pub(super) async fn note_other_topic(
+    connection: &mut PgConnection,
+    entry: &Entry,
+    topic: &str,
+) -> Result<(), sqlx::Error> {
+    const SQL: &str = "UPDATE __connect_tables SET other_topic = $2 WHERE name = $1";
+    sqlx::query(SQL).bind(&entry.name).bind(topic).execute(connection).await.map(drop)
 }

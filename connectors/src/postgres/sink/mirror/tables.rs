@@ -10,7 +10,7 @@ use super::migration::Migration;
 use super::registry::{self, Entry};
 use super::rounded::RoundedColumns;
 use super::shape::{Fit, Shape};
-use crate::change_event::View;
+use crate::change_event::{View, is_truncate};
 use crate::postgres::connection::execute;
 use crate::postgres::sink::catalog::{CatalogError, CatalogProblem, DDL_LOCK};
 use crate::postgres::sink::database::{Database, begin};
@@ -93,7 +93,10 @@ impl Mirrors {
             return Ok(None);
         };
         check_not_source(&mut transaction, record, &entry).await?;
-        check_sharing(record, &entry, options)?;
+        check_sharing(&mut transaction, may_empty_table(record, options), &record.topic, &entry).await?;
+        if entry.topic != *record.topic && entry.other_topic.is_none() {
+            registry::note_other_topic(&mut transaction, &entry, &record.topic).await?;
+        }
         let is_followed = entry.topic == *record.topic && options.follows_source();
         let shape = Shape::of(record).filter(|_| is_followed);
         if is_followed {
@@ -112,7 +115,7 @@ impl Mirrors {
         transaction.commit().await?;
         let newest = entry.shape.filter(|_| is_followed);
         // A truncate event has no key.
-        let compared = shape.as_ref().zip(newest.as_ref()).filter(|_| operation(record) != Some("t"));
+        let compared = shape.as_ref().zip(newest.as_ref()).filter(|_| !is_truncate(record));
         let seen = Seen {
             key: record.key.schema.clone(),
             value: record.value.schema.clone(),
@@ -127,7 +130,7 @@ impl Mirrors {
             .remove(&record.topic)
             .filter(|earlier| earlier.newest == newest && earlier.seen.len() < MAX_SCHEMAS);
         let mut mirror = earlier.unwrap_or(Mirror { table, newest, seen: Vec::new() });
-        if operation(record) != Some("t") {
+        if !is_truncate(record) {
             mirror.seen.push(seen);
         }
         self.by_topic.insert(Arc::clone(&record.topic), mirror);
@@ -160,13 +163,21 @@ async fn follow(
     if let Some(shape) = Shape::of(record).filter(|shape| supersedes(record, shape, old.as_ref())) {
         entry.shape = Some(shape);
     }
+    if let Some(shape) = &entry.shape {
+        entry.is_keyless = shape.key.is_empty();
+    } else if !record.value.value.is_null() && !is_truncate(record) {
+        entry.is_keyless = record.key.value.is_null();
+    }
+    // The newest shape of the topic can lack a key that this record has.
+    if entry.is_keyless {
+        check_sharing(connection, true, &record.topic, entry).await?;
+    }
     if let Some(new) = &entry.shape {
         let mut migration = Migration { connection, name: &name, topic: &record.topic, options };
         migration.run(old.as_ref(), new).await.map_err(CatalogError::Migration)?;
     }
     // A topic that is read again would add the rows of a keyless table a second time.
-    let is_keyless = entry.shape.as_ref().map_or(record.key.value.is_null(), |shape| shape.key.is_empty());
-    if is_keyless
+    if entry.is_keyless
         && entry.epoch != epoch
         && !epoch.is_empty()
         && Table::read(connection, &name, false).await?.is_some()
@@ -177,15 +188,36 @@ async fn follow(
     Ok(registry::store(connection, entry, options).await?)
 }
 
-/// Rejects the table of another topic if either topic has no key, because its snapshot would empty the table.
-fn check_sharing(record: &Record, entry: &Entry, options: &Options) -> Result<(), CatalogProblem> {
-    let is_plain_row = options.follows_source() && !record.value.value.is_null();
-    let is_keyless = record.key.value.is_null() && (operation(record).is_some() || is_plain_row);
-    let has_keyless_owner = entry.shape.as_ref().is_some_and(|shape| shape.key.is_empty());
-    if entry.topic != *record.topic && (is_keyless || has_keyless_owner) {
-        return Err(CatalogProblem::SharedTable { table: entry.name.clone(), owner: entry.topic.clone() });
+/// Returns whether a record is a truncate event that the sink applies, or a row without a key.
+fn may_empty_table(record: &Record, options: &Options) -> bool {
+    if is_truncate(record) {
+        return options.truncates;
     }
-    Ok(())
+    let is_plain_row = options.follows_source() && !record.value.value.is_null();
+    record.key.value.is_null() && (operation(record).is_some() || is_plain_row)
+}
+
+/// Rejects a table of several topics if one of them can empty it, by a truncate event or a second read without keys.
+/// `may_empty` describes `topic`.
+async fn check_sharing(
+    connection: &mut PgConnection,
+    may_empty: bool,
+    topic: &str,
+    entry: &Entry,
+) -> Result<(), CatalogError> {
+    let alias = registry::find_alias(connection, entry).await?;
+    let entries = || std::iter::once(entry).chain(&alias);
+    if !may_empty && !entries().any(|entry| entry.is_keyless) {
+        return Ok(());
+    }
+    let table = entry.name.clone();
+    if let Some(owner) = entries().find(|entry| entry.topic != topic) {
+        return Err(CatalogProblem::SharedTable { table, owner: owner.topic.clone() }.into());
+    }
+    match entries().find_map(|entry| entry.other_topic.clone()) {
+        Some(other) => Err(CatalogProblem::OtherTopicRows { table, other }.into()),
+        None => Ok(()),
+    }
 }
 
 /// Rejects the table that a record was captured from, which the sink would change in a loop.
