@@ -263,6 +263,9 @@ fn a_shared_table_is_not_emptied_when_its_first_topic_loses_its_key() {
     connect.send("second", &[(&plain_row(2), &plain_row(2))]);
     copy.create_sink("second", json!({ "topics": "second", "collection.name.format": "events" }));
     copy.wait_for_rows("TABLE events ORDER BY 1", "1\n2\n");
+    // A verification waits until the sink has stored its checkpoint.
+    connect.verify("first", false);
+    connect.verify("second", false);
     connect.broker.delete_topic("first");
     connect.send("first", &[("", &plain_row(3))]);
     connect.wait_for_status("first", "RUNNING", "also has rows of topic second");
@@ -271,6 +274,27 @@ fn a_shared_table_is_not_emptied_when_its_first_topic_loses_its_key() {
     assert_eq!(connect.ask("DELETE", "/connectors/second", None).0, 204);
     copy.0.server.psql_in("copy", "UPDATE __connect_tables SET other_topic = NULL").unwrap();
     copy.wait_for_rows("TABLE events", "3\n");
+}
+
+#[test]
+fn a_truncate_event_without_a_schema_does_not_empty_a_shared_table() {
+    let copy = DatabaseCopy::start("SELECT", "CREATE TABLE events (id int PRIMARY KEY)", &json!({}));
+    let connect = &copy.0.connect;
+    let event = |op: &str, row| json!({ "op": op, "before": null, "after": row, "source": {} }).to_string();
+    for (name, id) in [("first", 1), ("second", 2)] {
+        let row = json!({ "id": id });
+        connect.send(name, &[(&row.to_string(), &event("c", row.clone()))]);
+        let keys = json!({
+            "topics": name, "collection.name.format": "events",
+            "key.converter": "JsonConverter", "key.converter.schemas.enable": "false",
+            "value.converter": "JsonConverter", "value.converter.schemas.enable": "false",
+        });
+        copy.create_sink(name, keys);
+        copy.wait_for_rows("SELECT count(*) FROM events", &format!("{id}\n"));
+    }
+    connect.send("first", &[("", &event("t", json!(null)))]);
+    connect.wait_for_status("first", "RUNNING", "also has rows of topic second");
+    copy.wait_for_rows("TABLE events ORDER BY 1", "1\n2\n");
 }
 
 #[test]

@@ -80,10 +80,12 @@ pub(super) async fn find_alias(
     connection: &mut PgConnection,
     entry: &Entry,
 ) -> Result<Option<Entry>, sqlx::Error> {
-    const SQL: &str = "SELECT name, topic, shape, epoch, is_keyless, other_topic \
-         FROM __connect_tables, pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
-         WHERE c.oid = to_regclass($1) AND name <> $1 AND (parse_ident(name) = ARRAY[nspname, relname]::text[] \
-         OR parse_ident(name) = ARRAY[relname]::text[] AND pg_table_is_visible(c.oid))";
+    const SQL: &str = r#"SELECT name, topic, shape, epoch, is_keyless, other_topic
+        FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace,
+            format('"%s"', replace(n.nspname, '"', '""')) quoted_schema,
+            format('"%s"', replace(c.relname, '"', '""')) quoted_table, __connect_tables
+        WHERE c.oid = to_regclass($1) AND name <> $1
+            AND (name = quoted_schema || '.' || quoted_table OR name = quoted_table AND pg_table_is_visible(c.oid))"#;
     if !exists(connection, "__connect_tables").await? {
         return Ok(None);
     }

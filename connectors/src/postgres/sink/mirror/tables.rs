@@ -54,6 +54,10 @@ pub(in crate::postgres::sink) struct Placement {
 impl Mirrors {
     /// Returns the placement of a record, if that needs no look at the database.
     pub(in crate::postgres::sink) fn known(&self, record: &Record) -> Option<Placement> {
+        // Without schemas, a truncate event would pass for a known row and skip the check for a shared table.
+        if record.key.value.is_null() && is_truncate(record) {
+            return None;
+        }
         let mirror = self.by_topic.get(&record.topic)?;
         let is_same = |known: &Option<Arc<Schema>>, schema: &Option<Arc<Schema>>| {
             known.as_ref().map(Arc::as_ptr) == schema.as_ref().map(Arc::as_ptr)
