@@ -35,7 +35,7 @@ SYSTEM_RUST_TESTS = [
     RustSelection(
         "connector repairs",
         "connectors: connectors",
-        ["drift::", "dumped_target::", "leftover_rows::", "reconfigured::", "restored_targets::"],
+        ["drift::", "dumped_target::", "leftover_rows::", "merged_tables::", "reconfigured::", "restored_targets::"],
     ),
     RustSelection("elasticsearch", "connectors: connectors", ["external::"]),
     RustSelection(

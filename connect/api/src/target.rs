@@ -50,6 +50,8 @@ pub struct TopicBinding {
     pub partitions: usize,
     /// The table or index that has received the topic's records in this epoch, if that is a single one.
     pub earlier_target: Option<String>,
+    /// Whether the configuration declares other writers, so that the task must not empty or recreate the target.
+    pub has_other_writers: bool,
 }
 
 /// The tables or indexes of a sink task. The worker flushes the task before it calls an asynchronous method for a

@@ -236,7 +236,7 @@ fn plain_records_without_a_key_cannot_share_a_table() {
     copy.create_sink("events", json!({ "topics": "first,second", "collection.name.format": "events" }));
     copy.wait_for_rows("TABLE events", "1\n");
     connect.send("second", &[("", &plain_row(2))]);
-    wait_for_only_warning(&copy, "events", "rows without a key cannot share a table");
+    wait_for_only_warning(&copy, "events", "rows without a key would empty it");
     copy.wait_for_rows("TABLE events", "1\n");
 }
 
@@ -249,7 +249,7 @@ fn keyed_records_cannot_share_the_table_of_plain_records_without_a_key() {
     copy.create_sink("events", json!({ "topics": "keyless,keyed", "collection.name.format": "events" }));
     copy.wait_for_rows("TABLE events", "1\n");
     connect.send("keyed", &[(&plain_row(2), &plain_row(2))]);
-    wait_for_only_warning(&copy, "events", "rows without a key cannot share a table");
+    wait_for_only_warning(&copy, "events", "rows without a key would empty it");
     copy.wait_for_rows("TABLE events", "1\n");
 }
 

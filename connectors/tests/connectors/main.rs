@@ -40,6 +40,7 @@ mod leftover_rows;
 mod lost_records;
 mod management;
 mod manual;
+mod merged_tables;
 mod postgres_copy;
 mod postgres_presets;
 mod postgres_server;

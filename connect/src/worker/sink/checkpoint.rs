@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use tidemill_client::TopicPartition;
 use tidemill_client::retention::TopicLog;
 
+use super::input::subscription;
 use super::key_changes::KeyUse;
 use super::rules;
 use crate::storage::TaskState;
@@ -111,6 +112,14 @@ pub(super) struct RepairRequest {
     pub(super) requester: Requester,
 }
 
+/// A target to which another sink has written a topic.
+pub(super) struct OtherSinkTarget {
+    pub(super) topic: String,
+    pub(super) target: StoredTarget,
+    /// Whether the sink still reads the topic, and this is the last target of one of its partitions.
+    pub(super) is_in_use: bool,
+}
+
 /// The stored checkpoints of a sink.
 pub(in crate::worker) struct SinkCheckpoints<'a>(&'a TaskJob);
 
@@ -152,16 +161,21 @@ impl<'a> SinkCheckpoints<'a> {
     }
 
     /// Returns the targets that the other connectors of the cluster have written to.
-    pub(super) fn targets_of_others(&self) -> Vec<StoredTarget> {
+    pub(super) fn targets_of_others(&self) -> Vec<OtherSinkTarget> {
         let TaskJob { id, shared, .. } = self.0;
         let mut targets = Vec::new();
         for other in shared.configs.names().iter().filter(|name| **name != id.connector) {
-            let names = shared.offsets.checkpoint_names(other);
-            let checkpoints =
-                names.iter().filter_map(|name| shared.offsets.checkpoint::<PartitionCheckpoint>(other, name));
-            targets.extend(
-                checkpoints.flat_map(|checkpoint| [checkpoint.target, checkpoint.earlier_target]).flatten(),
-            );
+            let Some(connector) = shared.configs.get(other) else { continue };
+            let is_subscribed = subscription(&connector.config);
+            for name in shared.offsets.checkpoint_names(other) {
+                let Some((topic, _)) = name.split_once('/') else { continue };
+                let Some(checkpoint) = shared.offsets.checkpoint::<PartitionCheckpoint>(other, &name) else {
+                    continue;
+                };
+                let used = |target, is_in_use| OtherSinkTarget { topic: topic.to_owned(), target, is_in_use };
+                targets.extend(checkpoint.last_target().map(|target| used(target, is_subscribed(topic))));
+                targets.extend(checkpoint.earlier_target.map(|target| used(target, false)));
+            }
         }
         targets
     }

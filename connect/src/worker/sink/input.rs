@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tidemill_client::ConsumedBatch;
 use tidemill_client::retention::LogInspector;
-use tidemill_connect_api::{Record, TopicPartition};
+use tidemill_connect_api::{Config, Record, TopicPartition};
 
 use crate::transforms::{full_match_regex, names};
 use crate::worker::conversion::Conversion;
@@ -49,14 +49,13 @@ pub(in crate::worker) async fn subscribed_topics(
     job: &TaskJob,
     inspector: &LogInspector,
 ) -> Result<Vec<String>, TaskError> {
-    let is_subscribed = subscription(job);
+    let is_subscribed = subscription(&job.connector_config);
     let topics = inspector.admin().list_topics().await.map_err(TaskError::Topics)?;
     Ok(topics.iter().map(|topic| topic.name.to_string()).filter(|topic| is_subscribed(topic)).collect())
 }
 
 /// Returns a test of whether a sink's configuration selects a topic, which need not exist.
-pub(super) fn subscription(job: &TaskJob) -> impl Fn(&str) -> bool {
-    let config = &job.connector_config;
+pub(super) fn subscription(config: &Config) -> impl Fn(&str) -> bool {
     let named = names(config, "topics");
     let pattern = config.get("topics.regex").and_then(|pattern| full_match_regex(pattern.trim()).ok());
     move |topic| {

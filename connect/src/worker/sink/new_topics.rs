@@ -68,7 +68,7 @@ pub(super) fn deleted_matches(
         return Ok(Vec::new());
     }
     let checkpoints = SinkCheckpoints::new(job);
-    let is_subscribed = subscription(job);
+    let is_subscribed = subscription(&job.connector_config);
     let mut written = checkpoints.targets_by_topic();
     written.retain(|topic, _| {
         !logs.contains_key(topic) && is_subscribed(topic) && delivery.kind(topic) == TargetKind::Table

@@ -20,7 +20,7 @@ use tidemill_connect_api::{TargetKind, TargetName, TopicBinding};
 
 use super::checkpoint::PartitionCheckpoint;
 use super::checkpoint::SinkCheckpoints;
-use super::checkpoint::{Requester, StoredTarget, TopicCheckpoint};
+use super::checkpoint::{OtherSinkTarget, Requester, StoredTarget, TopicCheckpoint};
 use super::cleanup::Cleanups;
 use super::delivery::Delivery;
 use super::isolation::FailedTopics;
@@ -66,7 +66,7 @@ pub(super) struct Positions {
     /// A target of each topic that the sink has written, as of the current check.
     pub(super) own_targets: OnceCell<BTreeMap<String, StoredTarget>>,
     /// The targets of the other connectors, as of the current check.
-    pub(super) targets_of_others: OnceCell<Vec<StoredTarget>>,
+    pub(super) targets_of_others: OnceCell<Vec<OtherSinkTarget>>,
     pub(super) shared_targets: SharedTargets,
 }
 
@@ -305,6 +305,7 @@ impl Positions {
         binding.epoch.clone_from(&checkpoint.epoch);
         binding.is_routed = self.routing != Routing::None;
         binding.partitions = log.offsets.len();
+        binding.has_other_writers = self.has_other_writers;
         if let [target] = stored.as_slice() {
             binding.earlier_target = Some(target.name.clone()).filter(|name| !name.is_empty());
         }

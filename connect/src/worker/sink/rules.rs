@@ -118,7 +118,7 @@ pub(super) fn stale_rows_message(
     job: &TaskJob,
     topic: &str,
     checkpoint: &TopicCheckpoint,
-    has_other_writers: bool,
+    keeps_extra_rows: bool,
 ) -> Option<String> {
     let cause = checkpoint.stale_rows.as_ref()?;
     let command = job.repair_command();
@@ -129,9 +129,9 @@ pub(super) fn stale_rows_message(
             format!("checking the target of topic {topic} for extra rows, because {cause}")
         }
         Some(_) => format!("repairing the target of topic {topic}, because {cause}"),
-        None if has_other_writers => format!(
-            "{finding}. Run: {command}. With {OTHER_WRITERS}=true that ends this warning and only counts the extra \
-             rows, so delete the stale ones yourself"
+        None if keeps_extra_rows => format!(
+            "{finding}. Run: {command}. The target has other writers, so that ends this warning and only counts the \
+             extra rows; delete the stale ones yourself"
         ),
         None => format!(
             "{finding}. Run: {command}. It deletes the extra rows of all targets; if other applications write to them, \

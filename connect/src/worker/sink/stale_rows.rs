@@ -32,7 +32,10 @@ impl Positions {
             self.note_gained_key(delivery, log, &mut checkpoint)?;
         }
         let stored = checkpoint.clone();
-        if checkpoint.cleanup == Some(CleanupMode::Requested) && self.has_other_writers {
+        let has_findings = checkpoint.cleanup.is_some() || checkpoint.stale_rows.is_some();
+        let keeps_extra_rows =
+            has_findings && (self.has_other_writers || self.is_merged(delivery, log, targets));
+        if checkpoint.cleanup == Some(CleanupMode::Requested) && keeps_extra_rows {
             // The verification lists the extra rows, and only the user can tell which are stale.
             checkpoint.cleanup = None;
             checkpoint.stale_rows = None;
@@ -59,7 +62,7 @@ impl Positions {
             delivery.calls.ask_cluster(SinkCheckpoints::new(&self.job).put(&log.name, &checkpoint))?;
         }
         let error = self.cleanups.error(&log.name).map(|error| format!("; the last attempt failed: {error}"));
-        let message = rules::stale_rows_message(&self.job, &log.name, &checkpoint, self.has_other_writers);
+        let message = rules::stale_rows_message(&self.job, &log.name, &checkpoint, keeps_extra_rows);
         Ok(message.map(|message| message + &error.unwrap_or_default()))
     }
 
@@ -127,7 +130,7 @@ impl Positions {
     ) -> BTreeMap<String, TopicCheckpoint> {
         let checkpoints = SinkCheckpoints::new(&self.job);
         let former_topics = self.former_topics.get_or_init(|| {
-            let is_subscribed = subscription(&self.job);
+            let is_subscribed = subscription(&self.job.connector_config);
             let mut written = checkpoints.targets_by_topic();
             written.retain(|topic, _| !is_subscribed(topic));
             written
@@ -169,6 +172,20 @@ impl Positions {
             log.offsets.keys().filter_map(|partition| checkpoints.partition(&log.name, *partition));
         let earlier = partitions.flat_map(|partition| [partition.target, partition.earlier_target]);
         let others = self.targets_of_others.get_or_init(|| checkpoints.targets_of_others());
-        earlier.chain([current]).flatten().any(|target| others.iter().any(|other| other.is_same(&target)))
+        earlier
+            .chain([current])
+            .flatten()
+            .any(|target| others.iter().any(|other| other.target.is_same(&target)))
+    }
+
+    /// Returns whether another sink writes another topic to the target of a topic.
+    fn is_merged(&self, delivery: &mut Delivery, log: &TopicLog, targets: &TargetIds) -> bool {
+        let current = delivery.task.target().and_then(|target| targets.current(target, &log.name, None));
+        let Some(current) = current else { return false };
+        let others =
+            self.targets_of_others.get_or_init(|| SinkCheckpoints::new(&self.job).targets_of_others());
+        others
+            .iter()
+            .any(|other| other.is_in_use && other.topic != log.name && other.target.is_same(&current))
     }
 }

@@ -23,6 +23,8 @@ pub(super) struct Indexes {
     client: Arc<SearchClient>,
     config: Arc<SinkConfig>,
     by_topic: HashMap<Arc<str>, Index>,
+    /// If set, a conflicting type does not recreate an index.
+    pub(super) has_other_writers: bool,
 }
 
 /// The index of a topic.
@@ -36,7 +38,7 @@ pub(super) struct Index {
 
 impl Indexes {
     pub(super) fn new(client: Arc<SearchClient>, config: Arc<SinkConfig>) -> Self {
-        Self { client, config, by_topic: HashMap::new() }
+        Self { client, config, by_topic: HashMap::new(), has_other_writers: false }
     }
 
     /// Returns the name of a topic's index, unless the topic is missing from the mapping to existing resources.
@@ -100,7 +102,7 @@ impl Indexes {
         if let Some(schema) = record.value.schema.as_ref().filter(is_new) {
             let wanted = mapping::of_documents(schema, self.config.documents.has_compact_maps);
             let wanted = wanted.filter(|_| !self.config.schema_ignored.contain(topic));
-            let owner = self.config.is_preset.then_some(&**topic);
+            let owner = (self.config.is_preset && !self.has_other_writers).then_some(&**topic);
             let existing = map(&self.client, &index.name, wanted, owner).await;
             let existing =
                 existing.map_err(|error| error.during(format!("update the mapping of {}", index.name)))?;
@@ -208,7 +210,7 @@ async fn replace_conflicts(
 }
 
 /// Maps the `wanted` fields that an index lacks, unless it has dynamic mapping rules. Returns the previous
-/// field mappings. `topic` is given for the preset.
+/// field mappings. `topic` is given if an index that belongs to it may be recreated.
 async fn map(
     client: &SearchClient,
     index: &str,

@@ -137,6 +137,7 @@ impl SinkTarget for Running {
     }
 
     fn bind(&mut self, topic: &Arc<str>, binding: TopicBinding) {
+        self.indexes.has_other_writers = binding.has_other_writers;
         if self.targets.bind(topic, binding) && self.version_bases.forget(topic) {
             // The index may be new too.
             self.indexes.forget();

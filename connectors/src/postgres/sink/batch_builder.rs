@@ -197,8 +197,8 @@ impl BatchBuilder {
         }
         self.writer.write(self.batch.take()).await.map_err(Failure::Task)?;
         let database = self.writer.settled().await.map_err(Failure::Task)?;
-        let epoch = self.targets.binding(topic).map_or("", |binding| &binding.epoch);
-        let prepared = self.mirrors.prepare(database, record, epoch, &self.options).await;
+        let binding = self.targets.binding(topic).cloned().unwrap_or_default();
+        let prepared = self.mirrors.prepare(database, record, &binding, &self.options).await;
         let placement =
             prepared.map_err(|error| Failure::of_catalog(error, &format!("for {}", record.topic), topic))?;
         placement.iter().for_each(|placement| self.catalog.forget(&placement.table));

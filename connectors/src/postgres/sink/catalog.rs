@@ -50,15 +50,20 @@ pub(super) enum CatalogProblem {
     #[error("table {table} is the table that the record was captured from: write to another database")]
     SourceTable { table: String },
     #[error(
-        "table {table} belongs to topic {owner}, and truncate events or rows without a key cannot share a table: \
-         give the topic its own table, or, if {owner} is no longer used, delete its row from __connect_tables"
+        "table {table} belongs to topic {owner}, and a truncate event, a new key or rows without a key would empty \
+         it: give the topic its own table, or, if {owner} is no longer used, delete its row from __connect_tables"
     )]
     SharedTable { table: String, owner: String },
     #[error(
-        "table {table} also has rows of topic {other}, which a truncate event or rows without a key would delete: \
-         give the topic its own table, or, if those rows may be deleted, set other_topic to NULL in __connect_tables"
+        "table {table} also has rows of topic {other}, and a truncate event, a new key or rows without a key would \
+         empty it: give the topic its own table, or, to allow that, set other_topic to NULL in __connect_tables"
     )]
     OtherTopicRows { table: String, other: String },
+    #[error(
+        "the source of table {table} has a new key, and following it would delete the rows of its other writers: \
+         give the topic its own table, or, to allow that, remove tidemill.target.has.other.writers"
+    )]
+    OtherWritersRows { table: String },
     #[error(
         "fields {other} and {field} both map to column {column} of table {table}: exclude or rename one with \
          the transform ReplaceField"

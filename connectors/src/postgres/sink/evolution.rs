@@ -167,7 +167,7 @@ fn nullable_key(table: &Table, event: &Event<'_>, options: &Options) -> Vec<Stri
     clauses
 }
 
-fn is_wider(wanted: &str, current: &str) -> bool {
+pub(super) fn is_wider(wanted: &str, current: &str) -> bool {
     match (wanted.strip_suffix("[]"), current.strip_suffix("[]")) {
         (Some(wanted), Some(current)) => is_wider(wanted, current),
         _ => WIDER.iter().any(|(narrow, wider)| *narrow == current && wider.contains(&wanted)),

@@ -85,6 +85,20 @@ fn the_index_follows_changed_types_and_keys() {
 }
 
 #[test]
+fn a_changed_type_does_not_recreate_an_index_with_other_writers() {
+    let source =
+        indexed("written", "CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 1)");
+    let Source { server, connect } = &source;
+    wait_for_sources(&source, "written.public.t", &[json!({ "id": 1, "v": 1 })]);
+    connect.while_stopped("search", || {
+        connect.update("search", &json!({ "tidemill.target.has.other.writers": "true" }));
+    });
+    SearchServer::shared().ask("PUT", "/written.public.t/_doc/9", &json!({ "id": 9 }));
+    server.query("ALTER TABLE t ALTER v TYPE text USING 'n' || v");
+    wait_for_sources(&source, "written.public.t", &[json!({ "id": 1, "v": "n1" }), json!({ "id": 9 })]);
+}
+
+#[test]
 fn equal_rows_of_a_table_without_a_key_are_separate_documents() {
     let mut source = indexed("keyless", "CREATE TABLE t (v int); INSERT INTO t VALUES (1), (1), (1), (2)");
     let rows = |values: &[i32]| values.iter().map(|v| json!({ "v": v })).collect::<Vec<_>>();

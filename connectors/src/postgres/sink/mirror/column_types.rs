@@ -8,6 +8,7 @@ use sqlx::Connection;
 use super::migration::Migration;
 use super::shape::{Shape, ShapeColumn};
 use crate::postgres::connection::{Verdict, execute, quoted};
+use crate::postgres::sink::evolution::is_wider;
 use crate::postgres::sink::table::{Column, Table};
 
 /// The foreign keys from or to column `$2` of table `$1`: the table, name and definition of each.
@@ -47,10 +48,37 @@ impl Migration<'_> {
         Ok(count)
     }
 
+    /// Returns the standard name of a type, without its modifier.
+    async fn base_type(&mut self, type_name: &str) -> Result<Option<String>, sqlx::Error> {
+        let query = sqlx::query_scalar("SELECT format_type(to_regtype($1), -1)").bind(type_name);
+        query.fetch_one(&mut *self.connection).await
+    }
+
+    /// Widens the columns that cannot hold the values of `shape`. The new types have no length or scale, so that they
+    /// also hold the values of the table's other topics.
+    pub(super) async fn widen(&mut self, shape: &Shape) -> Result<(), sqlx::Error> {
+        let Some(table) = Table::read(self.connection, self.name, false).await? else { return Ok(()) };
+        // Schema evolution widens the columns without an exact type.
+        for column in self.written(shape).into_iter().filter(|column| column.is_captured()) {
+            let Some(existing) = table.column(&column.name).filter(|found| !found.is_generated) else {
+                continue;
+            };
+            let type_name = self.type_name(column).await?;
+            let Some(base) = self.base_type(&type_name).await? else { continue };
+            if !is_too_narrow(existing, &type_name, &base) {
+                continue;
+            }
+            let name = quoted(&existing.name);
+            // A direct cast keeps only 6 or 15 digits of a float.
+            let is_float = ["real", "double precision"].contains(&existing.type_name.trim_end_matches("[]"));
+            let using = if is_float { format!(" USING {name}::text::{base}") } else { String::new() };
+            self.execute(format!("ALTER TABLE {} ALTER COLUMN {name} TYPE {base}{using}", self.name)).await?;
+        }
+        Ok(())
+    }
+
     async fn has_type(&mut self, column: &Column, type_name: &str) -> Result<bool, sqlx::Error> {
-        let query =
-            sqlx::query_scalar::<_, Option<String>>("SELECT format_type(to_regtype($1), -1)").bind(type_name);
-        let base = query.fetch_one(&mut *self.connection).await?;
+        let base = self.base_type(type_name).await?;
         // The source sends the values of an enum as text.
         let is_enum = column.enum_type.is_some() && type_name.trim_end_matches("[]") == "text";
         Ok(is_enum
@@ -135,4 +163,30 @@ impl Migration<'_> {
 /// Returns the text between the parentheses of a type.
 fn modifier(type_name: &str) -> Option<&str> {
     type_name.split(['(', ')']).nth(1)
+}
+
+/// Returns whether a column must be widened for the values of a type, whose standard name is `base`.
+fn is_too_narrow(existing: &Column, type_name: &str, base: &str) -> bool {
+    if base == existing.type_name {
+        return exceeds_modifier(type_name, &existing.full_type);
+    }
+    if existing.type_name == "character varying" {
+        return base == "text" && modifier(&existing.full_type).is_some();
+    }
+    let short_name = base.replace(" without time zone", "").replace(" with time zone", "tz");
+    is_wider(&short_name, &existing.type_name)
+}
+
+/// Returns whether a type allows more characters or digits than `existing`, which has the same base type.
+fn exceeds_modifier(type_name: &str, existing: &str) -> bool {
+    // A length or precision, less the scale, and the scale.
+    let limits = |type_name: &str| {
+        let mut numbers = modifier(type_name)?.split(',').map(|number| number.parse::<i32>().ok());
+        let length = numbers.next()??;
+        let scale = numbers.next().flatten().unwrap_or(0);
+        Some([length - scale, scale])
+    };
+    let Some(allowed) = limits(existing) else { return false };
+    limits(type_name)
+        .is_none_or(|wanted| wanted.iter().zip(allowed).any(|(wanted, allowed)| *wanted > allowed))
 }

@@ -9,6 +9,7 @@ mod migration;
 mod registry;
 mod rounded;
 mod shape;
+mod sharing;
 mod tables;
 
 pub(super) use registry::find_table;

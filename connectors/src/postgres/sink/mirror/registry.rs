@@ -49,7 +49,7 @@ impl Entry {
     }
 }
 
-async fn exists(connection: &mut PgConnection, table: &str) -> Result<bool, sqlx::Error> {
+pub(super) async fn exists(connection: &mut PgConnection, table: &str) -> Result<bool, sqlx::Error> {
     sqlx::query_scalar("SELECT to_regclass($1) IS NOT NULL").bind(table).fetch_one(connection).await
 }
 

@@ -4,12 +4,13 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use sqlx::{Connection, PgConnection};
-use tidemill_connect_api::{Record, Schema};
+use tidemill_connect_api::{Record, Schema, TopicBinding};
 
 use super::migration::Migration;
 use super::registry::{self, Entry};
 use super::rounded::RoundedColumns;
 use super::shape::{Fit, Shape};
+use super::sharing::Sharing;
 use crate::change_event::{View, is_truncate};
 use crate::postgres::connection::execute;
 use crate::postgres::sink::catalog::{CatalogError, CatalogProblem, DDL_LOCK};
@@ -83,12 +84,12 @@ impl Mirrors {
     }
 
     /// Creates or alters the table of a record if necessary. Returns `None` for a tombstone of an unknown table.
-    /// `epoch` is that of the record's topic.
+    /// `binding` is that of the record's topic.
     pub(in crate::postgres::sink) async fn prepare(
         &mut self,
         database: &mut Database,
         record: &Record,
-        epoch: &str,
+        binding: &TopicBinding,
         options: &Options,
     ) -> Result<Option<Placement>, CatalogError> {
         let mut transaction = database.connection.begin_with(begin(database.is_replica)).await?;
@@ -97,23 +98,27 @@ impl Mirrors {
             return Ok(None);
         };
         check_not_source(&mut transaction, record, &entry).await?;
-        check_sharing(&mut transaction, may_empty_table(record, options), &record.topic, &entry).await?;
-        if entry.topic != *record.topic && entry.other_topic.is_none() {
-            registry::note_other_topic(&mut transaction, &entry, &record.topic).await?;
+        let sharing = Sharing::register(&mut transaction, &record.topic, &entry).await?;
+        if sharing.has_keyless_topic || may_empty_table(record, options) {
+            sharing.require_unshared()?;
         }
         let is_followed = entry.topic == *record.topic && options.follows_source();
         let shape = Shape::of(record).filter(|_| is_followed);
+        let name = options.tables.parse(&entry.name).map_err(CatalogProblem::from)?;
+        let mut migration =
+            Migration { connection: &mut transaction, name: &name, topic: &record.topic, options };
         if is_followed {
-            if let Some(last) = self.previews.get(&record.topic).filter(|_| entry.shape.is_none()) {
-                let name = options.tables.parse(&entry.name).map_err(CatalogProblem::from)?;
-                let mut migration =
-                    Migration { connection: &mut transaction, name: &name, topic: &record.topic, options };
-                // A table from a recent dump is ahead of the topic's first records.
-                if migration.is_closer_to(last, shape.as_ref()).await? {
-                    entry.shape = Some(last.clone());
-                }
+            // A table from a recent dump is ahead of the topic's first records.
+            if let Some(last) = self.previews.get(&record.topic).filter(|_| entry.shape.is_none())
+                && migration.is_closer_to(last, shape.as_ref()).await?
+            {
+                entry.shape = Some(last.clone());
             }
-            follow(&mut transaction, &mut entry, record, epoch, options).await?;
+            follow(&mut migration, &mut entry, record, binding, &sharing).await?;
+        }
+        if sharing.is_shared() && options.adds_columns {
+            let wanted = if is_followed { entry.shape.clone() } else { Shape::of(record) };
+            migration.widen(&wanted.unwrap_or_default()).await.map_err(CatalogError::Migration)?;
         }
         self.rounded.check(&mut transaction, &entry, options).await?;
         transaction.commit().await?;
@@ -156,13 +161,13 @@ fn supersedes(record: &Record, shape: &Shape, newest: Option<&Shape>) -> bool {
 
 /// Brings the table and its entry up to a record.
 async fn follow(
-    connection: &mut PgConnection,
+    migration: &mut Migration<'_>,
     entry: &mut Entry,
     record: &Record,
-    epoch: &str,
-    options: &Options,
+    binding: &TopicBinding,
+    sharing: &Sharing,
 ) -> Result<(), CatalogError> {
-    let name = options.tables.parse(&entry.name).map_err(CatalogProblem::from)?;
+    let options = migration.options;
     let old = entry.shape.clone();
     if let Some(shape) = Shape::of(record).filter(|shape| supersedes(record, shape, old.as_ref())) {
         entry.shape = Some(shape);
@@ -174,22 +179,30 @@ async fn follow(
     }
     // The newest shape of the topic can lack a key that this record has.
     if entry.is_keyless {
-        check_sharing(connection, true, &record.topic, entry).await?;
+        sharing.require_unshared()?;
     }
     if let Some(new) = &entry.shape {
-        let mut migration = Migration { connection, name: &name, topic: &record.topic, options };
+        // The migration to a new key empties the table.
+        if options.adds_columns && old.as_ref().is_some_and(|old| !old.has_keys_of(new)) {
+            sharing.require_unshared()?;
+            if binding.has_other_writers && registry::exists(migration.connection, &entry.name).await? {
+                return Err(CatalogProblem::OtherWritersRows { table: entry.name.clone() }.into());
+            }
+        }
+        // Without an old shape, a migration only adds columns, which keeps the values of the other topics.
+        let old = old.filter(|_| !sharing.is_shared());
         migration.run(old.as_ref(), new).await.map_err(CatalogError::Migration)?;
     }
     // A topic that is read again would add the rows of a keyless table a second time.
     if entry.is_keyless
-        && entry.epoch != epoch
-        && !epoch.is_empty()
-        && Table::read(connection, &name, false).await?.is_some()
+        && entry.epoch != binding.epoch
+        && !binding.epoch.is_empty()
+        && Table::read(migration.connection, migration.name, false).await?.is_some()
     {
-        execute(connection, format!("DELETE FROM {name}")).await?;
+        migration.execute(format!("DELETE FROM {}", migration.name)).await?;
     }
-    epoch.clone_into(&mut entry.epoch);
-    Ok(registry::store(connection, entry, options).await?)
+    entry.epoch.clone_from(&binding.epoch);
+    Ok(registry::store(migration.connection, entry, options).await?)
 }
 
 /// Returns whether a record is a truncate event that the sink applies, or a row without a key.
@@ -199,29 +212,6 @@ fn may_empty_table(record: &Record, options: &Options) -> bool {
     }
     let is_plain_row = options.follows_source() && !record.value.value.is_null();
     record.key.value.is_null() && (operation(record).is_some() || is_plain_row)
-}
-
-/// Rejects a table of several topics if one of them can empty it, by a truncate event or a second read without keys.
-/// `may_empty` describes `topic`.
-async fn check_sharing(
-    connection: &mut PgConnection,
-    may_empty: bool,
-    topic: &str,
-    entry: &Entry,
-) -> Result<(), CatalogError> {
-    let alias = registry::find_alias(connection, entry).await?;
-    let entries = || std::iter::once(entry).chain(&alias);
-    if !may_empty && !entries().any(|entry| entry.is_keyless) {
-        return Ok(());
-    }
-    let table = entry.name.clone();
-    if let Some(owner) = entries().find(|entry| entry.topic != topic) {
-        return Err(CatalogProblem::SharedTable { table, owner: owner.topic.clone() }.into());
-    }
-    match entries().find_map(|entry| entry.other_topic.clone()) {
-        Some(other) => Err(CatalogProblem::OtherTopicRows { table, other }.into()),
-        None => Ok(()),
-    }
 }
 
 /// Rejects the table that a record was captured from, which the sink would change in a loop.
