@@ -167,10 +167,16 @@ fn write_documents(bench: &Bench, row: &str, database: &mut Database) -> anyhow:
         "value.converter": "org.apache.kafka.connect.json.JsonConverter",
         "value.converter.schemas.enable": "false"
     });
+    let documents = || -> anyhow::Result<u64> {
+        ask("POST", &format!("{index}/_refresh"))?;
+        Ok(ask("GET", &format!("{index}/_count"))?["count"].as_u64().unwrap_or_default())
+    };
+    // The statistics need no refresh, but they count a repeated request twice. The documents decide the end.
     let indexed = || {
-        Ok(ask("GET", "/_stats/indexing")?["_all"]["primaries"]["indexing"]["index_total"]
-            .as_u64()
-            .unwrap_or_default())
+        let statistics = ask("GET", "/_stats/indexing")?;
+        let operations =
+            statistics["_all"]["primaries"]["indexing"]["index_total"].as_u64().unwrap_or_default();
+        if operations < records { Ok(operations) } else { documents() }
     };
     bench.with_broker(|broker, dir| {
         fill(broker, dir, database, records, false)?;
@@ -194,9 +200,8 @@ fn write_documents(bench: &Bench, row: &str, database: &mut Database) -> anyhow:
                 (records as f64 - (first.len() * DOCUMENTS_PER_REQUEST) as f64)
                     / begun.elapsed().as_secs_f64()
             };
-            ask("POST", &format!("{index}/_refresh"))?;
-            let count = ask("GET", &format!("{index}/_count"))?["count"].as_u64();
-            ensure!(count == Some(records), "{count:?} of {records} documents are there");
+            let count = documents()?;
+            ensure!(count == records, "{count} of {records} documents are there");
             ask("DELETE", &index).map(|_| vec![(PER_SECOND, per_second / 1e3)])
         });
         Ok(())
