@@ -75,6 +75,11 @@ pub trait SinkTarget: Send {
         None
     }
 
+    /// Returns the id of the target system, if the [ids of targets](Self::identify) are unique only within one system.
+    fn system_id(&self) -> Option<String> {
+        None
+    }
+
     /// Returns whether the task wants [`preview`](Self::preview) to be called.
     fn wants_previews(&self) -> bool {
         false

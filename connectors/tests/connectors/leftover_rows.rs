@@ -22,7 +22,7 @@ fn copy_in_three_partitions(target_sql: &str) -> DatabaseCopy {
 }
 
 /// Returns a struct with the field `id`, as `JsonConverter` writes it.
-fn plain_row(id: i32) -> String {
+pub(crate) fn plain_row(id: i32) -> String {
     let schema = json!({ "type": "struct", "fields": [{ "field": "id", "type": "int32" }] });
     json!({ "schema": schema, "payload": { "id": id } }).to_string()
 }
@@ -272,7 +272,7 @@ fn a_shared_table_is_not_emptied_when_its_first_topic_loses_its_key() {
     copy.wait_for_rows("TABLE events ORDER BY 1", "1\n2\n");
 
     assert_eq!(connect.ask("DELETE", "/connectors/second", None).0, 204);
-    copy.0.server.psql_in("copy", "UPDATE __connect_tables SET other_topic = NULL").unwrap();
+    copy.0.server.psql_in("copy", "DELETE FROM __connect_tables WHERE topic = 'second'").unwrap();
     copy.wait_for_rows("TABLE events", "3\n");
 }
 

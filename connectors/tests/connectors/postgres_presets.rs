@@ -200,7 +200,7 @@ fn a_keyless_table_cannot_empty_a_target_that_is_named_by_its_records() {
     copy.wait_until_equal(&["a"]);
     let Source { server, connect } = &copy.0;
     server.query("CREATE SCHEMA other; CREATE TABLE other.a (id int); INSERT INTO other.a VALUES (2)");
-    connect.wait_for_status("copy", "RUNNING", "belongs to topic db.public.a");
+    connect.wait_for_status("copy", "RUNNING", "also has rows of topic db.public.a");
     assert_eq!(server.psql_in("copy", "SELECT array_agg(id) FROM a").unwrap().trim(), "{1}");
 }
 

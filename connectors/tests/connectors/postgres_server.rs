@@ -34,9 +34,18 @@ impl PostgresServer {
         Self::start_from(&PGVECTOR_INSTALLATION)
     }
 
+    /// Like [`Self::start`], with a cluster that has a system identifier of its own.
+    pub(crate) fn start_unrelated() -> Self {
+        Self::start_in(&DEFAULT_INSTALLATION, DEFAULT_INSTALLATION.initdb())
+    }
+
     fn start_from(installation: &'static Installation) -> Self {
         let dir = server_dir();
         copy(&installation.empty_cluster, &dir.path().join("data"));
+        Self::start_in(installation, dir)
+    }
+
+    fn start_in(installation: &'static Installation, dir: TempDir) -> Self {
         let mut server = Self { installation, dir, port: free_port(), process: None, settings: Vec::new() };
         server.restart();
         server
@@ -198,11 +207,16 @@ impl Installation {
         installation
     }
 
-    fn create_empty_cluster(&self) {
-        // `initdb` runs in a temporary directory, because the user `postgres` may not reach the target directory.
+    /// Creates a cluster in `data` of a temporary directory. The user `postgres` may not reach the target directory.
+    fn initdb(&self) -> TempDir {
         let dir = server_dir();
         let options = ["--no-sync", "--auth=trust", "--username=postgres", "--encoding=UTF8", "--locale=C"];
         succeed(program(&self.bindir.join("initdb")).args(options).arg(dir.path().join("data")));
+        dir
+    }
+
+    fn create_empty_cluster(&self) {
+        let dir = self.initdb();
         let staging = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
         copy(&dir.path().join("data"), &staging.path().join("data"));
         // The rename fails if another process has stored its cluster first.

@@ -3,6 +3,7 @@
 use serde_json::json;
 use tidemill_testkit::{eventually, wait_until};
 
+use crate::merged_tables::merged;
 use crate::postgres_source::Source;
 use crate::topics::consume_until;
 use crate::whole_database::DatabaseCopy;
@@ -25,27 +26,12 @@ fn a_restored_target_loses_the_rows_whose_deletes_have_expired() {
     copy.wait_until_equal(&["t"]);
 }
 
-/// Has the sinks `t` and `u` write the tables of those names to the table `merged`, whose name they spell differently.
-fn merged_tables() -> DatabaseCopy {
-    let sql = "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (2)";
-    let copy = DatabaseCopy::start(sql, "SELECT", &json!({}));
-    copy.wait_until_equal(&["t", "u"]);
-    let connect = &copy.0.connect;
-    let url = &connect.get("/connectors/copy/config")["url"];
-    for (name, table) in [("t", "merged"), ("u", "public.merged")] {
-        let topic = format!("db.public.{name}");
-        let sink = json!({ "connector.class": "tidemill.PostgresSink", "url": url, "topics": topic, "table.name.format": table });
-        connect.create(name, &sink);
-        // A verification waits until the sink has stored its checkpoint.
-        connect.wait_for_status(name, "RUNNING", "");
-        connect.verify(name, false);
-    }
-    copy
-}
+const TWO_TABLES: &str = "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1);
+    CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (2)";
 
 #[test]
 fn a_shared_target_keeps_the_rows_of_another_connector_after_a_gap_or_a_deleted_topic() {
-    let copy = merged_tables();
+    let copy = merged(TWO_TABLES, "public.merged");
     let Source { server, connect } = &copy.0;
     connect.while_stopped("t", || {
         server.query("INSERT INTO t VALUES (3), (4)");
@@ -63,11 +49,11 @@ fn a_shared_target_keeps_the_rows_of_another_connector_after_a_gap_or_a_deleted_
 
 #[test]
 fn a_truncate_event_does_not_delete_the_rows_of_another_connector() {
-    let copy = merged_tables();
+    let copy = merged(TWO_TABLES, "public.merged");
     let Source { server, connect } = &copy.0;
     connect.while_stopped("db", || connect.update("db", &json!({ "skipped.operations": "none" })));
     server.query("TRUNCATE t");
-    connect.wait_for_status("t", "RUNNING", "belongs to topic db.public.u");
+    connect.wait_for_status("t", "RUNNING", "also has rows of topic db.public.u");
     copy.wait_for_rows("SELECT id FROM merged ORDER BY 1", "1\n2\n");
 
     connect.update("t", &json!({ "truncate.enabled": "false" }));
@@ -77,7 +63,7 @@ fn a_truncate_event_does_not_delete_the_rows_of_another_connector() {
 
 #[test]
 fn a_sink_that_has_written_nothing_deletes_no_row_of_another_connector() {
-    let copy = merged_tables();
+    let copy = merged(TWO_TABLES, "public.merged");
     let Source { server, connect } = &copy.0;
     connect.broker.create_topic("idle", 1);
     let mut sink = connect.get("/connectors/t/config");
@@ -99,7 +85,7 @@ fn a_sink_that_has_written_nothing_deletes_no_row_of_another_connector() {
 
 #[test]
 fn a_restored_target_keeps_the_rows_of_another_connector() {
-    let copy = merged_tables();
+    let copy = merged(TWO_TABLES, "public.merged");
     let Source { server, connect } = &copy.0;
     let restore = "CREATE TABLE backup (LIKE merged INCLUDING ALL); INSERT INTO backup TABLE merged;
         DROP TABLE merged; ALTER TABLE backup RENAME TO merged";

@@ -86,6 +86,21 @@ fn a_column_that_rounds_its_values_is_reported_and_differs() {
 }
 
 #[test]
+fn a_float_column_that_rounds_exact_numbers_is_reported_and_differs() {
+    let source =
+        "CREATE TABLE t (id int PRIMARY KEY, x int, y numeric, a numeric(3, 2)[], small numeric(10, 2));
+        INSERT INTO t VALUES (1, 16777217, 1, NULL, 1), (2, 1234567, 0.1, NULL, 0.1), (3, 1, 1, '{1.26}', 1),
+            (4, 1, 0.12345678901234567891, NULL, 1)";
+    let target = "CREATE TABLE t (id int PRIMARY KEY, x real, y float8, a numeric(3, 1)[], small float8)";
+    let copy = DatabaseCopy::start(source, target, &json!({}));
+    let connect = &copy.0.connect;
+    connect.wait_for_status("copy", "RUNNING", "column x of table");
+    assert_eq!(connect.warnings("copy").len(), 3);
+    let differences = listed(&connect.verify("copy", false)[r#""public"."t""#]);
+    assert_eq!(differences, ["(1) values", "(3) values", "(4) values"]);
+}
+
+#[test]
 fn a_repair_keeps_a_row_whose_numeric_key_has_another_scale() {
     let sql = "CREATE TABLE t (id numeric PRIMARY KEY, v int); INSERT INTO t VALUES (2.50, 1)";
     let copy = DatabaseCopy::start(sql, "SELECT", &json!({}));

@@ -17,6 +17,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tidemill_client::TopicPartition;
 use tidemill_client::retention::TopicLog;
+use tidemill_connect_api::SinkTarget;
 
 use super::input::subscription;
 use super::key_changes::KeyUse;
@@ -45,6 +46,9 @@ pub(super) struct TopicCheckpoint {
     pub(super) row_settings: Option<String>,
     /// The [address](tidemill_connect_api::SinkTarget::address) at which the target is written.
     pub(super) address: Option<String>,
+    /// The [id](tidemill_connect_api::SinkTarget::system_id) of the system at that address.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) system_id: Option<String>,
     /// Whether the target may have rows of another writer, which only a requested cleanup deletes.
     pub(super) may_have_foreign_rows: bool,
     /// Whether the task has acted on [`PartitionCheckpoint::has_found_rows`].
@@ -66,6 +70,14 @@ impl TopicCheckpoint {
     /// Returns the start of the epoch in epoch milliseconds, which is the first read if the topic was never rewound.
     pub(super) fn epoch_start_ms(&self) -> i64 {
         self.epoch.parse().unwrap_or(self.first_read_ms)
+    }
+
+    /// Returns whether the target is certainly in another system than `target`. One system can have several addresses,
+    /// and an upgrade can change its id, so both must differ.
+    fn is_in_other_system(&self, target: &dyn SinkTarget) -> bool {
+        let has_other_id =
+            self.system_id.as_ref().zip(target.system_id()).is_some_and(|(own, other)| *own != other);
+        has_other_id && self.address != target.address()
     }
 
     /// Schedules an unrequested cleanup. It only compares if the target may have rows of another writer.
@@ -160,8 +172,8 @@ impl<'a> SinkCheckpoints<'a> {
         log.offsets.keys().filter_map(last_target).map(|target| target.name).find(|name| !name.is_empty())
     }
 
-    /// Returns the targets that the other connectors of the cluster have written to.
-    pub(super) fn targets_of_others(&self) -> Vec<OtherSinkTarget> {
+    /// Returns the targets that the other connectors of the cluster have written to in the system of `own`.
+    pub(super) fn targets_of_others(&self, own: &dyn SinkTarget) -> Vec<OtherSinkTarget> {
         let TaskJob { id, shared, .. } = self.0;
         let mut targets = Vec::new();
         for other in shared.configs.names().iter().filter(|name| **name != id.connector) {
@@ -172,6 +184,10 @@ impl<'a> SinkCheckpoints<'a> {
                 let Some(checkpoint) = shared.offsets.checkpoint::<PartitionCheckpoint>(other, &name) else {
                     continue;
                 };
+                let written = shared.offsets.checkpoint::<TopicCheckpoint>(other, topic);
+                if written.is_some_and(|written| written.is_in_other_system(own)) {
+                    continue;
+                }
                 let used = |target, is_in_use| OtherSinkTarget { topic: topic.to_owned(), target, is_in_use };
                 targets.extend(checkpoint.last_target().map(|target| used(target, is_subscribed(topic))));
                 targets.extend(checkpoint.earlier_target.map(|target| used(target, false)));

@@ -370,6 +370,7 @@ impl Positions {
         checkpoint.topic_id.clone_from(&log.id);
         checkpoint.row_settings = self.row_settings(delivery);
         checkpoint.address = delivery.task.target().and_then(|target| target.address());
+        checkpoint.system_id = delivery.task.target().and_then(|target| target.system_id());
         checkpoint.is_overwritten = false;
         if stored.as_ref() != Some(&checkpoint) {
             delivery.calls.ask_cluster(checkpoints.put(&log.name, &checkpoint))?;

@@ -6,9 +6,11 @@ use std::collections::BTreeMap;
 
 use tidemill_client::TopicPartition;
 use tidemill_client::retention::TopicLog;
-use tidemill_connect_api::TargetKind;
+use tidemill_connect_api::{SinkTarget, TargetKind};
 
-use super::checkpoint::{CleanupMode, SinkCheckpoints, StoredTarget, TopicCheckpoint};
+use super::checkpoint::{
+    CleanupMode, OtherSinkTarget, PartitionCheckpoint, SinkCheckpoints, StoredTarget, TopicCheckpoint,
+};
 use super::delivery::Delivery;
 use super::input::subscription;
 use super::key_changes::has_gained_key;
@@ -166,26 +168,34 @@ impl Positions {
         if self.has_other_writers {
             return true;
         }
-        let checkpoints = SinkCheckpoints::new(&self.job);
-        let current = delivery.task.target().and_then(|target| targets.current(target, &log.name, None));
-        let partitions =
-            log.offsets.keys().filter_map(|partition| checkpoints.partition(&log.name, *partition));
-        let earlier = partitions.flat_map(|partition| [partition.target, partition.earlier_target]);
-        let others = self.targets_of_others.get_or_init(|| checkpoints.targets_of_others());
-        earlier
-            .chain([current])
-            .flatten()
-            .any(|target| others.iter().any(|other| other.target.is_same(&target)))
+        let Some(target) = delivery.task.target() else { return false };
+        let earlier =
+            self.stored_partitions(log).flat_map(|partition| [partition.target, partition.earlier_target]);
+        let mut own = earlier.chain([targets.current(target, &log.name, None)]).flatten();
+        own.any(|own| self.other_sinks(target).iter().any(|other| other.target.is_same(&own)))
     }
 
     /// Returns whether another sink writes another topic to the target of a topic.
     fn is_merged(&self, delivery: &mut Delivery, log: &TopicLog, targets: &TargetIds) -> bool {
-        let current = delivery.task.target().and_then(|target| targets.current(target, &log.name, None));
-        let Some(current) = current else { return false };
-        let others =
-            self.targets_of_others.get_or_init(|| SinkCheckpoints::new(&self.job).targets_of_others());
-        others
-            .iter()
-            .any(|other| other.is_in_use && other.topic != log.name && other.target.is_same(&current))
+        let Some(target) = delivery.task.target() else { return false };
+        let own: Vec<StoredTarget> = match targets.current(target, &log.name, None) {
+            Some(current) => vec![current],
+            // A task that has received no record may not know the name.
+            None => self.stored_partitions(log).filter_map(|partition| partition.last_target()).collect(),
+        };
+        let mut others =
+            self.other_sinks(target).iter().filter(|other| other.is_in_use && other.topic != log.name);
+        others.any(|other| own.iter().any(|own| other.target.is_same(own)))
+    }
+
+    /// Returns the stored checkpoints of a topic's partitions, of any epoch.
+    fn stored_partitions(&self, log: &TopicLog) -> impl Iterator<Item = PartitionCheckpoint> {
+        log.offsets
+            .keys()
+            .filter_map(|partition| SinkCheckpoints::new(&self.job).partition(&log.name, *partition))
+    }
+
+    fn other_sinks(&self, target: &dyn SinkTarget) -> &[OtherSinkTarget] {
+        self.targets_of_others.get_or_init(|| SinkCheckpoints::new(&self.job).targets_of_others(target))
     }
 }

@@ -16,6 +16,7 @@ use super::event::{Event, EventProblem, Operation};
 use super::mirror::{Fit, Mirrors, Placement};
 use super::options::Options;
 use super::table_name::NameProblem;
+use super::target::system_id;
 use super::tombstones::TombstoneTables;
 use super::writer::Writer;
 use crate::postgres::connection::failure;
@@ -66,9 +67,10 @@ impl From<RecordProblem> for Failure {
 pub(super) struct BatchBuilder {
     pub(super) options: Options,
     pub(super) targets: TopicTargets,
+    pub(super) system_id: Option<String>,
     catalog: Catalog,
     pub(super) mirrors: Mirrors,
-    /// Whether the table name format uses the `source` block.
+    /// Whether the table name format uses the `source` block. Each record needs that, so it is computed once.
     names_after_events: bool,
     tombstones: TombstoneTables,
     /// Rows not yet handed to the writer.
@@ -85,13 +87,15 @@ impl BatchBuilder {
         errant: Arc<dyn ErrantRecords>,
     ) -> Result<Self, ConnectorError> {
         let options = read_options(dialect, &context.settings).await?;
-        let database = Database::open(&options, context).await?;
+        let mut database = Database::open(&options, context).await?;
+        let system_id = system_id(&mut database.connection).await?;
         let writer = Writer::new(database, options.batch_rows, Arc::clone(&errant));
         Ok(Self {
-            names_after_events: options.tables.format.contains("${source."),
+            names_after_events: options.tables.uses_source(),
             tombstones: TombstoneTables::default(),
             options,
             targets: TopicTargets::default(),
+            system_id,
             catalog: Catalog::default(),
             mirrors: Mirrors::default(),
             batch: Batch::default(),
@@ -166,10 +170,15 @@ impl BatchBuilder {
             None => {
                 self.writer.write(self.batch.take()).await.map_err(Failure::Task)?;
                 let database = self.writer.settled().await.map_err(Failure::Task)?;
-                let is_ordered = self.targets.binding(topic).is_some_and(|binding| binding.partitions == 1);
+                // A conflict proves a stale row only if all rows arrive in the order of one source table.
+                let is_ordered = self
+                    .targets
+                    .binding(topic)
+                    .is_some_and(|binding| binding.partitions == 1 && !binding.has_other_writers);
+                let stale_if = self.mirrors.only_writer_condition(record).filter(|_| is_ordered);
                 let prepared = self.catalog.prepare(
                     database,
-                    Destination { table: &table, is_ordered },
+                    Destination { table: &table, stale_if },
                     &event,
                     &self.options,
                 );

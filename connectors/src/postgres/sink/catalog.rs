@@ -50,20 +50,28 @@ pub(super) enum CatalogProblem {
     #[error("table {table} is the table that the record was captured from: write to another database")]
     SourceTable { table: String },
     #[error(
-        "table {table} belongs to topic {owner}, and a truncate event, a new key or rows without a key would empty \
-         it: give the topic its own table, or, if {owner} is no longer used, delete its row from __connect_tables"
+        "table {table} also has rows of topic {other}{}, and a truncate event, a new key or rows without a key would \
+         empty it: give the topic its own table, or, if the other one is no longer used, delete its row from \
+         __connect_tables",
+        if routed == other { String::new() } else { format!(" (routed to {routed})") }
     )]
-    SharedTable { table: String, owner: String },
+    OtherTopicRows { table: String, other: String, routed: String },
     #[error(
-        "table {table} also has rows of topic {other}, and a truncate event, a new key or rows without a key would \
-         empty it: give the topic its own table, or, to allow that, set other_topic to NULL in __connect_tables"
+        "table {table} has rows of several source tables, and a truncate event or a new key would empty it: give each \
+         source table its own topic, or, if only one is left, set has_several_sources to false and source_table to NULL \
+         in __connect_tables"
     )]
-    OtherTopicRows { table: String, other: String },
+    OtherSourceRows { table: String },
     #[error(
-        "the source of table {table} has a new key, and following it would delete the rows of its other writers: \
-         give the topic its own table, or, to allow that, remove tidemill.target.has.other.writers"
+        "a truncate event, a new key or rows without a key would empty table {table}, which would delete the rows of \
+         its other writers: give the topic its own table, or, to allow that, remove tidemill.target.has.other.writers"
     )]
     OtherWritersRows { table: String },
+    #[error(
+        "column {column} of table {table} has the type {column_type} and its source {source_type}, and a conversion would \
+         change the values of the table's other writers: change its type, or give the topic its own table"
+    )]
+    OtherType { table: TableName, column: String, column_type: String, source_type: String },
     #[error(
         "fields {other} and {field} both map to column {column} of table {table}: exclude or rename one with \
          the transform ReplaceField"
@@ -97,8 +105,8 @@ impl From<sqlx::Error> for CatalogError {
 pub(super) struct Destination<'a> {
     /// The unparsed table name.
     pub(super) table: &'a str,
-    /// Whether its topic has one partition.
-    pub(super) is_ordered: bool,
+    /// The SQL condition under which a row that conflicts with an upsert is stale; `None` if it never is.
+    pub(super) stale_if: Option<&'a str>,
 }
 
 /// The statement cache.
@@ -128,7 +136,7 @@ impl Catalog {
         event: &Event<'_>,
         options: &Options,
     ) -> Result<Option<&Arc<Statement>>, CatalogError> {
-        let Destination { table, is_ordered } = target;
+        let Destination { table, stale_if } = target;
         let name = options.tables.parse(table).map_err(CatalogProblem::from)?;
         let Some(found) = prepare(database, &name, event, options).await? else { return Ok(None) };
         let column = |field: &Field<'_>| found.column(field.name).map(|column| column.name.clone());
@@ -138,7 +146,7 @@ impl Catalog {
         if known.len() == MAX_STATEMENTS {
             known.remove(0);
         }
-        known.push(Arc::new(Statement::new(&found, event, options, is_ordered)));
+        known.push(Arc::new(Statement::new(&found, event, options, stale_if)));
         Ok(known.last())
     }
 }

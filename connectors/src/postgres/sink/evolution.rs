@@ -14,7 +14,7 @@ use super::event::{Event, Field, Operation};
 use super::options::{FieldFilter, Options};
 use super::table::EnumType;
 use super::table::{Column, Table};
-use crate::postgres::connection::quoted;
+use crate::postgres::connection::{literal, quoted};
 
 /// A type as `format_type` names it, and the wider types as `column_type` names them.
 ///
@@ -126,8 +126,7 @@ pub(super) fn label_additions(table: &Table, event: &Event<'_>, options: &Option
     for field in event.fields.iter().filter(|_| evolves(event, options)) {
         let Some(known) = extensible_enum(table, field, options) else { continue };
         for label in missing_labels(known, &field.value) {
-            let literal = label.replace('\\', "\\\\").replace('\'', "''");
-            statements.push(format!("ALTER TYPE {} ADD VALUE IF NOT EXISTS E'{literal}'", known.name));
+            statements.push(format!("ALTER TYPE {} ADD VALUE IF NOT EXISTS {}", known.name, literal(label)));
         }
     }
     statements

@@ -47,9 +47,9 @@ impl Sql<'_> {
         format!("DELETE FROM {} AS t USING {} WHERE {}", self.table, self.rows(), self.same_key())
     }
 
-    /// Deletes the other rows that have a row's values in one of `unique_keys`. Returns `None` if there is no such key
-    /// apart from the primary key.
-    pub(super) fn delete_conflicts(&self, unique_keys: &[Vec<String>]) -> Option<String> {
+    /// Deletes the other rows that have a row's values in one of `unique_keys`, while `condition` holds. Returns `None`
+    /// if there is no such key apart from the primary key.
+    pub(super) fn delete_conflicts(&self, unique_keys: &[Vec<String>], condition: &str) -> Option<String> {
         let is_in = |columns: &[&Column], name: &String| columns.iter().any(|column| column.name == *name);
         let is_other = |key: &&Vec<String>| {
             key.iter().all(|name| is_in(self.columns, name))
@@ -62,7 +62,7 @@ impl Sql<'_> {
         let Self { table, .. } = self;
         (!conflicts.is_empty()).then(|| {
             format!(
-                "DELETE FROM {table} AS t USING {} WHERE ({}) AND NOT ({})",
+                "DELETE FROM {table} AS t USING {} WHERE ({}) AND NOT ({}) AND {condition}",
                 self.rows(),
                 conflicts.join(" OR "),
                 self.same_key()

@@ -90,9 +90,9 @@ pub(super) struct Statement {
 }
 
 impl Statement {
-    /// Generates the statement for events shaped like this one. Every field must have a column. `is_ordered` says that
-    /// the events of all rows arrive in the order of their source.
-    pub(super) fn new(table: &Table, event: &Event<'_>, options: &Options, is_ordered: bool) -> Self {
+    /// Generates the statement for events shaped like this one. Every field must have a column. `stale_if` is the
+    /// SQL condition under which a row that conflicts with an upsert is stale.
+    pub(super) fn new(table: &Table, event: &Event<'_>, options: &Options, stale_if: Option<&str>) -> Self {
         let is_written =
             |index: usize, column: &&Column| index < event.primary_keys() || !column.is_generated;
         let found = event.fields.iter().enumerate().map(|(index, field)| {
@@ -111,11 +111,10 @@ impl Statement {
         let text = Sql { table: &name, columns: &columns, keys, null_keys: &null_keys };
         let mut sql = Vec::new();
         if matches!(action, Action::Upsert | Action::PartialUpsert)
-            && options.is_preset
-            && is_ordered
             && event.is_captured
+            && let Some(condition) = stale_if
         {
-            sql.extend(text.delete_conflicts(&shared_unique_keys(table, event)));
+            sql.extend(text.delete_conflicts(&shared_unique_keys(table, event), condition));
         }
         sql.push(main_sql(action, &text, lacks_required, options));
         let fields =

@@ -99,6 +99,12 @@ const COLUMNS: &str = "
     ORDER BY number";
 
 impl Column {
+    /// Returns whether the column has floats. A cast to `numeric` keeps only 6 or 15 of their digits, unlike one through
+    /// `text`.
+    pub(super) fn is_float(&self) -> bool {
+        ["real", "double precision"].contains(&self.type_name.trim_end_matches("[]"))
+    }
+
     /// Reads a row of [`COLUMNS`].
     fn of_row(row: &PgRow) -> Self {
         let base: &str = row.get(2);

@@ -74,6 +74,11 @@ pub(super) struct TableNames {
 }
 
 impl TableNames {
+    /// Returns whether a name depends on the `source` block of a change event.
+    pub(super) fn uses_source(&self) -> bool {
+        self.format.contains("${source.")
+    }
+
     /// Expands the table name for a topic. `source` looks up fields of a change event's `source` block.
     pub(super) fn text<'a>(
         &'a self,

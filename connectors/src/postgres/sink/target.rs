@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use sqlx::{AssertSqlSafe, Connection as _, PgConnection};
+use sqlx::{AssertSqlSafe, Connection as _, PgConnection, Row as _};
 use tidemill_connect_api::Record;
 use tidemill_connect_api::{
     BoxFuture, ConnectorError, SinkTarget, TargetKind, TargetName, TopicBinding, TopicPartition,
@@ -48,6 +48,10 @@ impl SinkTarget for BatchBuilder {
     fn address(&self) -> Option<String> {
         let servers: Vec<String> = self.options.servers.iter().map(place).collect();
         Some(format!("{}/{}", servers.join(","), self.options.connection.get_database().unwrap_or_default()))
+    }
+
+    fn system_id(&self) -> Option<String> {
+        self.system_id.clone()
     }
 
     fn wants_previews(&self) -> bool {
@@ -157,6 +161,16 @@ pub(super) async fn table_of(
         options.tables.text(&record.topic, |field| event.as_ref()?.source(field)).ok().map(String::from)
     };
     Ok(text.and_then(|text| options.tables.parse(&text).ok()))
+}
+
+/// Returns the identifier that a server got from `initdb`; `None` if the user may not read it.
+pub(super) async fn system_id(connection: &mut PgConnection) -> Result<Option<String>, ConnectorError> {
+    let query = sqlx::raw_sql("SELECT system_identifier::text FROM pg_control_system()");
+    match query.fetch_one(connection).await {
+        Ok(row) => Ok(Some(row.get(0))),
+        Err(error) if Verdict::of(&error) == Verdict::Transient => Err(failure("identify the server", error)),
+        Err(_) => Ok(None),
+    }
 }
 
 /// Returns the identity of each existing table: the OIDs of its database and of itself. A view has none, because it

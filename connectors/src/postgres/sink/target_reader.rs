@@ -164,12 +164,8 @@ impl TableComparer {
     async fn fetch(&mut self) -> Result<Vec<TargetRow>, sqlx::Error> {
         let Some(open) = &self.open else { return Ok(Vec::new()) };
         if !std::mem::replace(&mut self.has_cursor, true) {
-            let [key, digest] = open.expressions(|_, column| {
-                column.map_or_else(
-                    || "NULL::text".to_owned(),
-                    |column| format!("{}::{}", quoted(&column.name), column.full_type),
-                )
-            });
+            let [key, digest] =
+                open.expressions(|_, column| column.map_or_else(|| "NULL::text".to_owned(), stored_value));
             let select =
                 format!("SELECT {key}, {digest}, concat_ws(' ', tableoid, ctid, xmin) FROM {}", open.name);
             execute(
@@ -292,9 +288,22 @@ fn exact_type<'a>(field: &Field<'a>) -> Option<&'a String> {
 /// Returns a column with a type that keeps the digits of its field.
 fn unrounded(column: Column, field: &Field<'_>) -> Column {
     match exact_type(field).and_then(|exact_type| unrounded_type(exact_type, &column)) {
-        Some(wide) => Column { full_type: wide.to_owned(), kind: ColumnKind::of(wide), ..column },
+        Some(wide) => {
+            let kind = match wide.strip_suffix("[]") {
+                Some(element) => ColumnKind::Array(Box::new(ColumnKind::of(element))),
+                None => ColumnKind::of(&wide),
+            };
+            Column { full_type: wide, kind, ..column }
+        }
         None => column,
     }
+}
+
+/// Returns an expression for the value of a column, in the type in which it is compared.
+fn stored_value(column: &Column) -> String {
+    let is_through_text = column.is_float() && column.full_type.starts_with("numeric");
+    let text = if is_through_text { "::text" } else { "" };
+    format!("{}{text}::{}", quoted(&column.name), column.full_type)
 }
 
 /// Returns an expression for the shortest text of a number. Postgres 12 lacks `trim_scale`.

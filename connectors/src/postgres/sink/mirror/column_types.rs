@@ -8,7 +8,10 @@ use sqlx::Connection;
 use super::migration::Migration;
 use super::shape::{Shape, ShapeColumn};
 use crate::postgres::connection::{Verdict, execute, quoted};
+use crate::postgres::sink::catalog::{CatalogError, CatalogProblem};
+use crate::postgres::sink::column_text::ColumnKind;
 use crate::postgres::sink::evolution::is_wider;
+use crate::postgres::sink::rounding::{is_misread, unrounded_type};
 use crate::postgres::sink::table::{Column, Table};
 
 /// The foreign keys from or to column `$2` of table `$1`: the table, name and definition of each.
@@ -54,27 +57,44 @@ impl Migration<'_> {
         query.fetch_one(&mut *self.connection).await
     }
 
-    /// Widens the columns that cannot hold the values of `shape`. The new types have no length or scale, so that they
-    /// also hold the values of the table's other topics.
-    pub(super) async fn widen(&mut self, shape: &Shape) -> Result<(), sqlx::Error> {
+    /// Widens the columns that cannot hold the values of `shape`, except those that have the same type in `checked`.
+    /// The new types have no length or scale, so that they also hold the values of the other writers.
+    pub(super) async fn widen(&mut self, shape: &Shape, checked: Option<&Shape>) -> Result<(), CatalogError> {
         let Some(table) = Table::read(self.connection, self.name, false).await? else { return Ok(()) };
-        // Schema evolution widens the columns without an exact type.
-        for column in self.written(shape).into_iter().filter(|column| column.is_captured()) {
-            let Some(existing) = table.column(&column.name).filter(|found| !found.is_generated) else {
-                continue;
-            };
-            let type_name = self.type_name(column).await?;
-            let Some(base) = self.base_type(&type_name).await? else { continue };
-            if !is_too_narrow(existing, &type_name, &base) {
-                continue;
+        for column in self.written(shape) {
+            let earlier = checked.and_then(|checked| checked.column(&column.name));
+            if earlier.is_none_or(|earlier| earlier.exact_type != column.exact_type)
+                && let Some(existing) = table.column(&column.name).filter(|found| !found.is_generated)
+            {
+                self.widen_column(existing, column).await?;
             }
-            let name = quoted(&existing.name);
-            // A direct cast keeps only 6 or 15 digits of a float.
-            let is_float = ["real", "double precision"].contains(&existing.type_name.trim_end_matches("[]"));
-            let using = if is_float { format!(" USING {name}::text::{base}") } else { String::new() };
-            self.execute(format!("ALTER TABLE {} ALTER COLUMN {name} TYPE {base}{using}", self.name)).await?;
         }
         Ok(())
+    }
+
+    async fn widen_column(&mut self, existing: &Column, column: &ShapeColumn) -> Result<(), CatalogError> {
+        // A SQL query emits a computed `uuid` as a string.
+        if !column.is_captured() && existing.type_name == "uuid" {
+            return Ok(());
+        }
+        let type_name = self.type_name(column).await?;
+        let Some(base) = self.base_type(&type_name).await? else { return Ok(()) };
+        if let Some(wider) = wider_type(existing, &type_name, base) {
+            let name = quoted(&existing.name);
+            let using =
+                if existing.is_float() { format!(" USING {name}::text::{wider}") } else { String::new() };
+            let sql = format!("ALTER TABLE {} ALTER COLUMN {name} TYPE {wider}{using}", self.name);
+            return self.change_type(existing, &[sql]).await.map_err(CatalogError::Migration);
+        }
+        if !is_misread(&type_name, existing) {
+            return Ok(());
+        }
+        Err(CatalogError::Record(CatalogProblem::OtherType {
+            table: self.name.clone(),
+            column: existing.name.clone(),
+            column_type: existing.full_type.clone(),
+            source_type: type_name,
+        }))
     }
 
     async fn has_type(&mut self, column: &Column, type_name: &str) -> Result<bool, sqlx::Error> {
@@ -87,9 +107,6 @@ impl Migration<'_> {
     }
 
     /// Changes the type of a column. Values that cannot be converted become NULL until the source has sent them again.
-    ///
-    /// Postgres would check the column's foreign keys, which do not hold while topics are read in no common order. They
-    /// are therefore created again, without the check if it fails.
     pub(super) async fn convert(
         &mut self,
         existing: &Column,
@@ -99,6 +116,25 @@ impl Migration<'_> {
         if self.has_type(existing, &type_name).await? {
             return Ok(());
         }
+        let name = quoted(&existing.name);
+        let alter = format!("ALTER TABLE {}", self.name);
+        let change = format!("ALTER COLUMN {name} TYPE {type_name} USING");
+        let alternatives = [
+            format!("{alter} {change} {name}::{type_name}"),
+            format!("{alter} {change} {name}::text::{type_name}"),
+            format!("{alter} ALTER COLUMN {name} DROP DEFAULT, {change} {name}::text::{type_name}"),
+            format!(
+                "{alter} ALTER COLUMN {name} DROP NOT NULL, ALTER COLUMN {name} DROP DEFAULT, {change} NULL"
+            ),
+        ];
+        self.change_type(existing, &alternatives).await
+    }
+
+    /// Changes the type of a column with the first of some statements that succeeds.
+    ///
+    /// Postgres would check the column's foreign keys, which do not hold while topics are read in no common order. They
+    /// are therefore created again, without the check if it fails.
+    async fn change_type(&mut self, existing: &Column, alternatives: &[String]) -> Result<(), sqlx::Error> {
         let query = sqlx::query_as::<_, (String, String, String)>(FOREIGN_KEYS)
             .bind(self.name.to_string())
             .bind(&existing.name);
@@ -106,18 +142,7 @@ impl Migration<'_> {
         for (table, constraint, _) in &foreign_keys {
             self.execute(format!("ALTER TABLE {table} DROP CONSTRAINT {}", quoted(constraint))).await?;
         }
-        let name = quoted(&existing.name);
-        let alter = format!("ALTER TABLE {}", self.name);
-        let change = format!("ALTER COLUMN {name} TYPE {type_name} USING");
-        self.execute_any(&[
-            format!("{alter} {change} {name}::{type_name}"),
-            format!("{alter} {change} {name}::text::{type_name}"),
-            format!("{alter} ALTER COLUMN {name} DROP DEFAULT, {change} {name}::text::{type_name}"),
-            format!(
-                "{alter} ALTER COLUMN {name} DROP NOT NULL, ALTER COLUMN {name} DROP DEFAULT, {change} NULL"
-            ),
-        ])
-        .await?;
+        self.execute_any(alternatives).await?;
         for (table, constraint, definition) in &foreign_keys {
             let add = format!("ALTER TABLE {table} ADD CONSTRAINT {} {definition}", quoted(constraint));
             self.execute_any(&[add.clone(), format!("{add} NOT VALID")]).await?;
@@ -165,7 +190,20 @@ fn modifier(type_name: &str) -> Option<&str> {
     type_name.split(['(', ')']).nth(1)
 }
 
-/// Returns whether a column must be widened for the values of a type, whose standard name is `base`.
+/// Returns the type that a column needs for the values of another type, whose standard name is `base`; `None` if it
+/// needs no other.
+fn wider_type(existing: &Column, type_name: &str, base: String) -> Option<String> {
+    if is_too_narrow(existing, type_name, &base) {
+        return Some(base);
+    }
+    // A number would not keep the spelling of a string.
+    if ["text", "character varying"].contains(&base.as_str()) && existing.kind == ColumnKind::Number {
+        return Some("text".to_owned());
+    }
+    unrounded_type(type_name, existing)
+}
+
+/// Returns whether a type, whose standard name is `base`, has all values of a column and more.
 fn is_too_narrow(existing: &Column, type_name: &str, base: &str) -> bool {
     if base == existing.type_name {
         return exceeds_modifier(type_name, &existing.full_type);

@@ -16,9 +16,17 @@ pub(super) struct Migration<'a> {
     pub(super) name: &'a TableName,
     pub(super) topic: &'a str,
     pub(super) options: &'a Options,
+    /// If set, no column is dropped, renamed or converted, so that the rows of the other writers keep their values.
+    pub(super) has_other_writers: bool,
 }
 
 impl Migration<'_> {
+    /// Returns whether the migration deletes all rows. Records with another name for the key cannot delete them, so a
+    /// rename also counts as a new key.
+    pub(super) fn empties_table(&self, old: Option<&Shape>, new: &Shape) -> bool {
+        self.options.adds_columns && old.is_some_and(|old| !old.has_keys_of(new))
+    }
+
     /// Makes the table fit `new`. `old` is the shape that it has followed so far.
     pub(super) async fn run(&mut self, old: Option<&Shape>, new: &Shape) -> Result<(), sqlx::Error> {
         let Some(mut table) = Table::read(self.connection, self.name, false).await? else {
@@ -27,8 +35,10 @@ impl Migration<'_> {
         if !self.options.adds_columns {
             return Ok(());
         }
-        // Records with another name for the key cannot delete the rows, so a rename also counts as a new key.
-        if old.is_some_and(|old| !old.has_keys_of(new)) {
+        if self.has_other_writers {
+            return self.follow_columns(&table, old, new).await;
+        }
+        if self.empties_table(old, new) {
             self.execute(format!("DELETE FROM {}", self.name)).await?;
         }
         if let Some(old) = old {
@@ -42,14 +52,7 @@ impl Migration<'_> {
         if let Some(old) = old.filter(|_| has_new_key) {
             self.drop_key(&table, old).await?;
         }
-        for column in self.written(new) {
-            self.follow_column(
-                table.column(&column.name),
-                old.and_then(|old| old.column(&column.name)),
-                column,
-            )
-            .await?;
-        }
+        self.follow_columns(&table, old, new).await?;
         for removed in old.map(|old| self.written(old)).unwrap_or_default() {
             if let Some(existing) =
                 table.column(&removed.name).filter(|_| new.column(&removed.name).is_none())
@@ -61,6 +64,19 @@ impl Migration<'_> {
             Some(constraint) => self.alter(&format!("ADD {constraint}")).await,
             None => Ok(()),
         }
+    }
+
+    async fn follow_columns(
+        &mut self,
+        table: &Table,
+        old: Option<&Shape>,
+        new: &Shape,
+    ) -> Result<(), sqlx::Error> {
+        for column in self.written(new) {
+            let earlier = old.and_then(|old| old.column(&column.name));
+            self.follow_column(table.column(&column.name), earlier, column).await?;
+        }
+        Ok(())
     }
 
     /// Adds or alters a column of the table. `earlier` is the source's column that it has followed so far.
@@ -82,7 +98,10 @@ impl Migration<'_> {
             // The column takes the values of the records from now on.
             self.alter(&format!("ALTER COLUMN {} DROP EXPRESSION", quoted(&existing.name))).await?;
         }
-        if earlier.exact_type == column.exact_type { Ok(()) } else { self.convert(existing, column).await }
+        if self.has_other_writers || earlier.exact_type == column.exact_type {
+            return Ok(());
+        }
+        self.convert(existing, column).await
     }
 
     /// Returns the columns that pass the sink's field filter.

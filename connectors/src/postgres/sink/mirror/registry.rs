@@ -1,50 +1,82 @@
-//! The table `__connect_tables`, which says which topic each table of the preset copies.
+//! The table `__connect_tables`, which has a row for each topic that the preset writes to a table.
 //!
-//! ```text
-//! name              | topic              | shape                   | epoch         | format | is_keyless | other_topic
-//! "public"."orders" | shop.public.orders | {"key":..,"columns":..} | 1767225600000 |        | false      |
-//! ```
-//!
-//! `epoch` is the sink's when it last emptied the table. `format` is the table name format that has given the name, and
-//! is empty for the default names. A topic can have a table for each format. `is_keyless` is set if the topic's rows have
-//! no key. `other_topic` is the first other topic that has written to the table.
+//! | Column | Content |
+//! |---|---|
+//! | `name` | The quoted name of the table, with or without its schema |
+//! | `topic`, `routed_topic` | The consumed topic, and the topic that its records have after the transforms |
+//! | `format` | The table name format that has given the name; empty for the default names |
+//! | `shape` | The newest [`Shape`] of the topic, as JSON |
+//! | `epoch` | The sink's epoch when it last followed the topic |
+//! | `is_keyless` | Whether the topic's rows have no key |
+//! | `source_table` | The source table of the topic's first change event |
+//! | `has_several_sources` | Whether another event has named another source table |
+
+use std::sync::Arc;
 
 use sqlx::postgres::PgRow;
-use sqlx::{Connection, PgConnection, Row};
+use sqlx::{PgConnection, Row};
 use tidemill_connect_api::Record;
 
 use super::shape::Shape;
-use crate::change_event::View;
-use crate::postgres::connection::execute;
-use crate::postgres::sink::catalog::CatalogError;
+use crate::postgres::connection::{execute, literals};
 use crate::postgres::sink::options::Options;
-use crate::postgres::sink::table_name::{MAX_NAME_BYTES, TableName};
-use crate::preset::with_suffix;
+use crate::postgres::sink::table_name::TableName;
 
-const CREATE: &str = "CREATE TABLE IF NOT EXISTS __connect_tables (name text PRIMARY KEY, topic text NOT NULL, \
-     shape text, epoch text, format text, is_keyless boolean NOT NULL, other_topic text)";
+const CREATE: &str = "CREATE TABLE IF NOT EXISTS __connect_tables (name text, topic text, routed_topic text, \
+     format text NOT NULL, shape text, epoch text NOT NULL, is_keyless boolean NOT NULL, source_table text, \
+     has_several_sources boolean NOT NULL, PRIMARY KEY (name, topic, routed_topic))";
+
+/// The topic of a record before and after the transforms.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct Route {
+    pub(super) topic: Arc<str>,
+    pub(super) routed_topic: Arc<str>,
+}
+
+impl Route {
+    pub(super) fn of(record: &Record) -> Self {
+        let topic = record.origin.as_ref().map_or(&record.topic, |origin| &origin.partition.topic);
+        Self { topic: Arc::clone(topic), routed_topic: Arc::clone(&record.topic) }
+    }
+}
 
 /// A row of the registry.
 #[derive(Debug, Clone)]
 pub(super) struct Entry {
-    /// The quoted table name.
     pub(super) name: String,
-    pub(super) topic: String,
+    pub(super) route: Route,
     pub(super) shape: Option<Shape>,
     pub(super) epoch: String,
     pub(super) is_keyless: bool,
-    pub(super) other_topic: Option<String>,
+    pub(super) source_table: Option<String>,
+    pub(super) has_several_sources: bool,
 }
 
 impl Entry {
+    pub(super) fn new(name: String, route: Route) -> Self {
+        Self {
+            name,
+            route,
+            shape: None,
+            epoch: String::new(),
+            is_keyless: false,
+            source_table: None,
+            has_several_sources: false,
+        }
+    }
+
     fn from_row(row: &PgRow) -> Self {
         Self {
             name: row.get("name"),
-            topic: row.get("topic"),
+            route: Route {
+                topic: row.get::<&str, _>("topic").into(),
+                routed_topic: row.get::<&str, _>("routed_topic").into(),
+            },
             shape: row.get::<Option<&str>, _>("shape").and_then(|shape| serde_json::from_str(shape).ok()),
-            epoch: row.get::<Option<String>, _>("epoch").unwrap_or_default(),
+            epoch: row.get("epoch"),
             is_keyless: row.get("is_keyless"),
-            other_topic: row.get("other_topic"),
+            source_table: row.get("source_table"),
+            has_several_sources: row.get("has_several_sources"),
         }
     }
 }
@@ -57,105 +89,60 @@ fn name_format(options: &Options) -> &str {
     if options.names_after_source { "" } else { &options.tables.format }
 }
 
-/// Returns the entry of a table, or else that of a topic under the sink's table name format.
-async fn find(
+/// Returns the table that the sink's name format has given to a routed topic. An existing table comes first, and then
+/// one of the same consumed topic. Returns `None` if a format that uses the source table leaves several.
+pub(super) async fn table_of_topic(
     connection: &mut PgConnection,
-    name: Option<&str>,
-    topic: &str,
+    route: &Route,
     options: &Options,
-) -> Result<Option<Entry>, sqlx::Error> {
-    const SQL: &str = "SELECT name, topic, shape, epoch, is_keyless, other_topic FROM __connect_tables \
-         WHERE CASE WHEN $1::text IS NULL THEN topic = $2 AND format = $3 ELSE name = $1 END \
-         ORDER BY to_regclass(name) IS NULL, name LIMIT 1";
+) -> Result<Option<String>, sqlx::Error> {
+    const SQL: &str = "SELECT name FROM (SELECT name, rank() OVER (ORDER BY to_regclass(name) IS NULL, topic <> $3) \
+         FROM __connect_tables WHERE routed_topic = $1 AND format = $2) AS ranked WHERE rank = 1 GROUP BY name ORDER BY name";
     if !exists(connection, "__connect_tables").await? {
         return Ok(None);
     }
-    let row =
-        sqlx::query(SQL).bind(name).bind(topic).bind(name_format(options)).fetch_optional(connection).await?;
-    Ok(row.as_ref().map(Entry::from_row))
+    let query =
+        sqlx::query_scalar(SQL).bind(&*route.routed_topic).bind(name_format(options)).bind(&*route.topic);
+    let names: Vec<String> = query.fetch_all(connection).await?;
+    let is_ambiguous = names.len() > 1 && options.tables.uses_source();
+    Ok(names.into_iter().next().filter(|_| !is_ambiguous))
 }
 
-/// Returns the entry that names the table of `entry` in the other way: with its schema, or without it.
-pub(super) async fn find_alias(
+/// Returns an SQL condition that holds while a single source writes to the table with these names.
+pub(super) fn only_writer_condition(names: &[String]) -> String {
+    format!(
+        "(SELECT count(DISTINCT (topic, routed_topic)) = 1 AND NOT bool_or(has_several_sources) \
+         FROM __connect_tables WHERE name IN ({}))",
+        literals(names)
+    )
+}
+
+/// Returns the entries that have one of some table names.
+pub(super) async fn entries(
     connection: &mut PgConnection,
-    entry: &Entry,
-) -> Result<Option<Entry>, sqlx::Error> {
-    const SQL: &str = r#"SELECT name, topic, shape, epoch, is_keyless, other_topic
-        FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace,
-            format('"%s"', replace(n.nspname, '"', '""')) quoted_schema,
-            format('"%s"', replace(c.relname, '"', '""')) quoted_table, __connect_tables
-        WHERE c.oid = to_regclass($1) AND name <> $1
-            AND (name = quoted_schema || '.' || quoted_table OR name = quoted_table AND pg_table_is_visible(c.oid))"#;
+    names: &[String],
+) -> Result<Vec<Entry>, sqlx::Error> {
+    const SQL: &str = "SELECT * FROM __connect_tables WHERE name = ANY ($1) ORDER BY topic";
     if !exists(connection, "__connect_tables").await? {
-        return Ok(None);
+        return Ok(Vec::new());
     }
-    let row = sqlx::query(SQL).bind(&entry.name).fetch_optional(connection).await?;
-    Ok(row.as_ref().map(Entry::from_row))
+    let rows = sqlx::query(SQL).bind(names).fetch_all(connection).await?;
+    Ok(rows.iter().map(Entry::from_row).collect())
 }
 
-/// Returns the entry for the topic of a record, without storing it; `None` for a tombstone of an unknown table. The
-/// entry has another topic if the configuration makes two topics share the table.
-///
-/// A table is named after the source table of its events, or else after the topic. If a table of that name belongs to
-/// another topic, the name gets a suffix.
-pub(super) async fn locate(
+/// Returns the names that a table can have in the registry: with its schema, and without if that finds it too.
+pub(super) async fn spellings(
     connection: &mut PgConnection,
-    record: &Record,
-    options: &Options,
-) -> Result<Option<Entry>, CatalogError> {
-    let topic = &*record.topic;
-    let source = View::of(&record.value).envelope().map(|envelope| envelope.source);
-    let source_text = |name: &str| source?.field(name)?.as_text();
-    let new = |name: &TableName| Entry {
-        name: name.to_string(),
-        topic: topic.to_owned(),
-        shape: None,
-        epoch: String::new(),
-        is_keyless: false,
-        other_topic: None,
-    };
-    if !options.names_after_source {
-        let Ok(text) = options.tables.text(topic, source_text) else {
-            return Ok(find(connection, None, topic, options).await?);
-        };
-        let entry =
-            new(&options.tables.parse(&text).map_err(|problem| CatalogError::Record(problem.into()))?);
-        return Ok(Some(find(connection, Some(&entry.name), topic, options).await?.unwrap_or(entry)));
+    name: &TableName,
+) -> Result<Vec<String>, sqlx::Error> {
+    const SQL: &str = "SELECT coalesce((SELECT nspname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
+         WHERE c.oid = to_regclass($1)), current_schema())::text";
+    let unqualified = TableName { schema: None, table: name.table.clone() }.to_string();
+    let schema: Option<String> = sqlx::query_scalar(SQL).bind(&unqualified).fetch_one(connection).await?;
+    if name.schema.is_some() && name.schema != schema {
+        return Ok(vec![name.to_string()]);
     }
-    if let Some(known) = find(connection, None, topic, options).await? {
-        return Ok(Some(known));
-    }
-    let mut name = match source_text("schema").zip(source_text("table")) {
-        Some((schema, table)) => TableName { schema: Some(schema.to_owned()), table: table.to_owned() },
-        None if record.value.value.is_null() => return Ok(None),
-        None => {
-            let schema =
-                sqlx::query_scalar("SELECT current_schema()::text").fetch_one(&mut *connection).await?;
-            TableName { schema, table: topic.to_lowercase().replace(['.', '-'], "_") }
-        }
-    };
-    let plain = name.to_string();
-    let is_taken = match find(connection, Some(&plain), topic, options).await? {
-        Some(known) if known.topic == topic => return Ok(Some(known)),
-        known => known.is_some() && exists(connection, &plain).await?,
-    };
-    if is_taken || name.table.len() > MAX_NAME_BYTES {
-        name.table = with_suffix(&name.table, topic, MAX_NAME_BYTES);
-        tracing::warn!(topic, table = %name, "the name {plain} is taken or too long, so the table gets a suffix");
-    }
-    Ok(Some(new(&name)))
-}
-
-/// Returns the quoted name of the table for a record's topic.
-pub(in crate::postgres::sink) async fn find_table(
-    connection: &mut PgConnection,
-    record: &Record,
-    options: &Options,
-) -> Result<Option<String>, CatalogError> {
-    let mut transaction = connection.begin().await?;
-    let entry = locate(&mut transaction, record, options).await?;
-    transaction.commit().await?;
-    Ok(entry.map(|entry| entry.name))
+    Ok(vec![TableName { schema, table: name.table.clone() }.to_string(), unqualified])
 }
 
 pub(super) async fn store(
@@ -163,32 +150,29 @@ pub(super) async fn store(
     entry: &Entry,
     options: &Options,
 ) -> Result<(), sqlx::Error> {
-    const SQL: &str = "INSERT INTO __connect_tables VALUES ($1, $2, $3, $4, $5, $6, $7) \
-         ON CONFLICT (name) DO UPDATE SET topic = $2, shape = $3, epoch = $4, format = $5, is_keyless = $6, \
-         other_topic = $7";
+    const SQL: &str = "INSERT INTO __connect_tables VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9) \
+         ON CONFLICT (name, topic, routed_topic) DO UPDATE \
+         SET format = $4, shape = $5, epoch = $6, is_keyless = $7, source_table = $8, has_several_sources = $9";
     if !exists(connection, "__connect_tables").await? {
         execute(connection, CREATE.to_owned()).await?;
     }
     let shape = entry.shape.as_ref().map(|shape| serde_json::json!(shape).to_string());
     sqlx::query(SQL)
         .bind(&entry.name)
-        .bind(&entry.topic)
+        .bind(&*entry.route.topic)
+        .bind(&*entry.route.routed_topic)
+        .bind(name_format(options))
         .bind(shape)
         .bind(&entry.epoch)
-        .bind(name_format(options))
         .bind(entry.is_keyless)
-        .bind(&entry.other_topic)
+        .bind(&entry.source_table)
+        .bind(entry.has_several_sources)
         .execute(connection)
         .await
         .map(drop)
 }
 
-/// Stores that `topic` writes to the table of another topic.
-pub(super) async fn note_other_topic(
-    connection: &mut PgConnection,
-    entry: &Entry,
-    topic: &str,
-) -> Result<(), sqlx::Error> {
-    const SQL: &str = "UPDATE __connect_tables SET other_topic = $2 WHERE name = $1";
-    sqlx::query(SQL).bind(&entry.name).bind(topic).execute(connection).await.map(drop)
+/// Deletes the entries that have a table name.
+pub(super) async fn release(connection: &mut PgConnection, name: &str) -> Result<(), sqlx::Error> {
+    sqlx::query("DELETE FROM __connect_tables WHERE name = $1").bind(name).execute(connection).await.map(drop)
 }

@@ -4,36 +4,38 @@ use std::collections::BTreeMap;
 
 use sqlx::PgConnection;
 
-use super::registry::Entry;
+use super::registry::{Entry, Route};
+use super::shape::Shape;
 use crate::postgres::sink::options::Options;
 use crate::postgres::sink::rounding::unrounded_type;
 use crate::postgres::sink::table::Table;
 
-/// The tables that have such columns, by name.
+/// The tables that have such columns, by name and topic.
 #[derive(Default)]
-pub(in crate::postgres::sink) struct RoundedColumns(BTreeMap<String, RoundingTable>);
+pub(in crate::postgres::sink) struct RoundedColumns(BTreeMap<(String, Route), RoundingTable>);
 
+#[derive(Clone)]
 struct RoundingTable {
     entry: Entry,
+    shape: Shape,
     warnings: Vec<String>,
 }
 
 impl RoundedColumns {
-    /// Compares a table with the newest shape of its topic.
+    /// Compares the table of an entry with a shape of its topic.
     pub(super) async fn check(
         &mut self,
         connection: &mut PgConnection,
         entry: &Entry,
+        shape: &Shape,
         options: &Options,
     ) -> Result<(), sqlx::Error> {
-        let (Some(shape), Ok(name)) = (&entry.shape, options.tables.parse(&entry.name)) else {
-            return Ok(());
-        };
+        let Ok(name) = options.tables.parse(&entry.name) else { return Ok(()) };
         let table = Table::read(connection, &name, false).await?;
         let mut warnings = Vec::new();
         for source in shape.columns.iter().filter(|column| column.is_captured()) {
             let Some(column) = table.as_ref().and_then(|table| table.column(&source.name)) else { continue };
-            if options.fields.keeps(&entry.topic, &source.name)
+            if options.fields.keeps(&entry.route.routed_topic, &source.name)
                 && unrounded_type(&source.exact_type, column).is_some()
             {
                 warnings.push(format!(
@@ -43,10 +45,12 @@ impl RoundedColumns {
                 ));
             }
         }
+        let key = (entry.name.clone(), entry.route.clone());
         if warnings.is_empty() {
-            self.0.remove(&entry.name);
+            self.0.remove(&key);
         } else {
-            self.0.insert(entry.name.clone(), RoundingTable { entry: entry.clone(), warnings });
+            let table = RoundingTable { entry: entry.clone(), shape: shape.clone(), warnings };
+            self.0.insert(key, table);
         }
         Ok(())
     }
@@ -57,9 +61,9 @@ impl RoundedColumns {
         connection: &mut PgConnection,
         options: &Options,
     ) -> Result<(), sqlx::Error> {
-        let entries: Vec<Entry> = self.0.values().map(|table| table.entry.clone()).collect();
-        for entry in &entries {
-            self.check(connection, entry, options).await?;
+        let tables: Vec<RoundingTable> = self.0.values().cloned().collect();
+        for table in &tables {
+            self.check(connection, &table.entry, &table.shape, options).await?;
         }
         Ok(())
     }

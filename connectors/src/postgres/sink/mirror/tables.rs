@@ -7,16 +7,16 @@ use sqlx::{Connection, PgConnection};
 use tidemill_connect_api::{Record, Schema, TopicBinding};
 
 use super::migration::Migration;
-use super::registry::{self, Entry};
+use super::naming;
+use super::registry::{self, Entry, Route};
 use super::rounded::RoundedColumns;
 use super::shape::{Fit, Shape};
-use super::sharing::Sharing;
+use super::sharing::{Sharing, SourceTable};
 use crate::change_event::{View, is_truncate};
 use crate::postgres::connection::execute;
 use crate::postgres::sink::catalog::{CatalogError, CatalogProblem, DDL_LOCK};
 use crate::postgres::sink::database::{Database, begin};
 use crate::postgres::sink::options::Options;
-use crate::postgres::sink::table::Table;
 
 /// The number of pairs of key and value schema that are remembered for a topic.
 const MAX_SCHEMAS: usize = 32;
@@ -24,14 +24,22 @@ const MAX_SCHEMAS: usize = 32;
 /// The tables of a task, by the topic of their records.
 #[derive(Default)]
 pub(in crate::postgres::sink) struct Mirrors {
-    by_topic: HashMap<Arc<str>, Mirror>,
-    /// The shape at the end of each topic that was unread when it was assigned.
-    previews: HashMap<Arc<str>, Shape>,
+    by_route: HashMap<Route, Mirror>,
+    /// The newest row of each topic that was unread when it was assigned.
+    previews: HashMap<Route, Preview>,
     pub(in crate::postgres::sink) rounded: RoundedColumns,
+}
+
+struct Preview {
+    shape: Shape,
+    source_table: Option<String>,
 }
 
 struct Mirror {
     table: Arc<str>,
+    /// The source table to which the mirror is limited, if any.
+    only_source: Option<String>,
+    only_writer_condition: String,
     newest: Option<Shape>,
     seen: Vec<Seen>,
 }
@@ -59,7 +67,13 @@ impl Mirrors {
         if record.key.value.is_null() && is_truncate(record) {
             return None;
         }
-        let mirror = self.by_topic.get(&record.topic)?;
+        let mirror = self.by_route.get(&Route::of(record))?;
+        // A router can give the events of two source tables the same schemas.
+        if let Some(known) = &mirror.only_source
+            && SourceTable::of(record).is_some_and(|source| !source.is(known))
+        {
+            return None;
+        }
         let is_same = |known: &Option<Arc<Schema>>, schema: &Option<Arc<Schema>>| {
             known.as_ref().map(Arc::as_ptr) == schema.as_ref().map(Arc::as_ptr)
         };
@@ -73,14 +87,21 @@ impl Mirrors {
             .then(|| Placement { table: Arc::clone(&mirror.table), fit: Arc::clone(&seen.fit) })
     }
 
+    /// Returns an SQL condition that holds while the source of a placed record is the only writer of its table.
+    pub(in crate::postgres::sink) fn only_writer_condition(&self, record: &Record) -> Option<&str> {
+        Some(&self.by_route.get(&Route::of(record))?.only_writer_condition)
+    }
+
     /// Notes the newest row of a topic.
     pub(in crate::postgres::sink) fn preview(&mut self, newest: &Record) {
-        self.previews.extend(Shape::of(newest).map(|shape| (Arc::clone(&newest.topic), shape)));
+        let Some(shape) = Shape::of(newest) else { return };
+        let source_table = SourceTable::of(newest).map(|source| source.name());
+        self.previews.insert(Route::of(newest), Preview { shape, source_table });
     }
 
     /// Makes the next record of each topic look at the database again.
     pub(in crate::postgres::sink) fn clear(&mut self) {
-        self.by_topic.clear();
+        self.by_route.clear();
     }
 
     /// Creates or alters the table of a record if necessary. Returns `None` for a tombstone of an unknown table.
@@ -94,37 +115,73 @@ impl Mirrors {
     ) -> Result<Option<Placement>, CatalogError> {
         let mut transaction = database.connection.begin_with(begin(database.is_replica)).await?;
         execute(&mut transaction, DDL_LOCK.to_owned()).await?;
-        let Some(mut entry) = registry::locate(&mut transaction, record, options).await? else {
+        let Some(located) = naming::locate(&mut transaction, record, options).await? else {
             return Ok(None);
         };
-        check_not_source(&mut transaction, record, &entry).await?;
-        let sharing = Sharing::register(&mut transaction, &record.topic, &entry).await?;
-        if sharing.has_keyless_topic || may_empty_table(record, options) {
-            sharing.require_unshared()?;
+        if located.is_taken_over {
+            registry::release(&mut transaction, &located.name).await?;
         }
-        let is_followed = entry.topic == *record.topic && options.follows_source();
-        let shape = Shape::of(record).filter(|_| is_followed);
-        let name = options.tables.parse(&entry.name).map_err(CatalogProblem::from)?;
-        let mut migration =
-            Migration { connection: &mut transaction, name: &name, topic: &record.topic, options };
-        if is_followed {
-            // A table from a recent dump is ahead of the topic's first records.
-            if let Some(last) = self.previews.get(&record.topic).filter(|_| entry.shape.is_none())
-                && migration.is_closer_to(last, shape.as_ref()).await?
-            {
-                entry.shape = Some(last.clone());
+        let name = options.tables.parse(&located.name).map_err(CatalogProblem::from)?;
+        let mut sharing = Sharing::read(&mut transaction, &name, record, binding).await?;
+        let preview = self.usable_preview(&sharing.entry, record, options);
+        if let Some(source) = preview.and_then(|preview| preview.source_table.as_ref()) {
+            sharing.note_source(source);
+        }
+        check_not_source(&mut transaction, record, &sharing.entry).await?;
+        if is_truncate(record) && options.truncates {
+            sharing.require_only_source()?;
+        }
+        let mut migration = Migration {
+            connection: &mut transaction,
+            name: &name,
+            topic: &record.topic,
+            options,
+            has_other_writers: sharing.has_other_writers(),
+        };
+        let old = sharing.entry.shape.clone();
+        if options.follows_source() {
+            follow(&mut migration, &mut sharing, record, preview.map(|preview| &preview.shape)).await?;
+            empty_for_new_epoch(&mut migration, &mut sharing.entry, binding).await?;
+        } else if sharing.has_keyless_topic() {
+            sharing.require_only_topic()?;
+        }
+        // The records of several source tables have no common order of shapes.
+        let is_ordered = options.follows_source() && !sharing.entry.has_several_sources;
+        let newest = sharing.entry.shape.clone().filter(|_| is_ordered);
+        let own = Shape::of(record).filter(|shape| !shape.columns.is_empty());
+        if let Some(wanted) = newest.as_ref().or(own.as_ref()) {
+            if options.adds_columns && sharing.is_merged() {
+                migration.widen(wanted, None).await?;
+            } else if options.adds_columns && sharing.has_other_writers() && old.is_some() {
+                // The user has chosen the types of such a table, so only a change of the source alters them.
+                migration.widen(wanted, old.as_ref()).await?;
             }
-            follow(&mut migration, &mut entry, record, binding, &sharing).await?;
+            self.rounded.check(&mut transaction, &sharing.entry, wanted, options).await?;
         }
-        if sharing.is_shared() && options.adds_columns {
-            let wanted = if is_followed { entry.shape.clone() } else { Shape::of(record) };
-            migration.widen(&wanted.unwrap_or_default()).await.map_err(CatalogError::Migration)?;
-        }
-        self.rounded.check(&mut transaction, &entry, options).await?;
+        registry::store(&mut transaction, &sharing.entry, options).await?;
         transaction.commit().await?;
-        let newest = entry.shape.filter(|_| is_followed);
+        Ok(Some(self.remember(record, sharing, newest, options)))
+    }
+
+    /// Returns the newest row of a topic that has no shape yet, unless that row may go to another table than `record`.
+    fn usable_preview(&self, entry: &Entry, record: &Record, options: &Options) -> Option<&Preview> {
+        let preview = self.previews.get(&entry.route).filter(|_| entry.shape.is_none())?;
+        let source_table = SourceTable::of(record).map(|source| source.name());
+        (!options.tables.uses_source() || preview.source_table == source_table).then_some(preview)
+    }
+
+    /// Returns the placement of a record in a prepared table, and keeps it for the records with the same schemas.
+    fn remember(
+        &mut self,
+        record: &Record,
+        sharing: Sharing,
+        newest: Option<Shape>,
+        options: &Options,
+    ) -> Placement {
+        let Sharing { entry, only_writer_condition, .. } = sharing;
         // A truncate event has no key.
-        let compared = shape.as_ref().zip(newest.as_ref()).filter(|_| !is_truncate(record));
+        let shape = Shape::of(record).filter(|_| !is_truncate(record));
+        let compared = shape.as_ref().zip(newest.as_ref());
         let seen = Seen {
             key: record.key.schema.clone(),
             value: record.value.schema.clone(),
@@ -134,84 +191,90 @@ impl Mirrors {
         };
         let table: Arc<str> = entry.name.into();
         let placement = Placement { table: Arc::clone(&table), fit: Arc::clone(&seen.fit) };
-        let earlier = self
-            .by_topic
-            .remove(&record.topic)
-            .filter(|earlier| earlier.newest == newest && earlier.seen.len() < MAX_SCHEMAS);
-        let mut mirror = earlier.unwrap_or(Mirror { table, newest, seen: Vec::new() });
+        let only_source = match SourceTable::of(record) {
+            // The next source table can have another target.
+            Some(source) if options.tables.uses_source() => Some(source.name()),
+            _ => entry.source_table.filter(|_| !entry.has_several_sources || options.tables.uses_source()),
+        };
+        let earlier = self.by_route.remove(&entry.route).filter(|earlier| {
+            earlier.table == table && earlier.newest == newest && earlier.seen.len() < MAX_SCHEMAS
+        });
+        let seen_earlier = earlier.map(|earlier| earlier.seen).unwrap_or_default();
+        let mut mirror = Mirror { table, only_source, only_writer_condition, newest, seen: seen_earlier };
         if !is_truncate(record) {
             mirror.seen.push(seen);
         }
-        self.by_topic.insert(Arc::clone(&record.topic), mirror);
-        Ok(Some(placement))
+        self.by_route.insert(entry.route, mirror);
+        placement
     }
 }
 
-fn operation(record: &Record) -> Option<&str> {
-    View::of(&record.value).envelope().map(|envelope| envelope.operation)
+/// Returns false for a delete event and a truncate event.
+fn has_row(record: &Record) -> bool {
+    !View::of(&record.value).envelope().is_some_and(|envelope| matches!(envelope.operation, "d" | "t"))
 }
 
 /// Returns whether the shape of a record replaces the newest one. A repair writes deletes in the shapes of old
 /// records, so only a row can.
 fn supersedes(record: &Record, shape: &Shape, newest: Option<&Shape>) -> bool {
-    let has_row = !matches!(operation(record), Some("d" | "t"));
     !shape.columns.is_empty()
-        && newest.is_none_or(|newest| has_row && !shape.is_same(newest) && shape.since.is_after(newest.since))
+        && newest.is_none_or(|newest| {
+            has_row(record) && !shape.is_same(newest) && shape.since.is_after(newest.since)
+        })
 }
 
-/// Brings the table and its entry up to a record.
+/// Brings the table and its entry up to a record. `preview` is the shape at the end of the topic.
 async fn follow(
     migration: &mut Migration<'_>,
-    entry: &mut Entry,
+    sharing: &mut Sharing,
     record: &Record,
-    binding: &TopicBinding,
-    sharing: &Sharing,
+    preview: Option<&Shape>,
 ) -> Result<(), CatalogError> {
-    let options = migration.options;
+    let shape = Shape::of(record);
+    let entry = &mut sharing.entry;
+    // A table from a recent dump is ahead of the topic's first records.
+    if let Some(last) = preview
+        && migration.is_closer_to(last, shape.as_ref()).await?
+    {
+        entry.shape = Some(last.clone());
+    }
     let old = entry.shape.clone();
-    if let Some(shape) = Shape::of(record).filter(|shape| supersedes(record, shape, old.as_ref())) {
+    // The rows of several source tables have no common order, so each one brings its shape.
+    let is_unordered_row = entry.has_several_sources && has_row(record);
+    let newest = old.as_ref().filter(|_| !is_unordered_row);
+    if let Some(shape) = shape.filter(|shape| supersedes(record, shape, newest)) {
         entry.shape = Some(shape);
     }
+    let is_row = !record.value.value.is_null() && !is_truncate(record);
+    let is_keyless_row = is_row && record.key.value.is_null();
     if let Some(shape) = &entry.shape {
         entry.is_keyless = shape.key.is_empty();
-    } else if !record.value.value.is_null() && !is_truncate(record) {
-        entry.is_keyless = record.key.value.is_null();
+    } else if is_row {
+        entry.is_keyless = is_keyless_row;
     }
-    // The newest shape of the topic can lack a key that this record has.
-    if entry.is_keyless {
-        sharing.require_unshared()?;
+    if is_keyless_row || sharing.has_keyless_topic() {
+        sharing.require_only_topic()?;
     }
-    if let Some(new) = &entry.shape {
-        // The migration to a new key empties the table.
-        if options.adds_columns && old.as_ref().is_some_and(|old| !old.has_keys_of(new)) {
-            sharing.require_unshared()?;
-            if binding.has_other_writers && registry::exists(migration.connection, &entry.name).await? {
-                return Err(CatalogProblem::OtherWritersRows { table: entry.name.clone() }.into());
-            }
-        }
-        // Without an old shape, a migration only adds columns, which keeps the values of the other topics.
-        let old = old.filter(|_| !sharing.is_shared());
-        migration.run(old.as_ref(), new).await.map_err(CatalogError::Migration)?;
+    let Some(new) = &sharing.entry.shape else { return Ok(()) };
+    let is_narrower_key = is_unordered_row && old.as_ref().is_some_and(|old| new.has_keys_of(old));
+    if migration.empties_table(old.as_ref(), new) && !is_narrower_key {
+        sharing.require_only_source()?;
     }
-    // A topic that is read again would add the rows of a keyless table a second time.
-    if entry.is_keyless
-        && entry.epoch != binding.epoch
-        && !binding.epoch.is_empty()
-        && Table::read(migration.connection, migration.name, false).await?.is_some()
-    {
+    migration.run(old.as_ref(), new).await.map_err(CatalogError::Migration)
+}
+
+/// Empties a table without a key at the start of an epoch, whose records would add its rows a second time.
+async fn empty_for_new_epoch(
+    migration: &mut Migration<'_>,
+    entry: &mut Entry,
+    binding: &TopicBinding,
+) -> Result<(), sqlx::Error> {
+    let is_new_epoch = entry.epoch != binding.epoch && !binding.epoch.is_empty();
+    if entry.is_keyless && is_new_epoch && registry::exists(migration.connection, &entry.name).await? {
         migration.execute(format!("DELETE FROM {}", migration.name)).await?;
     }
     entry.epoch.clone_from(&binding.epoch);
-    Ok(registry::store(migration.connection, entry, options).await?)
-}
-
-/// Returns whether a record is a truncate event that the sink applies, or a row without a key.
-fn may_empty_table(record: &Record, options: &Options) -> bool {
-    if is_truncate(record) {
-        return options.truncates;
-    }
-    let is_plain_row = options.follows_source() && !record.value.value.is_null();
-    record.key.value.is_null() && (operation(record).is_some() || is_plain_row)
+    Ok(())
 }
 
 /// Rejects the table that a record was captured from, which the sink would change in a loop.

@@ -7,9 +7,8 @@ use tidemill_connect_api::ConnectorError;
 
 use super::pgoutput::{Cell, Message, Tuple, decode};
 use super::reselect::select;
-use crate::postgres::connection::quoted;
+use crate::postgres::connection::{literals, quoted};
 use crate::postgres::source::definitions::StreamedTable;
-use crate::postgres::source::snapshot::chunks::literals;
 
 /// The generated columns of one table.
 pub(super) struct GeneratedColumns {

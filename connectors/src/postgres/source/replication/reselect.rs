@@ -9,10 +9,9 @@ use sqlx::{AssertSqlSafe, Row};
 use tidemill_connect_api::{ConfigProblem, ConnectorError, Settings};
 
 use super::pgoutput::{Cell, RelationColumn, Tuple};
-use crate::postgres::connection::{failure, quoted};
+use crate::postgres::connection::{failure, literals, quoted};
 use crate::postgres::source::config::selection::{TableName, patterns};
 use crate::postgres::source::events::table::Table;
-use crate::postgres::source::snapshot::chunks::literals;
 
 const KEY: &str = "post.processors";
 const CLASS: &str = "io.debezium.processors.reselect.ReselectColumnsPostProcessor";

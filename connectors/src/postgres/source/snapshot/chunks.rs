@@ -13,7 +13,7 @@ use tidemill_connect_api::ConnectorError;
 use super::copy_text::{Copied, cells, copy};
 use super::reader::row;
 use super::window::{SeenTransactions, Window};
-use crate::postgres::connection::{execute, failure, quoted};
+use crate::postgres::connection::{execute, failure, literals, quoted};
 use crate::postgres::source::catalog::{Catalog, PublishedTable};
 use crate::postgres::source::config::options::Options;
 use crate::postgres::source::events::table::Table;
@@ -201,12 +201,6 @@ impl Query {
             "SELECT {columns} FROM {table} WHERE {after}({key}) <= ({end}) AND {condition} ORDER BY {key} LIMIT {count}"
         )
     }
-}
-
-/// Formats strings as a list of SQL literals.
-pub(crate) fn literals(texts: &[String]) -> String {
-    let literal = |text: &String| format!("E'{}'", text.replace('\\', "\\\\").replace('\'', "''"));
-    texts.iter().map(literal).collect::<Vec<String>>().join(", ")
 }
 
 /// Returns the indexes of the key columns in `columns`.
