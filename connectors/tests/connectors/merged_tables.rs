@@ -293,3 +293,16 @@ fn a_column_of_declared_writers_is_widened_or_stops_the_topic() {
     connect.wait_for_status("copy", "RUNNING", "has the type integer and its source date");
     copy.wait_for_rows("SELECT v FROM t WHERE id = 4", "4\n");
 }
+
+#[test]
+fn a_verification_finds_a_row_that_the_delete_of_another_topic_has_removed() {
+    let copy = DatabaseCopy::start(TABLES, "SELECT", &json!({}));
+    copy.create_sink("merged", json!({ "topics.regex": "db\\..*", "collection.name.format": "merged" }));
+    let Source { server, connect } = &copy.0;
+    copy.wait_for_rows("SELECT id FROM merged ORDER BY 1", "1\n2\n");
+    server.query("INSERT INTO t VALUES (2, 7)");
+    copy.wait_for_rows("SELECT v FROM merged WHERE id = 2", "7\n");
+    server.query("DELETE FROM u");
+    copy.wait_for_rows("SELECT id FROM merged", "1\n");
+    assert_eq!(connect.verify("merged", false)[r#""merged""#]["differing"], 1);
+}

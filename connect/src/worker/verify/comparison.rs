@@ -4,6 +4,8 @@
 //! of the table's rows. The two sides are read at different times, so a key that differs is only a suspect: it is
 //! excused if the topic has a record for it after the compared offsets.
 //!
+//! Several topics have no common order, so their table is the union of their rows: a delete concerns only its own topic.
+//!
 //! ```text
 //! entry   key length (4) | key | sequence (8) | kind (1) | digest (8) | version of the row
 //! ```
@@ -86,6 +88,8 @@ pub(super) struct Comparison {
     entries: Entries,
     /// The sequence number of the last change that deleted all rows.
     cleared: u64,
+    /// The sequence number of the last change of each topic that has ended.
+    topic_ends: Vec<u64>,
     pub(super) rows: u64,
 }
 
@@ -95,9 +99,35 @@ struct KeyState {
     copies: i64,
     /// `None` if the topic does not determine the values.
     digest: Option<u64>,
+    /// The index of the topic of the last change, and the `copies` and `digest` of the topics before it.
+    topic: usize,
+    earlier_copies: i64,
+    earlier_digest: Option<u64>,
     rows: i64,
     row_digest: u64,
     version: Vec<u8>,
+}
+
+impl KeyState {
+    fn add_change(&mut self, entry: &Entry<'_>, topic: usize) {
+        if topic != self.topic {
+            self.topic = topic;
+            self.earlier_copies = self.copies;
+            self.earlier_digest = self.digest;
+        }
+        match entry.kind {
+            PUT | PUT_PARTIAL => {
+                self.copies = 1;
+                self.digest = (entry.kind == PUT).then_some(entry.digest);
+            }
+            ADD => self.copies += 1,
+            REMOVE => self.copies = (self.copies - 1).max(self.earlier_copies),
+            _ => {
+                self.copies = self.earlier_copies;
+                self.digest = self.earlier_digest;
+            }
+        }
+    }
 }
 
 impl Comparison {
@@ -118,6 +148,11 @@ impl Comparison {
         }
     }
 
+    /// Makes the following changes those of another topic.
+    pub(super) fn end_topic(&mut self) {
+        self.topic_ends.push(self.entries.sequence);
+    }
+
     pub(super) fn add_row(&mut self, row: &TargetRow) -> Result<(), TaskError> {
         self.rows += 1;
         self.entries.push(row.key.as_bytes(), ROW, row.digest, row.version.as_bytes())
@@ -132,13 +167,7 @@ impl Comparison {
                 state.version = entry.version.to_vec();
             }
             _ if entry.sequence <= self.cleared => {}
-            PUT | PUT_PARTIAL => {
-                state.copies = 1;
-                state.digest = (entry.kind == PUT).then_some(entry.digest);
-            }
-            ADD => state.copies += 1,
-            REMOVE => state.copies = (state.copies - 1).max(0),
-            _ => state.copies = 0,
+            _ => state.add_change(&entry, self.topic_ends.partition_point(|end| *end < entry.sequence)),
         };
         let mut suspects = Suspects::default();
         self.entries.fold(add, |key, state| {

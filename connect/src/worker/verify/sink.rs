@@ -179,6 +179,7 @@ impl<'a> SinkComparison<'a> {
         let exists = self.run.call(self.reader.open(&newest, existing_name))?.exists;
         for log in &compared {
             self.read_topic(log, |partition| log.range(partition), |change| comparison.add_change(change))?;
+            comparison.end_topic();
         }
         self.run.progress.begin(format!("reading {}", target.open.name));
         while exists

@@ -58,8 +58,8 @@ pub(super) enum CatalogProblem {
     OtherTopicRows { table: String, other: String, routed: String },
     #[error(
         "table {table} has rows of several source tables, and a truncate event or a new key would empty it: give each \
-         source table its own topic, or, if only one is left, set has_several_sources to false and source_table to NULL \
-         in __connect_tables"
+         source table its own topic and target table, and remove this topic from the sink, or, if only one is left, set \
+         has_several_sources to false and source_table to NULL in __connect_tables"
     )]
     OtherSourceRows { table: String },
     #[error(

@@ -8,6 +8,9 @@ use crate::change_event::View;
 use crate::postgres::sink::catalog::CatalogProblem;
 use crate::postgres::sink::table_name::TableName;
 
+const MERGE_RULES: &str = "Its columns are only added and widened. A key must never occur in two sources, not even one \
+     after the other, because a delete in one removes the row of the other";
+
 /// The writers of a table, as one of its topics sees them.
 pub(super) struct Sharing {
     /// The topic's own entry, which may not be stored yet.
@@ -35,6 +38,9 @@ impl Sharing {
         let stored = others.iter().find(|entry| entry.route == route && entry.name == name).cloned();
         others.retain(|entry| entry.route != route);
         let has_declared_writers = binding.has_other_writers && registry::exists(connection, &name).await?;
+        if stored.is_none() && !others.is_empty() {
+            tracing::warn!(topic = %route.topic, "table {name} also has rows of another topic. {MERGE_RULES}");
+        }
         let entry = stored.unwrap_or_else(|| Entry::new(name, route));
         let only_writer_condition = registry::only_writer_condition(&spellings);
         let mut sharing = Self { entry, others, has_declared_writers, only_writer_condition };
@@ -51,7 +57,7 @@ impl Sharing {
             let Entry { name, route, .. } = &self.entry;
             tracing::warn!(
                 topic = %route.topic,
-                "table {name} gets rows of a second source table, {source}, so its columns are now only added and widened"
+                "table {name} gets rows of a second source table, {source}. {MERGE_RULES}"
             );
             self.entry.has_several_sources = true;
         }
