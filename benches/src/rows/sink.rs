@@ -171,7 +171,7 @@ fn write_documents(bench: &Bench, row: &str, database: &mut Database) -> anyhow:
         ask("POST", &format!("{index}/_refresh"))?;
         Ok(ask("GET", &format!("{index}/_count"))?["count"].as_u64().unwrap_or_default())
     };
-    // The statistics need no refresh, but they count a repeated request twice. The documents decide the end.
+    // The statistics need no refresh, but they can exceed the number of documents, which decides the end.
     let indexed = || {
         let statistics = ask("GET", "/_stats/indexing")?;
         let operations =
