@@ -121,18 +121,31 @@ impl Value {
     ///
     /// # Errors
     /// [`SchemaMismatch`] for the first nested value that does not match.
+    #[inline]
     pub fn check(&self, schema: &Schema) -> Result<(), SchemaMismatch> {
+        if self.is_scalar_of(schema) { Ok(()) } else { self.check_nested(schema) }
+    }
+
+    /// Returns whether the value is null or a scalar, and matches `schema`. Most fields are, and need no further call.
+    #[inline]
+    fn is_scalar_of(&self, schema: &Schema) -> bool {
+        match self {
+            Self::Null => schema.is_optional || schema.default.is_some(),
+            Self::Boolean(_) => matches!(schema.kind, SchemaKind::Boolean),
+            Self::Int8(_) => matches!(schema.kind, SchemaKind::Int8),
+            Self::Int16(_) => matches!(schema.kind, SchemaKind::Int16),
+            Self::Int32(_) => matches!(schema.kind, SchemaKind::Int32),
+            Self::Int64(_) => matches!(schema.kind, SchemaKind::Int64),
+            Self::Float32(_) => matches!(schema.kind, SchemaKind::Float32),
+            Self::Float64(_) => matches!(schema.kind, SchemaKind::Float64),
+            Self::String(_) => matches!(schema.kind, SchemaKind::String),
+            Self::Bytes(_) => matches!(schema.kind, SchemaKind::Bytes),
+            Self::Array(_) | Self::Map(_) | Self::Struct(_) => false,
+        }
+    }
+
+    fn check_nested(&self, schema: &Schema) -> Result<(), SchemaMismatch> {
         match (self, &schema.kind) {
-            (Self::Null, _) if schema.is_optional || schema.default.is_some() => Ok(()),
-            (Self::Boolean(_), SchemaKind::Boolean)
-            | (Self::Int8(_), SchemaKind::Int8)
-            | (Self::Int16(_), SchemaKind::Int16)
-            | (Self::Int32(_), SchemaKind::Int32)
-            | (Self::Int64(_), SchemaKind::Int64)
-            | (Self::Float32(_), SchemaKind::Float32)
-            | (Self::Float64(_), SchemaKind::Float64)
-            | (Self::String(_), SchemaKind::String)
-            | (Self::Bytes(_), SchemaKind::Bytes) => Ok(()),
             (Self::Array(elements), SchemaKind::Array(element)) => {
                 elements.iter().try_for_each(|value| value.check(element))
             }

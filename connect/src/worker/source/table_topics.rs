@@ -1,9 +1,10 @@
 //! Prepares the topic of a captured table before a record is written to it, and places the record.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use hashbrown::HashMap;
 use tidemill_client::{PartitionerChoice, ProducerRecord};
 use tidemill_connect_api::{CHANGE_POSITION_HEADER, Converter, Record, Schema, TableSource};
 

@@ -2,6 +2,7 @@
 //!
 //! The block is larger than many rows and most of its strings rarely change, so records share them.
 
+use std::fmt::Write as _;
 use std::sync::Arc;
 
 use tidemill_connect_api::Value;
@@ -76,10 +77,14 @@ impl SourceBlocks {
 }
 
 fn sequence((last_commit, lsn): &(Option<u64>, u64)) -> Arc<str> {
-    match last_commit {
-        Some(last_commit) => format!("[\"{last_commit}\",\"{lsn}\"]").into(),
-        None => format!("[null,\"{lsn}\"]").into(),
-    }
+    // Each change has its own text, and `format!` would grow its buffer twice.
+    let mut text = String::with_capacity(48);
+    let written = match last_commit {
+        Some(last_commit) => write!(text, "[\"{last_commit}\",\"{lsn}\"]"),
+        None => write!(text, "[null,\"{lsn}\"]"),
+    };
+    written.expect("a string accepts any text");
+    text.into()
 }
 
 /// Caches the string for the most recent key, so that consecutive records share it.

@@ -1,10 +1,11 @@
 //! Converts the logical replication stream to records, transaction by transaction, and merges in the rows of
 //! incremental snapshots.
 
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use hashbrown::HashMap;
 use pgwire_replication::ReplicationEvent;
 use tidemill_connect_api::{Record, Value};
 
