@@ -44,6 +44,11 @@ pub(crate) fn producer(change: impl FnOnce(&mut ProducerConfig)) -> BlockingProd
     Producer::connect(config).unwrap().blocking()
 }
 
+/// Returns a timestamp of an hour ago. The broker's retention could delete a record of 1970 in the middle of a test.
+pub(crate) fn recent_timestamp() -> i64 {
+    SystemClock::new().now().wall_ms - 3_600_000
+}
+
 /// Makes a consumer that begins at the start of the log.
 pub(crate) fn consumer(change: impl FnOnce(&mut ConsumerConfig)) -> BlockingConsumer {
     let mut config = ConsumerConfig::new(&bootstrap());

@@ -9,7 +9,8 @@ use tidemill_client::{
 use tidemill_testkit::{wait_for_some, wait_until};
 
 use crate::cluster::{
-    POLL, Received, admin, consumer, fill, fresh, numbers, partitions, poll_into, producer, read, topic,
+    POLL, Received, admin, consumer, fill, fresh, numbers, partitions, poll_into, producer, read,
+    recent_timestamp, topic,
 };
 
 #[test]
@@ -108,8 +109,9 @@ fn a_position_behind_deleted_records_is_reset() {
 fn offsets_are_found_by_time_and_at_both_ends() {
     let name = topic("times", 1);
     let producer = producer(|_| ());
+    let first = recent_timestamp();
     for number in 0..10 {
-        let record = ProducerRecord::new(name.as_str()).timestamp(1_000 + 100 * number).value("v");
+        let record = ProducerRecord::new(name.as_str()).timestamp(first + 100 * number).value("v");
         drop(producer.send(record).unwrap());
     }
     producer.flush().unwrap();
@@ -118,9 +120,9 @@ fn offsets_are_found_by_time_and_at_both_ends() {
     let one = std::slice::from_ref(&partition);
     assert_eq!(consumer.beginning_offsets(one).unwrap()[&partition], 0);
     assert_eq!(consumer.end_offsets(one).unwrap()[&partition], 10);
-    let found = consumer.offsets_for_times(&BTreeMap::from([(partition.clone(), 1_250)])).unwrap();
-    assert_eq!((found[&partition].offset, found[&partition].timestamp), (3, 1_300));
-    assert!(consumer.offsets_for_times(&BTreeMap::from([(partition, 9_999)])).unwrap().is_empty());
+    let found = consumer.offsets_for_times(&BTreeMap::from([(partition.clone(), first + 250)])).unwrap();
+    assert_eq!((found[&partition].offset, found[&partition].timestamp), (3, first + 300));
+    assert!(consumer.offsets_for_times(&BTreeMap::from([(partition, first + 9_999)])).unwrap().is_empty());
 }
 
 #[test]

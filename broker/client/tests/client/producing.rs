@@ -10,7 +10,9 @@ use tidemill_client::{
 };
 use tidemill_testkit::{TIMEOUT, wait_for_some};
 
-use crate::cluster::{bootstrap, consumer, fresh, numbers, partitions, producer, read, topic};
+use crate::cluster::{
+    bootstrap, consumer, fresh, numbers, partitions, producer, read, recent_timestamp, topic,
+};
 use crate::proxy::Proxy;
 
 #[test]
@@ -42,14 +44,15 @@ fn a_record_is_sent_when_its_linger_is_ended() {
 #[test]
 fn key_headers_timestamp_and_nulls_arrive_as_sent() {
     let name = topic("fields", 2);
+    let timestamp = recent_timestamp();
     let record = ProducerRecord::new(name.as_str())
         .partition(1)
         .key("k")
-        .timestamp(1_234_567)
+        .timestamp(timestamp)
         .header("h", "1")
         .header("h", "2");
     let metadata = producer(|_| ()).send(record).unwrap().wait().unwrap();
-    assert_eq!((metadata.partition, metadata.offset, metadata.timestamp), (1, 0, 1_234_567));
+    assert_eq!((metadata.partition, metadata.offset, metadata.timestamp), (1, 0, timestamp));
     let consumer = consumer(|_| ());
     consumer.assign(partitions(&name, 2)).unwrap();
     let polled = wait_for_some("records", || {
@@ -58,7 +61,7 @@ fn key_headers_timestamp_and_nulls_arrive_as_sent() {
     });
     let batch = polled.batches().next().unwrap();
     let record = batch.records().next().unwrap().unwrap();
-    assert_eq!((record.key, record.value, record.timestamp), (Some(&b"k"[..]), None, 1_234_567));
+    assert_eq!((record.key, record.value, record.timestamp), (Some(&b"k"[..]), None, timestamp));
     let headers: Vec<_> =
         record.headers.map(|header| (header.key_text().into_owned(), header.value)).collect();
     assert_eq!(headers, [("h".to_owned(), Some(&b"1"[..])), ("h".to_owned(), Some(&b"2"[..]))]);
