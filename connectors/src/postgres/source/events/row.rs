@@ -50,9 +50,8 @@ impl Table {
         old: Option<&Row>,
     ) -> Result<Row, RowError> {
         let other_columns = || RowError::OtherColumns { table: self.name.clone() };
-        let key_length = self.key_schema.as_ref().map_or(0, |schema| schema.fields().len());
         let mut row = Row {
-            key: vec![Value::Null; key_length],
+            key: vec![Value::Null; self.key_length],
             fields: Vec::with_capacity(self.columns.len()),
             has_placeholder: false,
             has_substitute: false,
@@ -79,7 +78,10 @@ impl Table {
                     row.has_placeholder |= column.is_field && column.key_index.is_none();
                     column.unchanged.clone()
                 }
-                (Cell::Text(text), _) => self.value(position, conversion, &text)?,
+                (Cell::Text(text), _) => match self.value(conversion, &text) {
+                    Some(value) => value,
+                    None => self.replace_unreadable(position, conversion)?,
+                },
             };
             if let Some(place) = column.key_index {
                 row.key[place] = value.clone();
@@ -140,14 +142,18 @@ impl Table {
         }
     }
 
-    /// Converts a value. One that cannot be converted becomes null, if the configuration and the schema allow it.
-    fn value(&self, position: usize, conversion: &Conversion, text: &str) -> Result<Value, RowError> {
+    /// Converts a value, if its schema can represent it.
+    #[inline]
+    fn value(&self, conversion: &Conversion, text: &str) -> Option<Value> {
         // An array's schema has no place for bounds, as in `[0:1]={a,b}`.
         let has_bounds =
             self.is_exact && matches!(conversion, Conversion::Array { .. }) && text.starts_with('[');
-        if let Some(value) = conversion.read(text).filter(|_| !has_bounds) {
-            return Ok(value);
-        }
+        if has_bounds { None } else { conversion.read(text) }
+    }
+
+    /// Returns null for a value that cannot be converted, if the configuration and the schema allow it.
+    #[cold]
+    fn replace_unreadable(&self, position: usize, conversion: &Conversion) -> Result<Value, RowError> {
         let column = &self.columns[position];
         if self.is_exact && column.key_index.is_none() {
             return Err(RowError::NeedsText { position });

@@ -58,6 +58,9 @@ pub(crate) struct Table {
     pub(crate) topic: Arc<str>,
     /// `None` if the table has no key.
     pub(super) key_schema: Option<Arc<Schema>>,
+    /// The number of key fields. Snapshot readers avoid `key_schema`, whose reference count another thread changes for
+    /// each record.
+    pub(super) key_length: usize,
     pub(crate) envelope: Arc<Schema>,
     pub(super) columns: Vec<Column>,
     /// Whether a value that cannot be converted becomes null.
@@ -163,6 +166,7 @@ impl Table {
         Self {
             name_texts: [name.schema.as_str(), name.table.as_str()].map(Arc::from),
             name,
+            key_length: key_schema.as_ref().map_or(0, |schema| schema.fields().len()),
             key_schema: key_schema.map(Arc::new),
             envelope: envelope::schema(&prefix, row_schema),
             topic: topic.into(),
