@@ -19,6 +19,7 @@ impl TopicTargets {
         let has_changed =
             self.bindings.insert(Arc::clone(topic), binding.clone()).is_none_or(|mut earlier| {
                 earlier.earlier_target.clone_from(&binding.earlier_target);
+                earlier.is_past_start = binding.is_past_start;
                 earlier != binding
             });
         if has_changed {

@@ -50,6 +50,8 @@ pub struct TopicBinding {
     pub partitions: usize,
     /// The table or index that has received the topic's records in this epoch, if that is a single one.
     pub earlier_target: Option<String>,
+    /// Whether the sink is past the start of a partition in this epoch, so that some records will not arrive again.
+    pub is_past_start: bool,
     /// Whether the configuration declares other writers, so that the task must not empty or recreate the target.
     pub has_other_writers: bool,
 }

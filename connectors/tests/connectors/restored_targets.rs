@@ -1,6 +1,6 @@
 //! The target of a preset sink is replaced by a backup.
 
-use serde_json::json;
+use serde_json::{Value as Json, json};
 use tidemill_testkit::{eventually, wait_until};
 
 use crate::merged_tables::merged;
@@ -147,6 +147,80 @@ fn a_server_restored_to_before_a_repair_is_repaired_again() {
         server.query("INSERT INTO t VALUES (3)");
         copy.wait_until_equal(&["t"]);
     }
+}
+
+/// Returns the copy of a table `t` without a key, whose topic the sink `copy` has read twice.
+fn repaired_keyless_table(sink: &Json) -> DatabaseCopy {
+    let source = "CREATE TABLE t (n int); INSERT INTO t VALUES (1), (2)";
+    let copy = DatabaseCopy::start(source, "CREATE TABLE t (n int)", sink);
+    let Source { server, connect } = &copy.0;
+    copy.wait_until_equal(&["t"]);
+    connect.while_stopped("copy", || {
+        server.psql_in("copy", "DROP TABLE t; CREATE TABLE t (n int)").unwrap();
+    });
+    copy.wait_until_equal(&["t"]);
+    copy
+}
+
+#[test]
+fn a_keyless_table_keeps_its_rows_if_its_registry_entry_is_deleted() {
+    let copy = repaired_keyless_table(&json!({}));
+    let Source { server, connect } = &copy.0;
+    // A verification waits until the sink has stored its checkpoint.
+    connect.verify("copy", false);
+    connect.while_stopped("copy", || drop(server.psql_in("copy", "DELETE FROM __connect_tables").unwrap()));
+    server.query("INSERT INTO t VALUES (3)");
+    eventually(|| {
+        let rows = server.psql_in("copy", "SELECT n FROM t ORDER BY 1")?;
+        assert_eq!(rows, "1\n2\n");
+        let status = connect.get("/connectors/copy/status").to_string();
+        if status.contains("has no row in __connect_tables") { Ok(()) } else { Err(status) }
+    });
+
+    server.psql_in("copy", "DROP TABLE t").unwrap();
+    copy.wait_until_equal(&["t"]);
+}
+
+#[test]
+fn a_keyless_table_is_replaced_after_a_failed_first_write() {
+    let source = "CREATE TABLE t (n int); INSERT INTO t VALUES (1), (2)";
+    let target = "CREATE TABLE t (n int); INSERT INTO t VALUES (9);
+        CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''not yet''; END';
+        CREATE TRIGGER refuse BEFORE DELETE ON t EXECUTE FUNCTION refuse(); ALTER TABLE t ENABLE ALWAYS TRIGGER refuse";
+    let copy = DatabaseCopy::start(source, target, &json!({ "collection.name.format": "first" }));
+    let Source { server, connect } = &copy.0;
+    copy.wait_for_rows("SELECT n FROM first ORDER BY 1", "1\n2\n");
+    connect.update("copy", &json!({ "collection.name.format": "t" }));
+    connect.wait_for_status("copy", "RUNNING", "not yet");
+    connect.while_stopped("copy", || drop(server.psql_in("copy", "DROP TRIGGER refuse ON t").unwrap()));
+    copy.wait_for_rows("SELECT n FROM t ORDER BY 1", "1\n2\n");
+}
+
+#[test]
+fn a_keyless_table_is_replaced_after_a_restore_to_before_the_first_write() {
+    let copy = repaired_keyless_table(&json!({}));
+    let Source { server, connect } = &copy.0;
+    // A verification waits until the sink has stored its checkpoint.
+    connect.verify("copy", false);
+    connect.while_stopped("copy", || {
+        let restore = "DROP TABLE __connect_offsets, __connect_tables; UPDATE t SET n = 9";
+        server.psql_in("copy", restore).unwrap();
+    });
+    copy.wait_until_equal(&["t"]);
+}
+
+#[test]
+fn a_keyless_table_keeps_its_rows_if_an_appending_sink_changes_its_key_mode() {
+    let sink = json!({ "insert.mode": "insert", "primary.key.mode": "none", "delete.enabled": "false" });
+    let copy = repaired_keyless_table(&sink);
+    let Source { server, connect } = &copy.0;
+    connect.while_stopped("copy", || connect.update("copy", &json!({ "primary.key.mode": "record_key" })));
+    server.query("INSERT INTO t VALUES (3)");
+    let rows = eventually(|| match server.psql_in("copy", "SELECT n FROM t ORDER BY 1")? {
+        rows if rows.ends_with("3\n") => Ok(rows),
+        rows => Err(rows),
+    });
+    assert_eq!(rows, "1\n2\n3\n");
 }
 
 /// Creates the topic `events` with these records.

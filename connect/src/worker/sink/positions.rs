@@ -229,7 +229,10 @@ impl Positions {
                     None => self.suspend(consumer, &partition)?,
                 }
             }
-            if let Some(checkpoint) = checkpoint.filter(|_| self.leads(log)) {
+            let Some(checkpoint) = checkpoint else { continue };
+            // The offsets of a restored target can have moved a partition back.
+            self.bind(delivery, log, &checkpoint);
+            if self.leads(log) {
                 warnings.extend(self.clean_up(delivery, log, checkpoint, &targets)?);
             }
         }
@@ -292,6 +295,13 @@ impl Positions {
         targets
     }
 
+    fn is_past_start(&self, log: &TopicLog, topic: &TopicCheckpoint) -> bool {
+        log.offsets.keys().any(|partition| {
+            self.partition_checkpoint(&log.name, *partition)
+                .is_some_and(|read| read.epoch == topic.epoch && read.offset > log.range(*partition).start)
+        })
+    }
+
     /// Tells the connector the log and the epoch of a topic, and returns its [stored targets](Self::stored_targets).
     fn bind(
         &self,
@@ -306,6 +316,7 @@ impl Positions {
         binding.is_routed = self.routing != Routing::None;
         binding.partitions = log.offsets.len();
         binding.has_other_writers = self.has_other_writers;
+        binding.is_past_start = self.is_past_start(log, checkpoint);
         if let [target] = stored.as_slice() {
             binding.earlier_target = Some(target.name.clone()).filter(|name| !name.is_empty());
         }

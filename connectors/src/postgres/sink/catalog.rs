@@ -68,6 +68,11 @@ pub(super) enum CatalogProblem {
     )]
     OtherWritersRows { table: String },
     #[error(
+        "table {table} has no key and has no row in __connect_tables, so the sink cannot tell whether the topic will add \
+         its rows again: drop the table, and the sink writes it again from the topic"
+    )]
+    UnregisteredRows { table: String },
+    #[error(
         "column {column} of table {table} has the type {column_type} and its source {source_type}, and a conversion would \
          change the values of the table's other writers: change its type, or give the topic its own table"
     )]

@@ -6,7 +6,7 @@
 //! | `topic`, `routed_topic` | The consumed topic, and the topic that its records have after the transforms |
 //! | `format` | The table name format that has given the name; empty for the default names |
 //! | `shape` | The newest [`Shape`] of the topic, as JSON |
-//! | `epoch` | The sink's epoch when it last followed the topic |
+//! | `epoch` | The sink's epoch when it last wrote the topic |
 //! | `is_keyless` | Whether the topic's rows have no key |
 //! | `source_table` | The source table of the topic's first change event |
 //! | `has_several_sources` | Whether another event has named another source table |

@@ -13,8 +13,10 @@ const MERGE_RULES: &str = "Its columns are only added and widened. A key must ne
 
 /// The writers of a table, as one of its topics sees them.
 pub(super) struct Sharing {
-    /// The topic's own entry, which may not be stored yet.
+    /// The topic's own entry.
     pub(super) entry: Entry,
+    /// Whether that entry was found in the registry.
+    pub(super) is_registered: bool,
     /// The entries of the other topics, under both spellings of the table's name.
     others: Vec<Entry>,
     /// Whether the table exists, and the configuration declares other writers.
@@ -38,12 +40,13 @@ impl Sharing {
         let stored = others.iter().find(|entry| entry.route == route && entry.name == name).cloned();
         others.retain(|entry| entry.route != route);
         let has_declared_writers = binding.has_other_writers && registry::exists(connection, &name).await?;
-        if stored.is_none() && !others.is_empty() {
+        let is_registered = stored.is_some();
+        if !is_registered && !others.is_empty() {
             tracing::warn!(topic = %route.topic, "table {name} also has rows of another topic. {MERGE_RULES}");
         }
         let entry = stored.unwrap_or_else(|| Entry::new(name, route));
         let only_writer_condition = registry::only_writer_condition(&spellings);
-        let mut sharing = Self { entry, others, has_declared_writers, only_writer_condition };
+        let mut sharing = Self { entry, is_registered, others, has_declared_writers, only_writer_condition };
         if let Some(source) = SourceTable::of(record) {
             sharing.note_source(&source.name());
         }

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use sqlx::{Connection, PgConnection};
+use sqlx::{AssertSqlSafe, Connection, PgConnection};
 use tidemill_connect_api::{Record, Schema, TopicBinding};
 
 use super::migration::Migration;
@@ -141,10 +141,11 @@ impl Mirrors {
         let old = sharing.entry.shape.clone();
         if options.follows_source() {
             follow(&mut migration, &mut sharing, record, preview.map(|preview| &preview.shape)).await?;
-            empty_for_new_epoch(&mut migration, &mut sharing.entry, binding).await?;
+            empty_for_new_epoch(&mut migration, &sharing, binding).await?;
         } else if sharing.has_keyless_topic() {
             sharing.require_only_topic()?;
         }
+        sharing.entry.epoch.clone_from(&binding.epoch);
         // The records of several source tables have no common order of shapes.
         let is_ordered = options.follows_source() && !sharing.entry.has_several_sources;
         let newest = sharing.entry.shape.clone().filter(|_| is_ordered);
@@ -264,17 +265,27 @@ async fn follow(
 }
 
 /// Empties a table without a key at the start of an epoch, whose records would add its rows a second time.
+///
+/// Only the entry tells whether the rows are from an earlier epoch. Without one, a table that has received
+/// records in this epoch may have rows that will not arrive again, so it is rejected.
 async fn empty_for_new_epoch(
     migration: &mut Migration<'_>,
-    entry: &mut Entry,
+    sharing: &Sharing,
     binding: &TopicBinding,
-) -> Result<(), sqlx::Error> {
-    let is_new_epoch = entry.epoch != binding.epoch && !binding.epoch.is_empty();
-    if entry.is_keyless && is_new_epoch && registry::exists(migration.connection, &entry.name).await? {
-        migration.execute(format!("DELETE FROM {}", migration.name)).await?;
+) -> Result<(), CatalogError> {
+    let Entry { name, epoch, is_keyless, .. } = &sharing.entry;
+    let is_new_epoch = *epoch != binding.epoch && !binding.epoch.is_empty();
+    if !*is_keyless || !is_new_epoch || !registry::exists(migration.connection, name).await? {
+        return Ok(());
     }
-    entry.epoch.clone_from(&binding.epoch);
-    Ok(())
+    let has_received_records = binding.is_past_start && binding.earlier_target.as_ref() == Some(name);
+    if has_received_records && !sharing.is_registered {
+        let first_row = sqlx::query(AssertSqlSafe(format!("SELECT FROM {name} LIMIT 1")));
+        if first_row.fetch_optional(&mut *migration.connection).await?.is_some() {
+            return Err(CatalogProblem::UnregisteredRows { table: name.clone() }.into());
+        }
+    }
+    Ok(migration.execute(format!("DELETE FROM {name}")).await?)
 }
 
 /// Rejects the table that a record was captured from, which the sink would change in a loop.
