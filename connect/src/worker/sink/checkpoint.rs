@@ -161,15 +161,24 @@ impl<'a> SinkCheckpoints<'a> {
         Ok(offsets.put(vec![offsets.checkpoint_entry(&self.0.id.connector, name, checkpoint)]).await?)
     }
 
+    /// Returns the checkpoints of a topic's partitions, of any epoch.
+    pub(super) fn partitions(&self, log: &TopicLog) -> Vec<PartitionCheckpoint> {
+        log.offsets.keys().filter_map(|partition| self.partition(&log.name, *partition)).collect()
+    }
+
     /// Returns whether the sink has begun to read a topic.
     pub(super) fn has_read(&self, log: &TopicLog) -> bool {
-        log.offsets.keys().any(|partition| self.partition(&log.name, *partition).is_some())
+        !self.partitions(log).is_empty()
+    }
+
+    /// Returns the last target of each partition of a topic that has one.
+    pub(super) fn last_targets(&self, log: &TopicLog) -> Vec<StoredTarget> {
+        self.partitions(log).iter().filter_map(PartitionCheckpoint::last_target).collect()
     }
 
     /// Returns the name of the target that the sink has last written a topic to.
     pub(in crate::worker) fn last_target_name(&self, log: &TopicLog) -> Option<String> {
-        let last_target = |partition: &i32| self.partition(&log.name, *partition)?.last_target();
-        log.offsets.keys().filter_map(last_target).map(|target| target.name).find(|name| !name.is_empty())
+        self.last_targets(log).into_iter().map(|target| target.name).find(|name| !name.is_empty())
     }
 
     /// Returns the targets that the other connectors of the cluster have written to in the system of `own`.

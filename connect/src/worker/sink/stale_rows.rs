@@ -8,9 +8,7 @@ use tidemill_client::TopicPartition;
 use tidemill_client::retention::TopicLog;
 use tidemill_connect_api::{SinkTarget, TargetKind};
 
-use super::checkpoint::{
-    CleanupMode, OtherSinkTarget, PartitionCheckpoint, SinkCheckpoints, StoredTarget, TopicCheckpoint,
-};
+use super::checkpoint::{CleanupMode, OtherSinkTarget, SinkCheckpoints, StoredTarget, TopicCheckpoint};
 use super::delivery::Delivery;
 use super::input::subscription;
 use super::key_changes::has_gained_key;
@@ -169,8 +167,8 @@ impl Positions {
             return true;
         }
         let Some(target) = delivery.task.target() else { return false };
-        let earlier =
-            self.stored_partitions(log).flat_map(|partition| [partition.target, partition.earlier_target]);
+        let stored = SinkCheckpoints::new(&self.job).partitions(log);
+        let earlier = stored.into_iter().flat_map(|partition| [partition.target, partition.earlier_target]);
         let mut own = earlier.chain([targets.current(target, &log.name, None)]).flatten();
         own.any(|own| self.other_sinks(target).iter().any(|other| other.target.is_same(&own)))
     }
@@ -181,18 +179,11 @@ impl Positions {
         let own: Vec<StoredTarget> = match targets.current(target, &log.name, None) {
             Some(current) => vec![current],
             // A task that has received no record may not know the name.
-            None => self.stored_partitions(log).filter_map(|partition| partition.last_target()).collect(),
+            None => SinkCheckpoints::new(&self.job).last_targets(log),
         };
         let mut others =
             self.other_sinks(target).iter().filter(|other| other.is_in_use && other.topic != log.name);
         others.any(|other| own.iter().any(|own| other.target.is_same(own)))
-    }
-
-    /// Returns the stored checkpoints of a topic's partitions, of any epoch.
-    fn stored_partitions(&self, log: &TopicLog) -> impl Iterator<Item = PartitionCheckpoint> {
-        log.offsets
-            .keys()
-            .filter_map(|partition| SinkCheckpoints::new(&self.job).partition(&log.name, *partition))
     }
 
     fn other_sinks(&self, target: &dyn SinkTarget) -> &[OtherSinkTarget] {
