@@ -164,7 +164,7 @@ fn repaired_keyless_table(sink: &Json) -> DatabaseCopy {
 
 #[test]
 fn a_keyless_table_keeps_its_rows_if_its_registry_entry_is_deleted() {
-    let copy = repaired_keyless_table(&json!({}));
+    let copy = repaired_keyless_table(&json!({ "errors.tolerance": "all" }));
     let Source { server, connect } = &copy.0;
     // A verification waits until the sink has stored its checkpoint.
     connect.verify("copy", false);
@@ -176,6 +176,7 @@ fn a_keyless_table_keeps_its_rows_if_its_registry_entry_is_deleted() {
         let status = connect.get("/connectors/copy/status").to_string();
         if status.contains("has no row in __connect_tables") { Ok(()) } else { Err(status) }
     });
+    connect.wait_for_status("copy", "RUNNING", "stopped reading topic db.public.t");
 
     server.psql_in("copy", "DROP TABLE t").unwrap();
     copy.wait_until_equal(&["t"]);

@@ -348,6 +348,11 @@ impl PartitionCheckpoint {
         !self.was_written && self.delivered_end == 0 && !self.is_first_write && self.target.is_none()
     }
 
+    /// Returns whether the position is after a record that has reached the connector in this epoch.
+    pub(super) fn is_past_start(&self, log_start: i64) -> bool {
+        self.offset.min(self.delivered_end) > self.stored_from.unwrap_or(log_start)
+    }
+
     /// Returns the target that has last received records, in any epoch.
     pub(super) fn last_target(&self) -> Option<StoredTarget> {
         self.target.as_ref().or(self.earlier_target.as_ref()).cloned()
@@ -419,6 +424,19 @@ pub(in crate::worker) async fn accept_offsets(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_consumed_records_move_a_partition_past_its_start() {
+        let checkpoint = |offset, delivered_end| PartitionCheckpoint {
+            offset,
+            delivered_end,
+            stored_from: Some(5),
+            ..Default::default()
+        };
+        assert!(!checkpoint(5, 9).is_past_start(5), "the first write has failed");
+        assert!(!checkpoint(9, 0).is_past_start(5), "all records were filtered");
+        assert!(checkpoint(9, 9).is_past_start(9), "the consumed records have expired");
+    }
 
     #[test]
     fn a_committed_offset_advances_only_over_undelivered_offsets() {

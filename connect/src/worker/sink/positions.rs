@@ -297,8 +297,9 @@ impl Positions {
 
     fn is_past_start(&self, log: &TopicLog, topic: &TopicCheckpoint) -> bool {
         log.offsets.keys().any(|partition| {
+            let start = log.range(*partition).start;
             self.partition_checkpoint(&log.name, *partition)
-                .is_some_and(|read| read.epoch == topic.epoch && read.offset > log.range(*partition).start)
+                .is_some_and(|read| read.epoch == topic.epoch && read.is_past_start(start))
         })
     }
 

@@ -42,6 +42,10 @@ enum Failure {
 impl Failure {
     fn of_catalog(error: CatalogError, table: &str, topic: &Arc<str>) -> Self {
         match error {
+            // Skipping the record would not help: all others of the topic have the same problem.
+            CatalogError::Record(problem @ CatalogProblem::UnregisteredRows { .. }) => {
+                Self::Task(ConnectorError::failed("write a table without a key", problem).of_topic(topic))
+            }
             CatalogError::Record(problem) => Self::Record(problem.into()),
             CatalogError::Migration(error) => {
                 let action = format!(
