@@ -203,6 +203,23 @@ fn a_sink_reports_extra_rows_once_the_sink_that_it_replaces_is_deleted() {
 }
 
 #[test]
+fn a_late_truncate_event_keeps_the_keyed_rows_of_other_partitions() {
+    let copy = copy_in_three_partitions("SELECT");
+    let Source { server, connect } = &copy.0;
+    server.query("CREATE TABLE late (v int); INSERT INTO late VALUES (0)");
+    copy.wait_until_equal(&["late"]);
+    server.query("TRUNCATE late");
+    copy.wait_until_equal(&["late"]);
+    server.query("ALTER TABLE late ADD PRIMARY KEY (v); INSERT INTO late SELECT generate_series(1, 9)");
+    copy.wait_until_equal(&["late"]);
+    connect.verify("copy", false);
+
+    // Partition 0, which has the keyless records, is read after the others.
+    connect.restart_sink_partition("copy", "db.public.late", 0);
+    assert_eq!(connect.verify("copy", false)[r#""public"."late""#]["differing"], 0);
+}
+
+#[test]
 fn a_sink_with_other_writers_stops_a_table_without_a_key() {
     let table = "CREATE TABLE log (line text); INSERT INTO log VALUES";
     let copy = DatabaseCopy::start(

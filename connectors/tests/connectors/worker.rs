@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use serde_json::Value as Json;
+use serde_json::{Value as Json, json};
 use tempfile::TempDir;
 use tidemill_client::{ProducerRecord, Properties};
 use tidemill_connect::{Plugins, Worker, WorkerConfig};
@@ -160,6 +160,18 @@ impl Connect {
     pub(crate) fn update(&self, name: &str, keys: &Json) {
         let (status, body) = self.ask("PATCH", &format!("/connectors/{name}/config"), Some(keys));
         assert_eq!(status, 200, "{body}");
+    }
+
+    /// Has a sink read one partition again from offset 0.
+    pub(crate) fn restart_sink_partition(&self, name: &str, topic: &str, partition: i32) {
+        let partition = json!({ "kafka_topic": topic, "kafka_partition": partition });
+        let offsets = json!({ "offsets": [{ "partition": partition, "offset": { "kafka_offset": 0 } }] });
+        self.while_stopped(name, || {
+            eventually(|| match self.ask("PATCH", &format!("/connectors/{name}/offsets"), Some(&offsets)) {
+                (200, _) => Ok(()),
+                refusal => Err(format!("{refusal:?}")),
+            });
+        });
     }
 
     /// Stops a connector, runs `meanwhile`, and resumes it.

@@ -18,6 +18,8 @@ use super::document::{Destination, RawFields};
 use crate::change_event::View;
 use crate::elasticsearch::client::SearchClient;
 
+const HASH_BYTES: usize = 16;
+
 /// One copy of a row that comes or goes.
 pub(super) struct CopyChange {
     /// The row as the value of a record with the origin of its event.
@@ -89,7 +91,14 @@ pub(super) fn row_hash(document: &Json) -> String {
     fields.retain(|_, value| !value.is_null());
     let mut fields = Json::Object(fields);
     fields.sort_all_objects();
-    hex::encode(&Sha256::digest(fields.to_string())[..16])
+    hex::encode(&Sha256::digest(fields.to_string())[..HASH_BYTES])
+}
+
+/// Returns whether a document ID is that of a copy of a keyless row.
+pub(super) fn is_copy_id(id: &str) -> bool {
+    id.split_once('-').is_some_and(|(hash, number)| {
+        hex::decode(hash).is_ok_and(|hash| hash.len() == HASH_BYTES) && number.parse::<usize>().is_ok()
+    })
 }
 
 /// Returns the writes and deletes, by document ID, for the changes that the index lacks.

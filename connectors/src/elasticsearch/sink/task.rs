@@ -245,9 +245,8 @@ impl Running {
         self.targets.note(topic, &index);
         let version_base = self.version_bases.get(&self.targets, topic, &index).await?;
         self.writer.flush().await?;
-        let start = records[0].origin.as_ref().filter(|origin| origin.offset == 0 && version_base > 0);
-        if let Some(origin) = start {
-            self.clear_for_rereading(&records[0], origin, &index, version_base).await?;
+        if version_base > 0 && records[0].origin.as_ref().is_some_and(|origin| origin.offset == 0) {
+            self.clear_for_rereading(&records[0], &index, version_base).await?;
         }
         for record in keyless::documents(&self.client, &index, version_base, changes).await? {
             self.put(&record).await?;
@@ -259,7 +258,6 @@ impl Running {
     async fn clear_for_rereading(
         &mut self,
         first: &Record,
-        origin: &Origin,
         index: &str,
         version_base: i64,
     ) -> Result<(), ConnectorError> {
@@ -271,7 +269,7 @@ impl Running {
             ));
         }
         // Only older versions are deleted.
-        self.delete_all(first, origin, index, version_base - 1).await?;
+        self.delete_documents(first, index, version_base - 1, |_| true).await?;
         self.writer.flush().await
     }
 
@@ -336,17 +334,24 @@ impl Running {
         }
         self.writer.flush().await?;
         let version_base = self.version_bases.get(&self.targets, &origin.partition.topic, &index).await?;
-        self.delete_all(event, origin, &index, version_base).await
+        // If the table has gained a key since, the other partitions may already have written its later rows. The source
+        // removes keyed rows with deletes of their own.
+        let partitions =
+            self.targets.binding(&origin.partition.topic).map_or(1, |binding| binding.partitions);
+        let keeps_keyed_rows = is_keyless && partitions > 1;
+        let is_truncated = |id: &str| !keeps_keyed_rows || keyless::is_copy_id(id);
+        self.delete_documents(event, &index, version_base, is_truncated).await
     }
 
-    /// Deletes every document of an index, with the version of a record.
-    async fn delete_all(
+    /// Deletes the documents of an index that are selected by their ID, with the version of a record.
+    async fn delete_documents(
         &mut self,
         event: &Record,
-        origin: &Origin,
         index: &str,
         version_base: i64,
+        is_selected: impl Fn(&str) -> bool,
     ) -> Result<(), ConnectorError> {
+        let origin = event.origin.as_ref().expect("sink records have a topic, partition and offset");
         let mut delete = Record { key: Datum::NULL, value: Datum::NULL, ..event.clone() };
         let mut documents = Scroll::new(index, false);
         loop {
@@ -355,7 +360,7 @@ impl Running {
             if ids.is_empty() {
                 return Ok(());
             }
-            for id in ids {
+            for id in ids.into_iter().filter(|id| is_selected(id)) {
                 delete.key = Datum::schemaless(id.into());
                 let destination =
                     Destination { index, raw_fields: &[], current: &RawFields::new(), version_base };

@@ -204,6 +204,29 @@ fn a_deleted_index_is_noticed_by_a_task_that_has_only_repeated_keyless_changes()
 }
 
 #[test]
+fn a_late_truncate_event_keeps_the_keyed_documents_of_other_partitions() {
+    let source = indexed("late", "SELECT");
+    let Source { server, connect } = &source;
+    let partitions =
+        json!({ "topic.creation.default.partitions": "3", "topic.creation.default.replication.factor": "1" });
+    connect.while_stopped("late", || connect.update("late", &partitions));
+    server.query("CREATE TABLE t (v int); INSERT INTO t SELECT 0 FROM generate_series(1, 20)");
+    wait_for_sources(&source, "late.public.t", &vec![json!({ "v": 0 }); 20]);
+    server.query("TRUNCATE t");
+    wait_for_sources(&source, "late.public.t", &[]);
+    server.query("ALTER TABLE t ADD PRIMARY KEY (v); INSERT INTO t SELECT generate_series(1, 9)");
+    let rows: Vec<Json> = (1..=9).map(|v| json!({ "v": v })).collect();
+    wait_for_sources(&source, "late.public.t", &rows);
+    // A verification waits until the source has repaired its topic.
+    connect.verify("late", true);
+    connect.verify("search", false);
+
+    // Partition 0, which has the keyless records, is read after the others.
+    connect.restart_sink_partition("search", "late.public.t", 0);
+    assert_eq!(connect.verify("search", false)["late.public.t"]["differing"], 0);
+}
+
+#[test]
 fn a_table_that_gains_a_key_keeps_one_document_for_each_row() {
     let source = indexed("gained", "CREATE TABLE t (v int); INSERT INTO t VALUES (1), (2)");
     let rows = [json!({ "v": 1 }), json!({ "v": 2 })];

@@ -183,10 +183,17 @@ impl Mirrors {
         // A truncate event has no key.
         let shape = Shape::of(record).filter(|_| !is_truncate(record));
         let compared = shape.as_ref().zip(newest.as_ref());
+        let fit = match compared {
+            Some((shape, newest)) => shape.fit(newest),
+            None if newest.as_ref().is_some_and(|newest| is_overtaken_truncate(record, newest)) => {
+                Fit::Obsolete
+            }
+            None => Fit::Whole,
+        };
         let seen = Seen {
             key: record.key.schema.clone(),
             value: record.value.schema.clone(),
-            fit: Arc::new(compared.map_or(Fit::Whole, |(shape, newest)| shape.fit(newest))),
+            fit: Arc::new(fit),
             is_current: compared
                 .is_none_or(|(shape, newest)| shape.columns.is_empty() || shape.is_same(newest)),
         };
@@ -213,6 +220,15 @@ impl Mirrors {
 /// Returns false for a delete event and a truncate event.
 fn has_row(record: &Record) -> bool {
     !View::of(&record.value).envelope().is_some_and(|envelope| matches!(envelope.operation, "d" | "t"))
+}
+
+/// Returns whether a record is a truncate event from before a shape with a key, whose rows other partitions may already
+/// have written. Rows without a key are removed when the table gains one, and the source deletes keyed
+/// rows one by one.
+fn is_overtaken_truncate(record: &Record, newest: &Shape) -> bool {
+    is_truncate(record)
+        && !newest.key.is_empty()
+        && Shape::of(record).is_some_and(|shape| !shape.since.is_after(newest.since))
 }
 
 /// Returns whether the shape of a record replaces the newest one. A repair writes deletes in the shapes of old
