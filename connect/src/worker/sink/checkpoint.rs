@@ -370,6 +370,11 @@ impl PartitionCheckpoint {
         self.stored_from.filter(|from| *from < self.delivered_end)
     }
 
+    /// Like [`Self::first_stored`], but also for a task that has ended between its first write and its next checkpoint.
+    pub(super) fn first_maybe_stored(&self) -> Option<i64> {
+        if self.is_first_write { self.stored_from } else { self.first_stored() }
+    }
+
     /// Returns the position of a sink that has `stored` in its target system; `None` for that of its group.
     ///
     /// A target that was restored from a backup has an earlier offset, or none if the backup precedes the first write.

@@ -109,7 +109,7 @@ impl PartitionReader<'_> {
                 *position = checkpoint.restore(*position, topic);
             } else if position.is_none()
                 && checkpoint.epoch == topic.epoch
-                && let Some(first_stored) = checkpoint.first_stored()
+                && let Some(first_stored) = checkpoint.first_maybe_stored()
                 && self.committed()?.is_some_and(|committed| committed > first_stored)
             {
                 // Only the offsets may be gone, in which case a second delivery would duplicate the rows.
