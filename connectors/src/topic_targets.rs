@@ -36,6 +36,10 @@ impl TopicTargets {
         self.bindings.get(topic)
     }
 
+    pub(crate) fn has_several_partitions(&self, topic: &str) -> bool {
+        self.binding(topic).is_some_and(|binding| binding.partitions > 1)
+    }
+
     /// Returns when the worker last rewound a topic, in epoch milliseconds; 0 if it never has.
     pub(crate) fn rewound_ms(&self, topic: &str) -> i64 {
         self.binding(topic).and_then(|binding| binding.epoch.parse().ok()).unwrap_or(0)

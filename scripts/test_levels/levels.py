@@ -35,7 +35,15 @@ SYSTEM_RUST_TESTS = [
     RustSelection(
         "connector repairs",
         "connectors: connectors",
-        ["drift::", "dumped_target::", "leftover_rows::", "merged_tables::", "reconfigured::", "restored_targets::"],
+        [
+            "drift::",
+            "dumped_target::",
+            "late_partitions::",
+            "leftover_rows::",
+            "merged_tables::",
+            "reconfigured::",
+            "restored_targets::",
+        ],
     ),
     RustSelection("elasticsearch", "connectors: connectors", ["external::"]),
     RustSelection(

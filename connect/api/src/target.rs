@@ -91,6 +91,11 @@ pub trait SinkTarget: Send {
     /// columns of that row instead of those of the first.
     fn preview(&mut self, _newest: &Record) {}
 
+    /// Returns whether [`preview`](Self::preview) must be called again before the task gets these records of a topic.
+    fn needs_new_preview(&self, _topic: &str, _records: &[Record]) -> bool {
+        false
+    }
+
     /// Returns the target of a consumed topic.
     fn name(&self, topic: &str) -> TargetName;
 

@@ -18,3 +18,8 @@ pub(crate) fn with(mut config: Json, keys: Json) -> Json {
     config.as_object_mut().unwrap().extend(keys.as_object().unwrap().clone());
     config
 }
+
+/// Returns the keys with which a source creates topics of three partitions.
+pub(crate) fn three_partitions() -> Json {
+    json!({ "topic.creation.default.partitions": "3", "topic.creation.default.replication.factor": "1" })
+}

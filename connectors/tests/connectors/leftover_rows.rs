@@ -6,6 +6,7 @@ use serde_json::json;
 use tidemill_client::{OffsetAndMetadata, ProducerRecord, TopicPartition};
 use tidemill_testkit::wait_until;
 
+use crate::configs::three_partitions;
 use crate::postgres_server::psql;
 use crate::postgres_source::Source;
 use crate::whole_database::DatabaseCopy;
@@ -15,10 +16,7 @@ const TABLES: &str = "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT 
 const EARLIER_ROWS: &str = "because it had rows before the sink's first write. Run";
 
 fn copy_in_three_partitions(target_sql: &str) -> DatabaseCopy {
-    let keys = json!({
-        "topic.creation.default.partitions": "3", "topic.creation.default.replication.factor": "1",
-    });
-    DatabaseCopy::start(TABLES, target_sql, &keys)
+    DatabaseCopy::start(TABLES, target_sql, &three_partitions())
 }
 
 /// Returns a struct with the field `id`, as `JsonConverter` writes it.
@@ -203,23 +201,6 @@ fn a_sink_reports_extra_rows_once_the_sink_that_it_replaces_is_deleted() {
 }
 
 #[test]
-fn a_late_truncate_event_keeps_the_keyed_rows_of_other_partitions() {
-    let copy = copy_in_three_partitions("SELECT");
-    let Source { server, connect } = &copy.0;
-    server.query("CREATE TABLE late (v int); INSERT INTO late VALUES (0)");
-    copy.wait_until_equal(&["late"]);
-    server.query("TRUNCATE late");
-    copy.wait_until_equal(&["late"]);
-    server.query("ALTER TABLE late ADD PRIMARY KEY (v); INSERT INTO late SELECT generate_series(1, 9)");
-    copy.wait_until_equal(&["late"]);
-    connect.verify("copy", false);
-
-    // Partition 0, which has the keyless records, is read after the others.
-    connect.restart_sink_partition("copy", "db.public.late", 0);
-    assert_eq!(connect.verify("copy", false)[r#""public"."late""#]["differing"], 0);
-}
-
-#[test]
 fn a_sink_with_other_writers_stops_a_table_without_a_key() {
     let table = "CREATE TABLE log (line text); INSERT INTO log VALUES";
     let copy = DatabaseCopy::start(
@@ -363,13 +344,7 @@ fn altered_offsets_keep_the_report_and_the_protection_of_earlier_rows() {
     let copy = copy_in_three_partitions("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (99)");
     let Source { server, connect } = &copy.0;
     wait_for_only_warning(&copy, "copy", EARLIER_ROWS);
-    connect.while_stopped("copy", || {
-        let partition = json!({ "kafka_topic": "db.public.t", "kafka_partition": 0 });
-        let offsets = json!({ "offsets": [{ "partition": partition, "offset": { "kafka_offset": 1 } }] });
-        wait_until("the offset is altered", || {
-            connect.ask("PATCH", "/connectors/copy/offsets", Some(&offsets)).0 == 200
-        });
-    });
+    connect.while_stopped("copy", || connect.alter_sink_offset("copy", "db.public.t", 0, 1));
     server.query("INSERT INTO t VALUES (10)");
     copy.wait_for_rows("SELECT count(*) FROM t", "11\n");
     connect.verify("copy", false);

@@ -36,6 +36,7 @@ mod failover;
 mod faults;
 mod faulty_search_server;
 mod files;
+mod late_partitions;
 mod leftover_rows;
 mod lost_records;
 mod management;

@@ -3,7 +3,7 @@
 use serde_json::{Value as Json, json};
 use tidemill_testkit::{HttpResponse, eventually};
 
-use crate::worker::Connect;
+use crate::worker::{Connect, sink_offsets};
 
 fn expect(connect: &Connect, path: &str, expected: &Json) {
     eventually(|| {
@@ -48,10 +48,7 @@ fn topics_are_created_as_configured_and_tracked_until_reset() {
 fn offsets_of_a_stopped_sink_can_be_altered_and_reset() {
     let connect = Connect::start();
     copy(&connect);
-    let offsets = |offset: i64| {
-        let partition = json!({ "kafka_topic": "lines", "kafka_partition": 0 });
-        json!({ "offsets": [{ "partition": partition, "offset": { "kafka_offset": offset } }] })
-    };
+    let offsets = |offset| sink_offsets("lines", 0, offset);
     expect(&connect, "/connectors/write/offsets", &offsets(3));
     assert_eq!(connect.ask("PATCH", "/connectors/write/offsets", Some(&offsets(2))).0, 400);
     assert_eq!(connect.ask("PUT", "/connectors/write/stop", None).0, 204);

@@ -15,7 +15,7 @@ use tidemill_testkit::eventually;
 
 use crate::postgres_server::PostgresServer;
 use crate::postgres_sink::{confluent, wait_for_rows};
-use crate::worker::Connect;
+use crate::worker::{Connect, sink_offsets};
 
 const COUNT: &str = "SELECT count(*), count(DISTINCT n) FROM numbers";
 
@@ -58,10 +58,7 @@ fn records_are_written_once_across_worker_and_database_restarts() {
 fn altering_offsets_also_updates_the_offsets_table() {
     let (connect, server) = sink_of_three();
     let path = "/connectors/numbers/offsets";
-    let from = |offset: i64| {
-        let partition = json!({ "kafka_topic": "numbers", "kafka_partition": 0 });
-        json!({ "offsets": [{ "partition": partition, "offset": { "kafka_offset": offset } }] })
-    };
+    let from = |offset| sink_offsets("numbers", 0, offset);
     for (change, body, expected) in [("PATCH", Some(from(2)), "4|3"), ("DELETE", None, "7|3")] {
         eventually(|| {
             let offsets = connect.get(path);

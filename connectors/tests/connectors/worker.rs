@@ -162,15 +162,12 @@ impl Connect {
         assert_eq!(status, 200, "{body}");
     }
 
-    /// Has a sink read one partition again from offset 0.
-    pub(crate) fn restart_sink_partition(&self, name: &str, topic: &str, partition: i32) {
-        let partition = json!({ "kafka_topic": topic, "kafka_partition": partition });
-        let offsets = json!({ "offsets": [{ "partition": partition, "offset": { "kafka_offset": 0 } }] });
-        self.while_stopped(name, || {
-            eventually(|| match self.ask("PATCH", &format!("/connectors/{name}/offsets"), Some(&offsets)) {
-                (200, _) => Ok(()),
-                refusal => Err(format!("{refusal:?}")),
-            });
+    /// Sets the offset of a stopped sink in one partition.
+    pub(crate) fn alter_sink_offset(&self, name: &str, topic: &str, partition: i32, offset: i64) {
+        let offsets = sink_offsets(topic, partition, offset);
+        eventually(|| match self.ask("PATCH", &format!("/connectors/{name}/offsets"), Some(&offsets)) {
+            (200, _) => Ok(()),
+            refusal => Err(format!("{refusal:?}")),
         });
     }
 
@@ -210,4 +207,10 @@ pub(crate) fn config_in_group(broker: &TestBroker) -> WorkerConfig {
 
 fn read(path: &Path) -> String {
     std::fs::read_to_string(path).unwrap_or_default()
+}
+
+/// Returns the offsets of a sink with one partition, as the REST API has them.
+pub(crate) fn sink_offsets(topic: &str, partition: i32, offset: i64) -> Json {
+    let partition = json!({ "kafka_topic": topic, "kafka_partition": partition });
+    json!({ "offsets": [{ "partition": partition, "offset": { "kafka_offset": offset } }] })
 }

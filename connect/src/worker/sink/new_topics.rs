@@ -1,11 +1,11 @@
-//! The topics from which a sink task gets no record: missing ones are reported, and unread ones previewed.
+//! The records that a sink task has not received: missing topics are reported, and the newest rows previewed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tidemill_client::retention::LogInspector;
 use tidemill_client::retention::TopicLog;
-use tidemill_connect_api::TargetKind;
+use tidemill_connect_api::{Record, TargetKind};
 
 use super::checkpoint::SinkCheckpoints;
 use super::delivery::Delivery;
@@ -90,22 +90,39 @@ pub(super) fn deleted_matches(
     Ok(warnings)
 }
 
-/// Shows the sink the newest row of each topic that it is about to read for the first time.
+/// Shows the sink the newest row of a topic again, if it needs that for some records.
+pub(super) fn renew_preview(
+    job: &TaskJob,
+    inspector: &LogInspector,
+    delivery: &mut Delivery,
+    topic: &str,
+    records: &[Record],
+) -> Result<(), TaskError> {
+    if !delivery.task.target().is_some_and(|target| target.needs_new_preview(topic, records)) {
+        return Ok(());
+    }
+    let logs = delivery
+        .calls
+        .ask_cluster(async { inspector.describe(&[topic]).await.map_err(TaskError::Topics) })?;
+    preview_topics(job, delivery, &logs.values().collect::<Vec<_>>())
+}
+
+/// Shows the sink the newest row of each topic.
 pub(super) fn preview_topics(
     job: &TaskJob,
     delivery: &mut Delivery,
-    unread: &[&TopicLog],
+    logs: &[&TopicLog],
 ) -> Result<(), TaskError> {
     let calls = Arc::clone(&delivery.calls);
     let Some(target) = delivery.task.target().filter(|target| target.wants_previews()) else {
         return Ok(());
     };
-    if unread.is_empty() {
+    if logs.is_empty() {
         return Ok(());
     }
     let scan = TopicScan::new(job, move || calls.is_stopped())?;
     let mut conversion = Conversion::new(job)?;
-    for log in unread {
+    for log in logs {
         match scan.newest_row(log, &mut conversion, Some(MAX_SKIPPED)) {
             // The topic was deleted meanwhile.
             Ok(None) | Err(TaskError::Incomparable(_)) => {}

@@ -9,6 +9,7 @@ use tidemill_connect_api::{Record, TargetName};
 use super::checkpoint::{SinkCheckpoints, partition_name};
 use super::delivery::Delivery;
 use super::key_changes::KeyUse;
+use super::new_topics::renew_preview;
 use super::positions::Positions;
 use super::rules::LossAction;
 use super::shared_targets::check_other_writers;
@@ -51,6 +52,7 @@ impl Positions {
         if self.has_other_writers {
             check_other_writers(delivery, &partition.topic, records)?;
         }
+        renew_preview(&self.job, &self.inspector, delivery, &partition.topic, records)?;
         let keys = if self.action == LossAction::Repair { KeyUse::of(records) } else { KeyUse::default() };
         let topic_keyless_ms = self.keyless_ms(partition);
         let has_target = self.routing != Routing::ByRecord && delivery.task.target().is_some();

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use reqwest::Method;
 use serde_json::json;
-use tidemill_connect_api::TYPE_PARAMETER;
 use tidemill_connect_api::{
     BoxFuture, ConfigProblem, ConnectorError, Datum, ErrantRecords, Origin, Record, SafeOffsets, Settings,
     SinkTask, TaskContext, TopicPartition,
@@ -22,7 +21,7 @@ use super::keyless;
 use super::scroll::Scroll;
 use super::versions::VersionBases;
 use super::writer::BulkWriter;
-use crate::change_event::{View, is_truncate};
+use crate::change_event::{is_truncate, truncates_only_keyless_rows};
 use crate::elasticsearch::client::RequestError;
 use crate::elasticsearch::client::SearchClient;
 use crate::topic_targets::TopicTargets;
@@ -312,13 +311,11 @@ impl Running {
         let is_other = |other: &TopicPartition| {
             *other != origin.partition && (is_routed || other.topic == origin.partition.topic)
         };
-        // The preset's source writes all changes of a keyless table to partition 0.
-        let is_keyless = self.config.is_preset
-            && View::of(&event.value).envelope().and_then(|event| event.after.schema).is_some_and(|row| {
-                row.fields().iter().all(|field| field.schema.parameters.contains_key(TYPE_PARAMETER))
-            });
+        let has_several_partitions = self.targets.has_several_partitions(&origin.partition.topic);
+        let is_for_keyless_rows = self.config.is_preset && truncates_only_keyless_rows(event);
+        let is_only_partition = !has_several_partitions && !self.partitions.iter().any(is_other);
         let is_ordered = origin.partition.partition == 0
-            && (is_keyless || !self.partitions.iter().any(is_other))
+            && (is_for_keyless_rows || is_only_partition)
             && !self.indexes.is_shared(&index);
         let refusal = match self.config.documents.on_null {
             OnNull::Ignore => return Ok(()),
@@ -334,11 +331,8 @@ impl Running {
         }
         self.writer.flush().await?;
         let version_base = self.version_bases.get(&self.targets, &origin.partition.topic, &index).await?;
-        // If the table has gained a key since, the other partitions may already have written its later rows. The source
-        // removes keyed rows with deletes of their own.
-        let partitions =
-            self.targets.binding(&origin.partition.topic).map_or(1, |binding| binding.partitions);
-        let keeps_keyed_rows = is_keyless && partitions > 1;
+        // The other partitions may already have written later rows with a key.
+        let keeps_keyed_rows = is_for_keyless_rows && has_several_partitions;
         let is_truncated = |id: &str| !keeps_keyed_rows || keyless::is_copy_id(id);
         self.delete_documents(event, &index, version_base, is_truncated).await
     }

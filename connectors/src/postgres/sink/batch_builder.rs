@@ -2,6 +2,7 @@
 //! row.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tidemill_connect_api::{ConnectorError, ErrantRecords, Origin, Record, Settings, TaskContext};
@@ -77,6 +78,8 @@ pub(super) struct BatchBuilder {
     /// Whether the table name format uses the `source` block. Each record needs that, so it is computed once.
     names_after_events: bool,
     tombstones: TombstoneTables,
+    /// The topics with several partitions whose truncate events a Java class has applied.
+    pub(super) unordered_truncates: BTreeSet<Arc<str>>,
     /// Rows not yet handed to the writer.
     batch: Batch,
     pub(super) writer: Writer,
@@ -97,6 +100,7 @@ impl BatchBuilder {
         Ok(Self {
             names_after_events: options.tables.uses_source(),
             tombstones: TombstoneTables::default(),
+            unordered_truncates: BTreeSet::new(),
             options,
             targets: TopicTargets::default(),
             system_id,
@@ -138,6 +142,12 @@ impl BatchBuilder {
         let Some(mut event) = Event::read(record, &self.options).map_err(RecordProblem::from)? else {
             return Ok(false);
         };
+        if event.operation == Operation::Truncate
+            && !self.options.is_preset
+            && self.targets.has_several_partitions(topic)
+        {
+            self.unordered_truncates.insert(Arc::clone(topic));
+        }
         let table = match placement.as_ref().map(|placement| (&placement.table, &*placement.fit)) {
             Some((table, Fit::Whole)) => Cow::Borrowed(&**table),
             Some((table, Fit::Without(omitted))) => {

@@ -68,6 +68,11 @@ pub(super) enum CatalogProblem {
     )]
     OtherWritersRows { table: String },
     #[error(
+        "a truncate event cannot be ordered among the rows of the topic's other partitions: set truncate.enabled=false, \
+         and have the source delete the keys, with skipped.operations=t and tidemill.drift.action=repair"
+    )]
+    UnorderedTruncate,
+    #[error(
         "table {table} has no key and has no row in __connect_tables, so the sink cannot tell whether the topic will add \
          its rows again: drop the table, and the sink writes it again from the topic"
     )]

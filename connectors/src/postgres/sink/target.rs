@@ -58,6 +58,12 @@ impl SinkTarget for BatchBuilder {
         self.options.is_preset
     }
 
+    fn needs_new_preview(&self, topic: &str, records: &[Record]) -> bool {
+        self.options.follows_source()
+            && self.targets.has_several_partitions(topic)
+            && records.iter().any(|record| self.mirrors.may_migrate(record))
+    }
+
     fn preview(&mut self, newest: &Record) {
         self.mirrors.preview(newest);
     }

@@ -33,6 +33,14 @@ impl TableWriter {
     }
 }
 
+fn unordered_truncate_warning(topic: &str) -> String {
+    format!(
+        "topic {topic} has several partitions, so a truncate event may have deleted later rows or missed earlier ones. \
+         Set truncate.enabled=false, and have the source delete the keys, with skipped.operations=t and \
+         tidemill.drift.action=repair. Then repair the source and this sink with tidemill connector verify NAME --repair"
+    )
+}
+
 impl SinkTask for TableWriter {
     fn start(
         &mut self,
@@ -92,7 +100,14 @@ impl SinkTask for TableWriter {
         let running = self.running.iter().filter(|running| running.options.kind() != TargetKind::Stream);
         running
             .flat_map(|running| {
-                running.targets.collisions().into_iter().chain(running.mirrors.rounded.warnings())
+                let truncates =
+                    running.unordered_truncates.iter().map(|topic| unordered_truncate_warning(topic));
+                running
+                    .targets
+                    .collisions()
+                    .into_iter()
+                    .chain(running.mirrors.rounded.warnings())
+                    .chain(truncates)
             })
             .collect()
     }

@@ -6,6 +6,7 @@ use tidemill_testkit::eventually;
 
 use super::search_server::SearchServer;
 use super::search_sink::wait_for_documents;
+use crate::configs::{three_partitions, with};
 use crate::postgres_source::Source;
 
 /// Starts both presets. `name` is the source's name and the prefix of the indexes; the sink is `search`.
@@ -207,9 +208,7 @@ fn a_deleted_index_is_noticed_by_a_task_that_has_only_repeated_keyless_changes()
 fn a_late_truncate_event_keeps_the_keyed_documents_of_other_partitions() {
     let source = indexed("late", "SELECT");
     let Source { server, connect } = &source;
-    let partitions =
-        json!({ "topic.creation.default.partitions": "3", "topic.creation.default.replication.factor": "1" });
-    connect.while_stopped("late", || connect.update("late", &partitions));
+    connect.while_stopped("late", || connect.update("late", &three_partitions()));
     server.query("CREATE TABLE t (v int); INSERT INTO t SELECT 0 FROM generate_series(1, 20)");
     wait_for_sources(&source, "late.public.t", &vec![json!({ "v": 0 }); 20]);
     server.query("TRUNCATE t");
@@ -222,8 +221,28 @@ fn a_late_truncate_event_keeps_the_keyed_documents_of_other_partitions() {
     connect.verify("search", false);
 
     // Partition 0, which has the keyless records, is read after the others.
-    connect.restart_sink_partition("search", "late.public.t", 0);
+    connect.while_stopped("search", || connect.alter_sink_offset("search", "late.public.t", 0, 0));
     assert_eq!(connect.verify("search", false)["late.public.t"]["differing"], 0);
+}
+
+#[test]
+fn a_truncate_event_in_several_partitions_is_an_error_unless_deletes_follow() {
+    let source = indexed("unordered", "SELECT");
+    let Source { server, connect } = &source;
+    let skip = |operations: &str| {
+        let keys = with(three_partitions(), json!({ "skipped.operations": operations }));
+        connect.while_stopped("unordered", || connect.update("unordered", &keys));
+    };
+    skip("none");
+    server.query("CREATE TABLE t (v int PRIMARY KEY); INSERT INTO t VALUES (1)");
+    wait_for_sources(&source, "unordered.public.t", &[json!({ "v": 1 })]);
+    for v in 2..8 {
+        server.query(&format!("TRUNCATE t; INSERT INTO t VALUES ({v})"));
+        wait_for_sources(&source, "unordered.public.t", &[json!({ "v": v })]);
+    }
+    skip("d");
+    server.query("TRUNCATE t");
+    connect.wait_for_status("search", "RUNNING", "cannot be ordered");
 }
 
 #[test]

@@ -12,7 +12,7 @@ use super::registry::{self, Entry, Route};
 use super::rounded::RoundedColumns;
 use super::shape::{Fit, Shape};
 use super::sharing::{Sharing, SourceTable};
-use crate::change_event::{View, is_truncate};
+use crate::change_event::{View, is_truncate, truncates_only_keyless_rows};
 use crate::postgres::connection::execute;
 use crate::postgres::sink::catalog::{CatalogError, CatalogProblem, DDL_LOCK};
 use crate::postgres::sink::database::{Database, begin};
@@ -25,7 +25,7 @@ const MAX_SCHEMAS: usize = 32;
 #[derive(Default)]
 pub(in crate::postgres::sink) struct Mirrors {
     by_route: HashMap<Route, Mirror>,
-    /// The newest row of each topic that was unread when it was assigned.
+    /// The newest row of each topic, as of its last preview.
     previews: HashMap<Route, Preview>,
     pub(in crate::postgres::sink) rounded: RoundedColumns,
 }
@@ -92,6 +92,13 @@ impl Mirrors {
         Some(&self.by_route.get(&Route::of(record))?.only_writer_condition)
     }
 
+    /// Returns whether a record is a row whose shape may replace that of its table.
+    pub(in crate::postgres::sink) fn may_migrate(&self, record: &Record) -> bool {
+        self.known(record).is_none()
+            && has_row(record)
+            && Shape::of(record).is_some_and(|shape| !shape.columns.is_empty())
+    }
+
     /// Notes the newest row of a topic.
     pub(in crate::postgres::sink) fn preview(&mut self, newest: &Record) {
         let Some(shape) = Shape::of(newest) else { return };
@@ -123,13 +130,16 @@ impl Mirrors {
         }
         let name = options.tables.parse(&located.name).map_err(CatalogProblem::from)?;
         let mut sharing = Sharing::read(&mut transaction, &name, record, binding).await?;
-        let preview = self.usable_preview(&sharing.entry, record, options);
+        let preview = self.usable_preview(&sharing.entry, record, binding, options);
         if let Some(source) = preview.and_then(|preview| preview.source_table.as_ref()) {
             sharing.note_source(source);
         }
         check_not_source(&mut transaction, record, &sharing.entry).await?;
         if is_truncate(record) && options.truncates {
             sharing.require_only_source()?;
+            if binding.partitions > 1 && !truncates_only_keyless_rows(record) {
+                return Err(CatalogProblem::UnorderedTruncate.into());
+            }
         }
         let mut migration = Migration {
             connection: &mut transaction,
@@ -161,12 +171,29 @@ impl Mirrors {
         }
         registry::store(&mut transaction, &sharing.entry, options).await?;
         transaction.commit().await?;
-        Ok(Some(self.remember(record, sharing, newest, options)))
+        // The other partitions may already have written later rows, and delete events remove the earlier ones.
+        let skips_truncate = is_truncate(record)
+            && binding.partitions > 1
+            && newest.as_ref().is_some_and(|newest| !newest.key.is_empty());
+        let placement = self.remember(record, sharing, newest, options);
+        Ok(Some(if skips_truncate {
+            Placement { fit: Arc::new(Fit::Obsolete), ..placement }
+        } else {
+            placement
+        }))
     }
 
-    /// Returns the newest row of a topic that has no shape yet, unless that row may go to another table than `record`.
-    fn usable_preview(&self, entry: &Entry, record: &Record, options: &Options) -> Option<&Preview> {
-        let preview = self.previews.get(&entry.route).filter(|_| entry.shape.is_none())?;
+    /// Returns the newest row of a topic that has no shape yet or several partitions, unless that row may go to another
+    /// table than `record`.
+    fn usable_preview(
+        &self,
+        entry: &Entry,
+        record: &Record,
+        binding: &TopicBinding,
+        options: &Options,
+    ) -> Option<&Preview> {
+        let is_needed = entry.shape.is_none() || binding.partitions > 1;
+        let preview = self.previews.get(&entry.route).filter(|_| is_needed)?;
         let source_table = SourceTable::of(record).map(|source| source.name());
         (!options.tables.uses_source() || preview.source_table == source_table).then_some(preview)
     }
@@ -183,17 +210,10 @@ impl Mirrors {
         // A truncate event has no key.
         let shape = Shape::of(record).filter(|_| !is_truncate(record));
         let compared = shape.as_ref().zip(newest.as_ref());
-        let fit = match compared {
-            Some((shape, newest)) => shape.fit(newest),
-            None if newest.as_ref().is_some_and(|newest| is_overtaken_truncate(record, newest)) => {
-                Fit::Obsolete
-            }
-            None => Fit::Whole,
-        };
         let seen = Seen {
             key: record.key.schema.clone(),
             value: record.value.schema.clone(),
-            fit: Arc::new(fit),
+            fit: Arc::new(compared.map_or(Fit::Whole, |(shape, newest)| shape.fit(newest))),
             is_current: compared
                 .is_none_or(|(shape, newest)| shape.columns.is_empty() || shape.is_same(newest)),
         };
@@ -222,15 +242,6 @@ fn has_row(record: &Record) -> bool {
     !View::of(&record.value).envelope().is_some_and(|envelope| matches!(envelope.operation, "d" | "t"))
 }
 
-/// Returns whether a record is a truncate event from before a shape with a key, whose rows other partitions may already
-/// have written. Rows without a key are removed when the table gains one, and the source deletes keyed
-/// rows one by one.
-fn is_overtaken_truncate(record: &Record, newest: &Shape) -> bool {
-    is_truncate(record)
-        && !newest.key.is_empty()
-        && Shape::of(record).is_some_and(|shape| !shape.since.is_after(newest.since))
-}
-
 /// Returns whether the shape of a record replaces the newest one. A repair writes deletes in the shapes of old
 /// records, so only a row can.
 fn supersedes(record: &Record, shape: &Shape, newest: Option<&Shape>) -> bool {
@@ -238,6 +249,19 @@ fn supersedes(record: &Record, shape: &Shape, newest: Option<&Shape>) -> bool {
         && newest.is_none_or(|newest| {
             has_row(record) && !shape.is_same(newest) && shape.since.is_after(newest.since)
         })
+}
+
+/// Returns the shape that replaces `old`: that of a record, or `last`, the shape at the end of the topic.
+///
+/// A source table can return to an earlier shape. The other partitions may then have written rows that are newer than
+/// the record, and a migration to its shape would delete them or their values. Rows without a key are all in one
+/// partition, so their shapes arrive in order.
+fn next_shape(old: &Shape, own: Shape, last: Option<&Shape>) -> Shape {
+    let is_ordered = old.key.is_empty() && own.key.is_empty();
+    match last {
+        Some(last) if !is_ordered && last.since.is_after(own.since) && !last.is_same(&own) => last.clone(),
+        _ => own,
+    }
 }
 
 /// Brings the table and its entry up to a record. `preview` is the shape at the end of the topic.
@@ -250,7 +274,7 @@ async fn follow(
     let shape = Shape::of(record);
     let entry = &mut sharing.entry;
     // A table from a recent dump is ahead of the topic's first records.
-    if let Some(last) = preview
+    if let Some(last) = preview.filter(|_| entry.shape.is_none())
         && migration.is_closer_to(last, shape.as_ref()).await?
     {
         entry.shape = Some(last.clone());
@@ -260,7 +284,10 @@ async fn follow(
     let is_unordered_row = entry.has_several_sources && has_row(record);
     let newest = old.as_ref().filter(|_| !is_unordered_row);
     if let Some(shape) = shape.filter(|shape| supersedes(record, shape, newest)) {
-        entry.shape = Some(shape);
+        entry.shape = Some(match newest {
+            Some(newest) => next_shape(newest, shape, preview),
+            None => shape,
+        });
     }
     let is_row = !record.value.value.is_null() && !is_truncate(record);
     let is_keyless_row = is_row && record.key.value.is_null();

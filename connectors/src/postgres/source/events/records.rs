@@ -12,6 +12,7 @@ use super::envelope;
 use super::row::Row;
 use super::source_block::{LastText, Origin, SourceBlocks};
 use super::table::Table;
+use crate::change_event::WITHOUT_DELETES_HEADER;
 use crate::postgres::source::column_types::conversion::Binary;
 use crate::postgres::source::column_types::mapping::binary_schema;
 use crate::postgres::source::config::options::{Options, RecordOptions};
@@ -129,7 +130,16 @@ impl Records {
 
     /// Like [`Self::clear`], for a table that no longer exists.
     pub(crate) fn clear_dropped(&mut self, table: &Table, origin: &Origin) {
-        let header = Header { key: DROPPED_TABLE_HEADER.to_owned(), datum: Datum::schemaless("".into()) };
+        self.clear_with_header(table, origin, DROPPED_TABLE_HEADER);
+    }
+
+    /// Like [`Self::clear`], for a table of the preset whose keys no repair deletes.
+    pub(crate) fn clear_without_deletes(&mut self, table: &Table, origin: &Origin) {
+        self.clear_with_header(table, origin, WITHOUT_DELETES_HEADER);
+    }
+
+    fn clear_with_header(&mut self, table: &Table, origin: &Origin, key: &str) {
+        let header = Header { key: key.to_owned(), datum: Datum::schemaless("".into()) };
         self.emit(table, origin, Event { operation: "t", before: None, after: None, header: Some(header) });
     }
 
@@ -173,7 +183,8 @@ impl Records {
         ]);
         let value = Datum::new(variant.unwrap_or_else(|| Arc::clone(&table.envelope)), value);
         let headers = header.into_iter().collect();
-        let partition = is_ordered.then_some(0);
+        // A truncate event must precede the rows that its table has after it loses its key.
+        let partition = (is_ordered || (table.is_exact && operation == "t")).then_some(0);
         let record = Record { key, headers, partition, ..Record::new(Arc::clone(&table.topic), value) };
         let has_tombstone = operation == "d" && self.options.has_tombstones && !is_ordered;
         let tombstone = has_tombstone.then(|| Record { value: Datum::NULL, ..record.clone() });

@@ -1,0 +1,88 @@
+//! The Postgres sink reads some partitions of a topic after the others, across migrations and truncate events.
+
+use serde_json::json;
+use tidemill_testkit::end_offsets;
+
+use crate::configs::{three_partitions, with};
+use crate::postgres_source::Source;
+use crate::whole_database::DatabaseCopy;
+
+const TOPIC: &str = "db.public.t";
+const KEYED: &str = "CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 1)";
+const KEYLESS: &str = "CREATE TABLE t (id int, v int); INSERT INTO t VALUES (1, 1)";
+const DROP_KEY: &str = "ALTER TABLE t DROP CONSTRAINT t_pkey";
+const ADD_KEY: &str = "ALTER TABLE t ADD PRIMARY KEY (id)";
+const MORE_ROWS: &str = "INSERT INTO t SELECT n, n FROM generate_series(2, 20) AS n";
+
+fn copy(table: &str, skipped_operations: &str) -> DatabaseCopy {
+    let keys = with(three_partitions(), json!({ "skipped.operations": skipped_operations }));
+    let copy = DatabaseCopy::start(table, "SELECT", &keys);
+    copy.wait_until_equal(&["t"]);
+    copy
+}
+
+/// Runs statements in the source, and waits after each until the topic equals the table.
+fn capture(source: &Source, statements: &[&str]) {
+    for sql in statements {
+        source.server.query(sql);
+        source.connect.verify("db", true);
+    }
+}
+
+/// Runs `earlier` and `later` while the sink is stopped. It reads the partitions that `earlier` wrote to after the others.
+fn assert_equal_after_late_partitions(copy: &DatabaseCopy, earlier: &[&str], later: &[&str]) {
+    let connect = &copy.0.connect;
+    let ends = || end_offsets(&connect.broker.admin(), TOPIC).unwrap();
+    let mut late = ends();
+    connect.while_stopped("copy", || {
+        capture(&copy.0, earlier);
+        let after_earlier = ends();
+        late.retain(|partition, offset| *offset < after_earlier[partition]);
+        assert!((1..3).contains(&late.len()), "{late:?}");
+        capture(&copy.0, later);
+        for partition in late.keys() {
+            connect.alter_sink_offset("copy", TOPIC, partition.partition, ends()[partition]);
+        }
+    });
+    // A verification waits until the sink has read the topic.
+    connect.verify("copy", false);
+    connect.while_stopped("copy", || {
+        for (partition, offset) in &late {
+            connect.alter_sink_offset("copy", TOPIC, partition.partition, *offset);
+        }
+    });
+    assert_eq!(connect.verify("copy", false)[r#""public"."t""#]["differing"], 0);
+    copy.differences(&["t"]).unwrap();
+}
+
+#[test]
+fn a_late_truncate_event_keeps_the_rows_of_a_table_that_gained_a_key() {
+    assert_equal_after_late_partitions(&copy(KEYLESS, "t"), &["TRUNCATE t"], &[ADD_KEY, MORE_ROWS]);
+}
+
+#[test]
+fn late_keyless_rows_keep_the_rows_of_a_table_that_regained_its_key() {
+    assert_equal_after_late_partitions(&copy(KEYED, "t"), &[DROP_KEY], &[ADD_KEY, MORE_ROWS]);
+}
+
+#[test]
+fn late_rows_without_a_column_keep_the_values_of_a_table_that_regained_it() {
+    let later = ["ALTER TABLE t ADD v int", MORE_ROWS];
+    assert_equal_after_late_partitions(&copy(KEYED, "t"), &["ALTER TABLE t DROP v"], &later);
+}
+
+#[test]
+fn a_late_truncate_event_of_a_table_with_a_key_keeps_the_later_rows() {
+    assert_equal_after_late_partitions(&copy(KEYED, "none"), &["TRUNCATE t"], &[MORE_ROWS]);
+}
+
+#[test]
+fn a_truncate_event_without_deletes_is_reported_if_its_topic_has_several_partitions() {
+    let copy = copy(KEYED, "d");
+    let Source { server, connect } = &copy.0;
+    copy.create_java_sink("java", &json!({ "truncate.enabled": "true" }));
+    server.query("TRUNCATE t");
+    connect.wait_for_status("copy", "RUNNING", "a truncate event cannot be ordered");
+    copy.wait_for_rows("SELECT id FROM t", "1\n");
+    connect.wait_for_status("java", "RUNNING", "a truncate event may have deleted later rows");
+}
