@@ -1,12 +1,8 @@
 //! Recognises Debezium's change event envelope, for the Postgres and Elasticsearch sinks.
 
 use tidemill_connect_api::{
-    ConfigKey, ConfigType, Datum, Field, Placeholder, Record, Schema, SchemaKind, TYPE_PARAMETER, Value,
+    ConfigKey, ConfigType, Datum, Field, Placeholder, Record, Schema, SchemaKind, Value,
 };
-
-/// The header of a truncate event that no delete events follow, although its table has a key. Only the preset's source
-/// sets it. Its value is empty.
-pub(crate) const WITHOUT_DELETES_HEADER: &str = "tidemill.without.deletes";
 
 /// The sink key that must match the source's placeholder for unchanged TOAST values.
 pub(crate) const PLACEHOLDER: ConfigKey = ConfigKey::new(
@@ -26,13 +22,30 @@ pub(crate) fn is_truncate(record: &Record) -> bool {
     View::of(&record.value).envelope().is_some_and(|event| event.operation == "t")
 }
 
-/// Returns whether a truncate event has to remove only rows without a key. The preset's source writes those rows and
-/// all truncate events to partition 0, and removes the rows with a key by delete events.
-pub(crate) fn truncates_only_keyless_rows(event: &Record) -> bool {
-    let row = View::of(&event.value).envelope().and_then(|envelope| envelope.after.schema);
-    let is_exact = |field: &Field| field.schema.parameters.contains_key(TYPE_PARAMETER);
-    row.is_some_and(|row| row.fields().iter().all(is_exact))
-        && event.headers.iter().all(|header| header.key != WITHOUT_DELETES_HEADER)
+/// How a truncate event relates to the rows in the other partitions of its topic. The preset's source states that in a
+/// header with an empty value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum TruncateOrder {
+    /// The table has no key, so all its rows are in the event's partition. Rows with a key are from another time.
+    Keyless,
+    /// A delete event follows for each key, in the partition of that key.
+    DeletesFollow,
+    Unknown,
+}
+
+impl TruncateOrder {
+    pub(crate) fn of(event: &Record) -> Self {
+        let is_stated = |order: &Self| event.headers.iter().any(|header| order.header() == Some(&header.key));
+        [Self::Keyless, Self::DeletesFollow].into_iter().find(is_stated).unwrap_or(Self::Unknown)
+    }
+
+    pub(crate) fn header(self) -> Option<&'static str> {
+        match self {
+            Self::Keyless => Some("tidemill.keyless"),
+            Self::DeletesFollow => Some("tidemill.deletes.follow"),
+            Self::Unknown => None,
+        }
+    }
 }
 
 /// A value with its schema, if it has one.

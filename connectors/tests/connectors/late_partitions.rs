@@ -72,6 +72,31 @@ fn late_rows_without_a_column_keep_the_values_of_a_table_that_regained_it() {
 }
 
 #[test]
+fn a_late_value_that_exceeds_a_narrowed_type_does_not_stop_the_topic() {
+    let copy = copy("CREATE TABLE t (id int PRIMARY KEY, v text, n numeric); INSERT INTO t VALUES (1)", "t");
+    let narrow =
+        "ALTER TABLE t ALTER v TYPE varchar(2) USING left(v, 2), ALTER n TYPE numeric(2) USING n % 100";
+    let long_values = "UPDATE t SET v = 'long', n = 1234";
+    assert_equal_after_late_partitions(&copy, &[long_values], &[narrow, MORE_ROWS]);
+}
+
+#[test]
+fn a_sink_with_its_own_key_skips_a_late_truncate_event_that_deletes_follow() {
+    let copy = copy(KEYED, "none");
+    copy.0.connect.update("copy", &json!({ "primary.key.fields": "id" }));
+    assert_equal_after_late_partitions(&copy, &["TRUNCATE t"], &[MORE_ROWS]);
+}
+
+#[test]
+fn a_keyless_table_without_schemas_is_copied_and_truncated_in_several_partitions() {
+    let keys = with(three_partitions(), json!({ "value.converter.schemas.enable": "false" }));
+    let copy = DatabaseCopy::start(KEYLESS, "CREATE TABLE t (id int, v int)", &keys);
+    copy.wait_until_equal(&["t"]);
+    copy.0.server.query("TRUNCATE t; INSERT INTO t VALUES (2, 2)");
+    copy.wait_until_equal(&["t"]);
+}
+
+#[test]
 fn a_late_truncate_event_of_a_table_with_a_key_keeps_the_later_rows() {
     assert_equal_after_late_partitions(&copy(KEYED, "none"), &["TRUNCATE t"], &[MORE_ROWS]);
 }

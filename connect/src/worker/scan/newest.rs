@@ -11,12 +11,13 @@ use crate::worker::task_error::TaskError;
 
 impl TopicScan {
     /// Returns the last record that has a row, as a sink would get it. The search in a partition ends after
-    /// `max_skipped` records that cannot be read or that a transform drops.
+    /// `max_skipped` records that cannot be read or that a transform drops, and at a delete from before `since_ms`.
     pub(in crate::worker) fn newest_row(
         &self,
         log: &TopicLog,
         conversion: &mut Conversion,
         max_skipped: Option<usize>,
+        since_ms: Option<i64>,
     ) -> Result<Option<Record>, TaskError> {
         let mut newest = Vec::new();
         for &partition in log.offsets.keys() {
@@ -24,7 +25,12 @@ impl TopicScan {
             let mut outage = None;
             let found = self.find_last(log, partition, |raw| {
                 match conversion.read(&raw) {
-                    Ok(Some(record)) => return has_row(&record.value).then_some(Some(record)),
+                    Ok(Some(record)) if has_row(&record.value) => return Some(Some(record)),
+                    Ok(Some(delete)) => {
+                        let is_older =
+                            delete.timestamp.zip(since_ms).is_some_and(|(time, since)| time < since);
+                        return is_older.then_some(None);
+                    }
                     Err((_, error)) if is_outage(&error) => outage = Some(error),
                     Ok(None) | Err(_) => skipped += 1,
                 }

@@ -104,14 +104,16 @@ pub(super) fn renew_preview(
     let logs = delivery
         .calls
         .ask_cluster(async { inspector.describe(&[topic]).await.map_err(TaskError::Topics) })?;
-    preview_topics(job, delivery, &logs.values().collect::<Vec<_>>())
+    let since_ms = records.iter().filter_map(|record| record.timestamp).min();
+    preview_topics(job, delivery, &logs.values().collect::<Vec<_>>(), since_ms)
 }
 
-/// Shows the sink the newest row of each topic.
+/// Shows the sink the newest row of each topic. A row from before `since_ms` may be missed.
 pub(super) fn preview_topics(
     job: &TaskJob,
     delivery: &mut Delivery,
     logs: &[&TopicLog],
+    since_ms: Option<i64>,
 ) -> Result<(), TaskError> {
     let calls = Arc::clone(&delivery.calls);
     let Some(target) = delivery.task.target().filter(|target| target.wants_previews()) else {
@@ -123,7 +125,7 @@ pub(super) fn preview_topics(
     let scan = TopicScan::new(job, move || calls.is_stopped())?;
     let mut conversion = Conversion::new(job)?;
     for log in logs {
-        match scan.newest_row(log, &mut conversion, Some(MAX_SKIPPED)) {
+        match scan.newest_row(log, &mut conversion, Some(MAX_SKIPPED), since_ms) {
             // The topic was deleted meanwhile.
             Ok(None) | Err(TaskError::Incomparable(_)) => {}
             Ok(Some(newest)) => target.preview(&newest),

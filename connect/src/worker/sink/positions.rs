@@ -198,7 +198,7 @@ impl Positions {
             .ask_cluster(async { self.inspector.describe(&described).await.map_err(TaskError::Topics) })?;
         let mut warnings = missing_topics(&self.job, &self.inspector, self.started_ms, delivery, &logs)?;
         warnings.extend(deleted_matches(&self.job, &self.inspector, delivery, &logs)?);
-        preview_topics(&self.job, delivery, &self.unread_topics(&logs))?;
+        preview_topics(&self.job, delivery, &self.unread_topics(&logs), None)?;
         let mut target_names = Vec::new();
         for (topic, log) in topics.iter().filter_map(|topic| Some((topic, logs.get(&**topic)?))) {
             let checkpoint = self.topic_checkpoint(topic).unwrap_or_default();

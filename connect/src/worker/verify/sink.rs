@@ -138,7 +138,7 @@ impl<'a> SinkComparison<'a> {
 
     /// Returns the last record that has a row. For a topic without one, that is a tombstone.
     fn newest(&mut self, log: &TopicLog) -> Result<Record, TaskError> {
-        let newest = self.run.scan.newest_row(log, &mut self.conversion, None)?;
+        let newest = self.run.scan.newest_row(log, &mut self.conversion, None, None)?;
         let topic = crate::transforms::routed_topic(&self.run.job.connector_config, &log.name);
         let tombstone = || Record::new(topic.into(), tidemill_connect_api::Datum::NULL);
         Ok(newest.unwrap_or_else(tombstone))

@@ -21,7 +21,7 @@ use super::keyless;
 use super::scroll::Scroll;
 use super::versions::VersionBases;
 use super::writer::BulkWriter;
-use crate::change_event::{is_truncate, truncates_only_keyless_rows};
+use crate::change_event::{TruncateOrder, is_truncate};
 use crate::elasticsearch::client::RequestError;
 use crate::elasticsearch::client::SearchClient;
 use crate::topic_targets::TopicTargets;
@@ -312,10 +312,10 @@ impl Running {
             *other != origin.partition && (is_routed || other.topic == origin.partition.topic)
         };
         let has_several_partitions = self.targets.has_several_partitions(&origin.partition.topic);
-        let is_for_keyless_rows = self.config.is_preset && truncates_only_keyless_rows(event);
+        let order = if self.config.is_preset { TruncateOrder::of(event) } else { TruncateOrder::Unknown };
         let is_only_partition = !has_several_partitions && !self.partitions.iter().any(is_other);
         let is_ordered = origin.partition.partition == 0
-            && (is_for_keyless_rows || is_only_partition)
+            && (order != TruncateOrder::Unknown || is_only_partition)
             && !self.indexes.is_shared(&index);
         let refusal = match self.config.documents.on_null {
             OnNull::Ignore => return Ok(()),
@@ -332,8 +332,7 @@ impl Running {
         self.writer.flush().await?;
         let version_base = self.version_bases.get(&self.targets, &origin.partition.topic, &index).await?;
         // The other partitions may already have written later rows with a key.
-        let keeps_keyed_rows = is_for_keyless_rows && has_several_partitions;
-        let is_truncated = |id: &str| !keeps_keyed_rows || keyless::is_copy_id(id);
+        let is_truncated = |id: &str| !has_several_partitions || keyless::is_copy_id(id);
         self.delete_documents(event, &index, version_base, is_truncated).await
     }
 

@@ -20,6 +20,7 @@ use super::table_name::NameProblem;
 use super::target::system_id;
 use super::tombstones::TombstoneTables;
 use super::writer::Writer;
+use crate::change_event::TruncateOrder;
 use crate::postgres::connection::failure;
 use crate::topic_targets::TopicTargets;
 
@@ -145,6 +146,7 @@ impl BatchBuilder {
         if event.operation == Operation::Truncate
             && !self.options.is_preset
             && self.targets.has_several_partitions(topic)
+            && TruncateOrder::of(record) != TruncateOrder::Keyless
         {
             self.unordered_truncates.insert(Arc::clone(topic));
         }

@@ -68,8 +68,9 @@ pub(super) enum CatalogProblem {
     )]
     OtherWritersRows { table: String },
     #[error(
-        "a truncate event cannot be ordered among the rows of the topic's other partitions: set truncate.enabled=false, \
-         and have the source delete the keys, with skipped.operations=t and tidemill.drift.action=repair"
+        "a truncate event cannot be ordered among the rows of the topic's other partitions: set skipped.operations=t and \
+         tidemill.drift.action=repair on the source, run tidemill connector verify SOURCE --repair, which deletes the keys, \
+         and skip this event with errors.tolerance=all"
     )]
     UnorderedTruncate,
     #[error(

@@ -36,8 +36,8 @@ impl TableWriter {
 fn unordered_truncate_warning(topic: &str) -> String {
     format!(
         "topic {topic} has several partitions, so a truncate event may have deleted later rows or missed earlier ones. \
-         Set truncate.enabled=false, and have the source delete the keys, with skipped.operations=t and \
-         tidemill.drift.action=repair. Then repair the source and this sink with tidemill connector verify NAME --repair"
+         Set skipped.operations=t and tidemill.drift.action=repair on the source, so that it deletes the keys instead. Then \
+         run tidemill connector verify NAME --repair for the source and for this sink"
     )
 }
 

@@ -12,11 +12,15 @@ use tidemill_connect_api::GENERATED_PARAMETER;
 use tidemill_connect_api::TYPE_PARAMETER;
 use tidemill_connect_api::{Record, Schema};
 
+use super::column_types::exceeds_modifier;
 use crate::change_event::View;
 use crate::postgres::sink::column_type::column_type;
 
 /// The types to which a key can change and keep its rows, from narrow to wide.
 const KEY_TYPES: [&str; 5] = ["smallint", "integer", "bigint", "numeric", "text"];
+
+/// The types that reject a value which exceeds their modifier.
+const LIMITED_TYPES: [&str; 5] = ["varchar", "bpchar", "numeric", "bit", "varbit"];
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Shape {
@@ -99,9 +103,11 @@ impl ShapeColumn {
 
     /// Returns whether a value of this column is also one of `newer`.
     fn fits(&self, newer: &Self) -> bool {
-        let [own, newer] =
-            [self, newer].map(|column| column.exact_type.split('(').next().unwrap_or_default());
-        own == newer || [own, newer].iter().all(|name| ["text", "varchar"].contains(name))
+        let bases = [self, newer].map(|column| column.exact_type.split('(').next().unwrap_or_default());
+        let is_text = bases.iter().all(|name| ["text", "varchar"].contains(name));
+        let is_too_long =
+            LIMITED_TYPES.contains(&bases[1]) && exceeds_modifier(&self.exact_type, &newer.exact_type);
+        (bases[0] == bases[1] || is_text) && !is_too_long
     }
 }
 

@@ -12,7 +12,7 @@ use super::registry::{self, Entry, Route};
 use super::rounded::RoundedColumns;
 use super::shape::{Fit, Shape};
 use super::sharing::{Sharing, SourceTable};
-use crate::change_event::{View, is_truncate, truncates_only_keyless_rows};
+use crate::change_event::{TruncateOrder, View, is_truncate};
 use crate::postgres::connection::execute;
 use crate::postgres::sink::catalog::{CatalogError, CatalogProblem, DDL_LOCK};
 use crate::postgres::sink::database::{Database, begin};
@@ -137,7 +137,7 @@ impl Mirrors {
         check_not_source(&mut transaction, record, &sharing.entry).await?;
         if is_truncate(record) && options.truncates {
             sharing.require_only_source()?;
-            if binding.partitions > 1 && !truncates_only_keyless_rows(record) {
+            if binding.partitions > 1 && TruncateOrder::of(record) == TruncateOrder::Unknown {
                 return Err(CatalogProblem::UnorderedTruncate.into());
             }
         }
@@ -171,10 +171,7 @@ impl Mirrors {
         }
         registry::store(&mut transaction, &sharing.entry, options).await?;
         transaction.commit().await?;
-        // The other partitions may already have written later rows, and delete events remove the earlier ones.
-        let skips_truncate = is_truncate(record)
-            && binding.partitions > 1
-            && newest.as_ref().is_some_and(|newest| !newest.key.is_empty());
+        let skips_truncate = binding.partitions > 1 && is_overtaken_truncate(record, newest.as_ref());
         let placement = self.remember(record, sharing, newest, options);
         Ok(Some(if skips_truncate {
             Placement { fit: Arc::new(Fit::Obsolete), ..placement }
@@ -240,6 +237,16 @@ impl Mirrors {
 /// Returns false for a delete event and a truncate event.
 fn has_row(record: &Record) -> bool {
     !View::of(&record.value).envelope().is_some_and(|envelope| matches!(envelope.operation, "d" | "t"))
+}
+
+/// Returns whether a record is a truncate event that could delete the later rows of other partitions. The earlier rows
+/// are removed without it: by delete events, or when their table gained its key.
+fn is_overtaken_truncate(record: &Record, newest: Option<&Shape>) -> bool {
+    match TruncateOrder::of(record) {
+        TruncateOrder::Keyless => newest.is_some_and(|newest| !newest.key.is_empty()),
+        TruncateOrder::DeletesFollow => true,
+        TruncateOrder::Unknown => false,
+    }
 }
 
 /// Returns whether the shape of a record replaces the newest one. A repair writes deletes in the shapes of old

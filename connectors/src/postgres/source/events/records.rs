@@ -12,7 +12,7 @@ use super::envelope;
 use super::row::Row;
 use super::source_block::{LastText, Origin, SourceBlocks};
 use super::table::Table;
-use crate::change_event::WITHOUT_DELETES_HEADER;
+use crate::change_event::TruncateOrder;
 use crate::postgres::source::column_types::conversion::Binary;
 use crate::postgres::source::column_types::mapping::binary_schema;
 use crate::postgres::source::config::options::{Options, RecordOptions};
@@ -41,6 +41,8 @@ struct Event {
 /// Builds records and buffers them until they are taken.
 pub(crate) struct Records {
     options: RecordOptions,
+    /// Whether a repair deletes the keys of a truncated table of the preset.
+    deletes_truncated_keys: bool,
     sources: SourceBlocks,
     operation: LastText<&'static str>,
     prefix: Arc<str>,
@@ -70,6 +72,7 @@ impl Records {
         let binary = options.representation.binary;
         Self {
             options: options.records.clone(),
+            deletes_truncated_keys: options.repairs_drift && options.records.emits("d"),
             sources: SourceBlocks::new(options),
             operation: LastText::default(),
             prefix: options.prefix.as_str().into(),
@@ -130,16 +133,7 @@ impl Records {
 
     /// Like [`Self::clear`], for a table that no longer exists.
     pub(crate) fn clear_dropped(&mut self, table: &Table, origin: &Origin) {
-        self.clear_with_header(table, origin, DROPPED_TABLE_HEADER);
-    }
-
-    /// Like [`Self::clear`], for a table of the preset whose keys no repair deletes.
-    pub(crate) fn clear_without_deletes(&mut self, table: &Table, origin: &Origin) {
-        self.clear_with_header(table, origin, WITHOUT_DELETES_HEADER);
-    }
-
-    fn clear_with_header(&mut self, table: &Table, origin: &Origin, key: &str) {
-        let header = Header { key: key.to_owned(), datum: Datum::schemaless("".into()) };
+        let header = empty_header(DROPPED_TABLE_HEADER);
         self.emit(table, origin, Event { operation: "t", before: None, after: None, header: Some(header) });
     }
 
@@ -156,6 +150,16 @@ impl Records {
         self.keyless_position = (origin.lsn, number);
         let position = format!("p{:016x}{:016x}{number:08x}", self.commit_lsn, origin.lsn);
         Header { key: CHANGE_POSITION_HEADER.to_owned(), datum: Datum::schemaless(position.into()) }
+    }
+
+    fn truncate_order(&self, table: &Table) -> TruncateOrder {
+        if !table.has_key() {
+            TruncateOrder::Keyless
+        } else if self.deletes_truncated_keys {
+            TruncateOrder::DeletesFollow
+        } else {
+            TruncateOrder::Unknown
+        }
     }
 
     fn emit(&mut self, table: &Table, origin: &Origin, event: Event) {
@@ -182,9 +186,11 @@ impl Records {
             Value::Int64(self.now_ms * 1_000_000),
         ]);
         let value = Datum::new(variant.unwrap_or_else(|| Arc::clone(&table.envelope)), value);
-        let headers = header.into_iter().collect();
-        // A truncate event must precede the rows that its table has after it loses its key.
-        let partition = (is_ordered || (table.is_exact && operation == "t")).then_some(0);
+        let is_preset_truncate = table.is_exact && operation == "t";
+        let order = is_preset_truncate.then(|| self.truncate_order(table)).and_then(TruncateOrder::header);
+        let headers = header.into_iter().chain(order.map(empty_header)).collect();
+        // A comparison reads partition 0 first, so a truncate event there hides no later row of another partition.
+        let partition = (is_ordered || is_preset_truncate).then_some(0);
         let record = Record { key, headers, partition, ..Record::new(Arc::clone(&table.topic), value) };
         let has_tombstone = operation == "d" && self.options.has_tombstones && !is_ordered;
         let tombstone = has_tombstone.then(|| Record { value: Datum::NULL, ..record.clone() });
@@ -263,6 +269,10 @@ impl Records {
         let key = Datum::new(Arc::clone(&envelope::TRANSACTION_KEY), Value::Struct(vec![text(id)]));
         self.made.push(Record { key, ..Record::new(Arc::clone(&self.transaction_topic), value) });
     }
+}
+
+fn empty_header(key: &str) -> Header {
+    Header { key: key.to_owned(), datum: Datum::schemaless("".into()) }
 }
 
 /// Returns the header that links the delete and create events of a key change.

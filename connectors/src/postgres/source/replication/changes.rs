@@ -372,18 +372,14 @@ impl Changes {
         self.precede(relation, None);
         let Some(table) = self.captured(relation).map(|captured| Arc::clone(&captured.table)) else { return };
         let is_emitted = self.options.records.emits("t") || (self.options.repairs_drift && !table.has_key());
-        // SQL ignores the keyless records of a preset's table that has a key.
-        let needs_deletes = self.options.is_exact && table.has_key();
-        let gets_deletes = self.options.repairs_drift && self.options.records.emits("d");
-        if is_emitted && needs_deletes && !gets_deletes {
-            self.records.clear_without_deletes(&table, &self.origin);
-        } else if is_emitted {
+        if is_emitted {
             self.records.clear(&table, &self.origin);
         }
         self.incidents.push(Incident::Truncated {
             table: table.name.clone(),
             lsn: self.records.commit_lsn,
-            is_emitted: is_emitted && !needs_deletes,
+            // SQL ignores the keyless records of a preset's table that has a key.
+            is_emitted: is_emitted && !(self.options.is_exact && table.has_key()),
         });
     }
 
