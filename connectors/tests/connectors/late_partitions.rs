@@ -81,6 +81,25 @@ fn a_late_value_that_exceeds_a_narrowed_type_does_not_stop_the_topic() {
 }
 
 #[test]
+fn a_truncate_event_directly_after_a_new_key_removes_the_keyless_rows() {
+    let copy = copy(KEYLESS, "none");
+    copy.0.server.query(&format!("{ADD_KEY}; TRUNCATE t"));
+    copy.wait_until_equal(&["t"]);
+}
+
+#[test]
+fn a_lagging_sink_renames_a_column_whose_name_is_used_again() {
+    let copy = copy(KEYED, "t");
+    copy.0.server.psql_in("copy", "ALTER TABLE t ALTER v SET NOT NULL").unwrap();
+    let migrations = ["ALTER TABLE t RENAME v TO old_v", "ALTER TABLE t ADD v int"];
+    copy.0.connect.while_stopped("copy", || capture(&copy.0, &migrations));
+    copy.wait_until_equal(&["t"]);
+    let not_null =
+        "SELECT attname FROM pg_attribute WHERE attrelid = 't'::regclass AND attnum > 1 AND attnotnull";
+    copy.wait_for_rows(not_null, "old_v\n");
+}
+
+#[test]
 fn a_sink_with_its_own_key_skips_a_late_truncate_event_that_deletes_follow() {
     let copy = copy(KEYED, "none");
     copy.0.connect.update("copy", &json!({ "primary.key.fields": "id" }));

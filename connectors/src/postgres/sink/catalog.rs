@@ -69,8 +69,9 @@ pub(super) enum CatalogProblem {
     OtherWritersRows { table: String },
     #[error(
         "a truncate event cannot be ordered among the rows of the topic's other partitions: set skipped.operations=t and \
-         tidemill.drift.action=repair on the source, run tidemill connector verify SOURCE --repair, which deletes the keys, \
-         and skip this event with errors.tolerance=all"
+         tidemill.drift.action=repair on the source, skip this event with errors.tolerance=all, and run tidemill \
+         connector verify NAME --repair for the source and for this sink. A table without a key needs a topic with one \
+         partition, or tidemill.PostgresSource"
     )]
     UnorderedTruncate,
     #[error(

@@ -37,7 +37,8 @@ fn unordered_truncate_warning(topic: &str) -> String {
     format!(
         "topic {topic} has several partitions, so a truncate event may have deleted later rows or missed earlier ones. \
          Set skipped.operations=t and tidemill.drift.action=repair on the source, so that it deletes the keys instead. Then \
-         run tidemill connector verify NAME --repair for the source and for this sink"
+         run tidemill connector verify NAME --repair for the source and for this sink. A table without a key needs a \
+         topic with one partition, or tidemill.PostgresSource"
     )
 }
 

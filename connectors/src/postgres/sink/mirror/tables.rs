@@ -244,7 +244,8 @@ fn has_row(record: &Record) -> bool {
 fn is_overtaken_truncate(record: &Record, newest: Option<&Shape>) -> bool {
     match TruncateOrder::of(record) {
         TruncateOrder::Keyless => newest.is_some_and(|newest| !newest.key.is_empty()),
-        TruncateOrder::DeletesFollow => true,
+        // No delete events follow for the rows that the table had before it gained its key.
+        TruncateOrder::DeletesFollow => newest.is_none_or(|newest| !newest.key.is_empty()),
         TruncateOrder::Unknown => false,
     }
 }
@@ -261,14 +262,14 @@ fn supersedes(record: &Record, shape: &Shape, newest: Option<&Shape>) -> bool {
 /// Returns the shape that replaces `old`: that of a record, or `last`, the shape at the end of the topic.
 ///
 /// A source table can return to an earlier shape. The other partitions may then have written rows that are newer than
-/// the record, and a migration to its shape would delete them or their values. Rows without a key are all in one
-/// partition, so their shapes arrive in order.
+/// the record, and a migration to its shape would delete them or their values for good. That migration is skipped. If
+/// the rows of `old` do not fit `last`, the source has sent them again, so each migration can run in its turn. Rows
+/// without a key are all in one partition, so their shapes arrive in order.
 fn next_shape(old: &Shape, own: Shape, last: Option<&Shape>) -> Shape {
     let is_ordered = old.key.is_empty() && own.key.is_empty();
-    match last {
-        Some(last) if !is_ordered && last.since.is_after(own.since) && !last.is_same(&own) => last.clone(),
-        _ => own,
-    }
+    let has_returned =
+        |last: &&Shape| last.since.is_after(own.since) && !last.is_same(&own) && old.fit(last) == Fit::Whole;
+    last.filter(|_| !is_ordered).filter(has_returned).cloned().unwrap_or(own)
 }
 
 /// Brings the table and its entry up to a record. `preview` is the shape at the end of the topic.

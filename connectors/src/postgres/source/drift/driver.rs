@@ -41,7 +41,11 @@ impl TableSource for Running {
 
     fn notify(&mut self, event: RepairEvent) {
         match event {
-            RepairEvent::Enabled => self.drift.is_enabled = self.options.snapshot.mode.has_changes,
+            RepairEvent::Enabled => {
+                self.drift.is_enabled = self.options.snapshot.mode.has_changes;
+                self.changes.records.deletes_truncated_keys =
+                    self.options.repairs_drift && self.options.records.emits("d");
+            }
             RepairEvent::Marked { topic, marks, is_empty } => self.drift.marked(&topic, marks, is_empty),
             RepairEvent::Swept { topic, marks, must_repeat } => self.drift.swept(&topic, &marks, must_repeat),
             RepairEvent::Requested { id, topics } => self.drift.request(id, &topics),

@@ -42,7 +42,7 @@ struct Event {
 pub(crate) struct Records {
     options: RecordOptions,
     /// Whether a repair deletes the keys of a truncated table of the preset.
-    deletes_truncated_keys: bool,
+    pub(crate) deletes_truncated_keys: bool,
     sources: SourceBlocks,
     operation: LastText<&'static str>,
     prefix: Arc<str>,
@@ -72,7 +72,7 @@ impl Records {
         let binary = options.representation.binary;
         Self {
             options: options.records.clone(),
-            deletes_truncated_keys: options.repairs_drift && options.records.emits("d"),
+            deletes_truncated_keys: false,
             sources: SourceBlocks::new(options),
             operation: LastText::default(),
             prefix: options.prefix.as_str().into(),
