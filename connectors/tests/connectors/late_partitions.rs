@@ -1,10 +1,11 @@
 //! The Postgres sink reads some partitions of a topic after the others, across migrations and truncate events.
 
-use serde_json::json;
+use serde_json::{Value as Json, json};
 use tidemill_testkit::end_offsets;
 
 use crate::configs::{three_partitions, with};
 use crate::postgres_source::Source;
+use crate::topics::{Read, consume};
 use crate::whole_database::DatabaseCopy;
 
 const TOPIC: &str = "db.public.t";
@@ -81,10 +82,53 @@ fn a_late_value_that_exceeds_a_narrowed_type_does_not_stop_the_topic() {
 }
 
 #[test]
-fn a_truncate_event_directly_after_a_new_key_removes_the_keyless_rows() {
-    let copy = copy(KEYLESS, "none");
-    copy.0.server.query(&format!("{ADD_KEY}; TRUNCATE t"));
+fn a_table_that_is_emptied_directly_after_it_gains_a_key_loses_its_keyless_rows() {
+    let copy = copy(KEYLESS, "t");
+    for removal in ["TRUNCATE t", "DELETE FROM t"] {
+        copy.0.server.query(&format!("{ADD_KEY}; {removal}"));
+        copy.wait_until_equal(&["t"]);
+        capture(&copy.0, &[DROP_KEY, MORE_ROWS]);
+        copy.wait_until_equal(&["t"]);
+    }
+}
+
+#[test]
+fn a_task_does_not_delete_by_a_key_that_another_task_has_replaced() {
+    let copy = copy(KEYED, "t");
+    let Source { server, connect } = &copy.0;
+    connect.update("copy", &json!({ "tasks.max": "3" }));
+    connect.verify("copy", false);
+    capture(&copy.0, &[MORE_ROWS]);
+    let ends = end_offsets(&connect.broker.admin(), TOPIC).unwrap();
+    let first_partition = consume(connect, TOPIC, (*ends.values().next().unwrap()).try_into().unwrap());
+    let id_of = |record: &Read| serde_json::from_str::<Json>(&record.key).unwrap()["payload"]["id"].clone();
+    let id = id_of(&first_partition[0]);
+    // The new key of the only row is in another partition, so the task of partition 0 does not see it.
+    let v = (1..=20).find(|v| first_partition.iter().all(|record| id_of(record) != *v)).unwrap();
+    server.query(&format!("DELETE FROM t; INSERT INTO t VALUES ({id}, {v})"));
     copy.wait_until_equal(&["t"]);
+    capture(&copy.0, &[&format!("{DROP_KEY}, ADD PRIMARY KEY (v)")]);
+    connect.verify("copy", false);
+
+    connect.send(TOPIC, &[(&first_partition[0].key, "")]);
+    connect.verify("copy", false);
+    copy.differences(&["t"]).unwrap();
+}
+
+#[test]
+fn a_reordered_key_keeps_all_rows_or_is_reported() {
+    let table = "CREATE TABLE t (a int, b int, PRIMARY KEY (a, b));
+        INSERT INTO t SELECT n, n + 1000 FROM generate_series(1, 50) AS n";
+    let copy = copy(table, "t");
+    let connect = &copy.0.connect;
+    for key in ["b, a", "a, b"] {
+        connect
+            .while_stopped("copy", || capture(&copy.0, &[&format!("{DROP_KEY}, ADD PRIMARY KEY ({key})")]));
+        assert_eq!(connect.verify("copy", false)[r#""public"."t""#]["differing"], 0, "{key}");
+        copy.differences(&["t"]).unwrap();
+    }
+    copy.create_java_sink("java", &json!({}));
+    connect.wait_for_status("java", "RUNNING", "the columns of its key have changed their order");
 }
 
 #[test]

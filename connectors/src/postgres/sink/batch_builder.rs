@@ -2,7 +2,6 @@
 //! row.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tidemill_connect_api::{ConnectorError, ErrantRecords, Origin, Record, Settings, TaskContext};
@@ -16,11 +15,11 @@ use super::database::{Database, report};
 use super::event::{Event, EventProblem, Operation};
 use super::mirror::{Fit, Mirrors, Placement};
 use super::options::Options;
+use super::order_warnings::OrderWarnings;
 use super::table_name::NameProblem;
 use super::target::system_id;
 use super::tombstones::TombstoneTables;
 use super::writer::Writer;
-use crate::change_event::TruncateOrder;
 use crate::postgres::connection::failure;
 use crate::topic_targets::TopicTargets;
 
@@ -79,8 +78,7 @@ pub(super) struct BatchBuilder {
     /// Whether the table name format uses the `source` block. Each record needs that, so it is computed once.
     names_after_events: bool,
     tombstones: TombstoneTables,
-    /// The topics with several partitions whose truncate events a Java class has applied.
-    pub(super) unordered_truncates: BTreeSet<Arc<str>>,
+    pub(super) order: OrderWarnings,
     /// Rows not yet handed to the writer.
     batch: Batch,
     pub(super) writer: Writer,
@@ -101,7 +99,7 @@ impl BatchBuilder {
         Ok(Self {
             names_after_events: options.tables.uses_source(),
             tombstones: TombstoneTables::default(),
-            unordered_truncates: BTreeSet::new(),
+            order: OrderWarnings::default(),
             options,
             targets: TopicTargets::default(),
             system_id,
@@ -115,6 +113,12 @@ impl BatchBuilder {
 
     /// Encodes records and hands them to the writer in order.
     pub(super) async fn put(&mut self, records: &[Record]) -> Result<(), ConnectorError> {
+        // The worker passes the records of one partition at a time.
+        if let Some(Origin { partition, .. }) = records.first().and_then(|record| record.origin.as_ref())
+            && self.targets.has_several_partitions(&partition.topic)
+        {
+            self.order.check(&partition.topic, records, &self.options);
+        }
         for record in records {
             let Some(origin) = &record.origin else { continue };
             match self.add(record, origin).await {
@@ -143,13 +147,6 @@ impl BatchBuilder {
         let Some(mut event) = Event::read(record, &self.options).map_err(RecordProblem::from)? else {
             return Ok(false);
         };
-        if event.operation == Operation::Truncate
-            && !self.options.is_preset
-            && self.targets.has_several_partitions(topic)
-            && TruncateOrder::of(record) != TruncateOrder::Keyless
-        {
-            self.unordered_truncates.insert(Arc::clone(topic));
-        }
         let table = match placement.as_ref().map(|placement| (&placement.table, &*placement.fit)) {
             Some((table, Fit::Whole)) => Cow::Borrowed(&**table),
             Some((table, Fit::Without(omitted))) => {
@@ -192,9 +189,13 @@ impl BatchBuilder {
                     .binding(topic)
                     .is_some_and(|binding| binding.partitions == 1 && !binding.has_other_writers);
                 let stale_if = self.mirrors.only_writer_condition(record).filter(|_| is_ordered);
+                let valid_if = self
+                    .mirrors
+                    .same_key_condition(record)
+                    .filter(|_| self.targets.has_several_partitions(topic));
                 let prepared = self.catalog.prepare(
                     database,
-                    Destination { table: &table, stale_if },
+                    Destination { table: &table, stale_if, valid_if },
                     &event,
                     &self.options,
                 );

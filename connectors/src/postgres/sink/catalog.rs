@@ -69,7 +69,7 @@ pub(super) enum CatalogProblem {
     OtherWritersRows { table: String },
     #[error(
         "a truncate event cannot be ordered among the rows of the topic's other partitions: set skipped.operations=t and \
-         tidemill.drift.action=repair on the source, skip this event with errors.tolerance=all, and run tidemill \
+         tidemill.drift.action=repair on the source, skip this event with a temporary errors.tolerance=all, and run tidemill \
          connector verify NAME --repair for the source and for this sink. A table without a key needs a topic with one \
          partition, or tidemill.PostgresSource"
     )]
@@ -119,6 +119,8 @@ pub(super) struct Destination<'a> {
     pub(super) table: &'a str,
     /// The SQL condition under which a row that conflicts with an upsert is stale; `None` if it never is.
     pub(super) stale_if: Option<&'a str>,
+    /// The SQL condition without which the event must not be written; `None` if no other task can end it.
+    pub(super) valid_if: Option<&'a str>,
 }
 
 /// The statement cache.
@@ -148,7 +150,7 @@ impl Catalog {
         event: &Event<'_>,
         options: &Options,
     ) -> Result<Option<&Arc<Statement>>, CatalogError> {
-        let Destination { table, stale_if } = target;
+        let table = target.table;
         let name = options.tables.parse(table).map_err(CatalogProblem::from)?;
         let Some(found) = prepare(database, &name, event, options).await? else { return Ok(None) };
         let column = |field: &Field<'_>| found.column(field.name).map(|column| column.name.clone());
@@ -158,7 +160,7 @@ impl Catalog {
         if known.len() == MAX_STATEMENTS {
             known.remove(0);
         }
-        known.push(Arc::new(Statement::new(&found, event, options, stale_if)));
+        known.push(Arc::new(Statement::new(&found, event, options, target)));
         Ok(known.last())
     }
 }

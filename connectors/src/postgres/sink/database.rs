@@ -8,8 +8,8 @@ use std::collections::{BTreeSet, HashMap};
 use std::iter;
 use std::ops::Range;
 
-use sqlx::Connection;
 use sqlx::postgres::{PgConnection, PgDatabaseError};
+use sqlx::{AssertSqlSafe, Connection, Row as _};
 use tidemill_connect_api::{ConnectorError, ErrantRecords, Origin, TaskContext};
 
 use super::batch::Batch;
@@ -175,7 +175,8 @@ impl Database {
     }
 }
 
-/// Finds a table that no longer fits a statement: its casts would convert values through a column's old type.
+/// Finds a table that no longer fits a statement: its casts would convert values through a column's old type, or
+/// it would find rows by an old key.
 async fn altered(
     connection: &mut PgConnection,
     tables: &mut HashMap<String, (String, Table)>,
@@ -183,6 +184,7 @@ async fn altered(
     is_replica: bool,
 ) -> Result<Option<Abandoned>, sqlx::Error> {
     let mut checked = BTreeSet::new();
+    let mut checked_conditions = BTreeSet::new();
     for Step { statement, .. } in steps {
         let (name, Some(basis)) = (&statement.table, &statement.basis) else { continue };
         if checked.insert(name) {
@@ -198,6 +200,16 @@ async fn altered(
         }
         if !tables.get(name).is_some_and(|(_, table)| basis.holds_for(table)) {
             return Ok(Some(Abandoned::Altered(name.clone())));
+        }
+        if let Some(condition) =
+            basis.condition.as_ref().filter(|condition| checked_conditions.insert(*condition))
+        {
+            let holds = sqlx::raw_sql(AssertSqlSafe(format!("SELECT {condition}")))
+                .fetch_one(&mut *connection)
+                .await?;
+            if !holds.get::<bool, _>(0) {
+                return Ok(Some(Abandoned::Altered(name.clone())));
+            }
         }
     }
     Ok(None)

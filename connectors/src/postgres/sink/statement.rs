@@ -1,5 +1,6 @@
 //! Generates the SQL statement for records with the same operation and fields, and encodes their rows for it.
 
+use super::catalog::Destination;
 use super::column_text::{ColumnKind, EncodeError, write_value};
 use super::event::{Event, Operation};
 use super::evolution::ComparedFields;
@@ -47,6 +48,8 @@ pub(super) struct Basis {
     pub(super) name: TableName,
     columns: Vec<Column>,
     coupling: Coupling,
+    /// An SQL condition that must hold too.
+    pub(super) condition: Option<String>,
 }
 
 impl Basis {
@@ -90,9 +93,13 @@ pub(super) struct Statement {
 }
 
 impl Statement {
-    /// Generates the statement for events shaped like this one. Every field must have a column. `stale_if` is the
-    /// SQL condition under which a row that conflicts with an upsert is stale.
-    pub(super) fn new(table: &Table, event: &Event<'_>, options: &Options, stale_if: Option<&str>) -> Self {
+    /// Generates the statement for events shaped like this one. Every field must have a column.
+    pub(super) fn new(
+        table: &Table,
+        event: &Event<'_>,
+        options: &Options,
+        destination: Destination<'_>,
+    ) -> Self {
         let is_written =
             |index: usize, column: &&Column| index < event.primary_keys() || !column.is_generated;
         let found = event.fields.iter().enumerate().map(|(index, field)| {
@@ -112,7 +119,7 @@ impl Statement {
         let mut sql = Vec::new();
         if matches!(action, Action::Upsert | Action::PartialUpsert)
             && event.is_captured
-            && let Some(condition) = stale_if
+            && let Some(condition) = destination.stale_if
         {
             sql.extend(text.delete_conflicts(&shared_unique_keys(table, event), condition));
         }
@@ -144,6 +151,7 @@ impl Statement {
                 name: table.name.clone(),
                 columns: columns.iter().copied().cloned().collect(),
                 coupling: table.coupling,
+                condition: destination.valid_if.map(str::to_owned),
             }),
             fields: fields.collect(),
             operation: event.operation,

@@ -18,7 +18,7 @@ use super::column_text::write_value;
 use super::database::{begin, is_replica};
 use super::event::{Event, Field, Operation};
 use super::execute::with_rows;
-use super::options::Options;
+use super::options::{KeyMode, Options};
 use super::rounding::unrounded_type;
 use super::row_text::add_length_prefixed;
 use super::sql::texts;
@@ -42,6 +42,8 @@ struct OpenTable {
     /// The compared fields with their columns, the key first.
     fields: Vec<(String, Option<Column>)>,
     keys: usize,
+    /// Whether the source has sent all rows again since the columns of the key had another order.
+    has_one_key_order: bool,
 }
 
 /// A row of a record that the database must reduce.
@@ -112,13 +114,15 @@ impl TableComparer {
                     .filter(|(index, field)| is_compared(*index, field))
                     .map(|(index, field)| (field.name.to_owned(), compared(index, field)))
                     .collect();
-                OpenTable { name: name.clone(), fields, keys: event.primary_keys() }
+                let has_one_key_order =
+                    options.key == KeyMode::RecordKey && row.iter().any(|field| exact_type(field).is_some());
+                OpenTable { name: name.clone(), fields, keys: event.primary_keys(), has_one_key_order }
             }
             // The topic has no rows, so every row of the table is extra.
             None => {
                 let key = table.iter().flat_map(|table| table.unique_keys.first()).flatten();
                 let fields: Vec<_> = key.map(|name| (name.clone(), column(name))).collect();
-                OpenTable { name: name.clone(), keys: fields.len(), fields }
+                OpenTable { name: name.clone(), keys: fields.len(), fields, has_one_key_order: false }
             }
         };
         self.open = Some(open);
@@ -217,8 +221,15 @@ impl OpenTable {
 
     fn pending_rows(&self, event: &Event<'_>) -> Vec<PendingRow> {
         let (old, new) = event.fields.split_at(event.keys);
-        let has_key = event.primary_keys() == self.keys
-            && self.fields[..self.keys].iter().all(|(name, _)| old.iter().any(|field| field.name == name));
+        let is_in_event = |index: usize| {
+            let name = &self.fields[index].0;
+            if self.has_one_key_order {
+                old[index].name == name
+            } else {
+                old.iter().any(|field| field.name == name)
+            }
+        };
+        let has_key = event.primary_keys() == self.keys && (0..self.keys).all(is_in_event);
         let parts = match event.operation {
             Operation::Truncate => vec![(Effect::Clear, new)],
             _ if !has_key => Vec::new(),

@@ -33,15 +33,6 @@ impl TableWriter {
     }
 }
 
-fn unordered_truncate_warning(topic: &str) -> String {
-    format!(
-        "topic {topic} has several partitions, so a truncate event may have deleted later rows or missed earlier ones. \
-         Set skipped.operations=t and tidemill.drift.action=repair on the source, so that it deletes the keys instead. Then \
-         run tidemill connector verify NAME --repair for the source and for this sink. A table without a key needs a \
-         topic with one partition, or tidemill.PostgresSource"
-    )
-}
-
 impl SinkTask for TableWriter {
     fn start(
         &mut self,
@@ -101,14 +92,10 @@ impl SinkTask for TableWriter {
         let running = self.running.iter().filter(|running| running.options.kind() != TargetKind::Stream);
         running
             .flat_map(|running| {
-                let truncates =
-                    running.unordered_truncates.iter().map(|topic| unordered_truncate_warning(topic));
-                running
-                    .targets
-                    .collisions()
-                    .into_iter()
+                let collisions = running.targets.collisions().into_iter();
+                collisions
                     .chain(running.mirrors.rounded.warnings())
-                    .chain(truncates)
+                    .chain(running.order.messages.iter().cloned())
             })
             .collect()
     }

@@ -260,6 +260,11 @@ fn a_table_that_gains_a_key_keeps_one_document_for_each_row() {
     source.server.query("ALTER TABLE t ADD id serial PRIMARY KEY");
     let documents = json!({ "1": { "v": 1, "id": 1 }, "2": { "v": 2, "id": 2 }, "3": { "v": 2, "id": 3 } });
     wait_for_documents(&source.connect, "gained.public.t", &documents);
+
+    source.server.query("CREATE TABLE emptied (v int); INSERT INTO emptied VALUES (1)");
+    wait_for_sources(&source, "gained.public.emptied", &rows[..1]);
+    source.server.query("ALTER TABLE emptied ADD PRIMARY KEY (v); TRUNCATE emptied");
+    wait_for_sources(&source, "gained.public.emptied", &[]);
 }
 
 #[test]

@@ -39,7 +39,8 @@ impl Migration<'_> {
             return self.follow_columns(&table, old, new).await;
         }
         if self.empties_table(old, new) {
-            self.execute(format!("DELETE FROM {}", self.name)).await?;
+            // The lock waits for the rows that other tasks are writing with the old key.
+            self.execute(format!("LOCK {0} IN EXCLUSIVE MODE; DELETE FROM {0}", self.name)).await?;
         }
         if let Some(old) = old {
             self.rename_columns(&mut table, old, new).await?;

@@ -117,6 +117,17 @@ pub(super) fn only_writer_condition(names: &[String]) -> String {
     )
 }
 
+/// Returns an SQL condition that holds until an entry has a shape with another key.
+pub(super) fn same_key_condition(entry: &Entry, shape: &Shape) -> String {
+    let key = serde_json::json!(shape.key).to_string();
+    let Route { topic, routed_topic } = &entry.route;
+    format!(
+        "NOT EXISTS (SELECT FROM __connect_tables WHERE (name, topic, routed_topic) = ({}) AND shape::jsonb -> 'key' <> {})",
+        literals(&[entry.name.clone(), topic.to_string(), routed_topic.to_string()]),
+        literals(&[key])
+    )
+}
+
 /// Returns the entries that have one of some table names.
 pub(super) async fn entries(
     connection: &mut PgConnection,

@@ -40,6 +40,7 @@ struct Mirror {
     /// The source table to which the mirror is limited, if any.
     only_source: Option<String>,
     only_writer_condition: String,
+    same_key_condition: Option<String>,
     newest: Option<Shape>,
     seen: Vec<Seen>,
 }
@@ -90,6 +91,11 @@ impl Mirrors {
     /// Returns an SQL condition that holds while the source of a placed record is the only writer of its table.
     pub(in crate::postgres::sink) fn only_writer_condition(&self, record: &Record) -> Option<&str> {
         Some(&self.by_route.get(&Route::of(record))?.only_writer_condition)
+    }
+
+    /// Returns an SQL condition that holds until another task replaces the key for which a record was placed.
+    pub(in crate::postgres::sink) fn same_key_condition(&self, record: &Record) -> Option<&str> {
+        self.by_route.get(&Route::of(record))?.same_key_condition.as_deref()
     }
 
     /// Returns whether a record is a row whose shape may replace that of its table.
@@ -214,6 +220,7 @@ impl Mirrors {
             is_current: compared
                 .is_none_or(|(shape, newest)| shape.columns.is_empty() || shape.is_same(newest)),
         };
+        let same_key_condition = newest.as_ref().map(|newest| registry::same_key_condition(&entry, newest));
         let table: Arc<str> = entry.name.into();
         let placement = Placement { table: Arc::clone(&table), fit: Arc::clone(&seen.fit) };
         let only_source = match SourceTable::of(record) {
@@ -225,7 +232,14 @@ impl Mirrors {
             earlier.table == table && earlier.newest == newest && earlier.seen.len() < MAX_SCHEMAS
         });
         let seen_earlier = earlier.map(|earlier| earlier.seen).unwrap_or_default();
-        let mut mirror = Mirror { table, only_source, only_writer_condition, newest, seen: seen_earlier };
+        let mut mirror = Mirror {
+            table,
+            only_source,
+            only_writer_condition,
+            same_key_condition,
+            newest,
+            seen: seen_earlier,
+        };
         if !is_truncate(record) {
             mirror.seen.push(seen);
         }
@@ -308,8 +322,9 @@ async fn follow(
         sharing.require_only_topic()?;
     }
     let Some(new) = &sharing.entry.shape else { return Ok(()) };
-    let is_narrower_key = is_unordered_row && old.as_ref().is_some_and(|old| new.has_keys_of(old));
-    if migration.empties_table(old.as_ref(), new) && !is_narrower_key {
+    let has_common_key = |old: &Shape| old.has_key_columns_of(new) || new.has_key_columns_of(old);
+    let keeps_rows = is_unordered_row && old.as_ref().is_some_and(has_common_key);
+    if migration.empties_table(old.as_ref(), new) && !keeps_rows {
         sharing.require_only_source()?;
     }
     migration.run(old.as_ref(), new).await.map_err(CatalogError::Migration)

@@ -133,6 +133,9 @@ impl Running {
                 None => Stage::Reported,
                 Some(id) => {
                     let published = PublishedTable { name: name.clone(), id, is_partitioned: false };
+                    if table.has_key && table.has_keyless_rows && self.options.is_exact {
+                        self.clear_keyless_rows(&published, lsn).await?;
+                    }
                     if self.catalog.chunk_key(&published).await?.is_empty()
                         || self.catalog.is_standby().await?
                     {
@@ -156,14 +159,34 @@ impl Running {
     async fn clear_dropped_table(&mut self, name: &TableName, lsn: u64) -> Result<(), ConnectorError> {
         let definition = TableDefinition { name: name.clone(), columns: Vec::new(), key: Vec::new() };
         let table = self.catalog.define(definition, &self.options).await?;
-        let origin = Origin {
+        let origin = self.repair_origin(lsn);
+        self.changes.records.clear_dropped(&table, &origin);
+        Ok(())
+    }
+
+    /// Emits a truncate event for a table that has gained a key. If the table is empty, no row with a key tells the
+    /// consumers that the rows without one are gone.
+    async fn clear_keyless_rows(
+        &mut self,
+        published: &PublishedTable,
+        lsn: u64,
+    ) -> Result<(), ConnectorError> {
+        let (table, _) = self.catalog.current_table(published, &self.options, true).await?;
+        let origin = self.repair_origin(lsn);
+        self.changes.records.clear_keyless_rows(&table, &origin);
+        if let Some(state) = self.drift.tables.get_mut(&published.name) {
+            state.has_keyless_rows = false;
+        }
+        Ok(())
+    }
+
+    fn repair_origin(&self, lsn: u64) -> Origin {
+        Origin {
             snapshot: "true",
             timestamp_us: self.changes.records.now_ms * 1000,
             lsn,
             ..Origin::default()
-        };
-        self.changes.records.clear_dropped(&table, &origin);
-        Ok(())
+        }
     }
 
     /// Returns a message for each table that differs from its topic, or that will.

@@ -43,12 +43,19 @@ impl Tracker {
             Incident::Defined { table, description } if !self.tables.contains_key(&table) => {
                 self.note_redefinition(&table, &description, lsn);
                 // The table may be dropped before a check sees it. A check before `lsn` does not count.
-                let state = TableState { lsn, ..TableState::new(&table, &self.options, description.has_key) };
+                let state = TableState::new(&table, &self.options, description.has_key);
+                let state = TableState { lsn, has_keyless_rows: !description.has_key, ..state };
                 self.changed.insert(table.clone());
                 self.tables.insert(table, state);
             }
             Incident::Defined { table, description } => {
                 self.note_redefinition(&table, &description, lsn);
+                let is_first_keyless =
+                    |state: &&mut TableState| !description.has_key && !state.has_keyless_rows;
+                if let Some(state) = self.tables.get_mut(&table).filter(is_first_keyless) {
+                    state.has_keyless_rows = true;
+                    self.changed.insert(table.clone());
+                }
                 // Its records follow the marks for the table that was dropped.
                 if let Some(state) = self.tables.get_mut(&table).filter(|state| state.is_gone) {
                     state.is_gone = false;

@@ -30,6 +30,9 @@ pub(super) struct TableState {
     pub(super) name: TableName,
     pub(super) topic: String,
     pub(super) has_key: bool,
+    /// Whether the topic may have rows without a key that no truncate event follows.
+    #[serde(default)]
+    pub(super) has_keyless_rows: bool,
     /// `None` if no check has seen the table yet, or if it is no longer captured.
     pub(super) fingerprint: Option<Arc<Fingerprint>>,
     /// Whether the table no longer exists under its name.
@@ -141,6 +144,7 @@ impl TableState {
             name: name.clone(),
             topic: options.topics.of(name),
             has_key,
+            has_keyless_rows: false,
             fingerprint: None,
             is_gone: false,
             truncated_lsn: None,

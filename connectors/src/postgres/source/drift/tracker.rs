@@ -213,6 +213,7 @@ impl Tracker {
         let is_checked = |redefined: &mut u64| *redefined < lsn || verdict != Verdict::Equal;
         let was_redefined = table.redefined_lsn.take_if(is_checked).is_some();
         table.has_key = !fingerprint.key.is_empty();
+        table.has_keyless_rows |= !table.has_key;
         table.fingerprint = Some(fingerprint);
         table.is_gone = false;
         if earlier.as_ref() != Some(&table) {

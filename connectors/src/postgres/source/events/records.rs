@@ -128,13 +128,39 @@ impl Records {
 
     /// Emits a truncate event, whatever `skipped.operations` says. Nothing else removes the rows of a keyless table.
     pub(crate) fn clear(&mut self, table: &Table, origin: &Origin) {
-        self.emit(table, origin, Event { operation: "t", before: None, after: None, header: None });
+        let order = if !table.has_key() {
+            TruncateOrder::Keyless
+        } else if self.deletes_truncated_keys {
+            TruncateOrder::DeletesFollow
+        } else {
+            TruncateOrder::Unknown
+        };
+        self.emit_truncate(table, origin, order, None);
     }
 
     /// Like [`Self::clear`], for a table that no longer exists.
     pub(crate) fn clear_dropped(&mut self, table: &Table, origin: &Origin) {
-        let header = empty_header(DROPPED_TABLE_HEADER);
-        self.emit(table, origin, Event { operation: "t", before: None, after: None, header: Some(header) });
+        self.emit_truncate(table, origin, TruncateOrder::Keyless, Some(empty_header(DROPPED_TABLE_HEADER)));
+    }
+
+    /// Emits a truncate event for the rows that a table had before it gained its key.
+    pub(crate) fn clear_keyless_rows(&mut self, table: &Table, origin: &Origin) {
+        self.emit_truncate(table, origin, TruncateOrder::Keyless, None);
+    }
+
+    fn emit_truncate(
+        &mut self,
+        table: &Table,
+        origin: &Origin,
+        order: TruncateOrder,
+        header: Option<Header>,
+    ) {
+        self.emit(table, origin, Event { operation: "t", before: None, after: None, header });
+        if let Some(event) = self.made.last_mut().filter(|_| table.is_exact) {
+            event.headers.extend(order.header().map(empty_header));
+            // A comparison reads partition 0 first, so an event there hides no later row of another partition.
+            event.partition = Some(0);
+        }
     }
 
     fn push(&mut self, table: &Table, origin: &Origin, event: Event) {
@@ -150,16 +176,6 @@ impl Records {
         self.keyless_position = (origin.lsn, number);
         let position = format!("p{:016x}{:016x}{number:08x}", self.commit_lsn, origin.lsn);
         Header { key: CHANGE_POSITION_HEADER.to_owned(), datum: Datum::schemaless(position.into()) }
-    }
-
-    fn truncate_order(&self, table: &Table) -> TruncateOrder {
-        if !table.has_key() {
-            TruncateOrder::Keyless
-        } else if self.deletes_truncated_keys {
-            TruncateOrder::DeletesFollow
-        } else {
-            TruncateOrder::Unknown
-        }
     }
 
     fn emit(&mut self, table: &Table, origin: &Origin, event: Event) {
@@ -186,11 +202,8 @@ impl Records {
             Value::Int64(self.now_ms * 1_000_000),
         ]);
         let value = Datum::new(variant.unwrap_or_else(|| Arc::clone(&table.envelope)), value);
-        let is_preset_truncate = table.is_exact && operation == "t";
-        let order = is_preset_truncate.then(|| self.truncate_order(table)).and_then(TruncateOrder::header);
-        let headers = header.into_iter().chain(order.map(empty_header)).collect();
-        // A comparison reads partition 0 first, so a truncate event there hides no later row of another partition.
-        let partition = (is_ordered || is_preset_truncate).then_some(0);
+        let headers = header.into_iter().collect();
+        let partition = is_ordered.then_some(0);
         let record = Record { key, headers, partition, ..Record::new(Arc::clone(&table.topic), value) };
         let has_tombstone = operation == "d" && self.options.has_tombstones && !is_ordered;
         let tombstone = has_tombstone.then(|| Record { value: Datum::NULL, ..record.clone() });
