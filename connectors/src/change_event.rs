@@ -28,6 +28,8 @@ pub(crate) fn is_truncate(record: &Record) -> bool {
 pub(crate) enum TruncateOrder {
     /// The table has no key, so all its rows are in the event's partition. Rows with a key are from another time.
     Keyless,
+    /// The table has gained a key, and sends its rows again. The event concerns only its earlier rows, without a key.
+    KeyGained,
     /// A delete event follows for each key, in the partition of that key.
     DeletesFollow,
     Unknown,
@@ -36,12 +38,16 @@ pub(crate) enum TruncateOrder {
 impl TruncateOrder {
     pub(crate) fn of(event: &Record) -> Self {
         let is_stated = |order: &Self| event.headers.iter().any(|header| order.header() == Some(&header.key));
-        [Self::Keyless, Self::DeletesFollow].into_iter().find(is_stated).unwrap_or(Self::Unknown)
+        [Self::Keyless, Self::KeyGained, Self::DeletesFollow]
+            .into_iter()
+            .find(is_stated)
+            .unwrap_or(Self::Unknown)
     }
 
     pub(crate) fn header(self) -> Option<&'static str> {
         match self {
             Self::Keyless => Some("tidemill.keyless"),
+            Self::KeyGained => Some("tidemill.key.gained"),
             Self::DeletesFollow => Some("tidemill.deletes.follow"),
             Self::Unknown => None,
         }

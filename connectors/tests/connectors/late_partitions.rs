@@ -1,6 +1,7 @@
 //! The Postgres sink reads some partitions of a topic after the others, across migrations and truncate events.
 
 use serde_json::{Value as Json, json};
+use tidemill_client::ProducerRecord;
 use tidemill_testkit::end_offsets;
 
 use crate::configs::{three_partitions, with};
@@ -13,6 +14,7 @@ const KEYED: &str = "CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t V
 const KEYLESS: &str = "CREATE TABLE t (id int, v int); INSERT INTO t VALUES (1, 1)";
 const DROP_KEY: &str = "ALTER TABLE t DROP CONSTRAINT t_pkey";
 const ADD_KEY: &str = "ALTER TABLE t ADD PRIMARY KEY (id)";
+const KEY_CHANGED: &str = "its key was added, dropped or reordered";
 const MORE_ROWS: &str = "INSERT INTO t SELECT n, n FROM generate_series(2, 20) AS n";
 
 fn copy(table: &str, skipped_operations: &str) -> DatabaseCopy {
@@ -128,7 +130,7 @@ fn a_reordered_key_keeps_all_rows_or_is_reported() {
         copy.differences(&["t"]).unwrap();
     }
     copy.create_java_sink("java", &json!({}));
-    connect.wait_for_status("java", "RUNNING", "the columns of its key have changed their order");
+    connect.wait_for_status("java", "RUNNING", KEY_CHANGED);
 }
 
 #[test]
@@ -148,6 +150,37 @@ fn a_sink_with_its_own_key_skips_a_late_truncate_event_that_deletes_follow() {
     let copy = copy(KEYED, "none");
     copy.0.connect.update("copy", &json!({ "primary.key.fields": "id" }));
     assert_equal_after_late_partitions(&copy, &["TRUNCATE t"], &[MORE_ROWS]);
+}
+
+fn keyless_copy_with_own_key() -> DatabaseCopy {
+    let keys =
+        with(three_partitions(), json!({ "primary.key.mode": "record_value", "primary.key.fields": "id" }));
+    let copy = DatabaseCopy::start(KEYLESS, "SELECT", &with(keys, json!({ "delete.enabled": "false" })));
+    copy.wait_for_rows("SELECT id FROM t", "1\n");
+    copy
+}
+
+#[test]
+fn a_sink_with_its_own_key_keeps_the_rows_of_a_table_that_gained_one_or_warns() {
+    let copy = keyless_copy_with_own_key();
+    let connect = &copy.0.connect;
+    let earlier = ["INSERT INTO t VALUES (0, 0)"];
+    assert_equal_after_late_partitions(&copy, &earlier, &[ADD_KEY, MORE_ROWS]);
+
+    // The truncate event of the first snapshot follows the rows with a key.
+    let truncate = ProducerRecord::new(TOPIC).partition(0).value(consume(connect, TOPIC, 1).remove(0).value);
+    connect.broker.produce_all([truncate.header("tidemill.keyless", "")]);
+    connect.wait_for_status("copy", "RUNNING", KEY_CHANGED);
+}
+
+#[test]
+fn a_merged_table_is_verified_with_both_orders_of_its_key() {
+    let tables = "CREATE TABLE t (a int, b int, PRIMARY KEY (a, b)); INSERT INTO t VALUES (1, 2);
+        CREATE TABLE u (a int, b int, PRIMARY KEY (b, a)); INSERT INTO u VALUES (3, 4)";
+    let copy = DatabaseCopy::start(tables, "SELECT", &json!({ "collection.name.format": "merged" }));
+    copy.wait_for_rows("SELECT a FROM merged ORDER BY a", "1\n3\n");
+    let results = copy.0.connect.verify("copy", false);
+    assert_eq!(Vec::from_iter(results.values().map(|result| &result["differing"])), [0]);
 }
 
 #[test]

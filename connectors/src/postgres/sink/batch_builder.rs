@@ -20,6 +20,7 @@ use super::table_name::NameProblem;
 use super::target::system_id;
 use super::tombstones::TombstoneTables;
 use super::writer::Writer;
+use crate::change_event::TruncateOrder;
 use crate::postgres::connection::failure;
 use crate::topic_targets::TopicTargets;
 
@@ -147,6 +148,14 @@ impl BatchBuilder {
         let Some(mut event) = Event::read(record, &self.options).map_err(RecordProblem::from)? else {
             return Ok(false);
         };
+        // A sink with its own key writes the table's new rows over the earlier ones, and may already have done so.
+        if event.operation == Operation::Truncate
+            && TruncateOrder::of(record) == TruncateOrder::KeyGained
+            && !self.options.follows_source()
+            && self.targets.has_several_partitions(topic)
+        {
+            return Ok(false);
+        }
         let table = match placement.as_ref().map(|placement| (&placement.table, &*placement.fit)) {
             Some((table, Fit::Whole)) => Cow::Borrowed(&**table),
             Some((table, Fit::Without(omitted))) => {

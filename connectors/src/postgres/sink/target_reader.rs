@@ -18,7 +18,8 @@ use super::column_text::write_value;
 use super::database::{begin, is_replica};
 use super::event::{Event, Field, Operation};
 use super::execute::with_rows;
-use super::options::{KeyMode, Options};
+use super::mirror::has_one_source;
+use super::options::Options;
 use super::rounding::unrounded_type;
 use super::row_text::add_length_prefixed;
 use super::sql::texts;
@@ -87,6 +88,10 @@ impl TableComparer {
             Some(name) => Table::read(&mut self.connection, name, false).await?,
             None => None,
         };
+        let follows_one_source = match name.as_ref().filter(|_| options.follows_source()) {
+            Some(name) => has_one_source(&mut self.connection, name).await?,
+            None => false,
+        };
         let name = name.map_or_else(|| format!("(the table of {})", newest.topic), |name| name.to_string());
         let column = |field: &str| table.as_ref()?.column(field).cloned();
         let open = match &event {
@@ -115,7 +120,7 @@ impl TableComparer {
                     .map(|(index, field)| (field.name.to_owned(), compared(index, field)))
                     .collect();
                 let has_one_key_order =
-                    options.key == KeyMode::RecordKey && row.iter().any(|field| exact_type(field).is_some());
+                    follows_one_source && row.iter().any(|field| exact_type(field).is_some());
                 OpenTable { name: name.clone(), fields, keys: event.primary_keys(), has_one_key_order }
             }
             // The topic has no rows, so every row of the table is extra.

@@ -257,7 +257,9 @@ fn has_row(record: &Record) -> bool {
 /// are removed without it: by delete events, or when their table gained its key.
 fn is_overtaken_truncate(record: &Record, newest: Option<&Shape>) -> bool {
     match TruncateOrder::of(record) {
-        TruncateOrder::Keyless => newest.is_some_and(|newest| !newest.key.is_empty()),
+        TruncateOrder::Keyless | TruncateOrder::KeyGained => {
+            newest.is_some_and(|newest| !newest.key.is_empty())
+        }
         // No delete events follow for the rows that the table had before it gained its key.
         TruncateOrder::DeletesFollow => newest.is_none_or(|newest| !newest.key.is_empty()),
         TruncateOrder::Unknown => false,

@@ -145,7 +145,7 @@ impl Records {
 
     /// Emits a truncate event for the rows that a table had before it gained its key.
     pub(crate) fn clear_keyless_rows(&mut self, table: &Table, origin: &Origin) {
-        self.emit_truncate(table, origin, TruncateOrder::Keyless, None);
+        self.emit_truncate(table, origin, TruncateOrder::KeyGained, None);
     }
 
     fn emit_truncate(
