@@ -16,6 +16,7 @@ use tidemill_connect_api::{ConfigProblem, ConnectorError, DataError};
 use tidemill_recovery::{Recoverable, Recovery};
 
 use super::error_policy::Stage;
+use crate::converters::is_outage;
 use crate::storage::StorageError;
 
 /// An error that ends a task.
@@ -85,6 +86,15 @@ pub(super) enum TaskError {
 }
 
 impl TaskError {
+    /// Returns the error for a record of a topic that a converter cannot read or write.
+    pub(crate) fn of_conversion(topic: &str, source: DataError) -> Self {
+        if is_outage(&source) {
+            Self::Registry(source)
+        } else {
+            Self::Conversion { topic: topic.to_owned(), source }
+        }
+    }
+
     /// Returns whether restarting the task may succeed.
     pub(super) fn is_retriable(&self) -> bool {
         let is_temporary =

@@ -14,7 +14,6 @@ const KEYED: &str = "CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t V
 const KEYLESS: &str = "CREATE TABLE t (id int, v int); INSERT INTO t VALUES (1, 1)";
 const DROP_KEY: &str = "ALTER TABLE t DROP CONSTRAINT t_pkey";
 const ADD_KEY: &str = "ALTER TABLE t ADD PRIMARY KEY (id)";
-const KEY_CHANGED: &str = "its key was added, dropped or reordered";
 const MORE_ROWS: &str = "INSERT INTO t SELECT n, n FROM generate_series(2, 20) AS n";
 
 fn copy(table: &str, skipped_operations: &str) -> DatabaseCopy {
@@ -118,19 +117,20 @@ fn a_task_does_not_delete_by_a_key_that_another_task_has_replaced() {
 }
 
 #[test]
-fn a_reordered_key_keeps_all_rows_or_is_reported() {
+fn a_reordered_key_keeps_its_encoding_and_all_rows() {
     let table = "CREATE TABLE t (a int, b int, PRIMARY KEY (a, b));
         INSERT INTO t SELECT n, n + 1000 FROM generate_series(1, 50) AS n";
     let copy = copy(table, "t");
     let connect = &copy.0.connect;
-    for key in ["b, a", "a, b"] {
-        connect
-            .while_stopped("copy", || capture(&copy.0, &[&format!("{DROP_KEY}, ADD PRIMARY KEY ({key})")]));
-        assert_eq!(connect.verify("copy", false)[r#""public"."t""#]["differing"], 0, "{key}");
-        copy.differences(&["t"]).unwrap();
+    let reorder = format!("{DROP_KEY}, ADD PRIMARY KEY (b, a)");
+    for change in [&reorder, "DELETE FROM t WHERE a < 10", "ALTER TABLE t ALTER b TYPE bigint"] {
+        connect.while_stopped("copy", || capture(&copy.0, &[change]));
+        copy.assert_verified();
+        copy.wait_until_equal(&["t"]);
     }
-    copy.create_java_sink("java", &json!({}));
-    connect.wait_for_status("java", "RUNNING", KEY_CHANGED);
+    let ends = end_offsets(&connect.broker.admin(), TOPIC).unwrap();
+    let records = consume(connect, TOPIC, (*ends.values().next().unwrap()).try_into().unwrap());
+    assert!(records.iter().all(|record| record.key.contains(r#""payload":{"a":"#)));
 }
 
 #[test]
@@ -170,17 +170,7 @@ fn a_sink_with_its_own_key_keeps_the_rows_of_a_table_that_gained_one_or_warns() 
     // The truncate event of the first snapshot follows the rows with a key.
     let truncate = ProducerRecord::new(TOPIC).partition(0).value(consume(connect, TOPIC, 1).remove(0).value);
     connect.broker.produce_all([truncate.header("tidemill.keyless", "")]);
-    connect.wait_for_status("copy", "RUNNING", KEY_CHANGED);
-}
-
-#[test]
-fn a_merged_table_is_verified_with_both_orders_of_its_key() {
-    let tables = "CREATE TABLE t (a int, b int, PRIMARY KEY (a, b)); INSERT INTO t VALUES (1, 2);
-        CREATE TABLE u (a int, b int, PRIMARY KEY (b, a)); INSERT INTO u VALUES (3, 4)";
-    let copy = DatabaseCopy::start(tables, "SELECT", &json!({ "collection.name.format": "merged" }));
-    copy.wait_for_rows("SELECT a FROM merged ORDER BY a", "1\n3\n");
-    let results = copy.0.connect.verify("copy", false);
-    assert_eq!(Vec::from_iter(results.values().map(|result| &result["differing"])), [0]);
+    connect.wait_for_status("copy", "RUNNING", "its table has gained or lost its key");
 }
 
 #[test]

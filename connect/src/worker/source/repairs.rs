@@ -213,10 +213,7 @@ impl Sweep {
         now_ms: i64,
     ) -> Result<Vec<ProducerRecord>, TaskError> {
         let topic = Arc::clone(&self.topic);
-        let failed = |source| match is_outage(&source) {
-            true => TaskError::Registry(source),
-            false => TaskError::Conversion { topic: topic.to_string(), source },
-        };
+        let failed = |source| TaskError::of_conversion(&topic, source);
         // A record of an earlier converter cannot be read. Its key gets a tombstone.
         let readable = |read: Result<Datum, DataError>| match read {
             Err(error) if is_outage(&error) => Err(failed(error)),

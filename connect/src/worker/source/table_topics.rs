@@ -8,6 +8,7 @@ use hashbrown::HashMap;
 use tidemill_client::{PartitionerChoice, ProducerRecord};
 use tidemill_connect_api::{CHANGE_POSITION_HEADER, Converter, Record, Schema, TableSource};
 
+use super::key_order::KeyOrder;
 use super::key_placement::{KeyPlacement, StoredSchema};
 use super::topic_creation::stop_compaction;
 use super::topic_watch::{TableCheckpoint, TopicWatch};
@@ -31,6 +32,7 @@ pub(super) struct TableTopics {
 struct PreparedTopic {
     topic: Arc<str>,
     key_schema: Option<Arc<Schema>>,
+    key_order: Option<KeyOrder>,
     accepts_keyless_records: bool,
     placement: KeyPlacement,
     last_key: Option<Bytes>,
@@ -45,6 +47,17 @@ pub(super) struct Outgoing {
     /// The record after transforms.
     pub(super) record: Record,
     pub(super) serialized: ProducerRecord,
+}
+
+impl Outgoing {
+    fn reorder_key(&mut self, order: Option<&KeyOrder>, keys: &mut dyn Converter) -> Result<(), TaskError> {
+        let Some(order) = order.filter(|_| self.serialized.key.is_some()) else { return Ok(()) };
+        let Record { topic, key, .. } = &mut self.record;
+        *key = order.apply(key);
+        self.serialized.key =
+            keys.write(topic, key).map_err(|source| TaskError::of_conversion(topic, source))?;
+        Ok(())
+    }
 }
 
 /// What to do with a record.
@@ -90,12 +103,13 @@ impl TableTopics {
         keys: &mut dyn Converter,
     ) -> Result<Placement, TaskError> {
         let Outgoing { name, record, serialized } = &*outgoing;
-        if !self.prepared.get(name).is_some_and(|prepared| prepared.fits(record, serialized)) {
-            if !source.is_table_topic(name) {
-                return Ok(Placement::Other);
-            }
+        if let Some(prepared) = self.prepared.get(name).filter(|prepared| prepared.fits(record, serialized)) {
+            outgoing.reorder_key(prepared.key_order.as_ref(), keys)?;
+        } else if source.is_table_topic(name) {
             let prepared = self.prepare(source, outgoing, keys)?;
-            self.prepared.insert(Arc::clone(name), prepared);
+            self.prepared.insert(Arc::clone(&outgoing.name), prepared);
+        } else {
+            return Ok(Placement::Other);
         }
         let Outgoing { name, record, serialized } = outgoing;
         let prepared = self.prepared.get_mut(name).expect("the topic was prepared above");
@@ -138,13 +152,18 @@ impl TableTopics {
         });
     }
 
+    /// Prepares a topic for the records that are like this one, and puts its key into the topic's order.
     fn prepare(
         &self,
         source: &dyn TableSource,
-        outgoing: &Outgoing,
+        outgoing: &mut Outgoing,
         keys: &mut dyn Converter,
     ) -> Result<PreparedTopic, TaskError> {
-        let Outgoing { record, serialized, .. } = outgoing;
+        let key_schema = outgoing.record.key.schema.clone();
+        let earlier_schemas = self.watch.checkpoint(&outgoing.name).key_schemas;
+        let key_order = key_schema.as_ref().and_then(|schema| KeyOrder::of(schema, &earlier_schemas));
+        outgoing.reorder_key(key_order.as_ref(), keys)?;
+        let Outgoing { record, serialized, .. } = &*outgoing;
         let name = &*outgoing.name;
         let is_keyless = serialized.key.is_none();
         let may_be_keyless = is_keyless || source.has_keyless_events();
@@ -165,7 +184,8 @@ impl TableTopics {
         self.calls.ask_cluster(self.watch.store(name, &checkpoint))?;
         Ok(PreparedTopic {
             topic: Arc::clone(&record.topic),
-            key_schema: record.key.schema.clone(),
+            key_schema,
+            key_order,
             accepts_keyless_records: is_keyless,
             placement,
             last_key: None,

@@ -126,8 +126,11 @@ fn has_text_column(row: &Datum) -> bool {
     fields.iter().any(|field| field.schema.parameters.contains_key(AS_TEXT_PARAMETER))
 }
 
+/// A topic keeps the first order of its key's fields, which the table may have changed, so they are sorted by name.
 fn key_text(key: &Datum) -> String {
-    members_text(&members(&key.value, key.schema.as_deref()))
+    let mut members = members(&key.value, key.schema.as_deref());
+    members.sort_unstable_by_key(|member| member.name);
+    members_text(&members)
 }
 
 fn members_text(members: &[Member<'_>]) -> String {

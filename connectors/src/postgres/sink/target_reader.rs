@@ -18,7 +18,6 @@ use super::column_text::write_value;
 use super::database::{begin, is_replica};
 use super::event::{Event, Field, Operation};
 use super::execute::with_rows;
-use super::mirror::has_one_source;
 use super::options::Options;
 use super::rounding::unrounded_type;
 use super::row_text::add_length_prefixed;
@@ -43,8 +42,6 @@ struct OpenTable {
     /// The compared fields with their columns, the key first.
     fields: Vec<(String, Option<Column>)>,
     keys: usize,
-    /// Whether the source has sent all rows again since the columns of the key had another order.
-    has_one_key_order: bool,
 }
 
 /// A row of a record that the database must reduce.
@@ -88,10 +85,6 @@ impl TableComparer {
             Some(name) => Table::read(&mut self.connection, name, false).await?,
             None => None,
         };
-        let follows_one_source = match name.as_ref().filter(|_| options.follows_source()) {
-            Some(name) => has_one_source(&mut self.connection, name).await?,
-            None => false,
-        };
         let name = name.map_or_else(|| format!("(the table of {})", newest.topic), |name| name.to_string());
         let column = |field: &str| table.as_ref()?.column(field).cloned();
         let open = match &event {
@@ -119,15 +112,13 @@ impl TableComparer {
                     .filter(|(index, field)| is_compared(*index, field))
                     .map(|(index, field)| (field.name.to_owned(), compared(index, field)))
                     .collect();
-                let has_one_key_order =
-                    follows_one_source && row.iter().any(|field| exact_type(field).is_some());
-                OpenTable { name: name.clone(), fields, keys: event.primary_keys(), has_one_key_order }
+                OpenTable { name: name.clone(), fields, keys: event.primary_keys() }
             }
             // The topic has no rows, so every row of the table is extra.
             None => {
                 let key = table.iter().flat_map(|table| table.unique_keys.first()).flatten();
                 let fields: Vec<_> = key.map(|name| (name.clone(), column(name))).collect();
-                OpenTable { name: name.clone(), keys: fields.len(), fields, has_one_key_order: false }
+                OpenTable { name: name.clone(), keys: fields.len(), fields }
             }
         };
         self.open = Some(open);
@@ -226,15 +217,8 @@ impl OpenTable {
 
     fn pending_rows(&self, event: &Event<'_>) -> Vec<PendingRow> {
         let (old, new) = event.fields.split_at(event.keys);
-        let is_in_event = |index: usize| {
-            let name = &self.fields[index].0;
-            if self.has_one_key_order {
-                old[index].name == name
-            } else {
-                old.iter().any(|field| field.name == name)
-            }
-        };
-        let has_key = event.primary_keys() == self.keys && (0..self.keys).all(is_in_event);
+        let has_key = event.primary_keys() == self.keys
+            && self.fields[..self.keys].iter().all(|(name, _)| old.iter().any(|field| field.name == name));
         let parts = match event.operation {
             Operation::Truncate => vec![(Effect::Clear, new)],
             _ if !has_key => Vec::new(),

@@ -14,6 +14,5 @@ mod sharing;
 mod tables;
 
 pub(super) use naming::find_table;
-pub(super) use registry::has_one_source;
 pub(super) use shape::Fit;
 pub(super) use tables::{Mirrors, Placement};

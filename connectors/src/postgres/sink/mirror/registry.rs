@@ -117,15 +117,6 @@ pub(super) fn only_writer_condition(names: &[String]) -> String {
     )
 }
 
-/// Returns whether a single source writes to a table.
-pub(in crate::postgres::sink) async fn has_one_source(
-    connection: &mut PgConnection,
-    name: &TableName,
-) -> Result<bool, sqlx::Error> {
-    let names = spellings(connection, name).await?;
-    Ok(matches!(&entries(connection, &names).await?[..], [only] if !only.has_several_sources))
-}
-
 /// Returns an SQL condition that holds until an entry has a shape with another key.
 pub(super) fn same_key_condition(entry: &Entry, shape: &Shape) -> String {
     let key = serde_json::json!(shape.key).to_string();

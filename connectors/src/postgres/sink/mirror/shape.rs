@@ -178,15 +178,8 @@ impl Shape {
         self.key == other.key && self.columns.len() == other.columns.len() && self.columns.iter().all(is_same)
     }
 
-    /// Returns whether each key of this shape names the same row in `newer`, in the same partition. Another order of
-    /// its columns moves a key.
+    /// Returns whether each key of this shape names the same row in `newer`.
     pub(super) fn has_keys_of(&self, newer: &Self) -> bool {
-        self.has_key_columns_of(newer)
-            && self.key.iter().zip(&newer.key).all(|(old, new)| old.name == new.name)
-    }
-
-    /// Returns whether `newer` has the key columns of this shape in any order, with the same or wider types.
-    pub(super) fn has_key_columns_of(&self, newer: &Self) -> bool {
         let rank = |column: &ShapeColumn| KEY_TYPES.iter().position(|name| *name == column.exact_type);
         let is_kept = |old: &ShapeColumn| {
             newer.key.iter().any(|new| {

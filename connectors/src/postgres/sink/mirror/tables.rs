@@ -324,9 +324,8 @@ async fn follow(
         sharing.require_only_topic()?;
     }
     let Some(new) = &sharing.entry.shape else { return Ok(()) };
-    let has_common_key = |old: &Shape| old.has_key_columns_of(new) || new.has_key_columns_of(old);
-    let keeps_rows = is_unordered_row && old.as_ref().is_some_and(has_common_key);
-    if migration.empties_table(old.as_ref(), new) && !keeps_rows {
+    let is_narrower_key = is_unordered_row && old.as_ref().is_some_and(|old| new.has_keys_of(old));
+    if migration.empties_table(old.as_ref(), new) && !is_narrower_key {
         sharing.require_only_source()?;
     }
     migration.run(old.as_ref(), new).await.map_err(CatalogError::Migration)
