@@ -2,7 +2,7 @@
 
 use serde_json::{Value as Json, json};
 use tidemill_client::ProducerRecord;
-use tidemill_testkit::end_offsets;
+use tidemill_testkit::{end_offsets, eventually};
 
 use crate::configs::{three_partitions, with};
 use crate::postgres_source::Source;
@@ -128,6 +128,13 @@ fn a_reordered_key_keeps_its_encoding_and_all_rows() {
         copy.assert_verified();
         copy.wait_until_equal(&["t"]);
     }
+    // A source with another name has no checkpoints, and finds the order in the topic.
+    let successor =
+        with(connect.get("/connectors/db/config"), json!({ "name": "successor", "topic.prefix": "db" }));
+    assert_eq!(connect.ask("DELETE", "/connectors/db", None).0, 204);
+    copy.0.server.query("UPDATE t SET b = b + 1");
+    connect.create("successor", &successor);
+    eventually(|| copy.differences(&["t"]));
     let ends = end_offsets(&connect.broker.admin(), TOPIC).unwrap();
     let records = consume(connect, TOPIC, (*ends.values().next().unwrap()).try_into().unwrap());
     assert!(records.iter().all(|record| record.key.contains(r#""payload":{"a":"#)));

@@ -7,8 +7,6 @@ use std::sync::Arc;
 
 use tidemill_connect_api::{Datum, Schema, SchemaKind, Value};
 
-use super::key_placement::StoredSchema;
-
 /// Converts the keys of one schema to an earlier order of their fields.
 pub(super) struct KeyOrder {
     schema: Arc<Schema>,
@@ -17,16 +15,16 @@ pub(super) struct KeyOrder {
 }
 
 impl KeyOrder {
-    /// Returns the conversion to the first of some earlier schemas that has the same field names; `None` if there is
-    /// none, or if it has the same order.
-    pub(super) fn of(current: &Schema, earlier: &[StoredSchema]) -> Option<Self> {
-        let positions_for = |earlier: Arc<Schema>| {
+    /// Returns the conversion to the first of some earlier schemas that has the same field names; `None` if there is none,
+    /// or if it has the same order.
+    pub(super) fn of(current: &Schema, earlier: &[Arc<Schema>]) -> Option<Self> {
+        let positions_for = |earlier: &Arc<Schema>| {
             let positions = earlier.fields().iter().map(|field| current.position(&field.name));
             positions
                 .collect::<Option<Vec<_>>>()
                 .filter(|positions| positions.len() == current.fields().len())
         };
-        let positions = earlier.iter().filter_map(StoredSchema::schema).find_map(positions_for)?;
+        let positions = earlier.iter().find_map(positions_for)?;
         if positions.is_sorted() {
             return None;
         }

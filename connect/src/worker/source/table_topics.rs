@@ -12,6 +12,7 @@ use super::key_order::KeyOrder;
 use super::key_placement::{KeyPlacement, StoredSchema};
 use super::topic_creation::stop_compaction;
 use super::topic_watch::{TableCheckpoint, TopicWatch};
+use crate::converters::is_outage;
 use crate::worker::scan::TopicScan;
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::TaskJob;
@@ -160,8 +161,10 @@ impl TableTopics {
         keys: &mut dyn Converter,
     ) -> Result<PreparedTopic, TaskError> {
         let key_schema = outgoing.record.key.schema.clone();
-        let earlier_schemas = self.watch.checkpoint(&outgoing.name).key_schemas;
-        let key_order = key_schema.as_ref().and_then(|schema| KeyOrder::of(schema, &earlier_schemas));
+        let key_order = match key_schema.as_ref().filter(|schema| schema.fields().len() > 1) {
+            Some(schema) => KeyOrder::of(schema, &self.earlier_key_schemas(outgoing, keys)?),
+            None => None,
+        };
         outgoing.reorder_key(key_order.as_ref(), keys)?;
         let Outgoing { record, serialized, .. } = &*outgoing;
         let name = &*outgoing.name;
@@ -191,6 +194,37 @@ impl TableTopics {
             last_key: None,
             written_position,
         })
+    }
+
+    /// Returns the key schemas that the topic of a record has had. Without a checkpoint, those are the schemas of the
+    /// last keys of its partitions, if the converter stores them.
+    fn earlier_key_schemas(
+        &self,
+        outgoing: &Outgoing,
+        keys: &mut dyn Converter,
+    ) -> Result<Vec<Arc<Schema>>, TaskError> {
+        let schemas = self.watch.checkpoint(&outgoing.name).key_schemas;
+        let topic = &outgoing.record.topic;
+        // The last keys of a routed topic may be those of another table.
+        if !schemas.is_empty() || *topic != outgoing.name {
+            return Ok(schemas.iter().filter_map(StoredSchema::schema).collect());
+        }
+        let described = async { self.watch.inspector.describe_one(topic).await.map_err(TaskError::Topics) };
+        let Some(log) = self.calls.ask_cluster(described)? else { return Ok(Vec::new()) };
+        let calls = Arc::clone(&self.calls);
+        let scan = TopicScan::new(&self.job, move || calls.is_stopped())?;
+        let mut last_schemas = Vec::new();
+        for &partition in log.offsets.keys() {
+            let last =
+                scan.find_last(&log, partition, |record| Some(record.key.map(Bytes::copy_from_slice)))?;
+            match keys.read(topic, last.flatten().as_deref()) {
+                Ok(key) => last_schemas.extend(key.schema),
+                Err(error) if is_outage(&error) => return Err(TaskError::Registry(error)),
+                // The key of an earlier converter has other bytes in any order.
+                Err(_) => {}
+            }
+        }
+        Ok(last_schemas)
     }
 
     /// Adds the schema of a record's key to the checkpoint, and returns the placement for such keys.

@@ -1,6 +1,6 @@
 //! Reports records that a sink applies although their result depends on an order between partitions.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tidemill_connect_api::Record;
@@ -12,6 +12,8 @@ use crate::change_event::{TruncateOrder, View, is_truncate};
 pub(super) struct OrderWarnings {
     /// The topics that have had a record with a key.
     keyed_topics: BTreeSet<Arc<str>>,
+    /// The timestamp of each topic's last change event without a key.
+    keyless_ms: BTreeMap<Arc<str>, i64>,
     pub(super) messages: BTreeSet<String>,
 }
 
@@ -35,14 +37,23 @@ impl OrderWarnings {
         if options.follows_source() {
             return;
         }
-        if self.keyed_topics.contains(topic) && records.iter().any(is_of_keyless_table) {
+        let last_keyless = records.iter().rfind(|record| is_of_keyless_table(record));
+        let first_keyed = records.iter().find(|record| !record.key.value.is_null());
+        let follows_keyed = last_keyless.is_some() && self.keyed_topics.contains(topic);
+        let is_late_keyed = first_keyed
+            .zip(self.keyless_ms.get(topic))
+            .is_some_and(|(keyed, keyless_ms)| keyed.timestamp < Some(*keyless_ms));
+        if follows_keyed || is_late_keyed {
             self.messages.insert(format!(
                 "topic {topic} has several partitions, and its table has gained or lost its key, so an older change may \
                  have overwritten or deleted a current row. Delete the topic, and repair its source with tidemill \
                  connector verify NAME --repair"
             ));
         }
-        if records.iter().any(|record| !record.key.value.is_null()) {
+        if let Some(timestamp) = last_keyless.and_then(|record| record.timestamp) {
+            self.keyless_ms.insert(Arc::clone(topic), timestamp);
+        }
+        if first_keyed.is_some() {
             self.keyed_topics.insert(Arc::clone(topic));
         }
     }
