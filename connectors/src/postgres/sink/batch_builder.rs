@@ -4,7 +4,9 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use tidemill_connect_api::{ConnectorError, ErrantRecords, Origin, Record, Settings, TaskContext};
+use tidemill_connect_api::{
+    ConnectorError, ErrantRecords, Origin, Record, Settings, TaskContext, TopicBinding,
+};
 
 use super::batch::Batch;
 use super::catalog::Destination;
@@ -148,12 +150,7 @@ impl BatchBuilder {
         let Some(mut event) = Event::read(record, &self.options).map_err(RecordProblem::from)? else {
             return Ok(false);
         };
-        // A sink with its own key writes the table's new rows over the earlier ones, and may already have done so.
-        if event.operation == Operation::Truncate
-            && TruncateOrder::of(record) == TruncateOrder::KeyGained
-            && !self.options.follows_source()
-            && self.targets.has_several_partitions(topic)
-        {
+        if event.operation == Operation::Truncate && self.skips_truncate(record, topic) {
             return Ok(false);
         }
         let table = match placement.as_ref().map(|placement| (&placement.table, &*placement.fit)) {
@@ -192,22 +189,8 @@ impl BatchBuilder {
             None => {
                 self.writer.write(self.batch.take()).await.map_err(Failure::Task)?;
                 let database = self.writer.settled().await.map_err(Failure::Task)?;
-                // A conflict proves a stale row only if all rows arrive in the order of one source table.
-                let is_ordered = self
-                    .targets
-                    .binding(topic)
-                    .is_some_and(|binding| binding.partitions == 1 && !binding.has_other_writers);
-                let stale_if = self.mirrors.only_writer_condition(record).filter(|_| is_ordered);
-                let valid_if = self
-                    .mirrors
-                    .same_key_condition(record)
-                    .filter(|_| self.targets.has_several_partitions(topic));
-                let prepared = self.catalog.prepare(
-                    database,
-                    Destination { table: &table, stale_if, valid_if },
-                    &event,
-                    &self.options,
-                );
+                let destination = destination(&self.mirrors, record, self.targets.binding(topic), &table);
+                let prepared = self.catalog.prepare(database, destination, &event, &self.options);
                 let is_tombstone = self.names_after_events && record.value.value.is_null();
                 match prepared.await {
                     Ok(Some(statement)) => statement,
@@ -223,6 +206,14 @@ impl BatchBuilder {
         self.targets.note(topic, &statement.table);
         let added = self.batch.add(origin, statement, &event);
         added.map(|()| true).map_err(|(field, source)| RecordProblem::Field { field, source }.into())
+    }
+
+    /// A sink with its own key writes the rows of a table that has gained one over the earlier rows, and the other
+    /// partitions may already have done so.
+    fn skips_truncate(&self, event: &Record, topic: &str) -> bool {
+        TruncateOrder::of(event) == TruncateOrder::KeyGained
+            && !self.options.follows_source()
+            && self.targets.has_several_partitions(topic)
     }
 
     /// Returns the preset's table for a record of a consumed topic.
@@ -249,6 +240,23 @@ impl BatchBuilder {
         }
         self.batch.skip(origin);
         reported
+    }
+}
+
+/// Returns the table of a record with the conditions for its statement. `binding` is that of its topic.
+fn destination<'a>(
+    mirrors: &'a Mirrors,
+    record: &Record,
+    binding: Option<&TopicBinding>,
+    table: &'a str,
+) -> Destination<'a> {
+    // A conflict proves a stale row only if all rows arrive in the order of one source table.
+    let is_ordered = binding.is_some_and(|binding| binding.partitions == 1 && !binding.has_other_writers);
+    let may_have_other_tasks = binding.is_some_and(|binding| binding.partitions > 1);
+    Destination {
+        table,
+        stale_if: mirrors.only_writer_condition(record).filter(|_| is_ordered),
+        valid_if: mirrors.same_key_condition(record).filter(|_| may_have_other_tasks),
     }
 }
 
