@@ -16,6 +16,7 @@ use tidemill_connect_api::{
 };
 
 use crate::converters;
+use crate::worker::scan::events::field;
 
 /// A key schema in a checkpoint.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,6 +44,7 @@ fn json_converter() -> Option<Box<dyn Converter>> {
 }
 
 /// Places the keys of one topic that have one schema.
+#[derive(Clone)]
 pub(super) struct KeyPlacement {
     /// The number of partitions in use; `None` if the producer does not hash keys.
     pub(super) partitions: Option<i32>,
@@ -70,6 +72,20 @@ impl KeyPlacement {
         Some(murmur2_partition(earliest.as_deref().unwrap_or(bytes), partitions))
     }
 
+    /// Returns the partition that the row of a key from the topic would get now, when keys have the schema `current`.
+    /// Returns `None` if the key has other fields, or a value that `current` cannot represent.
+    pub(super) fn current_partition(
+        &self,
+        topic: &str,
+        stored: &Datum,
+        current: &Arc<Schema>,
+        converter: &mut dyn Converter,
+    ) -> Option<i32> {
+        let key = Datum::new(Arc::clone(current), converted_by_name(stored, current)?);
+        let bytes = converter.write(topic, &key).ok()??;
+        self.partition(topic, &key, &bytes, converter)
+    }
+
     /// Returns the key in each of its other encodings.
     pub(super) fn other_encodings(
         &self,
@@ -84,6 +100,22 @@ impl KeyPlacement {
 fn encoded(topic: &str, key: &Datum, schema: &Arc<Schema>, converter: &mut dyn Converter) -> Option<Bytes> {
     let value = converted(&key.value, key.schema.as_ref()?, schema)?;
     converter.write(topic, &Datum::new(Arc::clone(schema), value)).ok()?
+}
+
+/// Like [`converted`], for a key that may lack its schema. Fields correspond by name.
+fn converted_by_name(key: &Datum, to: &Schema) -> Option<Value> {
+    let convert =
+        |from: &Datum, to: &Schema| converted(&from.value, from.schema.as_deref().unwrap_or(to), to);
+    let field_count = match &key.value {
+        Value::Struct(values) => values.len(),
+        Value::Map(entries) => entries.len(),
+        _ => return convert(key, to),
+    };
+    if field_count != to.fields().len() {
+        return None;
+    }
+    let values = to.fields().iter().map(|target| convert(&field(key, &target.name)?, &target.schema));
+    values.collect::<Option<_>>().map(Value::Struct)
 }
 
 /// Returns the value of schema `to` that names the same row. Fields correspond by position.

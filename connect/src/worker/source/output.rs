@@ -94,8 +94,8 @@ impl Output {
             match step {
                 RepairStep::Mark { topic } => unmarked.push(topic),
                 RepairStep::Sweep { table, marks } if !repairs.is_sweeping() => {
-                    let last_key = topics.end_copy(&table.name);
-                    repairs.start_sweep(table, marks, last_key)?;
+                    let keys = topics.end_copy(&table.name);
+                    repairs.start_sweep(table, marks, keys)?;
                 }
                 _ => {}
             }

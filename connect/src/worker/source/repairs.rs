@@ -13,6 +13,7 @@ use tidemill_connect_api::{
 };
 
 use super::sweep::{Found, Marks, Scan, StaleRecord};
+use super::table_topics::WrittenKeys;
 use super::topic_watch::TopicWatch;
 use crate::converters::is_outage;
 use crate::transforms::routed_topic;
@@ -56,8 +57,10 @@ struct Sweep {
     is_shared: bool,
     /// `None` if there is nothing to find.
     scan: Option<Scan>,
-    last_key: Option<Bytes>,
+    keys: Option<WrittenKeys>,
     must_repeat: bool,
+    /// Whether a stale key is in another partition than its row would be now.
+    has_moved_keys: bool,
     /// Whether a stale key of a shared topic could not be attributed to a table.
     has_unknown_keys: bool,
 }
@@ -118,12 +121,12 @@ impl Repairs {
         self.sweep.is_some()
     }
 
-    /// Starts a sweep. `last_key` is the last key that this run has written for the table.
+    /// Starts a sweep.
     pub(super) fn start_sweep(
         &mut self,
         table: TableTopic,
         stored_marks: Json,
-        last_key: Option<Bytes>,
+        keys: Option<WrittenKeys>,
     ) -> Result<(), TaskError> {
         let marks: Marks = serde_json::from_value(stored_marks.clone()).unwrap_or_default();
         let mut sweep = Sweep {
@@ -134,8 +137,9 @@ impl Repairs {
             stored_marks,
             marks,
             scan: None,
-            last_key,
+            keys,
             must_repeat: false,
+            has_moved_keys: false,
             has_unknown_keys: false,
         };
         self.start_scan(&mut sweep)?;
@@ -180,7 +184,12 @@ impl Repairs {
         let deletes = match found {
             Ok(Found::Nothing) => None,
             Ok(Found::Records(records)) => {
-                Some(sweep.deletes(records, conversion, self.job.shared.clock.now().wall_ms)?)
+                let deletes = sweep.deletes(records, conversion, self.job.shared.clock.now().wall_ms)?;
+                // No later sweep finds these keys, so the warning is stored before their deletes.
+                if sweep.has_moved_keys {
+                    self.calls.ask_cluster(self.watch.note_moved_keys(&sweep.table.name))?;
+                }
+                Some(deletes)
             }
             Ok(Found::End { is_complete: true }) => return self.finish(sweep, source).map(|()| None),
             // The topic was deleted, which the next scan finds out.
@@ -220,7 +229,7 @@ impl Sweep {
             read => Ok(read.unwrap_or(Datum::NULL)),
         };
         let current_key =
-            self.last_key.as_deref().map(|key| readable(conversion.key.read(&topic, Some(key))));
+            self.keys.as_ref().map(|keys| readable(conversion.key.read(&topic, Some(&keys.last))));
         let current_key = current_key.transpose()?;
         let mut deletes = Vec::new();
         for StaleRecord { partition, key, value } in records {
@@ -230,9 +239,11 @@ impl Sweep {
             if !is_own.unwrap_or(!self.is_shared) || events::operation(&last) == Some("d") {
                 continue;
             }
-            if let Some(current_key) = current_key.as_ref().filter(|_| !self.must_repeat) {
-                self.must_repeat =
-                    !have_same_form(current_key, &readable(conversion.key.read(&topic, Some(&key)))?);
+            if let Some(current_key) = &current_key {
+                let stale_key = readable(conversion.key.read(&topic, Some(&key)))?;
+                self.has_moved_keys =
+                    self.has_moved_keys || self.has_moved(&stale_key, partition, conversion);
+                self.must_repeat |= self.has_moved_keys || !have_same_form(current_key, &stale_key);
             }
             let mut tombstone = ProducerRecord::new(Arc::clone(&topic)).partition(partition).key(key);
             // A shared topic still has the rows of its other tables.
@@ -250,6 +261,16 @@ impl Sweep {
             }
         }
         Ok(deletes)
+    }
+
+    /// Returns whether the row of a stale key belongs in another partition now. That happens if the task does not know
+    /// the earlier key schemas or partition count of a topic, because another connector has written it.
+    fn has_moved(&self, key: &Datum, partition: i32, conversion: &mut Conversion) -> bool {
+        let Some(WrittenKeys { hashed_schema: Some(schema), placement, .. }) = &self.keys else {
+            return false;
+        };
+        let current = placement.current_partition(&self.topic, key, schema, &mut *conversion.key);
+        current.is_some_and(|current| current != partition)
     }
 }
 

@@ -1,6 +1,7 @@
 //! Prepares the topic of a captured table before a record is written to it, and places the record.
 
 use std::collections::HashSet;
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -37,8 +38,18 @@ struct PreparedTopic {
     accepts_keyless_records: bool,
     placement: KeyPlacement,
     last_key: Option<Bytes>,
+    /// The schema of the written keys, if `placement` has chosen their partitions.
+    hashed_schema: Option<Arc<Schema>>,
     /// The position of the last keyless change from before this run, until the source has passed it.
     written_position: Option<Bytes>,
+}
+
+/// How this run writes the keys of a table.
+pub(super) struct WrittenKeys {
+    pub(super) last: Bytes,
+    /// Their schema, if `placement` chooses among several partitions.
+    pub(super) hashed_schema: Option<Arc<Schema>>,
+    pub(super) placement: KeyPlacement,
 }
 
 /// A record on its way to the producer.
@@ -132,10 +143,12 @@ impl TableTopics {
         self.copying.extend(names.iter().cloned());
     }
 
-    /// Notes that a repair has sent the rows of a table, and returns the last key of this run.
-    pub(super) fn end_copy(&mut self, name: &str) -> Option<Bytes> {
+    /// Notes that a repair has sent the rows of a table, and returns its keys, if this run has written one.
+    pub(super) fn end_copy(&mut self, name: &str) -> Option<WrittenKeys> {
         self.copying.remove(name);
-        self.prepared.get(name)?.last_key.clone()
+        let PreparedTopic { last_key, hashed_schema, placement, .. } = self.prepared.get(name)?;
+        let last = last_key.clone()?;
+        Some(WrittenKeys { last, hashed_schema: hashed_schema.clone(), placement: placement.clone() })
     }
 
     /// Forgets the topics of tables that are no longer captured, which may then be deleted, and the placement in topics
@@ -185,7 +198,9 @@ impl TableTopics {
             checkpoint.losses = losses;
         }
         self.calls.ask_cluster(self.watch.store(name, &checkpoint))?;
+        let is_hashed = serialized.partition.is_none() && placement.partitions.is_some_and(|count| count > 1);
         Ok(PreparedTopic {
+            hashed_schema: record.key.schema.clone().filter(|_| is_hashed),
             topic: Arc::clone(&record.topic),
             key_schema,
             key_order,
@@ -211,12 +226,19 @@ impl TableTopics {
         }
         let described = async { self.watch.inspector.describe_one(topic).await.map_err(TaskError::Topics) };
         let Some(log) = self.calls.ask_cluster(described)? else { return Ok(Vec::new()) };
-        let calls = Arc::clone(&self.calls);
-        let scan = TopicScan::new(&self.job, move || calls.is_stopped())?;
+        if log.offsets.values().all(Range::is_empty) {
+            return Ok(Vec::new());
+        }
+        let scan = self.scan()?;
         let mut last_schemas = Vec::new();
         for &partition in log.offsets.keys() {
-            let last =
-                scan.find_last(&log, partition, |record| Some(record.key.map(Bytes::copy_from_slice)))?;
+            let last = match scan
+                .find_last(&log, partition, |record| Some(record.key.map(Bytes::copy_from_slice)))
+            {
+                // The topic was deleted meanwhile.
+                Err(TaskError::Incomparable(_)) => return Ok(Vec::new()),
+                last => last?,
+            };
             match keys.read(topic, last.flatten().as_deref()) {
                 Ok(key) => last_schemas.extend(key.schema),
                 Err(error) if is_outage(&error) => return Err(TaskError::Registry(error)),
@@ -289,13 +311,17 @@ impl TableTopics {
         if self.job.shared.config.is_exactly_once || position(&change.headers).is_none() {
             return Ok(None);
         }
-        let calls = Arc::clone(&self.calls);
-        let scan = TopicScan::new(&self.job, move || calls.is_stopped())?;
+        let scan = self.scan()?;
         let Some(log) = scan.describe(&change.topic)? else { return Ok(None) };
         let last = scan.find_last(&log, change.partition.unwrap_or(0), |record| {
             Some(position(&record.headers).cloned())
         })?;
         Ok(last.flatten())
+    }
+
+    fn scan(&self) -> Result<TopicScan, TaskError> {
+        let calls = Arc::clone(&self.calls);
+        TopicScan::new(&self.job, move || calls.is_stopped())
     }
 }
 

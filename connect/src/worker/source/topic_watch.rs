@@ -42,6 +42,8 @@ pub(super) struct TableCheckpoint {
     pub(super) losses: u32,
     /// Whether the last repair has left stale keys that may belong to another table.
     pub(super) has_unknown_keys: bool,
+    /// Whether a row has records in several partitions, whose order no reader knows.
+    pub(super) has_moved_keys: bool,
     /// The marks of the last repair: every row has a record at or after them.
     pub(super) complete_from: BTreeMap<i32, i64>,
     /// See [`CompleteMarks::lost_deletes_ms`].
@@ -248,6 +250,11 @@ impl TopicWatch {
         self.check(&[name.to_owned()]).await
     }
 
+    pub(super) async fn note_moved_keys(&self, name: &str) -> Result<(), TaskError> {
+        let _changes = self.changes.lock().await;
+        self.store(name, &TableCheckpoint { has_moved_keys: true, ..self.checkpoint(name) }).await
+    }
+
     /// Tells readers from where a topic has the rows of all of its tables.
     async fn mark_complete(&self, name: &str) {
         let now_ms = self.job.shared.clock.now().wall_ms;
@@ -325,6 +332,14 @@ impl TopicWatch {
                 warnings.push(format!(
                     "{origin}topic {topic} may keep deleted rows, because it can hold several tables and its records do not \
                      name theirs. Apply ExtractNewRecordState in the sinks instead of the source, and run: {}",
+                    self.job.repair_command()
+                ));
+            }
+            if checkpoint.has_moved_keys {
+                warnings.push(format!(
+                    "{origin}keys have moved to other partitions of topic {topic}, because an earlier connector wrote it \
+                     with another key type, key order or partition count. Sinks and views may lose rows. Delete the \
+                     topic, and run: {}",
                     self.job.repair_command()
                 ));
             }

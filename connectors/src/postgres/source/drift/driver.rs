@@ -133,7 +133,7 @@ impl Running {
                 None => Stage::Reported,
                 Some(id) => {
                     let published = PublishedTable { name: name.clone(), id, is_partitioned: false };
-                    if table.has_key && table.has_keyless_rows && self.options.is_exact {
+                    if self.drift.has_gained_key(&table) {
                         self.clear_keyless_rows(&published, lsn).await?;
                     }
                     if self.catalog.chunk_key(&published).await?.is_empty()

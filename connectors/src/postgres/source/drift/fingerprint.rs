@@ -166,13 +166,16 @@ impl Fingerprint {
 
     /// Returns whether changes with this description belong to another table, or have another key or a renamed column.
     pub(super) fn contradicts(&self, description: &Description) -> bool {
-        let is_known = |name: &String| self.columns.iter().any(|column| column.name == *name);
         let is_sent = |column: &Column| description.columns.contains(&column.name);
-        let has_renamed_column =
-            !description.columns.iter().all(is_known) && !self.columns.iter().all(is_sent);
+        let has_renamed_column = self.lacks_column_of(description) && !self.columns.iter().all(is_sent);
         self.id != i64::from(description.id)
             || self.key.is_empty() == description.has_key_columns
             || has_renamed_column
+    }
+
+    pub(super) fn lacks_column_of(&self, description: &Description) -> bool {
+        let is_known = |name: &String| self.columns.iter().any(|column| column.name == *name);
+        !description.columns.iter().all(is_known)
     }
 
     fn column_differences(&self, old: &Self, has_new_filters: bool) -> Vec<Difference> {

@@ -86,7 +86,9 @@ impl Tracker {
         for table in self.tables.values_mut() {
             let Some(known) = &table.fingerprint else { continue };
             let is_redefined = if table.name == *name {
+                // The preset sinks keep a column until they get rows without it.
                 known.contradicts(description)
+                    || (self.options.repairs_drift && known.lacks_column_of(description))
             } else {
                 known.id == i64::from(description.id)
             };

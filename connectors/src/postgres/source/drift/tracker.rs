@@ -134,8 +134,12 @@ impl Tracker {
         for name in names.iter().filter(|_| has_snapshot && (start.has_gap || is_new)) {
             let snapshot = &self.options.snapshot;
             let is_whole = self.is_snapshotted(name) && !snapshot.statements.contains_key(&name.to_string());
+            // Only a repair of its own removes the rows that a table had before it gained a key.
+            let has_gained_key = self.tables.get(name).is_some_and(|table| self.has_gained_key(table));
             match start.has_gap {
-                true if is_whole => self.set_drift(name, "changes were lost", Stage::Marking(Rows::Shared)),
+                true if is_whole && !has_gained_key => {
+                    self.set_drift(name, "changes were lost", Stage::Marking(Rows::Shared))
+                }
                 true => self.note(name, "changes were lost", Rows::Own),
                 false if is_whole => {
                     let rows = if self.options.repairs_drift { Rows::Shared } else { Rows::First };
@@ -144,6 +148,11 @@ impl Tracker {
                 false => {}
             }
         }
+    }
+
+    /// Returns whether the topic of a table with a key needs a truncate event for its rows without one.
+    pub(super) fn has_gained_key(&self, table: &TableState) -> bool {
+        table.has_key && table.has_keyless_rows && self.options.is_exact
     }
 
     /// Returns whether the user wants the rows that a table has when its capture begins.
@@ -231,7 +240,7 @@ impl Tracker {
             Verdict::OutdatedColumns(cause) if repairs => cause,
             Verdict::Drifted(cause) => cause,
             Verdict::Equal if was_redefined => {
-                "it has had another name, key or column name for a while".to_owned()
+                "it has had another name, key or column for a while".to_owned()
             }
             _ if was_ignored => "it has changed under a name that is not captured".to_owned(),
             _ => return,
