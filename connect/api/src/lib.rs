@@ -40,7 +40,7 @@ pub use record::{Header, Origin, Record, TopicPartition};
 pub use schema::{DATE, DECIMAL, Field, Schema, SchemaKind, TIME, TIMESTAMP};
 pub use sink::{ErrantRecords, SafeOffsets, SinkTask};
 pub use source::{CHECKPOINT_FIELD, OffsetMap, SourceBatch, SourceOffset, SourceTask, StoredOffsets};
-pub use target::{SinkTarget, TargetKind, TargetName, TopicBinding};
+pub use target::{OrderWarning, SinkTarget, TargetKind, TargetName, TopicBinding};
 pub use tidemill_text::nearest;
 pub use value::{Datum, SchemaMismatch, Value};
 pub use verify::{OpenTarget, RowChange, TableReader, TargetReader, TargetRow};

@@ -56,6 +56,16 @@ pub struct TopicBinding {
     pub has_other_writers: bool,
 }
 
+/// A warning about records whose result depends on an order between partitions.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum OrderWarning {
+    /// It applies at once.
+    Now(String),
+    /// It applies once the sink has read a record of another partition, earlier or later.
+    WithOtherPartitions(String),
+}
+
 /// The tables or indexes of a sink task. The worker flushes the task before it calls an asynchronous method for a
 /// target that the task has written to.
 pub trait SinkTarget: Send {
@@ -94,6 +104,12 @@ pub trait SinkTarget: Send {
     /// Returns whether [`preview`](Self::preview) must be called again before the task gets these records of a topic.
     fn needs_new_preview(&self, _topic: &str, _records: &[Record]) -> bool {
         false
+    }
+
+    /// Returns a warning about some records of a topic that the task is about to get. The worker reports it until the
+    /// topic's [epoch](TopicBinding::epoch) ends.
+    fn order_warning(&self, _topic: &str, _records: &[Record]) -> Option<OrderWarning> {
+        None
     }
 
     /// Returns the target of a consumed topic.

@@ -1,7 +1,7 @@
 //! The Postgres sink reads some partitions of a topic after the others, across migrations and truncate events.
 
 use serde_json::{Value as Json, json};
-use tidemill_client::ProducerRecord;
+use tidemill_client::NewPartitions;
 use tidemill_testkit::{end_offsets, eventually};
 
 use crate::configs::{three_partitions, with};
@@ -29,6 +29,12 @@ fn capture(source: &Source, statements: &[&str]) {
         source.server.query(sql);
         source.connect.verify("db", true);
     }
+}
+
+fn first_partition(copy: &DatabaseCopy) -> Vec<Read> {
+    let connect = &copy.0.connect;
+    let ends = end_offsets(&connect.broker.admin(), TOPIC).unwrap();
+    consume(connect, TOPIC, (*ends.values().next().unwrap()).try_into().unwrap())
 }
 
 /// Runs `earlier` and `later` while the sink is stopped. It reads the partitions that `earlier` wrote to after the others.
@@ -100,8 +106,7 @@ fn a_task_does_not_delete_by_a_key_that_another_task_has_replaced() {
     connect.update("copy", &json!({ "tasks.max": "3" }));
     connect.verify("copy", false);
     capture(&copy.0, &[MORE_ROWS]);
-    let ends = end_offsets(&connect.broker.admin(), TOPIC).unwrap();
-    let first_partition = consume(connect, TOPIC, (*ends.values().next().unwrap()).try_into().unwrap());
+    let first_partition = first_partition(&copy);
     let id_of = |record: &Read| serde_json::from_str::<Json>(&record.key).unwrap()["payload"]["id"].clone();
     let id = id_of(&first_partition[0]);
     // The new key of the only row is in another partition, so the task of partition 0 does not see it.
@@ -129,15 +134,105 @@ fn a_reordered_key_keeps_its_encoding_and_all_rows() {
         copy.wait_until_equal(&["t"]);
     }
     // A source with another name has no checkpoints, and finds the order in the topic.
+    replace_source(&copy, "UPDATE t SET b = b + 1");
+    eventually(|| copy.differences(&["t"]));
+    assert!(first_partition(&copy).iter().all(|record| record.key.contains(r#""payload":{"a":"#)));
+}
+
+/// Deletes the source, runs a statement, and creates the source `successor` for the same topics.
+fn replace_source(copy: &DatabaseCopy, meanwhile: &str) {
+    let Source { server, connect } = &copy.0;
     let successor =
         with(connect.get("/connectors/db/config"), json!({ "name": "successor", "topic.prefix": "db" }));
     assert_eq!(connect.ask("DELETE", "/connectors/db", None).0, 204);
-    copy.0.server.query("UPDATE t SET b = b + 1");
+    server.query(meanwhile);
     connect.create("successor", &successor);
+}
+
+/// Asserts that a new source reports the keys that it moves, until their topic is deleted.
+fn assert_moved_keys_are_reported(copy: &DatabaseCopy) {
+    let connect = &copy.0.connect;
+    replace_source(copy, "SELECT");
+    connect.wait_for_status("successor", "RUNNING", "keys have moved to other partitions");
+    connect.broker.delete_topic(TOPIC);
+    eventually(|| match connect.warnings("successor").as_slice() {
+        [] => copy.differences(&["t"]),
+        warnings => Err(format!("{warnings:?}")),
+    });
+}
+
+#[test]
+fn a_new_source_reports_the_keys_that_move_after_a_widened_type() {
+    let copy = copy(KEYED, "t");
+    capture(&copy.0, &[MORE_ROWS, "ALTER TABLE t ALTER id TYPE bigint"]);
+    copy.wait_until_equal(&["t"]);
+    assert_moved_keys_are_reported(&copy);
+}
+
+#[test]
+fn a_new_source_reports_the_keys_that_move_after_added_partitions() {
+    let copy = copy(KEYED, "t");
+    capture(&copy.0, &[MORE_ROWS]);
+    let five = NewPartitions { total: 5, assignments: Vec::new() };
+    copy.0.connect.broker.admin().create_partitions(&[(TOPIC, five)]).unwrap().remove(0).1.unwrap();
+    assert_moved_keys_are_reported(&copy);
+}
+
+fn schemaless_keys() -> Json {
+    json!({ "key.converter": "JsonConverter", "key.converter.schemas.enable": "false" })
+}
+
+#[test]
+fn a_new_source_reports_the_schemaless_keys_that_move_after_a_reordered_key() {
+    let keys = with(with(three_partitions(), schemaless_keys()), json!({ "primary.key.fields": "id,v" }));
+    let table = "CREATE TABLE t (id int, v int, PRIMARY KEY (id, v))";
+    let copy = DatabaseCopy::start(&format!("{table}; {MORE_ROWS}"), table, &keys);
+    copy.wait_until_equal(&["t"]);
+    capture(&copy.0, &[&format!("{DROP_KEY}, ADD PRIMARY KEY (v, id)"), "DELETE FROM t WHERE id < 5"]);
+    copy.wait_until_equal(&["t"]);
+    assert_moved_keys_are_reported(&copy);
+}
+
+#[test]
+fn the_preset_rejects_a_key_without_a_schema_until_its_fields_are_named() {
+    let copy = DatabaseCopy::start(KEYED, "CREATE TABLE t (id int PRIMARY KEY, v int)", &schemaless_keys());
+    copy.0.connect.wait_for_status("copy", "RUNNING", "the value has a schema and the key has none");
+    copy.0.connect.update("copy", &json!({ "primary.key.fields": "id" }));
+    copy.0.server.query("INSERT INTO t VALUES (2, 2); DELETE FROM t WHERE id = 1");
+    copy.wait_until_equal(&["t"]);
+}
+
+#[test]
+fn a_new_source_does_not_report_the_keys_of_deleted_rows() {
+    let copy = copy(KEYED, "t");
+    capture(&copy.0, &[MORE_ROWS]);
+    replace_source(&copy, "DELETE FROM t WHERE id > 2");
     eventually(|| copy.differences(&["t"]));
-    let ends = end_offsets(&connect.broker.admin(), TOPIC).unwrap();
-    let records = consume(connect, TOPIC, (*ends.values().next().unwrap()).try_into().unwrap());
-    assert!(records.iter().all(|record| record.key.contains(r#""payload":{"a":"#)));
+    copy.0.connect.verify("successor", true);
+    eventually(|| match copy.0.connect.warnings("successor").as_slice() {
+        [] => Ok(()),
+        warnings => Err(format!("{warnings:?}")),
+    });
+}
+
+#[test]
+fn a_column_that_exists_only_between_two_checks_is_removed_from_the_copy() {
+    let copy = copy(KEYED, "t");
+    copy.0
+        .server
+        .query("ALTER TABLE t ADD extra int; INSERT INTO t VALUES (2, 2, 2); ALTER TABLE t DROP extra");
+    copy.wait_until_equal(&["t"]);
+}
+
+#[test]
+fn a_table_that_gains_a_key_and_is_emptied_while_the_slot_is_lost_loses_its_keyless_rows() {
+    let copy = copy(KEYLESS, "t");
+    let Source { server, connect } = &copy.0;
+    connect.while_stopped("db", || {
+        eventually(|| server.psql("SELECT pg_drop_replication_slot('tidemill_db')"));
+        server.query(&format!("{ADD_KEY}; DELETE FROM t"));
+    });
+    copy.wait_until_equal(&["t"]);
 }
 
 #[test]
@@ -159,30 +254,61 @@ fn a_sink_with_its_own_key_skips_a_late_truncate_event_that_deletes_follow() {
     assert_equal_after_late_partitions(&copy, &["TRUNCATE t"], &[MORE_ROWS]);
 }
 
-fn keyless_copy_with_own_key() -> DatabaseCopy {
-    let keys =
-        with(three_partitions(), json!({ "primary.key.mode": "record_value", "primary.key.fields": "id" }));
-    let copy = DatabaseCopy::start(KEYLESS, "SELECT", &with(keys, json!({ "delete.enabled": "false" })));
-    copy.wait_for_rows("SELECT id FROM t", "1\n");
+const KEY_WARNING: &str = "has had no key";
+
+fn own_key() -> Json {
+    json!({ "primary.key.mode": "record_value", "primary.key.fields": "id", "delete.enabled": "false" })
+}
+
+fn keyless_copy(sink_keys: Json) -> DatabaseCopy {
+    let copy = DatabaseCopy::start(KEYLESS, "SELECT", &with(three_partitions(), sink_keys));
+    copy.wait_until_equal(&["t"]);
     copy
 }
 
 #[test]
-fn a_sink_with_its_own_key_keeps_the_rows_of_a_table_that_gained_one_or_warns() {
-    let copy = keyless_copy_with_own_key();
-    let connect = &copy.0.connect;
+fn a_sink_with_its_own_key_keeps_the_rows_of_a_table_that_gained_one() {
     let earlier = ["INSERT INTO t VALUES (0, 0)"];
-    assert_equal_after_late_partitions(&copy, &earlier, &[ADD_KEY, MORE_ROWS]);
+    assert_equal_after_late_partitions(&keyless_copy(own_key()), &earlier, &[ADD_KEY, MORE_ROWS]);
+}
 
-    // The truncate event of the first snapshot follows the rows with a key.
-    let truncate = ProducerRecord::new(TOPIC).partition(0).value(consume(connect, TOPIC, 1).remove(0).value);
-    connect.broker.produce_all([truncate.header("tidemill.keyless", "")]);
-    connect.wait_for_status("copy", "RUNNING", "its table has gained or lost its key");
+#[test]
+fn several_tasks_with_their_own_key_report_a_lost_key_until_the_topic_is_deleted() {
+    let copy = copy(&format!("{KEYED}; {MORE_ROWS}"), "t");
+    let connect = &copy.0.connect;
+    connect.update("copy", &with(own_key(), json!({ "tasks.max": "3" })));
+    connect.verify("copy", false);
+    let wait_for_warning = || {
+        eventually(|| {
+            let status = connect.get("/connectors/copy/status").to_string();
+            if status.contains(KEY_WARNING) { Ok(()) } else { Err(status) }
+        });
+    };
+    capture(&copy.0, &[DROP_KEY]);
+    wait_for_warning();
+    connect.update("copy", &json!({ "tasks.max": "1" }));
+    connect.verify("copy", false);
+    wait_for_warning();
+
+    connect.broker.delete_topic(TOPIC);
+    copy.wait_until_equal(&["t"]);
+}
+
+#[test]
+fn an_appending_sink_reports_a_table_that_gained_a_key() {
+    let copy = keyless_copy(
+        json!({ "insert.mode": "insert", "primary.key.mode": "none", "delete.enabled": "false" }),
+    );
+    capture(&copy.0, &[ADD_KEY]);
+    copy.0.connect.wait_for_status("copy", "RUNNING", KEY_WARNING);
 }
 
 #[test]
 fn a_keyless_table_without_schemas_is_copied_and_truncated_in_several_partitions() {
-    let keys = with(three_partitions(), json!({ "value.converter.schemas.enable": "false" }));
+    let keys = with(
+        three_partitions(),
+        json!({ "value.converter": "JsonConverter", "value.converter.schemas.enable": "false" }),
+    );
     let copy = DatabaseCopy::start(KEYLESS, "CREATE TABLE t (id int, v int)", &keys);
     copy.wait_until_equal(&["t"]);
     copy.0.server.query("TRUNCATE t; INSERT INTO t VALUES (2, 2)");

@@ -21,6 +21,7 @@ use tidemill_connect_api::SinkTarget;
 
 use super::input::subscription;
 use super::key_changes::KeyUse;
+use super::order_warnings::{OrderWarnings, order_warning};
 use super::rules;
 use crate::storage::TaskState;
 use crate::storage::{OffsetTopic, StorageError};
@@ -261,9 +262,10 @@ impl<'a> SinkCheckpoints<'a> {
 
     /// Returns whether the sink's status says that the target of a topic may be wrong.
     pub(in crate::worker) fn is_reported(&self, topic: &str) -> bool {
-        let mut partitions = (0..).map_while(|partition| self.partition(topic, partition));
+        let partitions: Vec<_> = (0..).map_while(|partition| self.partition(topic, partition)).collect();
         self.topic(topic).is_some_and(|topic| topic.stale_rows.is_some())
-            || partitions.any(|partition| partition.skipped.is_some())
+            || partitions.iter().any(|partition| partition.skipped.is_some())
+            || order_warning(&partitions).is_some()
             || self.is_stopped(topic)
     }
 
@@ -320,6 +322,8 @@ pub(super) struct PartitionCheckpoint {
     /// The gap that the sink has skipped on request.
     pub(super) skipped: Option<String>,
     pub(super) keys: KeyUse,
+    #[serde(skip_serializing_if = "OrderWarnings::is_empty")]
+    pub(super) order_warnings: OrderWarnings,
     /// The position from which the sink has stored its offsets in the target system; `None` if it stores none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) stored_from: Option<i64>,

@@ -15,6 +15,7 @@ mod input;
 mod isolation;
 mod key_changes;
 mod new_topics;
+mod order_warnings;
 mod partition;
 mod positions;
 mod rewind;

@@ -25,6 +25,7 @@ use super::cleanup::Cleanups;
 use super::delivery::Delivery;
 use super::isolation::FailedTopics;
 use super::new_topics::{deleted_matches, missing_topics, preview_topics};
+use super::order_warnings::order_warning;
 use super::partition::{Assigned, PartitionReader, Phase};
 use super::rewind::{Rewind, StaleRowFindings};
 use super::rules::{self, LossAction};
@@ -233,6 +234,7 @@ impl Positions {
             // The offsets of a restored target can have moved a partition back.
             self.bind(delivery, log, &checkpoint);
             if self.leads(log) {
+                warnings.extend(order_warning(&self.partition_checkpoints(log, &checkpoint)));
                 warnings.extend(self.clean_up(delivery, log, checkpoint, &targets)?);
             }
         }

@@ -39,8 +39,8 @@ impl Positions {
     /// Notes that records are about to reach the connector.
     ///
     /// A connector can commit offsets together with its records, and checkpoints are stored only at the next check.
-    /// The checkpoint is therefore stored before records that create the target, find rows in it, or change the use
-    /// of keys.
+    /// The checkpoint is therefore stored before records that create the target, find rows in it, change the use
+    /// of keys, or cause a warning.
     pub(super) fn prepare_delivery(
         &mut self,
         delivery: &mut Delivery,
@@ -57,6 +57,8 @@ impl Positions {
         let topic_keyless_ms = self.keyless_ms(partition);
         let has_target = self.routing != Routing::ByRecord && delivery.task.target().is_some();
         let has_found_rows = self.finds_earlier_rows(delivery, partition, records)?;
+        let warning =
+            delivery.task.target().and_then(|target| target.order_warning(&partition.topic, records));
         let Some(assigned) = self.assigned.get_mut(partition) else { return Ok(()) };
         let Some(checkpoint) = &mut assigned.checkpoint else { return Ok(()) };
         let earlier = assigned.stored.as_ref().unwrap_or(checkpoint);
@@ -69,7 +71,9 @@ impl Positions {
         }
         checkpoint.delivered_end = origin.offset + 1;
         checkpoint.keys.extend(keys);
+        checkpoint.order_warnings.note(warning);
         if checkpoint.is_first_write == ahead.is_first_write
+            && checkpoint.order_warnings == ahead.order_warnings
             && !checkpoint.keys.affects_key_detection(ahead.keys, topic_keyless_ms)
         {
             return Ok(());
@@ -77,6 +81,7 @@ impl Positions {
         ahead.is_first_write = checkpoint.is_first_write;
         ahead.has_found_rows = checkpoint.has_found_rows;
         ahead.keys = checkpoint.keys;
+        ahead.order_warnings.clone_from(&checkpoint.order_warnings);
         let name = partition_name(&partition.topic, partition.partition);
         delivery.calls.ask_cluster(SinkCheckpoints::new(&self.job).put(&name, &ahead))?;
         assigned.stored = Some(ahead);

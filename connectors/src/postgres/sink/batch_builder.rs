@@ -17,12 +17,11 @@ use super::database::{Database, report};
 use super::event::{Event, EventProblem, Operation};
 use super::mirror::{Fit, Mirrors, Placement};
 use super::options::Options;
-use super::order_warnings::OrderWarnings;
+use super::partition_order::skips_truncate;
 use super::table_name::NameProblem;
 use super::target::system_id;
 use super::tombstones::TombstoneTables;
 use super::writer::Writer;
-use crate::change_event::TruncateOrder;
 use crate::postgres::connection::failure;
 use crate::topic_targets::TopicTargets;
 
@@ -81,7 +80,6 @@ pub(super) struct BatchBuilder {
     /// Whether the table name format uses the `source` block. Each record needs that, so it is computed once.
     names_after_events: bool,
     tombstones: TombstoneTables,
-    pub(super) order: OrderWarnings,
     /// Rows not yet handed to the writer.
     batch: Batch,
     pub(super) writer: Writer,
@@ -102,7 +100,6 @@ impl BatchBuilder {
         Ok(Self {
             names_after_events: options.tables.uses_source(),
             tombstones: TombstoneTables::default(),
-            order: OrderWarnings::default(),
             options,
             targets: TopicTargets::default(),
             system_id,
@@ -116,12 +113,6 @@ impl BatchBuilder {
 
     /// Encodes records and hands them to the writer in order.
     pub(super) async fn put(&mut self, records: &[Record]) -> Result<(), ConnectorError> {
-        // The worker passes the records of one partition at a time.
-        if let Some(Origin { partition, .. }) = records.first().and_then(|record| record.origin.as_ref())
-            && self.targets.has_several_partitions(&partition.topic)
-        {
-            self.order.check(&partition.topic, records, &self.options);
-        }
         for record in records {
             let Some(origin) = &record.origin else { continue };
             match self.add(record, origin).await {
@@ -150,7 +141,10 @@ impl BatchBuilder {
         let Some(mut event) = Event::read(record, &self.options).map_err(RecordProblem::from)? else {
             return Ok(false);
         };
-        if event.operation == Operation::Truncate && self.skips_truncate(record, topic) {
+        if event.operation == Operation::Truncate
+            && self.targets.has_several_partitions(topic)
+            && skips_truncate(record, &self.options)
+        {
             return Ok(false);
         }
         let table = match placement.as_ref().map(|placement| (&placement.table, &*placement.fit)) {
@@ -206,14 +200,6 @@ impl BatchBuilder {
         self.targets.note(topic, &statement.table);
         let added = self.batch.add(origin, statement, &event);
         added.map(|()| true).map_err(|(field, source)| RecordProblem::Field { field, source }.into())
-    }
-
-    /// A sink with its own key writes the rows of a table that has gained one over the earlier rows, and the other
-    /// partitions may already have done so.
-    fn skips_truncate(&self, event: &Record, topic: &str) -> bool {
-        TruncateOrder::of(event) == TruncateOrder::KeyGained
-            && !self.options.follows_source()
-            && self.targets.has_several_partitions(topic)
     }
 
     /// Returns the preset's table for a record of a consumed topic.

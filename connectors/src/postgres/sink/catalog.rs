@@ -75,6 +75,12 @@ pub(super) enum CatalogProblem {
     )]
     UnorderedTruncate,
     #[error(
+        "the value has a schema and the key has none, so the sink cannot follow the table's primary key: set \
+         key.converter.schemas.enable=true on the source and on this sink, or create the table and name its \
+         key in primary.key.fields"
+    )]
+    SchemalessKey,
+    #[error(
         "table {table} has no key and has no row in __connect_tables, so the sink cannot tell whether the topic will add \
          its rows again: drop the table, and the sink writes it again from the topic"
     )]

@@ -38,7 +38,7 @@ mod key_equality;
 mod mirror;
 mod offsets;
 mod options;
-mod order_warnings;
+mod partition_order;
 mod plan;
 mod preflight;
 mod preset;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use sqlx::{AssertSqlSafe, Connection as _, PgConnection, Row as _};
 use tidemill_connect_api::Record;
 use tidemill_connect_api::{
-    BoxFuture, ConnectorError, SinkTarget, TargetKind, TargetName, TopicBinding, TopicPartition,
+    BoxFuture, ConnectorError, OrderWarning, SinkTarget, TargetKind, TargetName, TopicBinding, TopicPartition,
 };
 
 use super::batch_builder::BatchBuilder;
@@ -15,6 +15,7 @@ use super::database::Database;
 use super::event::Event;
 use super::mirror::find_table;
 use super::options::Options;
+use super::partition_order;
 use super::table_name::TableName;
 use crate::change_event::is_truncate;
 use crate::postgres::connection::{Verdict, failure, place};
@@ -62,6 +63,13 @@ impl SinkTarget for BatchBuilder {
         self.options.follows_source()
             && self.targets.has_several_partitions(topic)
             && records.iter().any(|record| self.mirrors.may_migrate(record))
+    }
+
+    fn order_warning(&self, topic: &str, records: &[Record]) -> Option<OrderWarning> {
+        if !self.targets.has_several_partitions(topic) {
+            return None;
+        }
+        partition_order::warning(topic, records, &self.options)
     }
 
     fn preview(&mut self, newest: &Record) {

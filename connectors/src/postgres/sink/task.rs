@@ -92,10 +92,7 @@ impl SinkTask for TableWriter {
         let running = self.running.iter().filter(|running| running.options.kind() != TargetKind::Stream);
         running
             .flat_map(|running| {
-                let collisions = running.targets.collisions().into_iter();
-                collisions
-                    .chain(running.mirrors.rounded.warnings())
-                    .chain(running.order.messages.iter().cloned())
+                running.targets.collisions().into_iter().chain(running.mirrors.rounded.warnings())
             })
             .collect()
     }

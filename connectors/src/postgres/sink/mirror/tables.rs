@@ -278,7 +278,7 @@ fn supersedes(record: &Record, shape: &Shape, newest: Option<&Shape>) -> bool {
 /// Returns the shape that replaces `old`: that of a record, or `last`, the shape at the end of the topic.
 ///
 /// A source table can return to an earlier shape. The other partitions may then have written rows that are newer than
-/// the record, and a migration to its shape would delete them or their values for good. That migration is skipped. If
+/// the record, and a migration to its shape would delete them or their values permanently. That migration is skipped. If
 /// the rows of `old` do not fit `last`, the source has sent them again, so each migration can run in its turn. Rows
 /// without a key are all in one partition, so their shapes arrive in order.
 fn next_shape(old: &Shape, own: Shape, last: Option<&Shape>) -> Shape {
@@ -296,6 +296,9 @@ async fn follow(
     preview: Option<&Shape>,
 ) -> Result<(), CatalogError> {
     let shape = Shape::of(record);
+    if shape.is_some() && !record.key.value.is_null() && record.key.schema.is_none() {
+        return Err(CatalogProblem::SchemalessKey.into());
+    }
     let entry = &mut sharing.entry;
     // A table from a recent dump is ahead of the topic's first records.
     if let Some(last) = preview.filter(|_| entry.shape.is_none())

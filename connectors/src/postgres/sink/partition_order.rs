@@ -1,0 +1,74 @@
+//! The records whose result depends on an order between partitions, for sinks that do not follow their source.
+//!
+//! These rules concern topics with several partitions. `mirror` has those for the preset's own tables.
+
+use tidemill_connect_api::{OrderWarning, Record, TargetKind};
+
+use super::options::Options;
+use crate::change_event::{TruncateOrder, View};
+
+/// Returns whether a truncate event must be skipped. A sink with its own key writes the rows of a table that has gained
+/// one over the earlier rows, and the other partitions may already have done so.
+pub(super) fn skips_truncate(event: &Record, options: &Options) -> bool {
+    TruncateOrder::of(event) == TruncateOrder::KeyGained
+        && !options.follows_source()
+        && options.kind() != TargetKind::Stream
+}
+
+/// Returns the most certain warning about some records of a topic.
+pub(super) fn warning(topic: &str, records: &[Record], options: &Options) -> Option<OrderWarning> {
+    if options.follows_source() {
+        return None;
+    }
+    let risks = records.iter().filter_map(|record| Risk::of(record, options));
+    Some(match risks.max()? {
+        Risk::KeylessChange => OrderWarning::WithOtherPartitions(keyless_message(topic)),
+        Risk::GainedKey => OrderWarning::Now(keyless_message(topic)),
+        Risk::KeyedTruncate => OrderWarning::Now(truncate_message(topic)),
+    })
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Risk {
+    /// No key has placed the event, so another partition can have a change of the same row.
+    KeylessChange,
+    /// The rows of the table have moved out of partition 0.
+    GainedKey,
+    KeyedTruncate,
+}
+
+impl Risk {
+    fn of(record: &Record, options: &Options) -> Option<Self> {
+        if !record.key.value.is_null() {
+            return None;
+        }
+        if View::of(&record.value).envelope()?.operation != "t" {
+            return (options.kind() != TargetKind::Stream).then_some(Self::KeylessChange);
+        }
+        let risk = match TruncateOrder::of(record) {
+            TruncateOrder::Keyless => Some(Self::KeylessChange),
+            TruncateOrder::KeyGained => Some(Self::GainedKey),
+            // The preset skips or rejects such an event.
+            TruncateOrder::DeletesFollow | TruncateOrder::Unknown if options.is_preset => None,
+            TruncateOrder::DeletesFollow | TruncateOrder::Unknown => Some(Self::KeyedTruncate),
+        };
+        risk.filter(|_| options.truncates)
+    }
+}
+
+fn keyless_message(topic: &str) -> String {
+    format!(
+        "topic {topic} has several partitions, and its table has had no key, so an older change may have overwritten or \
+         deleted a current row. Delete the topic, and repair its source with tidemill connector verify NAME --repair. A \
+         table that still has no key needs a topic with one partition, or tidemill.PostgresSource"
+    )
+}
+
+fn truncate_message(topic: &str) -> String {
+    format!(
+        "topic {topic} has several partitions, so a truncate event may have deleted later rows or missed earlier ones. \
+         Set skipped.operations=t and tidemill.drift.action=repair on the source, so that it deletes the keys instead, \
+         and truncate.enabled=false on this sink. Then run tidemill connector verify NAME --repair for both. A table \
+         without a key needs a topic with one partition, or tidemill.PostgresSource"
+    )
+}
