@@ -60,9 +60,9 @@ pub struct TopicBinding {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum OrderWarning {
-    /// It applies at once.
+    /// The warning applies immediately.
     Now(String),
-    /// It applies once the sink has read a record of another partition, earlier or later.
+    /// The warning applies once the sink has read a record of another partition, earlier or later.
     WithOtherPartitions(String),
 }
 

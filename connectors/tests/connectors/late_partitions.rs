@@ -1,5 +1,7 @@
 //! The Postgres sink reads some partitions of a topic after the others, across migrations and truncate events.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Value as Json, json};
 use tidemill_client::NewPartitions;
 use tidemill_testkit::{end_offsets, eventually};
@@ -200,6 +202,22 @@ fn the_preset_rejects_a_key_without_a_schema_until_its_fields_are_named() {
     copy.0.connect.update("copy", &json!({ "primary.key.fields": "id" }));
     copy.0.server.query("INSERT INTO t VALUES (2, 2); DELETE FROM t WHERE id = 1");
     copy.wait_until_equal(&["t"]);
+}
+
+#[test]
+fn an_integer_key_that_becomes_a_decimal_stays_in_its_partition() {
+    let copy = copy(KEYED, "t");
+    capture(&copy.0, &[MORE_ROWS]);
+    let ids = || {
+        let id = |record: &Read| {
+            serde_json::from_str::<Json>(&record.value).ok()?["payload"]["after"]["v"].as_i64()
+        };
+        first_partition(&copy).iter().filter_map(id).collect::<BTreeSet<_>>()
+    };
+    let before = ids();
+    capture(&copy.0, &["ALTER TABLE t ALTER id TYPE numeric(12, 2)"]);
+    copy.wait_until_equal(&["t"]);
+    assert_eq!(ids(), before);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Reads the committed records in ranges of offsets, without a consumer group.
+//! Reads the records in ranges of offsets, without a consumer group.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -25,9 +25,18 @@ pub(in crate::worker) struct TopicScan {
 }
 
 impl TopicScan {
-    /// Connects with the connector's client overrides. A read fails once `is_stopped` returns true.
+    /// Connects with the connector's client overrides, to read committed records. A read fails once `is_stopped`
+    /// returns true.
     pub(in crate::worker) fn new(
         job: &TaskJob,
+        is_stopped: impl Fn() -> bool + Send + 'static,
+    ) -> Result<Self, TaskError> {
+        Self::with_isolation(job, IsolationLevel::ReadCommitted, is_stopped)
+    }
+
+    pub(in crate::worker) fn with_isolation(
+        job: &TaskJob,
+        isolation: IsolationLevel,
         is_stopped: impl Fn() -> bool + Send + 'static,
     ) -> Result<Self, TaskError> {
         let mut config = job.topic_reader()?;
@@ -35,7 +44,7 @@ impl TopicScan {
         config.group_instance_id = None;
         config.allow_auto_create_topics = false;
         config.auto_offset_reset = AutoOffsetReset::Earliest;
-        config.isolation_level = IsolationLevel::ReadCommitted;
+        config.isolation_level = isolation;
         // A fetch that waits at the end of one range delays the next range.
         config.fetch_max_wait = FETCH_WAIT;
         Ok(Self {

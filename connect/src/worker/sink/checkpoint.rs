@@ -21,7 +21,7 @@ use tidemill_connect_api::SinkTarget;
 
 use super::input::subscription;
 use super::key_changes::KeyUse;
-use super::order_warnings::{OrderWarnings, order_warning};
+use super::order_warnings::OrderWarnings;
 use super::rules;
 use crate::storage::TaskState;
 use crate::storage::{OffsetTopic, StorageError};
@@ -262,10 +262,9 @@ impl<'a> SinkCheckpoints<'a> {
 
     /// Returns whether the sink's status says that the target of a topic may be wrong.
     pub(in crate::worker) fn is_reported(&self, topic: &str) -> bool {
-        let partitions: Vec<_> = (0..).map_while(|partition| self.partition(topic, partition)).collect();
+        let mut partitions = (0..).map_while(|partition| self.partition(topic, partition));
         self.topic(topic).is_some_and(|topic| topic.stale_rows.is_some())
-            || partitions.iter().any(|partition| partition.skipped.is_some())
-            || order_warning(&partitions).is_some()
+            || partitions.any(|partition| partition.skipped.is_some())
             || self.is_stopped(topic)
     }
 

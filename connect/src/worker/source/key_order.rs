@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use tidemill_connect_api::{Datum, Schema, SchemaKind, Value};
+use tidemill_converters::scrubbed;
 
 /// Converts the keys of one schema to an earlier order of their fields.
 pub(super) struct KeyOrder {
@@ -15,11 +16,13 @@ pub(super) struct KeyOrder {
 }
 
 impl KeyOrder {
-    /// Returns the conversion to the first of some earlier schemas that has the same field names; `None` if there is none,
-    /// or if it has the same order.
+    /// Returns the conversion to the first of some earlier schemas that has the same field names; `None` if there is
+    /// none, or if it has the same order.
     pub(super) fn of(current: &Schema, earlier: &[Arc<Schema>]) -> Option<Self> {
+        let scrubbed = scrubbed(current);
+        let position = |name: &str| current.position(name).or_else(|| scrubbed.position(name));
         let positions_for = |earlier: &Arc<Schema>| {
-            let positions = earlier.fields().iter().map(|field| current.position(&field.name));
+            let positions = earlier.fields().iter().map(|field| position(&field.name));
             positions
                 .collect::<Option<Vec<_>>>()
                 .filter(|positions| positions.len() == current.fields().len())

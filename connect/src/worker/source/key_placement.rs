@@ -16,7 +16,6 @@ use tidemill_connect_api::{
 };
 
 use crate::converters;
-use crate::worker::scan::events::field;
 
 /// A key schema in a checkpoint.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,7 +43,6 @@ fn json_converter() -> Option<Box<dyn Converter>> {
 }
 
 /// Places the keys of one topic that have one schema.
-#[derive(Clone)]
 pub(super) struct KeyPlacement {
     /// The number of partitions in use; `None` if the producer does not hash keys.
     pub(super) partitions: Option<i32>,
@@ -55,6 +53,15 @@ pub(super) struct KeyPlacement {
 }
 
 impl KeyPlacement {
+    /// Returns the placement for the schema at index `current` of those that a topic's keys have had.
+    pub(super) fn new(partitions: Option<i32>, schemas: &[StoredSchema], current: usize) -> Self {
+        let mut other_schemas: Vec<_> =
+            schemas.iter().take(current).filter_map(StoredSchema::schema).collect();
+        let earlier = other_schemas.len();
+        other_schemas.extend(schemas.iter().skip(current + 1).filter_map(StoredSchema::schema));
+        Self { partitions, other_schemas, earlier }
+    }
+
     /// Returns the partition of a key whose current encoding is `bytes`.
     pub(super) fn partition(
         &self,
@@ -70,20 +77,6 @@ impl KeyPlacement {
         let earlier = &self.other_schemas[..self.earlier];
         let earliest = earlier.iter().find_map(|schema| encoded(topic, key, schema, converter));
         Some(murmur2_partition(earliest.as_deref().unwrap_or(bytes), partitions))
-    }
-
-    /// Returns the partition that the row of a key from the topic would get now, when keys have the schema `current`.
-    /// Returns `None` if the key has other fields, or a value that `current` cannot represent.
-    pub(super) fn current_partition(
-        &self,
-        topic: &str,
-        stored: &Datum,
-        current: &Arc<Schema>,
-        converter: &mut dyn Converter,
-    ) -> Option<i32> {
-        let key = Datum::new(Arc::clone(current), converted_by_name(stored, current)?);
-        let bytes = converter.write(topic, &key).ok()??;
-        self.partition(topic, &key, &bytes, converter)
     }
 
     /// Returns the key in each of its other encodings.
@@ -102,24 +95,8 @@ fn encoded(topic: &str, key: &Datum, schema: &Arc<Schema>, converter: &mut dyn C
     converter.write(topic, &Datum::new(Arc::clone(schema), value)).ok()?
 }
 
-/// Like [`converted`], for a key that may lack its schema. Fields correspond by name.
-fn converted_by_name(key: &Datum, to: &Schema) -> Option<Value> {
-    let convert =
-        |from: &Datum, to: &Schema| converted(&from.value, from.schema.as_deref().unwrap_or(to), to);
-    let field_count = match &key.value {
-        Value::Struct(values) => values.len(),
-        Value::Map(entries) => entries.len(),
-        _ => return convert(key, to),
-    };
-    if field_count != to.fields().len() {
-        return None;
-    }
-    let values = to.fields().iter().map(|target| convert(&field(key, &target.name)?, &target.schema));
-    values.collect::<Option<_>>().map(Value::Struct)
-}
-
 /// Returns the value of schema `to` that names the same row. Fields correspond by position.
-fn converted(value: &Value, from: &Schema, to: &Schema) -> Option<Value> {
+pub(super) fn converted(value: &Value, from: &Schema, to: &Schema) -> Option<Value> {
     if let (Value::Struct(values), SchemaKind::Struct(targets)) = (value, &to.kind) {
         let fields = values.iter().zip(from.fields()).zip(targets);
         let fields = fields.map(|((value, source), target)| converted(value, &source.schema, &target.schema));
@@ -133,10 +110,15 @@ fn converted(value: &Value, from: &Schema, to: &Schema) -> Option<Value> {
             None => return value.check(to).is_ok().then(|| value.clone()),
         },
     };
+    let has_no_fraction = |fraction: &str| fraction.bytes().all(|digit| digit == b'0');
+    let integer = match text.split_once('.') {
+        Some((integer, fraction)) if has_no_fraction(fraction) => integer,
+        _ => &text,
+    };
     Some(match to.kind {
-        SchemaKind::Int16 => Value::Int16(text.parse().ok()?),
-        SchemaKind::Int32 => Value::Int32(text.parse().ok()?),
-        SchemaKind::Int64 => Value::Int64(text.parse().ok()?),
+        SchemaKind::Int16 => Value::Int16(integer.parse().ok()?),
+        SchemaKind::Int32 => Value::Int32(integer.parse().ok()?),
+        SchemaKind::Int64 => Value::Int64(integer.parse().ok()?),
         SchemaKind::String => Value::from(text),
         SchemaKind::Bytes if to.is_named(DECIMAL) => {
             Value::Bytes(decimal_from_text(&text, decimal_scale(to))?)
@@ -151,6 +133,13 @@ mod tests {
 
     fn key_schema(name: &str, kind: SchemaKind) -> Arc<Schema> {
         Arc::new(Schema::of_fields([(name, Schema::new(kind))]).named("t.Key"))
+    }
+
+    #[test]
+    fn a_decimal_key_without_a_fraction_converts_to_its_integer() {
+        let [text, integer] = [SchemaKind::String, SchemaKind::Int32].map(Schema::new);
+        assert_eq!(converted(&Value::from("70.00"), &text, &integer), Some(Value::Int32(70)));
+        assert_eq!(converted(&Value::from("70.05"), &text, &integer), None);
     }
 
     #[test]

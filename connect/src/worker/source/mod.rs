@@ -6,13 +6,14 @@
 //! `topic_creation` creates topics according to `topic_rules`. `table_topics` tracks the topics of captured tables,
 //! and `topic_watch` checks them while the task runs, with `former_topics`. `key_placement` keeps each key in its
 //! partition, and `key_order` its fields in one order. `repairs` performs the worker's steps of a repair, for which
-//! `sweep` finds the stale keys.
+//! `sweep` finds the stale keys, and `moved_keys` those of them that are in the wrong partition.
 
 mod commit;
 mod dead_letter;
 mod former_topics;
 mod key_order;
 mod key_placement;
+mod moved_keys;
 mod output;
 mod repairs;
 mod sweep;

@@ -94,8 +94,9 @@ impl Output {
             match step {
                 RepairStep::Mark { topic } => unmarked.push(topic),
                 RepairStep::Sweep { table, marks } if !repairs.is_sweeping() => {
-                    let keys = topics.end_copy(&table.name);
-                    repairs.start_sweep(table, marks, keys)?;
+                    let last_key = topics.end_copy(&table.name);
+                    let moved_keys = topics.moved_keys(&table.name);
+                    repairs.start_sweep(table, marks, last_key, moved_keys)?;
                 }
                 _ => {}
             }

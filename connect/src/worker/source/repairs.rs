@@ -12,8 +12,8 @@ use tidemill_connect_api::{
     DROPPED_TABLE_HEADER, DataError, Datum, DeleteRecords, RepairEvent, TableSource, TableTopic, Value,
 };
 
+use super::moved_keys::MovedKeys;
 use super::sweep::{Found, Marks, Scan, StaleRecord};
-use super::table_topics::WrittenKeys;
 use super::topic_watch::TopicWatch;
 use crate::converters::is_outage;
 use crate::transforms::routed_topic;
@@ -57,7 +57,8 @@ struct Sweep {
     is_shared: bool,
     /// `None` if there is nothing to find.
     scan: Option<Scan>,
-    keys: Option<WrittenKeys>,
+    last_key: Option<Bytes>,
+    moved_keys: Option<MovedKeys>,
     must_repeat: bool,
     /// Whether a stale key is in another partition than its row would be now.
     has_moved_keys: bool,
@@ -121,12 +122,13 @@ impl Repairs {
         self.sweep.is_some()
     }
 
-    /// Starts a sweep.
+    /// Starts a sweep. `last_key` is the last key that this run has written for the table.
     pub(super) fn start_sweep(
         &mut self,
         table: TableTopic,
         stored_marks: Json,
-        keys: Option<WrittenKeys>,
+        last_key: Option<Bytes>,
+        moved_keys: Option<MovedKeys>,
     ) -> Result<(), TaskError> {
         let marks: Marks = serde_json::from_value(stored_marks.clone()).unwrap_or_default();
         let mut sweep = Sweep {
@@ -137,7 +139,8 @@ impl Repairs {
             stored_marks,
             marks,
             scan: None,
-            keys,
+            last_key,
+            moved_keys,
             must_repeat: false,
             has_moved_keys: false,
             has_unknown_keys: false,
@@ -168,7 +171,7 @@ impl Repairs {
     pub(super) fn note_written(&mut self, record: &ProducerRecord) {
         let sweep = self.sweep.as_mut().filter(|sweep| sweep.topic == record.topic);
         if let Some((scan, key)) = sweep.and_then(|sweep| sweep.scan.as_mut()).zip(record.key.as_ref()) {
-            scan.note_written(key);
+            scan.note_written(record.partition, key);
         }
     }
 
@@ -187,7 +190,7 @@ impl Repairs {
                 let deletes = sweep.deletes(records, conversion, self.job.shared.clock.now().wall_ms)?;
                 // No later sweep finds these keys, so the warning is stored before their deletes.
                 if sweep.has_moved_keys {
-                    self.calls.ask_cluster(self.watch.note_moved_keys(&sweep.table.name))?;
+                    self.calls.ask_cluster(self.watch.note_moved_keys(&sweep.table.name, &sweep.marks))?;
                 }
                 Some(deletes)
             }
@@ -229,7 +232,7 @@ impl Sweep {
             read => Ok(read.unwrap_or(Datum::NULL)),
         };
         let current_key =
-            self.keys.as_ref().map(|keys| readable(conversion.key.read(&topic, Some(&keys.last))));
+            self.last_key.as_deref().map(|key| readable(conversion.key.read(&topic, Some(key))));
         let current_key = current_key.transpose()?;
         let mut deletes = Vec::new();
         for StaleRecord { partition, key, value } in records {
@@ -239,12 +242,14 @@ impl Sweep {
             if !is_own.unwrap_or(!self.is_shared) || events::operation(&last) == Some("d") {
                 continue;
             }
-            if let Some(current_key) = &current_key {
-                let stale_key = readable(conversion.key.read(&topic, Some(&key)))?;
-                self.has_moved_keys =
-                    self.has_moved_keys || self.has_moved(&stale_key, partition, conversion);
-                self.must_repeat |= self.has_moved_keys || !have_same_form(current_key, &stale_key);
+            let stale_key = readable(conversion.key.read(&topic, Some(&key)))?;
+            if let Some(moved_keys) = self.moved_keys.as_ref().filter(|_| !self.has_moved_keys) {
+                let current = moved_keys.partition(&topic, &stale_key, &mut *conversion.key);
+                self.has_moved_keys = current.is_some_and(|current| current != partition);
             }
+            let has_other_form =
+                current_key.as_ref().is_some_and(|current| !have_same_form(current, &stale_key));
+            self.must_repeat |= self.has_moved_keys || has_other_form;
             let mut tombstone = ProducerRecord::new(Arc::clone(&topic)).partition(partition).key(key);
             // A shared topic still has the rows of its other tables.
             if self.table.is_dropped && !self.is_shared {
@@ -261,16 +266,6 @@ impl Sweep {
             }
         }
         Ok(deletes)
-    }
-
-    /// Returns whether the row of a stale key belongs in another partition now. That happens if the task does not know
-    /// the earlier key schemas or partition count of a topic, because another connector has written it.
-    fn has_moved(&self, key: &Datum, partition: i32, conversion: &mut Conversion) -> bool {
-        let Some(WrittenKeys { hashed_schema: Some(schema), placement, .. }) = &self.keys else {
-            return false;
-        };
-        let current = placement.current_partition(&self.topic, key, schema, &mut *conversion.key);
-        current.is_some_and(|current| current != partition)
     }
 }
 

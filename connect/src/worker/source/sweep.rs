@@ -91,19 +91,22 @@ impl Scan {
         Ok(Self { portions, hasher: RandomState::new(), written, has_skipped: false, _is_wanted: is_wanted })
     }
 
-    /// Notes a key that the task has written to the topic.
-    pub(super) fn note_written(&mut self, key: &[u8]) {
-        for bit in self.bits(key) {
+    /// Notes a key that the task has written to the topic. Without a partition, the producer chooses one.
+    pub(super) fn note_written(&mut self, partition: Option<i32>, key: &[u8]) {
+        for bit in self.bits(partition, key) {
             self.written[bit / 64] |= 1 << (bit % 64);
         }
     }
 
-    fn may_be_written(&self, key: &[u8]) -> bool {
-        self.bits(key).iter().all(|bit| self.written[bit / 64] & (1 << (bit % 64)) != 0)
+    fn may_be_written(&self, record: &StaleRecord) -> bool {
+        let is_set = |bit: &usize| self.written[bit / 64] & (1 << (bit % 64)) != 0;
+        [Some(record.partition), None]
+            .into_iter()
+            .any(|partition| self.bits(partition, &record.key).iter().all(is_set))
     }
 
-    fn bits(&self, key: &[u8]) -> [usize; 2] {
-        let hash = self.hasher.hash_one(key);
+    fn bits(&self, partition: Option<i32>, key: &[u8]) -> [usize; 2] {
+        let hash = self.hasher.hash_one((partition, key));
         [hash, hash >> 32]
             .map(|half| usize::try_from(half % FILTER_BITS as u64).expect("the filter fits in memory"))
     }
@@ -121,7 +124,7 @@ impl Scan {
         };
         let Some(mut records) = portion else { return Ok(Found::End { is_complete: !self.has_skipped }) };
         let count = records.len();
-        records.retain(|record| !self.may_be_written(&record.key));
+        records.retain(|record| !self.may_be_written(record));
         self.has_skipped |= records.len() < count;
         Ok(Found::Records(records))
     }

@@ -6,11 +6,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use hashbrown::HashMap;
-use tidemill_client::{PartitionerChoice, ProducerRecord};
+use tidemill_client::{IsolationLevel, PartitionerChoice, ProducerRecord};
 use tidemill_connect_api::{CHANGE_POSITION_HEADER, Converter, Record, Schema, TableSource};
 
 use super::key_order::KeyOrder;
 use super::key_placement::{KeyPlacement, StoredSchema};
+use super::moved_keys::MovedKeys;
 use super::topic_creation::stop_compaction;
 use super::topic_watch::{TableCheckpoint, TopicWatch};
 use crate::converters::is_outage;
@@ -38,18 +39,8 @@ struct PreparedTopic {
     accepts_keyless_records: bool,
     placement: KeyPlacement,
     last_key: Option<Bytes>,
-    /// The schema of the written keys, if `placement` has chosen their partitions.
-    hashed_schema: Option<Arc<Schema>>,
     /// The position of the last keyless change from before this run, until the source has passed it.
     written_position: Option<Bytes>,
-}
-
-/// How this run writes the keys of a table.
-pub(super) struct WrittenKeys {
-    pub(super) last: Bytes,
-    /// Their schema, if `placement` chooses among several partitions.
-    pub(super) hashed_schema: Option<Arc<Schema>>,
-    pub(super) placement: KeyPlacement,
 }
 
 /// A record on its way to the producer.
@@ -143,12 +134,21 @@ impl TableTopics {
         self.copying.extend(names.iter().cloned());
     }
 
-    /// Notes that a repair has sent the rows of a table, and returns its keys, if this run has written one.
-    pub(super) fn end_copy(&mut self, name: &str) -> Option<WrittenKeys> {
+    /// Notes that a repair has sent the rows of a table, and returns the last key of this run.
+    pub(super) fn end_copy(&mut self, name: &str) -> Option<Bytes> {
         self.copying.remove(name);
-        let PreparedTopic { last_key, hashed_schema, placement, .. } = self.prepared.get(name)?;
-        let last = last_key.clone()?;
-        Some(WrittenKeys { last, hashed_schema: hashed_schema.clone(), placement: placement.clone() })
+        self.prepared.get(name)?.last_key.clone()
+    }
+
+    /// Returns the search for moved keys in the topic of a table; `None` if the topic cannot have any.
+    pub(super) fn moved_keys(&self, name: &str) -> Option<MovedKeys> {
+        let TableCheckpoint { is_adopted, partitions, key_schemas, key_schema, .. } =
+            self.watch.checkpoint(name);
+        if !is_adopted || !self.hashes_keys || partitions? == 1 {
+            return None;
+        }
+        let schema = key_schemas.get(key_schema)?.schema()?;
+        Some(MovedKeys::new(schema, KeyPlacement::new(partitions, &key_schemas, key_schema)))
     }
 
     /// Forgets the topics of tables that are no longer captured, which may then be deleted, and the placement in topics
@@ -198,9 +198,7 @@ impl TableTopics {
             checkpoint.losses = losses;
         }
         self.calls.ask_cluster(self.watch.store(name, &checkpoint))?;
-        let is_hashed = serialized.partition.is_none() && placement.partitions.is_some_and(|count| count > 1);
         Ok(PreparedTopic {
-            hashed_schema: record.key.schema.clone().filter(|_| is_hashed),
             topic: Arc::clone(&record.topic),
             key_schema,
             key_order,
@@ -229,14 +227,17 @@ impl TableTopics {
         if log.offsets.values().all(Range::is_empty) {
             return Ok(Vec::new());
         }
-        let scan = self.scan()?;
+        // The open transaction of this task would block a read of committed records.
+        let scan = self.scan(IsolationLevel::ReadUncommitted)?;
         let mut last_schemas = Vec::new();
         for &partition in log.offsets.keys() {
             let last = match scan
                 .find_last(&log, partition, |record| Some(record.key.map(Bytes::copy_from_slice)))
             {
-                // The topic was deleted meanwhile.
-                Err(TaskError::Incomparable(_)) => return Ok(Vec::new()),
+                // The topic was deleted meanwhile, or the source may not read it.
+                Err(error @ (TaskError::Incomparable(_) | TaskError::Poll(_))) if !error.is_retriable() => {
+                    return Ok(Vec::new());
+                }
                 last => last?,
             };
             match keys.read(topic, last.flatten().as_deref()) {
@@ -276,12 +277,7 @@ impl TableTopics {
             }
             checkpoint.key_schema = index;
         }
-        let restored =
-            |schemas: &[StoredSchema]| schemas.iter().filter_map(StoredSchema::schema).collect::<Vec<_>>();
-        let mut other_schemas = restored(&checkpoint.key_schemas[..index]);
-        let earlier = other_schemas.len();
-        other_schemas.extend(restored(&checkpoint.key_schemas[index + 1..]));
-        KeyPlacement { partitions, other_schemas, earlier }
+        KeyPlacement::new(partitions, &checkpoint.key_schemas, index)
     }
 
     /// Creates or checks `topic` as the topic of a table.
@@ -311,7 +307,7 @@ impl TableTopics {
         if self.job.shared.config.is_exactly_once || position(&change.headers).is_none() {
             return Ok(None);
         }
-        let scan = self.scan()?;
+        let scan = self.scan(IsolationLevel::ReadCommitted)?;
         let Some(log) = scan.describe(&change.topic)? else { return Ok(None) };
         let last = scan.find_last(&log, change.partition.unwrap_or(0), |record| {
             Some(position(&record.headers).cloned())
@@ -319,9 +315,9 @@ impl TableTopics {
         Ok(last.flatten())
     }
 
-    fn scan(&self) -> Result<TopicScan, TaskError> {
+    fn scan(&self, isolation: IsolationLevel) -> Result<TopicScan, TaskError> {
         let calls = Arc::clone(&self.calls);
-        TopicScan::new(&self.job, move || calls.is_stopped())
+        TopicScan::with_isolation(&self.job, isolation, move || calls.is_stopped())
     }
 }
 

@@ -42,6 +42,8 @@ pub(super) struct TableCheckpoint {
     pub(super) losses: u32,
     /// Whether the last repair has left stale keys that may belong to another table.
     pub(super) has_unknown_keys: bool,
+    /// Whether the topic had records when the connector first saw it.
+    pub(super) is_adopted: bool,
     /// Whether a row has records in several partitions, whose order no reader knows.
     pub(super) has_moved_keys: bool,
     /// The marks of the last repair: every row has a record at or after them.
@@ -184,7 +186,10 @@ impl TopicWatch {
                     checkpoint = checkpoint.moved_to(&log.name, "it was deleted".to_owned());
                 }
                 checkpoint.topic_id.clone_from(&log.id);
-                checkpoint.partitions = checkpoint.partitions.or(i32::try_from(log.offsets.len()).ok());
+                if checkpoint.partitions.is_none() {
+                    checkpoint.partitions = i32::try_from(log.offsets.len()).ok();
+                    checkpoint.is_adopted = log.offsets.values().any(|offsets| !offsets.is_empty());
+                }
             }
             self.store(name, &checkpoint).await?;
             self.topics.lock().entry(name.clone()).or_default().log = log;
@@ -250,9 +255,12 @@ impl TopicWatch {
         self.check(&[name.to_owned()]).await
     }
 
-    pub(super) async fn note_moved_keys(&self, name: &str) -> Result<(), TaskError> {
+    /// Records that the sweep for `marks` has found moved keys, unless their topic was deleted meanwhile.
+    pub(super) async fn note_moved_keys(&self, name: &str, marks: &Marks) -> Result<(), TaskError> {
         let _changes = self.changes.lock().await;
-        self.store(name, &TableCheckpoint { has_moved_keys: true, ..self.checkpoint(name) }).await
+        let mut checkpoint = self.checkpoint(name);
+        checkpoint.has_moved_keys |= checkpoint.topic_id == marks.topic_id;
+        self.store(name, &checkpoint).await
     }
 
     /// Tells readers from where a topic has the rows of all of its tables.

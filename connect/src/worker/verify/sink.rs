@@ -52,7 +52,10 @@ pub(super) fn verify(run: &Run<'_>, repair: bool) -> Result<(), TaskError> {
     let checkpoints = SinkCheckpoints::new(run.job);
     let differing = run.progress.differing();
     let is_wrong = |index: &usize| {
-        differing.contains(index) || targets[*index].topics.iter().any(|topic| checkpoints.is_reported(topic))
+        let target = &targets[*index];
+        let is_reported = || target.topics.iter().any(|topic| checkpoints.is_reported(topic));
+        // A second read would duplicate the rows of an appending sink.
+        target.open.kind != TargetKind::Stream && (differing.contains(index) || is_reported())
     };
     let wrong: Vec<usize> = (0..targets.len()).filter(is_wrong).collect();
     for &index in &wrong {

@@ -22,9 +22,9 @@ pub(super) fn warning(topic: &str, records: &[Record], options: &Options) -> Opt
     }
     let risks = records.iter().filter_map(|record| Risk::of(record, options));
     Some(match risks.max()? {
-        Risk::KeylessChange => OrderWarning::WithOtherPartitions(keyless_message(topic)),
-        Risk::GainedKey => OrderWarning::Now(keyless_message(topic)),
-        Risk::KeyedTruncate => OrderWarning::Now(truncate_message(topic)),
+        Risk::KeylessChange => OrderWarning::WithOtherPartitions(keyless_message(topic, options)),
+        Risk::GainedKey => OrderWarning::Now(keyless_message(topic, options)),
+        Risk::KeyedTruncate => OrderWarning::Now(truncate_message(topic, options)),
     })
 }
 
@@ -56,19 +56,32 @@ impl Risk {
     }
 }
 
-fn keyless_message(topic: &str) -> String {
+fn keyless_message(topic: &str, options: &Options) -> String {
     format!(
         "topic {topic} has several partitions, and its table has had no key, so an older change may have overwritten or \
-         deleted a current row. Delete the topic, and repair its source with tidemill connector verify NAME --repair. A \
-         table that still has no key needs a topic with one partition, or tidemill.PostgresSource"
+         deleted a current row. If the table still has no key, use a topic with one partition, or \
+         tidemill.PostgresSource. {}",
+        remedy(options)
     )
 }
 
-fn truncate_message(topic: &str) -> String {
+fn truncate_message(topic: &str, options: &Options) -> String {
     format!(
         "topic {topic} has several partitions, so a truncate event may have deleted later rows or missed earlier ones. \
-         Set skipped.operations=t and tidemill.drift.action=repair on the source, so that it deletes the keys instead, \
-         and truncate.enabled=false on this sink. Then run tidemill connector verify NAME --repair for both. A table \
-         without a key needs a topic with one partition, or tidemill.PostgresSource"
+         Use a topic with one partition, or for a table with a key, set skipped.operations=t and \
+         tidemill.drift.action=repair on the source. {}",
+        remedy(options)
     )
+}
+
+/// A second read of the same records has no order either, so the source must write the topic again.
+fn remedy(options: &Options) -> &'static str {
+    match options.kind() {
+        TargetKind::Table => {
+            "Delete the topic, and run tidemill connector verify NAME --repair for the source and this sink"
+        }
+        _ => {
+            "Empty the target table, delete the topic, and run tidemill connector verify NAME --repair for the source"
+        }
+    }
 }

@@ -239,9 +239,7 @@ impl Tracker {
             }
             Verdict::OutdatedColumns(cause) if repairs => cause,
             Verdict::Drifted(cause) => cause,
-            Verdict::Equal if was_redefined => {
-                "it has had another name, key or column for a while".to_owned()
-            }
+            Verdict::Equal if was_redefined => "its name, key or columns were changed temporarily".to_owned(),
             _ if was_ignored => "it has changed under a name that is not captured".to_owned(),
             _ => return,
         };
