@@ -202,7 +202,7 @@ impl PartitionReader<'_> {
         let kind = delivery.kind(&self.log.name);
         let is_incomplete = kind != TargetKind::Stream && self.has_lost_rows(delivery)?;
         if is_incomplete && self.action.stops_at(&Loss::Beginning, kind) {
-            return self.stop(assigned, None, &Loss::Beginning);
+            return self.stop(assigned, None, &Loss::Beginning, kind);
         }
         let start = self.log.range(self.partition.partition).start;
         let checkpoint = PartitionCheckpoint {
@@ -253,7 +253,7 @@ impl PartitionReader<'_> {
                 let checkpoints = SinkCheckpoints::new(self.job);
                 delivery.calls.ask_cluster(checkpoints.request_repair(&self.log.name, Requester::Task))?;
             }
-            return self.stop(assigned, Some(position), &loss);
+            return self.stop(assigned, Some(position), &loss, kind);
         }
         let range = self.log.range(self.partition.partition);
         let next = match self.reset {
@@ -341,9 +341,15 @@ impl PartitionReader<'_> {
         Ok(())
     }
 
-    fn stop(&self, assigned: &mut Assigned, position: Option<i64>, loss: &Loss) -> Result<(), TaskError> {
+    fn stop(
+        &self,
+        assigned: &mut Assigned,
+        position: Option<i64>,
+        loss: &Loss,
+        kind: TargetKind,
+    ) -> Result<(), TaskError> {
         assigned.phase =
-            Phase::Stopped { position, message: rules::stop_message(self.job, &self.log.name, loss) };
+            Phase::Stopped { position, message: rules::stop_message(self.job, &self.log.name, loss, kind) };
         self.consumer.pause(slice::from_ref(self.partition)).map_err(TaskError::Seek)
     }
 }

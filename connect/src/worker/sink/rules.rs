@@ -94,7 +94,13 @@ impl LossAction {
 pub(super) const STOPPED: &str = "stopped reading topic ";
 
 /// Returns the status message for a topic that has lost records.
-pub(super) fn stop_message(job: &TaskJob, topic: &str, loss: &Loss) -> String {
+pub(super) fn stop_message(job: &TaskJob, topic: &str, loss: &Loss, kind: TargetKind) -> String {
+    if kind == TargetKind::Stream {
+        return format!(
+            "{STOPPED}{topic}, because auto.offset.reset is none and {loss}. To continue without these records, set \
+             consumer.override.auto.offset.reset=earliest"
+        );
+    }
     format!(
         "{STOPPED}{topic}, because its target would be wrong: {loss}. If the topic lacks rows, repair its source. \
          Then run {}, or set {ACTION}=skip to continue without these records",

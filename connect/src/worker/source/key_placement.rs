@@ -112,7 +112,7 @@ pub(super) fn converted(value: &Value, from: &Schema, to: &Schema) -> Option<Val
     };
     let has_no_fraction = |fraction: &str| fraction.bytes().all(|digit| digit == b'0');
     let integer = match text.split_once('.') {
-        Some((integer, fraction)) if has_no_fraction(fraction) => integer,
+        Some((integer, fraction)) if from.is_named(DECIMAL) && has_no_fraction(fraction) => integer,
         _ => &text,
     };
     Some(match to.kind {
@@ -136,10 +136,10 @@ mod tests {
     }
 
     #[test]
-    fn a_decimal_key_without_a_fraction_converts_to_its_integer() {
+    fn a_text_key_with_a_zero_fraction_names_no_integer() {
         let [text, integer] = [SchemaKind::String, SchemaKind::Int32].map(Schema::new);
-        assert_eq!(converted(&Value::from("70.00"), &text, &integer), Some(Value::Int32(70)));
-        assert_eq!(converted(&Value::from("70.05"), &text, &integer), None);
+        assert_eq!(converted(&Value::from("70"), &text, &integer), Some(Value::Int32(70)));
+        assert_eq!(converted(&Value::from("70.0"), &text, &integer), None);
     }
 
     #[test]

@@ -39,11 +39,16 @@ impl MovedKeys {
 
     /// Converts a stored key, which may lack its schema. Fields correspond by name.
     fn current_value(&self, stored: &Datum) -> Option<Value> {
-        let convert =
-            |from: &Datum, to: &Schema| converted(&from.value, from.schema.as_deref().unwrap_or(to), to);
+        let convert = |from: &Datum, to: &Schema| match from.value {
+            // A converter may return the entries in another order than the source wrote them.
+            Value::Map(_) => None,
+            _ => converted(&from.value, from.schema.as_deref().unwrap_or(to), to),
+        };
         let field_count = match &stored.value {
             Value::Struct(values) => values.len(),
             Value::Map(entries) => entries.len(),
+            // The default is part of the key's bytes, and a checkpoint omits it.
+            _ if stored.schema.as_ref().is_some_and(|schema| schema.default.is_some()) => return None,
             _ => return convert(stored, &self.schema),
         };
         if field_count != self.schema.fields().len() {

@@ -345,9 +345,9 @@ impl TopicWatch {
             }
             if checkpoint.has_moved_keys {
                 warnings.push(format!(
-                    "{origin}keys have moved to other partitions of topic {topic}, because an earlier connector wrote it \
-                     with another key type, key order or partition count. Sinks and views may lose rows. Delete the \
-                     topic, and run: {}",
+                    "{origin}keys have moved to other partitions of topic {topic}, because its earlier records were \
+                     written with another key type, key order or partition count. Sinks and views may lose rows. \
+                     Delete the topic, and run: {}",
                     self.job.repair_command()
                 ));
             }

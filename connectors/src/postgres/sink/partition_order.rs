@@ -81,7 +81,8 @@ fn remedy(options: &Options) -> &'static str {
             "Delete the topic, and run tidemill connector verify NAME --repair for the source and this sink"
         }
         _ => {
-            "Empty the target table, delete the topic, and run tidemill connector verify NAME --repair for the source"
+            "Delete this topic's rows from the target table, delete the topic, and run tidemill connector verify NAME \
+             --repair for the source"
         }
     }
 }
