@@ -79,6 +79,27 @@ fn a_sink_stops_at_expired_records_until_told_to_skip() {
 }
 
 #[test]
+fn a_repair_leaves_a_stopped_appending_sink_to_its_offset_reset() {
+    const RESET: &str = "consumer.override.auto.offset.reset";
+    let copy = DatabaseCopy::start(TABLE, "SELECT", &json!({}));
+    let Source { server, connect } = &copy.0;
+    let appending = json!({ "insert.mode": "insert", "primary.key.mode": "none", "delete.enabled": "false" });
+    copy.create_java_sink("log", &appending);
+    copy.wait_for_rows("SELECT count(*) FROM log", "10\n");
+    connect.while_stopped("log", || {
+        connect.update("log", &json!({ RESET: "none" }));
+        server.query("INSERT INTO t VALUES (11, 11)");
+        copy.0.topic(TOPIC).next(11);
+        connect.broker.expire_records(TOPIC);
+    });
+    connect.wait_for_status("log", "FAILED", &format!("set {RESET}=earliest"));
+    connect.verify("log", true);
+    connect.wait_for_status("log", "FAILED", &format!("set {RESET}=earliest"));
+    connect.update("log", &json!({ RESET: "earliest" }));
+    copy.wait_for_rows("SELECT count(*) > 0 FROM log WHERE id = 11", "t\n");
+}
+
+#[test]
 fn a_sink_that_has_read_everything_survives_expiry() {
     let mut pipeline = copied_table();
     pipeline.0.connect.stop();
