@@ -28,6 +28,11 @@ pub trait TableSource: Send {
     /// Returns whether a table that has a key can also produce a record without one, such as a truncate event.
     fn has_keyless_events(&self) -> bool;
 
+    /// Returns whether the task repairs a [damaged](RepairEvent::Damaged) topic without a request.
+    fn repairs_damage(&self) -> bool {
+        false
+    }
+
     /// Returns the steps that the task waits for. Called after the records of each poll are sent.
     fn repair_steps(&self) -> Vec<RepairStep>;
 

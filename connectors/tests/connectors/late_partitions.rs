@@ -136,29 +136,37 @@ fn a_reordered_key_keeps_its_encoding_and_all_rows() {
         copy.wait_until_equal(&["t"]);
     }
     // A source with another name has no checkpoints, and finds the order in the topic.
-    replace_source(&copy, "UPDATE t SET b = b + 1");
+    replace_source(&copy, "db", "UPDATE t SET b = b + 1", "successor");
     eventually(|| copy.differences(&["t"]));
     assert!(first_partition(&copy).iter().all(|record| record.key.contains(r#""payload":{"a":"#)));
 }
 
-/// Deletes the source, runs a statement, and creates the source `successor` for the same topics.
-fn replace_source(copy: &DatabaseCopy, meanwhile: &str) {
+/// Deletes the source `old`, runs a statement, and creates the source `new` for the same topics.
+fn replace_source(copy: &DatabaseCopy, old: &str, meanwhile: &str, new: &str) {
     let Source { server, connect } = &copy.0;
-    let successor =
-        with(connect.get("/connectors/db/config"), json!({ "name": "successor", "topic.prefix": "db" }));
-    assert_eq!(connect.ask("DELETE", "/connectors/db", None).0, 204);
+    let config =
+        with(connect.get(&format!("/connectors/{old}/config")), json!({ "name": new, "topic.prefix": "db" }));
+    assert_eq!(connect.ask("DELETE", &format!("/connectors/{old}"), None).0, 204);
     server.query(meanwhile);
-    connect.create("successor", &successor);
+    connect.create(new, &config);
 }
 
-/// Asserts that a new source reports the keys that it moves, until their topic is deleted.
+/// Asserts that each new source reports the keys that the first of them has moved, until their topic is deleted.
 fn assert_moved_keys_are_reported(copy: &DatabaseCopy) {
     let connect = &copy.0.connect;
-    replace_source(copy, "SELECT");
-    connect.wait_for_status("successor", "RUNNING", "keys have moved to other partitions");
+    for [old, new] in [["db", "second"], ["second", "third"]] {
+        replace_source(copy, old, "SELECT", new);
+        connect.wait_for_status(new, "RUNNING", "keys have moved to other partitions");
+        wait_for_warnings(copy, new, 1);
+    }
     connect.broker.delete_topic(TOPIC);
-    eventually(|| match connect.warnings("successor").as_slice() {
-        [] => copy.differences(&["t"]),
+    wait_for_warnings(copy, "third", 0);
+    eventually(|| copy.differences(&["t"]));
+}
+
+fn wait_for_warnings(copy: &DatabaseCopy, connector: &str, count: usize) {
+    eventually(|| match copy.0.connect.warnings(connector) {
+        warnings if warnings.len() == count => Ok(()),
         warnings => Err(format!("{warnings:?}")),
     });
 }
@@ -223,14 +231,11 @@ fn an_integer_key_that_becomes_a_decimal_stays_in_its_partition() {
 #[test]
 fn a_new_source_does_not_report_the_keys_of_deleted_rows() {
     let copy = copy(KEYED, "t");
-    capture(&copy.0, &[MORE_ROWS]);
-    replace_source(&copy, "DELETE FROM t WHERE id > 2");
+    capture(&copy.0, &[MORE_ROWS, "DELETE FROM t WHERE id > 10"]);
+    replace_source(&copy, "db", "DELETE FROM t WHERE id > 2", "successor");
     eventually(|| copy.differences(&["t"]));
     copy.0.connect.verify("successor", true);
-    eventually(|| match copy.0.connect.warnings("successor").as_slice() {
-        [] => Ok(()),
-        warnings => Err(format!("{warnings:?}")),
-    });
+    wait_for_warnings(&copy, "successor", 0);
 }
 
 #[test]

@@ -37,6 +37,12 @@ impl MovedKeys {
         self.placement.partition(topic, &key, &bytes, converter)
     }
 
+    /// Returns whether the schema of a stored key has the name that those of this table have.
+    pub(super) fn has_schema_name(&self, stored: &Datum) -> bool {
+        let name = stored.schema.as_ref().and_then(|schema| schema.name.as_deref());
+        name.is_some_and(|name| self.schema.is_named(name) || self.scrubbed.is_named(name))
+    }
+
     /// Converts a stored key, which may lack its schema. Fields correspond by name.
     fn current_value(&self, stored: &Datum) -> Option<Value> {
         let convert = |from: &Datum, to: &Schema| match from.value {

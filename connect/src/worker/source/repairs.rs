@@ -163,7 +163,7 @@ impl Repairs {
             sweep.must_repeat = true;
             return Ok(());
         };
-        sweep.scan = Some(Scan::start(&self.job, log, &sweep.marks)?);
+        sweep.scan = Some(Scan::start(&self.job, log, &sweep.marks, sweep.moved_keys.is_some())?);
         Ok(())
     }
 
@@ -236,20 +236,28 @@ impl Sweep {
         let current_key = current_key.transpose()?;
         let mut deletes = Vec::new();
         for StaleRecord { partition, key, value } in records {
+            let stale_key = readable(conversion.key.read(&topic, Some(&key)))?;
+            let Some(value) = value else {
+                // An earlier repair may have deleted a moved key. Only its schema names the table of a tombstone.
+                let is_own = self.moved_keys.as_ref().is_some_and(|keys| keys.has_schema_name(&stale_key));
+                if is_own || !self.is_shared {
+                    self.note_if_moved(&stale_key, partition, conversion);
+                }
+                continue;
+            };
             let last = readable(conversion.value.read(&topic, Some(&value)))?;
             let is_own = events::is_of_table(&last, &self.table, &topic);
             self.has_unknown_keys |= is_own.is_none() && self.is_shared;
-            if !is_own.unwrap_or(!self.is_shared) || events::operation(&last) == Some("d") {
+            if !is_own.unwrap_or(!self.is_shared) {
                 continue;
             }
-            let stale_key = readable(conversion.key.read(&topic, Some(&key)))?;
-            if let Some(moved_keys) = self.moved_keys.as_ref().filter(|_| !self.has_moved_keys) {
-                let current = moved_keys.partition(&topic, &stale_key, &mut *conversion.key);
-                self.has_moved_keys = current.is_some_and(|current| current != partition);
+            let has_moved = self.note_if_moved(&stale_key, partition, conversion);
+            if events::operation(&last) == Some("d") {
+                continue;
             }
             let has_other_form =
                 current_key.as_ref().is_some_and(|current| !have_same_form(current, &stale_key));
-            self.must_repeat |= self.has_moved_keys || has_other_form;
+            self.must_repeat |= has_moved || has_other_form;
             let mut tombstone = ProducerRecord::new(Arc::clone(&topic)).partition(partition).key(key);
             // A shared topic still has the rows of its other tables.
             if self.table.is_dropped && !self.is_shared {
@@ -266,6 +274,15 @@ impl Sweep {
             }
         }
         Ok(deletes)
+    }
+
+    /// Returns whether the row of a key in `partition` belongs in another one now, and notes that.
+    fn note_if_moved(&mut self, key: &Datum, partition: i32, conversion: &mut Conversion) -> bool {
+        let Some(moved_keys) = &self.moved_keys else { return false };
+        let current = moved_keys.partition(&self.topic, key, &mut *conversion.key);
+        let has_moved = current.is_some_and(|current| current != partition);
+        self.has_moved_keys |= has_moved;
+        has_moved
     }
 }
 

@@ -51,7 +51,8 @@ impl Marks {
 pub(super) struct StaleRecord {
     pub(super) partition: i32,
     pub(super) key: Bytes,
-    pub(super) value: Bytes,
+    /// `None` for a tombstone.
+    pub(super) value: Option<Bytes>,
 }
 
 /// The result of asking a scan for records.
@@ -75,12 +76,17 @@ pub(super) struct Scan {
 
 impl Scan {
     /// Starts to scan a log. The producer must have been flushed before it was described.
-    pub(super) fn start(job: &TaskJob, log: TopicLog, marks: &Marks) -> Result<Self, TaskError> {
+    pub(super) fn start(
+        job: &TaskJob,
+        log: TopicLog,
+        marks: &Marks,
+        finds_tombstones: bool,
+    ) -> Result<Self, TaskError> {
         let is_wanted = Arc::new(());
         let wanted: Weak<()> = Arc::downgrade(&is_wanted);
         let topic = TopicScan::new(job, move || wanted.strong_count() == 0)?;
         let (sender, portions) = mpsc::sync_channel(4);
-        let search = Search { topic, log, marks: marks.offsets.clone(), sender };
+        let search = Search { topic, log, marks: marks.offsets.clone(), finds_tombstones, sender };
         let run = move || {
             let outcome = search.run().map(|()| None);
             // The receiver is gone if the task has stopped.
@@ -124,7 +130,7 @@ impl Scan {
         };
         let Some(mut records) = portion else { return Ok(Found::End { is_complete: !self.has_skipped }) };
         let count = records.len();
-        records.retain(|record| !self.may_be_written(record));
+        records.retain(|record| record.value.is_none() || !self.may_be_written(record));
         self.has_skipped |= records.len() < count;
         Ok(Found::Records(records))
     }
@@ -135,6 +141,7 @@ struct Search {
     topic: TopicScan,
     log: TopicLog,
     marks: BTreeMap<i32, i64>,
+    finds_tombstones: bool,
     sender: SyncSender<Result<Option<Vec<StaleRecord>>, TaskError>>,
 }
 
@@ -153,14 +160,12 @@ impl Search {
                     stale.next_entry()?;
                 }
                 let is_stale = stale.peek().and_then(place) == Some(offset);
-                let Some((key, value)) = record.key.zip(record.value).filter(|_| is_stale) else {
-                    return Ok(());
-                };
-                size += key.len() + value.len();
+                let Some(key) = record.key.filter(|_| is_stale) else { return Ok(()) };
+                size += key.len() + record.value.map_or(0, <[u8]>::len);
                 portion.push(StaleRecord {
                     partition,
                     key: Bytes::copy_from_slice(key),
-                    value: Bytes::copy_from_slice(value),
+                    value: record.value.map(Bytes::copy_from_slice),
                 });
                 if size >= PORTION_BYTES {
                     size = 0;
@@ -180,7 +185,8 @@ impl Search {
         self.sender.send(Ok(Some(portion))).map_err(|_| TaskError::Stopped)
     }
 
-    /// Returns the partition and offset of each last record of a key that has a value and precedes the marks.
+    /// Returns the partition and offset of each last record of a key that precedes the marks. Tombstones count only
+    /// with `finds_tombstones`.
     fn stale_offsets(&self) -> Result<Sorter, TaskError> {
         let hashers = [RandomState::new(), RandomState::new()];
         let mut records = Sorter::default();
@@ -191,7 +197,7 @@ impl Search {
                 let Some(key) = record.key else { return Ok(()) };
                 let offset = record.origin.offset;
                 let [high, low] = hashers.each_ref().map(|hasher| hasher.hash_one(key).to_be_bytes());
-                let is_stale = u8::from(record.value.is_some() && offset < mark);
+                let is_stale = u8::from((record.value.is_some() || self.finds_tombstones) && offset < mark);
                 Ok(records.push(&[
                     &partition.to_be_bytes(),
                     &high,

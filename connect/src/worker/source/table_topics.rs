@@ -84,7 +84,7 @@ impl TableTopics {
         let is_captured = |topic: &str| {
             source.is_table_topic(topic) && captured.as_ref().is_none_or(|captured| captured.contains(topic))
         };
-        let watch = Arc::new(TopicWatch::new(job, is_captured)?);
+        let watch = Arc::new(TopicWatch::new(job, is_captured, source.repairs_damage())?);
         calls.spawn(Arc::clone(&watch).run());
         let producer = job.shared.config.producer(&job.connector_config).map_err(TaskError::Client)?;
         Ok(Self {

@@ -124,13 +124,18 @@ pub(super) struct TopicWatch {
     /// By the topic before transforms.
     pub(super) topics: Mutex<BTreeMap<String, WatchedTopic>>,
     pub(super) former: FormerTopics,
+    is_repair_automatic: bool,
     /// Serializes checks and changes, each of which reads a checkpoint, waits for the cluster and stores it.
     pub(super) changes: tokio::sync::Mutex<()>,
 }
 
 impl TopicWatch {
     /// Loads the checkpoints of the topics that are still captured.
-    pub(super) fn new(job: &TaskJob, is_captured: impl Fn(&str) -> bool) -> Result<Self, TaskError> {
+    pub(super) fn new(
+        job: &TaskJob,
+        is_captured: impl Fn(&str) -> bool,
+        is_repair_automatic: bool,
+    ) -> Result<Self, TaskError> {
         let offsets = &job.shared.offsets;
         let mut topics = BTreeMap::new();
         for name in offsets.checkpoint_names(&job.id.connector).into_iter().filter(|name| is_captured(name)) {
@@ -145,6 +150,7 @@ impl TopicWatch {
             creator: TopicCreator::new(job, true)?,
             topics: Mutex::new(topics),
             former: FormerTopics::default(),
+            is_repair_automatic,
             changes: tokio::sync::Mutex::default(),
         })
     }
@@ -331,10 +337,13 @@ impl TopicWatch {
                 warnings.push(format!("{origin}{}", expiry_warning(topic, checkpoint.cleanup())));
             }
             if let Some(cause) = watched.damage() {
-                let command = self.job.repair_command();
-                warnings.push(format!(
-                    "{origin}topic {topic} differs from its table, because {cause}. Run: {command}"
-                ));
+                let remedy = if self.is_repair_automatic {
+                    "The connector repairs it".to_owned()
+                } else {
+                    format!("Run: {}", self.job.repair_command())
+                };
+                warnings
+                    .push(format!("{origin}topic {topic} differs from its table, because {cause}. {remedy}"));
             }
             if checkpoint.has_unknown_keys {
                 warnings.push(format!(

@@ -32,6 +32,10 @@ impl TableSource for Running {
         self.options.records.emits("t")
     }
 
+    fn repairs_damage(&self) -> bool {
+        self.options.repairs_drift && self.options.snapshot.mode.has_changes
+    }
+
     fn repair_steps(&self) -> Vec<RepairStep> {
         // A snapshot that is pending now is older than the marks would be.
         let is_streaming = matches!(self.phase, Phase::Changes { .. }) && self.snapshot.is_none();
