@@ -36,6 +36,12 @@ pub(in crate::worker) fn is_of_table(value: &Datum, table: &TableTopic, topic: &
     Some(table.origin.iter().all(is_equal))
 }
 
+/// Returns whether the schema of a key in `topic` names a table.
+pub(in crate::worker) fn is_key_of_table(key: &Datum, table: &TableTopic, topic: &str) -> bool {
+    let origin = key.schema.as_ref().and_then(|schema| schema.name.as_deref()?.strip_suffix(".Key"));
+    origin.is_some_and(|origin| is_name_of(origin, &table.name, topic) == Some(true))
+}
+
 /// Returns whether the name of a row's schema is that of a table, whose topic is `own` before transforms.
 ///
 /// The name may have been adjusted for Avro, or replaced by a transform. It therefore counts as that of another table

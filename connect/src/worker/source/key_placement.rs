@@ -75,7 +75,8 @@ impl KeyPlacement {
             return Some(0);
         }
         let earlier = &self.other_schemas[..self.earlier];
-        let earliest = earlier.iter().find_map(|schema| encoded(topic, key, schema, converter));
+        let earliest =
+            earlier.iter().find_map(|schema| encoded(topic, key, schema, Equality::SameNumber, converter));
         Some(murmur2_partition(earliest.as_deref().unwrap_or(bytes), partitions))
     }
 
@@ -86,20 +87,39 @@ impl KeyPlacement {
         key: &Datum,
         converter: &mut dyn Converter,
     ) -> Vec<Bytes> {
-        self.other_schemas.iter().filter_map(|schema| encoded(topic, key, schema, converter)).collect()
+        self.other_schemas
+            .iter()
+            .filter_map(|schema| encoded(topic, key, schema, Equality::SameRow, converter))
+            .collect()
     }
 }
 
-fn encoded(topic: &str, key: &Datum, schema: &Arc<Schema>, converter: &mut dyn Converter) -> Option<Bytes> {
-    let value = converted(&key.value, key.schema.as_ref()?, schema)?;
+/// When the text `70.0` converts to the integer 70. A decimal always does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Equality {
+    /// Never, because a text column can have both as keys.
+    SameRow,
+    /// Always, because the text may be a decimal of `decimal.handling.mode=string`.
+    SameNumber,
+}
+
+fn encoded(
+    topic: &str,
+    key: &Datum,
+    schema: &Arc<Schema>,
+    equality: Equality,
+    converter: &mut dyn Converter,
+) -> Option<Bytes> {
+    let value = converted(&key.value, key.schema.as_ref()?, schema, equality)?;
     converter.write(topic, &Datum::new(Arc::clone(schema), value)).ok()?
 }
 
 /// Returns the value of schema `to` that names the same row. Fields correspond by position.
-pub(super) fn converted(value: &Value, from: &Schema, to: &Schema) -> Option<Value> {
+pub(super) fn converted(value: &Value, from: &Schema, to: &Schema, equality: Equality) -> Option<Value> {
     if let (Value::Struct(values), SchemaKind::Struct(targets)) = (value, &to.kind) {
         let fields = values.iter().zip(from.fields()).zip(targets);
-        let fields = fields.map(|((value, source), target)| converted(value, &source.schema, &target.schema));
+        let fields = fields
+            .map(|((value, source), target)| converted(value, &source.schema, &target.schema, equality));
         return fields.collect::<Option<_>>().filter(|_| values.len() == targets.len()).map(Value::Struct);
     }
     let text = match value {
@@ -110,9 +130,10 @@ pub(super) fn converted(value: &Value, from: &Schema, to: &Schema) -> Option<Val
             None => return value.check(to).is_ok().then(|| value.clone()),
         },
     };
+    let is_number = from.is_named(DECIMAL) || equality == Equality::SameNumber;
     let has_no_fraction = |fraction: &str| fraction.bytes().all(|digit| digit == b'0');
     let integer = match text.split_once('.') {
-        Some((integer, fraction)) if from.is_named(DECIMAL) && has_no_fraction(fraction) => integer,
+        Some((integer, fraction)) if is_number && has_no_fraction(fraction) => integer,
         _ => &text,
     };
     Some(match to.kind {
@@ -136,10 +157,13 @@ mod tests {
     }
 
     #[test]
-    fn a_text_key_with_a_zero_fraction_names_no_integer() {
+    fn a_text_key_with_a_zero_fraction_shares_only_the_partition_of_its_integer() {
         let [text, integer] = [SchemaKind::String, SchemaKind::Int32].map(Schema::new);
-        assert_eq!(converted(&Value::from("70"), &text, &integer), Some(Value::Int32(70)));
-        assert_eq!(converted(&Value::from("70.0"), &text, &integer), None);
+        let convert = |key: &str, equality| converted(&Value::from(key), &text, &integer, equality);
+        assert_eq!(convert("70", Equality::SameRow), Some(Value::Int32(70)));
+        assert_eq!(convert("70.0", Equality::SameRow), None);
+        assert_eq!(convert("70.0", Equality::SameNumber), Some(Value::Int32(70)));
+        assert_eq!(convert("70.5", Equality::SameNumber), None);
     }
 
     #[test]

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tidemill_connect_api::{Converter, Datum, Schema, Value};
 use tidemill_converters::scrubbed;
 
-use super::key_placement::{KeyPlacement, converted};
+use super::key_placement::{Equality, KeyPlacement, converted};
 use crate::worker::scan::events::field;
 
 pub(super) struct MovedKeys {
@@ -37,18 +37,12 @@ impl MovedKeys {
         self.placement.partition(topic, &key, &bytes, converter)
     }
 
-    /// Returns whether the schema of a stored key has the name that those of this table have.
-    pub(super) fn has_schema_name(&self, stored: &Datum) -> bool {
-        let name = stored.schema.as_ref().and_then(|schema| schema.name.as_deref());
-        name.is_some_and(|name| self.schema.is_named(name) || self.scrubbed.is_named(name))
-    }
-
     /// Converts a stored key, which may lack its schema. Fields correspond by name.
     fn current_value(&self, stored: &Datum) -> Option<Value> {
         let convert = |from: &Datum, to: &Schema| match from.value {
             // A converter may return the entries in another order than the source wrote them.
             Value::Map(_) => None,
-            _ => converted(&from.value, from.schema.as_deref().unwrap_or(to), to),
+            _ => converted(&from.value, from.schema.as_deref().unwrap_or(to), to, Equality::SameRow),
         };
         let field_count = match &stored.value {
             Value::Struct(values) => values.len(),

@@ -239,8 +239,7 @@ impl Sweep {
             let stale_key = readable(conversion.key.read(&topic, Some(&key)))?;
             let Some(value) = value else {
                 // An earlier repair may have deleted a moved key. Only its schema names the table of a tombstone.
-                let is_own = self.moved_keys.as_ref().is_some_and(|keys| keys.has_schema_name(&stale_key));
-                if is_own || !self.is_shared {
+                if !self.is_shared || events::is_key_of_table(&stale_key, &self.table, &topic) {
                     self.note_if_moved(&stale_key, partition, conversion);
                 }
                 continue;
