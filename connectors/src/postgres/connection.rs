@@ -127,12 +127,24 @@ impl Verdict {
     /// Classifies an error.
     pub(super) fn of(error: &sqlx::Error) -> Self {
         match error {
-            sqlx::Error::Database(error) => error.code().map_or(Self::Fatal, |code| Self::of_sqlstate(&code)),
+            sqlx::Error::Database(error) => {
+                error.code().map_or(Self::Fatal, |code| Self::of_response(&code, error.message()))
+            }
             // A rejected TLS certificate is reported this way.
             sqlx::Error::Io(error) if error.kind() == io::ErrorKind::InvalidData => Self::Fatal,
             sqlx::Error::Io(_) | sqlx::Error::Protocol(_) | sqlx::Error::BeginFailed => Self::Transient,
             _ => Self::Fatal,
         }
+    }
+
+    /// Classifies an error of the server. A catalog query fails with an internal error if an object is dropped while it
+    /// runs. Postgres does not translate those messages.
+    fn of_response(code: &str, message: &str) -> Self {
+        const DROPPED_OBJECT: [&str; 2] = ["cache lookup failed", "could not open relation with OID"];
+        if code == "XX000" && DROPPED_OBJECT.iter().any(|start| message.starts_with(start)) {
+            return Self::Transient;
+        }
+        Self::of_sqlstate(code)
     }
 
     /// Classifies a SQLSTATE (PostgreSQL manual, appendix A).
@@ -292,6 +304,14 @@ mod tests {
         assert_eq!(Verdict::of_sqlstate("22003"), Verdict::Refused);
         let broken = sqlx::Error::Io(io::ErrorKind::ConnectionReset.into());
         assert_eq!(Verdict::of(&broken), Verdict::Transient);
+    }
+
+    #[test]
+    fn a_query_is_retried_if_an_object_was_dropped_while_it_ran() {
+        assert_eq!(Verdict::of_response("XX000", "cache lookup failed for type 17378"), Verdict::Transient);
+        assert_eq!(Verdict::of_response("XX000", "could not open relation with OID 7"), Verdict::Transient);
+        assert_eq!(Verdict::of_response("XX000", "missing chunk number 0"), Verdict::Fatal);
+        assert_eq!(Verdict::of_response("P0001", "cache lookup failed"), Verdict::Refused);
     }
 
     #[test]

@@ -188,7 +188,7 @@ impl Repairs {
             Ok(Found::Nothing) => None,
             Ok(Found::Records(records)) => {
                 let deletes = sweep.deletes(records, conversion, self.job.shared.clock.now().wall_ms)?;
-                // No later sweep finds these keys, so the warning is stored before their deletes.
+                // The warning is stored first, so that it survives a crash after these deletes.
                 if sweep.has_moved_keys {
                     self.calls.ask_cluster(self.watch.note_moved_keys(&sweep.table.name, &sweep.marks))?;
                 }
