@@ -46,7 +46,11 @@ fn assert_equal_after_late_partitions(copy: &DatabaseCopy, earlier: &[&str], lat
     let mut late = ends();
     connect.while_stopped("copy", || {
         capture(&copy.0, earlier);
-        let after_earlier = ends();
+        // A verification ignores a dropped column, so it can end before the source has sent the rows again.
+        let after_earlier = eventually(|| match ends() {
+            ends if ends == late => Err("the source has written nothing".to_owned()),
+            ends => Ok(ends),
+        });
         late.retain(|partition, offset| *offset < after_earlier[partition]);
         assert!((1..3).contains(&late.len()), "{late:?}");
         capture(&copy.0, later);
@@ -159,6 +163,7 @@ fn assert_moved_keys_are_reported(copy: &DatabaseCopy) {
         connect.wait_for_status(new, "RUNNING", "keys have moved to other partitions");
         wait_for_warnings(copy, new, 1);
     }
+    connect.verify("third", true);
     connect.broker.delete_topic(TOPIC);
     wait_for_warnings(copy, "third", 0);
     eventually(|| copy.differences(&["t"]));
