@@ -42,7 +42,8 @@ pub(super) struct TableCheckpoint {
     pub(super) losses: u32,
     /// Whether the last repair has left stale keys that may belong to another table.
     pub(super) has_unknown_keys: bool,
-    /// Whether the topic had records when the connector first saw it.
+    /// Whether the topic may have records that another connector has placed: it had some when this one first saw it, or
+    /// it replaces a topic with moved keys.
     pub(super) is_adopted: bool,
     /// Whether a row has records in several partitions, whose order no reader knows.
     pub(super) has_moved_keys: bool,
@@ -89,6 +90,8 @@ impl TableCheckpoint {
             // Records may be on their way to the new topic, so their keys must stay in place.
             key_schemas: self.key_schemas.clone(),
             key_schema: self.key_schema,
+            // The same applies to the deletes of moved keys.
+            is_adopted: self.has_moved_keys,
             ..Self::default()
         };
         moved.note_loss(cause);
@@ -194,7 +197,7 @@ impl TopicWatch {
                 checkpoint.topic_id.clone_from(&log.id);
                 if checkpoint.partitions.is_none() {
                     checkpoint.partitions = i32::try_from(log.offsets.len()).ok();
-                    checkpoint.is_adopted = log.offsets.values().any(|offsets| !offsets.is_empty());
+                    checkpoint.is_adopted |= log.offsets.values().any(|offsets| !offsets.is_empty());
                 }
             }
             self.store(name, &checkpoint).await?;

@@ -76,7 +76,7 @@ pub(super) enum CatalogProblem {
     UnorderedTruncate,
     #[error(
         "the value has a schema and the key has none, so the sink cannot follow the table's primary key: create the table \
-         and name its key in primary.key.fields. Or write the topic anew with key schemas: set \
+         and name its key in primary.key.fields. Or recreate the topic with key schemas: set \
          key.converter.schemas.enable=true on the source and this sink and delete the topic, or give a view another \
          KEY_FORMAT"
     )]
