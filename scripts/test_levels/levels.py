@@ -36,6 +36,7 @@ SYSTEM_RUST_TESTS = [
         "connector repairs",
         "connectors: connectors",
         [
+            "concurrent_migrations::",
             "drift::",
             "dumped_target::",
             "late_partitions::",

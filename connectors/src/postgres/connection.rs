@@ -177,6 +177,21 @@ pub(super) fn failure(action: impl Into<String>, error: sqlx::Error) -> Connecto
     }
 }
 
+/// Returns whether a statement has named a table, column or schema that does not exist.
+pub(super) fn is_undefined_name(error: &sqlx::Error) -> bool {
+    let code = error.as_database_error().and_then(|error| error.code());
+    code.is_some_and(|code| ["42P01", "42703", "3F000"].contains(&&*code))
+}
+
+/// Like [`failure`], for a statement whose names come from the catalog. A name that a migration has removed meanwhile is
+/// a retriable error, because the next attempt reads the catalog again.
+pub(super) fn catalog_failure(action: impl Into<String>, error: sqlx::Error) -> ConnectorError {
+    if is_undefined_name(&error) {
+        return ConnectorError::retriable(action, DescribedError(error));
+    }
+    failure(action, error)
+}
+
 /// Formats a database error with a suggested fix, and without the failing row.
 #[derive(Debug)]
 pub(super) struct DescribedError(pub(super) sqlx::Error);

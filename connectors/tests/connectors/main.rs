@@ -25,6 +25,7 @@
 
 mod access;
 mod cluster;
+mod concurrent_migrations;
 mod configs;
 mod datagen;
 mod drift;

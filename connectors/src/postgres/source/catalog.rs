@@ -12,7 +12,7 @@ use super::config::selection::TableName;
 use super::snapshot::ranges::{StoredTable, TableFile};
 use super::snapshot::window::SeenTransactions;
 use super::start_plan::Slot;
-use crate::postgres::connection::{failure, quoted};
+use crate::postgres::connection::{catalog_failure, failure, quoted};
 
 /// Delay between attempts on a slot that is still active in another session.
 pub(super) const PAUSE: Duration = Duration::from_millis(100);
@@ -105,7 +105,7 @@ impl Catalog {
         let query = sqlx::query_as::<_, (i64, String, String, bool)>(SQL);
         let query = query.bind(&options.publication.name).bind(includes_ancestors);
         let rows = query.fetch_all(&mut self.connection).await;
-        let rows = rows.map_err(|error| failure("list the published tables", error))?;
+        let rows = rows.map_err(|error| catalog_failure("list the published tables", error))?;
         let table = |(id, schema, table, is_partitioned)| {
             let name = TableName { schema, table };
             let is_read = options.selection.has_table(&name) && !options.selection.is_signal_table(&name);

@@ -37,6 +37,9 @@ use crate::postgres::connection::failure;
 
 /// Maximum time that a poll blocks.
 pub(super) const POLL_TIMEOUT: Duration = Duration::from_secs(1);
+/// A migration can hold a lock for hours, and the worker fails a task whose call lasts for minutes. A lock timeout
+/// restarts the task instead.
+const LOCK_TIMEOUT: &str = "30s";
 
 /// The source task.
 #[derive(Default)]
@@ -167,7 +170,8 @@ impl SourceTask for DatabaseReader {
 impl Running {
     async fn start(context: TaskContext, offsets: &dyn StoredOffsets) -> Result<Self, ConnectorError> {
         let options = Options::of_task(&context.settings).await?;
-        let connection = options.server.connect(&options.application_name(), &PARAMETERS).await;
+        let parameters = [PARAMETERS.as_slice(), &[("lock_timeout", LOCK_TIMEOUT)]].concat();
+        let connection = options.server.connect(&options.application_name(), &parameters).await;
         let connection = connection.map_err(|error| failure("connect to the database", error))?;
         let mut catalog = Catalog::new(connection, &options).await?;
         let partition = Arc::new(Position::partition(&options.prefix));

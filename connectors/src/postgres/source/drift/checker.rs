@@ -12,7 +12,7 @@ use tokio::task::JoinHandle;
 
 use super::observation::{Known, Observation, observe};
 use super::tracker::Tracker;
-use crate::postgres::connection::{DescribedError, Verdict, execute, failure};
+use crate::postgres::connection::{DescribedError, Verdict, catalog_failure, execute, is_undefined_name};
 use crate::postgres::source::config::options::{Creation, Options};
 use crate::postgres::source::replication::connection::PARAMETERS;
 use crate::postgres::source::replication::{publication, replica_identity};
@@ -79,7 +79,7 @@ impl Checker {
             self.connection = Some(connection);
             Ok(Some(observation))
         };
-        observed.await.map_err(|error| failure("read the definitions of the tables", error))
+        observed.await.map_err(|error| catalog_failure("read the definitions of the tables", error))
     }
 
     /// Returns whether a check is running or waits for the stream.
@@ -115,10 +115,7 @@ impl Checker {
                 self.failing_since = None;
             }
             Err(error) => {
-                // A concurrent DROP makes the catalog's functions fail with these codes.
-                let code = error.as_database_error().and_then(|error| error.code());
-                let is_temporary = Verdict::of(&error) == Verdict::Transient
-                    || code.is_some_and(|code| ["XX000", "42P01"].contains(&&*code));
+                let is_temporary = Verdict::of(&error) == Verdict::Transient || is_undefined_name(&error);
                 let error = DescribedError(error).to_string();
                 tracing::debug!("cannot check the tables: {error}");
                 self.earliest = now + FAILURE_PAUSE;

@@ -7,7 +7,7 @@ use sqlx::postgres::PgConnection;
 use tidemill_connect_api::ConnectorError;
 
 use super::missed_changes::MissedChanges;
-use crate::postgres::connection::{execute, failure, quoted};
+use crate::postgres::connection::{catalog_failure, execute, failure, quoted};
 use crate::postgres::source::config::options::{Creation, Options};
 use crate::postgres::source::config::selection::TableName;
 
@@ -40,7 +40,7 @@ pub(crate) async fn prepare(
     withheld: &[TableName],
 ) -> Result<(), ConnectorError> {
     let name = &options.publication.name;
-    let failed = |error| failure(format!("prepare the publication {name}"), error);
+    let failed = |error| catalog_failure(format!("prepare the publication {name}"), error);
     let mut statements = Vec::new();
     if find(connection, name).await.map_err(failed)?.is_some() {
         let updates = updates(connection, options).await.map_err(failed)?.into_iter();
@@ -105,7 +105,7 @@ pub(crate) async fn restriction(
          WHERE p.pubname = $1 AND n.nspname = $2 AND c.relname = $3";
     let query = sqlx::query_as(SQL).bind(&options.publication.name).bind(&table.schema).bind(&table.table);
     let found = query.fetch_optional(connection).await;
-    let found = found.map_err(|error| failure(format!("read how {table} is published"), error))?;
+    let found = found.map_err(|error| catalog_failure(format!("read how {table} is published"), error))?;
     Ok(found.map(|(filter, columns)| Restriction { filter, columns }).unwrap_or_default())
 }
 

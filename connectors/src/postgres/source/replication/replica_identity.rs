@@ -8,7 +8,7 @@ use sqlx::{AssertSqlSafe, Row};
 use tidemill_connect_api::{ConfigProblem, ConnectorError, Settings};
 
 use super::publication::selected_tables;
-use crate::postgres::connection::{execute, failure, quoted};
+use crate::postgres::connection::{catalog_failure, execute, quoted};
 use crate::postgres::source::config::options::Creation;
 use crate::postgres::source::config::options::Options;
 use crate::postgres::source::config::selection::{TableName, patterns};
@@ -75,7 +75,7 @@ pub(crate) async fn apply(connection: &mut PgConnection, options: &Options) -> R
     if options.identity_rules.is_empty() {
         return Ok(());
     }
-    let failed = |error| failure(format!("apply {KEY}"), error);
+    let failed = |error| catalog_failure(format!("apply {KEY}"), error);
     for table in selected_tables(connection, options).await.map_err(failed)? {
         let Some(rule) = IdentityRule::of(options, &table) else { continue };
         let query =

@@ -19,7 +19,7 @@ use tokio::sync::{Mutex, mpsc};
 
 use super::copy_text;
 use super::ranges::{Range, Ranges, StoredTable};
-use crate::postgres::connection::{execute, failure, quoted};
+use crate::postgres::connection::{catalog_failure, execute, failure, quoted};
 use crate::postgres::source::catalog::Catalog;
 use crate::postgres::source::config::options::Options;
 use crate::postgres::source::config::selection::TableName;
@@ -307,7 +307,12 @@ impl Reader {
             None => range.rows.clone(),
         };
         let sql = format!("COPY (SELECT {columns} FROM {from}) TO STDOUT");
-        let failed = |error| read_failure(&sql, range, error);
+        // Another attempt cannot correct a wrong name in the user's own statement.
+        let is_overridden = self.options.snapshot.statements.contains_key(&table.name.to_string());
+        let failed = |error| {
+            let action = format!("read rows with {sql}");
+            if is_overridden { failure(action, error) } else { catalog_failure(action, error) }
+        };
         let skips_failures = self.options.records.skips_failures;
         let mut copied = self.catalog.connection.copy_out_raw(&sql).await.map_err(failed)?;
         let (mut lines, mut size) = (Vec::new(), 0);
@@ -366,14 +371,4 @@ pub(crate) fn row(table: &Table, line: &[u8], skips_failures: bool) -> Result<Op
         }
         Err(error) => Err(ConnectorError::failed("convert a snapshot row to a record", error)),
     }
-}
-
-/// A table that was altered or dropped before it was read is a retriable error, since the next attempt
-/// rereads the catalog.
-fn read_failure(sql: &str, range: &Range, error: sqlx::Error) -> ConnectorError {
-    const UNDEFINED: [&str; 2] = ["42P01", "42703"];
-    let code = error.as_database_error().and_then(|error| error.code());
-    let has_changed = range.relation.is_some() && code.is_some_and(|code| UNDEFINED.contains(&&*code));
-    let action = format!("read rows with {sql}");
-    if has_changed { ConnectorError::retriable(action, error) } else { failure(action, error) }
 }

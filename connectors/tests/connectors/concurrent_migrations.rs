@@ -1,0 +1,76 @@
+//! A migration commits while a statement of the Postgres source waits for its lock.
+
+use serde_json::{Value as Json, json};
+use tidemill_testkit::wait_until;
+
+use crate::postgres_source::Source;
+use crate::whole_database::DatabaseCopy;
+
+const TABLES: &str = "CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 1);
+    CREATE SCHEMA old; CREATE TABLE old.u (id int PRIMARY KEY)";
+const PUBLICATION_WAITS: &str = "NOT granted AND mode = 'ShareUpdateExclusiveLock'";
+
+/// Returns a statement that waits until a row of `pg_locks` meets a condition, or until none does.
+fn wait_for_lock(condition: &str, exists: bool) -> String {
+    format!(
+        "DO $$ BEGIN WHILE EXISTS (SELECT FROM pg_locks WHERE {condition}) <> {exists} LOOP
+           PERFORM pg_sleep(0.02); END LOOP; END $$"
+    )
+}
+
+/// Starts a copy while a transaction that locks `old.u` is open, and waits until the copy is equal.
+fn copy_during(transaction: &str, keys: &Json) {
+    let source = Source::start(TABLES);
+    let port = source.server.port();
+    std::thread::scope(|scope| {
+        let migration = scope.spawn(|| crate::postgres_server::psql(port, "postgres", transaction));
+        source.server.query(&wait_for_lock("relation = 'old.u'::regclass", true));
+        let copy = DatabaseCopy::start_on(source, "SELECT", keys);
+        wait_until("the migration has committed", || migration.is_finished());
+        migration.join().unwrap().unwrap();
+        copy.wait_until_equal(&["t"]);
+    });
+}
+
+#[test]
+fn a_source_starts_if_a_table_is_dropped_while_it_creates_the_publication() {
+    for migration in ["DROP TABLE old.u", "DROP SCHEMA old CASCADE"] {
+        copy_during(&format!("{migration}; {}", wait_for_lock(PUBLICATION_WAITS, true)), &json!({}));
+    }
+}
+
+#[test]
+fn a_source_starts_if_a_table_is_renamed_while_it_sets_the_replica_identity() {
+    let transaction = format!("ALTER TABLE old.u RENAME TO w; {}", wait_for_lock("NOT granted", true));
+    copy_during(&transaction, &json!({ "replica.identity.autoset.values": "old.*:FULL" }));
+}
+
+#[test]
+fn a_source_retries_a_statement_that_waits_too_long_for_a_lock() {
+    let waits = [true, false].map(|exists| wait_for_lock(PUBLICATION_WAITS, exists));
+    copy_during(&format!("LOCK old.u; {}", waits.join("; ")), &json!({}));
+}
+
+#[test]
+fn a_snapshot_with_column_privileges_restarts_if_a_column_is_dropped() {
+    let source = Source::start(
+        "CREATE TABLE a (id int PRIMARY KEY); INSERT INTO a VALUES (1);
+         CREATE TABLE b (id int PRIMARY KEY, v int); INSERT INTO b VALUES (2, 2);
+         CREATE PUBLICATION dbz_publication FOR TABLE a, b; CREATE ROLE reader LOGIN REPLICATION;
+         GRANT SELECT ON a TO reader; GRANT SELECT (id, v) ON b TO reader",
+    );
+    let snapshot_waits = wait_for_lock("locktype = 'advisory' AND NOT granted", true);
+    let migration = format!("SELECT pg_advisory_xact_lock(7); {snapshot_waits}; ALTER TABLE b DROP v");
+    std::thread::scope(|scope| {
+        scope.spawn(|| source.server.query(&migration));
+        source.server.query(&wait_for_lock("locktype = 'advisory'", true));
+        source.create(&json!({
+            "database.user": "reader", "snapshot.max.threads": "1",
+            "snapshot.select.statement.overrides": "public.a",
+            "snapshot.select.statement.overrides.public.a":
+                "SELECT * FROM a WHERE pg_advisory_xact_lock_shared(7) IS NOT NULL",
+        }));
+    });
+    source.wait_for_changes();
+    assert_eq!(source.topic("db.public.b").next(1)[0].value["after"], json!({ "id": 2 }));
+}
