@@ -13,7 +13,7 @@ const PUBLICATION_WAITS: &str = "NOT granted AND mode = 'ShareUpdateExclusiveLoc
 /// Returns a statement that waits until a row of `pg_locks` meets a condition, or until none does.
 fn wait_for_lock(condition: &str, exists: bool) -> String {
     format!(
-        "DO $$ BEGIN WHILE EXISTS (SELECT FROM pg_locks WHERE {condition}) <> {exists} LOOP
+        "SET statement_timeout = '300s'; DO $$ BEGIN WHILE EXISTS (SELECT FROM pg_locks WHERE {condition}) <> {exists} LOOP
            PERFORM pg_sleep(0.02); END LOOP; END $$"
     )
 }
@@ -51,16 +51,16 @@ fn a_source_retries_a_statement_that_waits_too_long_for_a_lock() {
     copy_during(&format!("LOCK old.u; {}", waits.join("; ")), &json!({}));
 }
 
-#[test]
-fn a_snapshot_with_column_privileges_restarts_if_a_column_is_dropped() {
+/// Starts a source whose user has column privileges on `b`, and runs a migration while its snapshot reads `a`.
+fn restricted_snapshot_during(migration: &str) -> Source {
     let source = Source::start(
         "CREATE TABLE a (id int PRIMARY KEY); INSERT INTO a VALUES (1);
-         CREATE TABLE b (id int PRIMARY KEY, v int); INSERT INTO b VALUES (2, 2);
-         CREATE PUBLICATION dbz_publication FOR TABLE a, b; CREATE ROLE reader LOGIN REPLICATION;
+         CREATE TABLE b (id int PRIMARY KEY, v int); INSERT INTO b VALUES (1, 1), (2, 2);
+         CREATE PUBLICATION dbz_publication FOR TABLE a, b WHERE (id > 1); CREATE ROLE reader LOGIN REPLICATION;
          GRANT SELECT ON a TO reader; GRANT SELECT (id, v) ON b TO reader",
     );
     let snapshot_waits = wait_for_lock("locktype = 'advisory' AND NOT granted", true);
-    let migration = format!("SELECT pg_advisory_xact_lock(7); {snapshot_waits}; ALTER TABLE b DROP v");
+    let migration = format!("SELECT pg_advisory_xact_lock(7); {snapshot_waits}; {migration}");
     std::thread::scope(|scope| {
         scope.spawn(|| source.server.query(&migration));
         source.server.query(&wait_for_lock("locktype = 'advisory'", true));
@@ -71,6 +71,18 @@ fn a_snapshot_with_column_privileges_restarts_if_a_column_is_dropped() {
                 "SELECT * FROM a WHERE pg_advisory_xact_lock_shared(7) IS NOT NULL",
         }));
     });
+    source
+}
+
+#[test]
+fn a_snapshot_with_column_privileges_restarts_if_a_column_is_dropped() {
+    let source = restricted_snapshot_during("ALTER TABLE b DROP v");
     source.wait_for_changes();
     assert_eq!(source.topic("db.public.b").next(1)[0].value["after"], json!({ "id": 2 }));
+}
+
+#[test]
+fn a_snapshot_names_the_missing_privilege_for_a_new_column() {
+    let source = restricted_snapshot_during("ALTER TABLE b DROP v, ADD w int");
+    source.connect.wait_for_status("db", "FAILED", "permission denied for table b: grant");
 }

@@ -154,32 +154,22 @@ impl Catalog {
         Ok(tables.into_iter().filter_map(stored).collect())
     }
 
-    /// Returns a statement for each table whose files the user may not read directly: with privileges on some columns only, or on
-    /// a partitioned table but not its partitions. The statements are keyed by table name.
+    /// Returns the `FROM` item for each table whose files the user may not read directly: with privileges on some columns
+    /// only, or on a partitioned table but not its partitions. The items are keyed by table name.
     pub(super) async fn restricted_reads(
         &mut self,
         tables: &[StoredTable],
     ) -> Result<Vec<(String, String)>, ConnectorError> {
-        const SQL: &str = "SELECT t.id, string_agg(quote_ident(a.attname), ', ') FROM ( \
-               SELECT DISTINCT id FROM unnest($1::int8[], $2::int8[]) AS f(id, file) WHERE NOT has_table_privilege(file::oid, 'SELECT') \
-             ) t JOIN pg_attribute a ON a.attrelid = t.id::oid AND a.attnum > 0 AND NOT a.attisdropped \
-             WHERE has_column_privilege(a.attrelid, a.attnum, 'SELECT') GROUP BY t.id";
-        let files = tables.iter().flat_map(|table| {
-            table.files.iter().map(|file| (i64::from(table.published.id), i64::from(file.relation)))
-        });
-        let (ids, files): (Vec<i64>, Vec<i64>) = files.unzip();
-        let rows = sqlx::query_as::<_, (i64, String)>(SQL)
-            .bind(ids)
-            .bind(files)
-            .fetch_all(&mut self.connection)
-            .await;
-        let columns: HashMap<i64, String> =
-            rows.map_err(|error| failure("read the user's privileges", error))?.into_iter().collect();
-        let statement = |StoredTable { published, .. }: &StoredTable| {
-            let columns = columns.get(&published.id.into())?;
-            Some((published.name.to_string(), format!("SELECT {columns} FROM {}", published.rows())))
-        };
-        Ok(tables.iter().filter_map(statement).collect())
+        const SQL: &str =
+            "SELECT file FROM unnest($1::int8[]) AS file WHERE NOT has_table_privilege(file::oid, 'SELECT')";
+        let files = tables.iter().flat_map(|table| &table.files);
+        let files: Vec<i64> = files.map(|file| file.relation.into()).collect();
+        let denied = sqlx::query_scalar::<_, i64>(SQL).bind(files).fetch_all(&mut self.connection).await;
+        let denied = denied.map_err(|error| failure("read the user's privileges", error))?;
+        let denied: HashSet<u32> = denied.into_iter().map(object_id).collect();
+        let restricted =
+            tables.iter().filter(|table| table.files.iter().any(|file| denied.contains(&file.relation)));
+        Ok(restricted.map(|table| (table.published.name.to_string(), table.published.rows())).collect())
     }
 
     /// Returns whether a table was rewritten since the current snapshot was taken. The snapshot then sees

@@ -45,7 +45,7 @@ pub(super) struct Range {
     pub(crate) table: usize,
     /// The query text after `FROM`.
     pub(crate) rows: String,
-    /// The OID of the table or partition; `None` if a `SELECT` override is used.
+    /// The OID of the table or partition; `None` if one query reads the whole table.
     pub(crate) relation: Option<u32>,
     pub(crate) blocks: u64,
     /// The resume position after this range; `None` after the last.
@@ -56,7 +56,7 @@ pub(super) struct Range {
 /// The ranges that remain, in order.
 pub(super) struct Ranges {
     tables: Vec<StoredTable>,
-    statements: BTreeMap<String, String>,
+    whole_reads: BTreeMap<String, String>,
     moved: VecDeque<Range>,
     table: usize,
     file: usize,
@@ -64,10 +64,10 @@ pub(super) struct Ranges {
 }
 
 impl Ranges {
-    /// Starts at the position `from`. `statements` holds the `SELECT` overrides by table name.
+    /// Starts at the position `from`. `whole_reads` has the `FROM` item of each table that one query reads, by name.
     pub(crate) fn new(
         tables: Vec<StoredTable>,
-        statements: BTreeMap<String, String>,
+        whole_reads: BTreeMap<String, String>,
         from: &SnapshotPosition,
     ) -> Self {
         // If the filenode has changed, the table was rewritten and is read from its beginning.
@@ -80,7 +80,7 @@ impl Ranges {
             _ => VecDeque::new(),
         };
         let (file, block) = place.map_or((0, 0), |(file, next)| (file, next.block));
-        Self { tables, statements, moved, table: 0, file, block }
+        Self { tables, whole_reads, moved, table: 0, file, block }
     }
 
     /// Returns the tables that [`Range::table`] indexes.
@@ -108,29 +108,29 @@ impl Iterator for Ranges {
             return Some(moved);
         }
         let StoredTable { published, files } = self.tables.get(self.table)?;
-        let statement = self.statements.get(&published.name.to_string());
+        let whole = self.whole_reads.get(&published.name.to_string());
         let (file, end) = (&files[self.file], self.block + BLOCKS);
         let is_whole_file = end >= file.blocks;
-        let next_file = files.get(self.file + 1).filter(|_| statement.is_none());
+        let next_file = files.get(self.file + 1).filter(|_| whole.is_none());
         let at =
             |block, file: &TableFile| Some(NextRows { table: published.name.clone(), block, file: file.id });
         let range = Range {
             table: self.table,
-            rows: match statement {
-                Some(statement) => format!("({statement}) AS rows"),
+            rows: match whole {
+                Some(whole) => whole.clone(),
                 None => rows(file, self.block, (!is_whole_file).then_some(end)),
             },
-            relation: statement.is_none().then_some(file.relation),
-            blocks: match statement {
+            relation: whole.is_none().then_some(file.relation),
+            blocks: match whole {
                 Some(_) => files.iter().map(|file| file.blocks).sum(),
                 None => BLOCKS.min(file.blocks.saturating_sub(self.block)),
             },
             next: match next_file {
-                _ if statement.is_none() && !is_whole_file => at(end, file),
+                _ if whole.is_none() && !is_whole_file => at(end, file),
                 Some(next) => at(0, next),
                 None => self.next_table(),
             },
-            is_last_of_table: statement.is_some() || is_whole_file && next_file.is_none(),
+            is_last_of_table: whole.is_some() || is_whole_file && next_file.is_none(),
         };
         (self.table, self.file, self.block) = match (range.is_last_of_table, is_whole_file) {
             (true, _) => (self.table + 1, 0, 0),
@@ -237,8 +237,8 @@ mod tests {
 
     #[test]
     fn a_select_override_is_a_single_range() {
-        let statements = BTreeMap::from([("public.parts".to_owned(), "SELECT 1".to_owned())]);
-        let ranges = shown(Ranges::new(tables(), statements, &SnapshotPosition::default()));
+        let whole_reads = BTreeMap::from([("public.parts".to_owned(), "(SELECT 1) AS rows".to_owned())]);
+        let ranges = shown(Ranges::new(tables(), whole_reads, &SnapshotPosition::default()));
         assert_eq!(ranges, ["(SELECT 1) AS rows -> public.small 0/0", "ONLY \"small\" -> the end"]);
     }
 }

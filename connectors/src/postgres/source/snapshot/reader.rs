@@ -93,8 +93,9 @@ impl Snapshot {
         let since = first.first_unseen().await?;
         let tables = first.tables(from).await?;
         let restricted = first.catalog.restricted_reads(&tables).await?;
-        let statements = restricted.into_iter().chain(options.snapshot.statements.clone()).collect();
-        let ranges = Ranges::new(tables, statements, from);
+        let overrides = options.snapshot.statements.iter();
+        let overrides = overrides.map(|(table, statement)| (table.clone(), format!("({statement}) AS rows")));
+        let ranges = Ranges::new(tables, restricted.into_iter().chain(overrides).collect(), from);
         let (tables, blocks) = (ranges.tables().len(), ranges.blocks());
         let count = options.snapshot.readers;
         tracing::info!(tables, blocks, readers = count, lsn = exported.lsn, "starting snapshot");
@@ -303,6 +304,8 @@ impl Reader {
         output: &mpsc::Sender<Result<ReadRows, ConnectorError>>,
     ) -> Result<(), ConnectorError> {
         let from = match filter {
+            // A subquery would need the privilege for every column.
+            Some(filter) if range.relation.is_none() => format!("{} WHERE {filter}", range.rows),
             Some(filter) => format!("(SELECT * FROM {}) AS unfiltered WHERE {filter}", range.rows),
             None => range.rows.clone(),
         };
