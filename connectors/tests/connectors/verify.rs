@@ -123,3 +123,12 @@ fn a_repair_keeps_the_rounded_rows_of_a_table_without_a_key() {
     server.psql_in("copy", "ALTER TABLE t ALTER price TYPE numeric(10, 2) USING 1.26").unwrap();
     copy.wait_until_equal(&["t"]);
 }
+
+#[test]
+fn the_verification_of_a_source_without_published_tables_fails() {
+    let source = Source::start(&format!("{TABLES}; CREATE PUBLICATION dbz_publication"));
+    source.create(&json!({}));
+    let report = source.connect.verification_report("db", false);
+    assert_eq!(report["state"], "FAILED", "{report}");
+    assert!(report["error"].as_str().unwrap().contains("it captures no table"), "{report}");
+}

@@ -103,15 +103,20 @@ impl Connect {
 
     /// Runs a verification, and returns the results by table.
     pub(crate) fn verify(&self, name: &str, repair: bool) -> BTreeMap<String, Json> {
-        let path = format!("/connectors/{name}/verification");
-        assert_eq!(self.ask("POST", &path, Some(&serde_json::json!({ "repair": repair }))).0, 202);
-        let report = eventually(|| match self.get(&path) {
-            report if report["state"] == "RUNNING" => Err(format!("{report}; {:?}", self.warnings(name))),
-            report => Ok(report),
-        });
+        let report = self.verification_report(name, repair);
         assert_eq!(report["state"], "DONE", "{report}");
         let tables = report["tables"].as_array().unwrap().iter();
         tables.map(|table| (table["table"].as_str().unwrap().to_owned(), table.clone())).collect()
+    }
+
+    /// Runs a verification until it has ended or failed.
+    pub(crate) fn verification_report(&self, name: &str, repair: bool) -> Json {
+        let path = format!("/connectors/{name}/verification");
+        assert_eq!(self.ask("POST", &path, Some(&serde_json::json!({ "repair": repair }))).0, 202);
+        eventually(|| match self.get(&path) {
+            report if report["state"] == "RUNNING" => Err(format!("{report}; {:?}", self.warnings(name))),
+            report => Ok(report),
+        })
     }
 
     /// Returns the trace and the warnings of a connector's tasks.

@@ -36,6 +36,12 @@ pub(super) fn verify(run: &Run<'_>, repair: bool) -> Result<(), TaskError> {
     let mut source =
         SourceComparison { run, reader, conversion: Conversion::new(job)?, digests: RowDigests::default() };
     let tables = run.call(source.reader.tables())?;
+    // A repair also deletes the keys of dropped tables, which are not listed.
+    if tables.is_empty() && !repair {
+        return Err(TaskError::Incomparable(
+            "it captures no table; check its status, its publication and table.include.list".to_owned(),
+        ));
+    }
     run.progress.0.lock().total_tables = tables.len();
     for table in &tables {
         let result = source.compare(table)?;
