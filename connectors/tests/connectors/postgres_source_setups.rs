@@ -148,6 +148,14 @@ fn risks_and_keys_without_effect_are_reported() {
             "sales.* in table.include.list matches no table",
         ),
         (TABLE, json!({ "column.exlude.list": "public.t.v" }), "did you mean column.exclude.list?"),
+        (
+            TABLE,
+            json!({
+                "snapshot.select.statement.overrides": "public.T",
+                "snapshot.select.statement.overrides.public.T": "SELECT * FROM t WHERE id > 5",
+            }),
+            "public.T in snapshot.select.statement.overrides is no table of the database",
+        ),
         (TABLE, json!({ "read.only": "true" }), "read.only has no effect"),
     ] {
         let [errors, warnings] = validate(&source, sql, &more);

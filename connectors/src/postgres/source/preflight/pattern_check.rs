@@ -63,6 +63,12 @@ fn check(options: &Options, tables: &[TableColumns], warnings: &mut Vec<String>)
     for (key, patterns) in of_columns.chain(of_masks) {
         problems.extend(unmatched(key, patterns, "column", &column_names, warnings));
     }
+    for name in options.snapshot.statements.keys().filter(|name| !table_names.contains(name)) {
+        warnings.push(format!(
+            "{name} in snapshot.select.statement.overrides is no table of the database, so its statement has no effect.{}",
+            hint(name, &table_names)
+        ));
+    }
     problems.extend(options.key_rules.iter().flat_map(|rule| missing_keys(rule, tables)));
     let is_wanted = |table: &TableColumns| options.selection.has_table(&table.name);
     if problems.is_empty() && options.selection.wanted_tables().is_some() && !tables.iter().any(is_wanted) {

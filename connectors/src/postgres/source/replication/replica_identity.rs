@@ -8,7 +8,7 @@ use sqlx::{AssertSqlSafe, Row};
 use tidemill_connect_api::{ConfigProblem, ConnectorError, Settings};
 
 use super::publication::selected_tables;
-use crate::postgres::connection::{catalog_failure, execute, quoted};
+use crate::postgres::connection::{DescribedError, catalog_failure, execute, quoted};
 use crate::postgres::source::config::options::Creation;
 use crate::postgres::source::config::options::Options;
 use crate::postgres::source::config::selection::{TableName, patterns};
@@ -158,8 +158,10 @@ pub(crate) async fn complete(
             tracing::info!("executing {statement}");
             // While it waits for its lock, the statement blocks the application.
             let outcome = execute(connection, format!("SET LOCAL lock_timeout = '500ms'; {statement}")).await;
-            is_set =
-                outcome.inspect_err(|error| tracing::warn!("cannot execute {statement}: {error}")).is_ok();
+            match outcome {
+                Ok(_) => is_set = true,
+                Err(error) => tracing::warn!("cannot execute {statement}: {}", DescribedError(error)),
+            }
         }
         if blocks_writes && !is_set {
             unpublishable.push(table);

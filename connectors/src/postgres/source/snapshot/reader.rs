@@ -313,8 +313,11 @@ impl Reader {
         // Another attempt cannot correct a wrong name in the user's own statement.
         let is_overridden = self.options.snapshot.statements.contains_key(&table.name.to_string());
         let failed = |error| {
-            let action = format!("read rows with {sql}");
-            if is_overridden { failure(action, error) } else { catalog_failure(action, error) }
+            if is_overridden {
+                failure(format!("run snapshot.select.statement.overrides.{} as {sql}", table.name), error)
+            } else {
+                catalog_failure(format!("read rows with {sql}"), error)
+            }
         };
         let skips_failures = self.options.records.skips_failures;
         let mut copied = self.catalog.connection.copy_out_raw(&sql).await.map_err(failed)?;
