@@ -1,8 +1,9 @@
-//! A migration commits while a statement of the Postgres source waits for its lock.
+//! The Postgres source starts while a migration or another transaction is open.
 
 use serde_json::{Value as Json, json};
 use tidemill_testkit::wait_until;
 
+use crate::postgres_server::psql;
 use crate::postgres_source::Source;
 use crate::whole_database::DatabaseCopy;
 
@@ -23,7 +24,7 @@ fn copy_during(transaction: &str, keys: &Json) {
     let source = Source::start(TABLES);
     let port = source.server.port();
     std::thread::scope(|scope| {
-        let migration = scope.spawn(|| crate::postgres_server::psql(port, "postgres", transaction));
+        let migration = scope.spawn(|| psql(port, "postgres", transaction));
         source.server.query(&wait_for_lock("relation = 'old.u'::regclass", true));
         let copy = DatabaseCopy::start_on(source, "SELECT", keys);
         wait_until("the migration has committed", || migration.is_finished());
@@ -85,4 +86,21 @@ fn a_snapshot_with_column_privileges_restarts_if_a_column_is_dropped() {
 fn a_snapshot_names_the_missing_privilege_for_a_new_column() {
     let source = restricted_snapshot_during("ALTER TABLE b DROP v, ADD w int");
     source.connect.wait_for_status("db", "FAILED", "permission denied for table b: grant");
+}
+
+#[test]
+fn a_source_reports_that_its_slot_waits_for_an_open_transaction() {
+    let source = Source::start(TABLES);
+    let port = source.server.port();
+    let transaction = "INSERT INTO t VALUES (2, 2); SELECT pg_sleep(600)";
+    std::thread::scope(|scope| {
+        scope.spawn(|| psql(port, "postgres", transaction));
+        source.server.query(&wait_for_lock("relation = 't'::regclass", true));
+        let copy = DatabaseCopy::start_on(source, "SELECT", &json!({}));
+        copy.0.connect.wait_for_status("db", "RUNNING", "waits for open transactions");
+        copy.0
+            .server
+            .query("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'");
+        copy.wait_until_equal(&["t"]);
+    });
 }

@@ -287,3 +287,27 @@ fn a_sink_without_topics_and_two_sources_with_one_prefix_are_reported() {
     });
     assert!(report["error"].as_str().unwrap().contains("none of its topics exists"), "{report}");
 }
+
+#[test]
+fn a_user_with_only_select_is_told_when_it_loses_that_privilege() {
+    let source = Source::start(
+        "CREATE TABLE t (id int PRIMARY KEY, g int GENERATED ALWAYS AS (id) STORED); INSERT INTO t VALUES (1);
+         CREATE SCHEMA private; CREATE TABLE private.u (id int PRIMARY KEY); CREATE PUBLICATION p FOR TABLE t, private.u;
+         CREATE ROLE reader LOGIN REPLICATION; GRANT SELECT ON t TO reader",
+    );
+    let Source { server, connect } = &source;
+    let config = json!({
+        "connector.class": "tidemill.PostgresSource", "url": format!("postgres://reader@127.0.0.1:{}/postgres", server.port()),
+        "publication.autocreate.mode": "disabled", "publication.name": "p", "table.include.list": "public.t",
+        "slot.name": "debezium",
+    });
+    connect.create("db", &config);
+    source.wait_for_changes();
+    server.query("REVOKE SELECT ON t FROM reader; INSERT INTO t VALUES (2)");
+    connect.wait_for_status("db", "FAILED", "cannot read the generated columns of public.t");
+
+    server.query("GRANT SELECT ON t TO reader");
+    assert_eq!(connect.ask("POST", "/connectors/db/tasks/0/restart", None).0, 204);
+    let records = source.topic("db.public.t").next(2);
+    assert_eq!(records[1].value["payload"]["after"], json!({ "id": 2, "g": 2 }));
+}

@@ -40,6 +40,8 @@ pub(super) const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 /// A migration can hold a lock for hours, and the worker fails a task whose call lasts for minutes. A lock timeout
 /// restarts the task instead.
 const LOCK_TIMEOUT: &str = "30s";
+/// The status reports the creation of a slot once it has lasted this long.
+const SLOW_OPENING: Duration = Duration::from_secs(30);
 
 /// The source task.
 #[derive(Default)]
@@ -85,6 +87,7 @@ pub(super) enum Phase {
     Opening {
         opening: JoinHandle<Result<Opened, ConnectorError>>,
         lsn: Option<u64>,
+        waited: Duration,
     },
     /// Streams changes, up to the LSN of the snapshot `next` if there is one.
     Changes {
@@ -149,7 +152,16 @@ impl SourceTask for DatabaseReader {
     }
 
     fn warnings(&self) -> Vec<String> {
-        self.running.iter().flat_map(|running| running.drift_warnings()).collect()
+        let Some(running) = &self.running else { return Vec::new() };
+        let mut warnings = running.drift_warnings();
+        if matches!(running.phase, Phase::Opening { waited, .. } if waited >= SLOW_OPENING) {
+            warnings.push(
+                "nothing is captured at present, because a new replication slot waits for open transactions on the \
+                 server. Find them in pg_stat_activity, by xact_start"
+                    .to_owned(),
+            );
+        }
+        warnings
     }
 
     fn stop(&mut self) -> BoxFuture<'_, ()> {
@@ -234,8 +246,11 @@ impl Running {
 
     /// Waits for the slot, then enters the snapshot or streaming phase.
     async fn open(&mut self) -> Result<SourceBatch, ConnectorError> {
-        let Phase::Opening { opening, lsn } = &mut self.phase else { return Ok(SourceBatch::default()) };
+        let Phase::Opening { opening, lsn, waited } = &mut self.phase else {
+            return Ok(SourceBatch::default());
+        };
         let Ok(opened) = tokio::time::timeout(POLL_TIMEOUT, opening).await else {
+            *waited += POLL_TIMEOUT;
             return Ok(SourceBatch::default());
         };
         let opened = opened.map_err(|error| ConnectorError::failed("create a replication slot", error))?;
@@ -332,7 +347,7 @@ impl Phase {
             };
             Ok(Opened { lsn, snapshot })
         };
-        Self::Opening { opening: tokio::spawn(opening), lsn: None }
+        Self::Opening { opening: tokio::spawn(opening), lsn: None, waited: Duration::ZERO }
     }
 
     /// Creates a temporary slot for a new snapshot, which is read after streaming from `lsn` up to it.
@@ -344,7 +359,7 @@ impl Phase {
             let snapshot = Snapshot::open(&options, exported, &from).await?;
             Ok(Opened { lsn: snapshot.lsn, snapshot: Some(snapshot) })
         };
-        Self::Opening { opening: tokio::spawn(opening), lsn: Some(lsn) }
+        Self::Opening { opening: tokio::spawn(opening), lsn: Some(lsn), waited: Duration::ZERO }
     }
 
     async fn changes(options: &Options, lsn: u64, stored_lsn: u64) -> Result<Self, ConnectorError> {

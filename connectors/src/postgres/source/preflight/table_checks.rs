@@ -215,7 +215,8 @@ impl<'a> Tables<'a> {
             .any(|column| self.options.reads_column(&name, column, &key))
         {
             return Some(format!(
-                "The user cannot read {name}: run GRANT SELECT ON {} TO {user};",
+                "The user cannot read {name}: run GRANT SELECT ON {} TO {user}; or list the unreadable columns in \
+                 column.exclude.list",
                 name.quoted()
             ));
         }

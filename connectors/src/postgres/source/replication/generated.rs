@@ -6,13 +6,14 @@ use sqlx::PgConnection;
 use tidemill_connect_api::ConnectorError;
 
 use super::pgoutput::{Cell, Message, Tuple, decode};
-use super::reselect::select;
+use super::reselect::{Missing, select};
 use crate::postgres::connection::{literals, quoted};
+use crate::postgres::source::config::selection::TableName;
 use crate::postgres::source::definitions::StreamedTable;
 
 /// The generated columns of one table.
 pub(super) struct GeneratedColumns {
-    table: String,
+    table: TableName,
     /// The position and the quoted name of each generated column, and of each key column.
     columns: Vec<(usize, String)>,
     key: Vec<(usize, String)>,
@@ -25,7 +26,7 @@ impl GeneratedColumns {
         let key = (0..streamed.columns.len())
             .filter(|position| streamed.key.columns.contains(&streamed.columns[*position].name));
         (!streamed.generated.is_empty()).then(|| Self {
-            table: streamed.table.name.quoted(),
+            table: streamed.table.name.clone(),
             columns: streamed.generated.iter().copied().map(named).collect(),
             key: key.map(named).collect(),
         })
@@ -52,8 +53,15 @@ impl GeneratedColumns {
         if let Some(new) = new {
             let mut cells = self.padded(new);
             if let Some(row) = self.row_clauses(&cells, &old_cells) {
-                // A row that no longer exists gets NULL, and its delete follows.
-                for (position, value) in select(connection, &self.columns, &row).await?.unwrap_or_default() {
+                let values = match select(connection, &self.table, &self.columns, &row).await? {
+                    Err(Missing::Denied(reason)) => {
+                        let action = format!("read the generated columns of {}", self.table);
+                        return Err(ConnectorError::failed(action, reason));
+                    }
+                    // A row or column that no longer exists gets NULL, and its delete or repair follows.
+                    values => values.unwrap_or_default(),
+                };
+                for (position, value) in values {
                     cells[position] = value;
                 }
             }
@@ -80,7 +88,7 @@ impl GeneratedColumns {
         };
         let values: Vec<String> = self.key.iter().map(value).collect::<Option<_>>()?;
         let names: Vec<&str> = self.key.iter().map(|(_, name)| name.as_str()).collect();
-        Some(format!("FROM {} WHERE ({}) = ({})", self.table, names.join(", "), literals(&values)))
+        Some(format!("FROM {} WHERE ({}) = ({})", self.table.quoted(), names.join(", "), literals(&values)))
     }
 }
 

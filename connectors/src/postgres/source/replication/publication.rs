@@ -124,8 +124,8 @@ pub(super) async fn published(
     name: &str,
 ) -> Result<Vec<TableName>, sqlx::Error> {
     const SQL: &str = "SELECT n.nspname::text, r.relname::text FROM pg_publication_tables p \
-         CROSS JOIN to_regclass(format('%I.%I', p.schemaname, p.tablename)) AS id \
-         JOIN pg_class r ON r.oid = coalesce(pg_partition_root(id), id) JOIN pg_namespace n ON n.oid = r.relnamespace \
+         JOIN pg_namespace s ON s.nspname = p.schemaname JOIN pg_class t ON t.relnamespace = s.oid AND t.relname = p.tablename \
+         JOIN pg_class r ON r.oid = coalesce(pg_partition_root(t.oid), t.oid) JOIN pg_namespace n ON n.oid = r.relnamespace \
          WHERE p.pubname = $1";
     let rows = sqlx::query_as(SQL).bind(name).fetch_all(connection).await?;
     Ok(rows.into_iter().map(|(schema, table)| TableName { schema, table }).collect())

@@ -9,7 +9,7 @@ use sqlx::{AssertSqlSafe, Row};
 use tidemill_connect_api::{ConfigProblem, ConnectorError, Settings};
 
 use super::pgoutput::{Cell, RelationColumn, Tuple};
-use crate::postgres::connection::{failure, literals, quoted};
+use crate::postgres::connection::{DescribedError, Verdict, failure, literals, quoted};
 use crate::postgres::source::config::selection::{TableName, patterns};
 use crate::postgres::source::events::table::Table;
 
@@ -125,11 +125,11 @@ impl Reselection {
         connection: &mut PgConnection,
         request: &Request,
     ) -> Result<Vec<Reselected>, ConnectorError> {
-        let mut outcomes = vec![select(connection, &request.columns, &request.row).await?];
-        if request.columns.len() > 1 && matches!(outcomes[0], Err(Missing::Refused(_))) {
+        let mut outcomes = vec![select(connection, &request.table, &request.columns, &request.row).await?];
+        if request.columns.len() > 1 && matches!(outcomes[0], Err(Missing::Denied(_) | Missing::Refused(_))) {
             outcomes.clear();
             for column in request.columns.chunks(1) {
-                outcomes.push(select(connection, column, &request.row).await?);
+                outcomes.push(select(connection, &request.table, column, &request.row).await?);
             }
         }
         if let Some(reason) = outcomes.iter().find_map(|outcome| outcome.as_ref().err()) {
@@ -150,6 +150,9 @@ impl Reselection {
 pub(super) enum Missing {
     #[error("the row no longer exists under its key")]
     Row,
+    /// The user may not read them.
+    #[error("{0}")]
+    Denied(String),
     #[error("{0}")]
     Refused(String),
 }
@@ -157,22 +160,22 @@ pub(super) enum Missing {
 /// Reads columns as text. It does not use `COPY`, whose failure leaves the driver's connection unusable.
 pub(super) async fn select(
     connection: &mut PgConnection,
+    table: &TableName,
     columns: &[(usize, String)],
     row: &str,
 ) -> Result<Result<Vec<Reselected>, Missing>, ConnectorError> {
     let names: Vec<&str> = columns.iter().map(|(_, name)| name.as_str()).collect();
     let sql = AssertSqlSafe(format!("SELECT {} {row}", names.join(", ")));
-    let rows = match sqlx::raw_sql(sql)
-        .fetch_all(connection)
-        .await
-        .map_err(|error| failure("reselect columns", error))
-    {
+    let rows = match sqlx::raw_sql(sql).fetch_all(connection).await {
         Ok(rows) => rows,
-        Err(error @ ConnectorError::Retriable { .. }) => return Err(error),
+        Err(error) if Verdict::of(&error) == Verdict::Transient => {
+            return Err(failure(format!("read a changed row of {table}"), error));
+        }
         Err(error) => {
-            return Ok(Err(Missing::Refused(
-                std::error::Error::source(&error).map(ToString::to_string).unwrap_or_default(),
-            )));
+            let is_denied =
+                error.as_database_error().and_then(|error| error.code()).is_some_and(|code| code == "42501");
+            let reason = DescribedError(error).to_string();
+            return Ok(Err(if is_denied { Missing::Denied(reason) } else { Missing::Refused(reason) }));
         }
     };
     let [found] = &rows[..] else { return Ok(Err(Missing::Row)) };
