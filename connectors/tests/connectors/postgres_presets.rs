@@ -291,23 +291,40 @@ fn a_sink_without_topics_and_two_sources_with_one_prefix_are_reported() {
 #[test]
 fn a_user_with_only_select_is_told_when_it_loses_that_privilege() {
     let source = Source::start(
-        "CREATE TABLE t (id int PRIMARY KEY, g int GENERATED ALWAYS AS (id) STORED); INSERT INTO t VALUES (1);
+        "CREATE TABLE t (id int PRIMARY KEY, secret int GENERATED ALWAYS AS (-id) STORED,
+           g int GENERATED ALWAYS AS (id) STORED); INSERT INTO t VALUES (1);
          CREATE SCHEMA private; CREATE TABLE private.u (id int PRIMARY KEY); CREATE PUBLICATION p FOR TABLE t, private.u;
-         CREATE ROLE reader LOGIN REPLICATION; GRANT SELECT ON t TO reader",
+         CREATE ROLE reader LOGIN REPLICATION; GRANT SELECT (id, g) ON t TO reader",
     );
     let Source { server, connect } = &source;
     let config = json!({
         "connector.class": "tidemill.PostgresSource", "url": format!("postgres://reader@127.0.0.1:{}/postgres", server.port()),
         "publication.autocreate.mode": "disabled", "publication.name": "p", "table.include.list": "public.t",
-        "slot.name": "debezium",
+        "slot.name": "debezium", "column.exclude.list": "public.t.secret",
     });
     connect.create("db", &config);
     source.wait_for_changes();
     server.query("REVOKE SELECT ON t FROM reader; INSERT INTO t VALUES (2)");
     connect.wait_for_status("db", "FAILED", "cannot read the generated columns of public.t");
 
-    server.query("GRANT SELECT ON t TO reader");
+    server.query("GRANT SELECT (id, g) ON t TO reader");
     assert_eq!(connect.ask("POST", "/connectors/db/tasks/0/restart", None).0, 204);
     let records = source.topic("db.public.t").next(2);
     assert_eq!(records[1].value["payload"]["after"], json!({ "id": 2, "g": 2 }));
+}
+
+#[test]
+fn a_partition_in_a_schema_that_the_user_may_not_use_is_read_through_its_root() {
+    let source = Source::start(
+        "CREATE TABLE t (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE SCHEMA private;
+         CREATE TABLE private.part PARTITION OF t DEFAULT; INSERT INTO t VALUES (1);
+         CREATE PUBLICATION p FOR TABLE t WITH (publish_via_partition_root);
+         CREATE ROLE reader LOGIN REPLICATION; GRANT SELECT ON t, private.part TO reader",
+    );
+    let config = json!({
+        "connector.class": "tidemill.PostgresSource", "publication.autocreate.mode": "disabled", "publication.name": "p",
+        "url": format!("postgres://reader@127.0.0.1:{}/postgres", source.server.port()),
+    });
+    source.connect.create("db", &config);
+    assert_eq!(source.topic("db.public.t").next(1)[0].value["payload"]["after"], json!({ "id": 1 }));
 }

@@ -160,8 +160,8 @@ impl Catalog {
         &mut self,
         tables: &[StoredTable],
     ) -> Result<Vec<(String, String)>, ConnectorError> {
-        const SQL: &str =
-            "SELECT file FROM unnest($1::int8[]) AS file WHERE NOT has_table_privilege(file::oid, 'SELECT')";
+        const SQL: &str = "SELECT oid::int8 FROM pg_class WHERE oid IN (SELECT unnest($1::int8[])::oid) \
+             AND NOT (has_table_privilege(oid, 'SELECT') AND has_schema_privilege(relnamespace, 'USAGE'))";
         let files = tables.iter().flat_map(|table| &table.files);
         let files: Vec<i64> = files.map(|file| file.relation.into()).collect();
         let denied = sqlx::query_scalar::<_, i64>(SQL).bind(files).fetch_all(&mut self.connection).await;

@@ -156,8 +156,8 @@ impl SourceTask for DatabaseReader {
         let mut warnings = running.drift_warnings();
         if matches!(running.phase, Phase::Opening { waited, .. } if waited >= SLOW_OPENING) {
             warnings.push(
-                "nothing is captured at present, because a new replication slot waits for open transactions on the \
-                 server. Find them in pg_stat_activity, by xact_start"
+                "nothing is captured at present, because a new replication slot or snapshot waits for open transactions \
+                 on the server. Find them in pg_stat_activity, by xact_start"
                     .to_owned(),
             );
         }

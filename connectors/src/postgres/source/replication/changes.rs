@@ -348,7 +348,7 @@ impl Changes {
 
     /// Sets the schemas and converters for subsequent changes of a table.
     pub(crate) fn define(&mut self, relation: Relation, streamed: StreamedTable) {
-        let generated = GeneratedColumns::of(&streamed);
+        let generated = GeneratedColumns::of(&streamed, &self.options);
         let description = Description::of(relation.id, &streamed, &self.options);
         let StreamedTable { table, columns, key, .. } = streamed;
         self.incidents.push(Incident::Defined { table: table.name.clone(), description });

@@ -8,26 +8,37 @@ use tidemill_connect_api::ConnectorError;
 use super::pgoutput::{Cell, Message, Tuple, decode};
 use super::reselect::{Missing, select};
 use crate::postgres::connection::{literals, quoted};
+use crate::postgres::source::config::options::Options;
 use crate::postgres::source::config::selection::TableName;
 use crate::postgres::source::definitions::StreamedTable;
 
 /// The generated columns of one table.
 pub(super) struct GeneratedColumns {
     table: TableName,
-    /// The position and the quoted name of each generated column, and of each key column.
+    /// The position of each generated column.
+    positions: Vec<usize>,
+    /// The position and the quoted name of each of them that is captured, and of each key column.
     columns: Vec<(usize, String)>,
     key: Vec<(usize, String)>,
 }
 
 impl GeneratedColumns {
     /// Returns `None` if the server sends all columns.
-    pub(super) fn of(streamed: &StreamedTable) -> Option<Self> {
+    pub(super) fn of(streamed: &StreamedTable, options: &Options) -> Option<Self> {
         let named = |position: usize| (position, quoted(&streamed.columns[position].name));
         let key = (0..streamed.columns.len())
             .filter(|position| streamed.key.columns.contains(&streamed.columns[*position].name));
+        let is_read = |position: &usize| {
+            options.reads_column(
+                &streamed.table.name,
+                &streamed.columns[*position].name,
+                &streamed.key.columns,
+            )
+        };
         (!streamed.generated.is_empty()).then(|| Self {
             table: streamed.table.name.clone(),
-            columns: streamed.generated.iter().copied().map(named).collect(),
+            positions: streamed.generated.clone(),
+            columns: streamed.generated.iter().copied().filter(is_read).map(named).collect(),
             key: key.map(named).collect(),
         })
     }
@@ -52,7 +63,9 @@ impl GeneratedColumns {
         }
         if let Some(new) = new {
             let mut cells = self.padded(new);
-            if let Some(row) = self.row_clauses(&cells, &old_cells) {
+            if !self.columns.is_empty()
+                && let Some(row) = self.row_clauses(&cells, &old_cells)
+            {
                 let values = match select(connection, &self.table, &self.columns, &row).await? {
                     Err(Missing::Denied(reason)) => {
                         let action = format!("read the generated columns of {}", self.table);
@@ -72,7 +85,7 @@ impl GeneratedColumns {
 
     fn padded<'a>(&self, row: Tuple<'a>) -> Vec<Cell<'a>> {
         let mut cells: Vec<Cell<'a>> = row.cells().map(|cell| cell.unwrap_or(Cell::Null)).collect();
-        for (position, _) in &self.columns {
+        for position in &self.positions {
             cells.insert((*position).min(cells.len()), Cell::Null);
         }
         cells
