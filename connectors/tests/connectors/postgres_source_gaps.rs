@@ -246,3 +246,16 @@ fn a_migration_runs_while_changes_catch_up_with_a_snapshot() {
     source.server.query("SET lock_timeout = '30s'; ALTER TABLE a ADD n int");
     assert_eq!(source.topic("db.public.t").next(3)[2].key["id"], 3);
 }
+
+#[test]
+fn a_snapshot_with_privileges_on_a_parent_table_includes_its_children() {
+    let source = Source::start(
+        "CREATE TABLE parent (id int PRIMARY KEY); CREATE TABLE child () INHERITS (parent); INSERT INTO child VALUES (1);
+         CREATE PUBLICATION dbz_publication FOR TABLE ONLY parent;
+         CREATE ROLE ann LOGIN REPLICATION; GRANT SELECT ON parent TO ann",
+    );
+    source.create(&json!({ "database.user": "ann", "table.include.list": "public.parent" }));
+    source.wait_for_changes();
+    source.server.query("INSERT INTO parent VALUES (2)");
+    assert_eq!(source.topic("db.public.parent").next(1)[0].key["id"], 1);
+}

@@ -159,6 +159,7 @@ impl Catalog {
     pub(super) async fn restricted_reads(
         &mut self,
         tables: &[StoredTable],
+        options: &Options,
     ) -> Result<Vec<(String, String)>, ConnectorError> {
         const SQL: &str = "SELECT oid::int8 FROM pg_class WHERE oid IN (SELECT unnest($1::int8[])::oid) \
              AND NOT (has_table_privilege(oid, 'SELECT') AND has_schema_privilege(relnamespace, 'USAGE'))";
@@ -169,7 +170,12 @@ impl Catalog {
         let denied: HashSet<u32> = denied.into_iter().map(object_id).collect();
         let restricted =
             tables.iter().filter(|table| table.files.iter().any(|file| denied.contains(&file.relation)));
-        Ok(restricted.map(|table| (table.published.name.to_string(), table.published.rows())).collect())
+        let item = |StoredTable { published, .. }: &StoredTable| {
+            // As in `stored_tables`, Debezium's class also reads the inheritance children.
+            let rows = if options.is_exact { published.rows() } else { published.name.quoted() };
+            (published.name.to_string(), rows)
+        };
+        Ok(restricted.map(item).collect())
     }
 
     /// Returns whether a table was rewritten since the current snapshot was taken. The snapshot then sees

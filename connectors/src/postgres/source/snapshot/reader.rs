@@ -92,7 +92,7 @@ impl Snapshot {
         let mut first = Reader::connect(options, &exported).await?;
         let since = first.first_unseen().await?;
         let tables = first.tables(from).await?;
-        let restricted = first.catalog.restricted_reads(&tables).await?;
+        let restricted = first.catalog.restricted_reads(&tables, options).await?;
         let overrides = options.snapshot.statements.iter();
         let overrides = overrides.map(|(table, statement)| (table.clone(), format!("({statement}) AS rows")));
         let ranges = Ranges::new(tables, restricted.into_iter().chain(overrides).collect(), from);
