@@ -279,12 +279,7 @@ fn a_sink_without_topics_and_two_sources_with_one_prefix_are_reported() {
     connect.wait_for_status("db", "RUNNING", "connector other also writes to topic db.public.t");
     connect.wait_for_status("listed", "RUNNING", "topic db.* does not exist");
     connect.wait_for_status("pattern", "RUNNING", "no topic matches topics.regex=db");
-    connect.ask("POST", "/connectors/pattern/verification", None);
-    let report = eventually(|| {
-        Some(connect.get("/connectors/pattern/verification"))
-            .filter(|report| report["state"] != "RUNNING")
-            .ok_or("running".to_owned())
-    });
+    let report = connect.verification_report("pattern", false);
     assert!(report["error"].as_str().unwrap().contains("none of its topics exists"), "{report}");
 }
 
