@@ -41,13 +41,15 @@ struct Producer {
     epoch: i16,
 }
 
-/// Calls until the coordinator has loaded and no markers are being written.
+/// Calls until the coordinator has loaded and no markers are being written. TxnOffsetCommit returns
+/// COORDINATOR_NOT_AVAILABLE while the transaction coordinator is loading.
 fn when_ready<T>(mut call: impl FnMut() -> (i16, T)) -> T {
     eventually(|| {
         let (code, response) = call();
         match ErrorCode::from_code(code) {
             ErrorCode::None => Ok(response),
             error @ (ErrorCode::CoordinatorLoadInProgress
+            | ErrorCode::CoordinatorNotAvailable
             | ErrorCode::ConcurrentTransactions
             | ErrorCode::UnstableOffsetCommit) => Err(format!("{error:?}")),
             error => panic!("{error:?}"),
