@@ -177,10 +177,15 @@ pub(super) fn failure(action: impl Into<String>, error: sqlx::Error) -> Connecto
     }
 }
 
+/// Returns whether the server has answered with one of these SQLSTATEs.
+pub(super) fn has_sqlstate(error: &sqlx::Error, codes: &[&str]) -> bool {
+    let code = error.as_database_error().and_then(|error| error.code());
+    code.is_some_and(|code| codes.contains(&&*code))
+}
+
 /// Returns whether a statement has named a table, column or schema that does not exist.
 pub(super) fn is_undefined_name(error: &sqlx::Error) -> bool {
-    let code = error.as_database_error().and_then(|error| error.code());
-    code.is_some_and(|code| ["42P01", "42703", "3F000"].contains(&&*code))
+    has_sqlstate(error, &["42P01", "42703", "3F000"])
 }
 
 /// Like [`failure`], for a statement whose names come from the catalog. A name that a migration has removed meanwhile is

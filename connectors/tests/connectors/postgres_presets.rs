@@ -309,6 +309,20 @@ fn a_user_with_only_select_is_told_when_it_loses_that_privilege() {
 }
 
 #[test]
+fn generated_columns_are_copied_although_the_key_is_added_or_retyped_before_a_change_is_read() {
+    let tables = "CREATE TABLE added (a int, g int GENERATED ALWAYS AS (a * 2) STORED);
+        CREATE TABLE retyped (id text PRIMARY KEY, a int, g int GENERATED ALWAYS AS (a * 2) STORED);
+        INSERT INTO added VALUES (1); INSERT INTO retyped VALUES ('1', 1)";
+    let copy = DatabaseCopy::start(tables, "SELECT", &json!({}));
+    copy.wait_until_equal(&["retyped"]);
+    copy.0.server.query(
+        "INSERT INTO added VALUES (2); ALTER TABLE added ADD id serial PRIMARY KEY;
+         INSERT INTO retyped VALUES ('two', 2); ALTER TABLE retyped ALTER id TYPE int USING length(id)",
+    );
+    copy.wait_until_equal(&["added", "retyped"]);
+}
+
+#[test]
 fn a_partition_in_a_schema_that_the_user_may_not_use_is_read_through_its_root() {
     let source = Source::start(
         "CREATE TABLE t (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE SCHEMA private;

@@ -154,7 +154,7 @@ fn risks_and_keys_without_effect_are_reported() {
                 "snapshot.select.statement.overrides": "public.T",
                 "snapshot.select.statement.overrides.public.T": "SELECT * FROM t WHERE id > 5",
             }),
-            "public.T in snapshot.select.statement.overrides is no table of the database",
+            "public.T in snapshot.select.statement.overrides is not a table of the database",
         ),
         (TABLE, json!({ "read.only": "true" }), "read.only has no effect"),
     ] {

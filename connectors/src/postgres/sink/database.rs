@@ -19,7 +19,7 @@ use super::options::Options;
 use super::options::ReplicaRole;
 use super::plan::{Step, steps};
 use super::table::Table;
-use crate::postgres::connection::{DescribedError, Verdict, connect, failure, place};
+use crate::postgres::connection::{DescribedError, Verdict, connect, failure, has_sqlstate, place};
 
 /// Returns the start of a writing transaction. The timeout keeps the session of a dead task from holding locks
 /// indefinitely.
@@ -217,7 +217,7 @@ async fn altered(
 
 /// Returns whether `statement_timeout` cancelled a statement, which a smaller batch may avoid.
 fn is_timeout(error: &sqlx::Error) -> bool {
-    error.as_database_error().and_then(|error| error.code()).is_some_and(|code| code == "57014")
+    has_sqlstate(error, &["57014"])
 }
 
 /// Row-level security rejects a row with the SQLSTATE of a missing privilege, but from another routine.
@@ -228,8 +228,7 @@ fn violates_policy(error: &sqlx::Error) -> bool {
 
 /// Returns whether a table or column was dropped or changed its type. A task restart rereads the catalog.
 fn is_outdated(error: &sqlx::Error) -> bool {
-    let code = error.as_database_error().and_then(|error| error.code());
-    code.is_some_and(|code| ["42P01", "42703", "42804"].contains(&&*code))
+    has_sqlstate(error, &["42P01", "42703", "42804"])
 }
 
 /// Reports a bad record and waits until it has been handled. An error fails the task.

@@ -8,6 +8,7 @@ use sqlx::{AssertSqlSafe, Connection, PgConnection, Row};
 
 use super::fingerprint::{Difference, Fingerprint};
 use super::queries;
+use crate::postgres::connection::has_sqlstate;
 use crate::postgres::source::config::options::{Creation, Options};
 use crate::postgres::source::config::selection::TableName;
 
@@ -329,9 +330,7 @@ impl Judge<'_> {
         let rows = sqlx::raw_sql(sql).fetch_all(&mut *savepoint).await;
         savepoint.rollback().await?;
         match rows {
-            Err(sqlx::Error::Database(error)) if error.code().as_deref() == Some(INSUFFICIENT_PRIVILEGE) => {
-                Ok(None)
-            }
+            Err(error) if has_sqlstate(&error, &[INSUFFICIENT_PRIVILEGE]) => Ok(None),
             rows => Ok(Some(!rows?.is_empty())),
         }
     }

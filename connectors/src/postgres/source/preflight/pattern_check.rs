@@ -65,7 +65,7 @@ fn check(options: &Options, tables: &[TableColumns], warnings: &mut Vec<String>)
     }
     for name in options.snapshot.statements.keys().filter(|name| !table_names.contains(name)) {
         warnings.push(format!(
-            "{name} in snapshot.select.statement.overrides is no table of the database, so its statement has no effect.{}",
+            "{name} in snapshot.select.statement.overrides is not a table of the database, so its statement has no effect.{}",
             hint(name, &table_names)
         ));
     }

@@ -63,15 +63,17 @@ impl GeneratedColumns {
         }
         if let Some(new) = new {
             let mut cells = self.padded(new);
+            // The key is empty if its columns were added after the change.
             if !self.columns.is_empty()
+                && !self.key.is_empty()
                 && let Some(row) = self.row_clauses(&cells, &old_cells)
             {
                 let values = match select(connection, &self.table, &self.columns, &row).await? {
-                    Err(Missing::Denied(reason)) => {
+                    Err(Missing::QueryFailed(reason)) => {
                         let action = format!("read the generated columns of {}", self.table);
                         return Err(ConnectorError::failed(action, reason));
                     }
-                    // A row or column that no longer exists gets NULL, and its delete or repair follows.
+                    // A row that was deleted or migrated since gets NULL, and its delete or repair follows.
                     values => values.unwrap_or_default(),
                 };
                 for (position, value) in values {

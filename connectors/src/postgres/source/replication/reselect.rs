@@ -9,7 +9,9 @@ use sqlx::{AssertSqlSafe, Row};
 use tidemill_connect_api::{ConfigProblem, ConnectorError, Settings};
 
 use super::pgoutput::{Cell, RelationColumn, Tuple};
-use crate::postgres::connection::{DescribedError, Verdict, failure, literals, quoted};
+use crate::postgres::connection::{
+    DescribedError, Verdict, failure, has_sqlstate, is_undefined_name, literals, quoted,
+};
 use crate::postgres::source::config::selection::{TableName, patterns};
 use crate::postgres::source::events::table::Table;
 
@@ -126,7 +128,9 @@ impl Reselection {
         request: &Request,
     ) -> Result<Vec<Reselected>, ConnectorError> {
         let mut outcomes = vec![select(connection, &request.table, &request.columns, &request.row).await?];
-        if request.columns.len() > 1 && matches!(outcomes[0], Err(Missing::Denied(_) | Missing::Refused(_))) {
+        if request.columns.len() > 1
+            && matches!(outcomes[0], Err(Missing::Migrated(_) | Missing::QueryFailed(_)))
+        {
             outcomes.clear();
             for column in request.columns.chunks(1) {
                 outcomes.push(select(connection, &request.table, column, &request.row).await?);
@@ -150,11 +154,21 @@ impl Reselection {
 pub(super) enum Missing {
     #[error("the row no longer exists under its key")]
     Row,
-    /// The user may not read them.
+    /// The table or a column no longer exists, or the key has another type.
     #[error("{0}")]
-    Denied(String),
+    Migrated(String),
+    /// The query fails for another reason, such as a missing privilege.
     #[error("{0}")]
-    Refused(String),
+    QueryFailed(String),
+}
+
+/// Returns whether a query for a changed row has failed because of a later migration of its table.
+fn is_migrated(error: &sqlx::Error) -> bool {
+    const UNDEFINED_OPERATOR: &str = "42883";
+    // A key value that is invalid for the new type of its column is a data exception.
+    is_undefined_name(error)
+        || has_sqlstate(error, &[UNDEFINED_OPERATOR])
+        || Verdict::of(error) == Verdict::Refused
 }
 
 /// Reads columns as text. It does not use `COPY`, whose failure leaves the driver's connection unusable.
@@ -172,10 +186,8 @@ pub(super) async fn select(
             return Err(failure(format!("read a changed row of {table}"), error));
         }
         Err(error) => {
-            let is_denied =
-                error.as_database_error().and_then(|error| error.code()).is_some_and(|code| code == "42501");
-            let reason = DescribedError(error).to_string();
-            return Ok(Err(if is_denied { Missing::Denied(reason) } else { Missing::Refused(reason) }));
+            let missing = if is_migrated(&error) { Missing::Migrated } else { Missing::QueryFailed };
+            return Ok(Err(missing(DescribedError(error).to_string())));
         }
     };
     let [found] = &rows[..] else { return Ok(Err(Missing::Row)) };
