@@ -39,6 +39,8 @@ struct Index {
     random: Mutex<SeededRandom>,
     /// How many requests have failed.
     failures: AtomicUsize,
+    /// The ending of the IDs whose operations are rejected, if any.
+    blocked: Mutex<Option<String>>,
     /// Version and source by document ID. The source of a deleted document is `None`.
     documents: Mutex<BTreeMap<String, (i64, Option<Json>)>>,
 }
@@ -50,7 +52,7 @@ impl FaultySearchServer {
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
         let random = Mutex::new(SeededRandom::new(seed));
         let (failures, documents) = (AtomicUsize::new(0), Mutex::default());
-        let index = Arc::new(Index { behaviour, random, failures, documents });
+        let index = Arc::new(Index { behaviour, random, failures, blocked: Mutex::default(), documents });
         let router = Router::new().fallback(answer).with_state(Arc::clone(&index));
         let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
         let address = listener.local_addr().unwrap();
@@ -66,6 +68,11 @@ impl FaultySearchServer {
     /// Returns how many requests have failed, at least in part.
     pub(crate) fn failures(&self) -> usize {
         self.index.failures.load(Ordering::Relaxed)
+    }
+
+    /// Rejects the operations on IDs with this ending from now on, as an overloaded shard does.
+    pub(crate) fn block(&self, ending: Option<&str>) {
+        *self.index.blocked.lock().unwrap() = ending.map(str::to_owned);
     }
 
     /// Returns the documents by their ids, as one object.
@@ -86,6 +93,7 @@ async fn answer(State(index): State<Arc<Index>>, uri: Uri, headers: HeaderMap, b
     match uri.path() {
         "/" => json!({ "version": { "number": index.behaviour.version } }).to_string().into_response(),
         "/_bulk" => index.bulk(&body).await,
+        path if path.ends_with("/_mget") => index.versions(&body).to_string().into_response(),
         // Every index exists and has a mapping.
         _ => json!({ "any": { "mappings": { "properties": { "n": {} } } } }).to_string().into_response(),
     }
@@ -94,6 +102,16 @@ async fn answer(State(index): State<Arc<Index>>, uri: Uri, headers: HeaderMap, b
 impl Index {
     fn chance(&self, bound: u64) -> u64 {
         if self.behaviour.has_faults { self.random.lock().unwrap().below(bound) } else { bound - 1 }
+    }
+
+    fn versions(&self, body: &[u8]) -> Json {
+        let request: Json = serde_json::from_slice(body).unwrap();
+        let documents = self.documents.lock().unwrap();
+        let version = |id: &Json| match documents.get(id.as_str().unwrap()) {
+            Some((version, Some(_))) => json!({ "found": true, "_version": version }),
+            _ => json!({ "found": false }),
+        };
+        json!({ "docs": Json::from_iter(request["ids"].as_array().unwrap().iter().map(version)) })
     }
 
     async fn bulk(&self, body: &[u8]) -> Response {
@@ -141,8 +159,13 @@ impl Index {
     }
 
     fn write(&self, action: &str, place: &Json, document: Option<Json>) -> u16 {
+        let id = place["_id"].as_str().unwrap();
+        if self.blocked.lock().unwrap().as_ref().is_some_and(|ending| id.ends_with(ending)) {
+            self.failures.fetch_add(1, Ordering::Relaxed);
+            return 429;
+        }
         let mut documents = self.documents.lock().unwrap();
-        let stored = documents.entry(place["_id"].as_str().unwrap().to_owned()).or_insert((-1, None));
+        let stored = documents.entry(id.to_owned()).or_insert((-1, None));
         let version = place["version"].as_i64().unwrap_or(stored.0 + 1);
         if version <= stored.0 {
             return 409;

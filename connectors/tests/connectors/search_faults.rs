@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 use tidemill_environment::{Random, SeededRandom};
-use tidemill_testkit::{eventually, free_address, rounds};
+use tidemill_testkit::{eventually, free_address, rounds, wait_until};
 
-use crate::configs::sink;
+use crate::configs::{sink, with};
 use crate::faulty_search_server::{Behaviour, FaultySearchServer};
 use crate::topics::produce;
 use crate::worker::Connect;
@@ -71,6 +71,67 @@ fn a_server_that_fails_in_every_way_ends_with_the_last_value_of_each_key() {
 #[test]
 fn updates_keep_their_order_when_some_of_them_fail() {
     change_documents("upsert", None);
+}
+
+/// Starts the preset on the topic `t`, with further keys.
+fn start_preset(server: &FaultySearchServer, keys: Json) -> Connect {
+    let connect = Connect::start();
+    let config = json!({
+        "connector.class": "tidemill.ElasticsearchSink", "url": server.url(), "topics": "t",
+        "value.converter": "org.apache.kafka.connect.json.JsonConverter", "value.converter.schemas.enable": "false",
+        "max.retries": "100",
+    });
+    connect.create("search", &with(config, keys));
+    connect
+}
+
+/// Produces an insert (`+`) or a delete (`-`) of the keyless row `{"n": n}` for each character.
+fn change_row(connect: &Connect, n: i32, changes: &str) {
+    let event = |change| match change {
+        '+' => ("", json!({ "op": "c", "before": null, "after": { "n": n }, "source": {} })),
+        _ => ("", json!({ "op": "d", "before": { "n": n }, "after": null, "source": {} })),
+    };
+    produce(connect, "t", &Vec::from_iter(changes.chars().map(event)));
+}
+
+#[test]
+fn a_crash_in_a_partly_applied_write_keeps_the_number_of_equal_keyless_rows() {
+    let server = FaultySearchServer::start(SOUND, 1);
+    let mut connect = start_preset(&server, json!({}));
+    let copies =
+        |n: i32| server.documents().as_object().unwrap().values().filter(|row| row["n"] == n).count();
+    let cases =
+        [("+", "+", "-0"), ("+", "+", "-1"), ("+++", "-", "-2"), ("+++", "--", "-0"), ("+++", "---", "-1")];
+    for (n, (earlier, later, blocked)) in (1..).zip(cases) {
+        change_row(&connect, n, earlier);
+        wait_until("the first copies are indexed", || copies(n) == earlier.len());
+        server.block(Some(blocked));
+        let failures = server.failures();
+        change_row(&connect, n, later);
+        // A new row has an operation on the blocked ID in every case.
+        change_row(&connect, -n, "+++");
+        wait_until("an operation is retried", || server.failures() > failures + 2);
+        connect.crash();
+        server.block(None);
+        let expected = earlier.len() + later.matches('+').count() - later.matches('-').count();
+        eventually(|| match [copies(n), copies(-n)] {
+            found if found == [expected, 3] => Ok(()),
+            found => Err(format!("{earlier} then {later} with {blocked} blocked leaves {found:?} copies")),
+        });
+    }
+}
+
+#[test]
+fn a_keyless_change_is_rejected_if_versions_do_not_derive_from_offsets() {
+    for keys in [json!({ "write.method": "upsert" }), json!({ "external.version.header": "version" })] {
+        let server = FaultySearchServer::start(SOUND, 1);
+        let connect = start_preset(&server, with(keys, json!({ "errors.tolerance": "all" })));
+        change_row(&connect, 1, "+");
+        wait_until("the status names the fix", || {
+            connect.get("/connectors/search/status").to_string().contains("needs write.method=insert")
+        });
+        assert_eq!(server.documents(), json!({}));
+    }
 }
 
 #[test]

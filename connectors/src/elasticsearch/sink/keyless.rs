@@ -1,39 +1,26 @@
-//! Keeps the rows of a table without a key as documents.
+//! Converts the change events of a table without a key to inserts and deletes of whole rows.
 //!
-//! The copies of a row have the IDs `HASH-0`, `HASH-1` and so on, where `HASH` is a hash of its values. An insert adds
-//! the next ID, and a delete removes the last. Every change also writes `HASH-0`, so its version tells whether a
-//! redelivered change was applied.
+//! A row is identified by a hash of its values. `row_copies` keeps one document for each of several equal rows.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use reqwest::Method;
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 use sha2::{Digest, Sha256};
-use tidemill_connect_api::{ConnectorError, Datum, Record, TargetKind};
+use tidemill_connect_api::{ConnectorError, Record, TargetKind};
 
 use super::change_rows::ChangeRows;
 use super::config::{DocumentConfig, SinkConfig, WriteMethod};
 use super::document::{Destination, RawFields};
 use crate::change_event::View;
-use crate::elasticsearch::client::SearchClient;
 
 const HASH_BYTES: usize = 16;
 
-/// One copy of a row that comes or goes.
+/// An insert or a delete of one copy of a row.
 pub(super) struct CopyChange {
     /// The row as the value of a record with the origin of its event.
     pub(super) row: Record,
     pub(super) hash: String,
     pub(super) is_added: bool,
-}
-
-/// What the index has of one row.
-#[derive(Default)]
-struct Copies {
-    count: usize,
-    /// The version of the first copy.
-    version: Option<i64>,
 }
 
 /// Returns whether a record is an insert, update or delete that the preset applies to a keyless table.
@@ -42,6 +29,18 @@ pub(super) fn is_row_change(record: &Record, config: &SinkConfig) -> bool {
         && record.key.value.is_null()
         && config.documents.kind(&record.topic) == TargetKind::Table
         && View::of(&record.value).envelope().is_some_and(|event| event.operation != "t")
+}
+
+/// Fails unless document versions derive from offsets, which the count of equal rows depends on.
+pub(super) fn check_versions(documents: &DocumentConfig) -> Result<(), ConnectorError> {
+    if documents.method == WriteMethod::Insert && documents.version_header.is_none() {
+        return Ok(());
+    }
+    Err(ConnectorError::failed(
+        "index a table without a key",
+        "it needs write.method=insert and no external.version.header: change these keys, or give the table a \
+         sink of its own",
+    ))
 }
 
 /// Returns the copies that an event removes and adds, or why it cannot be applied.
@@ -99,74 +98,4 @@ pub(super) fn is_copy_id(id: &str) -> bool {
     id.split_once('-').is_some_and(|(hash, number)| {
         hex::decode(hash).is_ok_and(|hash| hash.len() == HASH_BYTES) && number.parse::<usize>().is_ok()
     })
-}
-
-/// Returns the writes and deletes, by document ID, for the changes that the index lacks.
-pub(super) async fn documents(
-    client: &SearchClient,
-    index: &str,
-    version_base: i64,
-    changes: Vec<CopyChange>,
-) -> Result<Vec<Record>, ConnectorError> {
-    let mut known = copies(client, index, changes.iter().map(|change| change.hash.clone()).collect()).await?;
-    let mut records = Vec::new();
-    for CopyChange { row, hash, is_added } in changes {
-        let copies = known.entry(hash.clone()).or_default();
-        let version = version_base + row.origin.as_ref().map_or(0, |origin| origin.offset);
-        if copies.version >= Some(version) || (!is_added && copies.count == 0) {
-            continue;
-        }
-        let numbered = |number: usize| Record {
-            key: Datum::schemaless(format!("{hash}-{number}").into()),
-            ..row.clone()
-        };
-        if is_added {
-            records.push(numbered(copies.count));
-            copies.count += 1;
-        } else {
-            copies.count -= 1;
-            records.push(Record { value: Datum::NULL, ..numbered(copies.count) });
-        }
-        if copies.count > usize::from(is_added) {
-            records.push(numbered(0));
-        }
-    }
-    Ok(records)
-}
-
-/// Counts the copies of rows, by looking up ever more of their IDs.
-async fn copies(
-    client: &SearchClient,
-    index: &str,
-    mut open: Vec<String>,
-) -> Result<BTreeMap<String, Copies>, ConnectorError> {
-    /// The limit on the IDs of one request, unless there are more rows.
-    const MAX_IDS: usize = 10_000;
-    let action = format!("count the copies of rows in {index}");
-    open.sort();
-    open.dedup();
-    let mut known: BTreeMap<String, Copies> = BTreeMap::new();
-    let mut first = 0;
-    while !open.is_empty() {
-        let width = (first + 2).min(MAX_IDS / open.len()).max(1);
-        let ids: Vec<String> = open
-            .iter()
-            .flat_map(|hash| (first..first + width).map(move |number| format!("{hash}-{number}")))
-            .collect();
-        let found =
-            client.send(Method::POST, &format!("/{index}/_mget?_source=false"), &json!({ "ids": ids })).await;
-        let found = found.map_err(|error| error.during(&action))?;
-        let found = found["docs"]
-            .as_array()
-            .filter(|found| found.len() == ids.len() && found.iter().all(|one| one["found"].is_boolean()));
-        let found = found.ok_or_else(|| ConnectorError::retriable(&action, "a shard is not available"))?;
-        for (hash, documents) in open.iter().zip(found.chunks(width)) {
-            let copies = known.entry(hash.clone()).or_default();
-            copies.count += documents.iter().take_while(|document| document["found"] == true).count();
-            copies.version = copies.version.or(documents[0]["_version"].as_i64());
-        }
-        first += width;
-        open.retain(|hash| known[hash].count == first);
-    }
-    Ok(known)
 }

@@ -8,8 +8,8 @@
 //! * `writer`, `lane`, `bulk`, `backoff`: concurrent bulk requests with retries;
 //! * `bad_records`: handling of invalid and rejected records.
 //!
-//! `preset` has the defaults of `tidemill.ElasticsearchSink`, and `keyless` its documents for tables without a key.
-//! `target_reader` reads the indexes for `verify`.
+//! `preset` has the defaults of `tidemill.ElasticsearchSink`, and `keyless` and `row_copies` its documents for tables
+//! without a key. `target_reader` reads the indexes for `verify`.
 
 mod backoff;
 mod bad_records;
@@ -27,6 +27,7 @@ mod lane;
 mod mapping;
 mod opensearch;
 mod preset;
+mod row_copies;
 mod scroll;
 mod target;
 mod target_reader;

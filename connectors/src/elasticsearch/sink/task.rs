@@ -18,6 +18,7 @@ use super::config::{OnNull, SinkConfig};
 use super::document::{Destination, RawFields};
 use super::indexes::Indexes;
 use super::keyless;
+use super::row_copies::PendingSteps;
 use super::scroll::Scroll;
 use super::versions::VersionBases;
 use super::writer::BulkWriter;
@@ -220,6 +221,7 @@ impl Running {
             }
             return Ok(());
         }
+        keyless::check_versions(&self.config.documents)?;
         let mut changes = Vec::new();
         for record in records {
             match keyless::row_changes(record, &mut self.rows, &self.config.documents) {
@@ -247,8 +249,14 @@ impl Running {
         if version_base > 0 && records[0].origin.as_ref().is_some_and(|origin| origin.offset == 0) {
             self.clear_for_rereading(&records[0], &index, version_base).await?;
         }
-        for record in keyless::documents(&self.client, &index, version_base, changes).await? {
-            self.put(&record).await?;
+        let mut steps = PendingSteps::of(&self.client, &index, version_base, &changes).await?;
+        while let Some(step) = steps.next().await? {
+            for record in &step {
+                self.put(record).await?;
+            }
+            if !steps.is_empty() {
+                self.writer.flush().await?;
+            }
         }
         Ok(())
     }

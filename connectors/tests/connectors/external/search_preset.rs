@@ -1,5 +1,7 @@
 //! `tidemill.ElasticsearchSink` indexes a whole database, and `verify` compares and repairs its indexes.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Value as Json, json};
 use tidemill_client::ProducerRecord;
 use tidemill_testkit::eventually;
@@ -8,6 +10,7 @@ use super::search_server::SearchServer;
 use super::search_sink::wait_for_documents;
 use crate::configs::{three_partitions, with};
 use crate::postgres_source::Source;
+use crate::topics::{Read, consume_until};
 
 /// Starts both presets. `name` is the source's name and the prefix of the indexes; the sink is `search`.
 fn indexed(name: &str, sql: &str) -> Source {
@@ -112,6 +115,28 @@ fn equal_rows_of_a_table_without_a_key_are_separate_documents() {
     source.server.query("INSERT INTO t VALUES (4)");
     wait_for_sources(&source, "keyless.public.t", &rows(&[1, 1, 3, 3, 4]));
     assert_verified(&source);
+}
+
+#[test]
+fn many_equal_rows_are_counted_and_each_rejected_one_is_reported() {
+    let mapping = json!({ "mappings": { "properties": { "v": { "type": "byte" } } } });
+    SearchServer::shared().ask("PUT", "/many.public.t", &mapping);
+    let source =
+        indexed("many", "CREATE TABLE t (v int); INSERT INTO t SELECT 1 FROM generate_series(1, 40)");
+    let Source { server, connect } = &source;
+    wait_for_sources(&source, "many.public.t", &vec![json!({ "v": 1 }); 40]);
+    server.query("DELETE FROM t WHERE ctid > '(0,5)'");
+    wait_for_sources(&source, "many.public.t", &vec![json!({ "v": 1 }); 5]);
+
+    let tolerance = json!({
+        "errors.tolerance": "all", "errors.deadletterqueue.topic.name": "dead",
+        "errors.deadletterqueue.topic.replication.factor": "1",
+    });
+    connect.while_stopped("search", || connect.update("search", &tolerance));
+    server.query("UPDATE t SET v = 1000");
+    wait_for_sources(&source, "many.public.t", &[]);
+    let rejected_rows = |read: &[Read]| BTreeSet::from_iter(read.iter().map(|record| &record.value)).len();
+    consume_until(connect, "dead", |read| rejected_rows(read) == 5);
 }
 
 #[test]
