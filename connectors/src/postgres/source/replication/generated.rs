@@ -7,7 +7,7 @@ use tidemill_connect_api::ConnectorError;
 
 use super::pgoutput::{Cell, Message, Tuple, decode};
 use super::reselect::{Missing, select};
-use crate::postgres::connection::{literals, quoted};
+use crate::postgres::connection::{quoted, row_comparison};
 use crate::postgres::source::config::options::Options;
 use crate::postgres::source::config::selection::TableName;
 use crate::postgres::source::definitions::StreamedTable;
@@ -102,8 +102,8 @@ impl GeneratedColumns {
             })
         };
         let values: Vec<String> = self.key.iter().map(value).collect::<Option<_>>()?;
-        let names: Vec<&str> = self.key.iter().map(|(_, name)| name.as_str()).collect();
-        Some(format!("FROM {} WHERE ({}) = ({})", self.table.quoted(), names.join(", "), literals(&values)))
+        let names: Vec<String> = self.key.iter().map(|(_, name)| name.clone()).collect();
+        Some(format!("FROM {} WHERE {}", self.table.quoted(), row_comparison(&names, "=", &values)))
     }
 }
 

@@ -10,7 +10,7 @@ use tidemill_connect_api::{ConfigProblem, ConnectorError, Settings};
 
 use super::pgoutput::{Cell, RelationColumn, Tuple};
 use crate::postgres::connection::{
-    DescribedError, Verdict, failure, has_sqlstate, is_undefined_name, literals, quoted,
+    DescribedError, Verdict, failure, has_sqlstate, is_undefined_name, quoted, row_comparison,
 };
 use crate::postgres::source::config::selection::{TableName, patterns};
 use crate::postgres::source::events::table::Table;
@@ -110,12 +110,7 @@ impl Reselection {
         let columns: Vec<_> =
             wanted.map(|(position, (column, _))| (position, quoted(&column.name))).collect();
         (!columns.is_empty() && !names.is_empty()).then(|| {
-            let row = format!(
-                "FROM {} WHERE ({}) = ({})",
-                table.name.quoted(),
-                names.join(", "),
-                literals(&values)
-            );
+            let row = format!("FROM {} WHERE {}", table.name.quoted(), row_comparison(&names, "=", &values));
             Request { table: table.name.clone(), columns, row }
         })
     }

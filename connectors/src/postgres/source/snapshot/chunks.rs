@@ -13,7 +13,7 @@ use tidemill_connect_api::ConnectorError;
 use super::copy_text::{Copied, cells, copy};
 use super::reader::row;
 use super::window::{SeenTransactions, Window};
-use crate::postgres::connection::{execute, failure, literals, quoted};
+use crate::postgres::connection::{execute, failure, quoted, row_comparison};
 use crate::postgres::source::catalog::{Catalog, PublishedTable};
 use crate::postgres::source::config::options::Options;
 use crate::postgres::source::events::table::Table;
@@ -165,6 +165,8 @@ struct Query {
     /// The key columns, as a list and as a descending sort order.
     key: String,
     descending_key: String,
+    /// The quoted name of each key column.
+    key_columns: Vec<String>,
     condition: String,
 }
 
@@ -179,6 +181,7 @@ impl Query {
             columns: names(columns, ""),
             key: names(key, ""),
             descending_key: names(key, " DESC"),
+            key_columns: key.iter().map(|name| quoted(name)).collect(),
             // The condition may end with a line comment.
             condition: format!(
                 "({}\n) AND {}",
@@ -194,11 +197,11 @@ impl Query {
     }
 
     fn rows(&self, last: Option<&[String]>, end: &[String], count: usize) -> String {
-        let Self { table, columns, key, condition, .. } = self;
-        let after = last.map(|last| format!("({key}) > ({}) AND ", literals(last))).unwrap_or_default();
-        let end = literals(end);
+        let Self { table, columns, key, key_columns, condition, .. } = self;
+        let lower = last.map(|last| row_comparison(key_columns, ">", last) + " AND ").unwrap_or_default();
+        let upper = row_comparison(key_columns, "<=", end);
         format!(
-            "SELECT {columns} FROM {table} WHERE {after}({key}) <= ({end}) AND {condition} ORDER BY {key} LIMIT {count}"
+            "SELECT {columns} FROM {table} WHERE {lower}{upper} AND {condition} ORDER BY {key} LIMIT {count}"
         )
     }
 }
@@ -241,8 +244,10 @@ mod tests {
         let query = Query::new(&request, &texts(["id", "x"]), &texts(["x", "id"]), None);
         assert_eq!(
             query.rows(Some(&texts(["it's", "a\\b"])), &texts(["9", "9"]), 10),
-            "SELECT \"id\", \"x\" FROM ONLY \"public\".\"a\" WHERE (\"x\", \"id\") > (E'it''s', E'a\\\\b') AND \
-             (\"x\", \"id\") <= (E'9', E'9') AND (x > 1 -- all\n) AND true ORDER BY \"x\", \"id\" LIMIT 10"
+            "SELECT \"id\", \"x\" FROM ONLY \"public\".\"a\" WHERE \
+             (\"x\", \"id\") > (COALESCE(E'it''s', \"x\"), COALESCE(E'a\\\\b', \"id\")) AND \
+             (\"x\", \"id\") <= (COALESCE(E'9', \"x\"), COALESCE(E'9', \"id\")) AND \
+             (x > 1 -- all\n) AND true ORDER BY \"x\", \"id\" LIMIT 10"
         );
         assert_eq!(
             query.last_key(),
