@@ -74,10 +74,10 @@ fn updates_keep_their_order_when_some_of_them_fail() {
 }
 
 /// Starts the preset on the topic `t`, with further keys.
-fn start_preset(server: &FaultySearchServer, keys: Json) -> Connect {
+pub(crate) fn start_preset(url: &str, keys: Json) -> Connect {
     let connect = Connect::start();
     let config = json!({
-        "connector.class": "tidemill.ElasticsearchSink", "url": server.url(), "topics": "t",
+        "connector.class": "tidemill.ElasticsearchSink", "url": url, "topics": "t",
         "value.converter": "org.apache.kafka.connect.json.JsonConverter", "value.converter.schemas.enable": "false",
         "max.retries": "100",
     });
@@ -86,30 +86,30 @@ fn start_preset(server: &FaultySearchServer, keys: Json) -> Connect {
 }
 
 /// Produces an insert (`+`) or a delete (`-`) of the keyless row `{"n": n}` for each character.
-fn change_row(connect: &Connect, n: i32, changes: &str) {
+pub(crate) fn change_row(connect: &Connect, topic: &str, n: i32, changes: &str) {
     let event = |change| match change {
         '+' => ("", json!({ "op": "c", "before": null, "after": { "n": n }, "source": {} })),
         _ => ("", json!({ "op": "d", "before": { "n": n }, "after": null, "source": {} })),
     };
-    produce(connect, "t", &Vec::from_iter(changes.chars().map(event)));
+    produce(connect, topic, &Vec::from_iter(changes.chars().map(event)));
 }
 
 #[test]
 fn a_crash_in_a_partly_applied_write_keeps_the_number_of_equal_keyless_rows() {
     let server = FaultySearchServer::start(SOUND, 1);
-    let mut connect = start_preset(&server, json!({}));
+    let mut connect = start_preset(&server.url(), json!({}));
     let copies =
         |n: i32| server.documents().as_object().unwrap().values().filter(|row| row["n"] == n).count();
     let cases =
         [("+", "+", "-0"), ("+", "+", "-1"), ("+++", "-", "-2"), ("+++", "--", "-0"), ("+++", "---", "-1")];
     for (n, (earlier, later, blocked)) in (1..).zip(cases) {
-        change_row(&connect, n, earlier);
+        change_row(&connect, "t", n, earlier);
         wait_until("the first copies are indexed", || copies(n) == earlier.len());
         server.block(Some(blocked));
         let failures = server.failures();
-        change_row(&connect, n, later);
+        change_row(&connect, "t", n, later);
         // A new row has an operation on the blocked ID in every case.
-        change_row(&connect, -n, "+++");
+        change_row(&connect, "t", -n, "+++");
         wait_until("an operation is retried", || server.failures() > failures + 2);
         connect.crash();
         server.block(None);
@@ -125,10 +125,10 @@ fn a_crash_in_a_partly_applied_write_keeps_the_number_of_equal_keyless_rows() {
 fn a_keyless_change_is_rejected_if_versions_do_not_derive_from_offsets() {
     for keys in [json!({ "write.method": "upsert" }), json!({ "external.version.header": "version" })] {
         let server = FaultySearchServer::start(SOUND, 1);
-        let connect = start_preset(&server, with(keys, json!({ "errors.tolerance": "all" })));
-        change_row(&connect, 1, "+");
+        let connect = start_preset(&server.url(), with(keys, json!({ "errors.tolerance": "all" })));
+        change_row(&connect, "t", 1, "+");
         wait_until("the status names the fix", || {
-            connect.get("/connectors/search/status").to_string().contains("needs write.method=insert")
+            connect.get("/connectors/search/status").to_string().contains("equal rows cannot be counted with")
         });
         assert_eq!(server.documents(), json!({}));
     }

@@ -33,13 +33,16 @@ pub(super) fn is_row_change(record: &Record, config: &SinkConfig) -> bool {
 
 /// Fails unless document versions derive from offsets, which the count of equal rows depends on.
 pub(super) fn check_versions(documents: &DocumentConfig) -> Result<(), ConnectorError> {
-    if documents.method == WriteMethod::Insert && documents.version_header.is_none() {
-        return Ok(());
-    }
+    let key = match (documents.method, &documents.version_header) {
+        (WriteMethod::Upsert, _) => "write.method=upsert",
+        (WriteMethod::Insert, Some(_)) => "external.version.header",
+        (WriteMethod::Insert, None) => return Ok(()),
+    };
     Err(ConnectorError::failed(
         "index a table without a key",
-        "it needs write.method=insert and no external.version.header: change these keys, or give the table a \
-         sink of its own",
+        format!(
+            "equal rows cannot be counted with {key} (remove that key, or give the table a sink of its own)"
+        ),
     ))
 }
 

@@ -114,6 +114,11 @@ impl<'a> PendingSteps<'a> {
         Ok(Some(operations.into_iter().map(record).collect()))
     }
 
+    /// Returns whether a changed row has a copy with a version before this one.
+    pub(super) fn has_copy_before(&self, version: i64) -> bool {
+        self.stored_rows.values().flat_map(BTreeMap::values).any(|stored_version| *stored_version < version)
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.steps.is_empty()
     }

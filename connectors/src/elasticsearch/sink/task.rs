@@ -246,10 +246,13 @@ impl Running {
         self.targets.note(topic, &index);
         let version_base = self.version_bases.get(&self.targets, topic, &index).await?;
         self.writer.flush().await?;
-        if version_base > 0 && records[0].origin.as_ref().is_some_and(|origin| origin.offset == 0) {
-            self.clear_for_rereading(&records[0], &index, version_base).await?;
-        }
         let mut steps = PendingSteps::of(&self.client, &index, version_base, &changes).await?;
+        let is_at_start = records[0].origin.as_ref().is_some_and(|origin| origin.offset == 0);
+        // The record at offset 0 may have been aborted or skipped, so an old copy also shows a rereading.
+        if (version_base > 0 && is_at_start) || steps.has_copy_before(version_base) {
+            self.clear_for_rereading(&records[0], &index, version_base).await?;
+            steps = PendingSteps::of(&self.client, &index, version_base, &changes).await?;
+        }
         while let Some(step) = steps.next().await? {
             for record in &step {
                 self.put(record).await?;
@@ -275,8 +278,9 @@ impl Running {
                 "other topics write to it: give the topic its own index",
             ));
         }
-        // Only older versions are deleted.
-        self.delete_documents(first, index, version_base - 1, |_| true).await?;
+        // The deletes have the version before the base, so documents of this rereading are kept.
+        let offset = first.origin.as_ref().map_or(0, |origin| origin.offset);
+        self.delete_documents(first, index, version_base - 1 - offset, |_| true).await?;
         self.writer.flush().await
     }
 

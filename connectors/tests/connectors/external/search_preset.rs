@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value as Json, json};
 use tidemill_client::ProducerRecord;
-use tidemill_testkit::eventually;
+use tidemill_testkit::{eventually, wait_until};
 
 use super::search_server::SearchServer;
 use super::search_sink::wait_for_documents;
 use crate::configs::{three_partitions, with};
 use crate::postgres_source::Source;
+use crate::search_faults::{change_row, start_preset};
 use crate::topics::{Read, consume_until};
 
 /// Starts both presets. `name` is the source's name and the prefix of the indexes; the sink is `search`.
@@ -172,6 +173,25 @@ fn a_repair_keeps_keyless_documents_whose_topic_ends_in_unreadable_records() {
     let result = &source.connect.verify("search", true)["unreadable.public.t"];
     assert_eq!(result["differing"], 0, "{result}");
     wait_for_sources(&source, "unreadable.public.t", &rows);
+}
+
+#[test]
+fn a_repair_counts_keyless_rows_once_although_the_first_record_is_skipped() {
+    let server = SearchServer::shared();
+    let keys =
+        json!({ "topics": "skipped", "errors.tolerance": "all", "consumer.override.max.poll.records": "1" });
+    let connect = start_preset(&server.url(), keys);
+    for (n, changes) in [(1, "+"), (2, "++")] {
+        connect.send("skipped", &[("", "{")]);
+        change_row(&connect, "skipped", n, changes);
+    }
+    wait_until("the rows are indexed", || server.documents("skipped").as_object().unwrap().len() == 3);
+    let expected = server.documents("skipped");
+    // The first row is then written again before the sink finds an old document.
+    let (id, _) = expected.as_object().unwrap().iter().find(|(_, row)| row["n"] == 1).unwrap();
+    assert_eq!(server.ask("DELETE", &format!("/skipped/_doc/{id}"), &Json::Null)["result"], "deleted");
+    assert_eq!(connect.verify("search", true)["skipped"]["remaining"], 0);
+    assert_eq!(server.documents("skipped"), expected);
 }
 
 #[test]
