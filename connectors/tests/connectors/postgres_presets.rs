@@ -314,7 +314,7 @@ fn generated_columns_are_copied_although_the_key_is_added_or_retyped_before_a_ch
         CREATE TABLE retyped (id text PRIMARY KEY, a int, g int GENERATED ALWAYS AS (a * 2) STORED);
         INSERT INTO added VALUES (1); INSERT INTO retyped VALUES ('1', 1)";
     let copy = DatabaseCopy::start(tables, "SELECT", &json!({}));
-    copy.wait_until_equal(&["retyped"]);
+    copy.wait_for_rows("TABLE retyped", "1|1|2\n");
     copy.0.server.query(
         "INSERT INTO added VALUES (2); ALTER TABLE added ADD id serial PRIMARY KEY;
          INSERT INTO retyped VALUES ('two', 2); ALTER TABLE retyped ALTER id TYPE int USING length(id)",
