@@ -112,19 +112,6 @@ pub(super) fn literals(texts: &[String]) -> String {
     texts.iter().map(|text| literal(text)).collect::<Vec<String>>().join(", ")
 }
 
-/// Formats a comparison of quoted columns with the text of their values.
-///
-/// `COALESCE` gives each literal the type of its column, which the server does not infer for a composite type. The
-/// planner reduces it to the constant, so indexes apply.
-pub(super) fn row_comparison(columns: &[String], operator: &str, values: &[String]) -> String {
-    // A value without a column is kept, so that the server rejects the key of an earlier definition.
-    let typing_columns = columns.iter().map(String::as_str).chain(std::iter::repeat("NULL"));
-    let values = values.iter().zip(typing_columns);
-    let values: Vec<String> =
-        values.map(|(value, column)| format!("COALESCE({}, {column})", literal(value))).collect();
-    format!("({}) {operator} ({})", columns.join(", "), values.join(", "))
-}
-
 /// The class of a database error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verdict {

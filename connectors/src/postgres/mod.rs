@@ -3,9 +3,10 @@
 //! * `source`: change data capture, with the configuration and event format of Debezium's connector;
 //! * `sink`: writes records to tables, with the configuration of Confluent's, Aiven's or Debezium's JDBC
 //!   sink;
-//! * `connection`: SQL connections and error classification;
+//! * `connection`: SQL connections and error classification; `comparison`: conditions on key columns;
 //! * `tls`: TLS for replication connections; `tls_relay`: TLS for SQL connections that use `sslrootcert`.
 
+mod comparison;
 mod connection;
 mod hosts;
 mod sink;

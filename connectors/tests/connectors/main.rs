@@ -8,6 +8,7 @@
 //! * `postgres_source_*`, `postgres_sink*`, `postgres_tls`: the Postgres source and sink;
 //! * `search_faults`: the Elasticsearch sink against the mock;
 //! * `postgres_copy`: CDC pipelines from Postgres to Postgres;
+//! * `key_types`: keys of composite, domain and extension types;
 //! * `lost_records`: topics that expire or are deleted, and targets that are dropped;
 //! * `files`, `datagen`: the file and datagen connectors;
 //! * `requests`: REST responses and configuration validation;
@@ -37,6 +38,7 @@ mod failover;
 mod faults;
 mod faulty_search_server;
 mod files;
+mod key_types;
 mod late_partitions;
 mod leftover_rows;
 mod lost_records;

@@ -323,24 +323,6 @@ fn generated_columns_are_copied_although_the_key_is_added_or_retyped_before_a_ch
 }
 
 #[test]
-fn a_table_whose_key_has_a_composite_type_is_streamed_and_repaired() {
-    let tables = "CREATE TYPE pair AS (a int, b int);
-        CREATE TABLE t (id pair PRIMARY KEY, a int, g int GENERATED ALWAYS AS (a * 2) STORED);
-        INSERT INTO t VALUES ('(1,1)', 1)";
-    let target = "CREATE TYPE pair AS (a int, b int); CREATE TABLE t (id pair PRIMARY KEY, a int, g int)";
-    let copy = DatabaseCopy::start(tables, target, &json!({}));
-    copy.wait_until_equal(&["t"]);
-    for change in [
-        "INSERT INTO t VALUES ('(1,2)', 2), ('(1,3)', 3)",
-        "DELETE FROM t WHERE a = 3",
-        "ALTER TABLE t ADD b float8 DEFAULT random()",
-    ] {
-        copy.0.server.query(change);
-        copy.wait_until_equal(&["t"]);
-    }
-}
-
-#[test]
 fn a_partition_in_a_schema_that_the_user_may_not_use_is_read_through_its_root() {
     let source = Source::start(
         "CREATE TABLE t (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE SCHEMA private;

@@ -201,10 +201,13 @@ fn a_tombstone_in_a_routed_topic_finds_its_table_by_the_key_schema() {
 #[test]
 fn keys_of_a_batch_are_compared_by_the_database() {
     let (connect, server) = (Connect::start(), PostgresServer::start());
-    server.query("CREATE EXTENSION citext; CREATE COLLATION caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false)");
+    server.query("CREATE SCHEMA ext; CREATE EXTENSION citext SCHEMA ext");
+    server.query(
+        "CREATE COLLATION caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false)",
+    );
     let spellings = [
         ("uuid", "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11", "A0EEBC99-9C0B-4EF8-BB6D-6BB9BD380A11"),
-        ("citext", "ada", "ADA"),
+        ("ext.citext", "ada", "ADA"),
         ("text COLLATE caseless", "ada", "ADA"),
         ("numeric", "1.5", "1.50"),
         ("float8", "0", "-0"),

@@ -17,6 +17,16 @@ impl DatabaseCopy {
 
     /// Like [`Self::start`], with a database and a worker that have no connector yet.
     pub(crate) fn start_on(source: Source, target_sql: &str, more: &Json) -> Self {
+        Self::start_with_keys(source, target_sql, more.clone(), more.clone())
+    }
+
+    /// Like [`Self::start_on`], with further keys for each connector.
+    pub(crate) fn start_with_keys(
+        source: Source,
+        target_sql: &str,
+        source_keys: Json,
+        sink_keys: Json,
+    ) -> Self {
         source.server.query("CREATE DATABASE copy");
         source.server.psql_in("copy", target_sql).unwrap();
         let url =
@@ -24,9 +34,9 @@ impl DatabaseCopy {
         let config = json!({
             "connector.class": "tidemill.PostgresSource", "url": url("postgres"), "status.update.interval.ms": "200",
         });
-        source.connect.create("db", &with(config, more.clone()));
+        source.connect.create("db", &with(config, source_keys));
         let sink = json!({ "connector.class": "tidemill.PostgresSink", "url": url("copy"), "topics.regex": "db\\..*" });
-        source.connect.create("copy", &with(sink, more.clone()));
+        source.connect.create("copy", &with(sink, sink_keys));
         Self(source)
     }
 

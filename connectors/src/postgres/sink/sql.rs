@@ -38,8 +38,11 @@ impl Sql<'_> {
 
     fn same_key(&self) -> String {
         Self::list(&self.columns[..self.keys], " AND ", |index, column| {
-            let name = quoted(&column.name);
-            if self.null_keys[index] { format!("t.{name} IS NULL") } else { format!("t.{name} = r.{name}") }
+            if self.null_keys[index] {
+                format!("t.{} IS NULL", quoted(&column.name))
+            } else {
+                same_value(column)
+            }
         })
     }
 
@@ -56,7 +59,8 @@ impl Sql<'_> {
                 && !self.columns[..self.keys].iter().all(|column| key.contains(&column.name))
         };
         let equal = |key: &Vec<String>| {
-            key.iter().map(|name| format!("t.{0} = r.{0}", quoted(name))).collect::<Vec<_>>().join(" AND ")
+            let columns = self.columns.iter().copied().filter(|column| key.contains(&column.name));
+            columns.map(same_value).collect::<Vec<_>>().join(" AND ")
         };
         let conflicts: Vec<String> = unique_keys.iter().filter(is_other).map(equal).collect();
         let Self { table, .. } = self;
@@ -146,6 +150,12 @@ impl Sql<'_> {
         let condition = format!(" WHERE NOT EXISTS (SELECT FROM updated AS t WHERE {})", self.same_key());
         format!("WITH updated AS ({} RETURNING {keys}) {}", self.update(), self.upsert(&condition))
     }
+}
+
+/// Returns a condition that a column is equal in the table `t` and in the rows `r`.
+fn same_value(column: &Column) -> String {
+    let name = quoted(&column.name);
+    column.comparison.equal(&format!("t.{name}"), &format!("r.{name}"))
 }
 
 /// Returns a `FROM` item with the text columns `c0`, `c1` and so on, from one array parameter each.

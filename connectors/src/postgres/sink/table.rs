@@ -10,6 +10,7 @@ use sqlx::postgres::PgRow;
 use super::column_text::ColumnKind;
 use super::key_equality::Equality;
 use super::table_name::TableName;
+use crate::postgres::comparison::{Comparison, TableComparisons};
 
 /// A column.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,6 +29,7 @@ pub(super) struct Column {
     /// The type with its modifier.
     pub(super) full_type: String,
     pub(super) equality: Equality,
+    pub(super) comparison: Comparison,
     /// The enum type of the column or of its elements.
     pub(super) enum_type: Option<EnumType>,
 }
@@ -79,7 +81,8 @@ const RELATION: &str = "
   (SELECT conname::text FROM pg_constraint WHERE conrelid = c.oid AND contype = 'p'),
   (SELECT coalesce(json_agg(ARRAY(SELECT attname::text FROM pg_attribute WHERE attrelid = c.oid
       AND attnum = ANY ((i.indkey::int2[])[:i.indnkeyatts - 1]))), '[]')::text
-    FROM pg_index i WHERE i.indrelid = c.oid AND i.indisunique AND i.indpred IS NULL AND i.indexprs IS NULL)
+    FROM pg_index i WHERE i.indrelid = c.oid AND i.indisunique AND i.indpred IS NULL AND i.indexprs IS NULL),
+  c.oid::int8
     FROM pg_class c WHERE c.oid = to_regclass($1)";
 
 const COLUMNS: &str = "
@@ -106,10 +109,11 @@ impl Column {
     }
 
     /// Reads a row of [`COLUMNS`].
-    fn of_row(row: &PgRow) -> Self {
+    fn of_row(row: &PgRow, comparisons: &TableComparisons) -> Self {
         let base: &str = row.get(2);
         Self {
             name: row.get(0),
+            comparison: comparisons.of(row.get(0)).clone(),
             type_name: row.get(1),
             kind: match row.get::<Option<&str>, _>(3) {
                 Some(element) => ColumnKind::Array(Box::new(ColumnKind::of(element))),
@@ -140,10 +144,12 @@ impl Table {
         let relation =
             sqlx::query(RELATION).bind(&sql_name).bind(is_replica).fetch_optional(&mut *transaction).await?;
         let columns = sqlx::query(COLUMNS).bind(&sql_name).fetch_all(&mut *transaction).await?;
+        let id = relation.as_ref().map_or(0, |relation| relation.get(4));
+        let comparisons = TableComparisons::read(&mut transaction, id).await?;
         transaction.commit().await?;
         Ok(relation.map(|relation| Self {
             name: name.clone(),
-            columns: columns.iter().map(Column::of_row).collect(),
+            columns: columns.iter().map(|row| Column::of_row(row, &comparisons)).collect(),
             takes_copy: relation.get(0),
             coupling: match relation.get(1) {
                 0 => Coupling::None,

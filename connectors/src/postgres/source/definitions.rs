@@ -1,5 +1,7 @@
 //! Reads the columns, keys and types of tables, and builds their schemas and converters.
 
+use std::sync::Arc;
+
 use sqlx::postgres::PgRow;
 use sqlx::{AssertSqlSafe, Row};
 use tidemill_connect_api::ConnectorError;
@@ -11,6 +13,7 @@ use super::config::selection::TableName;
 use super::events::table::{ColumnDefinition, Table, TableDefinition};
 use super::replication::pgoutput::{Relation, RelationColumn, TypeName};
 use super::replication::publication;
+use crate::postgres::comparison::TableComparisons;
 use crate::postgres::connection::failure;
 
 /// The OID of `text`.
@@ -55,6 +58,7 @@ pub(super) struct StreamedTable {
     /// The positions of the generated columns that the server does not send.
     pub(super) generated: Vec<usize>,
     pub(super) key: Key,
+    pub(super) comparisons: Arc<TableComparisons>,
 }
 
 /// What is known about a table at the time of a change, beyond its `Relation` message.
@@ -106,10 +110,11 @@ impl Catalog {
             }
         };
         let definitions = columns.iter().map(definition).collect();
+        let comparisons = Arc::new(self.comparisons(&name, relation.id).await?);
         let table = self
             .define(TableDefinition { name, columns: definitions, key: key.columns.clone() }, options)
             .await?;
-        Ok(StreamedTable { table, columns, generated, key })
+        Ok(StreamedTable { table, columns, generated, key, comparisons })
     }
 
     /// Remembers a type from its `Type` message, for the case that it is dropped before its changes are read. The
@@ -241,6 +246,15 @@ impl Catalog {
         let found = query.fetch_optional(&mut self.connection).await;
         let found = found.map_err(|error| failure(format!("read the key of {table}"), error))?;
         Ok(found.map(|(columns, is_deferrable)| Key { columns, is_deferrable }).unwrap_or_default())
+    }
+
+    pub(super) async fn comparisons(
+        &mut self,
+        table: &TableName,
+        id: u32,
+    ) -> Result<TableComparisons, ConnectorError> {
+        let comparisons = TableComparisons::read(&mut self.connection, id.into()).await;
+        comparisons.map_err(|error| failure(format!("read the operators for the key of {table}"), error))
     }
 
     /// Loads unknown types with their element and base types. Enums, arrays and domains are reloaded each

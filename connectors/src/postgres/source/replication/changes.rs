@@ -15,6 +15,7 @@ use super::pgoutput::TypeName;
 use super::pgoutput::{DecodeError, Message, Relation, RelationColumn, Tuple, decode};
 use super::reselect::{Request, Reselected};
 use super::row_changes::{old_row, row, update};
+use crate::postgres::comparison::TableComparisons;
 use crate::postgres::source::config::options::Options;
 use crate::postgres::source::config::selection::TableName;
 use crate::postgres::source::definitions::StreamedTable;
@@ -73,11 +74,12 @@ pub(crate) struct Changes {
 }
 
 /// A captured table, as of its latest `Relation` message.
-struct CapturedTable {
-    table: Arc<Table>,
+pub(super) struct CapturedTable {
+    pub(super) table: Arc<Table>,
     relation: Relation,
     /// The columns of `table`.
-    columns: Vec<RelationColumn>,
+    pub(super) columns: Vec<RelationColumn>,
+    pub(super) comparisons: Arc<TableComparisons>,
     generated: Option<GeneratedColumns>,
     is_deferred: bool,
     /// Whether an old row has all columns of the key.
@@ -247,8 +249,7 @@ impl Changes {
             return None;
         };
         let Message::Update { relation, old, new } = decode(data).ok()? else { return None };
-        let CapturedTable { table, columns, .. } = self.captured(relation)?;
-        reselection.request(table, columns, old.map(|old| old.row), new)
+        reselection.request(self.captured(relation)?, old.map(|old| old.row), new)
     }
 
     /// Processes an event.
@@ -350,7 +351,7 @@ impl Changes {
     pub(crate) fn define(&mut self, relation: Relation, streamed: StreamedTable) {
         let generated = GeneratedColumns::of(&streamed, &self.options);
         let description = Description::of(relation.id, &streamed, &self.options);
-        let StreamedTable { table, columns, key, .. } = streamed;
+        let StreamedTable { table, columns, key, comparisons, .. } = streamed;
         self.incidents.push(Incident::Defined { table: table.name.clone(), description });
         let is_sent = |name: &String| columns.iter().any(|column| column.is_identity && column.name == *name);
         let sends_old_key =
@@ -361,6 +362,7 @@ impl Changes {
             table: Arc::new(table),
             relation,
             columns,
+            comparisons,
             generated,
             is_deferred,
             sends_old_key,

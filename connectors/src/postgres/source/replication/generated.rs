@@ -1,13 +1,16 @@
 //! Adds the generated columns that the server does not send to a change. Their values are read from the table by the
 //! row's key, so they can be newer than the change; the later changes of the row then follow.
 
+use std::sync::Arc;
+
 use bytes::{BufMut, Bytes};
 use sqlx::PgConnection;
 use tidemill_connect_api::ConnectorError;
 
 use super::pgoutput::{Cell, Message, Tuple, decode};
-use super::reselect::{Missing, select};
-use crate::postgres::connection::{quoted, row_comparison};
+use super::reselect::{Missing, RowKey, select};
+use crate::postgres::comparison::TableComparisons;
+use crate::postgres::connection::quoted;
 use crate::postgres::source::config::options::Options;
 use crate::postgres::source::config::selection::TableName;
 use crate::postgres::source::definitions::StreamedTable;
@@ -17,17 +20,21 @@ pub(super) struct GeneratedColumns {
     table: TableName,
     /// The position of each generated column.
     positions: Vec<usize>,
-    /// The position and the quoted name of each of them that is captured, and of each key column.
+    /// The position and the quoted name of each of them that is captured.
     columns: Vec<(usize, String)>,
-    key: Vec<(usize, String)>,
+    /// The names of the key columns, and their positions in the same order.
+    key_names: Vec<String>,
+    key_positions: Vec<usize>,
+    comparisons: Arc<TableComparisons>,
 }
 
 impl GeneratedColumns {
     /// Returns `None` if the server sends all columns.
     pub(super) fn of(streamed: &StreamedTable, options: &Options) -> Option<Self> {
         let named = |position: usize| (position, quoted(&streamed.columns[position].name));
-        let key = (0..streamed.columns.len())
-            .filter(|position| streamed.key.columns.contains(&streamed.columns[*position].name));
+        let key_positions: Vec<usize> = (0..streamed.columns.len())
+            .filter(|position| streamed.key.columns.contains(&streamed.columns[*position].name))
+            .collect();
         let is_read = |position: &usize| {
             options.reads_column(
                 &streamed.table.name,
@@ -39,7 +46,12 @@ impl GeneratedColumns {
             table: streamed.table.name.clone(),
             positions: streamed.generated.clone(),
             columns: streamed.generated.iter().copied().filter(is_read).map(named).collect(),
-            key: key.map(named).collect(),
+            key_names: key_positions
+                .iter()
+                .map(|position| streamed.columns[*position].name.clone())
+                .collect(),
+            key_positions,
+            comparisons: Arc::clone(&streamed.comparisons),
         })
     }
 
@@ -65,10 +77,10 @@ impl GeneratedColumns {
             let mut cells = self.padded(new);
             // The key is empty if its columns were added after the change.
             if !self.columns.is_empty()
-                && !self.key.is_empty()
-                && let Some(row) = self.row_clauses(&cells, &old_cells)
+                && !self.key_names.is_empty()
+                && let Some(key) = self.row_key(&cells, &old_cells)
             {
-                let values = match select(connection, &self.table, &self.columns, &row).await? {
+                let values = match select(connection, &self.table, &self.columns, &key).await? {
                     Err(Missing::QueryFailed(reason)) => {
                         let action = format!("read the generated columns of {}", self.table);
                         return Err(ConnectorError::failed(action, reason));
@@ -93,17 +105,15 @@ impl GeneratedColumns {
         cells
     }
 
-    /// Returns the `FROM` and `WHERE` clauses for a row.
-    fn row_clauses(&self, new: &[Cell<'_>], old: &[Cell<'_>]) -> Option<String> {
-        let value = |(position, _): &(usize, String)| {
+    fn row_key(&self, new: &[Cell<'_>], old: &[Cell<'_>]) -> Option<RowKey> {
+        let value = |position: &usize| {
             [new, old].iter().find_map(|cells| match cells.get(*position) {
                 Some(Cell::Text(text)) => Some(text.to_string()),
                 _ => None,
             })
         };
-        let values: Vec<String> = self.key.iter().map(value).collect::<Option<_>>()?;
-        let names: Vec<String> = self.key.iter().map(|(_, name)| name.clone()).collect();
-        Some(format!("FROM {} WHERE {}", self.table.quoted(), row_comparison(&names, "=", &values)))
+        let values: Vec<String> = self.key_positions.iter().map(value).collect::<Option<_>>()?;
+        Some(RowKey { columns: self.key_names.clone(), values, comparisons: Arc::clone(&self.comparisons) })
     }
 }
 

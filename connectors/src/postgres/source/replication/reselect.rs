@@ -3,17 +3,20 @@
 //! The query sees the row as it is now, which may be newer than the change; the later changes then follow with the same values. An
 //! update that changes the key is always reselected, because no consumer has an old row under the new key.
 
+use std::sync::Arc;
+
 use regex::RegexSet;
-use sqlx::postgres::PgConnection;
+use sqlx::postgres::{PgConnection, PgRow};
 use sqlx::{AssertSqlSafe, Row};
 use tidemill_connect_api::{ConfigProblem, ConnectorError, Settings};
 
+use super::changes::CapturedTable;
 use super::pgoutput::{Cell, RelationColumn, Tuple};
+use crate::postgres::comparison::TableComparisons;
 use crate::postgres::connection::{
-    DescribedError, Verdict, failure, has_sqlstate, is_undefined_name, quoted, row_comparison,
+    DescribedError, Verdict, failure, has_sqlstate, is_undefined_name, quoted,
 };
 use crate::postgres::source::config::selection::{TableName, patterns};
-use crate::postgres::source::events::table::Table;
 
 const KEY: &str = "post.processors";
 const CLASS: &str = "io.debezium.processors.reselect.ReselectColumnsPostProcessor";
@@ -36,8 +39,36 @@ pub(crate) struct Request {
     table: TableName,
     /// The position and the quoted name of each column.
     columns: Vec<(usize, String)>,
-    /// The `FROM` and `WHERE` clauses.
-    row: String,
+    key: RowKey,
+}
+
+/// The key of a changed row.
+pub(super) struct RowKey {
+    pub(super) columns: Vec<String>,
+    /// The text of each column's value.
+    pub(super) values: Vec<String>,
+    /// As of the table's last `Relation` message.
+    pub(super) comparisons: Arc<TableComparisons>,
+}
+
+impl RowKey {
+    /// Runs a query, which lacks its `WHERE` clause, for the row.
+    async fn fetch(&self, connection: &mut PgConnection, query: &str) -> Result<Vec<PgRow>, sqlx::Error> {
+        let sql = |comparisons: &TableComparisons| {
+            format!("{query} WHERE {}", comparisons.equal(&self.columns, &self.values))
+        };
+        let error =
+            match sqlx::raw_sql(AssertSqlSafe(sql(&self.comparisons))).fetch_all(&mut *connection).await {
+                Err(error) if Verdict::of(&error) != Verdict::Transient => error,
+                outcome => return outcome,
+            };
+        // No message announces that a type was renamed, or that an extension has moved to another schema.
+        let current_sql = sql(&self.comparisons.read_again(connection).await?);
+        if current_sql == sql(&self.comparisons) {
+            return Err(error);
+        }
+        sqlx::raw_sql(AssertSqlSafe(current_sql)).fetch_all(connection).await
+    }
 }
 
 impl Reselection {
@@ -84,13 +115,13 @@ impl Reselection {
     }
 
     /// Returns the query for an update, if it lacks values that are to be reselected. `old` is the old replica identity, if sent.
-    pub(crate) fn request(
+    pub(super) fn request(
         &self,
-        table: &Table,
-        columns: &[RelationColumn],
+        captured: &CapturedTable,
         old: Option<Tuple<'_>>,
         new: Tuple<'_>,
     ) -> Option<Request> {
+        let CapturedTable { table, columns, comparisons, .. } = captured;
         let new: Vec<Cell<'_>> = new.cells().collect::<Result<_, _>>().ok()?;
         let old: Vec<Cell<'_>> = old.iter().flat_map(|old| old.cells()).collect::<Result<_, _>>().ok()?;
         let (mut names, mut values, mut changes_key) = (Vec::new(), Vec::new(), false);
@@ -98,7 +129,7 @@ impl Reselection {
             let (old, new) = (old.get(position), new.get(position)?);
             let Cell::Text(value) = (if *new == Cell::Unchanged { old? } else { new }) else { return None };
             changes_key |= *new != Cell::Unchanged && old.is_some_and(|old| old != new);
-            names.push(quoted(&column.name));
+            names.push(column.name.clone());
             values.push(value.to_string());
         }
         let is_wanted = |(position, (column, cell)): &(usize, (&RelationColumn, &Cell<'_>))| {
@@ -110,8 +141,8 @@ impl Reselection {
         let columns: Vec<_> =
             wanted.map(|(position, (column, _))| (position, quoted(&column.name))).collect();
         (!columns.is_empty() && !names.is_empty()).then(|| {
-            let row = format!("FROM {} WHERE {}", table.name.quoted(), row_comparison(&names, "=", &values));
-            Request { table: table.name.clone(), columns, row }
+            let key = RowKey { columns: names, values, comparisons: Arc::clone(comparisons) };
+            Request { table: table.name.clone(), columns, key }
         })
     }
 
@@ -122,13 +153,13 @@ impl Reselection {
         connection: &mut PgConnection,
         request: &Request,
     ) -> Result<Vec<Reselected>, ConnectorError> {
-        let mut outcomes = vec![select(connection, &request.table, &request.columns, &request.row).await?];
+        let mut outcomes = vec![select(connection, &request.table, &request.columns, &request.key).await?];
         if request.columns.len() > 1
             && matches!(outcomes[0], Err(Missing::Migrated(_) | Missing::QueryFailed(_)))
         {
             outcomes.clear();
             for column in request.columns.chunks(1) {
-                outcomes.push(select(connection, &request.table, column, &request.row).await?);
+                outcomes.push(select(connection, &request.table, column, &request.key).await?);
             }
         }
         if let Some(reason) = outcomes.iter().find_map(|outcome| outcome.as_ref().err()) {
@@ -171,11 +202,11 @@ pub(super) async fn select(
     connection: &mut PgConnection,
     table: &TableName,
     columns: &[(usize, String)],
-    row: &str,
+    key: &RowKey,
 ) -> Result<Result<Vec<Reselected>, Missing>, ConnectorError> {
     let names: Vec<&str> = columns.iter().map(|(_, name)| name.as_str()).collect();
-    let sql = AssertSqlSafe(format!("SELECT {} {row}", names.join(", ")));
-    let rows = match sqlx::raw_sql(sql).fetch_all(connection).await {
+    let query = format!("SELECT {} FROM {}", names.join(", "), table.quoted());
+    let rows = match key.fetch(connection, &query).await {
         Ok(rows) => rows,
         Err(error) if Verdict::of(&error) == Verdict::Transient => {
             return Err(failure(format!("read a changed row of {table}"), error));

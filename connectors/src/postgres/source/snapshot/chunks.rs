@@ -13,7 +13,8 @@ use tidemill_connect_api::ConnectorError;
 use super::copy_text::{Copied, cells, copy};
 use super::reader::row;
 use super::window::{SeenTransactions, Window};
-use crate::postgres::connection::{execute, failure, quoted, row_comparison};
+use crate::postgres::comparison::TableComparisons;
+use crate::postgres::connection::{execute, failure, quoted};
 use crate::postgres::source::catalog::{Catalog, PublishedTable};
 use crate::postgres::source::config::options::Options;
 use crate::postgres::source::events::table::Table;
@@ -84,9 +85,10 @@ impl ChunkReader {
                 "the table has no primary key whose columns are all published",
             ));
         }
+        let comparisons = self.catalog.comparisons(&request.table.name, request.table.id).await?;
         let restriction =
             publication::restriction(&mut self.catalog.connection, &self.options, &request.table.name);
-        let query = Query::new(request, &columns, &key, restriction.await?.filter.as_deref());
+        let query = Query::new(request, &columns, &key, comparisons, restriction.await?.filter.as_deref());
         let end = match &request.keys {
             Some(keys) => Some(keys.end.clone()),
             None => {
@@ -162,26 +164,25 @@ impl ChunkReader {
 struct Query {
     table: String,
     columns: String,
-    /// The key columns, as a list and as a descending sort order.
-    key: String,
-    descending_key: String,
-    /// The quoted name of each key column.
-    key_columns: Vec<String>,
+    /// The names of the key columns.
+    key: Vec<String>,
+    comparisons: TableComparisons,
     condition: String,
 }
 
 impl Query {
-    fn new(request: &ChunkRequest, columns: &[String], key: &[String], row_filter: Option<&str>) -> Self {
-        let names = |names: &[String], after: &str| {
-            let names: Vec<String> = names.iter().map(|name| format!("{}{after}", quoted(name))).collect();
-            names.join(", ")
-        };
+    fn new(
+        request: &ChunkRequest,
+        columns: &[String],
+        key: &[String],
+        comparisons: TableComparisons,
+        row_filter: Option<&str>,
+    ) -> Self {
         Self {
             table: request.table.rows(),
-            columns: names(columns, ""),
-            key: names(key, ""),
-            descending_key: names(key, " DESC"),
-            key_columns: key.iter().map(|name| quoted(name)).collect(),
+            columns: name_list(columns, ""),
+            key: key.to_vec(),
+            comparisons,
             // The condition may end with a line comment.
             condition: format!(
                 "({}\n) AND {}",
@@ -192,18 +193,26 @@ impl Query {
     }
 
     fn last_key(&self) -> String {
-        let Self { table, key, descending_key, .. } = self;
-        format!("SELECT {key} FROM {table} ORDER BY {descending_key} LIMIT 1")
+        let key = name_list(&self.key, "");
+        let descending_key = name_list(&self.key, " DESC");
+        format!("SELECT {key} FROM {} ORDER BY {descending_key} LIMIT 1", self.table)
     }
 
     fn rows(&self, last: Option<&[String]>, end: &[String], count: usize) -> String {
-        let Self { table, columns, key, key_columns, condition, .. } = self;
-        let lower = last.map(|last| row_comparison(key_columns, ">", last) + " AND ").unwrap_or_default();
-        let upper = row_comparison(key_columns, "<=", end);
+        let Self { table, columns, key, comparisons, condition } = self;
+        let lower = last.map(|last| comparisons.after(key, last) + " AND ").unwrap_or_default();
+        let upper = comparisons.up_to(key, end);
+        let order = name_list(key, "");
         format!(
-            "SELECT {columns} FROM {table} WHERE {lower}{upper} AND {condition} ORDER BY {key} LIMIT {count}"
+            "SELECT {columns} FROM {table} WHERE {lower}{upper} AND {condition} ORDER BY {order} LIMIT {count}"
         )
     }
+}
+
+/// Returns a list of quoted names, each followed by `suffix`.
+fn name_list(names: &[String], suffix: &str) -> String {
+    let names: Vec<String> = names.iter().map(|name| format!("{}{suffix}", quoted(name))).collect();
+    names.join(", ")
 }
 
 /// Returns the indexes of the key columns in `columns`.
@@ -241,7 +250,8 @@ mod tests {
             known: Vec::new(),
         };
         let texts = |texts: [&str; 2]| texts.map(str::to_owned);
-        let query = Query::new(&request, &texts(["id", "x"]), &texts(["x", "id"]), None);
+        let query =
+            Query::new(&request, &texts(["id", "x"]), &texts(["x", "id"]), TableComparisons::default(), None);
         assert_eq!(
             query.rows(Some(&texts(["it's", "a\\b"])), &texts(["9", "9"]), 10),
             "SELECT \"id\", \"x\" FROM ONLY \"public\".\"a\" WHERE \
