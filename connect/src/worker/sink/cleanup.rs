@@ -26,8 +26,9 @@ const RETRY_PAUSE_MS: i64 = 30_000;
 /// After this many failures in a row, a comparison is given up and its target stays reported.
 const MAX_ATTEMPTS: u32 = 3;
 
-/// The cause in the checkpoint of a topic that is repaired on request.
-pub(super) const REQUESTED: &str = "it has missed changes";
+/// The causes in the checkpoint of a topic that is repaired at the request of a task or of the user.
+pub(super) const MISSED_CHANGES: &str = "it has missed changes";
+pub(super) const REQUESTED: &str = "a repair was requested";
 
 /// The cleanups of one task.
 #[derive(Default)]
@@ -144,7 +145,7 @@ impl Cleanups {
     fn is_ready(&mut self, job: &TaskJob, log: &TopicLog, checkpoint: &TopicCheckpoint) -> bool {
         let Some(previous) = self.waiting.insert(log.name.clone(), log.clone()) else { return false };
         let age_ms = job.shared.clock.now().wall_ms - checkpoint.epoch_start_ms();
-        let is_filled = checkpoint.stale_rows.as_deref() == Some(REQUESTED)
+        let is_filled = matches!(checkpoint.stale_rows.as_deref(), Some(MISSED_CHANGES | REQUESTED))
             || previous.offsets == log.offsets
             || age_ms > MAX_GROWTH_MS;
         is_filled && SinkCheckpoints::new(job).unwritten(&previous) == 0

@@ -37,7 +37,8 @@ impl Rewind {
             Self::RecreatedTopic => "the topic was recreated",
             Self::Overwritten => "the sink has written another topic to its target",
             Self::Requested(Requester::RestoredTarget) => "its target was restored from a backup",
-            Self::Requested(_) => cleanup::REQUESTED,
+            Self::Requested(Requester::User) => cleanup::REQUESTED,
+            Self::Requested(Requester::Task) => cleanup::MISSED_CHANGES,
             Self::UnknownTarget { .. } => "its target may have been replaced",
         }
     }
@@ -80,7 +81,7 @@ impl StaleRowFindings<'_> {
             // A backup of the target is no older than the first read of the topic.
             Rewind::FilledTarget { .. } if !repairs && !lacks_deletes(checkpoint.first_read_ms) => return,
             Rewind::UnknownTarget { caught_up_ms } if !lacks_deletes(caught_up_ms) => return,
-            Rewind::UnknownTarget { .. } => Some(cleanup::REQUESTED),
+            Rewind::UnknownTarget { .. } => Some(cleanup::MISSED_CHANGES),
             Rewind::FilledTarget { .. }
             | Rewind::Reconfigured
             | Rewind::RecreatedTopic
