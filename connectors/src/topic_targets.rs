@@ -20,6 +20,7 @@ impl TopicTargets {
             self.bindings.insert(Arc::clone(topic), binding.clone()).is_none_or(|mut earlier| {
                 earlier.earlier_target.clone_from(&binding.earlier_target);
                 earlier.is_past_start = binding.is_past_start;
+                earlier.has_consumed = binding.has_consumed;
                 earlier != binding
             });
         if has_changed {

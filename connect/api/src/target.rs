@@ -52,6 +52,8 @@ pub struct TopicBinding {
     pub earlier_target: Option<String>,
     /// Whether the sink is past the start of a partition in this epoch, so that some records will not arrive again.
     pub is_past_start: bool,
+    /// Whether the sink has consumed a record in this epoch, even one that has expired since.
+    pub has_consumed: bool,
     /// Whether the configuration declares other writers, so that the task must not empty or recreate the target.
     pub has_other_writers: bool,
 }

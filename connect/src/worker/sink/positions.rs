@@ -320,6 +320,8 @@ impl Positions {
         binding.partitions = log.offsets.len();
         binding.has_other_writers = self.has_other_writers;
         binding.is_past_start = self.is_past_start(log, checkpoint);
+        binding.has_consumed =
+            self.partition_checkpoints(log, checkpoint).iter().any(|partition| partition.is_past_start(0));
         if let [target] = stored.as_slice() {
             binding.earlier_target = Some(target.name.clone()).filter(|name| !name.is_empty());
         }

@@ -176,9 +176,24 @@ fn owner(mappings: &Json) -> Option<&str> {
 
 /// Returns the mappings of an index. For an alias or a data stream, those of its newest index.
 pub(super) async fn mappings(client: &SearchClient, index: &str) -> Result<Json, RequestError> {
-    let mut answer = client.call(Method::GET, &format!("/{index}/_mapping"), None).await?;
-    let last = answer.as_object_mut().and_then(|indexes| indexes.values_mut().next_back());
-    Ok(last.map(|index| index["mappings"].take()).unwrap_or_default())
+    Ok(newest_index(client, index).await?.mappings)
+}
+
+/// An index, as opposed to an alias or a data stream.
+#[derive(Default)]
+pub(super) struct ConcreteIndex {
+    pub(super) name: String,
+    pub(super) mappings: Json,
+}
+
+/// Returns the index with a name, or the newest one behind it.
+pub(super) async fn newest_index(client: &SearchClient, name: &str) -> Result<ConcreteIndex, RequestError> {
+    let mut answer = client.call(Method::GET, &format!("/{name}/_mapping"), None).await?;
+    let Some((name, index)) = answer.as_object_mut().and_then(|indexes| indexes.iter_mut().next_back())
+    else {
+        return Ok(ConcreteIndex::default());
+    };
+    Ok(ConcreteIndex { name: name.clone(), mappings: index["mappings"].take() })
 }
 
 /// Creates an owned index again if it has a field that would reject the values of its new type. That field is then

@@ -114,11 +114,6 @@ impl<'a> PendingSteps<'a> {
         Ok(Some(operations.into_iter().map(record).collect()))
     }
 
-    /// Returns whether a changed row has a copy with a version before this one.
-    pub(super) fn has_copy_before(&self, version: i64) -> bool {
-        self.stored_rows.values().flat_map(BTreeMap::values).any(|stored_version| *stored_version < version)
-    }
-
     pub(super) fn is_empty(&self) -> bool {
         self.steps.is_empty()
     }
@@ -140,7 +135,7 @@ impl<'a> PendingSteps<'a> {
     }
 }
 
-fn offset(record: &Record) -> i64 {
+pub(super) fn offset(record: &Record) -> i64 {
     record.origin.as_ref().map_or(0, |origin| origin.offset)
 }
 

@@ -28,6 +28,8 @@ pub(super) struct Hit {
     pub(super) id: String,
     #[serde(rename = "_source", default)]
     pub(super) source: Json,
+    #[serde(rename = "_version", default)]
+    pub(super) version: i64,
     #[serde(rename = "_seq_no", default)]
     pub(super) sequence_number: i64,
     #[serde(rename = "_primary_term", default)]
@@ -71,7 +73,10 @@ impl Scroll {
                     format!("/{}/_search?scroll={KEEP_ALIVE}&allow_partial_search_results=false", self.index);
                 (
                     path,
-                    json!({ "size": PAGE_SIZE, "_source": self.has_sources, "seq_no_primary_term": true, "sort": ["_doc"] }),
+                    json!({
+                        "size": PAGE_SIZE, "_source": self.has_sources, "version": true,
+                        "seq_no_primary_term": true, "sort": ["_doc"],
+                    }),
                 )
             }
         };

@@ -18,7 +18,7 @@ use super::config::{OnNull, SinkConfig};
 use super::document::{Destination, RawFields};
 use super::indexes::Indexes;
 use super::keyless;
-use super::row_copies::PendingSteps;
+use super::row_copies::{PendingSteps, offset};
 use super::scroll::Scroll;
 use super::versions::VersionBases;
 use super::writer::BulkWriter;
@@ -82,11 +82,10 @@ impl SinkTask for IndexWriter {
         &'a mut self,
         partitions: &'a [TopicPartition],
     ) -> BoxFuture<'a, Result<BTreeMap<TopicPartition, i64>, ConnectorError>> {
-        self.running
-            .as_mut()
-            .expect("open is called after start")
-            .partitions
-            .extend(partitions.iter().cloned());
+        let running = self.running.as_mut().expect("open is called after start");
+        running.partitions.extend(partitions.iter().cloned());
+        // Another task may have changed what the index stores about the topic.
+        partitions.iter().for_each(|partition| running.forget(&partition.topic));
         Box::pin(std::future::ready(Ok(BTreeMap::new())))
     }
 
@@ -113,7 +112,8 @@ impl SinkTask for IndexWriter {
     }
 
     fn warnings(&self) -> Vec<String> {
-        self.running.iter().flat_map(|running| running.targets.collisions()).collect()
+        let Some(running) = &self.running else { return Vec::new() };
+        running.targets.collisions().into_iter().chain(running.version_bases.warnings()).collect()
     }
 
     fn target(&mut self) -> Option<&mut dyn SinkTarget> {
@@ -138,10 +138,11 @@ impl SinkTarget for Running {
 
     fn bind(&mut self, topic: &Arc<str>, binding: TopicBinding) {
         self.indexes.has_other_writers = binding.has_other_writers;
-        if self.targets.bind(topic, binding) && self.version_bases.forget(topic) {
-            // The index may be new too.
-            self.indexes.forget();
+        let is_resumed = binding.has_consumed;
+        if self.targets.bind(topic, binding) {
+            self.forget(topic);
         }
+        self.version_bases.begin(topic, is_resumed);
     }
 
     fn name(&self, topic: &str) -> TargetName {
@@ -209,6 +210,13 @@ impl SinkTarget for Running {
 }
 
 impl Running {
+    fn forget(&mut self, topic: &str) {
+        if self.version_bases.forget(topic) {
+            // The index may be new too.
+            self.indexes.forget();
+        }
+    }
+
     fn is_keyless(&self, record: &Record) -> bool {
         keyless::is_row_change(record, &self.config)
     }
@@ -246,13 +254,14 @@ impl Running {
         self.targets.note(topic, &index);
         let version_base = self.version_bases.get(&self.targets, topic, &index).await?;
         self.writer.flush().await?;
-        let mut steps = PendingSteps::of(&self.client, &index, version_base, &changes).await?;
-        let is_at_start = records[0].origin.as_ref().is_some_and(|origin| origin.offset == 0);
-        // The record at offset 0 may have been aborted or skipped, so an old copy also shows a rereading.
-        if (version_base > 0 && is_at_start) || steps.has_copy_before(version_base) {
+        // The record at offset 0 may have been aborted or skipped, so the index also records a rereading.
+        if (version_base > 0 && offset(&records[0]) == 0)
+            || self.version_bases.has_outdated_documents(topic, &index)
+        {
             self.clear_for_rereading(&records[0], &index, version_base).await?;
-            steps = PendingSteps::of(&self.client, &index, version_base, &changes).await?;
+            self.version_bases.note_cleared(topic, &index).await?;
         }
+        let mut steps = PendingSteps::of(&self.client, &index, version_base, &changes).await?;
         while let Some(step) = steps.next().await? {
             for record in &step {
                 self.put(record).await?;
@@ -279,8 +288,7 @@ impl Running {
             ));
         }
         // The deletes have the version before the base, so documents of this rereading are kept.
-        let offset = first.origin.as_ref().map_or(0, |origin| origin.offset);
-        self.delete_documents(first, index, version_base - 1 - offset, |_| true).await?;
+        self.delete_documents(first, index, version_base - 1, |_| true).await?;
         self.writer.flush().await
     }
 
@@ -345,19 +353,21 @@ impl Running {
         let version_base = self.version_bases.get(&self.targets, &origin.partition.topic, &index).await?;
         // The other partitions may already have written later rows with a key.
         let is_truncated = |id: &str| !has_several_partitions || keyless::is_copy_id(id);
-        self.delete_documents(event, &index, version_base, is_truncated).await
+        self.delete_documents(event, &index, version_base + origin.offset, is_truncated).await
     }
 
-    /// Deletes the documents of an index that are selected by their ID, with the version of a record.
+    /// Deletes the documents of an index that are selected by their ID and older than `version`.
     async fn delete_documents(
         &mut self,
         event: &Record,
         index: &str,
-        version_base: i64,
+        version: i64,
         is_selected: impl Fn(&str) -> bool,
     ) -> Result<(), ConnectorError> {
         let origin = event.origin.as_ref().expect("sink records have a topic, partition and offset");
         let mut delete = Record { key: Datum::NULL, value: Datum::NULL, ..event.clone() };
+        // An operation adds the offset of its record to the base.
+        let version_base = version - origin.offset;
         let mut documents = Scroll::new(index, false);
         loop {
             let ids: Vec<String> =

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! version  = base + offset
-//! _meta    {"tidemill":{"topics":{"TOPIC":{"id":"hM3..","epoch":"","base":0}}}}
+//! _meta    {"tidemill":{"topics":{"TOPIC":{"id":"hM3..","epoch":"","base":0,"has_outdated_documents":false}}}}
 //! ```
 //!
 //! The index stores the base, so that it also holds for a connector with another name or with reset offsets.
@@ -11,25 +11,46 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use reqwest::Method;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use tidemill_connect_api::ConnectorError;
 use tidemill_connect_api::TopicBinding;
 
 use super::config::{DocumentConfig, WriteMethod};
-use super::indexes::mappings;
+use super::indexes::newest_index;
+use super::scroll::Scroll;
 use crate::elasticsearch::client::{RequestError, SearchClient};
 use crate::topic_targets::TopicTargets;
 
 /// The distance between two bases, which exceeds every offset.
 const BASE_STEP: i64 = 1 << 40;
 
+/// What an index stores about a topic.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+struct Entry {
+    id: Option<String>,
+    epoch: String,
+    base: i64,
+    /// Whether the topic is read from its start with this base, and the documents below it have not been deleted.
+    has_outdated_documents: bool,
+}
+
+/// The entries that a task has read for one log and epoch of a topic.
+struct TopicEntries {
+    /// Whether records of the epoch were written before this task began with it.
+    is_resumed: bool,
+    by_index: HashMap<String, Entry>,
+    warnings: Vec<String>,
+}
+
 /// The version bases that a task has read.
 pub(super) struct VersionBases {
     client: Arc<SearchClient>,
     /// Whether versions derive from offsets.
     is_needed: bool,
-    /// By consumed topic and index.
-    known: HashMap<Arc<str>, HashMap<String, i64>>,
+    /// By consumed topic.
+    known: HashMap<Arc<str>, TopicEntries>,
 }
 
 impl VersionBases {
@@ -48,82 +69,238 @@ impl VersionBases {
         topic: &Arc<str>,
         index: &str,
     ) -> Result<i64, ConnectorError> {
-        if let Some(base) = self.known.get(topic).and_then(|bases| bases.get(index)) {
-            return Ok(*base);
+        if let Some(entry) = self.entry(topic, index) {
+            return Ok(entry.base);
         }
-        let base = match targets.binding(topic).filter(|_| self.is_needed) {
-            Some(binding) => stored_base(&self.client, index, topic, binding).await,
-            None => Ok(0),
+        let binding = targets.binding(topic);
+        self.begin(topic, binding.is_some_and(|binding| binding.has_consumed));
+        let entries = self.known.get_mut(topic).expect("begin has added the topic");
+        let entry = match binding.filter(|_| self.is_needed) {
+            Some(binding) => {
+                let metadata = IndexMetadata::read(&self.client, index, topic).await?;
+                metadata.register(binding, entries).await?
+            }
+            None => Entry::default(),
         };
-        let base = base.map_err(|error| error.during(format!("store the id of topic {topic} in {index}")))?;
-        self.known.entry(Arc::clone(topic)).or_default().insert(index.to_owned(), base);
-        Ok(base)
+        Ok(entries.by_index.entry(index.to_owned()).or_insert(entry).base)
+    }
+
+    /// Returns whether an index may have documents of an earlier reading of a topic. Call [`Self::get`] first.
+    pub(super) fn has_outdated_documents(&self, topic: &str, index: &str) -> bool {
+        self.entry(topic, index).is_some_and(|entry| entry.has_outdated_documents)
+    }
+
+    /// Stores that the documents below the base are deleted. Later ones with a low version are the result of a reindex.
+    pub(super) async fn note_cleared(&mut self, topic: &str, index: &str) -> Result<(), ConnectorError> {
+        let entry = self.known.get_mut(topic).and_then(|entries| entries.by_index.get_mut(index));
+        let Some(entry) = entry.filter(|entry| entry.has_outdated_documents) else { return Ok(()) };
+        let mut metadata = IndexMetadata::read(&self.client, index, topic).await?;
+        let cleared = Entry { has_outdated_documents: false, ..entry.clone() };
+        // Another task may have begun a later epoch.
+        if metadata.entry().as_ref() == Some(entry) {
+            metadata.set_entry(&cleared);
+            metadata.store().await.map_err(|error| metadata.failure(error))?;
+        }
+        *entry = cleared;
+        Ok(())
+    }
+
+    /// Notes whether the task resumes a topic, unless it has already begun with it.
+    pub(super) fn begin(&mut self, topic: &Arc<str>, is_resumed: bool) {
+        let new = || TopicEntries { is_resumed, by_index: HashMap::new(), warnings: Vec::new() };
+        self.known.entry(Arc::clone(topic)).or_insert_with(new);
     }
 
     /// Discards the bases of a topic, and returns whether it had any.
     pub(super) fn forget(&mut self, topic: &str) -> bool {
-        self.known.remove(topic).is_some()
+        self.known.remove(topic).is_some_and(|entries| !entries.by_index.is_empty())
+    }
+
+    pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
+        self.known.values().flat_map(|entries| entries.warnings.iter().cloned())
+    }
+
+    fn entry(&self, topic: &str, index: &str) -> Option<&Entry> {
+        self.known.get(topic)?.by_index.get(index)
     }
 }
 
-/// Returns the version base of a consumed topic in an index, and stores it there if it is new.
-async fn stored_base(
-    client: &SearchClient,
-    index: &str,
-    topic: &str,
-    binding: &TopicBinding,
-) -> Result<i64, RequestError> {
-    let mut meta =
-        Some(mappings(client, index).await?["_meta"].clone()).filter(Json::is_object).unwrap_or_default();
-    let entry = next_entry(&meta["tidemill"]["topics"], topic, binding);
-    let base = entry["base"].as_i64().unwrap_or_default();
-    if entry == meta["tidemill"]["topics"][topic] {
-        return Ok(base);
+/// The `_meta` object of an index, as seen by one consumed topic.
+struct IndexMetadata<'a> {
+    client: &'a SearchClient,
+    index: &'a str,
+    /// The index that has the object, if `index` is an alias.
+    concrete_index: String,
+    topic: &'a str,
+    meta: Json,
+}
+
+impl<'a> IndexMetadata<'a> {
+    async fn read(client: &'a SearchClient, index: &'a str, topic: &'a str) -> Result<Self, ConnectorError> {
+        let newest = newest_index(client, index).await;
+        let newest =
+            newest.map_err(|error| error.during(format!("read the id of topic {topic} in {index}")))?;
+        let mut meta = Some(newest.mappings["_meta"].clone()).filter(Json::is_object).unwrap_or_default();
+        if !meta["tidemill"]["topics"].is_object() {
+            meta["tidemill"] = json!({ "topics": {} });
+        }
+        Ok(Self { client, index, concrete_index: newest.name, topic, meta })
     }
-    if !meta["tidemill"]["topics"].is_object() {
-        meta["tidemill"] = json!({ "topics": {} });
+
+    fn entry(&self) -> Option<Entry> {
+        Entry::deserialize(&self.meta["tidemill"]["topics"][self.topic]).ok()
     }
-    meta["tidemill"]["topics"][topic] = entry;
-    match client.send(Method::PUT, &format!("/{index}/_mapping"), &json!({ "_meta": meta })).await {
-        // A user who may only write documents can do so until a topic is recreated.
-        Err(error) if base == 0 && !error.is_temporary() => Ok(0),
-        stored => stored.map(|_| base),
+
+    fn set_entry(&mut self, entry: &Entry) {
+        self.meta["tidemill"]["topics"][self.topic] = json!(entry);
+    }
+
+    async fn store(&self) -> Result<(), RequestError> {
+        let path = format!("/{}/_mapping", self.index);
+        self.client.send(Method::PUT, &path, &json!({ "_meta": self.meta })).await.map(drop)
+    }
+
+    fn failure(&self, error: RequestError) -> ConnectorError {
+        error.during(format!("store the id of topic {} in {}", self.topic, self.index))
+    }
+
+    /// Returns the topic's entry, and stores it if it is new.
+    async fn register(
+        mut self,
+        binding: &TopicBinding,
+        task: &mut TopicEntries,
+    ) -> Result<Entry, ConnectorError> {
+        let is_resumed = task.is_resumed;
+        let known = self.entry();
+        let entries = self.meta["tidemill"]["topics"].as_object().into_iter().flatten();
+        let mut highest_base =
+            entries.filter_map(|(_, entry)| entry["base"].as_i64()).max().unwrap_or_default();
+        // Until a task notices that its index was replaced, it writes to the new one with the base of the old one.
+        if known.is_none() && (is_resumed || !binding.epoch.is_empty()) {
+            match self.highest_used_base().await {
+                Err(ConnectorError::Failed { .. }) => task.warnings.push(format!(
+                    "the new index {} may reject changes of topic {}, because its documents cannot be listed to find \
+                     their versions. Grant the privileges read and maintenance, and verify the sink with --repair",
+                    self.index, self.topic
+                )),
+                used_base => highest_base = highest_base.max(used_base?),
+            }
+        }
+        let entry = next_entry(known.as_ref(), highest_base, binding, is_resumed);
+        if known.as_ref() == Some(&entry) {
+            return Ok(entry);
+        }
+        self.set_entry(&entry);
+        match self.store().await {
+            // A user who may only write documents can do so until a topic is recreated.
+            Err(error) if entry.base > 0 || error.is_temporary() => Err(self.failure(error)),
+            _ => Ok(entry),
+        }
+    }
+
+    /// Returns the highest base among the documents, or 0 if the user may not store a base.
+    async fn highest_used_base(&self) -> Result<i64, ConnectorError> {
+        // If the result cannot be stored, each start of the task would list the documents again.
+        match self.store().await {
+            Err(error) if error.is_temporary() => return Err(self.failure(error)),
+            Err(_) => return Ok(0),
+            Ok(()) => {}
+        }
+        let mut documents = Scroll::new(&self.concrete_index, false);
+        let mut highest_version = 0;
+        loop {
+            let page = documents.next(self.client).await?;
+            match page.iter().map(|hit| hit.version).max() {
+                Some(version) => highest_version = highest_version.max(version),
+                None => return Ok(highest_version - highest_version % BASE_STEP),
+            }
+        }
     }
 }
 
 /// Returns the entry of a topic. It gets a base above all others if its log or its epoch is new.
-fn next_entry(topics: &Json, topic: &str, binding: &TopicBinding) -> Json {
-    let known = &topics[topic];
-    let bases = topics.as_object().into_iter().flatten().filter_map(|(_, entry)| entry["base"].as_i64());
-    let highest = bases.max().unwrap_or_default();
-    let has_new_log =
-        known["id"].as_str().zip(binding.topic_id.as_deref()).is_some_and(|(old, new)| old != new);
-    let has_new_epoch = !binding.epoch.is_empty() && known["epoch"] != binding.epoch;
-    match known.is_object() {
-        _ if has_new_log || has_new_epoch => {
-            json!({ "id": binding.topic_id, "epoch": binding.epoch, "base": highest + BASE_STEP })
-        }
-        true => known.clone(),
-        false => json!({ "id": binding.topic_id, "epoch": "", "base": highest }),
+fn next_entry(known: Option<&Entry>, highest_base: i64, binding: &TopicBinding, is_resumed: bool) -> Entry {
+    let known_id = known.and_then(|known| known.id.as_deref());
+    let has_new_log = known_id.zip(binding.topic_id.as_deref()).is_some_and(|(old, new)| old != new);
+    let known_epoch = known.map_or("", |known| &known.epoch);
+    // Another sink has read the topic since. Its base makes the server reject the changes that it has applied.
+    let is_overtaken = is_resumed && start_ms(&binding.epoch) < start_ms(known_epoch);
+    let has_new_epoch = !binding.epoch.is_empty() && known_epoch != binding.epoch && !is_overtaken;
+    let base = match known {
+        // The versions that the documents have make the server reject redelivered changes.
+        None if is_resumed && has_new_epoch => highest_base.max(BASE_STEP),
+        _ if has_new_log || has_new_epoch => highest_base.saturating_add(BASE_STEP),
+        Some(known) => return known.clone(),
+        None => highest_base,
+    };
+    // A transform can route a topic to several indexes, some of which a rereading only reaches after a restart.
+    let is_reread = !is_resumed || (binding.is_routed && known.is_some());
+    Entry {
+        id: binding.topic_id.clone(),
+        epoch: binding.epoch.clone(),
+        base,
+        has_outdated_documents: base > 0 && is_reread,
     }
+}
+
+fn start_ms(epoch: &str) -> i64 {
+    epoch.parse().unwrap_or_default()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn follow(known: Option<&Entry>, id: &str, epoch: &str, is_resumed: bool) -> Entry {
+        let mut binding = TopicBinding::default();
+        binding.topic_id = Some(id.to_owned());
+        binding.epoch = epoch.to_owned();
+        next_entry(known, known.map_or(0, |known| known.base), &binding, is_resumed)
+    }
+
     #[test]
     fn the_base_rises_once_for_each_new_log_or_epoch() {
-        let mut topics = json!({});
+        let mut known = None;
         let mut base = |id: &str, epoch: &str| {
-            let mut binding = TopicBinding::default();
-            binding.topic_id = Some(id.to_owned());
-            binding.epoch = epoch.to_owned();
-            topics["t"] = next_entry(&topics, "t", &binding);
-            topics["t"]["base"].as_i64().unwrap() / BASE_STEP
+            let entry = follow(known.as_ref(), id, epoch, false);
+            known.insert(entry).base / BASE_STEP
         };
         let bases =
             [base("a", ""), base("a", ""), base("b", ""), base("b", "1"), base("b", "1"), base("b", "")];
         assert_eq!(bases, [0, 0, 1, 2, 2, 2]);
+    }
+
+    #[test]
+    fn a_resumed_sink_keeps_the_base_of_a_later_repair_by_another_sink() {
+        let later = follow(None, "a", "20", false);
+        assert_eq!(follow(Some(&later), "a", "10", true), later);
+        assert!(follow(Some(&later), "a", "10", false).base > later.base, "clocks may differ");
+    }
+
+    #[test]
+    fn a_resumed_sink_keeps_the_base_that_a_new_index_already_uses() {
+        let mut binding = TopicBinding::default();
+        binding.epoch = "1".to_owned();
+        assert_eq!(next_entry(None, 2 * BASE_STEP, &binding, true).base, 2 * BASE_STEP);
+        assert_eq!(next_entry(None, 2 * BASE_STEP, &binding, false).base, 3 * BASE_STEP);
+    }
+
+    #[test]
+    fn a_resumed_rereading_outdates_the_documents_of_a_routed_index() {
+        let mut binding = TopicBinding::default();
+        binding.epoch = "1".to_owned();
+        let outdates = |binding: &TopicBinding| {
+            next_entry(Some(&Entry::default()), 0, binding, true).has_outdated_documents
+        };
+        assert!(!outdates(&binding));
+        binding.is_routed = true;
+        assert!(outdates(&binding));
+    }
+
+    #[test]
+    fn documents_are_outdated_only_if_the_topic_is_read_from_its_start() {
+        assert!(follow(None, "a", "1", false).has_outdated_documents);
+        assert!(!follow(None, "a", "1", true).has_outdated_documents);
+        assert!(!follow(None, "a", "", false).has_outdated_documents);
     }
 }

@@ -4,6 +4,7 @@
 //! * `search_sink`, `search_source`: the Elasticsearch sink and source;
 //! * `search_changes`: CDC pipelines from Postgres to Elasticsearch;
 //! * `search_preset`: `tidemill.ElasticsearchSink` and its verification;
+//! * `search_versions`: document versions in a replaced index;
 //! * `search_manual`: the Elasticsearch examples in `docs/connectors`;
 //! * `search_worker_kills`: workers killed while they read Elasticsearch;
 //! * `pgvector`: vector columns, on Postgres 18 from conda-forge;
@@ -17,4 +18,5 @@ mod search_preset;
 mod search_server;
 mod search_sink;
 mod search_source;
+mod search_versions;
 mod search_worker_kills;

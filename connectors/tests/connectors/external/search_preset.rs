@@ -14,7 +14,7 @@ use crate::search_faults::{change_row, start_preset};
 use crate::topics::{Read, consume_until};
 
 /// Starts both presets. `name` is the source's name and the prefix of the indexes; the sink is `search`.
-fn indexed(name: &str, sql: &str) -> Source {
+pub(super) fn indexed(name: &str, sql: &str) -> Source {
     let source = Source::start(sql);
     let url = format!("postgres://postgres@127.0.0.1:{}/postgres", source.server.port());
     let config = json!({ "connector.class": "tidemill.PostgresSource", "url": url, "status.update.interval.ms": "200" });
@@ -28,7 +28,7 @@ fn indexed(name: &str, sql: &str) -> Source {
 }
 
 /// Waits until the documents of all indexes that match `pattern` are `expected`, whatever their ids.
-fn wait_for_sources(source: &Source, pattern: &str, expected: &[Json]) {
+pub(super) fn wait_for_sources(source: &Source, pattern: &str, expected: &[Json]) {
     let server = SearchServer::shared();
     eventually(|| {
         server.ask("POST", &format!("/{pattern}/_refresh"), &Json::Null);
