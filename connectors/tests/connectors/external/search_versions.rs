@@ -6,17 +6,23 @@ use tidemill_testkit::wait_until;
 use super::search_preset::{indexed, wait_for_sources};
 use super::search_server::SearchServer;
 use crate::postgres_source::Source;
+use crate::search_faults::{change_row, start_preset};
+use crate::worker::Connect;
 
 /// Makes the sink read its topics again, with higher versions.
-fn repair(source: &Source, index: &str) {
+fn repair(connect: &Connect, index: &str) {
     SearchServer::shared().ask("PUT", &format!("/{index}/_doc/foreign"), &json!({ "v": 0 }));
-    assert_eq!(source.connect.verify("search", true)[index]["remaining"], 0);
+    assert_eq!(connect.verify("search", true)[index]["remaining"], 0);
 }
 
-/// Starts both presets, with the index of table `t` behind an alias.
-fn aliased(name: &str, sql: &str) -> Source {
+/// Puts the index for table `t` of a source behind an alias.
+fn create_alias(name: &str) {
     let alias = format!("{name}.public.t");
     SearchServer::shared().ask("PUT", &format!("/{name}-1"), &json!({ "aliases": { alias: {} } }));
+}
+
+fn aliased(name: &str, sql: &str) -> Source {
+    create_alias(name);
     indexed(name, sql)
 }
 
@@ -46,7 +52,7 @@ fn keyless_documents_are_kept_after_a_reindex() {
         aliased("copied", "CREATE TABLE t (v int); INSERT INTO t VALUES (1), (1), (2), (3), (4)");
     let index = "copied.public.t";
     wait_for_sources(&source, index, &rows(&[1, 1, 2, 3, 4]));
-    repair(&source, index);
+    repair(&source.connect, index);
     wait_for_sources(&source, index, &rows(&[1, 1, 2, 3, 4]));
     reindex("copied");
     source.server.query("DELETE FROM t WHERE v = 2");
@@ -58,16 +64,23 @@ fn keyless_documents_are_kept_after_a_reindex() {
 
 #[test]
 fn keyless_documents_whose_records_have_expired_are_kept_after_a_reindex() {
-    let mut source = aliased("expired", "CREATE TABLE t (v int); INSERT INTO t VALUES (1), (2)");
+    let server = SearchServer::shared();
     let index = "expired.public.t";
-    wait_for_sources(&source, index, &rows(&[1, 2]));
-    repair(&source, index);
-    wait_for_sources(&source, index, &rows(&[1, 2]));
-    source.connect.broker.expire_records(index);
+    create_alias("expired");
+    // The Postgres source would send the rows of an expired topic again.
+    let mut connect = start_preset(&server.url(), json!({ "topics": index }));
+    let has_documents = |count: usize| server.documents(index).as_object().unwrap().len() == count;
+    change_row(&connect, index, 1, "++");
+    wait_until("the rows are indexed", || has_documents(2));
+    repair(&connect, index);
+    connect.broker.expire_records(index);
     reindex("expired");
-    source.connect.restart();
-    source.server.query("INSERT INTO t VALUES (3)");
-    wait_for_sources(&source, index, &rows(&[1, 2, 3]));
+    connect.restart();
+    change_row(&connect, index, 2, "+");
+    wait_until("the new row is indexed", || {
+        server.documents(index).as_object().unwrap().values().any(|row| row["n"] == 2)
+    });
+    assert!(has_documents(3), "{}", server.documents(index));
 }
 
 #[test]
@@ -78,8 +91,8 @@ fn updates_apply_after_two_repairs_and_a_reindex() {
     let wait_for_value =
         |source: &Source, v: i32| wait_for_sources(source, index, &[json!({ "id": 1, "v": v })]);
     wait_for_value(&source, 1);
-    repair(&source, index);
-    repair(&source, index);
+    repair(&source.connect, index);
+    repair(&source.connect, index);
     wait_for_value(&source, 1);
     reindex("swapped");
     source.server.query("UPDATE t SET v = 2");
@@ -95,8 +108,8 @@ fn updates_apply_after_two_repairs_and_a_type_change_that_recreates_the_index() 
         indexed("recreated", "CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 1)");
     let index = "recreated.public.t";
     wait_for_sources(&source, index, &[json!({ "id": 1, "v": 1 })]);
-    repair(&source, index);
-    repair(&source, index);
+    repair(&source.connect, index);
+    repair(&source.connect, index);
     source.server.query("ALTER TABLE t ALTER v TYPE boolean USING v > 0");
     wait_for_sources(&source, index, &[json!({ "id": 1, "v": true })]);
     wait_until("the sink reads the topic again", || {
