@@ -41,6 +41,8 @@ struct Index {
     failures: AtomicUsize,
     /// The ending of the IDs whose operations are rejected, if any.
     blocked: Mutex<Option<String>>,
+    /// The `_meta` object of the mapping.
+    meta: Mutex<Json>,
     /// Version and source by document ID. The source of a deleted document is `None`.
     documents: Mutex<BTreeMap<String, (i64, Option<Json>)>>,
 }
@@ -51,8 +53,14 @@ impl FaultySearchServer {
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
         let random = Mutex::new(SeededRandom::new(seed));
-        let (failures, documents) = (AtomicUsize::new(0), Mutex::default());
-        let index = Arc::new(Index { behaviour, random, failures, blocked: Mutex::default(), documents });
+        let index = Arc::new(Index {
+            behaviour,
+            random,
+            failures: AtomicUsize::new(0),
+            blocked: Mutex::default(),
+            meta: Mutex::default(),
+            documents: Mutex::default(),
+        });
         let router = Router::new().fallback(answer).with_state(Arc::clone(&index));
         let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
         let address = listener.local_addr().unwrap();
@@ -95,13 +103,23 @@ async fn answer(State(index): State<Arc<Index>>, uri: Uri, headers: HeaderMap, b
         "/_bulk" => index.bulk(&body).await,
         path if path.ends_with("/_mget") => index.versions(&body).to_string().into_response(),
         // Every index exists and has a mapping.
-        _ => json!({ "any": { "mappings": { "properties": { "n": {} } } } }).to_string().into_response(),
+        _ => index.mapping(&body).to_string().into_response(),
     }
 }
 
 impl Index {
     fn chance(&self, bound: u64) -> u64 {
         if self.behaviour.has_faults { self.random.lock().unwrap().below(bound) } else { bound - 1 }
+    }
+
+    /// Returns the mapping, after storing the `_meta` object of a request that has one.
+    fn mapping(&self, body: &[u8]) -> Json {
+        let mut request: Json = serde_json::from_slice(body).unwrap_or_default();
+        let mut meta = self.meta.lock().unwrap();
+        if request["_meta"].is_object() {
+            *meta = request["_meta"].take();
+        }
+        json!({ "any": { "mappings": { "_meta": *meta, "properties": { "n": {} } } } })
     }
 
     fn versions(&self, body: &[u8]) -> Json {
