@@ -2,8 +2,9 @@
 //! lost.
 
 use serde_json::{Value as Json, json};
-use tidemill_testkit::eventually;
+use tidemill_testkit::{eventually, wait_until};
 
+use crate::postgres_server::psql;
 use crate::postgres_source::Source;
 
 const PEOPLE: &str = "CREATE TABLE people (id serial PRIMARY KEY, name text)";
@@ -127,4 +128,43 @@ fn a_terminated_replication_session_reconnects_without_a_gap() {
     }
     let records = source.topic("db.public.people").next(2);
     assert!(records.iter().map(|entry| entry.key["id"].as_u64().unwrap()).eq(1..=2), "{records:?}");
+}
+
+/// Resumes the stopped connector, and restarts its task while an open transaction delays the creation of a slot.
+fn restart_during_slot_creation(source: &Source) {
+    let has_session = |condition: &str| {
+        source.server.query(&format!("SELECT count(*) FROM pg_stat_activity WHERE {condition}")).trim() != "0"
+    };
+    let port = source.server.port();
+    // The thread ends with the server, so a failed test does not wait for it.
+    std::thread::spawn(move || psql(port, "postgres", "SELECT txid_current(), pg_sleep(600)"));
+    wait_until("the transaction is open", || {
+        has_session("wait_event = 'PgSleep' AND backend_xid IS NOT NULL")
+    });
+    source.resume();
+    wait_until("the slot waits", || has_session("wait_event = 'transactionid'"));
+    assert_eq!(source.connect.ask("POST", "/connectors/db/tasks/0/restart", None).0, 204);
+    wait_until("the new task waits", || source.status().to_string().contains("another session"));
+    source.server.query("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'");
+}
+
+#[test]
+fn a_restarted_task_waits_for_the_temporary_slot_of_its_predecessor() {
+    let source = streaming(&format!("{PEOPLE}; INSERT INTO people VALUES (1)"), &json!({}));
+    source.stop();
+    source.connect.update("db", &json!({ "snapshot.mode": "always" }));
+    restart_during_slot_creation(&source);
+    assert_eq!(source.topic("db.public.people").next(1)[0].value["after"]["id"], 1);
+}
+
+#[test]
+fn a_restart_during_the_replacement_of_a_lost_slot_does_not_skip_the_snapshot() {
+    let source = streaming(PEOPLE, &json!({ "snapshot.mode": "when_needed" }));
+    source.stop();
+    source.server.query("SELECT pg_drop_replication_slot('debezium')");
+    source.server.query("INSERT INTO people VALUES (1)");
+    restart_during_slot_creation(&source);
+    source.wait_for_changes();
+    source.server.query("INSERT INTO people VALUES (2)");
+    assert_eq!(source.topic("db.public.people").next(1)[0].value["after"]["id"], 1);
 }

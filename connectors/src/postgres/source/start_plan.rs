@@ -16,7 +16,7 @@ use crate::postgres::connection::failure;
 /// The state of a slot in `pg_replication_slots`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Slot {
-    /// `confirmed_flush_lsn`. The slot cannot resend earlier changes.
+    /// `confirmed_flush_lsn`. The slot cannot resend earlier changes. It is 0 while the slot is being created.
     pub(super) confirmed_lsn: u64,
     /// The start of the WAL that the slot needs; `None` if it is invalidated.
     pub(super) restart_lsn: Option<u64>,
@@ -77,6 +77,14 @@ pub(super) async fn prepare(
     let mode = options.snapshot.mode;
     let is_streaming = position.is_some() && mode.has_changes;
     let mut slot = catalog.slot(&options.slot).await?;
+    // Until a slot has its first position, a gap between the stored offset and that position is invisible.
+    if slot.as_ref().is_some_and(|slot| slot.confirmed_lsn == 0 && slot.is_active) {
+        return Err(ConnectorError::retriable(
+            format!("use the replication slot {}", options.slot),
+            "another session is still creating it, which waits for open transactions on the server. Find them in \
+             pg_stat_activity, by xact_start",
+        ));
+    }
     let last_restart_lsn = drift.last_restart_lsn(&mut catalog.connection).await?;
     let restart_lsn = slot.as_ref().and_then(|slot| slot.restart_lsn);
     let is_restored = is_streaming && restart_lsn.is_some_and(|lsn| lsn < last_restart_lsn);

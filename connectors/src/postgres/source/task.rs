@@ -167,8 +167,10 @@ impl SourceTask for DatabaseReader {
     fn stop(&mut self) -> BoxFuture<'_, ()> {
         Box::pin(async {
             let Some(mut running) = self.running.take() else { return };
-            if let Phase::Changes { stream, .. } = running.phase {
-                stream.close().await;
+            match running.phase {
+                Phase::Opening { opening, .. } => opening.abort(),
+                Phase::Changes { stream, .. } => stream.close().await,
+                Phase::Rows(_) | Phase::Rest => {}
             }
             if running.options.drops_slot
                 && let Err(error) = running.catalog.drop_slot(&running.options.slot).await

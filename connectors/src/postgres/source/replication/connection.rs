@@ -43,6 +43,7 @@ pub(crate) async fn export_snapshot(
     is_temporary: bool,
 ) -> Result<ExportedSnapshot, ConnectorError> {
     const FAILOVER_SLOTS: u32 = 170_000;
+    const DUPLICATE_OBJECT: &str = "42710";
     let action = || format!("create the replication slot {slot}");
     let temporary = if is_temporary { "TEMPORARY " } else { "" };
     let create = &format!("CREATE_REPLICATION_SLOT {slot} {temporary}LOGICAL pgoutput");
@@ -63,7 +64,15 @@ pub(crate) async fn export_snapshot(
         Ok((session, rows))
     };
     let opened = log_in(config(options, 0, 0), open).await;
-    let (session, rows) = opened.map_err(|error| failure(action(), error))?;
+    let (session, rows) = opened.map_err(|error| match sqlstate(&error) {
+        // The session of an earlier task keeps its slot until the server notices that the task has ended.
+        Some(DUPLICATE_OBJECT) => ConnectorError::retriable(
+            action(),
+            "a slot with this name exists, usually for another session that is about to end. If this error lasts, \
+             look for the slot in pg_replication_slots and for open transactions in pg_stat_activity",
+        ),
+        _ => failure(action(), error),
+    })?;
     let unexpected =
         || ConnectorError::failed(action(), "the server returned no consistent point or snapshot name");
     let lsn = text(&rows, 1).and_then(|lsn| lsn.parse::<Lsn>().ok()).ok_or_else(unexpected)?.as_u64();
