@@ -4,7 +4,7 @@
 //! * `config`: the parsed configuration; `keys`: shared keys; `elasticsearch`, `opensearch`: Confluent's and
 //!   Aiven's keys;
 //! * `target`, `mapping`, `indexes`: index names, mappings and index creation;
-//! * `change_rows`, `document`, `json`, `versions`, `scroll`: conversion of records to bulk operations;
+//! * `change_rows`, `document`, `json`, `versions`, `index_metadata`, `scroll`: conversion of records to bulk operations;
 //! * `writer`, `lane`, `bulk`, `backoff`: concurrent bulk requests with retries;
 //! * `bad_records`: handling of invalid and rejected records.
 //!
@@ -19,6 +19,7 @@ mod config;
 mod connector;
 mod document;
 mod elasticsearch;
+mod index_metadata;
 mod indexes;
 mod json;
 mod keyless;

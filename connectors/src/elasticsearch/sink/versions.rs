@@ -1,40 +1,18 @@
 //! Keeps document versions increasing when a topic is recreated or delivered again.
 //!
-//! ```text
-//! version  = base + offset
-//! _meta    {"tidemill":{"topics":{"TOPIC":{"id":"hM3..","epoch":"","base":0,"has_outdated_documents":false}}}}
-//! ```
-//!
-//! The index stores the base, so that it also holds for a connector with another name or with reset offsets.
+//! A version is a base plus the offset of the record. The index stores the base, so that it also holds for a connector with
+//! another name or with reset offsets.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use reqwest::Method;
-use serde::{Deserialize, Serialize};
-use serde_json::{Value as Json, json};
 use tidemill_connect_api::ConnectorError;
 use tidemill_connect_api::TopicBinding;
 
 use super::config::{DocumentConfig, WriteMethod};
-use super::indexes::newest_index;
-use super::scroll::Scroll;
-use crate::elasticsearch::client::{RequestError, SearchClient};
+use super::index_metadata::{BASE_STEP, Entry, IndexMetadata};
+use crate::elasticsearch::client::SearchClient;
 use crate::topic_targets::TopicTargets;
-
-/// The distance between two bases, which exceeds every offset.
-const BASE_STEP: i64 = 1 << 40;
-
-/// What an index stores about a topic.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-struct Entry {
-    id: Option<String>,
-    epoch: String,
-    base: i64,
-    /// Whether the topic is read from its start with this base, and the documents below it have not been deleted.
-    has_outdated_documents: bool,
-}
 
 /// The entries that a task has read for one log and epoch of a topic.
 struct TopicEntries {
@@ -78,7 +56,7 @@ impl VersionBases {
         let entry = match binding.filter(|_| self.is_needed) {
             Some(binding) => {
                 let metadata = IndexMetadata::read(&self.client, index, topic).await?;
-                metadata.register(binding, entries).await?
+                entries.register(metadata, binding).await?
             }
             None => Entry::default(),
         };
@@ -125,95 +103,35 @@ impl VersionBases {
     }
 }
 
-/// The `_meta` object of an index, as seen by one consumed topic.
-struct IndexMetadata<'a> {
-    client: &'a SearchClient,
-    index: &'a str,
-    /// The index that has the object, if `index` is an alias.
-    concrete_index: String,
-    topic: &'a str,
-    meta: Json,
-}
-
-impl<'a> IndexMetadata<'a> {
-    async fn read(client: &'a SearchClient, index: &'a str, topic: &'a str) -> Result<Self, ConnectorError> {
-        let newest = newest_index(client, index).await;
-        let newest =
-            newest.map_err(|error| error.during(format!("read the id of topic {topic} in {index}")))?;
-        let mut meta = Some(newest.mappings["_meta"].clone()).filter(Json::is_object).unwrap_or_default();
-        if !meta["tidemill"]["topics"].is_object() {
-            meta["tidemill"] = json!({ "topics": {} });
-        }
-        Ok(Self { client, index, concrete_index: newest.name, topic, meta })
-    }
-
-    fn entry(&self) -> Option<Entry> {
-        Entry::deserialize(&self.meta["tidemill"]["topics"][self.topic]).ok()
-    }
-
-    fn set_entry(&mut self, entry: &Entry) {
-        self.meta["tidemill"]["topics"][self.topic] = json!(entry);
-    }
-
-    async fn store(&self) -> Result<(), RequestError> {
-        let path = format!("/{}/_mapping", self.index);
-        self.client.send(Method::PUT, &path, &json!({ "_meta": self.meta })).await.map(drop)
-    }
-
-    fn failure(&self, error: RequestError) -> ConnectorError {
-        error.during(format!("store the id of topic {} in {}", self.topic, self.index))
-    }
-
-    /// Returns the topic's entry, and stores it if it is new.
+impl TopicEntries {
+    /// Returns the entry of a topic in an index, and stores it if it is new.
     async fn register(
-        mut self,
+        &mut self,
+        mut metadata: IndexMetadata<'_>,
         binding: &TopicBinding,
-        task: &mut TopicEntries,
     ) -> Result<Entry, ConnectorError> {
-        let is_resumed = task.is_resumed;
-        let known = self.entry();
-        let entries = self.meta["tidemill"]["topics"].as_object().into_iter().flatten();
-        let mut highest_base =
-            entries.filter_map(|(_, entry)| entry["base"].as_i64()).max().unwrap_or_default();
+        let known = metadata.entry();
+        let mut highest_base = metadata.highest_stored_base();
         // Until a task notices that its index was replaced, it writes to the new one with the base of the old one.
-        if known.is_none() && (is_resumed || !binding.epoch.is_empty()) {
-            match self.highest_used_base().await {
-                Err(ConnectorError::Failed { .. }) => task.warnings.push(format!(
+        if known.is_none() && (self.is_resumed || !binding.epoch.is_empty()) {
+            match metadata.highest_used_base().await {
+                Err(ConnectorError::Failed { .. }) => self.warnings.push(format!(
                     "the new index {} may reject changes of topic {}, because its documents cannot be listed to find \
                      their versions. Grant the privileges read and maintenance, and verify the sink with --repair",
-                    self.index, self.topic
+                    metadata.index, metadata.topic
                 )),
                 used_base => highest_base = highest_base.max(used_base?),
             }
         }
-        let entry = next_entry(known.as_ref(), highest_base, binding, is_resumed);
+        let entry = next_entry(known.as_ref(), highest_base, binding, self.is_resumed);
         if known.as_ref() == Some(&entry) {
             return Ok(entry);
         }
-        self.set_entry(&entry);
-        match self.store().await {
+        metadata.set_entry(&entry);
+        match metadata.store().await {
             // A user who may only write documents can do so until a topic is recreated.
-            Err(error) if entry.base > 0 || error.is_temporary() => Err(self.failure(error)),
+            Err(error) if entry.base > 0 || error.is_temporary() => Err(metadata.failure(error)),
             _ => Ok(entry),
-        }
-    }
-
-    /// Returns the highest base among the documents, or 0 if the user may not store a base.
-    async fn highest_used_base(&self) -> Result<i64, ConnectorError> {
-        // If the result cannot be stored, each start of the task would list the documents again.
-        match self.store().await {
-            Err(error) if error.is_temporary() => return Err(self.failure(error)),
-            Err(_) => return Ok(0),
-            Ok(()) => {}
-        }
-        let mut documents = Scroll::new(&self.concrete_index, false);
-        let mut highest_version = 0;
-        loop {
-            let page = documents.next(self.client).await?;
-            match page.iter().map(|hit| hit.version).max() {
-                Some(version) => highest_version = highest_version.max(version),
-                None => return Ok(highest_version - highest_version % BASE_STEP),
-            }
         }
     }
 }
