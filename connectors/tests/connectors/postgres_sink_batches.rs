@@ -215,9 +215,14 @@ fn keys_of_a_batch_are_compared_by_the_database() {
         ("char(4)", "ab", "ab "),
         ("timestamptz", "2026-01-01T12:00:00Z", "2026-01-01T13:00:00+01:00"),
         ("inet", "::1", "0::1"),
+        ("citext", "ada", "ADA"),
     ];
     let row = |v: i64| json!({ "v": v });
     for (number, (kind, first, second)) in spellings.into_iter().enumerate() {
+        if kind == "citext" {
+            // The operators of the type are now in the `search_path`.
+            server.query("ALTER EXTENSION citext SET SCHEMA public");
+        }
         let histories = [
             ("kept", vec![(first, row(1)), (second, Json::Null), (first, row(2))], "2"),
             ("updated", vec![(first, row(1)), (second, row(2)), (first, row(3))], "3"),
