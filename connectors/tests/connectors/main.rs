@@ -72,6 +72,7 @@ mod secrets;
 mod sink_defaults;
 mod takeover;
 mod topics;
+mod unique_collisions;
 mod verify;
 mod whole_database;
 mod worker;

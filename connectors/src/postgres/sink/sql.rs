@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use super::table::Column;
+use super::unique_keys::SharedColumn;
 use crate::postgres::connection::quoted;
 
 /// Builds SQL fragments. Rows are passed as one text array per column.
@@ -52,16 +53,18 @@ impl Sql<'_> {
 
     /// Deletes the other rows that have a row's values in one of `unique_keys`, while `condition` holds. Returns `None`
     /// if there is no such key apart from the primary key.
-    pub(super) fn delete_conflicts(&self, unique_keys: &[Vec<String>], condition: &str) -> Option<String> {
-        let is_in = |columns: &[&Column], name: &String| columns.iter().any(|column| column.name == *name);
-        let is_other = |key: &&Vec<String>| {
-            key.iter().all(|name| is_in(self.columns, name))
-                && !self.columns[..self.keys].iter().all(|column| key.contains(&column.name))
+    pub(super) fn delete_conflicts(
+        &self,
+        unique_keys: &[Vec<SharedColumn<'_>>],
+        condition: &str,
+    ) -> Option<String> {
+        let is_other = |key: &&Vec<SharedColumn<'_>>| {
+            let is_in_key = |column: &&Column| key.iter().any(|shared| shared.column.name == column.name);
+            key.iter().all(|shared| self.columns.contains(&shared.column))
+                && !self.columns[..self.keys].iter().all(is_in_key)
         };
-        let equal = |key: &Vec<String>| {
-            let columns = self.columns.iter().copied().filter(|column| key.contains(&column.name));
-            columns.map(same_value).collect::<Vec<_>>().join(" AND ")
-        };
+        let equal =
+            |key: &Vec<SharedColumn<'_>>| key.iter().map(same_in_source).collect::<Vec<_>>().join(" AND ");
         let conflicts: Vec<String> = unique_keys.iter().filter(is_other).map(equal).collect();
         let Self { table, .. } = self;
         (!conflicts.is_empty()).then(|| {
@@ -156,6 +159,16 @@ impl Sql<'_> {
 fn same_value(column: &Column) -> String {
     let name = quoted(&column.name);
     column.comparison.equal(&format!("t.{name}"), &format!("r.{name}"))
+}
+
+/// Like [`same_value`], for values that the source finds equal too.
+fn same_in_source(shared: &SharedColumn<'_>) -> String {
+    let is_equal = same_value(shared.column);
+    if !shared.needs_identical_text {
+        return is_equal;
+    }
+    let name = quoted(&shared.column.name);
+    format!("{is_equal} AND t.{name}::text COLLATE \"C\" = r.{name}::text")
 }
 
 /// Returns a `FROM` item with the text columns `c0`, `c1` and so on, from one array parameter each.

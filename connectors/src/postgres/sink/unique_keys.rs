@@ -3,10 +3,10 @@
 //! The source has no two rows with the same values in such an index. A row of the target that an event collides with
 //! is therefore stale, and a later event brings it back or deletes it. Any other collision must remain an error.
 
-use tidemill_connect_api::{COLUMN_NUMBER_PARAMETER, UNIQUE_PARAMETER};
+use tidemill_connect_api::{COLUMN_NUMBER_PARAMETER, TYPE_PARAMETER, UNIQUE_PARAMETER};
 
 use super::event::{Event, Field};
-use super::table::Table;
+use super::table::{Column, Table};
 
 /// The unique indexes that the fields of an event declare. Empty if they do not matter.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -31,8 +31,16 @@ fn parameter<'a>(field: &Field<'a>, name: &str) -> Option<&'a str> {
     field.row_schema?.parameters.get(name).map(String::as_str)
 }
 
+/// A column of a unique key that the source has too.
+pub(super) struct SharedColumn<'a> {
+    pub(super) column: &'a Column,
+    /// Whether two values are equal in the source only if their texts are identical. The sink assumes that of the built-in
+    /// string types, since it does not know their collation in the source, and the target may ignore case.
+    pub(super) needs_identical_text: bool,
+}
+
 /// Returns the unique keys of a table that contain all columns of a unique index of the source.
-pub(super) fn shared_unique_keys(table: &Table, event: &Event<'_>) -> Vec<Vec<String>> {
+pub(super) fn shared_unique_keys<'a>(table: &'a Table, event: &Event<'_>) -> Vec<Vec<SharedColumn<'a>>> {
     let is_shared = |key: &&Vec<String>| {
         let is_in_key =
             |field: &&Field<'_>| table.column(field.name).is_some_and(|column| key.contains(&column.name));
@@ -44,5 +52,20 @@ pub(super) fn shared_unique_keys(table: &Table, event: &Event<'_>) -> Vec<Vec<St
             .flat_map(|indexes| indexes.split(','));
         indexes.any(|index| index.split(' ').all(|number| numbers.contains(&number)))
     };
-    table.unique_keys.iter().filter(is_shared).cloned().collect()
+    let shared_column = |column: &'a Column| {
+        let is_of_column =
+            |field: &&Field<'_>| table.column(field.name).is_some_and(|found| found.name == column.name);
+        let needs_identical_text = event.fields.iter().filter(is_of_column).any(is_built_in_string);
+        SharedColumn { column, needs_identical_text }
+    };
+    let columns_of = |key: &Vec<String>| {
+        table.columns.iter().filter(|column| key.contains(&column.name)).map(shared_column).collect()
+    };
+    table.unique_keys.iter().filter(is_shared).map(columns_of).collect()
+}
+
+/// Returns whether a field is a built-in string in the source, or an array of them.
+fn is_built_in_string(field: &Field<'_>) -> bool {
+    let name = parameter(field, TYPE_PARAMETER).and_then(|exact_type| exact_type.split(['(', '[']).next());
+    matches!(name, Some("text" | "varchar" | "bpchar" | "name"))
 }

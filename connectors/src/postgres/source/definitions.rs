@@ -37,9 +37,16 @@ pub(super) const KEY_COLUMNS: &str = "ARRAY(SELECT a.attname::text FROM unnest(i
      JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = k.number WHERE k.place <= i.indnkeyatts ORDER BY k.place)";
 
 /// Selects the unique indexes `i` that begin with the column `a` and hold after every statement, other than the primary key.
+///
+/// An index whose operator class is not that of its column's type is left out, such as `text_ops` on `citext`: it may allow
+/// values that the type finds equal. The output function identifies a domain's base type.
 pub(super) const UNIQUE_INDEXES: &str = "SELECT string_agg(array_to_string((i.indkey::int2[])[:i.indnkeyatts - 1], ' '), ',' \
      ORDER BY i.indexrelid) FROM pg_index i WHERE i.indrelid = a.attrelid AND i.indkey[0] = a.attnum AND i.indisunique \
-     AND i.indisvalid AND NOT i.indisprimary AND i.indimmediate AND i.indpred IS NULL AND i.indexprs IS NULL";
+     AND i.indisvalid AND NOT i.indisprimary AND i.indimmediate AND i.indpred IS NULL AND i.indexprs IS NULL \
+     AND (SELECT bool_and(CASE WHEN o.opcintype IN ('text'::regtype, 'bpchar'::regtype) \
+         THEN y.typoutput IN ('textout'::regproc, 'varcharout'::regproc, 'bpcharout'::regproc) ELSE o.opcdefault END) \
+       FROM unnest(i.indkey::int2[], i.indclass::oid[]) AS k(number, class) JOIN pg_opclass o ON o.oid = k.class \
+       JOIN pg_attribute n ON n.attrelid = i.indrelid AND n.attnum = k.number JOIN pg_type y ON y.oid = n.atttypid)";
 
 /// The key of a table.
 #[derive(Debug, Default)]

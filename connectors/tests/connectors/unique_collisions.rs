@@ -1,0 +1,76 @@
+//! The preset sink deletes a row that collides in a unique index only if the source cannot have both rows.
+
+use serde_json::json;
+use tidemill_testkit::wait_until;
+
+use crate::postgres_source::Source;
+use crate::whole_database::DatabaseCopy;
+
+const TYPES: &str =
+    "CREATE SCHEMA ext; CREATE EXTENSION citext SCHEMA ext; CREATE DOMAIN name_text AS varchar(9);
+    CREATE COLLATION caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false);";
+
+/// Returns the statements that create the table `t` with a unique index on its column `email`.
+fn table(kind: &str, index_options: &str) -> String {
+    format!(
+        "{TYPES} CREATE TABLE t (id int PRIMARY KEY, email {kind}); CREATE UNIQUE INDEX ON t (email {index_options});"
+    )
+}
+
+fn start(source_table: &str, target_table: &str) -> DatabaseCopy {
+    let source_sql = format!("{source_table} INSERT INTO t VALUES (1, 'ada')");
+    let copy = DatabaseCopy::start(&source_sql, target_table, &json!({}));
+    copy.wait_until_equal(&["t"]);
+    copy
+}
+
+/// Inserts a row that differs only in case. Returns the IDs of the copy once the sink has written or reported it.
+fn ids_after_an_insert_in_upper_case(copy: &DatabaseCopy) -> String {
+    let Source { server, connect } = &copy.0;
+    server.query("INSERT INTO t VALUES (2, 'ADA')");
+    let ids = || server.psql_in("copy", "SELECT id FROM t ORDER BY id").unwrap();
+    wait_until("the row is written or reported", || {
+        ids().contains('2') || connect.warnings("copy").concat().contains("violates unique constraint")
+    });
+    ids()
+}
+
+#[test]
+fn rows_that_the_operator_class_of_an_index_tells_apart_are_both_kept() {
+    let table = table("ext.citext", "text_ops");
+    assert_eq!(ids_after_an_insert_in_upper_case(&start(&table, &table)), "1\n2\n");
+}
+
+#[test]
+fn rows_that_the_collation_of_an_index_tells_apart_are_both_kept() {
+    let table = table("text COLLATE caseless", "COLLATE \"C\"");
+    assert_eq!(ids_after_an_insert_in_upper_case(&start(&table, &table)), "1\n2\n");
+}
+
+#[test]
+fn a_target_that_alone_ignores_case_reports_the_collision() {
+    for (source_table, target_table) in [
+        (table("text", ""), table("ext.citext", "")),
+        (table("name_text", ""), table("varchar(9) COLLATE caseless", "")),
+        (table("ext.citext", "text_ops"), table("ext.citext", "")),
+    ] {
+        let copy = start(&source_table, &target_table);
+        assert_eq!(ids_after_an_insert_in_upper_case(&copy), "1\n", "{source_table}");
+    }
+}
+
+#[test]
+fn a_stale_row_is_deleted_if_the_source_cannot_have_its_value_twice() {
+    for (table, stale_value) in [
+        (table("ext.citext", ""), "BOB"),
+        (table("text COLLATE caseless", ""), "bob"),
+        (table("name_text", "varchar_pattern_ops"), "bob"),
+        (table("char(5)", ""), "bob"),
+    ] {
+        let copy = start(&table, &table);
+        let server = &copy.0.server;
+        server.psql_in("copy", &format!("INSERT INTO t VALUES (9, '{stale_value}')")).unwrap();
+        server.query("INSERT INTO t VALUES (2, 'bob')");
+        copy.wait_until_equal(&["t"]);
+    }
+}
