@@ -168,3 +168,14 @@ fn a_restart_during_the_replacement_of_a_lost_slot_does_not_skip_the_snapshot() 
     source.server.query("INSERT INTO people VALUES (2)");
     assert_eq!(source.topic("db.public.people").next(1)[0].value["after"]["id"], 1);
 }
+
+#[test]
+fn a_physical_slot_with_the_configured_name_fails_the_task() {
+    let source = streaming(PEOPLE, &json!({ "snapshot.mode": "when_needed" }));
+    source.stop();
+    source.server.query(
+        "SELECT pg_drop_replication_slot('debezium'), pg_create_physical_replication_slot('debezium')",
+    );
+    source.resume();
+    source.connect.wait_for_status("db", "FAILED", "is a physical slot");
+}

@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
+use sqlx::Row;
 use sqlx::postgres::PgConnection;
 use tidemill_connect_api::{ConnectorError, Placeholder};
 
@@ -229,20 +230,29 @@ impl Catalog {
     pub(super) async fn slot(&mut self, name: &str) -> Result<Option<Slot>, ConnectorError> {
         const SQL: &str = "SELECT (confirmed_flush_lsn - '0/0'::pg_lsn)::int8, wal_status = 'lost', \
              (CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END \
-               - '0/0'::pg_lsn)::int8, (restart_lsn - '0/0'::pg_lsn)::int8, active \
-             FROM pg_replication_slots WHERE slot_name = $1 AND slot_type = 'logical'";
-        type Row = (Option<i64>, Option<bool>, Option<i64>, Option<i64>, bool);
-        let slot = sqlx::query_as::<_, Row>(SQL).bind(name).fetch_optional(&mut self.connection).await;
+               - '0/0'::pg_lsn)::int8, (restart_lsn - '0/0'::pg_lsn)::int8, active, slot_type = 'physical' \
+             FROM pg_replication_slots WHERE slot_name = $1";
+        let slot = sqlx::query(SQL).bind(name).fetch_optional(&mut self.connection).await;
         let slot = slot.map_err(|error| failure(format!("look up the replication slot {name}"), error))?;
+        let Some(slot) = slot else { return Ok(None) };
+        let is_physical: bool = slot.get(5);
+        if is_physical {
+            return Err(ConnectorError::failed(
+                format!("use the replication slot {name}"),
+                "it is a physical slot: set slot.name to another name",
+            ));
+        }
         let lsn = |lsn: Option<i64>| lsn.unwrap_or_default().cast_unsigned();
-        Ok(slot.map(|(confirmed, is_lost, end, restart, is_active)| Slot {
-            confirmed_lsn: lsn(confirmed),
+        let end: Option<i64> = slot.get(2);
+        let restart: Option<i64> = slot.get(3);
+        Ok(Some(Slot {
+            confirmed_lsn: lsn(slot.get(0)),
             restart_lsn: restart.map(i64::cast_unsigned),
-            is_lost: is_lost.unwrap_or_default(),
+            is_lost: slot.get::<Option<bool>, _>(1).unwrap_or_default(),
             end_lsn: lsn(end),
             // An invalidated slot retains no WAL.
             kept_bytes: lsn(end).saturating_sub(lsn(restart.or(end))),
-            is_active,
+            is_active: slot.get(4),
         }))
     }
 
