@@ -24,10 +24,10 @@ fn start(source_table: &str, target_table: &str) -> DatabaseCopy {
     copy
 }
 
-/// Inserts a row that differs only in case. Returns the IDs of the copy once the sink has written or reported it.
-fn ids_after_an_insert_in_upper_case(copy: &DatabaseCopy) -> String {
+/// Inserts the row 2. Returns the IDs of the copy once the sink has written or reported it.
+fn ids_after_an_insert(copy: &DatabaseCopy, email: &str) -> String {
     let Source { server, connect } = &copy.0;
-    server.query("INSERT INTO t VALUES (2, 'ADA')");
+    server.query(&format!("INSERT INTO t VALUES (2, '{email}')"));
     let ids = || server.psql_in("copy", "SELECT id FROM t ORDER BY id").unwrap();
     wait_until("the row is written or reported", || {
         ids().contains('2') || connect.warnings("copy").concat().contains("violates unique constraint")
@@ -38,13 +38,13 @@ fn ids_after_an_insert_in_upper_case(copy: &DatabaseCopy) -> String {
 #[test]
 fn rows_that_the_operator_class_of_an_index_tells_apart_are_both_kept() {
     let table = table("ext.citext", "text_ops");
-    assert_eq!(ids_after_an_insert_in_upper_case(&start(&table, &table)), "1\n2\n");
+    assert_eq!(ids_after_an_insert(&start(&table, &table), "ADA"), "1\n2\n");
 }
 
 #[test]
 fn rows_that_the_collation_of_an_index_tells_apart_are_both_kept() {
     let table = table("text COLLATE caseless", "COLLATE \"C\"");
-    assert_eq!(ids_after_an_insert_in_upper_case(&start(&table, &table)), "1\n2\n");
+    assert_eq!(ids_after_an_insert(&start(&table, &table), "ADA"), "1\n2\n");
 }
 
 #[test]
@@ -55,7 +55,7 @@ fn a_target_that_alone_ignores_case_reports_the_collision() {
         (table("ext.citext", "text_ops"), table("ext.citext", "")),
     ] {
         let copy = start(&source_table, &target_table);
-        assert_eq!(ids_after_an_insert_in_upper_case(&copy), "1\n", "{source_table}");
+        assert_eq!(ids_after_an_insert(&copy, "ADA"), "1\n", "{source_table}");
     }
 }
 
@@ -73,4 +73,35 @@ fn a_stale_row_is_deleted_if_the_source_cannot_have_its_value_twice() {
         server.query("INSERT INTO t VALUES (2, 'bob')");
         copy.wait_until_equal(&["t"]);
     }
+}
+
+#[test]
+fn a_target_whose_type_merges_different_strings_reports_the_collision() {
+    for (kind, first, second) in [("char(5)", "ab   ", "ab"), ("int", "7", "007")] {
+        let source_sql = format!("{} INSERT INTO t VALUES (1, '{first}')", table("text", ""));
+        let copy = DatabaseCopy::start(&source_sql, &table(kind, ""), &json!({}));
+        copy.wait_for_rows("SELECT id FROM t", "1\n");
+        assert_eq!(ids_after_an_insert(&copy, second), "1\n", "{kind}");
+    }
+}
+
+#[test]
+fn a_key_whose_index_tells_equal_values_apart_is_reported() {
+    let source_sql = format!(
+        "{TYPES} CREATE TABLE by_class (e ext.citext NOT NULL); CREATE UNIQUE INDEX ON by_class (e text_ops);
+         CREATE TABLE by_collation (e text COLLATE caseless NOT NULL); CREATE UNIQUE INDEX ON by_collation (e COLLATE \"C\");
+         CREATE TABLE healthy (e name_text NOT NULL); CREATE UNIQUE INDEX ON healthy (e COLLATE \"C\" text_pattern_ops);
+         CREATE TABLE caseless_key (e text COLLATE caseless PRIMARY KEY)"
+    );
+    let copy = DatabaseCopy::start(&source_sql, TYPES, &json!({}));
+    let warnings = || copy.0.connect.warnings("db").concat();
+    wait_until("both tables are reported", || {
+        ["by_class", "by_collation"].iter().all(|table| warnings().contains(table))
+    });
+    assert!(warnings().contains("Give the table a primary key"), "{}", warnings());
+    assert!(!warnings().contains("healthy") && !warnings().contains("caseless_key"), "{}", warnings());
+    copy.0
+        .server
+        .query("ALTER TABLE by_class ADD PRIMARY KEY (e); ALTER TABLE by_collation ADD PRIMARY KEY (e)");
+    copy.wait_until_equal(&[]);
 }

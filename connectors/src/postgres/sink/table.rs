@@ -19,6 +19,8 @@ pub(super) struct Column {
     /// The base type without length or domain, since a cast to those would silently truncate long values.
     pub(super) type_name: String,
     pub(super) kind: ColumnKind,
+    /// Whether the base type is an enum, a composite type or that of an extension, or an array of one.
+    pub(super) is_user_defined: bool,
     /// `GENERATED ALWAYS AS (…)`.
     pub(super) is_generated: bool,
     /// `GENERATED ALWAYS AS IDENTITY`: it takes a value in an insert, but not in an update.
@@ -96,7 +98,7 @@ const COLUMNS: &str = "
   format_type(a.atttypid, a.atttypmod),
   a.atttypmod < 0 AND a.atttypid = t.oid, coalesce((SELECT collisdeterministic FROM pg_collation WHERE oid = a.attcollation), true),
         (SELECT e.oid::regtype::text FROM pg_type e WHERE e.oid IN (t.oid, t.typelem) AND e.typtype = 'e'),
-        ARRAY(SELECT enumlabel::text FROM pg_enum WHERE enumtypid IN (t.oid, t.typelem))
+        ARRAY(SELECT enumlabel::text FROM pg_enum WHERE enumtypid IN (t.oid, t.typelem)), t.oid >= 16384
     FROM base JOIN pg_type t ON t.oid = id AND t.typtype <> 'd'
     JOIN pg_attribute a ON a.attrelid = to_regclass($1) AND a.attnum = number
     ORDER BY number";
@@ -119,6 +121,7 @@ impl Column {
                 Some(element) => ColumnKind::Array(Box::new(ColumnKind::of(element))),
                 None => ColumnKind::of(base),
             },
+            is_user_defined: row.get(13),
             is_generated: row.get(4),
             is_identity: row.get(5),
             is_required: row.get(6),

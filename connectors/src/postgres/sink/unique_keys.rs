@@ -34,8 +34,8 @@ fn parameter<'a>(field: &Field<'a>, name: &str) -> Option<&'a str> {
 /// A column of a unique key that the source has too.
 pub(super) struct SharedColumn<'a> {
     pub(super) column: &'a Column,
-    /// Whether two values are equal in the source only if their texts are identical. The sink assumes that of the built-in
-    /// string types, since it does not know their collation in the source, and the target may ignore case.
+    /// Whether two values are equal in the source only if their texts are identical. The sink assumes that of
+    /// strings, since it does not know their collation in the source, and the target may ignore case.
     pub(super) needs_identical_text: bool,
 }
 
@@ -55,17 +55,26 @@ pub(super) fn shared_unique_keys<'a>(table: &'a Table, event: &Event<'_>) -> Vec
     let shared_column = |column: &'a Column| {
         let is_of_column =
             |field: &&Field<'_>| table.column(field.name).is_some_and(|found| found.name == column.name);
-        let needs_identical_text = event.fields.iter().filter(is_of_column).any(is_built_in_string);
-        SharedColumn { column, needs_identical_text }
+        let source_type = event.fields.iter().find(is_of_column).and_then(string_type);
+        let is_comparable = source_type.is_none_or(|source_type| keeps_strings(column, source_type));
+        is_comparable.then_some(SharedColumn { column, needs_identical_text: source_type.is_some() })
     };
-    let columns_of = |key: &Vec<String>| {
+    let columns_of = |key: &Vec<String>| -> Option<Vec<SharedColumn<'a>>> {
         table.columns.iter().filter(|column| key.contains(&column.name)).map(shared_column).collect()
     };
-    table.unique_keys.iter().filter(is_shared).map(columns_of).collect()
+    table.unique_keys.iter().filter(is_shared).filter_map(columns_of).collect()
 }
 
-/// Returns whether a field is a built-in string in the source, or an array of them.
-fn is_built_in_string(field: &Field<'_>) -> bool {
-    let name = parameter(field, TYPE_PARAMETER).and_then(|exact_type| exact_type.split(['(', '[']).next());
-    matches!(name, Some("text" | "varchar" | "bpchar" | "name"))
+/// Returns the name of a field's type in the source, if that is a string or an array of strings. The source declares
+/// enums and composite types as `text` too.
+fn string_type<'a>(field: &Field<'a>) -> Option<&'a str> {
+    let name = parameter(field, TYPE_PARAMETER)?.split(['(', '[']).next()?;
+    ["text", "varchar", "bpchar", "name"].contains(&name).then_some(name)
+}
+
+/// Returns whether a column stores different strings as different values. `int` does not for `7` and `007`, nor does
+/// `char(n)` for trailing spaces.
+fn keeps_strings(column: &Column, source_type: &str) -> bool {
+    let target_type = column.type_name.trim_end_matches("[]");
+    column.is_user_defined || ["text", "character varying", source_type].contains(&target_type)
 }

@@ -36,17 +36,26 @@ pub(super) fn key_index(table: &str, is_strict: &str) -> String {
 pub(super) const KEY_COLUMNS: &str = "ARRAY(SELECT a.attname::text FROM unnest(i.indkey::int2[]) WITH ORDINALITY AS k(number, place) \
      JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = k.number WHERE k.place <= i.indnkeyatts ORDER BY k.place)";
 
-/// Selects the unique indexes `i` that begin with the column `a` and hold after every statement, other than the primary key.
-///
-/// An index whose operator class is not that of its column's type is left out, such as `text_ops` on `citext`: it may allow
-/// values that the type finds equal. The output function identifies a domain's base type.
-pub(super) const UNIQUE_INDEXES: &str = "SELECT string_agg(array_to_string((i.indkey::int2[])[:i.indnkeyatts - 1], ' '), ',' \
-     ORDER BY i.indexrelid) FROM pg_index i WHERE i.indrelid = a.attrelid AND i.indkey[0] = a.attnum AND i.indisunique \
-     AND i.indisvalid AND NOT i.indisprimary AND i.indimmediate AND i.indpred IS NULL AND i.indexprs IS NULL \
-     AND (SELECT bool_and(CASE WHEN o.opcintype IN ('text'::regtype, 'bpchar'::regtype) \
-         THEN y.typoutput IN ('textout'::regproc, 'varcharout'::regproc, 'bpcharout'::regproc) ELSE o.opcdefault END) \
-       FROM unnest(i.indkey::int2[], i.indclass::oid[]) AS k(number, class) JOIN pg_opclass o ON o.oid = k.class \
-       JOIN pg_attribute n ON n.attrelid = i.indrelid AND n.attnum = k.number JOIN pg_type y ON y.oid = n.atttypid)";
+/// A condition that the index `i` finds values equal whenever their columns do. That is false for `text_ops` on `citext`,
+/// and for another collation on a column that ignores case. The output function identifies the base type of a domain.
+pub(super) const HAS_COLUMN_EQUALITY: &str = "(SELECT bool_and( \
+       CASE WHEN o.opcintype IN ('text'::regtype, 'bpchar'::regtype) \
+         THEN y.typoutput IN ('textout'::regproc, 'varcharout'::regproc, 'bpcharout'::regproc) ELSE o.opcdefault END \
+       AND NOT EXISTS (SELECT FROM pg_collation l WHERE l.oid = n.attcollation AND l.oid <> k.collation_id \
+         AND NOT l.collisdeterministic)) \
+     FROM unnest(i.indkey::int2[], i.indclass::oid[], i.indcollation::oid[]) AS k(number, class_id, collation_id) \
+     JOIN pg_opclass o ON o.oid = k.class_id JOIN pg_attribute n ON n.attrelid = i.indrelid AND n.attnum = k.number \
+     JOIN pg_type y ON y.oid = n.atttypid)";
+
+/// Returns a query for the unique indexes `i` that begin with the column `a` and hold after every statement, other than
+/// the primary key.
+pub(super) fn unique_indexes() -> String {
+    format!(
+        "SELECT string_agg(array_to_string((i.indkey::int2[])[:i.indnkeyatts - 1], ' '), ',' ORDER BY i.indexrelid) \
+         FROM pg_index i WHERE i.indrelid = a.attrelid AND i.indkey[0] = a.attnum AND i.indisunique AND i.indisvalid \
+         AND NOT i.indisprimary AND i.indimmediate AND i.indpred IS NULL AND i.indexprs IS NULL AND {HAS_COLUMN_EQUALITY}"
+    )
+}
 
 /// The key of a table.
 #[derive(Debug, Default)]
@@ -220,7 +229,7 @@ impl Catalog {
              (UNIQUE_INDEXES AND (age(i.xmin) BETWEEN 0 AND age($2::text::xid)) IS NOT TRUE) FROM pg_attribute a \
              LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum \
              WHERE a.attrelid = $1::oid AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum";
-        let query = sqlx::query(AssertSqlSafe(SQL.replace("UNIQUE_INDEXES", UNIQUE_INDEXES)));
+        let query = sqlx::query(AssertSqlSafe(SQL.replace("UNIQUE_INDEXES", &unique_indexes())));
         let query = query.bind(i64::from(id)).bind(transaction.map(|id| id.to_string()));
         let rows = query.fetch_all(&mut self.connection).await;
         let rows = rows.map_err(|error| failure(format!("read the columns of {table}"), error))?;

@@ -81,6 +81,8 @@ struct Details {
     sends_changes: bool,
     sends_truncates: bool,
     sends_generated: bool,
+    /// Whether the index of the key tells values apart that their columns find equal.
+    allows_equal_keys: bool,
     columns: Vec<ColumnDetails>,
     files: Vec<FileDetails>,
     /// The transactions that have created the table, and that have last named it.
@@ -154,6 +156,11 @@ pub(super) async fn observe(
         observation
             .risks
             .extend(generated_risk(name, &fingerprint, &details, options).map(|risk| (name.clone(), risk)));
+        if details.allows_equal_keys && options.custom_key(name).is_none() {
+            let risk = "the unique index that is its key has another operator class or collation than its columns, so a \
+                 target can take two rows for one. Give the table a primary key";
+            observation.risks.insert(name.clone(), risk.to_owned());
+        }
         if !details.sends_changes {
             let risk = "its publication omits inserts, updates or deletes. Run ALTER PUBLICATION .. SET (publish = 'insert, update, delete, truncate')";
             observation.risks.insert(name.clone(), risk.to_owned());

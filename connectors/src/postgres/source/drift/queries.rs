@@ -1,7 +1,7 @@
 //! The catalog queries of a check.
 
 use super::failover::TIMELINE;
-use crate::postgres::source::definitions::{KEY_COLUMNS, UNIQUE_INDEXES, key_index};
+use crate::postgres::source::definitions::{HAS_COLUMN_EQUALITY, KEY_COLUMNS, key_index, unique_indexes};
 
 /// `$1` is the publication, and `$2` the slot. Before the releases of November 2024, a slot could move backwards.
 const SERVER: &str = "
@@ -36,6 +36,7 @@ SELECT json_build_object('id', c.oid::int8,
   'key', coalesce((SELECT KEY_COLUMNS FROM (KEY_INDEX) i), '{}'), 'files', coalesce(files.list, '[]'),
   'key_constraint', (SELECT json_build_object('id', k.oid::int8, 'node', x.relfilenode::int8) FROM (KEY_INDEX) i
     JOIN pg_constraint k ON k.conrelid = c.oid AND k.conindid = i.indexrelid AND k.contype IN ('p', 'u') JOIN pg_class x ON x.oid = i.indexrelid),
+  'allows_equal_keys', coalesce((SELECT NOT (i.indisprimary OR HAS_COLUMN_EQUALITY) FROM (KEY_INDEX) i), false),
   'publication_version', p.xmin::text, 'publication_owner', p.pubowner::int8,
   'columns_version', (SELECT left(md5(string_agg(xmin::text, ',' ORDER BY attnum)), 12) FROM pg_attribute WHERE attrelid = c.oid),
   'columns', coalesce((SELECT json_agg(json_build_object('number', a.attnum, 'name', a.attname, 'type_id', a.atttypid::int8,
@@ -73,6 +74,7 @@ pub(super) fn details() -> String {
     DETAILS
         .replace("KEY_COLUMNS", KEY_COLUMNS)
         .replace("KEY_INDEX", &key_index("c.oid", "$3"))
-        .replace("UNIQUE_INDEXES", UNIQUE_INDEXES)
+        .replace("UNIQUE_INDEXES", &unique_indexes())
+        .replace("HAS_COLUMN_EQUALITY", HAS_COLUMN_EQUALITY)
         .replace("NESTED_TYPES", NESTED_TYPES)
 }
