@@ -58,7 +58,8 @@ pub const TYPE_PARAMETER: &str = "tidemill.type";
 pub const COLUMN_NUMBER_PARAMETER: &str = "tidemill.column";
 
 /// The schema parameter with the unique indexes that begin with a column and held at the change, other than the primary
-/// key. Each is a list of column numbers, as in `2,2 5` for two indexes.
+/// key. Each is a list of column numbers, as in `2,2 5` for two indexes. Where that does not describe an index, such as a
+/// partial one, the entry is `#` and a hash of its definition.
 pub const UNIQUE_PARAMETER: &str = "tidemill.unique";
 
 /// The schema parameter of a generated column: a hash of its expression, which stays when a column is renamed.

@@ -4,6 +4,7 @@
 //! * `sink`: writes records to tables, with the configuration of Confluent's, Aiven's or Debezium's JDBC
 //!   sink;
 //! * `connection`: SQL connections and error classification; `comparison`: conditions on key columns;
+//! * `special_index`: unique indexes with expressions, conditions or their own equality;
 //! * `tls`: TLS for replication connections; `tls_relay`: TLS for SQL connections that use `sslrootcert`.
 
 mod comparison;
@@ -11,6 +12,7 @@ mod connection;
 mod hosts;
 mod sink;
 mod source;
+mod special_index;
 mod tls;
 mod tls_relay;
 

@@ -105,3 +105,78 @@ fn a_key_whose_index_tells_equal_values_apart_is_reported() {
         .query("ALTER TABLE by_class ADD PRIMARY KEY (e); ALTER TABLE by_collation ADD PRIMARY KEY (e)");
     copy.wait_until_equal(&[]);
 }
+
+/// Each table with the type of its column `email`, and the definition of its unique index.
+const SPECIAL_INDEXES: [(&str, &str, &str); 8] = [
+    ("lowered", "varchar(9)", "(lower(email))"),
+    ("partial", "text", "(email) WHERE email <> 'spare'"),
+    ("both_kinds", "text", "(length(email), ext.fold(email)) INCLUDE (n) WHERE id > 0 AND n IS NOT NULL"),
+    ("collated", "text COLLATE caseless", "(email)"),
+    ("recollated", "text", "(email COLLATE caseless)"),
+    ("by_class", "ext.citext", "(email text_ops)"),
+    ("partial_citext", "ext.citext", "(email) WHERE n >= 0"),
+    ("parted", "text", "(part, lower(email))"),
+];
+
+#[test]
+fn a_topic_is_read_again_through_partial_and_expression_indexes() {
+    let mut schema =
+        format!("{TYPES} CREATE FUNCTION ext.fold(text) RETURNS text IMMUTABLE RETURN lower($1);");
+    for (table, kind, index) in SPECIAL_INDEXES {
+        let columns =
+            format!("id int, email {kind}, n int DEFAULT 0, part int DEFAULT 0, PRIMARY KEY (id, part)");
+        schema += &match table {
+            "parted" => format!(
+                "CREATE TABLE parted ({columns}) PARTITION BY LIST (part); CREATE TABLE part PARTITION OF parted DEFAULT;"
+            ),
+            _ => format!("CREATE TABLE {table} ({columns});"),
+        };
+        schema += &format!("CREATE UNIQUE INDEX ON {table} {index};");
+    }
+    let tables = SPECIAL_INDEXES.map(|(table, ..)| table);
+    let for_each_table = |sql: &str| tables.map(|table| sql.replace("$T", table)).join(";");
+    let rows = for_each_table("INSERT INTO $T VALUES (1, 'ada'), (2, 'bob'), (3, 'eve')");
+    let copy = DatabaseCopy::start(&format!("{schema} {rows}"), &schema, &json!({}));
+    copy.wait_until_equal(&tables);
+    let Source { server, connect } = &copy.0;
+    for change in [
+        "DELETE FROM $T WHERE id = 1; INSERT INTO $T VALUES (4, 'Ada')",
+        "ALTER TABLE $T RENAME email TO mail",
+        "UPDATE $T SET mail = 'spare' WHERE id = 2; UPDATE $T SET mail = 'bob' WHERE id = 3;
+         UPDATE $T SET mail = 'eve' WHERE id = 2",
+    ] {
+        server.query(&for_each_table(change));
+        copy.wait_until_equal(&tables);
+    }
+    server.psql_in("copy", &for_each_table("UPDATE $T SET n = 9 WHERE id = 4")).unwrap();
+    connect.verify("copy", true);
+    copy.wait_until_equal(&tables);
+}
+
+#[test]
+fn rows_that_a_partial_or_expression_index_allows_are_both_kept() {
+    for (kind, index, first, second) in [
+        ("text", "(email) WHERE id = 1", "ada", "ada"),
+        ("text", "(email) WHERE id = 2", "ada", "ada"),
+        ("text COLLATE \"C\"", "(lower(email))", "é", "É"),
+    ] {
+        let table =
+            format!("CREATE TABLE t (id int PRIMARY KEY, email {kind}); CREATE UNIQUE INDEX ON t {index};");
+        let copy =
+            DatabaseCopy::start(&format!("{table} INSERT INTO t VALUES (1, '{first}')"), &table, &json!({}));
+        copy.wait_until_equal(&["t"]);
+        assert_eq!(ids_after_an_insert(&copy, second), "1\n2\n", "{index}");
+    }
+}
+
+#[test]
+fn an_index_that_the_source_defines_differently_reports_the_collision() {
+    let table = |index: &str| {
+        format!("CREATE TABLE t (id int PRIMARY KEY, email text); CREATE UNIQUE INDEX ON t {index};")
+    };
+    for source_index in ["(btrim(email))", "(lower(email)) WHERE id = 1"] {
+        let copy = start(&table(source_index), &table("(lower(email))"));
+        assert_eq!(ids_after_an_insert(&copy, "ADA"), "1\n", "{source_index}");
+        assert!(copy.0.connect.warnings("copy").concat().contains("drop this index in the target"));
+    }
+}

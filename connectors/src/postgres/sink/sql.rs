@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use super::special_indexes::SpecialIndex;
 use super::table::Column;
 use super::unique_keys::SharedColumn;
 use crate::postgres::connection::quoted;
@@ -38,11 +39,17 @@ impl Sql<'_> {
     }
 
     fn same_key(&self) -> String {
+        self.has_key(|_, column| format!("r.{}", quoted(&column.name)))
+    }
+
+    /// Returns a condition that the row of the table `t` has a key, given the SQL for each of its values.
+    fn has_key(&self, value: impl Fn(usize, &Column) -> String) -> String {
         Self::list(&self.columns[..self.keys], " AND ", |index, column| {
+            let stored = format!("t.{}", quoted(&column.name));
             if self.null_keys[index] {
-                format!("t.{} IS NULL", quoted(&column.name))
+                format!("{stored} IS NULL")
             } else {
-                same_value(column)
+                column.comparison.equal(&stored, &value(index, column))
             }
         })
     }
@@ -75,6 +82,40 @@ impl Sql<'_> {
                 self.same_key()
             )
         })
+    }
+
+    /// Like [`Self::delete_conflicts`], for one special index. Returns `None` if the rows lack one of its columns.
+    ///
+    /// The expressions of the index are evaluated twice: for the new rows in a subquery, and for the table. The subquery
+    /// renames its results, so that a column name outside it refers to the table.
+    pub(super) fn delete_special_conflicts(&self, index: &SpecialIndex, condition: &str) -> Option<String> {
+        let is_written = |name: &String| self.columns.iter().any(|column| column.name == *name);
+        if !index.collations.keys().all(is_written) {
+            return None;
+        }
+        let collated = Self::list(self.columns, ", ", |_, column| {
+            let name = quoted(&column.name);
+            match index.collations.get(&column.name) {
+                Some(Some(collation)) => format!("{name} COLLATE {collation} AS {name}"),
+                _ => name,
+            }
+        });
+        let mut results = Self::list(&self.columns[..self.keys], ", ", |place, column| {
+            format!("{} AS __key{place}", quoted(&column.name))
+        });
+        let mut collides = format!("({})", index.condition);
+        for (place, part) in index.parts.iter().enumerate() {
+            results += &format!(", {} AS __part{place}", part.expression);
+            collides += &format!(" AND {} {} r.__part{place}", part.expression, part.equality);
+        }
+        Some(format!(
+            "DELETE FROM {} AS t USING (SELECT {results} FROM (SELECT {collated} FROM {}) AS r WHERE {}) AS r \
+             WHERE {collides} AND NOT ({}) AND {condition}",
+            self.table,
+            self.rows(),
+            index.condition,
+            self.has_key(|place, _| format!("r.__key{place}"))
+        ))
     }
 
     /// Updates or deletes one of the rows that equal the key columns. They are compared as text, because some types
@@ -155,19 +196,13 @@ impl Sql<'_> {
     }
 }
 
-/// Returns a condition that a column is equal in the table `t` and in the rows `r`.
-fn same_value(column: &Column) -> String {
-    let name = quoted(&column.name);
-    column.comparison.equal(&format!("t.{name}"), &format!("r.{name}"))
-}
-
-/// Like [`same_value`], for values that the source finds equal too.
+/// Returns a condition that a column is equal in the table `t` and in the rows `r`, for the source too.
 fn same_in_source(shared: &SharedColumn<'_>) -> String {
-    let is_equal = same_value(shared.column);
+    let name = quoted(&shared.column.name);
+    let is_equal = shared.column.comparison.equal(&format!("t.{name}"), &format!("r.{name}"));
     if !shared.needs_identical_text {
         return is_equal;
     }
-    let name = quoted(&shared.column.name);
     format!("{is_equal} AND t.{name}::text COLLATE \"C\" = r.{name}::text")
 }
 

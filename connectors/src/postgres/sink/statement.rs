@@ -10,7 +10,7 @@ use super::row_text::{add_length_prefixed, add_to_line, end_line};
 use super::sql::Sql;
 use super::table::{Column, Coupling, Table};
 use super::table_name::TableName;
-use super::unique_keys::{SourceIndexes, shared_unique_keys};
+use super::unique_keys::{SourceIndexes, shared_special_indexes, shared_unique_keys};
 
 /// What a statement does with its rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -122,6 +122,9 @@ impl Statement {
             && let Some(condition) = destination.stale_if
         {
             sql.extend(text.delete_conflicts(&shared_unique_keys(table, event), condition));
+            for index in shared_special_indexes(table, event) {
+                sql.extend(text.delete_special_conflicts(index, condition));
+            }
         }
         sql.push(main_sql(action, &text, lacks_required, options));
         let fields =

@@ -9,6 +9,7 @@ use sqlx::postgres::PgRow;
 
 use super::column_text::ColumnKind;
 use super::key_equality::Equality;
+use super::special_indexes::SpecialIndex;
 use super::table_name::TableName;
 use crate::postgres::comparison::{Comparison, TableComparisons};
 
@@ -55,6 +56,7 @@ pub(super) struct Table {
     pub(super) primary_key: Option<String>,
     /// The columns of each unique index that has neither an expression nor a condition.
     pub(super) unique_keys: Vec<Vec<String>>,
+    pub(super) special_indexes: Vec<SpecialIndex>,
 }
 
 /// How far a change of one row of a table can affect other rows, from least to most.
@@ -149,6 +151,7 @@ impl Table {
         let columns = sqlx::query(COLUMNS).bind(&sql_name).fetch_all(&mut *transaction).await?;
         let id = relation.as_ref().map_or(0, |relation| relation.get(4));
         let comparisons = TableComparisons::read(&mut transaction, id).await?;
+        let special_indexes = SpecialIndex::of_table(&mut transaction, id).await?;
         transaction.commit().await?;
         Ok(relation.map(|relation| Self {
             name: name.clone(),
@@ -162,6 +165,7 @@ impl Table {
             },
             primary_key: relation.get(2),
             unique_keys: serde_json::from_str(relation.get(3)).unwrap_or_default(),
+            special_indexes,
         }))
     }
 

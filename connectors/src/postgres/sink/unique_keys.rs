@@ -6,6 +6,7 @@
 use tidemill_connect_api::{COLUMN_NUMBER_PARAMETER, TYPE_PARAMETER, UNIQUE_PARAMETER};
 
 use super::event::{Event, Field};
+use super::special_indexes::SpecialIndex;
 use super::table::{Column, Table};
 
 /// The unique indexes that the fields of an event declare. Empty if they do not matter.
@@ -14,7 +15,8 @@ pub(super) struct SourceIndexes(Vec<Option<String>>);
 
 impl SourceIndexes {
     pub(super) fn new(table: &Table, event: &Event<'_>) -> Self {
-        let fields = event.fields.iter().filter(|_| table.unique_keys.len() > 1);
+        let has_other_indexes = table.unique_keys.len() > 1 || !table.special_indexes.is_empty();
+        let fields = event.fields.iter().filter(|_| has_other_indexes);
         Self(fields.map(|field| parameter(field, UNIQUE_PARAMETER).map(str::to_owned)).collect())
     }
 
@@ -29,6 +31,13 @@ impl SourceIndexes {
 
 fn parameter<'a>(field: &Field<'a>, name: &str) -> Option<&'a str> {
     field.row_schema?.parameters.get(name).map(String::as_str)
+}
+
+/// Returns the special indexes of a table that the source defines in the same way.
+pub(super) fn shared_special_indexes<'a>(table: &'a Table, event: &Event<'_>) -> Vec<&'a SpecialIndex> {
+    let parameters = event.fields.iter().filter_map(|field| parameter(field, UNIQUE_PARAMETER));
+    let declared: Vec<&str> = parameters.flat_map(|indexes| indexes.split(',')).collect();
+    table.special_indexes.iter().filter(|index| declared.contains(&index.signature.as_str())).collect()
 }
 
 /// A column of a unique key that the source has too.

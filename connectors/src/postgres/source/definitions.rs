@@ -15,6 +15,7 @@ use super::replication::pgoutput::{Relation, RelationColumn, TypeName};
 use super::replication::publication;
 use crate::postgres::comparison::TableComparisons;
 use crate::postgres::connection::failure;
+use crate::postgres::special_index::{HAS_COLUMN_EQUALITY, SIGNATURE, USED_COLUMNS, is_special};
 
 /// The OID of `text`.
 const TEXT: u32 = 25;
@@ -36,24 +37,17 @@ pub(super) fn key_index(table: &str, is_strict: &str) -> String {
 pub(super) const KEY_COLUMNS: &str = "ARRAY(SELECT a.attname::text FROM unnest(i.indkey::int2[]) WITH ORDINALITY AS k(number, place) \
      JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = k.number WHERE k.place <= i.indnkeyatts ORDER BY k.place)";
 
-/// A condition that the index `i` finds values equal whenever their columns do. That is false for `text_ops` on `citext`,
-/// and for another collation on a column that ignores case. The output function identifies the base type of a domain.
-pub(super) const HAS_COLUMN_EQUALITY: &str = "(SELECT bool_and( \
-       CASE WHEN o.opcintype IN ('text'::regtype, 'bpchar'::regtype) \
-         THEN y.typoutput IN ('textout'::regproc, 'varcharout'::regproc, 'bpcharout'::regproc) ELSE o.opcdefault END \
-       AND NOT EXISTS (SELECT FROM pg_collation l WHERE l.oid = n.attcollation AND l.oid <> k.collation_id \
-         AND NOT l.collisdeterministic)) \
-     FROM unnest(i.indkey::int2[], i.indclass::oid[], i.indcollation::oid[]) AS k(number, class_id, collation_id) \
-     JOIN pg_opclass o ON o.oid = k.class_id JOIN pg_attribute n ON n.attrelid = i.indrelid AND n.attnum = k.number \
-     JOIN pg_type y ON y.oid = n.atttypid)";
-
 /// Returns a query for the unique indexes `i` that begin with the column `a` and hold after every statement, other than
-/// the primary key.
-pub(super) fn unique_indexes() -> String {
+/// the primary key. It lists the column numbers of an index if they are unique, and the `signature` of a special index.
+pub(super) fn unique_indexes(signature: &str) -> String {
+    let is_special = is_special();
     format!(
-        "SELECT string_agg(array_to_string((i.indkey::int2[])[:i.indnkeyatts - 1], ' '), ',' ORDER BY i.indexrelid) \
-         FROM pg_index i WHERE i.indrelid = a.attrelid AND i.indkey[0] = a.attnum AND i.indisunique AND i.indisvalid \
-         AND NOT i.indisprimary AND i.indimmediate AND i.indpred IS NULL AND i.indexprs IS NULL AND {HAS_COLUMN_EQUALITY}"
+        "SELECT string_agg(concat_ws(',',
+            CASE WHEN i.indpred IS NULL AND i.indexprs IS NULL AND {HAS_COLUMN_EQUALITY}
+                THEN array_to_string((i.indkey::int2[])[:i.indnkeyatts - 1], ' ') END,
+            CASE WHEN {is_special} THEN coalesce({signature}, '#') END), ',' ORDER BY i.indexrelid)
+         FROM pg_index i WHERE i.indrelid = a.attrelid AND i.indisunique AND i.indisvalid AND NOT i.indisprimary
+         AND i.indimmediate AND a.attnum = coalesce(nullif(i.indkey[0], 0), (SELECT min(number) FROM ({USED_COLUMNS}) used))"
     )
 }
 
@@ -229,7 +223,7 @@ impl Catalog {
              (UNIQUE_INDEXES AND (age(i.xmin) BETWEEN 0 AND age($2::text::xid)) IS NOT TRUE) FROM pg_attribute a \
              LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum \
              WHERE a.attrelid = $1::oid AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum";
-        let query = sqlx::query(AssertSqlSafe(SQL.replace("UNIQUE_INDEXES", &unique_indexes())));
+        let query = sqlx::query(AssertSqlSafe(SQL.replace("UNIQUE_INDEXES", &unique_indexes(SIGNATURE))));
         let query = query.bind(i64::from(id)).bind(transaction.map(|id| id.to_string()));
         let rows = query.fetch_all(&mut self.connection).await;
         let rows = rows.map_err(|error| failure(format!("read the columns of {table}"), error))?;

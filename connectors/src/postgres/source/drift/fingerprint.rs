@@ -77,7 +77,8 @@ pub(super) struct Column {
     /// Whether the rows that existed when it was added have a value in it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) has_old_values: bool,
-    /// The value of its [`UNIQUE_PARAMETER`](tidemill_connect_api::UNIQUE_PARAMETER); `None` if that is unknown.
+    /// The indexes of its [`UNIQUE_PARAMETER`](tidemill_connect_api::UNIQUE_PARAMETER), with other hashes; `None` if they
+    /// are unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) unique_indexes: Option<String>,
     /// A hash of the attributes of the composite types in its values.

@@ -1,7 +1,8 @@
 //! The catalog queries of a check.
 
 use super::failover::TIMELINE;
-use crate::postgres::source::definitions::{HAS_COLUMN_EQUALITY, KEY_COLUMNS, key_index, unique_indexes};
+use crate::postgres::source::definitions::{KEY_COLUMNS, key_index, unique_indexes};
+use crate::postgres::special_index::{HAS_COLUMN_EQUALITY, LOCAL_SIGNATURE};
 
 /// `$1` is the publication, and `$2` the slot. Before the releases of November 2024, a slot could move backwards.
 const SERVER: &str = "
@@ -74,7 +75,7 @@ pub(super) fn details() -> String {
     DETAILS
         .replace("KEY_COLUMNS", KEY_COLUMNS)
         .replace("KEY_INDEX", &key_index("c.oid", "$3"))
-        .replace("UNIQUE_INDEXES", &unique_indexes())
+        .replace("UNIQUE_INDEXES", &unique_indexes(LOCAL_SIGNATURE))
         .replace("HAS_COLUMN_EQUALITY", HAS_COLUMN_EQUALITY)
         .replace("NESTED_TYPES", NESTED_TYPES)
 }

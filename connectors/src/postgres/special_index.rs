@@ -1,0 +1,42 @@
+//! SQL that describes a unique index `i` in the same way for the source and for the sink.
+//!
+//! An index is special if its columns do not say which rows collide in it: it has an expression, a condition, the operator
+//! class of another type, or a collation that ignores case. Two special indexes match only if their signatures do.
+
+/// A condition that the index finds values equal whenever their columns do. That is false for `text_ops` on `citext`, and
+/// for another collation on a column that ignores case. The output function identifies the base type of a domain.
+pub(super) const HAS_COLUMN_EQUALITY: &str = "(
+    SELECT bool_and(
+        CASE WHEN o.opcintype IN ('text'::regtype, 'bpchar'::regtype)
+            THEN y.typoutput IN ('textout'::regproc, 'varcharout'::regproc, 'bpcharout'::regproc) ELSE o.opcdefault END
+        AND NOT EXISTS (SELECT FROM pg_collation l WHERE l.oid = n.attcollation AND l.oid <> k.collation_id
+            AND NOT l.collisdeterministic))
+    FROM unnest(i.indkey::int2[], i.indclass::oid[], i.indcollation::oid[]) AS k(number, class_id, collation_id)
+    JOIN pg_opclass o ON o.oid = k.class_id JOIN pg_attribute n ON n.attrelid = i.indrelid AND n.attnum = k.number
+    JOIN pg_type y ON y.oid = n.atttypid)";
+
+/// Selects the numbers of the columns that the index refers to.
+pub(super) const USED_COLUMNS: &str = "
+    SELECT number FROM unnest((i.indkey::int2[])[:i.indnkeyatts - 1]) AS k(number) WHERE number > 0
+    UNION SELECT refobjsubid FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = i.indexrelid
+        AND refclassid = 'pg_class'::regclass AND refobjid = i.indrelid AND refobjsubid > 0";
+
+/// An expression for `#` and a hash of the index's definition, without the names of the index and its table. It locks the
+/// table, and is NULL if the index has just been dropped.
+pub(super) const SIGNATURE: &str = "'#' || left(md5(pg_get_indexdef(i.indexrelid, 1, false) || (
+    SELECT json_agg(ARRAY[pg_get_indexdef(i.indexrelid, k.place::int, false), f.opfname::text, l.collname::text] ORDER BY k.place)
+    FROM unnest(i.indclass::oid[], i.indcollation::oid[]) WITH ORDINALITY AS k(class_id, collation_id, place)
+    JOIN pg_opclass o ON o.oid = k.class_id JOIN pg_opfamily f ON f.oid = o.opcfamily
+    LEFT JOIN pg_collation l ON l.oid = k.collation_id)::text || coalesce(pg_get_expr(i.indpred, i.indrelid), '')), 16)";
+
+/// Like [`SIGNATURE`] without the lock, but only comparable within one table.
+pub(super) const LOCAL_SIGNATURE: &str =
+    "'#' || left(md5(concat_ws('/', i.indkey, i.indclass, i.indcollation, i.indexprs, i.indpred)), 16)";
+
+/// Returns a condition that the index is special.
+pub(super) fn is_special() -> String {
+    format!(
+        "(i.indexprs IS NOT NULL OR i.indpred IS NOT NULL OR NOT {HAS_COLUMN_EQUALITY}
+          OR EXISTS (SELECT FROM pg_collation l WHERE l.oid = ANY (i.indcollation::oid[]) AND NOT l.collisdeterministic))"
+    )
+}
