@@ -21,17 +21,34 @@ pub(super) const USED_COLUMNS: &str = "
     UNION SELECT refobjsubid FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = i.indexrelid
         AND refclassid = 'pg_class'::regclass AND refobjid = i.indrelid AND refobjsubid > 0";
 
-/// An expression for `#` and a hash of the index's definition, without the names of the index and its table. It locks the
-/// table, and is NULL if the index has just been dropped.
-pub(super) const SIGNATURE: &str = "'#' || left(md5(pg_get_indexdef(i.indexrelid, 1, false) || (
-    SELECT json_agg(ARRAY[pg_get_indexdef(i.indexrelid, k.place::int, false), f.opfname::text, l.collname::text] ORDER BY k.place)
-    FROM unnest(i.indclass::oid[], i.indcollation::oid[]) WITH ORDINALITY AS k(class_id, collation_id, place)
-    JOIN pg_opclass o ON o.oid = k.class_id JOIN pg_opfamily f ON f.oid = o.opcfamily
-    LEFT JOIN pg_collation l ON l.oid = k.collation_id)::text || coalesce(pg_get_expr(i.indpred, i.indrelid), '')), 16)";
+/// Returns an expression for `#` and a hash of all that decides which rows collide in the index: its definition, the types
+/// of its columns, and the locale of the database if an expression uses the default collation. It locks the table, and is
+/// NULL if the index has just been dropped.
+pub(super) fn signature() -> String {
+    const PARTS: &str = "
+        SELECT json_agg(ARRAY[pg_get_indexdef(i.indexrelid, k.place::int, false), f.opfname::text, l.collname::text] ORDER BY k.place)
+        FROM unnest(i.indclass::oid[], i.indcollation::oid[]) WITH ORDINALITY AS k(class_id, collation_id, place)
+        JOIN pg_opclass o ON o.oid = k.class_id JOIN pg_opfamily f ON f.oid = o.opcfamily
+        LEFT JOIN pg_collation l ON l.oid = k.collation_id";
+    const LOCALE: &str = "
+        SELECT concat_ws('/', datcollate, datctype, nullif(to_jsonb(d)->>'datlocprovider', 'c'), to_jsonb(d)->>'daticulocale',
+            to_jsonb(d)->>'datlocale')
+        FROM pg_database d WHERE datname = current_database() AND concat(i.indexprs, i.indpred) LIKE '%:inputcollid 100 %'";
+    let types = format!(
+        "SELECT json_agg(ARRAY[y.typname, l.collname] ORDER BY n.attname) FROM pg_attribute n
+         JOIN pg_type y ON y.oid = n.atttypid LEFT JOIN pg_collation l ON l.oid = n.attcollation
+         WHERE n.attrelid = i.indrelid AND n.attnum IN ({USED_COLUMNS})"
+    );
+    format!(
+        "'#' || left(md5(pg_get_indexdef(i.indexrelid, 1, false)
+            || concat_ws(';', ({PARTS}), pg_get_expr(i.indpred, i.indrelid), ({types}), ({LOCALE}))), 16)"
+    )
+}
 
-/// Like [`SIGNATURE`] without the lock, but only comparable within one table.
-pub(super) const LOCAL_SIGNATURE: &str =
-    "'#' || left(md5(concat_ws('/', i.indkey, i.indclass, i.indcollation, i.indexprs, i.indpred)), 16)";
+/// Like [`signature`] without the lock, but only comparable within one table. `REINDEX CONCURRENTLY` changes the positions
+/// in the statement's text that the expressions store.
+pub(super) const LOCAL_SIGNATURE: &str = "'#' || left(md5(regexp_replace(
+    concat_ws('/', i.indkey, i.indclass, i.indcollation, i.indexprs, i.indpred), ':location -?[0-9]+', '', 'g')), 16)";
 
 /// Returns a condition that the index is special.
 pub(super) fn is_special() -> String {

@@ -158,7 +158,7 @@ fn rows_that_a_partial_or_expression_index_allows_are_both_kept() {
     for (kind, index, first, second) in [
         ("text", "(email) WHERE id = 1", "ada", "ada"),
         ("text", "(email) WHERE id = 2", "ada", "ada"),
-        ("text COLLATE \"C\"", "(lower(email))", "é", "É"),
+        ("text COLLATE \"tr-x-icu\"", "(lower(email))", "i", "I"),
     ] {
         let table =
             format!("CREATE TABLE t (id int PRIMARY KEY, email {kind}); CREATE UNIQUE INDEX ON t {index};");
@@ -179,4 +179,60 @@ fn an_index_that_the_source_defines_differently_reports_the_collision() {
         assert_eq!(ids_after_an_insert(&copy, "ADA"), "1\n", "{source_index}");
         assert!(copy.0.connect.warnings("copy").concat().contains("drop this index in the target"));
     }
+}
+
+#[test]
+fn an_expression_index_on_a_column_of_another_type_reports_the_collision() {
+    let table = |kind: &str| {
+        format!("CREATE TABLE t (id int PRIMARY KEY, email {kind}); CREATE UNIQUE INDEX ON t (lower(email));")
+    };
+    let source_sql = table("varchar(4)") + "INSERT INTO t VALUES (1, 'ada ')";
+    let copy = DatabaseCopy::start(&source_sql, &table("char(4)"), &json!({}));
+    copy.wait_for_rows("SELECT id FROM t", "1\n");
+    assert_eq!(ids_after_an_insert(&copy, "ada"), "1\n");
+}
+
+#[test]
+fn an_expression_index_in_a_database_with_another_locale_reports_the_collision() {
+    let table = "CREATE TABLE t (id int PRIMARY KEY, email text); CREATE UNIQUE INDEX ON t (lower(email));";
+    let source = Source::start(&format!("{table} INSERT INTO t VALUES (1, 'é'), (2, 'É')"));
+    source.server.query("ALTER DATABASE template1 IS_TEMPLATE false");
+    source.server.query("DROP DATABASE template1");
+    source.server.query("CREATE DATABASE template1 TEMPLATE template0 LOCALE 'C.UTF-8'");
+    let copy = DatabaseCopy::start_on(source, table, &json!({}));
+    copy.0.connect.wait_for_status("copy", "RUNNING", "violates unique constraint");
+}
+
+#[test]
+fn masked_values_that_collide_in_an_expression_index_are_reported() {
+    let table =
+        "CREATE TABLE t (id int PRIMARY KEY, n int, email text); CREATE UNIQUE INDEX ON t (n, lower(email));";
+    let source = Source::start(&format!("{table} INSERT INTO t VALUES (1, 0, 'ada'), (2, 0, 'bob')"));
+    let mask = json!({ "column.mask.with.3.chars": "public.t.email" });
+    let copy = DatabaseCopy::start_with_keys(source, table, mask, json!({}));
+    copy.0.connect.wait_for_status("copy", "RUNNING", "violates unique constraint");
+}
+
+#[test]
+fn an_index_condition_whose_first_term_guards_the_second_causes_no_error() {
+    let table = "CREATE TABLE t (id int PRIMARY KEY, email text, n text);
+        CREATE UNIQUE INDEX ON t (email) WHERE id IN (2, 3, 4, 5, 6, 7, 8, 9) AND n::int > 0;";
+    let rows = "INSERT INTO t VALUES (1, 'ada', 'none'), (2, 'ada', '1')";
+    DatabaseCopy::start(&format!("{table} {rows}"), table, &json!({})).wait_until_equal(&["t"]);
+}
+
+#[test]
+fn a_rebuilt_expression_index_is_not_a_new_index() {
+    let table = "CREATE TABLE t (id int PRIMARY KEY, email text); CREATE UNIQUE INDEX ON t (lower(email)) WHERE id > 0;";
+    let copy = start(table, table);
+    let server = &copy.0.server;
+    let version = || server.psql_in("copy", "SELECT xmin FROM t").unwrap();
+    let first_version = version();
+    server.query("REINDEX TABLE CONCURRENTLY t");
+    // The check that finds the rows of this table has seen the rebuilt index.
+    server.query(
+        "CREATE UNLOGGED TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (1); ALTER TABLE u SET LOGGED",
+    );
+    copy.wait_until_equal(&["t", "u"]);
+    assert_eq!(version(), first_version, "the row was sent again");
 }

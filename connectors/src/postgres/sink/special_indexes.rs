@@ -6,10 +6,11 @@ use serde::Deserialize;
 use sqlx::AssertSqlSafe;
 use sqlx::postgres::PgConnection;
 
-use crate::postgres::special_index::{SIGNATURE, USED_COLUMNS, is_special};
+use crate::postgres::special_index::{USED_COLUMNS, is_special, signature};
 
 /// Selects the indexes of the table `$1`. Those that a statement cannot name are left out: with a reference to the whole
-/// row, with a domain over an enum, or with an object in a schema that the user may not use.
+/// row, with a domain over an enum, or with an object in a schema that the user may not use. So are those with
+/// [`HAS_GUARDED_TERM`].
 const INDEXES: &str = "
     WITH used AS (
         SELECT i.indexrelid, a.attname, l.oid AS collation_id, l.collnamespace FROM pg_index i
@@ -33,7 +34,7 @@ const INDEXES: &str = "
                 'equality', format('OPERATOR(%s.%s)', oprnamespace::regnamespace, oprname)))
             FROM parts WHERE indexrelid = i.indexrelid))::text
     FROM pg_index i WHERE i.indrelid = $1::oid AND i.indisunique AND NOT i.indisprimary AND IS_SPECIAL
-        AND concat(i.indexprs, i.indpred) NOT LIKE '%:varattno 0 %'
+        AND concat(i.indexprs, i.indpred) NOT LIKE '%:varattno 0 %' AND (HAS_GUARDED_TERM) IS NOT TRUE
         AND (SELECT count(*) FROM parts WHERE indexrelid = i.indexrelid AND NOT is_enum_domain
             AND has_schema_privilege(oprnamespace, 'USAGE')) = i.indnkeyatts
         AND NOT EXISTS (SELECT FROM used WHERE indexrelid = i.indexrelid AND NOT has_schema_privilege(collnamespace, 'USAGE'))
@@ -41,6 +42,13 @@ const INDEXES: &str = "
             WHERE d.classid = 'pg_class'::regclass AND d.objid = i.indexrelid
             AND NOT has_schema_privilege(to_regnamespace(object.schema)::oid, 'USAGE'))
     ORDER BY i.indexrelid";
+
+/// A condition that the condition of the index `i` has several terms, one of which does more than compare values. Such a
+/// term may fail unless an earlier one holds. The index evaluates them in their order, and a query in any order.
+const HAS_GUARDED_TERM: &str = "
+    i.indpred::text LIKE '%{BOOLEXPR %' AND (i.indpred::text ~ '[{](FUNCEXPR|COERCEVIAIO|COERCETODOMAIN) ' OR EXISTS (
+        SELECT FROM regexp_matches(i.indpred::text, ':opno ([0-9]+)', 'g') AS found(number)
+        JOIN pg_operator p ON p.oid = number[1]::oid WHERE NOT EXISTS (SELECT FROM pg_amop WHERE amopopr IN (p.oid, p.oprnegate))))";
 
 /// A unique index, in SQL that names the columns of its table without a prefix.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
@@ -68,7 +76,8 @@ impl SpecialIndex {
     ) -> Result<Vec<Self>, sqlx::Error> {
         let sql = INDEXES
             .replace("USED_COLUMNS", USED_COLUMNS)
-            .replace("SIGNATURE", SIGNATURE)
+            .replace("SIGNATURE", &signature())
+            .replace("HAS_GUARDED_TERM", HAS_GUARDED_TERM)
             .replace("IS_SPECIAL", &is_special());
         let rows: Vec<String> =
             sqlx::query_scalar(AssertSqlSafe(sql)).bind(table_id).fetch_all(connection).await?;

@@ -37,7 +37,16 @@ fn parameter<'a>(field: &Field<'a>, name: &str) -> Option<&'a str> {
 pub(super) fn shared_special_indexes<'a>(table: &'a Table, event: &Event<'_>) -> Vec<&'a SpecialIndex> {
     let parameters = event.fields.iter().filter_map(|field| parameter(field, UNIQUE_PARAMETER));
     let declared: Vec<&str> = parameters.flat_map(|indexes| indexes.split(',')).collect();
-    table.special_indexes.iter().filter(|index| declared.contains(&index.signature.as_str())).collect()
+    // A masked or truncated field has no number.
+    let has_source_value = |name: &String| {
+        let mut fields =
+            event.fields.iter().filter(|field| parameter(field, COLUMN_NUMBER_PARAMETER).is_some());
+        fields.any(|field| table.column(field.name).is_some_and(|column| column.name == *name))
+    };
+    let is_shared = |index: &&SpecialIndex| {
+        declared.contains(&index.signature.as_str()) && index.collations.keys().all(has_source_value)
+    };
+    table.special_indexes.iter().filter(is_shared).collect()
 }
 
 /// A column of a unique key that the source has too.

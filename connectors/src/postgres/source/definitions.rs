@@ -15,7 +15,7 @@ use super::replication::pgoutput::{Relation, RelationColumn, TypeName};
 use super::replication::publication;
 use crate::postgres::comparison::TableComparisons;
 use crate::postgres::connection::failure;
-use crate::postgres::special_index::{HAS_COLUMN_EQUALITY, SIGNATURE, USED_COLUMNS, is_special};
+use crate::postgres::special_index::{HAS_COLUMN_EQUALITY, USED_COLUMNS, is_special, signature};
 
 /// The OID of `text`.
 const TEXT: u32 = 25;
@@ -223,7 +223,7 @@ impl Catalog {
              (UNIQUE_INDEXES AND (age(i.xmin) BETWEEN 0 AND age($2::text::xid)) IS NOT TRUE) FROM pg_attribute a \
              LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum \
              WHERE a.attrelid = $1::oid AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum";
-        let query = sqlx::query(AssertSqlSafe(SQL.replace("UNIQUE_INDEXES", &unique_indexes(SIGNATURE))));
+        let query = sqlx::query(AssertSqlSafe(SQL.replace("UNIQUE_INDEXES", &unique_indexes(&signature()))));
         let query = query.bind(i64::from(id)).bind(transaction.map(|id| id.to_string()));
         let rows = query.fetch_all(&mut self.connection).await;
         let rows = rows.map_err(|error| failure(format!("read the columns of {table}"), error))?;
