@@ -46,7 +46,7 @@ const INDEXES: &str = "
 /// A condition that the condition of the index `i` has several terms, one of which does more than compare values. Such a
 /// term may fail unless an earlier one holds. The index evaluates them in their order, and a query in any order.
 const HAS_GUARDED_TERM: &str = "
-    i.indpred::text LIKE '%{BOOLEXPR %' AND (i.indpred::text ~ '[{](FUNCEXPR|COERCEVIAIO|COERCETODOMAIN) ' OR EXISTS (
+    i.indpred::text LIKE '%{BOOLEXPR %' AND (i.indpred::text ~ '[{](FUNCEXPR|COERCE[A-Z]+) ' OR EXISTS (
         SELECT FROM regexp_matches(i.indpred::text, ':opno ([0-9]+)', 'g') AS found(number)
         JOIN pg_operator p ON p.oid = number[1]::oid WHERE NOT EXISTS (SELECT FROM pg_amop WHERE amopopr IN (p.oid, p.oprnegate))))";
 

@@ -121,10 +121,7 @@ impl Statement {
             && event.is_captured
             && let Some(condition) = destination.stale_if
         {
-            sql.extend(text.delete_conflicts(&shared_unique_keys(table, event), condition));
-            for index in shared_special_indexes(table, event) {
-                sql.extend(text.delete_special_conflicts(index, condition));
-            }
+            sql.extend(stale_row_deletes(&text, table, event, condition));
         }
         sql.push(main_sql(action, &text, lacks_required, options));
         let fields =
@@ -243,6 +240,14 @@ impl Statement {
         }
         Ok(key_end)
     }
+}
+
+/// Returns the statements that delete the stale rows with which an upsert would collide, while `condition` holds.
+fn stale_row_deletes(text: &Sql<'_>, table: &Table, event: &Event<'_>, condition: &str) -> Vec<String> {
+    let plain = text.delete_conflicts(&shared_unique_keys(table, event), condition);
+    let special_indexes = shared_special_indexes(table, event);
+    let special = special_indexes.iter().filter_map(|index| text.delete_special_conflicts(index, condition));
+    plain.into_iter().chain(special).collect()
 }
 
 fn action(table: &Table, event: &Event<'_>, options: &Options, lacks_required: bool) -> Action {
