@@ -5,7 +5,7 @@
 //! are retired in each round, half of them with a tombstone. The kill is timed for a randomly chosen stage of
 //! the cleaner: copying segments, or swapping the copy in. The stage that it hit is read from the dead
 //! broker's data directory. At the end the log must shrink to about one record per key. `ROUNDS` scales the
-//! test; `make faults` runs 50 kills.
+//! test; `make faults` runs at least 50 kills.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -34,6 +34,8 @@ const TOMBSTONES: u64 = 8;
 const PADDING: usize = 200;
 /// How long to wait for a stage of the cleaner, in steps of a tenth of a millisecond.
 const WATCH_STEPS: u32 = 10_000;
+/// The most kills that are added to replace those that missed the cleaner, per planned kill.
+const MAX_EXTRA_KILLS: u64 = 15;
 /// How often the test writes on at the end, until everything old was compacted.
 const MAX_LAST_ROUNDS: u32 = 40;
 const POLL_STEP: Duration = Duration::from_millis(200);
@@ -88,7 +90,13 @@ fn compaction_under_kill_9_keeps_the_last_value_of_each_key() {
     Wire::connect(&world.listen).create_topic(TOPIC, 1, &configs);
     let producer = Producer::connect(ProducerConfig::new(&world.listen)).unwrap().blocking();
     let (mut met, mut cleaned) = (BTreeMap::<Stage, u64>::new(), 0);
-    for _ in 0..rounds {
+    // Whether a kill hits the cleaner depends on scheduling, so the test adds kills until enough have hit.
+    while world.round < rounds || kills_during_compaction(&met) * 2 < rounds {
+        assert!(
+            world.round < rounds + rounds * MAX_EXTRA_KILLS,
+            "{}: too few kills hit a running compaction: {met:?}",
+            world.story()
+        );
         let written = world.draw();
         let (first, second) = written.split_at(written.len() / 2);
         let places = Places::default();
@@ -108,19 +116,22 @@ fn compaction_under_kill_9_keeps_the_last_value_of_each_key() {
         world.verify();
     }
     let story = world.story();
-    let in_pass = rounds - met.get(&Stage::Elsewhere).copied().unwrap_or(0);
-    assert!(in_pass * 2 >= rounds, "{story}: too few kills met the cleaner at work: {met:?}");
+    let kills = world.round;
     let kept = world.settle(&producer);
     for complaint in ["is uncleanable", "compaction failed", "panicked", "corrupt"] {
         assert!(!broker.log().contains(complaint), "{story}: {complaint}\n{}", broker.log());
     }
     println!(
-        "compaction kills: {rounds} ({} while copying, {} while swapping), a pass ended before each, {} records \
+        "compaction kills: {kills} ({} while copying, {} while swapping), a pass ended before each, {} records \
          acknowledged, {kept} kept, 0 last values wrong, 0 offsets moved, 0 removed records back, 0 tombstones ignored",
         met.get(&Stage::Copying).copied().unwrap_or(0),
         met.get(&Stage::Swapping).copied().unwrap_or(0),
         world.acknowledged.len()
     );
+}
+
+fn kills_during_compaction(kills_by_stage: &BTreeMap<Stage, u64>) -> u64 {
+    [Stage::Copying, Stage::Swapping].iter().filter_map(|stage| kills_by_stage.get(stage)).sum()
 }
 
 impl World {

@@ -1,8 +1,8 @@
 //! Kills the broker with `kill -9` while four idempotent producers write with `acks=all`. Every acknowledged
 //! record must be in the log exactly once and in order.
 //!
-//! `ROUNDS` sets the number of kills (default 3; `make faults` runs 100). Each kill comes after a seeded
-//! random number of acknowledgements, so that it hits requests in flight.
+//! `ROUNDS` sets the minimum number of kills (default 3; `make faults` runs 100). Each kill comes after a
+//! seeded random number of acknowledgements, so that it hits requests in flight.
 
 mod checker;
 mod producers;
@@ -21,6 +21,8 @@ use producers::Producers;
 const TOPIC: &str = "orders";
 const PARTITIONS: i32 = 4;
 const DEFAULT_ROUNDS: u64 = 3;
+/// The most kills that are added to replace those that hit no request, per planned kill.
+const MAX_EXTRA_KILLS: u64 = 10;
 const SEED: u64 = 9;
 /// Acknowledgements before a kill: from this many on ...
 const MIN_ACKNOWLEDGED: u64 = 1_000;
@@ -38,11 +40,18 @@ fn acknowledged_records_survive_kill_9_once_and_in_order() {
     create_topic(&listen);
     let producers = Producers::start(&listen, TOPIC, PARTITIONS);
     let mut in_flight_kills = 0;
-    for round in 0..rounds {
+    let mut kills = 0;
+    // Whether a kill hits a request depends on scheduling, so the test adds kills until enough have hit.
+    while kills < rounds || in_flight_kills * 2 <= rounds {
+        assert!(
+            kills < rounds + rounds * MAX_EXTRA_KILLS,
+            "only {in_flight_kills} of {kills} kills hit requests in flight"
+        );
         let wanted = MIN_ACKNOWLEDGED + random.next_u64() % SPREAD;
-        assert!(producers.wait_for_acknowledgements(wanted), "round {round} stands still:\n{}", broker.log());
+        assert!(producers.wait_for_acknowledgements(wanted), "round {kills} stands still:\n{}", broker.log());
         in_flight_kills += u64::from(producers.unanswered() > 0);
         broker.kill();
+        kills += 1;
         broker = Broker::start_with(dir.path(), &listen, &[]);
     }
     assert!(
@@ -54,13 +63,12 @@ fn acknowledged_records_survive_kill_9_once_and_in_order() {
     let log = read_back(&listen);
     let report = checker::check(&work.acknowledged, &log);
     println!(
-        "kill -9: {rounds} rounds, {in_flight_kills} with requests in flight; {} acknowledged, {} given up; {report}",
+        "kill -9: {kills} rounds, {in_flight_kills} with requests in flight; {} acknowledged, {} given up; {report}",
         work.acknowledged.len(),
         work.given_up
     );
     assert!(report.is_clean(), "{report}\n{}", report.examples());
-    assert!(work.acknowledged.len() as u64 >= rounds * MIN_ACKNOWLEDGED);
-    assert!(in_flight_kills * 2 > rounds, "only {in_flight_kills} of {rounds} kills met requests in flight");
+    assert!(work.acknowledged.len() as u64 >= kills * MIN_ACKNOWLEDGED);
 }
 
 fn create_topic(bootstrap: &str) {
