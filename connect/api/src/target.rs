@@ -114,6 +114,13 @@ pub trait SinkTarget: Send {
         None
     }
 
+    /// Called after a flush with the offset of the next record of a partition, and the end offset that it had after the
+    /// flush. Returns why the target lacks an earlier record, which the worker reports until the topic's
+    /// [epoch](TopicBinding::epoch) ends.
+    fn note_progress(&mut self, _partition: &TopicPartition, _position: i64, _end: i64) -> Option<String> {
+        None
+    }
+
     /// Returns the target of a consumed topic.
     fn name(&self, topic: &str) -> TargetName;
 

@@ -318,7 +318,7 @@ pub(super) struct PartitionCheckpoint {
     pub(super) was_written: bool,
     /// Whether the target had rows when the sink wrote the topic's first record, from this partition.
     pub(super) has_found_rows: bool,
-    /// The gap that the sink has skipped on request.
+    /// The message about a gap that the sink has skipped on request, or a record that its target has rejected.
     pub(super) skipped: Option<String>,
     pub(super) keys: KeyUse,
     #[serde(skip_serializing_if = "OrderWarnings::is_empty")]

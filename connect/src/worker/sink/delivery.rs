@@ -100,6 +100,16 @@ impl Delivery {
         self.commit(consumer, BTreeMap::from([(partition.clone(), offset)]))
     }
 
+    /// Tells the task how far it has read a partition. Returns why its target lacks a record, if it does.
+    pub(super) fn note_progress(
+        &mut self,
+        partition: &TopicPartition,
+        position: i64,
+        end: i64,
+    ) -> Option<String> {
+        self.task.target()?.note_progress(&of_sink(partition), position, end)
+    }
+
     pub(super) fn stores_offsets(&mut self) -> bool {
         self.task.target().is_some_and(|target| target.stores_offsets())
     }

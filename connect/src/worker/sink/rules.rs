@@ -119,6 +119,15 @@ pub(super) fn skip_message(topic: &str, loss: &Loss) -> String {
     format!("the target of topic {topic} is incomplete: {loss}")
 }
 
+/// Returns the status message for a record that the target has not applied.
+pub(super) fn rejection_message(job: &TaskJob, topic: &str, cause: &str) -> String {
+    format!(
+        "the target of topic {topic} lacks a change: {cause}. Run: {}. If that does not help, delete the target, so \
+         that the sink writes it again",
+        job.repair_command()
+    )
+}
+
 /// Returns the status message for a target that may have rows which its topic lacks.
 pub(super) fn stale_rows_message(
     job: &TaskJob,

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use serde_json::Value as Json;
 
-use super::document::Operation;
+use super::operation::Operation;
 use crate::elasticsearch::client::{is_temporary, reason_of};
 
 /// The bulk endpoint, with the response filtered to the fields that the sink reads.
@@ -14,6 +14,8 @@ pub(super) const PATH: &str = "/_bulk?filter_path=items.*.status,items.*.error.t
 pub(super) enum Verdict {
     /// The operation was applied, or the index already reflects it.
     Done,
+    /// The document has this higher version.
+    Outdated(i64),
     /// A retry may succeed.
     Again(String),
     /// The document is invalid and will always be rejected.
@@ -63,13 +65,19 @@ pub(super) fn is_server_problem(reason: &str) -> bool {
     OF_SETUP.iter().any(|text| reason.contains(text)) || !OF_DOCUMENTS.iter().any(|part| kind.contains(part))
 }
 
+/// Returns the version in the reason of a conflict, which begins with the document ID.
+fn stored_version(error: &Json) -> Option<i64> {
+    let (_, rest) = error["reason"].as_str()?.rsplit_once("current version [")?;
+    rest.split_once(']')?.0.parse().ok()
+}
+
 fn verdict(operation: &Operation, &Item::Index { status, ref error }: &Item) -> Verdict {
     let reason = || reason_of(error);
     match status {
         200..=299 => Verdict::Done,
         // Deleting a missing document counts as success.
         404 if error.is_null() => Verdict::Done,
-        409 if operation.is_repeatable => Verdict::Done,
+        409 if operation.is_repeatable => stored_version(error).map_or(Verdict::Done, Verdict::Outdated),
         // The index was deleted (a task restart recreates it), or an update conflicted.
         404 | 409 => Verdict::Again(reason()),
         403 if error["type"] == "cluster_block_exception" => Verdict::Again(reason()),
@@ -95,10 +103,8 @@ mod tests {
     fn item_status_determines_the_outcome() {
         let partition = TopicPartition { topic: "a".into(), partition: 0 };
         let operation = |is_repeatable| Operation {
-            lines: Vec::new(),
-            document: 1,
             is_repeatable,
-            origin: Origin { partition: partition.clone(), offset: 0 },
+            ..Operation::of_test(Origin { partition: partition.clone(), offset: 0 }, 1)
         };
         let error = |kind: &str| json!({ "type": kind, "reason": "why" });
         let again = |kind: &str| Verdict::Again(format!("{kind}: why"));
@@ -145,7 +151,7 @@ mod tests {
     fn a_mismatched_response_has_no_outcomes() {
         let partition = TopicPartition { topic: "a".into(), partition: 0 };
         let origin = Origin { partition, offset: 0 };
-        let operation = Operation { lines: Vec::new(), document: 1, is_repeatable: true, origin };
+        let operation = Operation::of_test(origin, 1);
         for answer in [json!({}), json!({ "items": [] }), json!({ "items": [{ "index": {} }] }), json!([])] {
             assert_eq!(verdicts(&[&operation], &answer), None, "{answer}");
         }

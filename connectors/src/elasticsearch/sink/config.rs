@@ -31,6 +31,8 @@ pub(super) struct DocumentConfig {
     pub(super) on_null: OnNull,
     /// The header that holds the document version. By default the version is the record's offset.
     pub(super) version_header: Option<String>,
+    /// Whether the rows of keyless tables become documents with [their own IDs and versions](super::keyless).
+    pub(super) has_copy_ids: bool,
     /// Whether maps with string keys become objects.
     pub(super) has_compact_maps: bool,
     /// For data streams: candidate fields for `@timestamp`. The record timestamp is the fallback.

@@ -1,39 +1,39 @@
 //! Converts a record to one operation of a bulk request.
 //!
-//! ```text
-//! {"index":{"_index":"users","_id":"7","version":42,"version_type":"external"}}
-//! {"name":"Ada"}
-//! ```
-//!
-//! The document's external version derives from the record's offset (`versions`), so a redelivered record causes a
-//! version conflict and changes nothing.
+//! The document's external version derives from the record's offset (`versions`), so a redelivered record does not
+//! replace a later one.
 
-use std::collections::BTreeMap;
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
-use serde_json::value::RawValue;
 use tidemill_connect_api::json::{write_list, write_text};
 use tidemill_connect_api::{Datum, Origin, Record, Schema, SchemaKind, Value};
 
 use super::config::{DocumentConfig, IdWithoutKey, OnNull, WriteMethod};
 use super::json::{JsonWriter, write_integer};
+use super::keyless;
+use super::operation::{Operation, RawFields, document_hash};
 
 /// The timestamp field that data streams require.
 const TIMESTAMP: &str = "@timestamp";
 /// The initial capacity for the lines of an operation, so that a typical row needs no reallocation.
 const OPERATION_BYTES: usize = 512;
 
-/// One serialized bulk operation.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Operation {
-    /// The action line and, except for deletes, the document line.
-    pub(super) lines: Vec<u8>,
-    /// Hash of index and document ID, used to order operations on the same document.
-    pub(super) document: u64,
-    /// Whether a version conflict means that the operation was already applied or superseded.
-    pub(super) is_repeatable: bool,
-    pub(super) origin: Origin,
+/// The external version of an operation.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Version {
+    /// This base plus the offset of the record. The operation also replaces the edits of other clients (`conflicts`).
+    OfOffset { base: i64 },
+    /// This number. The operation has no effect on a document with the same or a higher version.
+    Exact(i64),
+}
+
+impl Version {
+    fn number(self, offset: i64) -> i64 {
+        match self {
+            Self::OfOffset { base } => base + offset,
+            Self::Exact(number) => number,
+        }
+    }
 }
 
 /// Why a record cannot be converted to a document.
@@ -65,12 +65,9 @@ pub(super) struct Destination<'a> {
     pub(super) raw_fields: &'a [Arc<str>],
     /// The current document, which supplies the fields that the record marks as unchanged; otherwise empty.
     pub(super) current: &'a RawFields,
-    /// The version of a document with offset 0.
-    pub(super) version_base: i64,
+    /// The version of the operation, unless it is from a header or the server.
+    pub(super) version: Version,
 }
-
-/// The fields of a JSON object as text, so that numbers keep all their digits.
-pub(super) type RawFields = BTreeMap<String, Box<RawValue>>;
 
 type Field<'a> = (&'a str, &'a Value, Option<&'a Schema>);
 
@@ -116,11 +113,13 @@ impl DocumentConfig {
             (false, _) => Some(format!("{}+{}+{}", record.topic, origin.partition.partition, origin.offset)),
         };
         // Updates use the server's internal versioning, so deletes in upsert mode must do so too.
-        let version = match self.method {
-            WriteMethod::Insert if has_key => {
-                Some(self.version(record, destination.version_base + origin.offset)?)
+        let version = match (&id, &self.version_header) {
+            _ if self.method == WriteMethod::Upsert || !has_key => None,
+            (_, Some(name)) => Some(Version::Exact(header_version(record, name)?)),
+            (Some(id), None) if self.has_copy_ids && keyless::is_copy_id(id) => {
+                Some(Version::Exact(keyless::copy_version(destination.version.number(origin.offset))))
             }
-            _ => None,
+            _ => Some(destination.version),
         };
         let action = match self.method {
             _ if is_null => "delete",
@@ -128,31 +127,26 @@ impl DocumentConfig {
             WriteMethod::Insert if self.time_fields.is_some() => "create",
             WriteMethod::Insert => "index",
         };
-        let mut lines = action_line(action, index, id.as_deref(), version);
+        let mut lines = action_line(action, index, id.as_deref(), version, origin.offset);
         if !is_null {
             self.write_document(&mut lines, record, destination)?;
         }
-        let mut document = DefaultHasher::new();
-        match &id {
-            Some(id) => (index, id).hash(&mut document),
-            None => (&origin.partition, origin.offset).hash(&mut document),
-        }
+        let document = match &id {
+            Some(id) => document_hash(index, id),
+            None => document_hash(index, (&origin.partition, origin.offset)),
+        };
+        let version_base = match version {
+            Some(Version::OfOffset { base }) => Some(base),
+            _ => None,
+        };
         Ok(Some(Operation {
             lines,
-            document: document.finish(),
+            document,
             is_repeatable: version.is_some() || action == "create",
+            version_base,
+            rejecting_version: None,
             origin: origin.clone(),
         }))
-    }
-
-    fn version(&self, record: &Record, of_offset: i64) -> Result<i64, DocumentError> {
-        let Some(name) = &self.version_header else { return Ok(of_offset) };
-        let header = record.headers.iter().rev().find(|header| header.key == *name);
-        let version = header.and_then(|header| match &header.datum.value {
-            Value::String(text) => text.trim().parse().ok(),
-            value => value.as_integer(),
-        });
-        version.ok_or_else(|| DocumentError::NoVersion { header: name.clone() })
     }
 
     pub(super) fn write_document(
@@ -192,6 +186,15 @@ impl DocumentConfig {
     }
 }
 
+fn header_version(record: &Record, name: &str) -> Result<i64, DocumentError> {
+    let header = record.headers.iter().rev().find(|header| header.key == *name);
+    let version = header.and_then(|header| match &header.datum.value {
+        Value::String(text) => text.trim().parse().ok(),
+        value => value.as_integer(),
+    });
+    version.ok_or_else(|| DocumentError::NoVersion { header: name.to_owned() })
+}
+
 pub(super) fn id_of(key: &Datum) -> Result<String, DocumentError> {
     let text = match &key.value {
         Value::String(text) => text.to_string(),
@@ -226,7 +229,13 @@ fn fields(datum: &Datum) -> Option<Vec<Field<'_>>> {
     }
 }
 
-fn action_line(action: &str, index: &str, id: Option<&str>, version: Option<i64>) -> Vec<u8> {
+fn action_line(
+    action: &str,
+    index: &str,
+    id: Option<&str>,
+    version: Option<Version>,
+    offset: i64,
+) -> Vec<u8> {
     let mut line = Vec::with_capacity(OPERATION_BYTES);
     line.extend_from_slice(b"{\"");
     line.extend_from_slice(action.as_bytes());
@@ -238,8 +247,12 @@ fn action_line(action: &str, index: &str, id: Option<&str>, version: Option<i64>
     }
     if let Some(version) = version {
         line.extend_from_slice(b",\"version\":");
-        write_integer(&mut line, version);
-        line.extend_from_slice(b",\"version_type\":\"external\"");
+        write_integer(&mut line, version.number(offset));
+        line.extend_from_slice(match version {
+            // An edit can have given the document the version of this record.
+            Version::OfOffset { .. } => b",\"version_type\":\"external_gte\"",
+            Version::Exact(_) => b",\"version_type\":\"external\"",
+        });
     }
     if action == "update" {
         // Another writer may change the document between the server's read and write.

@@ -10,6 +10,7 @@ use serde_json::{Value as Json, json};
 use tidemill_connect_api::ConnectorError;
 
 use super::indexes::newest_index;
+use super::keyless::change_version;
 use super::scroll::Scroll;
 use crate::elasticsearch::client::{RequestError, SearchClient};
 
@@ -88,7 +89,7 @@ impl<'a> IndexMetadata<'a> {
         let mut highest_version = 0;
         loop {
             let page = documents.next(self.client).await?;
-            match page.iter().map(|hit| hit.version).max() {
+            match page.iter().map(|hit| change_version(&hit.id, hit.version)).max() {
                 Some(version) => highest_version = highest_version.max(version),
                 None => return Ok(highest_version - highest_version % BASE_STEP),
             }

@@ -10,10 +10,14 @@ use tidemill_connect_api::{ConnectorError, Record, TargetKind};
 
 use super::change_rows::ChangeRows;
 use super::config::{DocumentConfig, SinkConfig, WriteMethod};
-use super::document::{Destination, RawFields};
+use super::document::{Destination, Version};
+use super::operation::RawFields;
 use crate::change_event::View;
 
 const HASH_BYTES: usize = 16;
+/// The distance between the versions of consecutive changes of a copy. Each edit by another client adds 1 to its version,
+/// which must still tell the last change.
+const VERSIONS_PER_CHANGE: i64 = 256;
 
 /// An insert or a delete of one copy of a row.
 pub(super) struct CopyChange {
@@ -81,7 +85,8 @@ pub(super) fn row_changes(
 /// Returns the document for a row.
 pub(super) fn document(row: &Record, documents: &DocumentConfig, raw_fields: &[Arc<str>]) -> Option<Json> {
     let mut text = Vec::new();
-    let destination = Destination { index: "", raw_fields, current: &RawFields::new(), version_base: 0 };
+    let destination =
+        Destination { index: "", raw_fields, current: &RawFields::new(), version: Version::Exact(0) };
     documents.write_document(&mut text, row, destination).ok()?;
     let mut document: Json = serde_json::from_slice(&text).ok()?;
     Some(if documents.method == WriteMethod::Upsert { document["doc"].take() } else { document })
@@ -99,6 +104,16 @@ pub(super) fn row_hash(document: &Json) -> String {
 /// Returns whether a document ID is that of a copy of a keyless row.
 pub(super) fn is_copy_id(id: &str) -> bool {
     id.split_once('-').is_some_and(|(hash, number)| {
-        hex::decode(hash).is_ok_and(|hash| hash.len() == HASH_BYTES) && number.parse::<usize>().is_ok()
+        hash.len() == 2 * HASH_BYTES && hex::decode(hash).is_ok() && number.parse::<usize>().is_ok()
     })
+}
+
+/// Returns the version that a change gives to a copy.
+pub(super) fn copy_version(change_version: i64) -> i64 {
+    change_version.saturating_mul(VERSIONS_PER_CHANGE)
+}
+
+/// Returns the version of the last change of a stored document, which differs from the document's if that is a copy.
+pub(super) fn change_version(id: &str, stored_version: i64) -> i64 {
+    if is_copy_id(id) { stored_version / VERSIONS_PER_CHANGE } else { stored_version }
 }

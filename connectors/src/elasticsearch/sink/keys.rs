@@ -175,6 +175,7 @@ pub(super) fn config(settings: &Settings, choices: Choices) -> Result<SinkConfig
             on_null,
             version_header: (!header.is_empty()).then(|| header.to_owned()),
             placeholder: Placeholder::new(settings.text(PLACEHOLDER.name)),
+            has_copy_ids: false,
             has_compact_maps: settings.is_set("compact.map.entries"),
             time_fields: is_stream.then_some(choices.time_fields),
         },

@@ -7,7 +7,7 @@
 use std::collections::{HashSet, VecDeque};
 
 use super::bulk::Verdict;
-use super::document::Operation;
+use super::operation::Operation;
 
 pub(super) struct Lane {
     /// Unacknowledged operations. The first `sent` are in flight.
@@ -78,8 +78,13 @@ impl Lane {
         let (mut kept, mut unsettled) = (Vec::new(), HashSet::new());
         for (operation, verdict) in self.waiting.drain(..self.sent).zip(verdicts) {
             match verdict {
-                Verdict::Done if unsettled.contains(&operation.document) => kept.push(operation),
-                Verdict::Done => progress.done.push(operation),
+                Verdict::Done | Verdict::Outdated(_) if unsettled.contains(&operation.document) => {
+                    kept.push(operation)
+                }
+                Verdict::Done => progress.done.push(Operation { rejecting_version: None, ..operation }),
+                Verdict::Outdated(version) => {
+                    progress.done.push(Operation { rejecting_version: Some(version), ..operation })
+                }
                 Verdict::Malformed(reason) => progress.malformed.push((operation, reason)),
                 Verdict::Again(reason) => {
                     unsettled.insert(operation.document);
@@ -123,8 +128,7 @@ mod tests {
         let partition = TopicPartition { topic: "a".into(), partition: 0 };
         for (offset, document) in documents.iter().enumerate() {
             let origin = Origin { partition: partition.clone(), offset: i64::try_from(offset).unwrap() };
-            let lines = format!("{offset}\n").into_bytes();
-            lane.push(Operation { lines, document: *document, is_repeatable: true, origin });
+            lane.push(Operation::of_test(origin, *document));
         }
         lane
     }

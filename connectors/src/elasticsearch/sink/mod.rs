@@ -5,7 +5,8 @@
 //!   Aiven's keys;
 //! * `target`, `mapping`, `indexes`: index names, mappings and index creation;
 //! * `change_rows`, `document`, `json`, `versions`, `index_metadata`, `scroll`: conversion of records to bulk operations;
-//! * `writer`, `lane`, `bulk`, `backoff`: concurrent bulk requests with retries;
+//! * `operation`, `writer`, `lane`, `bulk`, `backoff`: concurrent bulk requests with retries;
+//! * `conflicts`: records whose documents have a higher version;
 //! * `bad_records`: handling of invalid and rejected records.
 //!
 //! `preset` has the defaults of `tidemill.ElasticsearchSink`, and `keyless` and `row_copies` its documents for tables
@@ -16,6 +17,7 @@ mod bad_records;
 mod bulk;
 mod change_rows;
 mod config;
+mod conflicts;
 mod connector;
 mod document;
 mod elasticsearch;
@@ -27,6 +29,7 @@ mod keys;
 mod lane;
 mod mapping;
 mod opensearch;
+mod operation;
 mod preset;
 mod row_copies;
 mod scroll;

@@ -46,6 +46,7 @@ const RESERVED_FIELDS: [&str; 16] = [
 fn read(settings: &Settings) -> Result<SinkConfig, ConfigProblem> {
     let mut config = (elasticsearch::FLAVOR.read)(settings)?;
     config.is_preset = true;
+    config.documents.has_copy_ids = true;
     Ok(config)
 }
 

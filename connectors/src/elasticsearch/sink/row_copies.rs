@@ -20,7 +20,7 @@ use reqwest::Method;
 use serde_json::json;
 use tidemill_connect_api::{ConnectorError, Datum, Record};
 
-use super::keyless::CopyChange;
+use super::keyless::{CopyChange, change_version};
 use crate::elasticsearch::client::SearchClient;
 
 /// The limit on the IDs of one lookup request.
@@ -218,7 +218,7 @@ async fn look_up<'a>(
     Ok(rows)
 }
 
-/// Returns the version of each document, or `None` if it does not exist.
+/// Returns the version of the last change of each copy, or `None` if it does not exist.
 async fn versions(
     client: &SearchClient,
     index: &str,
@@ -233,7 +233,8 @@ async fn versions(
     });
     let documents =
         documents.ok_or_else(|| ConnectorError::retriable(&action, "a shard is not available"))?;
-    Ok(documents.iter().map(|document| document["_version"].as_i64()).collect())
+    let stored_versions = documents.iter().map(|document| document["_version"].as_i64());
+    Ok(stored_versions.zip(&ids).map(|(version, id)| Some(change_version(id, version?))).collect())
 }
 
 #[cfg(test)]

@@ -15,9 +15,10 @@ use super::bad_records::BadRecordReporter;
 use super::change_rows::ChangeRows;
 use super::config::IdWithoutKey;
 use super::config::{OnNull, SinkConfig};
-use super::document::{Destination, RawFields};
+use super::document::{Destination, Version};
 use super::indexes::Indexes;
 use super::keyless;
+use super::operation::{RawFields, document_hash};
 use super::row_copies::{PendingSteps, offset};
 use super::scroll::Scroll;
 use super::versions::VersionBases;
@@ -26,6 +27,9 @@ use crate::change_event::{TruncateOrder, is_truncate};
 use crate::elasticsearch::client::RequestError;
 use crate::elasticsearch::client::SearchClient;
 use crate::topic_targets::TopicTargets;
+
+/// The number of unexplained version conflicts at which the task settles them without waiting for a flush.
+const MAX_CONFLICTS: usize = 10_000;
 
 pub(super) struct IndexWriter {
     read: fn(&Settings) -> Result<SinkConfig, ConfigProblem>,
@@ -42,6 +46,8 @@ struct Running {
     rows: ChangeRows,
     /// Every partition that was assigned to the task.
     partitions: BTreeSet<TopicPartition>,
+    /// For each partition with records put since the last flush, the offset after the last of them.
+    unflushed: BTreeMap<TopicPartition, i64>,
     targets: TopicTargets,
     version_bases: VersionBases,
 }
@@ -70,6 +76,7 @@ impl SinkTask for IndexWriter {
                 client,
                 rows: ChangeRows::new(config.is_preset),
                 partitions: BTreeSet::new(),
+                unflushed: BTreeMap::new(),
                 targets: TopicTargets::default(),
                 bad_records,
                 config,
@@ -99,6 +106,16 @@ impl SinkTask for IndexWriter {
                 let topic = run[0].origin.as_ref().map_or(&run[0].topic, |origin| &origin.partition.topic);
                 running.put_run(run).await.map_err(|error| error.of_topic(topic))?;
             }
+            let origins = records.iter().filter_map(|record| record.origin.as_ref());
+            for last in Vec::from_iter(origins)
+                .chunk_by(|one, next| one.partition == next.partition)
+                .filter_map(<[_]>::last)
+            {
+                running.unflushed.insert(last.partition.clone(), last.offset + 1);
+            }
+            if running.writer.conflicts.len() > MAX_CONFLICTS {
+                running.replace_edited_documents().await?;
+            }
             Ok(())
         })
     }
@@ -106,9 +123,26 @@ impl SinkTask for IndexWriter {
     fn flush(&mut self) -> BoxFuture<'_, Result<SafeOffsets, ConnectorError>> {
         Box::pin(async {
             let running = self.running.as_mut().expect("flush is called after start");
-            running.writer.flush().await?;
-            Ok(SafeOffsets::All)
+            running.replace_edited_documents().await?;
+            let mut offsets = std::mem::take(&mut running.unflushed);
+            let kept_offsets = running.writer.conflicts.first_offsets();
+            if kept_offsets.is_empty() {
+                return Ok(SafeOffsets::All);
+            }
+            offsets.extend(kept_offsets);
+            Ok(SafeOffsets::Before(offsets))
         })
+    }
+
+    fn close<'a>(
+        &'a mut self,
+        partitions: &'a [TopicPartition],
+    ) -> BoxFuture<'a, Result<(), ConnectorError>> {
+        if let Some(running) = &mut self.running {
+            running.unflushed.retain(|partition, _| !partitions.contains(partition));
+            running.writer.conflicts.discard(|partition| partitions.contains(partition));
+        }
+        Box::pin(std::future::ready(Ok(())))
     }
 
     fn warnings(&self) -> Vec<String> {
@@ -139,10 +173,17 @@ impl SinkTarget for Running {
     fn bind(&mut self, topic: &Arc<str>, binding: TopicBinding) {
         self.indexes.has_other_writers = binding.has_other_writers;
         let is_resumed = binding.has_consumed;
+        if self.targets.binding(topic).is_some_and(|earlier| earlier.epoch != binding.epoch) {
+            self.writer.conflicts.discard(|partition| partition.topic == *topic);
+        }
         if self.targets.bind(topic, binding) {
             self.forget(topic);
         }
         self.version_bases.begin(topic, is_resumed);
+    }
+
+    fn note_progress(&mut self, partition: &TopicPartition, position: i64, end: i64) -> Option<String> {
+        self.writer.conflicts.note_progress(partition, position, Some(end))
     }
 
     fn name(&self, topic: &str) -> TargetName {
@@ -217,6 +258,23 @@ impl Running {
         }
     }
 
+    /// Completes all operations, and sends those again that an edit by another client has made the server reject.
+    async fn replace_edited_documents(&mut self) -> Result<(), ConnectorError> {
+        self.writer.flush().await?;
+        for (partition, position) in &self.unflushed {
+            self.writer.conflicts.note_progress(partition, *position, None);
+        }
+        let operations = self.writer.conflicts.take_edited();
+        if operations.is_empty() {
+            return Ok(());
+        }
+        tracing::warn!(count = operations.len(), "replacing documents that another client has changed");
+        for operation in operations {
+            self.writer.write(operation).await?;
+        }
+        self.writer.flush().await
+    }
+
     fn is_keyless(&self, record: &Record) -> bool {
         keyless::is_row_change(record, &self.config)
     }
@@ -288,7 +346,7 @@ impl Running {
             ));
         }
         // The deletes have the version before the base, so documents of this rereading are kept.
-        self.delete_documents(first, index, version_base - 1, |_| true).await?;
+        self.delete_documents(first, index, Version::Exact(version_base - 1), |_| true).await?;
         self.writer.flush().await
     }
 
@@ -308,13 +366,16 @@ impl Running {
         if let Some(id) = self.config.documents.id_to_complete(record) {
             // A partial update would be simpler, but it takes no external version, so a replay could undo later changes.
             self.writer.flush().await?;
-            current = current_document(&self.client, &index.name, &id).await?;
+            current = match self.writer.conflicts.kept_fields(document_hash(&index.name, &id)) {
+                Some(fields) => fields,
+                None => current_document(&self.client, &index.name, &id).await?,
+            };
         }
         let destination = Destination {
             index: &index.name,
             raw_fields: &index.raw_fields,
             current: &current,
-            version_base,
+            version: Version::OfOffset { base: version_base },
         };
         match self.config.documents.operation(record, origin, destination) {
             Ok(Some(operation)) => self.writer.write(operation).await,
@@ -353,7 +414,10 @@ impl Running {
         let version_base = self.version_bases.get(&self.targets, &origin.partition.topic, &index).await?;
         // The other partitions may already have written later rows with a key.
         let is_truncated = |id: &str| !has_several_partitions || keyless::is_copy_id(id);
-        self.delete_documents(event, &index, version_base + origin.offset, is_truncated).await
+        if !has_several_partitions {
+            self.writer.conflicts.discard(|partition| *partition == origin.partition);
+        }
+        self.delete_documents(event, &index, Version::OfOffset { base: version_base }, is_truncated).await
     }
 
     /// Deletes the documents of an index that are selected by their ID and older than `version`.
@@ -361,13 +425,11 @@ impl Running {
         &mut self,
         event: &Record,
         index: &str,
-        version: i64,
+        version: Version,
         is_selected: impl Fn(&str) -> bool,
     ) -> Result<(), ConnectorError> {
         let origin = event.origin.as_ref().expect("sink records have a topic, partition and offset");
         let mut delete = Record { key: Datum::NULL, value: Datum::NULL, ..event.clone() };
-        // An operation adds the offset of its record to the base.
-        let version_base = version - origin.offset;
         let mut documents = Scroll::new(index, false);
         loop {
             let ids: Vec<String> =
@@ -377,8 +439,7 @@ impl Running {
             }
             for id in ids.into_iter().filter(|id| is_selected(id)) {
                 delete.key = Datum::schemaless(id.into());
-                let destination =
-                    Destination { index, raw_fields: &[], current: &RawFields::new(), version_base };
+                let destination = Destination { index, raw_fields: &[], current: &RawFields::new(), version };
                 match self.config.documents.operation(&delete, origin, destination) {
                     Ok(Some(operation)) => self.writer.write(operation).await?,
                     Ok(None) => {}

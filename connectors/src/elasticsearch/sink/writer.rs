@@ -20,8 +20,9 @@ use super::backoff::Backoff;
 use super::bad_records::BadRecordReporter;
 use super::bulk;
 use super::config::{BulkConfig, OnBadRecord};
-use super::document::Operation;
+use super::conflicts::Conflicts;
 use super::lane::{Lane, Progress};
+use super::operation::Operation;
 use crate::elasticsearch::client::{RequestError, SearchClient};
 
 /// An operation takes one more permit for each multiple of this size.
@@ -34,6 +35,7 @@ pub(super) struct BulkWriter {
     room: Room,
     flush_timeout: Duration,
     has_failed: bool,
+    pub(super) conflicts: Conflicts,
 }
 
 /// Limits the number of queued and in-flight operations.
@@ -50,8 +52,7 @@ impl Room {
     }
 
     /// Releases the permits of completed operations. A failed lane never releases its permits.
-    fn free<'a>(&self, settled: impl IntoIterator<Item = &'a Operation>) {
-        let places: u32 = settled.into_iter().map(|operation| self.places(operation)).sum();
+    fn free(&self, places: u32) {
         self.free.add_permits(places as usize);
     }
 }
@@ -66,6 +67,7 @@ impl BulkWriter {
     ) -> Self {
         let size = config.max_buffered;
         let room = Room { free: Arc::new(Semaphore::new(size as usize)), size };
+        let conflicts = Conflicts::default();
         let mut sending = JoinSet::new();
         let lanes = (0..config.max_in_flight).map(|_| {
             let (sender, inbox) = mpsc::channel(size as usize);
@@ -79,6 +81,7 @@ impl BulkWriter {
                 random: SeededRandom::new(rand::random()),
                 client: Arc::clone(client),
                 room: room.clone(),
+                conflicts: conflicts.clone(),
                 on_malformed,
                 bad_records: bad_records.clone(),
             };
@@ -86,7 +89,7 @@ impl BulkWriter {
             (sender, hurry)
         });
         let lanes = lanes.collect();
-        Self { lanes, sending, room, flush_timeout: config.flush_timeout, has_failed: false }
+        Self { lanes, sending, room, flush_timeout: config.flush_timeout, has_failed: false, conflicts }
     }
 
     /// Queues an operation, waiting while the buffer is full.
@@ -146,6 +149,7 @@ struct SendingLane {
     random: SeededRandom,
     client: Arc<SearchClient>,
     room: Room,
+    conflicts: Conflicts,
     on_malformed: OnBadRecord,
     bad_records: BadRecordReporter,
 }
@@ -157,10 +161,13 @@ impl SendingLane {
             if !done.is_empty() || !malformed.is_empty() {
                 self.backoff.reset();
             }
-            self.room.free(&done);
+            let places = done.iter().map(|operation| self.room.places(operation)).sum();
+            // A flush must find the conflicts of all operations.
+            self.conflicts.note_completed(done);
+            self.room.free(places);
             for (operation, reason) in malformed {
                 self.bad_records.report(self.on_malformed, &operation.origin, reason).await?;
-                self.room.free([&operation]);
+                self.room.free(self.room.places(&operation));
             }
             if let Some((operation, reason)) = refused {
                 return Err(ConnectorError::failed(

@@ -5,6 +5,7 @@
 //! * `search_changes`: CDC pipelines from Postgres to Elasticsearch;
 //! * `search_preset`: `tidemill.ElasticsearchSink` and its verification;
 //! * `search_versions`: document versions in a replaced index;
+//! * `search_edits`: documents that another client has changed;
 //! * `search_manual`: the Elasticsearch examples in `docs/connectors`;
 //! * `search_worker_kills`: workers killed while they read Elasticsearch;
 //! * `pgvector`: vector columns, on Postgres 18 from conda-forge;
@@ -13,6 +14,7 @@
 mod java_workers;
 mod pgvector;
 mod search_changes;
+mod search_edits;
 mod search_manual;
 mod search_preset;
 mod search_server;

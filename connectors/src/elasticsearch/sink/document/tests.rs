@@ -14,6 +14,7 @@ fn config() -> DocumentConfig {
         id_without_key: IdWithoutKey::Position,
         on_null: OnNull::Delete,
         version_header: None,
+        has_copy_ids: false,
         has_compact_maps: true,
         time_fields: None,
         placeholder: tidemill_connect_api::Placeholder::default(),
@@ -43,7 +44,12 @@ fn lines(config: &DocumentConfig, record: &Record) -> Result<String, DocumentErr
     let operation = config.operation(
         record,
         record.origin.as_ref().unwrap(),
-        Destination { index: "t", raw_fields: &[], current: &RawFields::new(), version_base: 0 },
+        Destination {
+            index: "t",
+            raw_fields: &[],
+            current: &RawFields::new(),
+            version: Version::OfOffset { base: 0 },
+        },
     )?;
     Ok(operation.map_or_else(String::new, |operation| String::from_utf8(operation.lines).unwrap()))
 }
@@ -53,12 +59,12 @@ fn a_record_replaces_the_document_of_its_key_and_a_null_deletes_it() {
     let value = object(&[("a", Value::Int32(1))]);
     assert_eq!(
         lines(&config(), &record(text("k\""), value.clone())).unwrap(),
-        "{\"index\":{\"_index\":\"t\",\"_id\":\"k\\\"\",\"version\":40,\"version_type\":\"external\"}}\n{\"a\":1}\n"
+        "{\"index\":{\"_index\":\"t\",\"_id\":\"k\\\"\",\"version\":40,\"version_type\":\"external_gte\"}}\n{\"a\":1}\n"
     );
     let number = Datum::schemaless(Value::Int64(7));
     assert_eq!(
         lines(&config(), &record(number, Datum::NULL)).unwrap(),
-        "{\"delete\":{\"_index\":\"t\",\"_id\":\"7\",\"version\":40,\"version_type\":\"external\"}}\n"
+        "{\"delete\":{\"_index\":\"t\",\"_id\":\"7\",\"version\":40,\"version_type\":\"external_gte\"}}\n"
     );
     assert_eq!(lines(&config(), &record(Datum::NULL, Datum::NULL)).unwrap(), "");
     let upsert = DocumentConfig { method: WriteMethod::Upsert, ..config() };
