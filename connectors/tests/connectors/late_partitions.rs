@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value as Json, json};
 use tidemill_client::NewPartitions;
-use tidemill_testkit::{end_offsets, eventually};
+use tidemill_testkit::{end_offsets, eventually, wait_until};
 
 use crate::configs::{three_partitions, with};
 use crate::postgres_source::Source;
@@ -198,6 +198,25 @@ fn schemaless_keys() -> Json {
 }
 
 #[test]
+fn a_new_source_reports_moved_keys_whose_values_it_cannot_convert() {
+    let table = "CREATE TABLE t (id int, v bytea DEFAULT 'x', PRIMARY KEY (id, v));
+        INSERT INTO t SELECT generate_series(1, 20)";
+    let source = Source::start(table);
+    let keys = with(three_partitions(), schemaless_keys());
+    let copy = DatabaseCopy::start_with_keys(source, "SELECT", keys, json!({ "topics.regex": "none" }));
+    wait_until("the rows are captured", || {
+        copy.0.connect.verify("db", false).values().any(|table| table["differing"] == 0)
+    });
+    replace_source(&copy, "db", "DELETE FROM t WHERE id < 5", "second");
+    wait_until("the deleted keys are swept", || {
+        copy.0.connect.verify("second", false).values().any(|table| table["differing"] == 0)
+    });
+    wait_for_warnings(&copy, "second", 0);
+    replace_source(&copy, "second", &format!("{DROP_KEY}, ADD PRIMARY KEY (v, id)"), "third");
+    copy.0.connect.wait_for_status("third", "RUNNING", "keys have moved to other partitions");
+}
+
+#[test]
 fn a_new_source_reports_the_schemaless_keys_that_move_after_a_reordered_key() {
     let keys = with(with(three_partitions(), schemaless_keys()), json!({ "primary.key.fields": "id,v" }));
     let table = "CREATE TABLE t (id int, v int, PRIMARY KEY (id, v))";
@@ -357,4 +376,25 @@ fn a_truncate_event_without_deletes_is_reported_if_its_topic_has_several_partiti
     connect.wait_for_status("copy", "RUNNING", "a truncate event cannot be ordered");
     copy.wait_for_rows("SELECT id FROM t", "1\n");
     connect.wait_for_status("java", "RUNNING", "a truncate event may have deleted later rows");
+}
+
+#[test]
+fn a_table_that_gains_a_key_and_is_emptied_while_the_slot_is_lost_is_emptied() {
+    let copy = copy(KEYLESS, "t");
+    let Source { server, connect } = &copy.0;
+    connect.while_stopped("db", || {
+        eventually(|| server.psql("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots"));
+        server.query("ALTER TABLE t ADD PRIMARY KEY (id); DELETE FROM t");
+    });
+    copy.wait_until_equal(&["t"]);
+}
+
+#[test]
+fn short_lived_columns_do_not_change_a_replaced_column() {
+    let copy = copy(KEYED, "t");
+    let earlier = ["ALTER TABLE t DROP v", "ALTER TABLE t ADD v int DEFAULT 7"];
+    let later = [
+        "ALTER TABLE t ADD w int; INSERT INTO t SELECT n, n, n FROM generate_series(2, 20) AS n; COMMIT; ALTER TABLE t DROP w",
+    ];
+    assert_equal_after_late_partitions(&copy, &earlier, &later);
 }

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use tidemill_connect_api::{Converter, Datum, Schema, Value};
+use tidemill_connect_api::{Converter, Datum, Schema, SchemaKind, Value};
 use tidemill_converters::scrubbed;
 
 use super::key_placement::{Equality, KeyPlacement, converted};
@@ -19,54 +19,104 @@ pub(super) struct MovedKeys {
     placement: KeyPlacement,
 }
 
+/// A key in the topic.
+pub(super) struct StoredKey<'a> {
+    pub(super) key: &'a Datum,
+    pub(super) bytes: &'a [u8],
+    pub(super) partition: i32,
+    /// Whether the keys of the table now have another schema, or without one other fields or types.
+    pub(super) has_other_form: bool,
+}
+
+/// Why a stored key cannot be converted to the current schema.
+#[derive(Debug, PartialEq, Eq)]
+enum Mismatch {
+    /// No row of the table can have the key.
+    NoRow,
+    /// The stored bytes do not determine those that the key would get now.
+    UnknownValue,
+}
+
 impl MovedKeys {
     pub(super) fn new(schema: Arc<Schema>, placement: KeyPlacement) -> Self {
         Self { scrubbed: scrubbed(&schema), schema, placement }
     }
 
-    /// Returns the partition that the row of a stored key gets now. Returns `None` if the key has other fields, or a
-    /// value that the current schema cannot represent.
-    pub(super) fn partition(
+    /// Returns whether the row of a stored key gets another partition now. A key with other fields, or with a value that
+    /// the current schema cannot represent, has no row.
+    pub(super) fn has_moved(
         &self,
         topic: &str,
-        stored: &Datum,
+        stored: &StoredKey<'_>,
         converter: &mut dyn Converter,
-    ) -> Option<i32> {
-        let key = Datum::new(Arc::clone(&self.schema), self.current_value(stored)?);
-        let bytes = converter.write(topic, &key).ok()??;
-        self.placement.partition(topic, &key, &bytes, converter)
+    ) -> bool {
+        let current_partition = match self.current_value(stored.key) {
+            Ok(value) => {
+                let key = Datum::new(Arc::clone(&self.schema), value);
+                let bytes = converter.write(topic, &key).ok().flatten();
+                bytes.and_then(|bytes| self.placement.partition(topic, &key, &bytes, converter))
+            }
+            Err(Mismatch::NoRow) => None,
+            // The key has other bytes now, and most keys then get another partition.
+            Err(Mismatch::UnknownValue) if stored.has_other_form => return true,
+            Err(Mismatch::UnknownValue) => {
+                let reordered =
+                    self.reordered(stored.key).and_then(|key| converter.write(topic, &key).ok()?);
+                self.placement.partition(
+                    topic,
+                    stored.key,
+                    reordered.as_deref().unwrap_or(stored.bytes),
+                    converter,
+                )
+            }
+        };
+        current_partition.is_some_and(|partition| partition != stored.partition)
+    }
+
+    /// Returns a key without a schema with its fields in their current order.
+    fn reordered(&self, stored: &Datum) -> Option<Datum> {
+        let Value::Map(entries) = &stored.value else { return None };
+        let mut entries = entries.clone();
+        entries.sort_by_key(|(name, _)| name.as_text().and_then(|name| self.schema.position(name)));
+        stored.schema.is_none().then(|| Datum::schemaless(Value::Map(entries)))
     }
 
     /// Converts a stored key, which may lack its schema. Fields correspond by name.
-    fn current_value(&self, stored: &Datum) -> Option<Value> {
+    fn current_value(&self, stored: &Datum) -> Result<Value, Mismatch> {
         let convert = |from: &Datum, to: &Schema| match from.value {
             // A converter may return the entries in another order than the source wrote them.
-            Value::Map(_) => None,
-            _ => converted(&from.value, from.schema.as_deref().unwrap_or(to), to, Equality::SameRow),
+            Value::Map(_) => Err(Mismatch::UnknownValue),
+            // Only a schema tells how bytes were encoded.
+            _ if from.schema.is_none() && to.kind == SchemaKind::Bytes => Err(Mismatch::UnknownValue),
+            _ => converted(&from.value, from.schema.as_deref().unwrap_or(to), to, Equality::SameRow)
+                .ok_or(Mismatch::NoRow),
         };
         let field_count = match &stored.value {
             Value::Struct(values) => values.len(),
             Value::Map(entries) => entries.len(),
             // The default is part of the key's bytes, and a checkpoint omits it.
-            _ if stored.schema.as_ref().is_some_and(|schema| schema.default.is_some()) => return None,
+            _ if stored.schema.as_ref().is_some_and(|schema| schema.default.is_some()) => {
+                return Err(Mismatch::UnknownValue);
+            }
             _ => return convert(stored, &self.schema),
         };
         if field_count != self.schema.fields().len() {
-            return None;
+            return Err(Mismatch::NoRow);
         }
         let mut values = Vec::new();
         for (target, scrubbed) in self.schema.fields().iter().zip(self.scrubbed.fields()) {
-            let value = field(stored, &target.name).or_else(|| field(stored, &scrubbed.name))?;
-            values.push(convert(&value, &target.schema)?);
+            let value = field(stored, &target.name).or_else(|| field(stored, &scrubbed.name));
+            values.push(convert(&value.ok_or(Mismatch::NoRow)?, &target.schema));
         }
-        Some(Value::Struct(values))
+        if values.contains(&Err(Mismatch::NoRow)) {
+            return Err(Mismatch::NoRow);
+        }
+        values.into_iter().collect::<Result<_, _>>().map(Value::Struct)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use tidemill_connect_api::SchemaKind;
-
     use super::*;
 
     #[test]
@@ -81,6 +131,6 @@ mod tests {
             Value::Struct(vec![Value::Int32(1), Value::Int32(7)]),
         );
         let keys = MovedKeys::new(current, KeyPlacement::new(Some(3), &[], 0));
-        assert_eq!(keys.current_value(&stored), Some(Value::Struct(vec![Value::Int64(7), Value::Int64(1)])));
+        assert_eq!(keys.current_value(&stored), Ok(Value::Struct(vec![Value::Int64(7), Value::Int64(1)])));
     }
 }

@@ -12,7 +12,7 @@ use tidemill_connect_api::{
     DROPPED_TABLE_HEADER, DataError, Datum, DeleteRecords, RepairEvent, TableSource, TableTopic, Value,
 };
 
-use super::moved_keys::MovedKeys;
+use super::moved_keys::{MovedKeys, StoredKey};
 use super::sweep::{Found, Marks, Scan, StaleRecord};
 use super::topic_watch::TopicWatch;
 use crate::converters::is_outage;
@@ -237,10 +237,13 @@ impl Sweep {
         let mut deletes = Vec::new();
         for StaleRecord { partition, key, value } in records {
             let stale_key = readable(conversion.key.read(&topic, Some(&key)))?;
+            let has_other_form =
+                current_key.as_ref().is_some_and(|current| !have_same_form(current, &stale_key));
+            let stored = StoredKey { key: &stale_key, bytes: &key, partition, has_other_form };
             let Some(value) = value else {
                 // An earlier repair may have deleted a moved key. Only its schema names the table of a tombstone.
                 if !self.is_shared || events::is_key_of_table(&stale_key, &self.table, &topic) {
-                    self.note_if_moved(&stale_key, partition, conversion);
+                    self.note_if_moved(&stored, conversion);
                 }
                 continue;
             };
@@ -250,12 +253,10 @@ impl Sweep {
             if !is_own.unwrap_or(!self.is_shared) {
                 continue;
             }
-            let has_moved = self.note_if_moved(&stale_key, partition, conversion);
+            let has_moved = self.note_if_moved(&stored, conversion);
             if events::operation(&last) == Some("d") {
                 continue;
             }
-            let has_other_form =
-                current_key.as_ref().is_some_and(|current| !have_same_form(current, &stale_key));
             self.must_repeat |= has_moved || has_other_form;
             let mut tombstone = ProducerRecord::new(Arc::clone(&topic)).partition(partition).key(key);
             // A shared topic still has the rows of its other tables.
@@ -275,11 +276,10 @@ impl Sweep {
         Ok(deletes)
     }
 
-    /// Returns whether the row of a key in `partition` belongs in another one now, and notes that.
-    fn note_if_moved(&mut self, key: &Datum, partition: i32, conversion: &mut Conversion) -> bool {
+    /// Returns whether the row of a key belongs in another partition now, and notes that.
+    fn note_if_moved(&mut self, key: &StoredKey<'_>, conversion: &mut Conversion) -> bool {
         let Some(moved_keys) = &self.moved_keys else { return false };
-        let current = moved_keys.partition(&self.topic, key, &mut *conversion.key);
-        let has_moved = current.is_some_and(|current| current != partition);
+        let has_moved = moved_keys.has_moved(&self.topic, key, &mut *conversion.key);
         self.has_moved_keys |= has_moved;
         has_moved
     }
