@@ -223,11 +223,14 @@ impl fmt::Display for DescribedError {
         let advice = match error.code() {
             "42P10" => ": an upsert needs a primary key or a unique index on exactly these columns",
             "42501" => ": grant the connector's user this privilege",
-            // The remedy for a primary key depends on the sink's mode.
-            "23505" if error.constraint().is_some_and(|name| name.ends_with("_pkey")) => "",
-            "23505" => ": if the record is right, delete the other row or drop this index in the target",
+            "23505" => {
+                ": if the record is right, delete the other row or, unless it is the table's key, drop this index in the target"
+            }
             "23503" => ": to copy related tables in any order, set tidemill.replica.role=true",
             "22P05" => ": jsonb cannot store the NUL character",
+            "55P03" => {
+                ": another session holds a lock, which pg_locks shows. The connector continues when it is released"
+            }
             "53300" => ": raise max_connections, or lower tasks.max",
             _ => "",
         };

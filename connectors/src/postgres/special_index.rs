@@ -21,27 +21,39 @@ pub(super) const USED_COLUMNS: &str = "
     UNION SELECT refobjsubid FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = i.indexrelid
         AND refclassid = 'pg_class'::regclass AND refobjid = i.indrelid AND refobjsubid > 0";
 
-/// Returns an expression for `#` and a hash of all that decides which rows collide in the index: its definition, the types
-/// of its columns, and the locale of the database if an expression uses the default collation. It locks the table, and is
-/// NULL if the index has just been dropped.
+/// Returns an expression for `#` and a hash of what decides which rows collide in the index: its definition, the functions
+/// that it calls directly, its collations, the types of its columns, and the locale of the database if an expression uses
+/// the default collation. It locks the table, and is NULL if the index has just been dropped.
 pub(super) fn signature() -> String {
-    const PARTS: &str = "
-        SELECT json_agg(ARRAY[pg_get_indexdef(i.indexrelid, k.place::int, false), f.opfname::text, l.collname::text] ORDER BY k.place)
-        FROM unnest(i.indclass::oid[], i.indcollation::oid[]) WITH ORDINALITY AS k(class_id, collation_id, place)
-        JOIN pg_opclass o ON o.oid = k.class_id JOIN pg_opfamily f ON f.oid = o.opcfamily
-        LEFT JOIN pg_collation l ON l.oid = k.collation_id";
+    const COLLATION: &str =
+        "concat_ws('/', l.collname, l.collprovider, l.collisdeterministic, to_jsonb(l)->>'collicurules',
+        coalesce(to_jsonb(l)->>'colllocale', to_jsonb(l)->>'colliculocale', l.collcollate::text))";
+    const FUNCTIONS: &str = "
+        SELECT string_agg(pg_get_functiondef(refobjid), ';' ORDER BY refobjid::regprocedure::text COLLATE \"C\") FROM pg_depend
+        WHERE classid = 'pg_class'::regclass AND objid = i.indexrelid AND refclassid = 'pg_proc'::regclass";
+    /// A restored dump casts each element of an `IN` list of `varchar` values, and the original casts their array.
+    const CONDITION: &str = r"regexp_replace(regexp_replace(pg_get_expr(i.indpred, i.indrelid),
+        $$\(('(?:[^']|'')*'::character varying)\)::text$$, $$\1$$, 'g'),
+        $$\((ARRAY\[(?:'(?:[^']|'')*'::character varying(?:, )?)+\])\)::text\[\]$$, $$\1$$, 'g')";
     const LOCALE: &str = "
         SELECT concat_ws('/', datcollate, datctype, nullif(to_jsonb(d)->>'datlocprovider', 'c'), to_jsonb(d)->>'daticulocale',
             to_jsonb(d)->>'datlocale')
         FROM pg_database d WHERE datname = current_database() AND concat(i.indexprs, i.indpred) LIKE '%:inputcollid 100 %'";
+    let parts = format!(
+        "SELECT json_agg(ARRAY[pg_get_indexdef(i.indexrelid, k.place::int, false), f.opfname::text, {COLLATION}] ORDER BY k.place)
+         FROM unnest(i.indclass::oid[], i.indcollation::oid[]) WITH ORDINALITY AS k(class_id, collation_id, place)
+         JOIN pg_opclass o ON o.oid = k.class_id JOIN pg_opfamily f ON f.oid = o.opcfamily
+         LEFT JOIN pg_collation l ON l.oid = k.collation_id"
+    );
+    // The output function identifies the base type of a domain.
     let types = format!(
-        "SELECT json_agg(ARRAY[y.typname, l.collname] ORDER BY n.attname) FROM pg_attribute n
-         JOIN pg_type y ON y.oid = n.atttypid LEFT JOIN pg_collation l ON l.oid = n.attcollation
+        "SELECT json_agg(ARRAY[y.typname::text, y.typoutput::text, y.typtypmod::text, {COLLATION}] ORDER BY n.attname)
+         FROM pg_attribute n JOIN pg_type y ON y.oid = n.atttypid LEFT JOIN pg_collation l ON l.oid = n.attcollation
          WHERE n.attrelid = i.indrelid AND n.attnum IN ({USED_COLUMNS})"
     );
     format!(
         "'#' || left(md5(pg_get_indexdef(i.indexrelid, 1, false)
-            || concat_ws(';', ({PARTS}), pg_get_expr(i.indpred, i.indrelid), ({types}), ({LOCALE}))), 16)"
+            || concat_ws(';', ({parts}), {CONDITION}, ({FUNCTIONS}), ({types}), ({LOCALE}))), 16)"
     )
 }
 

@@ -1,4 +1,4 @@
-//! The Postgres source starts while a migration or another transaction is open.
+//! The Postgres source starts or resumes while a migration or another transaction is open.
 
 use serde_json::{Value as Json, json};
 use tidemill_testkit::wait_until;
@@ -103,4 +103,46 @@ fn a_source_reports_that_its_slot_waits_for_an_open_transaction() {
             .query("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'");
         copy.wait_until_equal(&["t"]);
     });
+}
+
+/// Changes `t` and then `u` while the source is stopped, and calls `check` after its start while `t` is locked.
+fn resume_during_a_lock(definition: &str, check: impl FnOnce(&DatabaseCopy)) {
+    let sql = format!(
+        "{definition}; CREATE TABLE u (id int PRIMARY KEY); INSERT INTO t VALUES (1); INSERT INTO u VALUES (1)"
+    );
+    let copy = DatabaseCopy::start_on(Source::start(&sql), "SELECT", &json!({}));
+    copy.wait_until_equal(&["t", "u"]);
+    let server = &copy.0.server;
+    let port = server.port();
+    let migration =
+        "INSERT INTO t VALUES (2); INSERT INTO u VALUES (2); COMMIT; LOCK t; SELECT pg_sleep(600)";
+    std::thread::scope(|scope| {
+        copy.0.connect.while_stopped("db", || {
+            scope.spawn(|| psql(port, "postgres", migration));
+            server.query(&wait_for_lock("relation = 't'::regclass AND mode = 'AccessExclusiveLock'", true));
+        });
+        check(&copy);
+        server.query("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'");
+    });
+    copy.wait_until_equal(&["t", "u"]);
+}
+
+#[test]
+fn a_lock_on_a_table_with_defaults_does_not_delay_other_tables() {
+    resume_during_a_lock("CREATE TABLE t (id serial PRIMARY KEY, v int DEFAULT 7)", |copy| {
+        copy.wait_until_equal(&["u"])
+    });
+}
+
+#[test]
+fn the_status_names_a_locked_table_that_the_source_must_read() {
+    resume_during_a_lock(
+        "CREATE TABLE t (id int PRIMARY KEY, v int GENERATED ALWAYS AS (id) STORED)",
+        |copy| {
+            wait_until("the lock is reported", || {
+                let status = copy.0.connect.warnings("db").concat();
+                status.contains("public.t") && status.contains("another session holds a lock")
+            });
+        },
+    );
 }

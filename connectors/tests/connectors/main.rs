@@ -38,6 +38,7 @@ mod failover;
 mod faults;
 mod faulty_search_server;
 mod files;
+mod inherited_tables;
 mod key_types;
 mod late_partitions;
 mod leftover_rows;

@@ -236,3 +236,55 @@ fn a_rebuilt_expression_index_is_not_a_new_index() {
     copy.wait_until_equal(&["t", "u"]);
     assert_eq!(version(), first_version, "the row was sent again");
 }
+
+#[test]
+fn an_index_whose_function_or_collation_differs_reports_the_collision() {
+    let function = |body: &str| {
+        format!(
+            "CREATE FUNCTION fold(text) RETURNS text IMMUTABLE RETURN {body}($1);
+             CREATE TABLE t (id int PRIMARY KEY, email text); CREATE UNIQUE INDEX ON t (fold(email));"
+        )
+    };
+    assert_eq!(ids_after_an_insert(&start(&function("btrim"), &function("lower")), "ADA"), "1\n");
+    let collated = table("text", "COLLATE caseless");
+    assert_eq!(ids_after_an_insert(&start(&collated, &collated.replace("level2", "level1")), "adá"), "1\n");
+}
+
+#[test]
+fn a_shorter_column_that_drops_trailing_spaces_reports_the_collision() {
+    for index in ["email", "lower(email)"] {
+        let table = |length: u32| {
+            format!(
+                "CREATE TABLE t (id int PRIMARY KEY, email varchar({length})); CREATE UNIQUE INDEX ON t ({index});"
+            )
+        };
+        let copy =
+            DatabaseCopy::start(&(table(9) + "INSERT INTO t VALUES (1, 'ada ')"), &table(3), &json!({}));
+        copy.wait_for_rows("SELECT id FROM t", "1\n");
+        assert_eq!(ids_after_an_insert(&copy, "ada"), "1\n", "{index}");
+    }
+}
+
+#[test]
+fn an_index_that_depends_on_the_order_of_enum_labels_deletes_no_row() {
+    let table = "CREATE TYPE state AS ENUM ('active', 'closed');
+        CREATE TABLE t (id int PRIMARY KEY, email text, s state DEFAULT 'active');
+        CREATE UNIQUE INDEX ON t (email) WHERE s >= 'active';";
+    let copy = start(table, table);
+    copy.0.server.query("ALTER TYPE state ADD VALUE 'draft' BEFORE 'active'");
+    copy.0.server.query("ALTER TABLE t ALTER s SET DEFAULT 'draft'");
+    assert!(ids_after_an_insert(&copy, "ada").starts_with("1\n"));
+}
+
+#[test]
+fn a_list_in_a_condition_matches_its_form_in_a_dump() {
+    let table = |condition: &str| {
+        format!(
+            "CREATE TABLE t (id int PRIMARY KEY, email varchar(9)); CREATE UNIQUE INDEX ON t (email) WHERE {condition};"
+        )
+    };
+    let dumped = "(email)::text = ANY ((ARRAY['bob'::character varying, 'o''b'::character varying])::text[])";
+    let copy = start(&table("email IN ('bob', 'o''b')"), &table(dumped));
+    copy.0.server.psql_in("copy", "INSERT INTO t VALUES (9, 'bob')").unwrap();
+    assert_eq!(ids_after_an_insert(&copy, "bob"), "1\n2\n");
+}

@@ -14,7 +14,7 @@
 //!   `tombstones` (target tables);
 //! * `table`, `catalog`, `evolution`, `column_type`: table definitions and DDL; `mirror`: the tables of the preset, which
 //!   follow their sources; `statement`, `sql`: DML; `key_equality`: which keys can be compared as text;
-//!   `unique_keys`, `special_indexes`: which collisions reveal a stale row;
+//!   `unique_keys`, `special_indexes`: which collisions reveal a stale row; `row_scope`: inheriting tables;
 //! * `column_text`, `json_text`, `temporal_text`: value encoding; `row_text`: row encoding; `batch`: the row
 //!   buffer;
 //! * `writer`: background writes; `plan`: grouping of rows into statements; `execute`: their execution;
@@ -43,6 +43,7 @@ mod plan;
 mod preflight;
 mod preset;
 mod rounding;
+mod row_scope;
 mod row_text;
 mod special_indexes;
 mod sql;

@@ -10,7 +10,7 @@ use crate::postgres::special_index::{USED_COLUMNS, is_special, signature};
 
 /// Selects the indexes of the table `$1`. Those that a statement cannot name are left out: with a reference to the whole
 /// row, with a domain over an enum, or with an object in a schema that the user may not use. So are those with
-/// [`HAS_GUARDED_TERM`].
+/// [`HAS_GUARDED_TERM`] or [`ORDERS_ENUMS`].
 const INDEXES: &str = "
     WITH used AS (
         SELECT i.indexrelid, a.attname, l.oid AS collation_id, l.collnamespace FROM pg_index i
@@ -34,7 +34,7 @@ const INDEXES: &str = "
                 'equality', format('OPERATOR(%s.%s)', oprnamespace::regnamespace, oprname)))
             FROM parts WHERE indexrelid = i.indexrelid))::text
     FROM pg_index i WHERE i.indrelid = $1::oid AND i.indisunique AND NOT i.indisprimary AND IS_SPECIAL
-        AND concat(i.indexprs, i.indpred) NOT LIKE '%:varattno 0 %' AND (HAS_GUARDED_TERM) IS NOT TRUE
+        AND concat(i.indexprs, i.indpred) NOT LIKE '%:varattno 0 %' AND (HAS_GUARDED_TERM) IS NOT TRUE AND NOT ORDERS_ENUMS
         AND (SELECT count(*) FROM parts WHERE indexrelid = i.indexrelid AND NOT is_enum_domain
             AND has_schema_privilege(oprnamespace, 'USAGE')) = i.indnkeyatts
         AND NOT EXISTS (SELECT FROM used WHERE indexrelid = i.indexrelid AND NOT has_schema_privilege(collnamespace, 'USAGE'))
@@ -49,6 +49,12 @@ const HAS_GUARDED_TERM: &str = "
     i.indpred::text LIKE '%{BOOLEXPR %' AND (i.indpred::text ~ '[{](FUNCEXPR|COERCE[A-Z]+) ' OR EXISTS (
         SELECT FROM regexp_matches(i.indpred::text, ':opno ([0-9]+)', 'g') AS found(number)
         JOIN pg_operator p ON p.oid = number[1]::oid WHERE NOT EXISTS (SELECT FROM pg_amop WHERE amopopr IN (p.oid, p.oprnegate))))";
+
+/// A condition that the index `i` compares the order of enum labels, which differs from the source's once the sink has added
+/// one.
+const ORDERS_ENUMS: &str = "EXISTS (
+    SELECT FROM regexp_matches(concat(i.indexprs, i.indpred), ':opno ([0-9]+)', 'g') AS found(number)
+    JOIN pg_operator p ON p.oid = number[1]::oid WHERE p.oprleft = 'anyenum'::regtype AND p.oprname NOT IN ('=', '<>'))";
 
 /// A unique index, in SQL that names the columns of its table without a prefix.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
@@ -78,6 +84,7 @@ impl SpecialIndex {
             .replace("USED_COLUMNS", USED_COLUMNS)
             .replace("SIGNATURE", &signature())
             .replace("HAS_GUARDED_TERM", HAS_GUARDED_TERM)
+            .replace("ORDERS_ENUMS", ORDERS_ENUMS)
             .replace("IS_SPECIAL", &is_special());
         let rows: Vec<String> =
             sqlx::query_scalar(AssertSqlSafe(sql)).bind(table_id).fetch_all(connection).await?;

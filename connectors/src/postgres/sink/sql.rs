@@ -10,6 +10,8 @@ use crate::postgres::connection::quoted;
 /// Builds SQL fragments. Rows are passed as one text array per column.
 pub(super) struct Sql<'a> {
     pub(super) table: &'a str,
+    /// The `FROM` item for the rows of the table.
+    pub(super) stored_rows: &'a str,
     pub(super) columns: &'a [&'a Column],
     pub(super) keys: usize,
     /// For each key column, whether its value is NULL.
@@ -55,7 +57,7 @@ impl Sql<'_> {
     }
 
     pub(super) fn delete(&self) -> String {
-        format!("DELETE FROM {} AS t USING {} WHERE {}", self.table, self.rows(), self.same_key())
+        format!("DELETE FROM {} AS t USING {} WHERE {}", self.stored_rows, self.rows(), self.same_key())
     }
 
     /// Deletes the other rows that have a row's values in one of `unique_keys`, while `condition` holds. Returns `None`
@@ -73,10 +75,10 @@ impl Sql<'_> {
         let equal =
             |key: &Vec<SharedColumn<'_>>| key.iter().map(same_in_source).collect::<Vec<_>>().join(" AND ");
         let conflicts: Vec<String> = unique_keys.iter().filter(is_other).map(equal).collect();
-        let Self { table, .. } = self;
+        let Self { stored_rows, .. } = self;
         (!conflicts.is_empty()).then(|| {
             format!(
-                "DELETE FROM {table} AS t USING {} WHERE ({}) AND NOT ({}) AND {condition}",
+                "DELETE FROM {stored_rows} AS t USING {} WHERE ({}) AND NOT ({}) AND {condition}",
                 self.rows(),
                 conflicts.join(" OR "),
                 self.same_key()
@@ -111,7 +113,7 @@ impl Sql<'_> {
         Some(format!(
             "DELETE FROM {} AS t USING (SELECT {results} FROM (SELECT {collated} FROM {}) AS r WHERE {}) AS r \
              WHERE {collides} AND NOT ({}) AND {condition}",
-            self.table,
+            self.stored_rows,
             self.rows(),
             index.condition,
             self.has_key(|place, _| format!("r.__key{place}"))
@@ -121,7 +123,7 @@ impl Sql<'_> {
     /// Updates or deletes one of the rows that equal the key columns. They are compared as text, because some types
     /// have no equality.
     pub(super) fn replace(&self) -> String {
-        let Self { table, columns, keys, .. } = *self;
+        let Self { stored_rows, columns, keys, .. } = *self;
         let is_equal = Self::list(&columns[..keys], " AND ", |index, column| {
             format!(
                 "o.{}::text IS NOT DISTINCT FROM texts.c{index}::{}::text",
@@ -131,16 +133,16 @@ impl Sql<'_> {
         });
         let texts = texts(columns.len());
         let found = format!(
-            "(SELECT o.tableoid AS part, o.ctid AS place, texts.* FROM {texts}, {table} AS o WHERE {is_equal} LIMIT 1) AS r"
+            "(SELECT o.tableoid AS part, o.ctid AS place, texts.* FROM {texts}, {stored_rows} AS o WHERE {is_equal} LIMIT 1) AS r"
         );
         let is_found = "t.ctid = r.place AND t.tableoid = r.part";
         if columns.len() == keys {
-            return format!("DELETE FROM {table} AS t USING {found} WHERE {is_found}");
+            return format!("DELETE FROM {stored_rows} AS t USING {found} WHERE {is_found}");
         }
         let assignments = Self::list(&columns[keys..], ", ", |index, column| {
             format!("{} = r.c{}::{}", quoted(&column.name), keys + index, column.type_name)
         });
-        format!("UPDATE {table} AS t SET {assignments} FROM {found} WHERE {is_found}")
+        format!("UPDATE {stored_rows} AS t SET {assignments} FROM {found} WHERE {is_found}")
     }
 
     pub(super) fn insert(&self, condition: &str) -> String {
@@ -179,7 +181,7 @@ impl Sql<'_> {
     pub(super) fn update(&self) -> String {
         format!(
             "UPDATE {} AS t SET {} FROM {} WHERE {}",
-            self.table,
+            self.stored_rows,
             self.assignments("r"),
             self.rows(),
             self.same_key()

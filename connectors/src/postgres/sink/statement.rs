@@ -115,7 +115,9 @@ impl Statement {
         let null_keys: Vec<bool> =
             event.fields[..event.primary_keys()].iter().map(|field| field.value.is_null()).collect();
         let keys = found[..event.keys].iter().filter(|(_, column)| column.is_some()).count();
-        let text = Sql { table: &name, columns: &columns, keys, null_keys: &null_keys };
+        let stored_rows = table.rows(options);
+        let text =
+            Sql { table: &name, stored_rows: &stored_rows, columns: &columns, keys, null_keys: &null_keys };
         let mut sql = Vec::new();
         if matches!(action, Action::Upsert | Action::PartialUpsert)
             && event.is_captured
@@ -268,9 +270,8 @@ fn action(table: &Table, event: &Event<'_>, options: &Options, lacks_required: b
 
 /// Returns the statement that performs an action.
 fn main_sql(action: Action, text: &Sql<'_>, lacks_required: bool, options: &Options) -> String {
-    let name = text.table;
     match action {
-        Action::Copy => format!("COPY {name} ({}) FROM STDIN", text.names("")),
+        Action::Copy => format!("COPY {} ({}) FROM STDIN", text.table, text.names("")),
         Action::Insert => text.insert(""),
         Action::Upsert if lacks_required => text.update_or_insert(),
         Action::Upsert => text.upsert(""),
@@ -278,7 +279,7 @@ fn main_sql(action: Action, text: &Sql<'_>, lacks_required: bool, options: &Opti
         Action::Delete => text.delete(),
         Action::Replace => text.replace(),
         // TRUNCATE fails for a table that a foreign key references, even in the replica role.
-        Action::Truncate if options.is_preset => format!("DELETE FROM {name}"),
-        Action::Truncate => format!("TRUNCATE {name}"),
+        Action::Truncate if options.is_preset => format!("DELETE FROM {}", text.stored_rows),
+        Action::Truncate => format!("TRUNCATE {}", text.stored_rows),
     }
 }

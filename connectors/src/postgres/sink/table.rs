@@ -9,6 +9,8 @@ use sqlx::postgres::PgRow;
 
 use super::column_text::ColumnKind;
 use super::key_equality::Equality;
+use super::options::Options;
+use super::row_scope::RowScope;
 use super::special_indexes::SpecialIndex;
 use super::table_name::TableName;
 use crate::postgres::comparison::{Comparison, TableComparisons};
@@ -51,6 +53,7 @@ pub(super) struct Table {
     pub(super) columns: Vec<Column>,
     /// False for views and for tables with row-level security, which do not support `COPY FROM`.
     pub(super) takes_copy: bool,
+    pub(super) scope: RowScope,
     pub(super) coupling: Coupling,
     /// The name of the primary key constraint, if there is one.
     pub(super) primary_key: Option<String>,
@@ -152,11 +155,13 @@ impl Table {
         let id = relation.as_ref().map_or(0, |relation| relation.get(4));
         let comparisons = TableComparisons::read(&mut transaction, id).await?;
         let special_indexes = SpecialIndex::of_table(&mut transaction, id).await?;
+        let scope = RowScope::read(&mut transaction, &sql_name).await?;
         transaction.commit().await?;
         Ok(relation.map(|relation| Self {
             name: name.clone(),
             columns: columns.iter().map(|row| Column::of_row(row, &comparisons)).collect(),
             takes_copy: relation.get(0),
+            scope,
             coupling: match relation.get(1) {
                 0 => Coupling::None,
                 1 => Coupling::ForeignKeys,
@@ -167,6 +172,11 @@ impl Table {
             unique_keys: serde_json::from_str(relation.get(3)).unwrap_or_default(),
             special_indexes,
         }))
+    }
+
+    /// Returns the `FROM` item for the rows that the sink writes to the table.
+    pub(super) fn rows(&self, options: &Options) -> String {
+        self.scope.rows(&self.name.to_string(), options)
     }
 
     /// Returns a value that changes whenever a column, trigger, rule or index of the table does.

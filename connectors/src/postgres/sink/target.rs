@@ -16,6 +16,7 @@ use super::event::Event;
 use super::mirror::find_table;
 use super::options::Options;
 use super::partition_order;
+use super::row_scope::RowScope;
 use super::table_name::TableName;
 use crate::change_event::is_truncate;
 use crate::postgres::connection::{Verdict, failure, place};
@@ -122,8 +123,13 @@ impl SinkTarget for BatchBuilder {
     fn is_empty<'a>(&'a mut self, name: &'a str) -> BoxFuture<'a, Result<Option<bool>, ConnectorError>> {
         Box::pin(async move {
             let connection = &mut self.writer.settled().await?.connection;
-            let first = sqlx::raw_sql(AssertSqlSafe(format!("SELECT FROM {name} LIMIT 1")));
-            match first.fetch_all(connection).await.map_err(|error| failure(format!("read {name}"), error)) {
+            let first = async {
+                let rows = RowScope::read(connection, name).await?.rows(name, &self.options);
+                sqlx::raw_sql(AssertSqlSafe(format!("SELECT FROM {rows} LIMIT 1")))
+                    .fetch_all(connection)
+                    .await
+            };
+            match first.await.map_err(|error| failure(format!("read {name}"), error)) {
                 // A user who may only insert cannot tell.
                 Err(ConnectorError::Failed { .. }) => Ok(None),
                 rows => Ok(Some(rows?.is_empty())),

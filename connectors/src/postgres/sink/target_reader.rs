@@ -38,7 +38,8 @@ pub(super) struct TableComparer {
 }
 
 struct OpenTable {
-    name: String,
+    /// The `FROM` item for the table's rows.
+    rows: String,
     /// The compared fields with their columns, the key first.
     fields: Vec<(String, Option<Column>)>,
     keys: usize,
@@ -86,6 +87,7 @@ impl TableComparer {
             None => None,
         };
         let name = name.map_or_else(|| format!("(the table of {})", newest.topic), |name| name.to_string());
+        let rows = table.as_ref().map_or_else(|| name.clone(), |table| table.rows(options));
         let column = |field: &str| table.as_ref()?.column(field).cloned();
         let open = match &event {
             Some(event) => {
@@ -112,13 +114,13 @@ impl TableComparer {
                     .filter(|(index, field)| is_compared(*index, field))
                     .map(|(index, field)| (field.name.to_owned(), compared(index, field)))
                     .collect();
-                OpenTable { name: name.clone(), fields, keys: event.primary_keys() }
+                OpenTable { rows, fields, keys: event.primary_keys() }
             }
             // The topic has no rows, so every row of the table is extra.
             None => {
                 let key = table.iter().flat_map(|table| table.unique_keys.first()).flatten();
                 let fields: Vec<_> = key.map(|name| (name.clone(), column(name))).collect();
-                OpenTable { name: name.clone(), keys: fields.len(), fields }
+                OpenTable { rows, keys: fields.len(), fields }
             }
         };
         self.open = Some(open);
@@ -167,7 +169,7 @@ impl TableComparer {
             let [key, digest] =
                 open.expressions(|_, column| column.map_or_else(|| "NULL::text".to_owned(), stored_value));
             let select =
-                format!("SELECT {key}, {digest}, concat_ws(' ', tableoid, ctid, xmin) FROM {}", open.name);
+                format!("SELECT {key}, {digest}, concat_ws(' ', tableoid, ctid, xmin) FROM {}", open.rows);
             execute(
                 &mut self.connection,
                 format!("BEGIN READ ONLY; DECLARE rows NO SCROLL CURSOR FOR {select}"),
@@ -186,7 +188,7 @@ impl TableComparer {
         let Some(open) = &self.open else { return Ok(()) };
         let sql = format!(
             "DELETE FROM {} WHERE ctid = ANY ($1::text[]::tid[]) AND concat_ws(' ', tableoid, ctid, xmin) = ANY ($2)",
-            open.name
+            open.rows
         );
         let versions: Vec<&str> = rows.iter().map(|row| row.version.as_str()).collect();
         let places: Vec<&str> = versions.iter().filter_map(|version| version.split(' ').nth(1)).collect();

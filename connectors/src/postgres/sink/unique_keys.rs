@@ -6,6 +6,7 @@
 use tidemill_connect_api::{COLUMN_NUMBER_PARAMETER, TYPE_PARAMETER, UNIQUE_PARAMETER};
 
 use super::event::{Event, Field};
+use super::mirror::exceeds_modifier;
 use super::special_indexes::SpecialIndex;
 use super::table::{Column, Table};
 
@@ -41,7 +42,9 @@ pub(super) fn shared_special_indexes<'a>(table: &'a Table, event: &Event<'_>) ->
     let has_source_value = |name: &String| {
         let mut fields =
             event.fields.iter().filter(|field| parameter(field, COLUMN_NUMBER_PARAMETER).is_some());
-        fields.any(|field| table.column(field.name).is_some_and(|column| column.name == *name))
+        fields.any(|field| {
+            table.column(field.name).is_some_and(|column| column.name == *name && !is_shorter(column, field))
+        })
     };
     let is_shared = |index: &&SpecialIndex| {
         declared.contains(&index.signature.as_str()) && index.collations.keys().all(has_source_value)
@@ -73,8 +76,10 @@ pub(super) fn shared_unique_keys<'a>(table: &'a Table, event: &Event<'_>) -> Vec
     let shared_column = |column: &'a Column| {
         let is_of_column =
             |field: &&Field<'_>| table.column(field.name).is_some_and(|found| found.name == column.name);
-        let source_type = event.fields.iter().find(is_of_column).and_then(string_type);
-        let is_comparable = source_type.is_none_or(|source_type| keeps_strings(column, source_type));
+        let field = event.fields.iter().find(is_of_column);
+        let source_type = field.and_then(string_type);
+        let is_comparable = source_type.is_none_or(|source_type| keeps_strings(column, source_type))
+            && !field.is_some_and(|field| is_shorter(column, field));
         is_comparable.then_some(SharedColumn { column, needs_identical_text: source_type.is_some() })
     };
     let columns_of = |key: &Vec<String>| -> Option<Vec<SharedColumn<'a>>> {
@@ -95,4 +100,11 @@ fn string_type<'a>(field: &Field<'a>) -> Option<&'a str> {
 fn keeps_strings(column: &Column, source_type: &str) -> bool {
     let target_type = column.type_name.trim_end_matches("[]");
     column.is_user_defined || ["text", "character varying", source_type].contains(&target_type)
+}
+
+/// Returns whether a column is shorter than the strings of its field, so that the server can drop their trailing spaces.
+fn is_shorter(column: &Column, field: &Field<'_>) -> bool {
+    let source_type = parameter(field, TYPE_PARAMETER).filter(|_| string_type(field).is_some());
+    column.type_name.starts_with("character varying")
+        && source_type.is_some_and(|source_type| exceeds_modifier(source_type, &column.full_type))
 }

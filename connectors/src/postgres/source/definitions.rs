@@ -69,6 +69,8 @@ pub(super) struct StreamedTable {
     pub(super) generated: Vec<usize>,
     pub(super) key: Key,
     pub(super) comparisons: Arc<TableComparisons>,
+    /// The `FROM` item for the rows whose changes the table has.
+    pub(super) rows: Arc<str>,
 }
 
 /// What is known about a table at the time of a change, beyond its `Relation` message.
@@ -121,10 +123,18 @@ impl Catalog {
         };
         let definitions = columns.iter().map(definition).collect();
         let comparisons = Arc::new(self.comparisons(&name, relation.id).await?);
+        let rows = self.rows_of(&name, relation.id).await?.into();
         let table = self
             .define(TableDefinition { name, columns: definitions, key: key.columns.clone() }, options)
             .await?;
-        Ok(StreamedTable { table, columns, generated, key, comparisons })
+        Ok(StreamedTable { table, columns, generated, key, comparisons, rows })
+    }
+
+    async fn rows_of(&mut self, name: &TableName, id: u32) -> Result<String, ConnectorError> {
+        const SQL: &str = "SELECT EXISTS (SELECT FROM pg_class WHERE oid = $1::oid AND relkind = 'p')";
+        let found = sqlx::query_scalar(SQL).bind(i64::from(id)).fetch_one(&mut self.connection).await;
+        let is_partitioned = found.map_err(|error| failure(format!("read the kind of {name}"), error))?;
+        Ok(PublishedTable { name: name.clone(), id, is_partitioned }.rows())
     }
 
     /// Remembers a type from its `Type` message, for the case that it is dropped before its changes are read. The
@@ -217,8 +227,9 @@ impl Catalog {
         id: u32,
         transaction: Option<u32>,
     ) -> Result<Vec<ColumnDefinition>, ConnectorError> {
+        // A default names no column, and `pg_get_expr` would wait for a lock on the table if it were given one.
         const SQL: &str = "SELECT a.attname::text, a.atttypid::int8, a.atttypmod, NOT a.attnotnull, \
-             CASE a.attgenerated WHEN '' THEN pg_get_expr(d.adbin, d.adrelid) END, \
+             CASE a.attgenerated WHEN '' THEN pg_get_expr(d.adbin, 0) END, \
              CASE WHEN a.attgenerated <> '' THEN to_hex(hashtext(d.adbin::text)) END, a.attnum, \
              (UNIQUE_INDEXES AND (age(i.xmin) BETWEEN 0 AND age($2::text::xid)) IS NOT TRUE) FROM pg_attribute a \
              LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum \

@@ -216,7 +216,7 @@ fn is_too_narrow(existing: &Column, type_name: &str, base: &str) -> bool {
 }
 
 /// Returns whether a type allows more characters or digits than `existing`, which has the same base type.
-pub(super) fn exceeds_modifier(type_name: &str, existing: &str) -> bool {
+pub(in crate::postgres::sink) fn exceeds_modifier(type_name: &str, existing: &str) -> bool {
     // A length or precision, less the scale, and the scale.
     let limits = |type_name: &str| {
         let mut numbers = modifier(type_name)?.split(',').map(|number| number.parse::<i32>().ok());

@@ -40,7 +40,8 @@ impl Migration<'_> {
         }
         if self.empties_table(old, new) {
             // The lock waits for the rows that other tasks are writing with the old key.
-            self.execute(format!("LOCK {0} IN EXCLUSIVE MODE; DELETE FROM {0}", self.name)).await?;
+            self.execute(format!("LOCK {0} IN EXCLUSIVE MODE; DELETE FROM {0}", table.rows(self.options)))
+                .await?;
         }
         if let Some(old) = old {
             self.rename_columns(&mut table, old, new).await?;

@@ -13,6 +13,7 @@ mod shape;
 mod sharing;
 mod tables;
 
+pub(super) use column_types::exceeds_modifier;
 pub(super) use naming::find_table;
 pub(super) use shape::Fit;
 pub(super) use tables::{Mirrors, Placement};

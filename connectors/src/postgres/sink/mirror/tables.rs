@@ -17,6 +17,7 @@ use crate::postgres::connection::execute;
 use crate::postgres::sink::catalog::{CatalogError, CatalogProblem, DDL_LOCK};
 use crate::postgres::sink::database::{Database, begin};
 use crate::postgres::sink::options::Options;
+use crate::postgres::sink::row_scope::RowScope;
 
 /// The number of pairs of key and value schema that are remembered for a topic.
 const MAX_SCHEMAS: usize = 32;
@@ -348,14 +349,15 @@ async fn empty_for_new_epoch(
     if !*is_keyless || !is_new_epoch || !registry::exists(migration.connection, name).await? {
         return Ok(());
     }
+    let rows = RowScope::read(migration.connection, name).await?.rows(name, migration.options);
     let has_received_records = binding.is_past_start && binding.earlier_target.as_ref() == Some(name);
     if has_received_records && !sharing.is_registered {
-        let first_row = sqlx::query(AssertSqlSafe(format!("SELECT FROM {name} LIMIT 1")));
+        let first_row = sqlx::query(AssertSqlSafe(format!("SELECT FROM {rows} LIMIT 1")));
         if first_row.fetch_optional(&mut *migration.connection).await?.is_some() {
             return Err(CatalogProblem::UnregisteredRows { table: name.clone() }.into());
         }
     }
-    Ok(migration.execute(format!("DELETE FROM {name}")).await?)
+    Ok(migration.execute(format!("DELETE FROM {rows}")).await?)
 }
 
 /// Rejects the table that a record was captured from, which the sink would change in a loop.

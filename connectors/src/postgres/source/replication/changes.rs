@@ -80,6 +80,8 @@ pub(super) struct CapturedTable {
     /// The columns of `table`.
     pub(super) columns: Vec<RelationColumn>,
     pub(super) comparisons: Arc<TableComparisons>,
+    /// The `FROM` item for its rows.
+    pub(super) rows: Arc<str>,
     generated: Option<GeneratedColumns>,
     is_deferred: bool,
     /// Whether an old row has all columns of the key.
@@ -351,7 +353,7 @@ impl Changes {
     pub(crate) fn define(&mut self, relation: Relation, streamed: StreamedTable) {
         let generated = GeneratedColumns::of(&streamed, &self.options);
         let description = Description::of(relation.id, &streamed, &self.options);
-        let StreamedTable { table, columns, key, comparisons, .. } = streamed;
+        let StreamedTable { table, columns, key, comparisons, rows, .. } = streamed;
         self.incidents.push(Incident::Defined { table: table.name.clone(), description });
         let is_sent = |name: &String| columns.iter().any(|column| column.is_identity && column.name == *name);
         let sends_old_key =
@@ -363,6 +365,7 @@ impl Changes {
             relation,
             columns,
             comparisons,
+            rows,
             generated,
             is_deferred,
             sends_old_key,

@@ -26,6 +26,7 @@ pub(super) struct GeneratedColumns {
     key_names: Vec<String>,
     key_positions: Vec<usize>,
     comparisons: Arc<TableComparisons>,
+    rows: Arc<str>,
 }
 
 impl GeneratedColumns {
@@ -52,6 +53,7 @@ impl GeneratedColumns {
                 .collect(),
             key_positions,
             comparisons: Arc::clone(&streamed.comparisons),
+            rows: Arc::clone(&streamed.rows),
         })
     }
 
@@ -113,7 +115,12 @@ impl GeneratedColumns {
             })
         };
         let values: Vec<String> = self.key_positions.iter().map(value).collect::<Option<_>>()?;
-        Some(RowKey { columns: self.key_names.clone(), values, comparisons: Arc::clone(&self.comparisons) })
+        Some(RowKey {
+            rows: Arc::clone(&self.rows),
+            columns: self.key_names.clone(),
+            values,
+            comparisons: Arc::clone(&self.comparisons),
+        })
     }
 }
 

@@ -44,6 +44,8 @@ pub(crate) struct Request {
 
 /// The key of a changed row.
 pub(super) struct RowKey {
+    /// The `FROM` item in which the key is unique.
+    pub(super) rows: Arc<str>,
     pub(super) columns: Vec<String>,
     /// The text of each column's value.
     pub(super) values: Vec<String>,
@@ -121,7 +123,7 @@ impl Reselection {
         old: Option<Tuple<'_>>,
         new: Tuple<'_>,
     ) -> Option<Request> {
-        let CapturedTable { table, columns, comparisons, .. } = captured;
+        let CapturedTable { table, columns, comparisons, rows, .. } = captured;
         let new: Vec<Cell<'_>> = new.cells().collect::<Result<_, _>>().ok()?;
         let old: Vec<Cell<'_>> = old.iter().flat_map(|old| old.cells()).collect::<Result<_, _>>().ok()?;
         let (mut names, mut values, mut changes_key) = (Vec::new(), Vec::new(), false);
@@ -141,7 +143,12 @@ impl Reselection {
         let columns: Vec<_> =
             wanted.map(|(position, (column, _))| (position, quoted(&column.name))).collect();
         (!columns.is_empty() && !names.is_empty()).then(|| {
-            let key = RowKey { columns: names, values, comparisons: Arc::clone(comparisons) };
+            let key = RowKey {
+                rows: Arc::clone(rows),
+                columns: names,
+                values,
+                comparisons: Arc::clone(comparisons),
+            };
             Request { table: table.name.clone(), columns, key }
         })
     }
@@ -205,7 +212,7 @@ pub(super) async fn select(
     key: &RowKey,
 ) -> Result<Result<Vec<Reselected>, Missing>, ConnectorError> {
     let names: Vec<&str> = columns.iter().map(|(_, name)| name.as_str()).collect();
-    let query = format!("SELECT {} FROM {}", names.join(", "), table.quoted());
+    let query = format!("SELECT {} FROM {}", names.join(", "), key.rows);
     let rows = match key.fetch(connection, &query).await {
         Ok(rows) => rows,
         Err(error) if Verdict::of(&error) == Verdict::Transient => {
