@@ -121,6 +121,12 @@ pub trait SinkTarget: Send {
         None
     }
 
+    /// Returns, by partition, the offset of the first record that a flush has left unwritten until
+    /// [`note_progress`](Self::note_progress) is called. The worker commits that offset, and flushes again.
+    fn unwritten_offsets(&self) -> BTreeMap<TopicPartition, i64> {
+        BTreeMap::new()
+    }
+
     /// Returns the target of a consumed topic.
     fn name(&self, topic: &str) -> TargetName;
 

@@ -27,7 +27,7 @@ pub(super) const USED_COLUMNS: &str = "
 pub(super) fn signature() -> String {
     const COLLATION: &str =
         "concat_ws('/', l.collname, l.collprovider, l.collisdeterministic, to_jsonb(l)->>'collicurules',
-        coalesce(to_jsonb(l)->>'colllocale', to_jsonb(l)->>'colliculocale', l.collcollate::text))";
+        coalesce(to_jsonb(l)->>'colllocale', to_jsonb(l)->>'colliculocale', nullif(l.collcollate::text, '')))";
     const FUNCTIONS: &str = "
         SELECT string_agg(pg_get_functiondef(refobjid), ';' ORDER BY refobjid::regprocedure::text COLLATE \"C\") FROM pg_depend
         WHERE classid = 'pg_class'::regclass AND objid = i.indexrelid AND refclassid = 'pg_proc'::regclass";

@@ -54,8 +54,9 @@ fn a_generated_column_is_read_from_the_parent_table_alone() {
 
 #[test]
 fn debeziums_sink_deletes_rows_that_a_trigger_has_routed_to_a_child() {
-    let target = "CREATE TABLE routed (id int PRIMARY KEY); CREATE TABLE part () INHERITS (routed);
-        CREATE FUNCTION route() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO part VALUES (NEW.id); RETURN NULL; END';
+    let target = "CREATE TABLE routed (id int PRIMARY KEY);
+        CREATE FUNCTION route() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN CREATE TABLE IF NOT EXISTS part () INHERITS (routed);
+            INSERT INTO part VALUES (NEW.id); RETURN NULL; END';
         CREATE TRIGGER route BEFORE INSERT ON routed FOR EACH ROW EXECUTE FUNCTION route()";
     let copy = DatabaseCopy::start(
         "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2)",

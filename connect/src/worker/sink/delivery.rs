@@ -54,7 +54,7 @@ impl Delivery {
             return Ok(());
         }
         let offsets = match self.calls.call("flush", self.task.flush())? {
-            SafeOffsets::All => std::mem::take(&mut self.next),
+            SafeOffsets::All => self.take_written_offsets(),
             SafeOffsets::Before(offsets) => {
                 offsets.into_iter().map(|(partition, offset)| (of_client(partition), offset)).collect()
             }
@@ -62,6 +62,20 @@ impl Delivery {
         let committed = self.commit(consumer, offsets);
         self.job.metrics.count(|counts| counts.active = 0);
         committed
+    }
+
+    /// Returns the offsets to commit after a complete flush. A partition with an unwritten record stays unflushed.
+    fn take_written_offsets(&mut self) -> BTreeMap<TopicPartition, i64> {
+        let mut offsets = std::mem::take(&mut self.next);
+        for (partition, unwritten) in
+            self.task.target().map(|target| target.unwritten_offsets()).unwrap_or_default()
+        {
+            let partition = of_client(partition);
+            if let Some(offset) = offsets.get_mut(&partition) {
+                self.next.insert(partition, std::mem::replace(offset, unwritten));
+            }
+        }
+        offsets
     }
 
     /// Returns whether a partition has records that the task has not reported as durable.

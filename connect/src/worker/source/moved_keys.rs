@@ -73,12 +73,16 @@ impl MovedKeys {
         current_partition.is_some_and(|partition| partition != stored.partition)
     }
 
-    /// Returns a key without a schema with its fields in their current order.
+    /// Returns a key without a schema with its fields in their current order, if it has another one.
     fn reordered(&self, stored: &Datum) -> Option<Datum> {
         let Value::Map(entries) = &stored.value else { return None };
+        let position = |entry: &(Value, Value)| entry.0.as_text().and_then(|name| self.schema.position(name));
+        if stored.schema.is_some() || entries.is_sorted_by_key(position) {
+            return None;
+        }
         let mut entries = entries.clone();
-        entries.sort_by_key(|(name, _)| name.as_text().and_then(|name| self.schema.position(name)));
-        stored.schema.is_none().then(|| Datum::schemaless(Value::Map(entries)))
+        entries.sort_by_key(position);
+        Some(Datum::schemaless(Value::Map(entries)))
     }
 
     /// Converts a stored key, which may lack its schema. Fields correspond by name.

@@ -3,9 +3,10 @@
 //! A version that the sink has written is the base plus the offset of a record of that document. After a conflict, the
 //! sink therefore keeps the rejected operation until it has read past that offset, or to the end of the partition. If no
 //! later record of the document has come by then, the version is from an edit, and the operation is sent again with it.
-//! Sending it at once would let a task that has lost its partition overwrite the newer documents of its successor.
+//! Sending it at once would undo later records, whether a predecessor or a successor of the task has written them.
 
 use std::collections::{BTreeMap, HashMap};
+use std::ops::Range;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -19,6 +20,8 @@ const MAX_EDITS: i64 = 1000;
 /// An operation whose document has a higher version.
 struct Conflict {
     operation: Operation,
+    /// The offset of the first rejected record of the document, whose unchanged fields the operation may have.
+    first_offset: i64,
     stored_version: i64,
     /// The offset of a record with the stored version.
     stored_offset: i64,
@@ -29,10 +32,22 @@ struct Conflict {
 /// A rejected record that is not kept.
 struct DistantConflict {
     document: u64,
+    stored_offset: i64,
+    /// Whether the partition is known to have that offset.
+    is_in_log: bool,
+    rejection: Rejection,
+}
+
+/// A record that an index lacks.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "index {index} has rejected the record of {origin}, because another client or partition has given its document the \
+     version {stored_version}"
+)]
+pub(super) struct Rejection {
     index: String,
     origin: Origin,
     stored_version: i64,
-    stored_offset: i64,
 }
 
 #[derive(Default)]
@@ -52,14 +67,21 @@ impl Conflicts {
     pub(super) fn note_completed(&self, operations: Vec<Operation>) {
         let mut open = self.0.lock();
         for operation in operations {
-            if !open.by_document.is_empty() {
-                open.by_document.remove(&operation.document);
-            }
-            if !open.distant.is_empty() {
-                open.distant.retain(|_, conflict| conflict.document != operation.document);
-            }
+            let earlier =
+                (!open.by_document.is_empty()).then(|| open.by_document.remove(&operation.document));
+            open.distant.retain(|_, conflict| conflict.document != operation.document);
             if let Some((stored_version, base)) = operation.rejecting_version.zip(operation.version_base) {
-                open.add(operation, stored_version, base);
+                let earlier =
+                    earlier.flatten().filter(|earlier| earlier.partition() == &operation.origin.partition);
+                let first_offset = earlier.map_or(operation.origin.offset, |earlier| earlier.first_offset);
+                let stored_offset = stored_version - base;
+                open.add(Conflict {
+                    operation,
+                    first_offset,
+                    stored_version,
+                    stored_offset,
+                    is_edited: false,
+                });
             }
         }
     }
@@ -73,46 +95,50 @@ impl Conflicts {
         self.0.lock().by_document.get(&document).map(|conflict| conflict.operation.fields())
     }
 
-    /// Notes that all records of a partition before `position` are completed. `end` is its end offset at a time after
-    /// that, if known. Returns a warning if a record that was not kept cannot have been a redelivery.
-    pub(super) fn note_progress(
-        &self,
-        partition: &TopicPartition,
-        position: i64,
-        end: Option<i64>,
-    ) -> Option<String> {
+    /// Notes that all records of a partition before `position` are completed.
+    pub(super) fn note_position(&self, partition: &TopicPartition, position: i64) {
         let mut open = self.0.lock();
-        let is_at_end = end.is_some_and(|end| position >= end);
-        for conflict in open.by_document.values_mut() {
-            if conflict.operation.origin.partition == *partition {
-                conflict.is_edited |= is_at_end || conflict.stored_offset < position;
-            }
+        for conflict in open.by_document.values_mut().filter(|conflict| conflict.partition() == partition) {
+            conflict.is_edited |= conflict.stored_offset < position;
         }
-        let end = end?;
-        if (position..end).contains(&open.distant.get(partition)?.stored_offset) {
+    }
+
+    /// Returns a record that was not kept, if no unread record of its partition can have the stored version.
+    pub(super) fn take_rejection(&self, partition: &TopicPartition, unread: Range<i64>) -> Option<Rejection> {
+        let mut open = self.0.lock();
+        let conflict = open.distant.get_mut(partition)?;
+        conflict.is_in_log = true;
+        if unread.contains(&conflict.stored_offset) {
             return None;
         }
-        let DistantConflict { index, origin, stored_version, .. } = open.distant.remove(partition)?;
-        Some(format!(
-            "index {index} has rejected the record of {origin}, because another writer has given its document the \
-             version {stored_version}"
-        ))
+        open.distant.remove(partition).map(|conflict| conflict.rejection)
     }
 
-    /// Removes the operations whose documents were edited, and returns them with the stored versions.
-    pub(super) fn take_edited(&self) -> Vec<Operation> {
-        let mut open = self.0.lock();
-        let edited = open.by_document.extract_if(|_, conflict| conflict.is_edited);
-        edited.map(|(_, conflict)| conflict.operation.with_version(conflict.stored_version)).collect()
+    /// Returns the operations whose documents were edited, with the stored versions.
+    pub(super) fn edited_operations(&self) -> Vec<Operation> {
+        let open = self.0.lock();
+        let edited = open.by_document.values().filter(|conflict| conflict.is_edited);
+        edited.map(|conflict| conflict.operation.clone().with_version(conflict.stored_version)).collect()
     }
 
-    /// Returns the offset of the first kept record of each partition.
+    /// Returns the other kept operations. The server's answers to them tell the current versions.
+    pub(super) fn undecided_operations(&self) -> Vec<Operation> {
+        let open = self.0.lock();
+        let undecided = open.by_document.values().filter(|conflict| !conflict.is_edited);
+        undecided.map(|conflict| conflict.operation.clone()).collect()
+    }
+
+    /// Returns the offset from which a successor of the task must read each partition to find its conflicts. A distant one
+    /// within the log does not count, because a long redelivery always has one.
     pub(super) fn first_offsets(&self) -> BTreeMap<TopicPartition, i64> {
-        let mut offsets = BTreeMap::new();
-        for conflict in self.0.lock().by_document.values() {
-            let Origin { partition, offset } = &conflict.operation.origin;
-            let first = offsets.entry(partition.clone()).or_insert(*offset);
-            *first = (*first).min(*offset);
+        let open = self.0.lock();
+        let distant = open.distant.iter().filter(|(_, conflict)| !conflict.is_in_log);
+        let mut offsets: BTreeMap<TopicPartition, i64> = distant
+            .map(|(partition, conflict)| (partition.clone(), conflict.rejection.origin.offset))
+            .collect();
+        for conflict in open.by_document.values() {
+            let first = offsets.entry(conflict.partition().clone()).or_insert(conflict.first_offset);
+            *first = conflict.first_offset.min(*first);
         }
         offsets
     }
@@ -120,27 +146,35 @@ impl Conflicts {
     /// Forgets the conflicts of some partitions.
     pub(super) fn discard(&self, is_discarded: impl Fn(&TopicPartition) -> bool) {
         let mut open = self.0.lock();
-        open.by_document.retain(|_, conflict| !is_discarded(&conflict.operation.origin.partition));
+        open.by_document.retain(|_, conflict| !is_discarded(conflict.partition()));
         open.distant.retain(|partition, _| !is_discarded(partition));
+    }
+
+    /// Forgets the kept operations for an index that is emptied.
+    pub(super) fn discard_index(&self, index: &str) {
+        self.0.lock().by_document.retain(|_, conflict| conflict.operation.index() != index);
+    }
+}
+
+impl Conflict {
+    fn partition(&self) -> &TopicPartition {
+        &self.operation.origin.partition
     }
 }
 
 impl OpenConflicts {
-    fn add(&mut self, operation: Operation, stored_version: i64, base: i64) {
-        let stored_offset = stored_version - base;
-        if stored_offset - operation.origin.offset <= MAX_EDITS {
-            let conflict = Conflict { operation, stored_version, stored_offset, is_edited: false };
+    fn add(&mut self, conflict: Conflict) {
+        if conflict.stored_offset - conflict.operation.origin.offset <= MAX_EDITS {
             self.by_document.insert(conflict.operation.document, conflict);
             return;
         }
+        let Conflict { operation, stored_version, stored_offset, .. } = conflict;
         let partition = operation.origin.partition.clone();
         if self.distant.get(&partition).is_none_or(|known| known.stored_offset < stored_offset) {
-            let index = operation.index();
-            let Operation { document, origin, .. } = operation;
-            self.distant.insert(
-                partition,
-                DistantConflict { document, index, origin, stored_version, stored_offset },
-            );
+            let document = operation.document;
+            let rejection = Rejection { index: operation.index(), origin: operation.origin, stored_version };
+            self.distant
+                .insert(partition, DistantConflict { document, stored_offset, is_in_log: false, rejection });
         }
     }
 }
@@ -165,40 +199,40 @@ mod tests {
     }
 
     #[test]
-    fn a_redelivered_record_is_not_sent_again() {
+    fn a_redelivered_record_does_not_get_the_stored_version() {
         let conflicts = Conflicts::default();
         reject(&conflicts, 3, Some(9));
-        assert_eq!(conflicts.note_progress(&partition(), 9, Some(10)), None);
-        assert_eq!(conflicts.take_edited(), []);
+        reject(&conflicts, 5, Some(9));
+        conflicts.note_position(&partition(), 9);
+        assert_eq!(conflicts.edited_operations(), []);
         assert_eq!(conflicts.first_offsets()[&partition()], 3);
         reject(&conflicts, 9, None);
-        assert_eq!(conflicts.note_progress(&partition(), 10, Some(10)), None);
-        assert_eq!(conflicts.take_edited(), []);
-        assert_eq!(conflicts.len(), 0);
+        assert_eq!(conflicts.first_offsets(), BTreeMap::new());
     }
 
     #[test]
-    fn a_record_is_sent_again_once_the_stored_version_is_passed() {
+    fn a_record_gets_the_stored_version_once_that_is_passed() {
         let conflicts = Conflicts::default();
         reject(&conflicts, 3, Some(9));
-        conflicts.note_progress(&partition(), 10, None);
-        let lines = conflicts.take_edited().remove(0).lines;
+        conflicts.note_position(&partition(), 10);
+        let lines = conflicts.edited_operations().remove(0).lines;
         assert_eq!(String::from_utf8(lines).unwrap(), "{\"delete\":{\"_index\":\"i\",\"version\":5009}}\n");
     }
 
     #[test]
     fn a_distant_version_is_reported_unless_a_record_has_it() {
         let conflicts = Conflicts::default();
-        let is_reported =
-            |position, end| conflicts.note_progress(&partition(), position, Some(end)).is_some();
+        let is_reported = |unread| conflicts.take_rejection(&partition(), unread).is_some();
         reject(&conflicts, 3, Some(2000));
-        assert!(!is_reported(4, 2001));
+        assert_eq!(conflicts.first_offsets()[&partition()], 3);
+        assert!(!is_reported(4..2001));
+        assert_eq!(conflicts.first_offsets(), BTreeMap::new());
         reject(&conflicts, 2000, None);
-        assert!(!is_reported(2001, 2001));
+        assert!(!is_reported(2001..2001));
         reject(&conflicts, 2001, Some(4000));
-        assert!(is_reported(2002, 4000), "the partition ends before that version");
+        assert!(is_reported(2002..4000), "the partition ends before that version");
         reject(&conflicts, 2002, Some(4000));
-        assert!(!is_reported(2003, 5000));
-        assert!(is_reported(4001, 5000), "that version is passed");
+        assert!(!is_reported(2003..5000));
+        assert!(is_reported(4001..5000), "that version is passed");
     }
 }

@@ -46,8 +46,6 @@ struct Running {
     rows: ChangeRows,
     /// Every partition that was assigned to the task.
     partitions: BTreeSet<TopicPartition>,
-    /// For each partition with records put since the last flush, the offset after the last of them.
-    unflushed: BTreeMap<TopicPartition, i64>,
     targets: TopicTargets,
     version_bases: VersionBases,
 }
@@ -76,7 +74,6 @@ impl SinkTask for IndexWriter {
                 client,
                 rows: ChangeRows::new(config.is_preset),
                 partitions: BTreeSet::new(),
-                unflushed: BTreeMap::new(),
                 targets: TopicTargets::default(),
                 bad_records,
                 config,
@@ -106,15 +103,12 @@ impl SinkTask for IndexWriter {
                 let topic = run[0].origin.as_ref().map_or(&run[0].topic, |origin| &origin.partition.topic);
                 running.put_run(run).await.map_err(|error| error.of_topic(topic))?;
             }
-            let origins = records.iter().filter_map(|record| record.origin.as_ref());
-            for last in Vec::from_iter(origins)
-                .chunk_by(|one, next| one.partition == next.partition)
-                .filter_map(<[_]>::last)
+            if running.writer.conflicts.len() > MAX_CONFLICTS
+                && let Some(last) = records.last().and_then(|record| record.origin.as_ref())
             {
-                running.unflushed.insert(last.partition.clone(), last.offset + 1);
-            }
-            if running.writer.conflicts.len() > MAX_CONFLICTS {
-                running.replace_edited_documents().await?;
+                running.writer.flush().await?;
+                running.writer.conflicts.note_position(&last.partition, last.offset + 1);
+                running.writer.resend(running.writer.conflicts.edited_operations()).await?;
             }
             Ok(())
         })
@@ -123,14 +117,11 @@ impl SinkTask for IndexWriter {
     fn flush(&mut self) -> BoxFuture<'_, Result<SafeOffsets, ConnectorError>> {
         Box::pin(async {
             let running = self.running.as_mut().expect("flush is called after start");
-            running.replace_edited_documents().await?;
-            let mut offsets = std::mem::take(&mut running.unflushed);
-            let kept_offsets = running.writer.conflicts.first_offsets();
-            if kept_offsets.is_empty() {
-                return Ok(SafeOffsets::All);
-            }
-            offsets.extend(kept_offsets);
-            Ok(SafeOffsets::Before(offsets))
+            let writer = &mut running.writer;
+            writer.flush().await?;
+            let operations = [writer.conflicts.edited_operations(), writer.conflicts.undecided_operations()];
+            writer.resend(operations.concat()).await?;
+            Ok(SafeOffsets::All)
         })
     }
 
@@ -139,7 +130,6 @@ impl SinkTask for IndexWriter {
         partitions: &'a [TopicPartition],
     ) -> BoxFuture<'a, Result<(), ConnectorError>> {
         if let Some(running) = &mut self.running {
-            running.unflushed.retain(|partition, _| !partitions.contains(partition));
             running.writer.conflicts.discard(|partition| partitions.contains(partition));
         }
         Box::pin(std::future::ready(Ok(())))
@@ -183,7 +173,14 @@ impl SinkTarget for Running {
     }
 
     fn note_progress(&mut self, partition: &TopicPartition, position: i64, end: i64) -> Option<String> {
-        self.writer.conflicts.note_progress(partition, position, Some(end))
+        let conflicts = &self.writer.conflicts;
+        // No record has a version past the end.
+        conflicts.note_position(partition, if position >= end { i64::MAX } else { position });
+        conflicts.take_rejection(partition, position..end).map(|rejection| rejection.to_string())
+    }
+
+    fn unwritten_offsets(&self) -> BTreeMap<TopicPartition, i64> {
+        self.writer.conflicts.first_offsets()
     }
 
     fn name(&self, topic: &str) -> TargetName {
@@ -256,23 +253,6 @@ impl Running {
             // The index may be new too.
             self.indexes.forget();
         }
-    }
-
-    /// Completes all operations, and sends those again that an edit by another client has made the server reject.
-    async fn replace_edited_documents(&mut self) -> Result<(), ConnectorError> {
-        self.writer.flush().await?;
-        for (partition, position) in &self.unflushed {
-            self.writer.conflicts.note_progress(partition, *position, None);
-        }
-        let operations = self.writer.conflicts.take_edited();
-        if operations.is_empty() {
-            return Ok(());
-        }
-        tracing::warn!(count = operations.len(), "replacing documents that another client has changed");
-        for operation in operations {
-            self.writer.write(operation).await?;
-        }
-        self.writer.flush().await
     }
 
     fn is_keyless(&self, record: &Record) -> bool {
@@ -415,7 +395,7 @@ impl Running {
         // The other partitions may already have written later rows with a key.
         let is_truncated = |id: &str| !has_several_partitions || keyless::is_copy_id(id);
         if !has_several_partitions {
-            self.writer.conflicts.discard(|partition| *partition == origin.partition);
+            self.writer.conflicts.discard_index(&index);
         }
         self.delete_documents(event, &index, Version::OfOffset { base: version_base }, is_truncated).await
     }

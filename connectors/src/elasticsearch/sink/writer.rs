@@ -107,6 +107,17 @@ impl BulkWriter {
         self.take(self.room.size).await.map(drop)
     }
 
+    /// Sends completed operations again, and waits for them. No later operation on their documents may be pending.
+    pub(super) async fn resend(&mut self, operations: Vec<Operation>) -> Result<(), ConnectorError> {
+        if operations.is_empty() {
+            return Ok(());
+        }
+        for operation in operations {
+            self.write(operation).await?;
+        }
+        self.flush().await
+    }
+
     async fn take(&mut self, places: u32) -> Result<OwnedSemaphorePermit, ConnectorError> {
         if self.has_failed {
             return Err(ConnectorError::failed(

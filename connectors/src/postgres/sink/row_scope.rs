@@ -2,15 +2,16 @@
 //!
 //! A source captures each of them to a topic of its own, so their rows are not those of the parent's topic.
 
+use sqlx::Row;
 use sqlx::postgres::PgConnection;
 
 use super::options::Options;
 
-/// Selects whether the relation `$1` is an ordinary table, and whether it has children and a rule or a `BEFORE` row trigger
-/// for inserts.
+/// Selects whether the relation `$1` is an ordinary table, and whether it may route its rows to children, which need not exist
+/// yet. That takes a rule for `INSERT` (event 3), or a trigger with the bits `ROW` (1), `BEFORE` (2) and `INSERT` (4).
 const SCOPE: &str = "
-    SELECT c.relkind = 'r', c.relhassubclass AND (EXISTS (SELECT FROM pg_rewrite WHERE ev_class = c.oid AND ev_type = '3')
-        OR EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND tgtype & 7 = 7))
+    SELECT c.relkind = 'r' AS is_table, EXISTS (SELECT FROM pg_rewrite WHERE ev_class = c.oid AND ev_type = '3')
+        OR EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND tgtype & 7 = 7) AS may_route
     FROM pg_class c WHERE c.oid = to_regclass($1)";
 
 /// Where the rows that the sink writes to a table are stored.
@@ -26,12 +27,11 @@ pub(super) enum RowScope {
 
 impl RowScope {
     pub(super) async fn read(connection: &mut PgConnection, table: &str) -> Result<Self, sqlx::Error> {
-        let found: Option<(bool, bool)> =
-            sqlx::query_as(SCOPE).bind(table).fetch_optional(connection).await?;
-        Ok(match found {
-            Some((true, false)) => Self::Own,
-            Some((true, true)) => Self::MaybeRouted,
-            _ => Self::Elsewhere,
+        let relation = sqlx::query(SCOPE).bind(table).fetch_optional(connection).await?;
+        Ok(match relation.filter(|relation| relation.get("is_table")) {
+            Some(table) if table.get("may_route") => Self::MaybeRouted,
+            Some(_) => Self::Own,
+            None => Self::Elsewhere,
         })
     }
 

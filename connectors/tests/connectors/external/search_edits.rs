@@ -1,7 +1,7 @@
 //! Edits by other clients raise the versions of documents. Later records still apply, or the status says that they did not.
 
 use serde_json::{Value as Json, json};
-use tidemill_testkit::{eventually, wait_until};
+use tidemill_testkit::wait_until;
 
 use super::search_preset::{indexed, wait_for_sources};
 use super::search_server::SearchServer;
@@ -58,14 +58,24 @@ fn a_rejected_record_is_applied_after_a_crash() {
     wait_for_documents(&connect, index, &json!({ "a": { "v": 0 } }));
     rewrite(index, "a", 20);
     connect.send(index, &[("a", r#"{"v":1}"#), ("b", r#"{"v":1}"#)]);
-    eventually(|| {
-        let offsets = connect.get("/connectors/search/offsets");
-        let is_committed = offsets["offsets"][0]["offset"]["kafka_offset"].as_i64() >= Some(1);
-        let is_sent = SearchServer::shared().documents(index)["b"].is_object();
-        if is_committed && is_sent { Ok(()) } else { Err(offsets.to_string()) }
-    });
+    let documents = || SearchServer::shared().documents(index);
+    wait_until("the records are sent", || documents()["b"].is_object());
     connect.crash();
     wait_for_documents(&connect, index, &json!({ "a": { "v": 1 }, "b": { "v": 1 } }));
+}
+
+#[test]
+fn the_offset_of_a_rejected_record_is_committed_after_it_is_applied() {
+    let index = "edited-offset";
+    let connect = start_sink(CONFLUENT, index);
+    connect.send(index, &[("a", r#"{"v":0}"#)]);
+    wait_for_documents(&connect, index, &json!({ "a": { "v": 0 } }));
+    rewrite(index, "a", 20);
+    connect.send(index, &[("a", r#"{"v":1}"#), ("b", r#"{"v":1}"#)]);
+    let committed =
+        || connect.get("/connectors/search/offsets")["offsets"][0]["offset"]["kafka_offset"].as_i64();
+    wait_until("the record is committed", || committed() > Some(1));
+    assert_eq!(SearchServer::shared().documents(index)["a"], json!({ "v": 1 }));
 }
 
 #[test]
