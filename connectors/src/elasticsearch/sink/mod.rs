@@ -4,7 +4,8 @@
 //! * `config`: the parsed configuration; `keys`: shared keys; `elasticsearch`, `opensearch`: Confluent's and
 //!   Aiven's keys;
 //! * `target`, `mapping`, `indexes`: index names, mappings and index creation;
-//! * `change_rows`, `document`, `json`, `versions`, `index_metadata`, `scroll`: conversion of records to bulk operations;
+//! * `change_rows`, `document`, `current_document`, `json`, `versions`, `index_metadata`, `scroll`: conversion of records to
+//!   bulk operations;
 //! * `operation`, `writer`, `lane`, `bulk`, `backoff`: concurrent bulk requests with retries;
 //! * `conflicts`: records whose documents have a higher version;
 //! * `bad_records`: handling of invalid and rejected records.
@@ -19,6 +20,7 @@ mod change_rows;
 mod config;
 mod conflicts;
 mod connector;
+mod current_document;
 mod document;
 mod elasticsearch;
 mod index_metadata;

@@ -130,14 +130,7 @@ impl Statement {
             found.iter().map(|(name, column)| ((*name).to_owned(), column.map(|column| column.kind.clone())));
         let is_update = matches!(action, Action::Update | Action::PartialUpsert)
             || (action == Action::Upsert && lacks_required);
-        let batching = match (table.coupling, action) {
-            (_, Action::Replace) | (Coupling::Arbitrary, _) => Batching::Single,
-            (Coupling::Constraints, Action::Update | Action::Upsert | Action::PartialUpsert) => {
-                Batching::Single
-            }
-            (Coupling::None, _) => Batching::Free,
-            _ => Batching::Consecutive,
-        };
+        let batching = batching(table.coupling, action);
         Self {
             batching,
             // Postgres rejects an upsert with two equal keys, which is then split. An update would pick one of them.
@@ -265,6 +258,15 @@ fn action(table: &Table, event: &Event<'_>, options: &Options, lacks_required: b
         (Operation::Write, WriteMode::Upsert) if lacks_required && event.is_partial => Action::PartialUpsert,
         (Operation::Write, WriteMode::Upsert) => Action::Upsert,
         (Operation::Write, WriteMode::Update) => Action::Update,
+    }
+}
+
+fn batching(coupling: Coupling, action: Action) -> Batching {
+    match (coupling, action) {
+        (_, Action::Replace) | (Coupling::Arbitrary, _) => Batching::Single,
+        (Coupling::Constraints, Action::Update | Action::Upsert | Action::PartialUpsert) => Batching::Single,
+        (Coupling::None, _) => Batching::Free,
+        _ => Batching::Consecutive,
     }
 }
 
