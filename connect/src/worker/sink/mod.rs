@@ -4,7 +4,7 @@
 //! records that it cannot write. `positions` compares the stored `checkpoint`s with the topics and `targets`, and
 //! `partition` decides from where each partition is read, by the `rules` for lost records. `isolation` stops
 //! the topics whose targets fail, and `cleanup` ends a repair after a `rewind` or `key_changes`. `new_topics`,
-//! `earlier_rows`, `row_settings`, `stale_rows` and `stored_positions` are parts of `positions`.
+//! `earlier_rows`, `progress`, `row_settings`, `stale_rows` and `stored_positions` are parts of `positions`.
 
 mod checkpoint;
 mod cleanup;
@@ -18,6 +18,7 @@ mod new_topics;
 mod order_warnings;
 mod partition;
 mod positions;
+mod progress;
 mod rewind;
 mod row_settings;
 mod rules;

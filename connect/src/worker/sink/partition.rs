@@ -292,19 +292,14 @@ impl PartitionReader<'_> {
 
     /// Records the progress of a partition that is being read.
     fn follow(&self, delivery: &mut Delivery, assigned: &mut Assigned) -> Result<(), TaskError> {
-        let position = self.consumer.position(self.partition).map_err(TaskError::Seek)?;
-        let Some(checkpoint) = &mut assigned.checkpoint else { return Ok(()) };
-        let number = self.partition.partition;
-        let latest = ReadPosition::new(number, self.log.range(number).end, self.now_ms());
-        if let Some(cause) = delivery.note_progress(self.partition, position, latest.offset) {
-            checkpoint
-                .skipped
-                .get_or_insert_with(|| rules::rejection_message(self.job, &self.log.name, &cause));
-        }
         if delivery.has_unflushed(self.partition) {
             return Ok(());
         }
+        let position = self.consumer.position(self.partition).map_err(TaskError::Seek)?;
+        let Some(checkpoint) = &mut assigned.checkpoint else { return Ok(()) };
         checkpoint.offset = position;
+        let number = self.partition.partition;
+        let latest = ReadPosition::new(number, self.log.range(number).end, self.now_ms());
         for goal in assigned.goal.take().into_iter().chain([latest]) {
             if position >= goal.offset {
                 checkpoint.caught_up_ms = goal.caught_up_ms;

@@ -197,6 +197,7 @@ impl Positions {
         let logs = delivery
             .calls
             .ask_cluster(async { self.inspector.describe(&described).await.map_err(TaskError::Topics) })?;
+        self.tell_progress(delivery, consumer, &logs)?;
         let mut warnings = missing_topics(&self.job, &self.inspector, self.started_ms, delivery, &logs)?;
         warnings.extend(deleted_matches(&self.job, &self.inspector, delivery, &logs)?);
         preview_topics(&self.job, delivery, &self.unread_topics(&logs), None)?;

@@ -109,8 +109,6 @@ fn copy(
         }
         if is_check_due {
             positions.check(delivery, consumer)?;
-            // The task may have waited for the progress that the check tells it.
-            delivery.flush(consumer)?;
         }
         if is_check_due || now.saturating_sub(reported) >= REPORT_INTERVAL {
             let lag = lag(consumer);

@@ -5,7 +5,7 @@
 //! later record of the document has come by then, the version is from an edit, and the operation is sent again with it.
 //! Sending it at once would undo later records, whether a predecessor or a successor of the task has written them.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -52,6 +52,8 @@ pub(super) struct Rejection {
 
 #[derive(Default)]
 struct OpenConflicts {
+    /// The partitions of the task. Operations of a lost one can still complete, and their conflicts are with its new owner.
+    assigned: BTreeSet<TopicPartition>,
     /// The last operation of each document, if it was rejected.
     by_document: HashMap<u64, Conflict>,
     /// The conflict with the highest version in each partition.
@@ -63,6 +65,16 @@ struct OpenConflicts {
 pub(super) struct Conflicts(Arc<Mutex<OpenConflicts>>);
 
 impl Conflicts {
+    /// Adds partitions, which must have no pending operations.
+    pub(super) fn assign(&self, partitions: &[TopicPartition]) {
+        self.0.lock().assigned.extend(partitions.iter().cloned());
+    }
+
+    pub(super) fn revoke(&self, partitions: &[TopicPartition]) {
+        self.0.lock().assigned.retain(|partition| !partitions.contains(partition));
+        self.discard(|partition| partitions.contains(partition));
+    }
+
     /// Notes completed operations, in the order in which the server has executed those of each document.
     pub(super) fn note_completed(&self, operations: Vec<Operation>) {
         let mut open = self.0.lock();
@@ -83,6 +95,15 @@ impl Conflicts {
                     is_edited: false,
                 });
             }
+        }
+    }
+
+    /// Notes an operation that the server will never accept, which may be a kept one.
+    pub(super) fn note_malformed(&self, operation: &Operation) {
+        let kept = &mut self.0.lock().by_document;
+        if kept.get(&operation.document).is_some_and(|conflict| conflict.operation.origin == operation.origin)
+        {
+            kept.remove(&operation.document);
         }
     }
 
@@ -150,9 +171,11 @@ impl Conflicts {
         open.distant.retain(|partition, _| !is_discarded(partition));
     }
 
-    /// Forgets the kept operations for an index that is emptied.
+    /// Forgets the conflicts in an index that is emptied.
     pub(super) fn discard_index(&self, index: &str) {
-        self.0.lock().by_document.retain(|_, conflict| conflict.operation.index() != index);
+        let mut open = self.0.lock();
+        open.by_document.retain(|_, conflict| conflict.operation.index() != index);
+        open.distant.retain(|_, conflict| conflict.rejection.index != index);
     }
 }
 
@@ -164,6 +187,9 @@ impl Conflict {
 
 impl OpenConflicts {
     fn add(&mut self, conflict: Conflict) {
+        if !self.assigned.contains(conflict.partition()) {
+            return;
+        }
         if conflict.stored_offset - conflict.operation.origin.offset <= MAX_EDITS {
             self.by_document.insert(conflict.operation.document, conflict);
             return;
@@ -189,6 +215,12 @@ mod tests {
         TopicPartition { topic: "a".into(), partition: 0 }
     }
 
+    fn assigned() -> Conflicts {
+        let conflicts = Conflicts::default();
+        conflicts.assign(&[partition()]);
+        conflicts
+    }
+
     /// Notes a delete of a document, which the version of `stored_offset` has rejected.
     fn reject(conflicts: &Conflicts, offset: i64, stored_offset: Option<i64>) {
         let mut operation = Operation::of_test(Origin { partition: partition(), offset }, 7);
@@ -200,7 +232,7 @@ mod tests {
 
     #[test]
     fn a_redelivered_record_does_not_get_the_stored_version() {
-        let conflicts = Conflicts::default();
+        let conflicts = assigned();
         reject(&conflicts, 3, Some(9));
         reject(&conflicts, 5, Some(9));
         conflicts.note_position(&partition(), 9);
@@ -212,7 +244,7 @@ mod tests {
 
     #[test]
     fn a_record_gets_the_stored_version_once_that_is_passed() {
-        let conflicts = Conflicts::default();
+        let conflicts = assigned();
         reject(&conflicts, 3, Some(9));
         conflicts.note_position(&partition(), 10);
         let lines = conflicts.edited_operations().remove(0).lines;
@@ -221,7 +253,7 @@ mod tests {
 
     #[test]
     fn a_distant_version_is_reported_unless_a_record_has_it() {
-        let conflicts = Conflicts::default();
+        let conflicts = assigned();
         let is_reported = |unread| conflicts.take_rejection(&partition(), unread).is_some();
         reject(&conflicts, 3, Some(2000));
         assert_eq!(conflicts.first_offsets()[&partition()], 3);
@@ -234,5 +266,33 @@ mod tests {
         reject(&conflicts, 2002, Some(4000));
         assert!(!is_reported(2003..5000));
         assert!(is_reported(4001..5000), "that version is passed");
+    }
+
+    #[test]
+    fn a_lost_partition_has_no_conflicts() {
+        let conflicts = assigned();
+        reject(&conflicts, 3, Some(9));
+        conflicts.revoke(&[partition()]);
+        assert_eq!(conflicts.len(), 0);
+        reject(&conflicts, 4, Some(9));
+        assert_eq!(conflicts.len(), 0);
+    }
+
+    #[test]
+    fn a_truncate_event_explains_the_versions_of_its_deletes() {
+        let conflicts = assigned();
+        reject(&conflicts, 3, Some(2000));
+        conflicts.discard_index("i");
+        assert!(conflicts.take_rejection(&partition(), 2001..2001).is_none());
+    }
+
+    #[test]
+    fn a_malformed_record_is_no_longer_kept() {
+        let conflicts = assigned();
+        reject(&conflicts, 3, Some(9));
+        conflicts.note_malformed(&Operation::of_test(Origin { partition: partition(), offset: 4 }, 7));
+        assert_eq!(conflicts.len(), 1);
+        conflicts.note_malformed(&conflicts.undecided_operations()[0]);
+        assert_eq!(conflicts.len(), 0);
     }
 }

@@ -90,7 +90,12 @@ impl SinkTask for IndexWriter {
         running.partitions.extend(partitions.iter().cloned());
         // Another task may have changed what the index stores about the topic.
         partitions.iter().for_each(|partition| running.forget(&partition.topic));
-        Box::pin(std::future::ready(Ok(BTreeMap::new())))
+        Box::pin(async {
+            // A partition that was lost may still have pending operations.
+            running.writer.flush().await?;
+            running.writer.conflicts.assign(partitions);
+            Ok(BTreeMap::new())
+        })
     }
 
     fn put(&mut self, records: Vec<Record>) -> BoxFuture<'_, Result<(), ConnectorError>> {
@@ -130,7 +135,7 @@ impl SinkTask for IndexWriter {
         partitions: &'a [TopicPartition],
     ) -> BoxFuture<'a, Result<(), ConnectorError>> {
         if let Some(running) = &mut self.running {
-            running.writer.conflicts.discard(|partition| partitions.contains(partition));
+            running.writer.conflicts.revoke(partitions);
         }
         Box::pin(std::future::ready(Ok(())))
     }

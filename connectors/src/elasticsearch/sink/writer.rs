@@ -178,6 +178,7 @@ impl SendingLane {
             self.room.free(places);
             for (operation, reason) in malformed {
                 self.bad_records.report(self.on_malformed, &operation.origin, reason).await?;
+                self.conflicts.note_malformed(&operation);
                 self.room.free(self.room.places(&operation));
             }
             if let Some((operation, reason)) = refused {
