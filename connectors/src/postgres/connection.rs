@@ -183,6 +183,14 @@ pub(super) fn has_sqlstate(error: &sqlx::Error, codes: &[&str]) -> bool {
     code.is_some_and(|code| codes.contains(&&*code))
 }
 
+/// Returns the action of a [`failure`] that has waited too long for a lock.
+pub(super) fn locked_action(error: &ConnectorError) -> Option<&str> {
+    const LOCK_NOT_AVAILABLE: &str = "55P03";
+    let ConnectorError::Retriable { action, source } = error else { return None };
+    let DescribedError(cause) = source.downcast_ref()?;
+    has_sqlstate(cause, &[LOCK_NOT_AVAILABLE]).then_some(action)
+}
+
 /// Returns whether a statement has named a table, column or schema that does not exist.
 pub(super) fn is_undefined_name(error: &sqlx::Error) -> bool {
     has_sqlstate(error, &["42P01", "42703", "3F000"])
@@ -223,14 +231,14 @@ impl fmt::Display for DescribedError {
         let advice = match error.code() {
             "42P10" => ": an upsert needs a primary key or a unique index on exactly these columns",
             "42501" => ": grant the connector's user this privilege",
+            // The remedy for a primary key depends on the sink's mode, and the name is only a hint.
+            "23505" if error.constraint().is_some_and(|name| name.ends_with("_pkey")) => "",
             "23505" => {
-                ": if the record is right, delete the other row or, unless it is the table's key, drop this index in the target"
+                " The other row may be the newer one. Unless it is the table's key, drop this index in the target \
+                 until the sink has caught up"
             }
             "23503" => ": to copy related tables in any order, set tidemill.replica.role=true",
             "22P05" => ": jsonb cannot store the NUL character",
-            "55P03" => {
-                ": another session holds a lock, which pg_locks shows. The connector continues when it is released"
-            }
             "53300" => ": raise max_connections, or lower tasks.max",
             _ => "",
         };

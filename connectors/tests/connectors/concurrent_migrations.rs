@@ -136,13 +136,24 @@ fn a_lock_on_a_table_with_defaults_does_not_delay_other_tables() {
 
 #[test]
 fn the_status_names_a_locked_table_that_the_source_must_read() {
-    resume_during_a_lock(
-        "CREATE TABLE t (id int PRIMARY KEY, v int GENERATED ALWAYS AS (id) STORED)",
-        |copy| {
-            wait_until("the lock is reported", || {
-                let status = copy.0.connect.warnings("db").concat();
-                status.contains("public.t") && status.contains("another session holds a lock")
-            });
-        },
-    );
+    let definition = "CREATE TABLE t (id int PRIMARY KEY, v int GENERATED ALWAYS AS (id) STORED)";
+    resume_during_a_lock(definition, |copy| {
+        copy.0.connect.wait_for_status(
+            "db",
+            "RUNNING",
+            "holds a lock and the source must read a changed row of public.t",
+        );
+    });
+}
+
+#[test]
+fn the_status_names_a_locked_table_whose_index_the_source_must_read() {
+    let definition = "CREATE TABLE t (id int PRIMARY KEY); CREATE UNIQUE INDEX ON t (abs(id))";
+    resume_during_a_lock(definition, |copy| {
+        copy.0.connect.wait_for_status(
+            "db",
+            "RUNNING",
+            "holds a lock and the source must read the columns of public.t",
+        );
+    });
 }

@@ -38,7 +38,7 @@ use crate::postgres::connection::failure;
 /// Maximum time that a poll blocks.
 pub(super) const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 /// A migration can hold a lock for hours, and the worker fails a task whose call lasts for minutes. A lock timeout
-/// restarts the task instead.
+/// ends the call instead.
 const LOCK_TIMEOUT: &str = "30s";
 /// The status reports the creation of a slot once it has lasted this long.
 const SLOW_OPENING: Duration = Duration::from_secs(30);
@@ -59,8 +59,10 @@ pub(super) struct Running {
     pub(super) clock: SystemClock,
     pub(super) phase: Phase,
     pub(super) changes: Changes,
-    /// An event held back until the current incremental snapshot chunk arrives.
+    /// An event held back until the current incremental snapshot chunk arrives, or until a lock is released.
     pub(super) held: Option<ReplicationEvent>,
+    /// What a lock keeps the task from doing for the held event.
+    pub(super) locked_action: Option<String>,
     /// The progress of the pending or running snapshot.
     pub(super) snapshot: Option<SnapshotPosition>,
     pub(super) incremental: Incremental,
@@ -161,6 +163,12 @@ impl SourceTask for DatabaseReader {
                     .to_owned(),
             );
         }
+        warnings.extend(running.locked_action.iter().map(|action| {
+            format!(
+                "nothing is captured at present, because another session holds a lock and the source must {action}. Find \
+                 that session in pg_locks; capture continues when it releases the lock"
+            )
+        }));
         warnings
     }
 
@@ -220,6 +228,7 @@ impl Running {
             clock: SystemClock::new(),
             phase,
             held: None,
+            locked_action: None,
             snapshot,
             guard: SlotGuard::default(),
             stored_lsn: lsn,

@@ -229,6 +229,11 @@ impl Changes {
         self.new_labels.insert((id, label)).then_some(relation)
     }
 
+    /// Makes [`Self::outdated`] return its tables again.
+    pub(super) fn forget_new_labels(&mut self) {
+        self.new_labels.clear();
+    }
+
     fn captured(&self, relation: u32) -> Option<&CapturedTable> {
         self.tables.get(&relation)?.as_ref()
     }

@@ -10,7 +10,7 @@ use tidemill_environment::Clock;
 use super::changes::ChangeError;
 use super::changes::Lookup;
 use super::pgoutput::Relation;
-use crate::postgres::connection::{execute, failure};
+use crate::postgres::connection::{execute, failure, locked_action};
 use crate::postgres::source::definitions::History;
 use crate::postgres::source::drift::Incident;
 use crate::postgres::source::position::SnapshotPosition;
@@ -118,7 +118,9 @@ impl Running {
                 // The wait for the first event may have been long, and `ts_ms` must not precede the commit.
                 self.changes.records.now_ms = self.clock.now().wall_ms;
             }
-            self.take_event(event).await?;
+            if !self.take_or_hold_event(event).await? {
+                break;
+            }
             if matches!(self.changes.incidents.last(), Some(Incident::Truncated { .. })) {
                 break;
             }
@@ -126,6 +128,18 @@ impl Running {
         if self.changes.records.count() > 0 {
             self.gauges.set("MilliSecondsBehindSource", self.changes.age_ms() as f64);
         }
+        Ok(false)
+    }
+
+    /// Returns whether an event is processed. One that needs a locked table is held for the next poll, so that the status
+    /// can name the table meanwhile.
+    async fn take_or_hold_event(&mut self, event: ReplicationEvent) -> Result<bool, ConnectorError> {
+        self.locked_action = None;
+        let Err(error) = self.take_event(event.clone()).await else { return Ok(true) };
+        let Some(action) = locked_action(&error) else { return Err(error) };
+        self.locked_action = Some(action.to_owned());
+        self.changes.forget_new_labels();
+        self.held = Some(event);
         Ok(false)
     }
 
