@@ -395,6 +395,7 @@ fn short_lived_columns_do_not_change_a_replaced_column() {
     let earlier = ["ALTER TABLE t DROP v", "ALTER TABLE t ADD v int DEFAULT 7"];
     let later = [
         "ALTER TABLE t ADD w int; INSERT INTO t SELECT n, n, n FROM generate_series(2, 20) AS n; COMMIT; ALTER TABLE t DROP w",
+        "UPDATE t SET v = 8 WHERE id = 20",
     ];
     assert_equal_after_late_partitions(&copy, &earlier, &later);
 }

@@ -18,7 +18,6 @@ use tidemill_client::retention::{LogInspector, TopicLog};
 use tidemill_client::{AutoOffsetReset, BlockingConsumer, TopicPartition};
 use tidemill_connect_api::{TargetKind, TargetName, TopicBinding};
 
-use super::checkpoint::PartitionCheckpoint;
 use super::checkpoint::SinkCheckpoints;
 use super::checkpoint::{OtherSinkTarget, Requester, StoredTarget, TopicCheckpoint};
 use super::cleanup::Cleanups;
@@ -270,40 +269,6 @@ impl Positions {
 
     fn topic_checkpoint(&self, topic: &str) -> Option<TopicCheckpoint> {
         SinkCheckpoints::new(&self.job).topic(topic)
-    }
-
-    /// Returns the current checkpoint of a partition of this task, or the stored one of another task.
-    pub(super) fn partition_checkpoint(&self, topic: &str, partition: i32) -> Option<PartitionCheckpoint> {
-        match self.assigned.get(&TopicPartition::new(topic, partition)) {
-            Some(assigned) => assigned.checkpoint.clone(),
-            None => SinkCheckpoints::new(&self.job).partition(topic, partition),
-        }
-    }
-
-    /// Returns the checkpoints of a topic's partitions in its current epoch.
-    pub(super) fn partition_checkpoints(
-        &self,
-        log: &TopicLog,
-        topic: &TopicCheckpoint,
-    ) -> Vec<PartitionCheckpoint> {
-        let checkpoint = |partition: &i32| self.partition_checkpoint(&log.name, *partition);
-        log.offsets.keys().filter_map(checkpoint).filter(|partition| partition.epoch == topic.epoch).collect()
-    }
-
-    /// Returns the targets that the partitions of a topic have written to in its current epoch.
-    pub(super) fn stored_targets(&self, log: &TopicLog, topic: &TopicCheckpoint) -> Vec<StoredTarget> {
-        let current = self.partition_checkpoints(log, topic).into_iter();
-        let mut targets: Vec<StoredTarget> = current.filter_map(|partition| partition.target).collect();
-        targets.dedup();
-        targets
-    }
-
-    fn is_past_start(&self, log: &TopicLog, topic: &TopicCheckpoint) -> bool {
-        log.offsets.keys().any(|partition| {
-            let start = log.range(*partition).start;
-            self.partition_checkpoint(&log.name, *partition)
-                .is_some_and(|read| read.epoch == topic.epoch && read.is_past_start(start))
-        })
     }
 
     /// Tells the connector the log and the epoch of a topic, and returns its [stored targets](Self::stored_targets).

@@ -1,12 +1,15 @@
-//! Loads and stores the checkpoints of a sink task's partitions.
+//! Loads, looks up and stores the checkpoints of a sink task's partitions.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use tidemill_client::TopicPartition;
+use tidemill_client::retention::TopicLog;
 use tidemill_connect_api::{Record, TargetName};
 
-use super::checkpoint::{SinkCheckpoints, partition_name};
+use super::checkpoint::{
+    PartitionCheckpoint, SinkCheckpoints, StoredTarget, TopicCheckpoint, partition_name,
+};
 use super::delivery::Delivery;
 use super::key_changes::KeyUse;
 use super::new_topics::renew_preview;
@@ -18,6 +21,40 @@ use crate::transforms::Routing;
 use crate::worker::task_error::TaskError;
 
 impl Positions {
+    /// Returns the current checkpoint of a partition of this task, or the stored one of another task.
+    pub(super) fn partition_checkpoint(&self, topic: &str, partition: i32) -> Option<PartitionCheckpoint> {
+        match self.assigned.get(&TopicPartition::new(topic, partition)) {
+            Some(assigned) => assigned.checkpoint.clone(),
+            None => SinkCheckpoints::new(&self.job).partition(topic, partition),
+        }
+    }
+
+    /// Returns the checkpoints of a topic's partitions in its current epoch.
+    pub(super) fn partition_checkpoints(
+        &self,
+        log: &TopicLog,
+        topic: &TopicCheckpoint,
+    ) -> Vec<PartitionCheckpoint> {
+        let checkpoint = |partition: &i32| self.partition_checkpoint(&log.name, *partition);
+        log.offsets.keys().filter_map(checkpoint).filter(|partition| partition.epoch == topic.epoch).collect()
+    }
+
+    /// Returns the targets that the partitions of a topic have written to in its current epoch.
+    pub(super) fn stored_targets(&self, log: &TopicLog, topic: &TopicCheckpoint) -> Vec<StoredTarget> {
+        let current = self.partition_checkpoints(log, topic).into_iter();
+        let mut targets: Vec<StoredTarget> = current.filter_map(|partition| partition.target).collect();
+        targets.dedup();
+        targets
+    }
+
+    pub(super) fn is_past_start(&self, log: &TopicLog, topic: &TopicCheckpoint) -> bool {
+        log.offsets.keys().any(|partition| {
+            let start = log.range(*partition).start;
+            self.partition_checkpoint(&log.name, *partition)
+                .is_some_and(|read| read.epoch == topic.epoch && read.is_past_start(start))
+        })
+    }
+
     pub(super) fn load_checkpoints(&mut self, delivery: &Delivery) -> Result<(), TaskError> {
         if !self.has_new_partitions {
             return Ok(());
