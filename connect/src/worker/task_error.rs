@@ -99,6 +99,8 @@ impl TaskError {
     pub(super) fn is_retriable(&self) -> bool {
         let is_temporary =
             |error: &dyn Recoverable| matches!(error.recovery(), Recovery::Retry | Recovery::Refresh);
+        let ends_transaction =
+            |error: &dyn Recoverable| matches!(error.recovery(), Recovery::Abort | Recovery::Fenced);
         match self {
             Self::Connector(error) => is_temporary(error),
             Self::Storage(_)
@@ -107,8 +109,9 @@ impl TaskError {
             | Self::NotReread { .. }
             | Self::Inspect(_)
             | Self::ClusterTimeout { .. } => true,
-            Self::Send { source, .. } => is_temporary(source),
-            Self::Delivery(error) => is_temporary(error),
+            // A transaction can time out while the task waits for its source.
+            Self::Send { source, .. } => is_temporary(source) || ends_transaction(source),
+            Self::Delivery(error) => is_temporary(error) || ends_transaction(error),
             Self::Poll(error) => is_temporary(error),
             Self::Seek(error) => is_temporary(error),
             Self::Topics(error) => is_temporary(error),
@@ -117,9 +120,7 @@ impl TaskError {
             Self::Commit(error) => is_temporary(error) || error.recovery() == Recovery::Fenced,
             // The next transaction may succeed. If the task was fenced, either the other instance has ended
             // or the herder stops this one.
-            Self::Transaction(error) => {
-                is_temporary(error) || matches!(error.recovery(), Recovery::Abort | Recovery::Fenced)
-            }
+            Self::Transaction(error) => is_temporary(error) || ends_transaction(error),
             Self::Topic { source, .. } | Self::Compacted { source, .. } => is_temporary(source.as_ref()),
             _ => false,
         }

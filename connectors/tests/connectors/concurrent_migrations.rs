@@ -111,17 +111,20 @@ fn resume_during_a_lock(definition: &str, check: impl FnOnce(&DatabaseCopy)) {
         "{definition}; CREATE TABLE u (id int PRIMARY KEY); INSERT INTO t VALUES (1); INSERT INTO u VALUES (1)"
     );
     let copy = DatabaseCopy::start_on(Source::start(&sql), "SELECT", &json!({}));
+    resume_with_changes(&copy, "INSERT INTO t VALUES (2); INSERT INTO u VALUES (2)", check);
+}
+
+fn resume_with_changes(copy: &DatabaseCopy, changes: &str, check: impl FnOnce(&DatabaseCopy)) {
     copy.wait_until_equal(&["t", "u"]);
     let server = &copy.0.server;
     let port = server.port();
-    let migration =
-        "INSERT INTO t VALUES (2); INSERT INTO u VALUES (2); COMMIT; LOCK t; SELECT pg_sleep(600)";
+    let migration = &format!("{changes}; COMMIT; LOCK t; SELECT pg_sleep(600)");
     std::thread::scope(|scope| {
         copy.0.connect.while_stopped("db", || {
             scope.spawn(|| psql(port, "postgres", migration));
             server.query(&wait_for_lock("relation = 't'::regclass AND mode = 'AccessExclusiveLock'", true));
         });
-        check(&copy);
+        check(copy);
         server.query("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'");
     });
     copy.wait_until_equal(&["t", "u"]);
@@ -155,5 +158,21 @@ fn the_status_names_a_locked_table_whose_index_the_source_must_read() {
             "RUNNING",
             "holds a lock and the source must read the columns of public.t",
         );
+    });
+}
+
+#[test]
+fn a_source_continues_after_a_lock_that_outlasts_its_kafka_transaction() {
+    let mut source = Source::start(
+        "CREATE TABLE t (id int PRIMARY KEY, v int GENERATED ALWAYS AS (id) STORED); CREATE TABLE u (id int PRIMARY KEY);
+         INSERT INTO t VALUES (0); INSERT INTO u VALUES (0)",
+    );
+    source.connect.properties.insert("exactly.once.source.support".to_owned(), "enabled".to_owned());
+    source.connect.restart();
+    let keys = json!({ "max.batch.size": "5", "max.queue.size": "10", "producer.override.transaction.timeout.ms": "15000" });
+    let copy = DatabaseCopy::start_with_keys(source, "SELECT", keys, json!({}));
+    let changes = "INSERT INTO u SELECT generate_series(1, 50); INSERT INTO t SELECT generate_series(1, 200)";
+    resume_with_changes(&copy, changes, |copy| {
+        copy.0.connect.wait_for_status("db", "RUNNING", "holds a lock")
     });
 }

@@ -88,6 +88,7 @@ impl Running {
                 break;
             }
             let Phase::Changes { stream, next } = &mut self.phase else { return Ok(false) };
+            let awaits_chunk = self.held.as_ref().is_some_and(|event| self.incremental.holds(event));
             let (is_reading, held, options) = (self.incremental.is_reading(), &mut self.held, &self.options);
             let event = tokio::select! {
                 biased;
@@ -100,7 +101,7 @@ impl Running {
                         Some(event) => Ok(event),
                         None => stream.next(options).await,
                     }
-                }), if !is_reading || held.is_none() => event?,
+                }), if !awaits_chunk => event?,
                 () = std::future::ready(()), if is_whole && count > 0 => break,
                 () = &mut timeout => break,
             };
