@@ -95,9 +95,13 @@ class Clients:
             topic = NewTopic(name, len(partitions), replica_assignment=list(map(list, partitions)), config=config)
         admin = self.admin()
         results_of(admin.create_topics([topic], request_timeout=WAIT))
-        eventually(lambda: self.partitions(name))
+        self.partitions(name)
 
     def partitions(self, topic: str) -> list[Partition]:
+        """Retries errors, because each request can reach a broker that has not yet learned of a new topic."""
+        return eventually(lambda: self.describe_partitions(topic))
+
+    def describe_partitions(self, topic: str) -> list[Partition]:
         admin = self.admin()
         (description,) = results_of(admin.describe_topics(TopicCollection([topic]), request_timeout=10))
         return [
@@ -113,7 +117,7 @@ class Clients:
         """Waits until every partition of the topic meets the condition."""
 
         def require_condition() -> list[Partition]:
-            partitions = self.partitions(topic)
+            partitions = self.describe_partitions(topic)
             require(all(map(condition, partitions)), f"partitions of {topic}: {partitions}")
             return partitions
 
@@ -146,7 +150,7 @@ class Clients:
 
     def read(self, topic: str, settings: Settings | None = None) -> list[Message]:
         """Returns the committed records of all partitions."""
-        unfinished = set(range(len(eventually(lambda: self.partitions(topic)))))
+        unfinished = set(range(len(self.partitions(topic))))
         consumer = self.consumer("unused", {"enable.partition.eof": True, **(settings or {})})
         consumer.assign([TopicPartition(topic, partition, OFFSET_BEGINNING) for partition in unfinished])
         messages = []
