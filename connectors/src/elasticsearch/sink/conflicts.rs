@@ -33,8 +33,8 @@ struct Conflict {
 struct DistantConflict {
     document: u64,
     stored_offset: i64,
-    /// Whether the partition is known to have that offset.
-    is_in_log: bool,
+    /// Whether that offset has been compared with the partition's end offset.
+    is_checked: bool,
     rejection: Rejection,
 }
 
@@ -80,11 +80,10 @@ impl Conflicts {
         let mut open = self.0.lock();
         for operation in operations {
             let earlier =
-                (!open.by_document.is_empty()).then(|| open.by_document.remove(&operation.document));
+                if open.by_document.is_empty() { None } else { open.by_document.remove(&operation.document) };
             open.distant.retain(|_, conflict| conflict.document != operation.document);
             if let Some((stored_version, base)) = operation.rejecting_version.zip(operation.version_base) {
-                let earlier =
-                    earlier.flatten().filter(|earlier| earlier.partition() == &operation.origin.partition);
+                let earlier = earlier.filter(|earlier| earlier.partition() == &operation.origin.partition);
                 let first_offset = earlier.map_or(operation.origin.offset, |earlier| earlier.first_offset);
                 let stored_offset = stored_version - base;
                 open.add(Conflict {
@@ -128,7 +127,7 @@ impl Conflicts {
     pub(super) fn take_rejection(&self, partition: &TopicPartition, unread: Range<i64>) -> Option<Rejection> {
         let mut open = self.0.lock();
         let conflict = open.distant.get_mut(partition)?;
-        conflict.is_in_log = true;
+        conflict.is_checked = true;
         if unread.contains(&conflict.stored_offset) {
             return None;
         }
@@ -153,7 +152,7 @@ impl Conflicts {
     /// within the log does not count, because a long redelivery always has one.
     pub(super) fn first_offsets(&self) -> BTreeMap<TopicPartition, i64> {
         let open = self.0.lock();
-        let distant = open.distant.iter().filter(|(_, conflict)| !conflict.is_in_log);
+        let distant = open.distant.iter().filter(|(_, conflict)| !conflict.is_checked);
         let mut offsets: BTreeMap<TopicPartition, i64> = distant
             .map(|(partition, conflict)| (partition.clone(), conflict.rejection.origin.offset))
             .collect();
@@ -200,7 +199,7 @@ impl OpenConflicts {
             let document = operation.document;
             let rejection = Rejection { index: operation.index(), origin: operation.origin, stored_version };
             self.distant
-                .insert(partition, DistantConflict { document, stored_offset, is_in_log: false, rejection });
+                .insert(partition, DistantConflict { document, stored_offset, is_checked: false, rejection });
         }
     }
 }

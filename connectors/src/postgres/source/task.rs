@@ -61,7 +61,7 @@ pub(super) struct Running {
     pub(super) changes: Changes,
     /// An event held back until the current incremental snapshot chunk arrives, or until a lock is released.
     pub(super) held: Option<ReplicationEvent>,
-    /// What a lock keeps the task from doing for the held event.
+    /// The action for the held event that is blocked by a table lock.
     pub(super) locked_action: Option<String>,
     /// The progress of the pending or running snapshot.
     pub(super) snapshot: Option<SnapshotPosition>,
