@@ -38,7 +38,7 @@ pub(super) enum TaskError {
     Send { record: String, source: SendError },
     #[error("cannot deliver a record{}", advice_for_storing(.0))]
     Delivery(#[source] DeliveryError),
-    #[error("cannot write records and source offsets in a transaction")]
+    #[error("cannot write records and source offsets in a transaction{}", advice_for_code(.0.code()))]
     Transaction(#[source] TransactionError),
     #[error(transparent)]
     Storage(#[from] StorageError),
@@ -99,8 +99,6 @@ impl TaskError {
     pub(super) fn is_retriable(&self) -> bool {
         let is_temporary =
             |error: &dyn Recoverable| matches!(error.recovery(), Recovery::Retry | Recovery::Refresh);
-        let ends_transaction =
-            |error: &dyn Recoverable| matches!(error.recovery(), Recovery::Abort | Recovery::Fenced);
         match self {
             Self::Connector(error) => is_temporary(error),
             Self::Storage(_)
@@ -109,8 +107,11 @@ impl TaskError {
             | Self::NotReread { .. }
             | Self::Inspect(_)
             | Self::ClusterTimeout { .. } => true,
-            // A transaction can time out while the task waits for its source.
-            Self::Send { source, .. } => is_temporary(source) || ends_transaction(source),
+            Self::Transaction(error)
+            | Self::Send { source: SendError::Transaction { source: error }, .. } => {
+                is_temporary(error) || (ends_transaction(error) && !error.code().is_some_and(rejects_record))
+            }
+            Self::Send { source, .. } => is_temporary(source),
             Self::Delivery(error) => is_temporary(error) || ends_transaction(error),
             Self::Poll(error) => is_temporary(error),
             Self::Seek(error) => is_temporary(error),
@@ -118,9 +119,6 @@ impl TaskError {
             // The partitions were reassigned; the restarted task rejoins and resumes from the committed
             // offsets.
             Self::Commit(error) => is_temporary(error) || error.recovery() == Recovery::Fenced,
-            // The next transaction may succeed. If the task was fenced, either the other instance has ended
-            // or the herder stops this one.
-            Self::Transaction(error) => is_temporary(error) || ends_transaction(error),
             Self::Topic { source, .. } | Self::Compacted { source, .. } => is_temporary(source.as_ref()),
             _ => false,
         }
@@ -136,19 +134,48 @@ impl TaskError {
     }
 }
 
+/// Returns whether an error ends only the current transaction, which may have timed out while the task waited
+/// for its source. If the task was fenced, either the other instance has ended or the herder stops this one.
+fn ends_transaction(error: &dyn Recoverable) -> bool {
+    matches!(error.recovery(), Recovery::Abort | Recovery::Fenced)
+}
+
+/// Returns whether a broker that responds with `code` would reject the same record in every transaction.
+fn rejects_record(code: ErrorCode) -> bool {
+    matches!(
+        code,
+        ErrorCode::MessageTooLarge
+            | ErrorCode::RecordListTooLarge
+            | ErrorCode::InvalidRecord
+            | ErrorCode::InvalidTimestamp
+            | ErrorCode::InvalidTopicException
+            | ErrorCode::TopicAuthorizationFailed
+            | ErrorCode::UnsupportedCompressionType
+            | ErrorCode::UnsupportedForMessageFormat
+    )
+}
+
 fn advice_for_sending(error: &SendError) -> &'static str {
     match error {
         SendError::TooLarge { .. } => {
             ": raise producer.override.max.request.size and the topic's max.message.bytes, or drop the \
              largest field"
         }
+        SendError::Transaction { source } => advice_for_code(source.code()),
         _ => "",
     }
 }
 
 fn advice_for_storing(error: &DeliveryError) -> &'static str {
     match error {
-        DeliveryError::Refused { code: ErrorCode::MessageTooLarge, .. } => {
+        DeliveryError::Refused { code, .. } => advice_for_code(Some(*code)),
+        _ => "",
+    }
+}
+
+fn advice_for_code(code: Option<ErrorCode>) -> &'static str {
+    match code {
+        Some(ErrorCode::MessageTooLarge) => {
             ": raise the topic's max.message.bytes, or drop the largest field"
         }
         _ => "",
@@ -170,7 +197,30 @@ pub(crate) fn explain(error: &dyn Error) -> String {
 
 #[cfg(test)]
 mod tests {
+    use tidemill_client::TransactionFailure;
+
     use super::*;
+
+    #[test]
+    fn an_aborted_transaction_is_retried_unless_the_broker_rejects_a_record() {
+        for (code, is_retriable) in [
+            (None, true),
+            (Some(ErrorCode::InvalidProducerEpoch), true),
+            (Some(ErrorCode::MessageTooLarge), false),
+            (Some(ErrorCode::TopicAuthorizationFailed), false),
+        ] {
+            let cause =
+                TransactionFailure { during: "Produce", code, reason: "".into(), may_be_committed: false };
+            let aborted = TransactionError::Abortable { cause };
+            let source = SendError::Transaction { source: aborted.clone() };
+            assert_eq!(
+                TaskError::Send { record: String::new(), source }.is_retriable(),
+                is_retriable,
+                "{code:?}"
+            );
+            assert_eq!(TaskError::Transaction(aborted).is_retriable(), is_retriable, "{code:?}");
+        }
+    }
 
     #[test]
     fn the_root_cause_comes_first() {

@@ -166,3 +166,26 @@ fn an_oversized_record_fails_the_task_with_a_fix_or_is_skipped() {
         consume(&connect, "numbers", 2).into_iter().map(|record| record.value).collect();
     assert_eq!(numbers, ["1", "3"]);
 }
+
+#[test]
+fn a_record_that_the_topic_rejects_fails_an_exactly_once_source() {
+    let mut connect = Connect::start();
+    connect.properties.insert("exactly.once.source.support".to_owned(), "enabled".to_owned());
+    connect.restart();
+    let admin = Admin::connect(AdminConfig::new(&connect.bootstrap())).unwrap().blocking();
+    let narrow = NewTopic::new("narrow", 1).config("max.message.bytes", "50000");
+    admin.create_topics(vec![narrow]).unwrap().pop().unwrap().1.unwrap();
+    // The source learns of the rejection when it commits, or when it sends a later record.
+    for (name, later_lines) in [("last", 0), ("first", 100_000)] {
+        let file = format!("{name}.txt");
+        let text = format!("{}\n{}", "x".repeat(100_000), "1\n".repeat(later_lines));
+        std::fs::write(connect.dir.path().join(&file), text).unwrap();
+        let config = json!({
+            "connector.class": "FileStreamSource", "file": file, "topic": "narrow",
+            "transaction.boundary": "interval", "transaction.boundary.interval.ms": "1000",
+        });
+        connect.create(name, &config);
+        let trace = failure(&connect, name);
+        assert!(trace.contains("raise the topic's max.message.bytes"), "{trace}");
+    }
+}

@@ -30,6 +30,11 @@ pub(super) trait SourceCommit {
     /// Commits the offsets that are ready, and returns them.
     fn store(&mut self) -> Result<Vec<SourceOffset>, TaskError>;
 
+    /// Returns the error that caused `error`, if that is only a consequence of an earlier failure.
+    fn first_failure(&self, error: TaskError) -> TaskError {
+        error
+    }
+
     /// Discards uncommitted work when the task ends.
     fn end(&mut self);
 }

@@ -52,7 +52,7 @@ pub(in crate::worker) fn run(
         output.capture(source)?;
     }
     let mut source = Source { job, calls, task, output, commit };
-    let moved = source.copy();
+    let moved = source.copy().map_err(|error| source.commit.first_failure(error));
     // Commit even after a failure, so that acknowledged records are not read again.
     let stored = source.store();
     source.commit.end();

@@ -10,7 +10,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemill_client::{BlockingProducer, ProducerRecord, TransactionError};
+use tidemill_client::{BlockingProducer, DeliveryError, ProducerRecord, TransactionError};
 use tidemill_connect_api::{ConfigKey, ConfigType, Settings, SourceOffset};
 
 use super::commit::{LatestOffsets, SourceCommit};
@@ -148,6 +148,14 @@ impl SourceCommit for Transactions {
         self.is_open = false;
         self.job.metrics.count(|counts| counts.active = 0);
         Ok(source_offsets)
+    }
+
+    fn first_failure(&self, error: TaskError) -> TaskError {
+        if !matches!(error, TaskError::Delivery(DeliveryError::Dropped { .. })) {
+            return error;
+        }
+        // A dropped batch has no error code. The producer rejects a new transaction with the first failure.
+        self.producer.begin_transaction().err().map_or(error, TaskError::Transaction)
     }
 
     fn end(&mut self) {
