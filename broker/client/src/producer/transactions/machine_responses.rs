@@ -74,7 +74,10 @@ impl Transactions {
         if matches!(self.state, State::Failed(_)) {
             return;
         }
-        let worst = answer.rows.iter().max_by_key(|(code, _)| verdicts::of_call(call, *code));
+        // OPERATION_NOT_ATTEMPTED only follows from another partition's error, so it loses a tie.
+        let severity =
+            |code: ErrorCode| (verdicts::of_call(call, code), code != ErrorCode::OperationNotAttempted);
+        let worst = answer.rows.iter().max_by_key(|(code, _)| severity(*code));
         let (code, partition) = worst.cloned().unwrap_or((ErrorCode::UnknownServerError, None));
         let verdict = match verdicts::of_call(call, code) {
             // The transaction never started on the coordinator, so there is nothing to abort.
