@@ -94,17 +94,18 @@ impl DeadLetters {
         }
         let stored = match self.store(record.key, record.value, headers, record.timestamp) {
             Err(too_large) if too_large.is_too_large() => {
-                let (connector, reason) = (&self.job.id.connector, explain(&too_large));
-                tracing::warn!(
-                    connector,
-                    queue = %self.topic,
-                    record = %record.origin,
-                    "wrote a skipped record to the dead letter queue without its value: {reason}"
-                );
+                let reason = explain(&too_large);
                 let mut headers = self.context(record, stage, error).to_vec();
-                headers.push(header(("value.omitted", reason)));
+                headers.push(header(("value.omitted", reason.clone())));
                 let key = record.key.filter(|key| key.len() <= MAX_CHARS);
-                self.store(key, None, headers, record.timestamp)
+                self.store(key, None, headers, record.timestamp).inspect(|()| {
+                    tracing::warn!(
+                        connector = self.job.id.connector,
+                        queue = %self.topic,
+                        record = %record.origin,
+                        "wrote a skipped record to the dead letter queue without its value: {reason}"
+                    );
+                })
             }
             stored => stored,
         };
