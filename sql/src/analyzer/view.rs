@@ -159,6 +159,14 @@ pub(crate) fn view_plan(
     };
     let plan =
         plan_view(query, catalog, &options).map_err(|error| at(error.word.as_deref(), error.message))?;
+    // A server would refresh such a view without end.
+    debug_assert!(
+        options
+            .source_partitions
+            .iter()
+            .all(|(name, count)| plan.max_partitions_of(name).is_none_or(|limit| *count <= limit)),
+        "the plan does not allow the partitions that its sources have"
+    );
     match plan.fields.iter().find(|field| is_system(&field.name) || &*field.name == VIEW_KEY) {
         Some(field) => Err(at(
             Some(&field.name),

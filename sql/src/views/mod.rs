@@ -20,6 +20,7 @@ pub(crate) mod operators;
 pub(crate) mod plan;
 mod planner;
 mod scalar;
+mod source_partitions;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -193,6 +193,24 @@ fn a_view_fails_when_one_of_its_topics_is_deleted() {
 }
 
 #[test]
+fn an_automatic_refresh_waits_for_a_deleted_topic() {
+    let cluster = Cluster::start();
+    let server = with_table(&cluster);
+    server.execute(
+        "CREATE TABLE u (id INT PRIMARY KEY, y INT) WITH (KAFKA_TOPIC='u', FORMAT='JSON', PARTITIONS=2);
+         CREATE MATERIALIZED VIEW w AS SELECT id, x FROM t;
+         CREATE MATERIALIZED VIEW v AS SELECT MAX(x) AS m FROM w LEFT JOIN u ON u.id = w.id;",
+    );
+    server.expect("SELECT m FROM v;", &json!([[3]]));
+    cluster.broker.delete_topic("u");
+    server.execute("CREATE OR REPLACE MATERIALIZED VIEW w AS SELECT id, CAST(x AS TEXT) AS x FROM t;");
+    server.wait_for_view("ERROR", "The refresh waits for topic u");
+    cluster.broker.create_topic("u", 2);
+    server.wait_for("SHOW MATERIALIZED VIEWS;", |shown| shown[0]["views"][0]["state"] == "RUNNING");
+    server.expect("SELECT m FROM v;", &json!([["3"]]));
+}
+
+#[test]
 fn a_server_refuses_a_command_topic_that_cannot_keep_its_statements() {
     for (partitions, expected) in [(1, "retention.ms=-1"), (6, "6 partitions")] {
         let cluster = Cluster::start();

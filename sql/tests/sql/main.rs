@@ -4,6 +4,7 @@
 #![expect(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
 mod access;
+mod added_partitions;
 mod batch;
 mod change_events;
 mod cluster;

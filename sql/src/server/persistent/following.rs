@@ -5,6 +5,7 @@
 //! a column is dropped or renamed                         a warning for the table, and for the views that read the column
 //! a captured table is dropped or renamed                 a warning for the table and its views
 //! a table or view is refreshed with other types          the views that read it are refreshed
+//! a topic has more partitions than a plan allows         the view is refreshed
 //! a topic has lost records, and has all rows again       its stopped readers, and those that missed deletes, are refreshed
 //! ```
 //!
@@ -204,7 +205,7 @@ impl<'a> Follower<'a> {
         if is_publishing || session.revision(name) != id {
             return None;
         }
-        let cause = cause.or_else(|| {
+        let cause = cause.or_else(|| self.persistent.get(id)?.topics.excess_partitions()).or_else(|| {
             self.can_start_again(session, id, started).then(|| "a topic has lost records".to_owned())
         })?;
         let statement = format!("REFRESH MATERIALIZED VIEW {};", quoted(name));
@@ -264,6 +265,14 @@ impl<'a> Follower<'a> {
         if let Some((_, started)) = changed.newest_query(name) {
             let logs = QueryLogs::describe(&self.context.inspector, started)?;
             logs.check_complete()?;
+            // The new query could record neither the id of that topic nor its partition count.
+            if let Some(source) = logs.missing_source() {
+                return Err(format!(
+                    "The refresh waits for topic {}, which does not exist.",
+                    source.topic.name
+                )
+                .into());
+            }
             if let Some(stream) = logs.partial_streams().first() {
                 let message = format!(
                     "It is not refreshed automatically, because it would lose the records of {} that topic {} no \

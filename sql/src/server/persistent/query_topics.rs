@@ -7,6 +7,7 @@
 //! unread records gone    the query stops           warning; reads from the start
 //! records will expire    warning
 //! deletes were lost      warning
+//! partitions were added  a view stops if its plan does not allow them, and otherwise restarts
 //! ```
 //!
 //! With `tidemill.lost.records.action=skip`, a table is read like a stream. So is a windowed table, whose rows are
@@ -21,10 +22,10 @@ use parking_lot::Mutex;
 use tidemill_client::TopicPartition;
 use tidemill_client::retention::{BlockingLogInspector, Gap, ReadPosition, TableCleanup, TopicLog};
 use tidemill_environment::{Clock, SystemClock};
-use tidemill_streams::{PositionResponse, SourcePosition, TopicGuard};
+use tidemill_streams::{PositionResponse, SourcePosition, StartError, TopicGuard};
 
 use crate::catalog::Source;
-use crate::engine::{LOST_RECORDS_ACTION, StartedQuery};
+use crate::engine::{LOST_RECORDS_ACTION, QueryError, StartedQuery};
 use crate::schema::quoted;
 
 /// The cause for a topic whose log no longer has every row.
@@ -35,6 +36,8 @@ pub(crate) struct QueryTopics {
     id: Arc<str>,
     started: StartedQuery,
     inspector: BlockingLogInspector,
+    /// The partition count of each source topic when the query started.
+    partition_counts: BTreeMap<String, i32>,
     findings: Mutex<Findings>,
 }
 
@@ -52,6 +55,12 @@ struct Findings {
     lost_deletes: BTreeSet<String>,
     /// The last gap that was skipped in each topic.
     skipped: BTreeMap<Arc<str>, String>,
+    /// Why the changelogs of a view no longer fit the partitions of its sources.
+    changelog_mismatch: Option<String>,
+    /// Why a view must be refreshed after partitions were added to a source.
+    excess_partitions: Option<String>,
+    /// Whether a source of a view has gained partitions since the query started.
+    has_new_partitions: bool,
     /// The results of the last periodic check.
     failure: Option<String>,
     warnings: Vec<String>,
@@ -88,12 +97,18 @@ pub(crate) fn expiry_warning(table: &Source, log: &TopicLog) -> Option<String> {
 }
 
 impl QueryTopics {
-    pub(super) fn new(id: &str, started: &StartedQuery, inspector: &BlockingLogInspector) -> Self {
+    pub(super) fn new(
+        id: &str,
+        started: &StartedQuery,
+        inspector: &BlockingLogInspector,
+        partition_counts: BTreeMap<String, i32>,
+    ) -> Self {
         let findings = Findings { topic_ids: started.origin.topic_ids.clone(), ..Findings::default() };
         Self {
             id: id.into(),
             started: started.clone(),
             inspector: inspector.clone(),
+            partition_counts,
             findings: Mutex::new(findings),
         }
     }
@@ -114,6 +129,28 @@ impl QueryTopics {
         };
         topics.extend(findings.skipped.keys().filter(is_captured).map(ToString::to_string));
         topics
+    }
+
+    /// Notes that a view cannot start, if the cause is a changelog with fewer partitions than its source now has.
+    pub(super) fn note_start_error(&self, error: &QueryError) {
+        if let QueryError::Start(StartError::InternalTopic { topic, mismatch }) = error
+            && mismatch.contains("partitions")
+            && self.started.query.plan.view().is_some()
+        {
+            let cause = format!("the partition count of a source does not match topic {topic}: {mismatch}");
+            self.findings.lock().changelog_mismatch = Some(cause);
+        }
+    }
+
+    /// Returns why a view must be refreshed, if a source has more partitions than its plan or its state allows.
+    pub(super) fn excess_partitions(&self) -> Option<String> {
+        self.findings.lock().excess_partitions.clone()
+    }
+
+    /// Returns whether a view must restart to read new partitions.
+    pub(super) fn needs_restart(&self) -> bool {
+        let findings = self.findings.lock();
+        findings.has_new_partitions && findings.failure.is_none()
     }
 
     pub(super) fn skipped_gaps(&self) -> Vec<String> {
@@ -140,7 +177,7 @@ impl QueryTopics {
     /// `lost_deletes` has the [`lost_deletes_ms`](BlockingLogInspector::lost_deletes_ms) of each.
     pub(super) fn check_logs(&self, logs: &BTreeMap<String, TopicLog>, lost_deletes: &BTreeMap<&str, i64>) {
         let mut findings = self.findings.lock();
-        let mut failure = None;
+        let mut failure = self.check_partitions(logs, &mut findings);
         let mut warnings = Vec::new();
         // A later time comes from a clock that is ahead, and would also outdate a refresh.
         let lifetime_ms = self.started.origin.time_ms..SystemClock::new().now().wall_ms;
@@ -185,6 +222,41 @@ impl QueryTopics {
         findings.warnings = warnings;
     }
 
+    /// Returns why the partitions of its sources stop a view.
+    fn check_partitions(&self, logs: &BTreeMap<String, TopicLog>, findings: &mut Findings) -> Option<String> {
+        let source_logs = || self.started.query.plan.topics().into_iter().filter_map(|topic| logs.get(topic));
+        findings.has_new_partitions = source_logs().any(|log| self.has_new_partitions(log));
+        let excess = source_logs().find_map(|log| self.find_excess_partitions(log));
+        let cause = excess.or_else(|| findings.changelog_mismatch.clone());
+        // A refresh from a recreated topic would discard the rows that its writer has not sent again.
+        let is_recreated = source_logs().any(|log| findings.is_recreated(log));
+        findings.excess_partitions = cause.clone().filter(|_| !is_recreated);
+        cause.map(|cause| format!("{cause}. {}", self.repair()))
+    }
+
+    fn has_new_partitions(&self, log: &TopicLog) -> bool {
+        let earlier_count = self.partition_counts.get(&log.name);
+        self.started.query.plan.view().is_some()
+            && earlier_count.is_some_and(|count| log.offsets.contains_key(count))
+    }
+
+    fn find_excess_partitions(&self, log: &TopicLog) -> Option<String> {
+        let view = self.started.query.plan.view()?;
+        let mut sources = view.sources.values().filter(|source| *source.topic.name == log.name);
+        sources.find_map(|source| {
+            let limit = view.plan.max_partitions_of(&source.name)?;
+            // Partitions are numbered from 0.
+            log.offsets.contains_key(&limit).then(|| {
+                format!(
+                    "topic {} of {} has {} partitions, but the view was planned for {limit}",
+                    log.name,
+                    source.name,
+                    log.offsets.len()
+                )
+            })
+        })
+    }
+
     fn source_of(&self, topic: &str) -> Option<&Source> {
         let sources = used_sources(&self.started).into_iter().filter(|source| *source.topic.name == *topic);
         sources.max_by_key(|source| source.needs_whole_log())
@@ -199,6 +271,9 @@ impl QueryTopics {
     fn check_position(&self, position: &SourcePosition) -> Result<PositionResponse, Box<dyn Error>> {
         let TopicPartition { topic, partition } = &position.partition;
         let log = self.inspector.describe_one(topic)?.ok_or("it does not exist")?;
+        if let Some(cause) = self.find_excess_partitions(&log) {
+            return Ok(PositionResponse::Fail(format!("{cause}. {}", self.repair())));
+        }
         let range = log.range(*partition);
         let mut findings = self.findings.lock();
         let is_recreated = findings.is_recreated(&log);

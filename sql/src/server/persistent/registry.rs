@@ -68,7 +68,7 @@ impl PersistentQueries {
         for (id, query) in self.running() {
             let started = wanted.get(&id).filter(|started| query.runs(started) && !is_closed(started));
             match started {
-                Some(started) if !query.is_failed() => query.set_paused(started.is_paused),
+                Some(started) if !query.needs_restart() => query.set_paused(started.is_paused),
                 _ => {
                     self.running.write().remove(&id);
                     // A publisher waits until the group is empty.

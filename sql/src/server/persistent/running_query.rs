@@ -184,15 +184,16 @@ impl RunningQuery {
     /// Starts a query's topology. If that fails, the result holds the error, and the registry retries later.
     pub(crate) fn start(host: &Host<'_>, id: &str, started: StartedQuery, problems: Problems) -> Self {
         let Host { config, address, admin, inspector, shared } = *host;
-        let topics = Arc::new(QueryTopics::new(id, &started, inspector));
+        let count = |topic: &str| Some((topic.to_owned(), partitions(&find(admin, topic).ok()??)));
+        let counts: BTreeMap<String, i32> =
+            started.query.plan.topics().into_iter().filter_map(count).collect();
+        let topics = Arc::new(QueryTopics::new(id, &started, inspector, counts.clone()));
         let streams = streams_config(
             (config, shared),
             application_id(config, id),
             &started.query.plan,
             &started.properties,
         );
-        let count = |topic: &str| Some((topic.to_owned(), partitions(&find(admin, topic).ok()??)));
-        let counts = started.query.plan.topics().into_iter().filter_map(count).collect();
         let problems =
             problems.with_keyed_topics(keyed_topics(admin, &started.query.plan)).persistent(counts);
         let fails_on_production_error = config.fails_on_production_error(&started.properties);
@@ -218,6 +219,7 @@ impl RunningQuery {
             Ok(_) => {}
             Err(error) => {
                 tracing::warn!(query = id, %error, "cannot start a query");
+                topics.note_start_error(error);
                 errors.add(&error.to_string(), "UNKNOWN");
             }
         }
@@ -259,9 +261,9 @@ impl RunningQuery {
             && started.skips_lost_records() == self.started.skips_lost_records()
     }
 
-    /// Returns whether the query failed to start.
-    pub(crate) fn is_failed(&self) -> bool {
-        self.application.is_err()
+    /// Returns whether the query failed to start, or has new partitions to read.
+    pub(crate) fn needs_restart(&self) -> bool {
+        self.application.is_err() || self.topics.needs_restart()
     }
 
     /// Pauses or resumes the query. It stays paused while its topics stop it.

@@ -57,6 +57,12 @@ impl<'a> QueryLogs<'a> {
         self.logs.values().filter_map(|log| Some((log.name.clone(), log.id.clone()?))).collect()
     }
 
+    /// Returns a source whose topic does not exist.
+    pub(in crate::server) fn missing_source(&self) -> Option<&'a Source> {
+        let mut sources = self.query.query.plan.sources().into_iter().map(|source| &**source);
+        sources.find(|source| !self.logs.contains_key(&*source.topic.name))
+    }
+
     /// Returns a warning for each table that lacks rows or will lose some.
     pub(in crate::server) fn warnings(&self) -> Result<Vec<String>, AdminError> {
         let mut warnings: Vec<String> =

@@ -1,0 +1,139 @@
+//! Queries whose source topics have more partitions than when they were planned.
+
+use std::time::Duration;
+
+use serde_json::json;
+use tidemill_client::{NewPartitions, ProducerRecord};
+
+use crate::cluster::Cluster;
+
+const TABLE: &str =
+    "CREATE TABLE t (id INT PRIMARY KEY, x INT) WITH (KAFKA_TOPIC='t', FORMAT='JSON', PARTITIONS=1);";
+const STREAM: &str = "CREATE STREAM t (x INT) WITH (KAFKA_TOPIC='t', VALUE_FORMAT='JSON', PARTITIONS=1);";
+const TOTALS: &str = "CREATE MATERIALIZED VIEW v AS SELECT x, COUNT(*) AS n FROM t GROUP BY x;";
+
+fn add_partitions(cluster: &Cluster) {
+    let wanted = NewPartitions { total: 3, assignments: Vec::new() };
+    cluster.broker.admin().create_partitions(&[("t", wanted)]).unwrap().pop().unwrap().1.unwrap();
+}
+
+/// Writes the keys 1 to `count`, which all have the value `x`.
+fn write_rows(cluster: &Cluster, count: i32, x: i32) {
+    let row = |id: i32| ProducerRecord::new("t").key(id.to_string()).value(json!({ "X": x }).to_string());
+    cluster.write_all((1..=count).map(row));
+}
+
+#[test]
+fn a_view_and_its_reader_follow_a_table_that_gains_partitions() {
+    let cluster = Cluster::start();
+    let server = cluster.plain_server("a");
+    server.execute(&format!("{TABLE} {TOTALS} CREATE MATERIALIZED VIEW w AS SELECT MAX(n) AS m FROM v;"));
+    write_rows(&cluster, 10, 1);
+    server.expect("SELECT * FROM w;", &json!([[10]]));
+    add_partitions(&cluster);
+    write_rows(&cluster, 20, 2);
+    server.expect("SELECT * FROM w;", &json!([[20]]));
+    server.wait_for_views();
+    assert_eq!(server.rows("SELECT * FROM v;"), [json!([2, 20])]);
+    assert_eq!(server.rows("SELECT n FROM v WHERE x = 2;"), [json!([20])]);
+}
+
+#[test]
+fn a_view_that_is_refreshed_without_its_topic_adapts_to_the_new_one() {
+    let cluster = Cluster::start();
+    cluster.broker.create_topic("t", 3);
+    let server = cluster.plain_server("a");
+    server.execute(&format!("{} {TOTALS}", TABLE.replace(", PARTITIONS=1", "")));
+    server.wait_for_views();
+    cluster.broker.delete_topic("t");
+    server.execute("REFRESH MATERIALIZED VIEW v;");
+    cluster.broker.create_topic("t", 3);
+    write_rows(&cluster, 20, 2);
+    server.wait_for_views();
+    server.expect("SELECT * FROM v;", &json!([[2, 20]]));
+}
+
+#[test]
+fn a_view_with_watermarks_follows_a_stream_that_gains_partitions() {
+    let cluster = Cluster::start();
+    let server = cluster.plain_server("a");
+    server.execute(&format!(
+        "{STREAM} CREATE MATERIALIZED VIEW v WITH (PARTITIONS=2, WATERMARK_DELAY='1 HOUR') AS
+           SELECT x, COUNT(*) AS n FROM TUMBLE(t, ROWTIME, INTERVAL '36500' DAY) GROUP BY x, window_end;"
+    ));
+    write_rows(&cluster, 10, 1);
+    server.expect("SELECT x, n FROM v;", &json!([[1, 10]]));
+    add_partitions(&cluster);
+    write_rows(&cluster, 20, 1);
+    server.wait_for_views();
+    server.expect("SELECT x, n FROM v;", &json!([[1, 30]]));
+}
+
+#[test]
+fn a_view_whose_stream_has_expired_stops_until_it_is_refreshed() {
+    let cluster = Cluster::start();
+    let server = cluster.plain_server("a");
+    server.execute(&format!("{STREAM} {TOTALS}"));
+    write_rows(&cluster, 10, 1);
+    server.expect("SELECT * FROM v;", &json!([[1, 10]]));
+    cluster.broker.expire_records("t");
+    add_partitions(&cluster);
+    write_rows(&cluster, 20, 1);
+    server.wait_for_view("ERROR", "topic t of T has 3 partitions, but the view was planned for 1");
+    server.wait_for_view("ERROR", "It is not refreshed automatically");
+    server.execute("REFRESH MATERIALIZED VIEW v;");
+    server.wait_for_views();
+    server.expect("SELECT * FROM v;", &json!([[1, 20]]));
+}
+
+#[test]
+fn a_partitioned_view_reads_new_partitions_without_a_refresh() {
+    let cluster = Cluster::start();
+    let server = cluster.plain_server("a");
+    server.execute(&format!("{} {TOTALS}", TABLE.replace("PARTITIONS=1", "PARTITIONS=2")));
+    write_rows(&cluster, 10, 1);
+    server.expect("SELECT * FROM v;", &json!([[1, 10]]));
+    let query_id = || server.execute("SHOW MATERIALIZED VIEWS;")[0]["views"][0]["queryId"].take();
+    let first_id = query_id();
+    add_partitions(&cluster);
+    write_rows(&cluster, 20, 2);
+    server.wait_for_views();
+    server.expect("SELECT * FROM v;", &json!([[2, 20]]));
+    assert_eq!(query_id(), first_id);
+}
+
+#[test]
+fn a_view_with_state_in_its_source_tasks_follows_a_stream_that_gains_partitions() {
+    let cluster = Cluster::start();
+    let server = cluster.plain_server("a");
+    server.execute(&format!(
+        "{} CREATE MATERIALIZED VIEW v AS SELECT x FROM t WHERE x > 0;
+         CREATE MATERIALIZED VIEW w WITH (STATE_TTL='1 HOUR') AS SELECT COUNT(*) AS n FROM t;",
+        STREAM.replace("PARTITIONS=1", "PARTITIONS=2")
+    ));
+    write_rows(&cluster, 10, 1);
+    server.expect("SELECT * FROM w;", &json!([[10]]));
+    add_partitions(&cluster);
+    write_rows(&cluster, 20, 1);
+    server.wait_for_views();
+    server.expect("SELECT COUNT(*) FROM v;", &json!([[30]]));
+    server.expect("SELECT * FROM w;", &json!([[30]]));
+}
+
+#[test]
+fn a_view_is_not_refreshed_from_a_topic_that_was_recreated_with_more_partitions() {
+    for source in [TABLE, STREAM] {
+        let cluster = Cluster::start();
+        let server = cluster.plain_server("a");
+        server.execute(&format!("{source} {TOTALS}"));
+        write_rows(&cluster, 10, 1);
+        server.expect("SELECT * FROM v;", &json!([[1, 10]]));
+        cluster.broker.delete_topic("t");
+        cluster.broker.create_topic("t", 3);
+        server.wait_for_view("ERROR", "was deleted and created again");
+        // A server checks its views every three seconds.
+        std::thread::sleep(Duration::from_secs(5));
+        server.wait_for_view("ERROR", "REFRESH MATERIALIZED VIEW");
+        assert!(!server.execute("SHOW ALL TOPICS;").to_string().contains("staging"));
+    }
+}
