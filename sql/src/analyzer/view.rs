@@ -164,7 +164,7 @@ pub(crate) fn view_plan(
         options
             .source_partitions
             .iter()
-            .all(|(name, count)| plan.max_partitions_of(name).is_none_or(|limit| *count <= limit)),
+            .all(|(name, count)| plan.required_partitions_of(name).is_none_or(|planned| planned == *count)),
         "the plan does not allow the partitions that its sources have"
     );
     match plan.fields.iter().find(|field| is_system(&field.name) || &*field.name == VIEW_KEY) {

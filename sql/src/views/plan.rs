@@ -25,7 +25,8 @@ pub(crate) struct ViewPlan {
 }
 
 impl ViewPlan {
-    /// Version 4 has the fields of version 3, and the corrected results that `earlier_plans` lists.
+    /// Version 4 has the fields of version 3, and the corrected results that `earlier_plans` lists. Its `Latest` also
+    /// stores tombstones.
     pub(crate) const VERSION: u32 = 4;
 
     /// Returns whether the rows of the result are only in its topic. Without a key and without retractions, a store would serve

@@ -3,30 +3,25 @@
 use super::plan::{Operator, ViewPlan};
 
 impl ViewPlan {
-    /// Returns the most partitions that the topic of a source may have, if the plan limits them.
+    /// Returns the partition count that the topic of a source must have, if the plan depends on it.
     ///
     /// Each partition has a task, which runs the operators up to the next exchanges. A plan for one partition has no
     /// exchange before the operators that combine rows, so a second task would compute a second result. An exchange
     /// that passes watermarks waits for a fixed number of tasks.
-    pub(crate) fn max_partitions_of(&self, source: &str) -> Option<i32> {
+    pub(crate) fn required_partitions_of(&self, source: &str) -> Option<i32> {
         let mut is_in_source_task: Vec<bool> = Vec::with_capacity(self.nodes.len());
-        let mut limits = Vec::new();
         for node in &self.nodes {
             let reads_source_task = node.inputs.iter().any(|input| is_in_source_task[*input]);
             is_in_source_task.push(match &node.operator {
                 Operator::Scan(scan) => *scan.source == *source,
                 _ if !reads_source_task => false,
-                Operator::Exchange { senders, .. } => {
-                    limits.extend(*senders);
-                    false
-                }
-                operator => {
-                    limits.extend(combines_rows(operator).then_some(1));
-                    true
-                }
+                Operator::Exchange { senders: Some(count), .. } => return Some(*count),
+                Operator::Exchange { .. } => false,
+                operator if combines_rows(operator) => return Some(1),
+                _ => true,
             });
         }
-        limits.into_iter().min()
+        None
     }
 }
 

@@ -1,9 +1,10 @@
-//! Queries whose source topics have more partitions than when they were planned.
+//! Queries whose source topics have other partitions than when they were planned.
 
 use std::time::Duration;
 
 use serde_json::json;
 use tidemill_client::{NewPartitions, ProducerRecord};
+use tidemill_environment::{Clock, SystemClock};
 
 use crate::cluster::Cluster;
 
@@ -11,6 +12,8 @@ const TABLE: &str =
     "CREATE TABLE t (id INT PRIMARY KEY, x INT) WITH (KAFKA_TOPIC='t', FORMAT='JSON', PARTITIONS=1);";
 const STREAM: &str = "CREATE STREAM t (x INT) WITH (KAFKA_TOPIC='t', VALUE_FORMAT='JSON', PARTITIONS=1);";
 const TOTALS: &str = "CREATE MATERIALIZED VIEW v AS SELECT x, COUNT(*) AS n FROM t GROUP BY x;";
+const WINDOWS: &str = "CREATE MATERIALIZED VIEW v WITH (PARTITIONS=2, WATERMARK_DELAY='1 HOUR') AS
+    SELECT x, COUNT(*) AS n FROM TUMBLE(t, ROWTIME, INTERVAL '36500' DAY) GROUP BY x, window_end;";
 
 fn add_partitions(cluster: &Cluster) {
     let wanted = NewPartitions { total: 3, assignments: Vec::new() };
@@ -44,10 +47,11 @@ fn a_view_that_is_refreshed_without_its_topic_adapts_to_the_new_one() {
     cluster.broker.create_topic("t", 3);
     let server = cluster.plain_server("a");
     server.execute(&format!("{} {TOTALS}", TABLE.replace(", PARTITIONS=1", "")));
-    server.wait_for_views();
+    server.wait_for_view("RUNNING", "");
     cluster.broker.delete_topic("t");
     server.execute("REFRESH MATERIALIZED VIEW v;");
     cluster.broker.create_topic("t", 3);
+    cluster.broker.alter_topic("t", &[("cleanup.policy", "compact")]);
     write_rows(&cluster, 20, 2);
     server.wait_for_views();
     server.expect("SELECT * FROM v;", &json!([[2, 20]]));
@@ -57,10 +61,7 @@ fn a_view_that_is_refreshed_without_its_topic_adapts_to_the_new_one() {
 fn a_view_with_watermarks_follows_a_stream_that_gains_partitions() {
     let cluster = Cluster::start();
     let server = cluster.plain_server("a");
-    server.execute(&format!(
-        "{STREAM} CREATE MATERIALIZED VIEW v WITH (PARTITIONS=2, WATERMARK_DELAY='1 HOUR') AS
-           SELECT x, COUNT(*) AS n FROM TUMBLE(t, ROWTIME, INTERVAL '36500' DAY) GROUP BY x, window_end;"
-    ));
+    server.execute(&format!("{STREAM} {WINDOWS}"));
     write_rows(&cluster, 10, 1);
     server.expect("SELECT x, n FROM v;", &json!([[1, 10]]));
     add_partitions(&cluster);
@@ -136,4 +137,37 @@ fn a_view_is_not_refreshed_from_a_topic_that_was_recreated_with_more_partitions(
         server.wait_for_view("ERROR", "REFRESH MATERIALIZED VIEW");
         assert!(!server.execute("SHOW ALL TOPICS;").to_string().contains("staging"));
     }
+}
+
+#[test]
+fn a_row_stays_deleted_if_its_tombstone_in_another_partition_is_read_first() {
+    let cluster = Cluster::start();
+    let server = cluster.plain_server("a");
+    let table = TABLE.replace("PARTITIONS=1", "PARTITIONS=2");
+    server.execute(&format!("{table} CREATE MATERIALIZED VIEW v AS SELECT SUM(x) AS s FROM t;"));
+    let now_ms = SystemClock::new().now().wall_ms;
+    let tombstone = |id: &'static str| ProducerRecord::new("t").key(id).partition(1).timestamp(now_ms);
+    let row = |id, x: i32| tombstone(id).value(json!({ "X": x }).to_string());
+    cluster.write_all([tombstone("1"), tombstone("2"), row("3", 1)]);
+    server.expect("SELECT * FROM v;", &json!([[1]]));
+    server.wait_for_views();
+    let older_row = row("1", 10).partition(0).timestamp(now_ms - 1);
+    let newer_row = row("2", 100).partition(0).timestamp(now_ms + 1);
+    cluster.write_all([older_row, newer_row]);
+    server.wait_for_views();
+    assert_eq!(server.rows("SELECT * FROM v;"), [json!([101])]);
+}
+
+#[test]
+fn a_view_with_watermarks_adapts_to_a_topic_with_fewer_partitions() {
+    let cluster = Cluster::start();
+    let server = cluster.plain_server("a");
+    server.execute(&format!("{} {WINDOWS}", STREAM.replace("PARTITIONS=1", "PARTITIONS=3")));
+    cluster.broker.delete_topic("t");
+    let refresh = server.execute("REFRESH MATERIALIZED VIEW v;");
+    let outdated_id = &refresh[0]["commandStatus"]["queryId"];
+    assert!(outdated_id.is_string(), "{refresh}");
+    cluster.broker.create_topic("t", 1);
+    server.wait_for_views();
+    server.wait_for("SHOW MATERIALIZED VIEWS;", |shown| shown[0]["views"][0]["queryId"] != *outdated_id);
 }

@@ -5,7 +5,7 @@
 //! a column is dropped or renamed                         a warning for the table, and for the views that read the column
 //! a captured table is dropped or renamed                 a warning for the table and its views
 //! a table or view is refreshed with other types          the views that read it are refreshed
-//! a topic has more partitions than a plan allows         the view is refreshed
+//! the partitions of a topic do not fit a view            the view is refreshed
 //! a topic has lost records, and has all rows again       its stopped readers, and those that missed deletes, are refreshed
 //! ```
 //!
@@ -205,7 +205,7 @@ impl<'a> Follower<'a> {
         if is_publishing || session.revision(name) != id {
             return None;
         }
-        let cause = cause.or_else(|| self.persistent.get(id)?.topics.excess_partitions()).or_else(|| {
+        let cause = cause.or_else(|| self.persistent.get(id)?.topics.partition_mismatch()).or_else(|| {
             self.can_start_again(session, id, started).then(|| "a topic has lost records".to_owned())
         })?;
         let statement = format!("REFRESH MATERIALIZED VIEW {};", quoted(name));

@@ -57,8 +57,8 @@ struct Findings {
     skipped: BTreeMap<Arc<str>, String>,
     /// Why the changelogs of a view no longer fit the partitions of its sources.
     changelog_mismatch: Option<String>,
-    /// Why a view must be refreshed after partitions were added to a source.
-    excess_partitions: Option<String>,
+    /// Why a view must be refreshed after the partition count of a source has changed.
+    partition_mismatch: Option<String>,
     /// Whether a source of a view has gained partitions since the query started.
     has_new_partitions: bool,
     /// The results of the last periodic check.
@@ -142,15 +142,17 @@ impl QueryTopics {
         }
     }
 
-    /// Returns why a view must be refreshed, if a source has more partitions than its plan or its state allows.
-    pub(super) fn excess_partitions(&self) -> Option<String> {
-        self.findings.lock().excess_partitions.clone()
+    /// Returns why a view must be refreshed, if the partitions of a source do not fit its plan or its state.
+    pub(super) fn partition_mismatch(&self) -> Option<String> {
+        self.findings.lock().partition_mismatch.clone()
     }
 
     /// Returns whether a view must restart to read new partitions.
     pub(super) fn needs_restart(&self) -> bool {
         let findings = self.findings.lock();
-        findings.has_new_partitions && findings.failure.is_none()
+        // A restart would forget these warnings. Streams reports the new partitions instead.
+        let has_warnings = !findings.skipped.is_empty() || !findings.lost_deletes.is_empty();
+        findings.has_new_partitions && findings.failure.is_none() && !has_warnings
     }
 
     pub(super) fn skipped_gaps(&self) -> Vec<String> {
@@ -226,11 +228,11 @@ impl QueryTopics {
     fn check_partitions(&self, logs: &BTreeMap<String, TopicLog>, findings: &mut Findings) -> Option<String> {
         let source_logs = || self.started.query.plan.topics().into_iter().filter_map(|topic| logs.get(topic));
         findings.has_new_partitions = source_logs().any(|log| self.has_new_partitions(log));
-        let excess = source_logs().find_map(|log| self.find_excess_partitions(log));
-        let cause = excess.or_else(|| findings.changelog_mismatch.clone());
+        let plan_mismatch = source_logs().find_map(|log| self.find_plan_mismatch(log));
+        let cause = plan_mismatch.or_else(|| findings.changelog_mismatch.clone());
         // A refresh from a recreated topic would discard the rows that its writer has not sent again.
         let is_recreated = source_logs().any(|log| findings.is_recreated(log));
-        findings.excess_partitions = cause.clone().filter(|_| !is_recreated);
+        findings.partition_mismatch = cause.clone().filter(|_| !is_recreated);
         cause.map(|cause| format!("{cause}. {}", self.repair()))
     }
 
@@ -240,15 +242,14 @@ impl QueryTopics {
             && earlier_count.is_some_and(|count| log.offsets.contains_key(count))
     }
 
-    fn find_excess_partitions(&self, log: &TopicLog) -> Option<String> {
+    fn find_plan_mismatch(&self, log: &TopicLog) -> Option<String> {
         let view = self.started.query.plan.view()?;
         let mut sources = view.sources.values().filter(|source| *source.topic.name == log.name);
         sources.find_map(|source| {
-            let limit = view.plan.max_partitions_of(&source.name)?;
-            // Partitions are numbered from 0.
-            log.offsets.contains_key(&limit).then(|| {
+            let planned = view.plan.required_partitions_of(&source.name)?;
+            (usize::try_from(planned) != Ok(log.offsets.len())).then(|| {
                 format!(
-                    "topic {} of {} has {} partitions, but the view was planned for {limit}",
+                    "topic {} of {} has {} partitions, but the view was planned for {planned}",
                     log.name,
                     source.name,
                     log.offsets.len()
@@ -271,7 +272,7 @@ impl QueryTopics {
     fn check_position(&self, position: &SourcePosition) -> Result<PositionResponse, Box<dyn Error>> {
         let TopicPartition { topic, partition } = &position.partition;
         let log = self.inspector.describe_one(topic)?.ok_or("it does not exist")?;
-        if let Some(cause) = self.find_excess_partitions(&log) {
+        if let Some(cause) = self.find_plan_mismatch(&log) {
             return Ok(PositionResponse::Fail(format!("{cause}. {}", self.repair())));
         }
         let range = log.range(*partition);

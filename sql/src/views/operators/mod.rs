@@ -38,6 +38,7 @@ pub(crate) use state::{Entry, EntrySerde, corrupt};
 use self::evaluator::Compiler;
 use self::held_output::HeldOutput;
 use super::Functions;
+use super::earlier_plans;
 use super::plan::{AggregateCall, NodeId, Operator, ViewPlan};
 
 /// Creates the instance of an operator for one task.
@@ -72,7 +73,14 @@ pub(crate) fn compile(
         }
         &Operator::Expire { time, ttl_ms } => factory(time::Expire::new(time, ttl_ms, reporter)),
         &Operator::Finalize { deadline } => factory(time::Finalize::new(deadline)),
-        &Operator::Latest { key_count } => factory(latest::Latest { key_count }),
+        &Operator::Latest { key_count } => {
+            // Without an exchange there is one partition. The releases of earlier plans would read a tombstone as a row.
+            let has_exchange = matches!(inputs[0].operator, Operator::Exchange { .. });
+            factory(latest::Latest::new(
+                key_count,
+                has_exchange && plan.version > earlier_plans::LAST_VERSION,
+            ))
+        }
         Operator::Values { rows } => factory(stateless::Values::new(rows, &compiler)?),
         Operator::Filter { condition } => {
             factory(stateless::Filter(compiler.evaluator(std::slice::from_ref(condition))?))

@@ -1,7 +1,7 @@
 //! Keeps the entries of a store in the order of a time, and removes those that a watermark or the clock has passed.
 //!
 //! ```text
-//! time | rest of the key
+//! key prefix | time | rest of the key
 //! ```
 
 use super::changes::Change;
@@ -14,19 +14,26 @@ const RELEASED_BYTES: usize = 1 << 20;
 
 #[derive(Clone)]
 pub(super) struct TimeQueue {
+    /// Separates the entries from others in the same store.
+    key_prefix: &'static [u8],
     /// No entry is earlier, so a scan need not pass over deleted ones.
     earliest: i64,
 }
 
 impl TimeQueue {
     pub(super) fn new() -> Self {
-        Self { earliest: i64::MIN }
+        Self::with_key_prefix(&[])
+    }
+
+    pub(super) fn with_key_prefix(key_prefix: &'static [u8]) -> Self {
+        Self { key_prefix, earliest: i64::MIN }
     }
 
     /// Returns the start of the key of an entry that is about to be written.
     pub(super) fn prefix(&mut self, time: i64) -> Vec<u8> {
         self.earliest = self.earliest.min(time);
         let mut key = Vec::with_capacity(64);
+        key.extend_from_slice(self.key_prefix);
         encoding::write_integer(time.into(), &mut key);
         key
     }
@@ -52,13 +59,14 @@ impl TimeQueue {
         step: &mut Step<'_>,
         visit: impl Fn(Reader<'_>, Entry, &mut Step<'_>) -> Outcome,
     ) -> Outcome<bool> {
-        let (mut cursor, mut bytes) = (Cursor::starting_at(&[], self.prefix(self.earliest).into()), 0);
+        let mut cursor = Cursor::starting_at(self.key_prefix, self.prefix(self.earliest).into());
+        let mut bytes = 0;
         while self.earliest < end && bytes < RELEASED_BYTES {
             if cursor.is_done {
                 self.earliest = i64::MAX;
             }
             for (key, entry) in step.state.page(&mut cursor)? {
-                let mut reader = Reader(&key);
+                let mut reader = Reader(&key[self.key_prefix.len()..]);
                 self.earliest = reader.integer().ok_or_else(corrupt)?;
                 if self.earliest >= end {
                     break;
