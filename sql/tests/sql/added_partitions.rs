@@ -171,3 +171,24 @@ fn a_view_with_watermarks_adapts_to_a_topic_with_fewer_partitions() {
     server.wait_for_views();
     server.wait_for("SHOW MATERIALIZED VIEWS;", |shown| shown[0]["views"][0]["queryId"] != *outdated_id);
 }
+
+#[test]
+fn a_view_keeps_its_warning_about_lost_records_when_it_restarts() {
+    let cluster = Cluster::start();
+    let server = cluster.plain_server("a");
+    server.execute(&format!("{} {TOTALS}", STREAM.replace("PARTITIONS=1", "PARTITIONS=2")));
+    write_rows(&cluster, 10, 1);
+    server.expect("SELECT * FROM v;", &json!([[1, 10]]));
+    server.stop();
+    write_rows(&cluster, 10, 1);
+    cluster.broker.expire_records("t");
+    let server = cluster.plain_server("a");
+    write_rows(&cluster, 10, 1);
+    server.expect("SELECT * FROM v;", &json!([[1, 20]]));
+    server.wait_for_view("RUNNING", "has lost records");
+    add_partitions(&cluster);
+    write_rows(&cluster, 20, 1);
+    server.wait_for("SHOW MATERIALIZED VIEWS;", |shown| shown[0]["views"][0]["sourceLag"] == 0);
+    server.expect("SELECT * FROM v;", &json!([[1, 40]]));
+    server.wait_for_view("RUNNING", "has lost records");
+}

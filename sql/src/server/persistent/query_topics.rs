@@ -150,9 +150,15 @@ impl QueryTopics {
     /// Returns whether a view must restart to read new partitions.
     pub(super) fn needs_restart(&self) -> bool {
         let findings = self.findings.lock();
-        // A restart would forget these warnings. Streams reports the new partitions instead.
-        let has_warnings = !findings.skipped.is_empty() || !findings.lost_deletes.is_empty();
-        findings.has_new_partitions && findings.failure.is_none() && !has_warnings
+        findings.has_new_partitions && findings.failure.is_none()
+    }
+
+    /// Takes over the lost records that an earlier run of the query has found, because a check cannot find them again.
+    pub(super) fn inherit_losses(&self, earlier: &Self) {
+        let earlier = earlier.findings.lock();
+        let mut findings = self.findings.lock();
+        findings.skipped.extend(earlier.skipped.clone());
+        findings.lost_deletes.extend(earlier.lost_deletes.clone());
     }
 
     pub(super) fn skipped_gaps(&self) -> Vec<String> {

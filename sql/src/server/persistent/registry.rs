@@ -65,12 +65,16 @@ impl PersistentQueries {
         let wanted = session.started();
         let others: Vec<&StartedQuery> = wanted.values().collect();
         let is_closed = |started: &StartedQuery| started.stage() == Some(Stage::Handover);
+        let mut restarted_topics = BTreeMap::new();
         for (id, query) in self.running() {
             let started = wanted.get(&id).filter(|started| query.runs(started) && !is_closed(started));
             match started {
                 Some(started) if !query.needs_restart() => query.set_paused(started.is_paused),
                 _ => {
                     self.running.write().remove(&id);
+                    if started.is_some() {
+                        restarted_topics.insert(Arc::clone(&id), Arc::clone(&query.topics));
+                    }
                     // A publisher waits until the group is empty.
                     if wanted.get(&id).is_none_or(is_closed) {
                         query.close_and_leave()
@@ -90,6 +94,9 @@ impl PersistentQueries {
                 let host =
                     Host { config, address: self.context.advertised_address(), admin, inspector, shared };
                 let query = RunningQuery::start(&host, id, started.clone(), problems);
+                if let Some(earlier) = restarted_topics.get(id) {
+                    query.topics.inherit_losses(earlier);
+                }
                 self.running.write().insert(Arc::clone(id), Arc::new(query));
             }
         }
