@@ -225,6 +225,17 @@ fn a_rejected_partition_is_reported_instead_of_those_that_were_not_attempted() {
 }
 
 #[test]
+fn an_unknown_partition_is_retried_with_those_that_were_not_attempted() {
+    let mut world = World::open(1);
+    [0, 1].into_iter().for_each(|slot| world.machine.want(slot));
+    let call = world.call();
+    let codes = [ErrorCode::OperationNotAttempted, ErrorCode::UnknownTopicOrPartition];
+    let rows = codes.into_iter().map(|code| (code, Some(partition()))).collect();
+    world.answer(&call, Answer { rows, ..Answer::default() });
+    assert_eq!(world.call().call, call.call);
+}
+
+#[test]
 fn a_producer_id_that_the_coordinator_forgot_is_replaced_while_aborting() {
     let mut world = World::open(2);
     let operation = world.machine.send_offsets(offsets("g")).unwrap();

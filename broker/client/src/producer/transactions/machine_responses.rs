@@ -74,9 +74,9 @@ impl Transactions {
         if matches!(self.state, State::Failed(_)) {
             return;
         }
-        // OPERATION_NOT_ATTEMPTED only follows from another partition's error, so it loses a tie.
-        let severity =
-            |code: ErrorCode| (verdicts::of_call(call, code), code != ErrorCode::OperationNotAttempted);
+        // OPERATION_NOT_ATTEMPTED only follows from another partition's error, which decides.
+        let is_cause = |code| !matches!(code, ErrorCode::None | ErrorCode::OperationNotAttempted);
+        let severity = |code: ErrorCode| (is_cause(code), verdicts::of_call(call, code));
         let worst = answer.rows.iter().max_by_key(|(code, _)| severity(*code));
         let (code, partition) = worst.cloned().unwrap_or((ErrorCode::UnknownServerError, None));
         let verdict = match verdicts::of_call(call, code) {
