@@ -16,7 +16,7 @@ use super::problems::{Problems, RecordPlace};
 use super::row_serde::{RowSerde, ValueSerde};
 use super::row_steps::flat_map;
 use super::shared_rows::SharedRows;
-use super::source::{self, EventTime, Stream};
+use super::source::{self, EventTime, RecordTime, Stream};
 use super::{LoweringError, aggregate, join, selection};
 use crate::analyzer::PersistentQuery;
 use crate::ast::{Expression, ExpressionKind, SourceKind};
@@ -180,8 +180,7 @@ impl Lowering {
     }
 
     fn source(&self, source: &Source) -> Result<Flow, LoweringError> {
-        let rows = (&self.needed, self.rows.as_ref());
-        let stream = source::read(&self.builder, source, &self.problems, rows, &self.properties)?;
+        let stream = source::read(self, source, &self.needed, RecordTime::Event)?;
         Ok(match source.kind {
             SourceKind::Stream => Flow::Stream(stream),
             SourceKind::Table => Flow::Table(stream.to_table(Materialized::with(RowSerde))),

@@ -8,7 +8,6 @@ mod keyless;
 mod last_rows;
 mod withheld;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -16,17 +15,17 @@ use tidemill_client::RecordRef;
 use tidemill_date_format::{DateFormat, Dialect, TimeZone};
 use tidemill_streams::serde::{Presence, Serde, SerdeError};
 use tidemill_streams::{
-    Consumed, Header, Headers, KStream, ProcessError, Processor, ProcessorContext, Record, StreamsBuilder,
+    Consumed, Header, Headers, KStream, ProcessError, Processor, ProcessorContext, Record,
 };
 
 use super::LoweringError;
 use super::key::{Key, KeySerde};
 use super::key_placement::KeyPlacement;
 use super::key_schemas::KeySchemas;
-use super::lowering::is_in_value;
+use super::lowering::{Lowering, is_in_value};
 use super::problems::{Problems, RecordPlace};
 use super::row_serde::Read;
-use super::shared_rows::{SharedRows, SourceSerde};
+use super::shared_rows::SourceSerde;
 use super::unchanged_columns;
 use crate::ast::SourceKind;
 use crate::catalog::{PSEUDO_COLUMNS, Source, TimestampColumn, WINDOW_BOUNDS};
@@ -43,19 +42,28 @@ const FAILS_IF_UNREADABLE: &str = "ksql.fail.on.deserialization.error";
 /// Streams would drop them before they can be logged.
 const NO_TIME: i64 = 0;
 
-/// Adds a source to the topology. Only the `needed` columns are decoded, through the cache `rows` if given.
+/// The timestamp that the records of a source with a `TIMESTAMP` column get. `ROWTIME` is the event time in both cases.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum RecordTime {
+    /// The event time. A tombstone has none, and gets the partition time, so that it does not delay the records behind it.
+    Event,
+    /// The Kafka timestamp, which orders the records of a key that is in several partitions.
+    Kafka,
+}
+
+/// Adds a source to the topology. Only the `needed` columns are decoded.
 pub(super) fn read(
-    builder: &StreamsBuilder,
+    lowering: &Lowering,
     source: &Source,
-    problems: &Problems,
-    (needed, rows): (&Needed, Option<&Arc<SharedRows>>),
-    properties: &BTreeMap<String, String>,
+    needed: &Needed,
+    record_time: RecordTime,
 ) -> Result<Stream, LoweringError> {
+    let Lowering { builder, problems, properties, rows, .. } = lowering;
     if source.is_keyless() {
         return keyless::read(builder, source, problems);
     }
     let columns = columns(source);
-    let value = SourceSerde::new(source, needed, rows)?;
+    let value = SourceSerde::new(source, needed, rows.as_ref())?;
     let key = KeySerde::new(&source.schema, &source.topic.key)?;
     let mut extension = Extension::new(source, problems);
     let mut consumed = Consumed::with(extension.key_serde(key.clone()), value);
@@ -71,7 +79,15 @@ pub(super) fn read(
         let time = Arc::new(EventTime::new(timestamp, source, &columns)?);
         extension.time = Some(Arc::clone(&time));
         extension.needs_time = properties.get(THROWS).is_some_and(|value| value.eq_ignore_ascii_case("true"));
-        consumed = consumed.timestamp_extractor(move |record, _| time.of(record).unwrap_or(NO_TIME));
+        extension.record_time = record_time;
+        let kind = source.kind;
+        consumed = consumed.timestamp_extractor(move |record, partition_time| match record_time {
+            RecordTime::Kafka => record.timestamp.max(NO_TIME),
+            RecordTime::Event if is_tombstone(kind, record) => {
+                time.of(record).unwrap_or(partition_time.max(NO_TIME))
+            }
+            RecordTime::Event => time.of(record).unwrap_or(NO_TIME),
+        });
     }
     let stream = builder.stream(&source.topic.name, consumed);
     let key = KeySerde::new(&source.schema, &source.internal_key_format())?;
@@ -88,6 +104,10 @@ pub(super) fn read(
         row
     };
     Ok(stream.map_values(filled).key_serde(key))
+}
+
+fn is_tombstone(kind: SourceKind, record: &Record<Key, Read>) -> bool {
+    kind == SourceKind::Table && matches!(record.value, Ok(None))
 }
 
 /// Deserializes source keys. An unreadable key carries its error to the next processor, which knows the
@@ -170,10 +190,11 @@ impl RecordReader {
         };
         let headers = Headers::from_list(read.headers.map(header).collect());
         let record = Record::new(key, self.value.deserialize(read.value)?, read.timestamp);
-        let time = self.extension.time.as_ref();
-        let time = time.map_or(record.timestamp, |time| time.of(&record).unwrap_or(NO_TIME));
-        let mut record = record.with_timestamp(time).with_headers(headers);
-        let row = if time < 0 { None } else { self.extension.row(&mut record, (partition, read.offset)) };
+        if self.extension.time.is_none() && record.timestamp < 0 {
+            return Ok(None);
+        }
+        let mut record = record.with_headers(headers);
+        let row = self.extension.row(&mut record, (partition, read.offset));
         Ok(row.map(|row| (record.key, row)))
     }
 }
@@ -242,6 +263,7 @@ struct Extension {
     headers: Arc<[Option<String>]>,
     problems: Problems,
     time: Option<Arc<EventTime>>,
+    record_time: RecordTime,
     /// The query fails at a row without a valid timestamp, instead of skipping it.
     needs_time: bool,
     /// The query fails at an unreadable record.
@@ -285,6 +307,7 @@ impl Extension {
             headers: headers.collect(),
             problems: problems.clone(),
             time: None,
+            record_time: RecordTime::Kafka,
             needs_time: false,
             must_be_readable: false,
             placement: None,
@@ -319,7 +342,11 @@ impl Extension {
         place: (i32, i64),
     ) -> Result<Option<Option<Row>>, ProcessError> {
         let is_readable = record.key.problem.is_none();
-        if self.needs_time && is_readable && matches!(record.value, Ok(Some(_))) && !self.has_time(record) {
+        if self.needs_time
+            && is_readable
+            && matches!(record.value, Ok(Some(_)))
+            && self.event_time(record).is_none()
+        {
             return Err(ProcessError::user(format!(
                 "Fatal user code error in TimestampExtractor callback for record {} of {}-{}: its TIMESTAMP column is null or invalid ({THROWS})",
                 place.1, self.source.topic.name, place.0
@@ -340,8 +367,13 @@ impl Extension {
         RecordPlace { topic: Arc::clone(&self.source.topic.name), position }
     }
 
-    fn has_time(&self, record: &Record<Key, Read>) -> bool {
-        record.timestamp != NO_TIME || self.time.as_ref().is_none_or(|time| time.of(record).is_some())
+    /// Returns the event time of a record, or `None` if it needs a `TIMESTAMP` column that is null or invalid.
+    fn event_time(&self, record: &Record<Key, Read>) -> Option<i64> {
+        let is_extracted = self.record_time == RecordTime::Event && record.timestamp != NO_TIME;
+        match &self.time {
+            Some(time) if !is_extracted && !is_tombstone(self.source.kind, record) => time.of(record),
+            _ => Some(record.timestamp),
+        }
     }
 
     /// Takes the row out of a record. Returns `None` if the record is skipped, and `Some(None)` for a null
@@ -354,7 +386,7 @@ impl Extension {
         if let Some(schemas) = &self.key_schemas {
             schemas.check(position.0, || self.place(position), &self.problems);
         }
-        let has_time = self.has_time(record);
+        let event_time = self.event_time(record);
         let row = match std::mem::replace(&mut record.value, Ok(None)) {
             Ok(row) => row,
             Err(reason) => {
@@ -362,11 +394,11 @@ impl Extension {
                 return None;
             }
         };
-        if !has_time {
+        let Some(event_time) = event_time else {
             let reason = "its TIMESTAMP column is null or invalid";
             self.problems.add_at("a record was skipped", Some(self.place(position)), &reason);
             return None;
-        }
+        };
         if self.source.kind == SourceKind::Table && record.key.is_null() {
             self.problems.add_at(
                 "a record was skipped",
@@ -375,10 +407,17 @@ impl Extension {
             );
             return None;
         }
-        Some(row.map(|row| self.completed(row, record, position)))
+        Some(row.map(|row| self.completed(row, record, event_time, position)))
     }
 
-    fn completed(&self, mut row: Row, record: &Record<Key, Read>, (partition, offset): (i32, i64)) -> Row {
+    fn completed(
+        &self,
+        mut row: Row,
+        record: &Record<Key, Read>,
+        event_time: i64,
+        position: (i32, i64),
+    ) -> Row {
+        let (partition, offset) = position;
         // This copies the row if it is shared with other queries.
         let mut places = Arc::make_mut(&mut row).iter_mut().skip(self.columns);
         let mut put = |value| {
@@ -387,7 +426,7 @@ impl Extension {
             }
         };
         self.headers.iter().for_each(|name| put(header(&record.headers, name.as_deref())));
-        let place = [Value::Bigint(record.timestamp), Value::Integer(partition), Value::Bigint(offset)];
+        let place = [Value::Bigint(event_time), Value::Integer(partition), Value::Bigint(offset)];
         put_behind_value(&self.source, &record.key, place, put);
         row
     }

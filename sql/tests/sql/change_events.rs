@@ -111,3 +111,24 @@ fn a_windowed_key_has_its_bounds_as_fields() {
     );
     server.expect("SELECT * FROM w WHERE customer = 7;", &json!([[7, 1_000, 2_000, 1]]));
 }
+
+#[test]
+fn deletes_apply_to_a_table_with_a_timestamp_column() {
+    let cluster = Cluster::start();
+    let server = cluster.plain_server("a");
+    create_topics(&server, &["orders"]);
+    cluster.write_all((1..=9).map(|id| order(id, id, "{}", true)));
+    let with = "WITH (KAFKA_TOPIC='orders', FORMAT='DEBEZIUM_JSON', TIMESTAMP='customer')";
+    server.execute(&format!(
+        "CREATE TABLE scanned (id INT PRIMARY KEY, customer BIGINT) {with};
+         CREATE SOURCE TABLE stored (id INT PRIMARY KEY, customer BIGINT) {with};
+         CREATE TABLE copied AS SELECT * FROM scanned;
+         CREATE MATERIALIZED VIEW viewed AS SELECT id, customer FROM scanned;"
+    ));
+    cluster.write_all((3..=9).map(|id| order(id, id, "{}", false)));
+    for name in ["scanned", "stored", "copied", "viewed"] {
+        let query = format!("SELECT id, customer FROM {name} ORDER BY id;");
+        server.expect(&query, &json!([[1, 1], [2, 2]]));
+        assert!(!server.warnings(&query).contains("skipped"), "{name}");
+    }
+}

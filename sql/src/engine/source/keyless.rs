@@ -122,6 +122,7 @@ impl Copies {
             let row = self.extension.completed(
                 padded.take(places(&self.extension.source)).collect(),
                 &record,
+                time,
                 position,
             );
             context.forward(record.with_value(Some(row)));

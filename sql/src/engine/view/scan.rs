@@ -8,9 +8,10 @@ use super::Messages;
 use super::batch::{Batch, Context};
 use crate::ast::SourceKind;
 use crate::catalog::{Source, extended};
+use crate::engine::LoweringError;
 use crate::engine::key::Key;
 use crate::engine::lowering::Lowering;
-use crate::engine::{LoweringError, source};
+use crate::engine::source::{self, RecordTime};
 use crate::schema::{Needed, SqlType};
 use crate::value::{Rounding, Row, Value, nulls};
 use crate::views::operators::{Change, Message};
@@ -40,13 +41,8 @@ pub(super) fn lower(
         .collect::<Option<_>>()
         .ok_or(LoweringError::InvalidPlan("a source lacks a column"))?;
     let batcher = Batcher { source: Arc::clone(source), columns, batch, record_count: 0 };
-    let records = source::read(
-        &lowering.builder,
-        source,
-        &lowering.problems,
-        (&needed, lowering.rows.as_ref()),
-        &lowering.properties,
-    )?;
+    let record_time = if source.kind == SourceKind::Table { RecordTime::Kafka } else { RecordTime::Event };
+    let records = source::read(lowering, source, &needed, record_time)?;
     Ok(records.process(move || batcher.clone(), &[]))
 }
 
