@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value as Json, json};
-use tidemill_client::NewPartitions;
 use tidemill_testkit::{end_offsets, eventually, wait_until};
 
 use crate::configs::{three_partitions, with};
@@ -188,8 +187,7 @@ fn a_new_source_reports_the_keys_that_move_after_a_widened_type() {
 fn a_new_source_reports_the_keys_that_move_after_added_partitions() {
     let copy = copy(KEYED, "t");
     capture(&copy.0, &[MORE_ROWS]);
-    let five = NewPartitions { total: 5, assignments: Vec::new() };
-    copy.0.connect.broker.admin().create_partitions(&[(TOPIC, five)]).unwrap().remove(0).1.unwrap();
+    copy.0.connect.broker.add_partitions(TOPIC, 5);
     assert_moved_keys_are_reported(&copy);
 }
 

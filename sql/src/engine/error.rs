@@ -54,6 +54,9 @@ pub(crate) enum QueryError {
     Offset(#[from] OffsetError),
     #[error(transparent)]
     Start(#[from] StartError),
+    /// The state of a persistent query does not fit the partitions of its sources.
+    #[error("{message}")]
+    ChangedPartitions { message: String },
     #[error("query exceeded the {timeout_ms} ms timeout; add a filter or raise tidemill.batch.timeout.ms")]
     Timeout { timeout_ms: u128 },
     #[error(

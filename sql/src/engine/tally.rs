@@ -62,6 +62,12 @@ impl Tally {
         is_new
     }
 
+    /// Starts with the counts and the warnings of an earlier run of the query.
+    pub(crate) fn inherit_warnings(&self, earlier: &Self) {
+        self.counts.lock().clone_from(&earlier.counts.lock());
+        *self.notes.lock() = earlier.notes();
+    }
+
     /// Fails the query. Only the first reason is kept.
     pub(crate) fn fail(&self, reason: &dyn std::fmt::Display) {
         self.failure.get_or_init(|| reason.to_string());

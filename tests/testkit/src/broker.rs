@@ -10,8 +10,8 @@ use std::time::Duration;
 use tempfile::TempDir;
 use tidemill_broker::{Broker, BrokerConfig};
 use tidemill_client::{
-    Admin, AdminConfig, AdminError, BlockingAdmin, NewTopic, OffsetSpec, Producer, ProducerConfig,
-    ProducerRecord, Properties, TopicPartition,
+    Admin, AdminConfig, AdminError, BlockingAdmin, NewPartitions, NewTopic, OffsetSpec, Producer,
+    ProducerConfig, ProducerRecord, Properties, TopicPartition,
 };
 use tidemill_client::{AlterOperation, ConfigAlteration, ConfigResource};
 
@@ -174,6 +174,13 @@ impl TestBroker {
         wait_until("the topic is in the metadata", || {
             admin.describe_topics(&[name]).expect("Metadata").iter().all(|(_, topic)| topic.is_ok())
         });
+    }
+
+    /// Adds partitions to a topic, so that it has `total`.
+    pub fn add_partitions(&self, name: &str, total: i32) {
+        let wanted = NewPartitions { total, assignments: Vec::new() };
+        let mut results = self.admin().create_partitions(&[(name, wanted)]).expect("CreatePartitions");
+        results.remove(0).1.expect("the partitions are added");
     }
 
     /// Deletes a topic.

@@ -1,7 +1,7 @@
 //! Persistent queries, which run as Streams applications until they are terminated.
 //!
 //! `registry` starts and stops them, `running_query` is one application, and `query_errors` keeps its recent failures.
-//! `query_topics` stops a query whose topics have lost records. `rebuilds` cuts over to the query that
+//! `query_topics` stops a query whose topics have lost records, or whose `partition_fit` is wrong. `rebuilds` cuts over to the query that
 //! `CREATE OR REPLACE` started; for a view, `publisher` then writes the `difference` to its topic. `following`
 //! refreshes the tables and views whose sources have changed. `topic_offsets` and `unread` measure the progress of a query.
 //! `withheld_rows` shares unreadable rows between servers.
@@ -9,6 +9,7 @@
 mod difference;
 pub(super) mod following;
 pub(crate) mod metrics;
+mod partition_fit;
 mod publisher;
 pub(crate) mod query_errors;
 pub(super) mod query_topics;

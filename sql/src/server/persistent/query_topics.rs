@@ -7,7 +7,7 @@
 //! unread records gone    the query stops           warning; reads from the start
 //! records will expire    warning
 //! deletes were lost      warning
-//! partitions were added  a view stops if its plan does not allow them, and otherwise restarts
+//! partitions were added  the query restarts; it stops if its plan or its state does not allow them
 //! ```
 //!
 //! With `tidemill.lost.records.action=skip`, a table is read like a stream. So is a windowed table, whose rows are
@@ -22,8 +22,9 @@ use parking_lot::Mutex;
 use tidemill_client::TopicPartition;
 use tidemill_client::retention::{BlockingLogInspector, Gap, ReadPosition, TableCleanup, TopicLog};
 use tidemill_environment::{Clock, SystemClock};
-use tidemill_streams::{PositionResponse, SourcePosition, StartError, TopicGuard};
+use tidemill_streams::{PositionResponse, SourcePosition, TopicGuard};
 
+use super::partition_fit::{PartitionFit, plan_mismatch, state_mismatch};
 use crate::catalog::Source;
 use crate::engine::{LOST_RECORDS_ACTION, QueryError, StartedQuery};
 use crate::schema::quoted;
@@ -37,7 +38,7 @@ pub(crate) struct QueryTopics {
     started: StartedQuery,
     inspector: BlockingLogInspector,
     /// The partition count of each source topic when the query started.
-    partition_counts: BTreeMap<String, i32>,
+    start_counts: BTreeMap<String, i32>,
     findings: Mutex<Findings>,
 }
 
@@ -55,13 +56,12 @@ struct Findings {
     lost_deletes: BTreeSet<String>,
     /// The last gap that was skipped in each topic.
     skipped: BTreeMap<Arc<str>, String>,
-    /// Why the changelogs of a view no longer fit the partitions of its sources.
-    changelog_mismatch: Option<String>,
-    /// Why a view must be refreshed after the partition count of a source has changed.
-    partition_mismatch: Option<String>,
-    /// Whether a source of a view has gained partitions since the query started.
-    has_new_partitions: bool,
+    /// Why the query could not start, if its state does not fit the partitions of its sources.
+    state_mismatch: Option<String>,
     /// The results of the last periodic check.
+    partition_fit: PartitionFit,
+    /// Whether every source topic exists, and none was recreated.
+    has_same_sources: bool,
     failure: Option<String>,
     warnings: Vec<String>,
 }
@@ -101,14 +101,14 @@ impl QueryTopics {
         id: &str,
         started: &StartedQuery,
         inspector: &BlockingLogInspector,
-        partition_counts: BTreeMap<String, i32>,
+        start_counts: BTreeMap<String, i32>,
     ) -> Self {
         let findings = Findings { topic_ids: started.origin.topic_ids.clone(), ..Findings::default() };
         Self {
             id: id.into(),
             started: started.clone(),
             inspector: inspector.clone(),
-            partition_counts,
+            start_counts,
             findings: Mutex::new(findings),
         }
     }
@@ -131,32 +131,38 @@ impl QueryTopics {
         topics
     }
 
-    /// Notes that a view cannot start, if the cause is a changelog with fewer partitions than its source now has.
-    pub(super) fn note_start_error(&self, error: &QueryError) {
-        if let QueryError::Start(StartError::InternalTopic { topic, mismatch }) = error
-            && mismatch.contains("partitions")
-            && self.started.query.plan.view().is_some()
-        {
-            let cause = format!("the partition count of a source does not match topic {topic}: {mismatch}");
-            self.findings.lock().changelog_mismatch = Some(cause);
+    /// Notes why the query cannot start. Streams' advice for changed partitions does not apply to SQL, and is replaced.
+    pub(super) fn note_start_error(&self, error: QueryError) -> QueryError {
+        let Some(mut cause) = state_mismatch(&error) else { return error };
+        if self.started.query.plan.view().is_none() {
+            cause += ". Keys may have moved to other partitions, which only a materialized view can merge";
         }
+        let message = self.with_repair(&cause);
+        self.findings.lock().state_mismatch = Some(cause);
+        QueryError::ChangedPartitions { message }
     }
 
     /// Returns why a view must be refreshed, if the partitions of a source do not fit its plan or its state.
     pub(super) fn partition_mismatch(&self) -> Option<String> {
-        self.findings.lock().partition_mismatch.clone()
+        let findings = self.findings.lock();
+        match &findings.partition_fit {
+            // A refresh from a recreated topic would discard the rows that its writer has not sent again.
+            PartitionFit::Mismatch(cause) if findings.has_same_sources => Some(cause.clone()),
+            _ => None,
+        }
     }
 
-    /// Returns whether a view must restart to read new partitions.
+    /// Returns whether the query must restart to read new partitions.
     pub(super) fn needs_restart(&self) -> bool {
         let findings = self.findings.lock();
-        findings.has_new_partitions && findings.failure.is_none()
+        findings.partition_fit == PartitionFit::Added && findings.failure.is_none()
     }
 
-    /// Takes over the lost records that an earlier run of the query has found, because a check cannot find them again.
-    pub(super) fn inherit_losses(&self, earlier: &Self) {
+    /// Takes over what an earlier run of the query has found, and a check cannot find again.
+    pub(super) fn inherit(&self, earlier: &Self) {
         let earlier = earlier.findings.lock();
         let mut findings = self.findings.lock();
+        findings.topic_ids.extend(earlier.topic_ids.clone());
         findings.skipped.extend(earlier.skipped.clone());
         findings.lost_deletes.extend(earlier.lost_deletes.clone());
     }
@@ -192,7 +198,7 @@ impl QueryTopics {
         for source in used_sources(&self.started) {
             let topic = &*source.topic.name;
             let Some(log) = logs.get(topic) else {
-                failure = Some(format!("topic {topic} of {} was deleted. {}", source.name, self.repair()));
+                failure = Some(self.with_repair(&format!("topic {topic} of {} was deleted", source.name)));
                 continue;
             };
             warnings.extend(expiry_warning(source, log));
@@ -202,12 +208,11 @@ impl QueryTopics {
                 findings.lost_deletes.insert(topic.to_owned());
             }
             if findings.lost_deletes.contains(topic) {
-                warnings.push(format!(
+                warnings.push(self.with_repair(&format!(
                     "the result may include deleted rows of {}, because topic {topic} was repaired after its records had \
-                     expired. {}",
-                    source.name,
-                    self.repair()
-                ));
+                     expired",
+                    source.name
+                )));
             }
             if !findings.is_recreated(log) {
                 continue;
@@ -230,38 +235,18 @@ impl QueryTopics {
         findings.warnings = warnings;
     }
 
-    /// Returns why the partitions of its sources stop a view.
+    /// Returns why the partitions of its sources stop the query.
     fn check_partitions(&self, logs: &BTreeMap<String, TopicLog>, findings: &mut Findings) -> Option<String> {
-        let source_logs = || self.started.query.plan.topics().into_iter().filter_map(|topic| logs.get(topic));
-        findings.has_new_partitions = source_logs().any(|log| self.has_new_partitions(log));
-        let plan_mismatch = source_logs().find_map(|log| self.find_plan_mismatch(log));
-        let cause = plan_mismatch.or_else(|| findings.changelog_mismatch.clone());
-        // A refresh from a recreated topic would discard the rows that its writer has not sent again.
-        let is_recreated = source_logs().any(|log| findings.is_recreated(log));
-        findings.partition_mismatch = cause.clone().filter(|_| !is_recreated);
-        cause.map(|cause| format!("{cause}. {}", self.repair()))
-    }
-
-    fn has_new_partitions(&self, log: &TopicLog) -> bool {
-        let earlier_count = self.partition_counts.get(&log.name);
-        self.started.query.plan.view().is_some()
-            && earlier_count.is_some_and(|count| log.offsets.contains_key(count))
-    }
-
-    fn find_plan_mismatch(&self, log: &TopicLog) -> Option<String> {
-        let view = self.started.query.plan.view()?;
-        let mut sources = view.sources.values().filter(|source| *source.topic.name == log.name);
-        sources.find_map(|source| {
-            let planned = view.plan.required_partitions_of(&source.name)?;
-            (usize::try_from(planned) != Ok(log.offsets.len())).then(|| {
-                format!(
-                    "topic {} of {} has {} partitions, but the view was planned for {planned}",
-                    log.name,
-                    source.name,
-                    log.offsets.len()
-                )
-            })
-        })
+        let plan = &self.started.query.plan;
+        let is_same = |topic: &str| logs.get(topic).is_some_and(|log| !findings.is_recreated(log));
+        findings.has_same_sources = plan.topics().into_iter().all(is_same);
+        let fit = PartitionFit::of(plan, &self.start_counts, logs);
+        let cause = match (&fit, &findings.state_mismatch) {
+            (PartitionFit::Mismatch(cause), _) | (_, Some(cause)) => Some(cause.clone()),
+            _ => None,
+        };
+        findings.partition_fit = cause.clone().map_or(fit, PartitionFit::Mismatch);
+        cause.map(|cause| self.with_repair(&cause))
     }
 
     fn source_of(&self, topic: &str) -> Option<&Source> {
@@ -278,8 +263,8 @@ impl QueryTopics {
     fn check_position(&self, position: &SourcePosition) -> Result<PositionResponse, Box<dyn Error>> {
         let TopicPartition { topic, partition } = &position.partition;
         let log = self.inspector.describe_one(topic)?.ok_or("it does not exist")?;
-        if let Some(cause) = self.find_plan_mismatch(&log) {
-            return Ok(PositionResponse::Fail(format!("{cause}. {}", self.repair())));
+        if let Some(cause) = plan_mismatch(&self.started.query.plan, &log) {
+            return Ok(PositionResponse::Fail(self.with_repair(&cause)));
         }
         let range = log.range(*partition);
         let mut findings = self.findings.lock();
@@ -336,15 +321,15 @@ impl QueryTopics {
 
     fn stop_message(&self, cause: &str) -> String {
         format!(
-            "{cause}. {} To continue with a wrong result instead, run: SET '{LOST_RECORDS_ACTION}'='skip'; RESUME {};",
-            self.repair(),
+            "{} To continue with a wrong result instead, run: SET '{LOST_RECORDS_ACTION}'='skip'; RESUME {};",
+            self.with_repair(cause),
             quoted(&self.id)
         )
     }
 
-    fn repair(&self) -> String {
+    fn with_repair(&self, cause: &str) -> String {
         let sink = &self.started.query.sink;
-        match sink.name.as_ref() {
+        let repair = match sink.name.as_ref() {
             name if sink.is_view() => format!(
                 "Once its sources have all their rows, run: REFRESH MATERIALIZED VIEW {};",
                 quoted(name)
@@ -352,7 +337,9 @@ impl QueryTopics {
             name if self.started.only_materializes && sink.has_change_events() => {
                 format!("Once the topic has all rows, run: ALTER TABLE {} REFRESH;", quoted(name))
             }
+            _ if self.id.starts_with("INSERTQUERY_") => format!("Terminate {} and run it again.", self.id),
             name => format!("Drop {name} and create it again."),
-        }
+        };
+        format!("{cause}. {repair}")
     }
 }

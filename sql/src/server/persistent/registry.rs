@@ -65,15 +65,19 @@ impl PersistentQueries {
         let wanted = session.started();
         let others: Vec<&StartedQuery> = wanted.values().collect();
         let is_closed = |started: &StartedQuery| started.stage() == Some(Stage::Handover);
-        let mut restarted_topics = BTreeMap::new();
+        let mut earlier_runs = BTreeMap::new();
         for (id, query) in self.running() {
             let started = wanted.get(&id).filter(|started| query.runs(started) && !is_closed(started));
             match started {
                 Some(started) if !query.needs_restart() => query.set_paused(started.is_paused),
+                // A query that failed to start keeps its error until the next attempt has ended.
+                Some(_) if query.application().is_err() => {
+                    earlier_runs.insert(Arc::clone(&id), query.as_earlier_run());
+                }
                 _ => {
                     self.running.write().remove(&id);
                     if started.is_some() {
-                        restarted_topics.insert(Arc::clone(&id), Arc::clone(&query.topics));
+                        earlier_runs.insert(Arc::clone(&id), query.as_earlier_run());
                     }
                     // A publisher waits until the group is empty.
                     if wanted.get(&id).is_none_or(is_closed) {
@@ -88,15 +92,13 @@ impl PersistentQueries {
             }
         }
         for (id, started) in wanted {
-            if !is_closed(started) && !self.running.read().contains_key(id) {
+            let must_start = earlier_runs.contains_key(id) || !self.running.read().contains_key(id);
+            if must_start && !is_closed(started) {
                 let problems = self.context.problems.problems(id, &started.query.plan, &others);
                 let ServerContext { config, admin, inspector, shared, .. } = &*self.context;
                 let host =
                     Host { config, address: self.context.advertised_address(), admin, inspector, shared };
-                let query = RunningQuery::start(&host, id, started.clone(), problems);
-                if let Some(earlier) = restarted_topics.get(id) {
-                    query.topics.inherit_losses(earlier);
-                }
+                let query = RunningQuery::start(&host, id, started.clone(), problems, earlier_runs.get(id));
                 self.running.write().insert(Arc::clone(id), Arc::new(query));
             }
         }

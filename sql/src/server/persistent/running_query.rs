@@ -62,6 +62,12 @@ pub(crate) struct RunningQuery {
     remote_withheld: RemoteReason,
 }
 
+/// What a query has found before it restarts.
+pub(super) struct EarlierRun {
+    topics: Arc<QueryTopics>,
+    problems: Problems,
+}
+
 /// Returns a query's application id, which is its group id and the prefix of its internal topics.
 pub(crate) fn application_id(config: &SqlServerConfig, query: &str) -> String {
     crate::engine::application_id(&config.service_id, query)
@@ -114,9 +120,15 @@ fn plan_properties(plan: &Node) -> Properties {
         .collect()
 }
 
-/// Returns the partition counts of the topics whose keys a plan does not repartition, if they have several partitions.
-pub(crate) fn keyed_topics(admin: &BlockingAdmin, plan: &Node) -> BTreeMap<String, i32> {
+/// Returns the partition count of each source topic that exists.
+pub(crate) fn source_partitions(admin: &BlockingAdmin, plan: &Node) -> BTreeMap<String, i32> {
     let count = |topic: &str| Some((topic.to_owned(), partitions(&find(admin, topic).ok()??)));
+    plan.topics().into_iter().filter_map(count).collect()
+}
+
+/// Returns those of `counts` whose topics have several partitions, and whose keys a plan does not repartition.
+pub(crate) fn keyed_topics(plan: &Node, counts: &BTreeMap<String, i32>) -> BTreeMap<String, i32> {
+    let count = |topic: &str| Some((topic.to_owned(), *counts.get(topic)?));
     plan.keyed_topics().into_iter().filter_map(count).filter(|(_, count)| *count > 1).collect()
 }
 
@@ -182,12 +194,21 @@ pub(crate) fn clean_up(admin: &BlockingAdmin, config: &StreamsConfig) {
 
 impl RunningQuery {
     /// Starts a query's topology. If that fails, the result holds the error, and the registry retries later.
-    pub(crate) fn start(host: &Host<'_>, id: &str, started: StartedQuery, problems: Problems) -> Self {
+    /// A restart keeps the warnings of the `earlier` run.
+    pub(super) fn start(
+        host: &Host<'_>,
+        id: &str,
+        started: StartedQuery,
+        problems: Problems,
+        earlier: Option<&EarlierRun>,
+    ) -> Self {
         let Host { config, address, admin, inspector, shared } = *host;
-        let count = |topic: &str| Some((topic.to_owned(), partitions(&find(admin, topic).ok()??)));
-        let counts: BTreeMap<String, i32> =
-            started.query.plan.topics().into_iter().filter_map(count).collect();
+        let counts = source_partitions(admin, &started.query.plan);
         let topics = Arc::new(QueryTopics::new(id, &started, inspector, counts.clone()));
+        if let Some(earlier) = earlier {
+            topics.inherit(&earlier.topics);
+            problems.tally().inherit_warnings(earlier.problems.tally());
+        }
         let streams = streams_config(
             (config, shared),
             application_id(config, id),
@@ -195,7 +216,7 @@ impl RunningQuery {
             &started.properties,
         );
         let problems =
-            problems.with_keyed_topics(keyed_topics(admin, &started.query.plan)).persistent(counts);
+            problems.with_keyed_topics(keyed_topics(&started.query.plan, &counts)).persistent(counts);
         let fails_on_production_error = config.fails_on_production_error(&started.properties);
         let pre_aggregates =
             streams.as_ref().is_ok_and(|streams| pre_aggregates(fails_on_production_error, streams));
@@ -213,14 +234,15 @@ impl RunningQuery {
             (Err(error), _) => return Self::failed(started, problems, topics, error.into()),
             (_, Err(error)) => return Self::failed(started, problems, topics, error.into()),
         };
-        let application = run(&topology, &streams, admin, &started, topics.guard());
+        let application = run(&topology, &streams, admin, &started, topics.guard())
+            .map_err(|error| topics.note_start_error(error));
         match &application {
             Ok(application) if started.is_paused => application.pause(),
             Ok(_) => {}
             Err(error) => {
                 tracing::warn!(query = id, %error, "cannot start a query");
-                topics.note_start_error(error);
-                errors.add(&error.to_string(), "UNKNOWN");
+                let is_permanent = matches!(error, QueryError::ChangedPartitions { .. });
+                errors.add(&error.to_string(), if is_permanent { "USER" } else { "UNKNOWN" });
             }
         }
         Self {
@@ -264,6 +286,10 @@ impl RunningQuery {
     /// Returns whether the query failed to start, or has new partitions to read.
     pub(crate) fn needs_restart(&self) -> bool {
         self.application.is_err() || self.topics.needs_restart()
+    }
+
+    pub(super) fn as_earlier_run(&self) -> EarlierRun {
+        EarlierRun { topics: Arc::clone(&self.topics), problems: self.problems.clone() }
     }
 
     /// Pauses or resumes the query. It stays paused while its topics stop it.
@@ -358,7 +384,10 @@ impl RunningQuery {
     pub(crate) fn errors(&self) -> Vec<Json> {
         let mut errors = self.errors.list();
         let failures = self.withheld().into_iter().chain(self.topics.failure());
-        errors.extend(failures.map(|failure| query_errors::entry(&failure, "USER")));
+        // A start error can be the same as the failure of a topic.
+        let is_new = |failure: &String| errors.iter().all(|error| error["errorMessage"] != **failure);
+        let failures: Vec<String> = failures.filter(is_new).collect();
+        errors.extend(failures.iter().map(|failure| query_errors::entry(failure, "USER")));
         errors
     }
 

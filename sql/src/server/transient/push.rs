@@ -13,7 +13,7 @@ use crate::server::describe::diagnostics::PushDiagnostics;
 use crate::server::persistent::query_errors::is_permanent;
 use crate::server::persistent::registry::PersistentQueries;
 use crate::server::persistent::running_query::{
-    application_id, keyed_topics, skipped_topics, streams_config,
+    application_id, keyed_topics, skipped_topics, source_partitions, streams_config,
 };
 use crate::server::persistent::topic_offsets::{ends, skip_to_end};
 use crate::server::request::Request;
@@ -80,8 +80,8 @@ impl PushQueries {
                     return Err(QueryError::UnsupportedPull);
                 }
                 let config = self.push_config(&id, &query.plan, properties, &sender)?;
-                let problems =
-                    problems.clone().with_keyed_topics(keyed_topics(&self.context.admin, &query.plan));
+                let counts = source_partitions(&self.context.admin, &query.plan);
+                let problems = problems.clone().with_keyed_topics(keyed_topics(&query.plan, &counts));
                 let topology = push_topology(problems, query, properties, sender)?;
                 if at_end {
                     skip_to_end(&self.context.admin, &config.application_id, &skipped)?;
