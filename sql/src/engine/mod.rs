@@ -15,7 +15,8 @@
 //!   and `scan` reads a topic. Both evaluate the plan without a topology (`row_steps`). A stateful push query
 //!   runs a temporary topology.
 //! * Errors: `error` has those that fail a query. Per-record errors go to the processing log (`problems`) and
-//!   are summarized for the client (`tally`). `key_placement` warns about keys in unexpected partitions.
+//!   are summarized for the client (`tally`). `key_placement` warns about keys in unexpected partitions,
+//!   and `key_sample` finds keys that are in several.
 
 mod aggregate;
 mod answer;
@@ -25,6 +26,7 @@ mod insert;
 mod join;
 mod key;
 mod key_placement;
+mod key_sample;
 mod key_schemas;
 mod lookup;
 mod lowering;
@@ -50,6 +52,7 @@ pub use codec::ValueCodec;
 pub(crate) use error::{LoweringError, QueryError};
 pub use insert::InsertedRecord;
 pub(crate) use insert::insert_object;
+pub(crate) use key_sample::KeySample;
 pub(crate) use lowering::queryable_topology;
 pub(crate) use materialized_table::{MaterializedTable, STORE};
 pub(crate) use problems::{Problem, ProblemKind, Problems, QueryLog};

@@ -16,6 +16,7 @@ use tokio::sync::mpsc;
 
 use super::answer::AnswerRow;
 use super::key::Key;
+use super::key_sample::KeySample;
 use super::problems::Problems;
 use super::row_steps::RowSteps;
 use super::source::RecordReader;
@@ -143,6 +144,8 @@ impl TopicScan {
     ) -> Result<Vec<AnswerRow>, QueryError> {
         let mut latest: BTreeMap<(i32, Vec<u8>), Row> = BTreeMap::new();
         let mut bytes = 0;
+        // `None` if there is nothing left to find.
+        let mut sample = (ends.len() > 1).then(KeySample::default);
         // A change event may need columns of the previous row.
         let keeps_whole_rows = self.query.plan.sources()[0].has_change_events();
         while !ends.is_empty() {
@@ -151,6 +154,9 @@ impl TopicScan {
                 for record in records(batch, end) {
                     let Some((key, row)) = self.read(batch, record).await? else { continue };
                     let place = (batch.partition(), self.reader.key_bytes(&key)?);
+                    if sample.take_if(|sample| sample.is_spread(&place.1, batch.partition())).is_some() {
+                        self.warn_of_spread_key();
+                    }
                     let result = row.and_then(|mut row| {
                         fill(&mut row, latest.get(&place), &self.problems);
                         if keeps_whole_rows { Some(row) } else { self.result(row) }
@@ -179,6 +185,15 @@ impl TopicScan {
             }
         }
         Ok(results)
+    }
+
+    fn warn_of_spread_key(&self) {
+        let source = self.query.plan.sources()[0];
+        self.problems.tally().note(&format!(
+            "the result may have outdated or deleted rows of {}, because a key is in several partitions of topic {}; \
+             a materialized view of the table has only the latest row of each key",
+            source.name, source.topic.name
+        ));
     }
 
     fn result(&self, row: Row) -> Option<Row> {

@@ -14,9 +14,10 @@ use datafusion::common::Result;
 use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF};
 use datafusion::prelude::SessionContext;
 
-use super::Functions;
 use super::plan::Field;
 use super::scalar::{Function, Scalar};
+use super::{Functions, View};
+use crate::ast::SourceKind;
 use crate::batch::WrappedFunction;
 use crate::engine::Tally;
 
@@ -155,7 +156,25 @@ fn with_invalid_exponent(string: Scalar) -> Result<Scalar> {
     Ok(Scalar::Call(Function::Named("translate".to_owned()), arguments))
 }
 
-fn warn(tally: &Tally, fault: &str) {
+impl View {
+    /// Warns of the tables whose tombstones an earlier release has skipped, because they lack the `TIMESTAMP` column.
+    pub(crate) fn warn_of_skipped_tombstones(&self, tally: &Tally) {
+        if self.plan.version > LAST_VERSION {
+            return;
+        }
+        for table in self.sources.values().filter(|source| source.kind == SourceKind::Table) {
+            let Some(timestamp) = &table.timestamp else { continue };
+            if table.schema.key().all(|column| column.name != timestamp.name) {
+                warn(
+                    tally,
+                    &format!("the rows of {}, which has a TIMESTAMP column, were never deleted", table.name),
+                );
+            }
+        }
+    }
+}
+
+pub(super) fn warn(tally: &Tally, fault: &str) {
     tally.note(&format!(
         "the view was created by an earlier release, in which {fault}; REFRESH MATERIALIZED VIEW corrects that"
     ));
@@ -211,5 +230,23 @@ mod tests {
         };
         assert!(!is_negative(&[Arc::clone(&zero)]));
         assert!(is_negative(&[Arc::clone(&zero), digits]));
+    }
+
+    #[test]
+    fn only_an_earlier_view_of_a_table_with_a_time_in_its_value_warns_of_skipped_tombstones() {
+        for (column, version, warns) in
+            [("v", LAST_VERSION, true), ("k", LAST_VERSION, false), ("v", LAST_VERSION + 1, false)]
+        {
+            let mut session = crate::engine::Session::new(&std::collections::BTreeMap::new());
+            let table = format!(
+                "CREATE TABLE t (k BIGINT PRIMARY KEY, v BIGINT) WITH (KAFKA_TOPIC='t', FORMAT='JSON', TIMESTAMP='{column}');"
+            );
+            session.execute(&format!("{table} CREATE MATERIALIZED VIEW w AS SELECT k FROM t;")).unwrap();
+            let mut view = session.started().values().next().unwrap().query.plan.view().unwrap().clone();
+            Arc::make_mut(&mut view.plan).version = version;
+            let tally = Tally::default();
+            view.warn_of_skipped_tombstones(&tally);
+            assert_eq!(tally.notes().concat().contains("were never deleted"), warns, "{column} {version}");
+        }
     }
 }

@@ -135,6 +135,9 @@ impl ViewPlan {
         let (content, deadlines): (&str, &[Option<Deadline>]) = match &node.operator {
             Operator::Expire { .. } => return Some("the rows within the TTL".to_owned()),
             Operator::Finalize { .. } => return Some("the rows ahead of the watermark".to_owned()),
+            Operator::Latest { .. } if self.keeps_tombstones(node) => {
+                return Some("one row per key of the table, and deleted keys for 7 days".to_owned());
+            }
             Operator::Latest { .. } => return Some("one row per key of the table".to_owned()),
             Operator::FinalAggregate { .. } => return Some("the groups ahead of the watermark".to_owned()),
             Operator::Aggregate { keys, calls, deadline } => {

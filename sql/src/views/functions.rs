@@ -78,7 +78,7 @@ impl Functions {
         Ok(Self { state: context.state(), resources, has_earlier_results })
     }
 
-    pub(super) fn tally(&self) -> &Tally {
+    pub(super) fn tally(&self) -> &Arc<Tally> {
         &self.resources.tally
     }
 

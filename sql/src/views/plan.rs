@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::earlier_plans;
 use super::scalar::{Literal, Scalar};
 use crate::schema::SqlType;
 
@@ -28,6 +29,12 @@ impl ViewPlan {
     /// Version 4 has the fields of version 3, and the corrected results that `earlier_plans` lists. Its `Latest` also
     /// stores tombstones.
     pub(crate) const VERSION: u32 = 4;
+
+    /// Returns whether a `Latest` node stores tombstones. Without an exchange before it, its table has one partition.
+    pub(super) fn keeps_tombstones(&self, latest: &Node) -> bool {
+        let has_exchange = matches!(self.nodes[latest.inputs[0]].operator, Operator::Exchange { .. });
+        has_exchange && self.version > earlier_plans::LAST_VERSION
+    }
 
     /// Returns whether the rows of the result are only in its topic. Without a key and without retractions, a store would serve
     /// neither lookups nor updates. Plans of version 1 always have one.

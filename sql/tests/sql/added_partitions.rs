@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use serde_json::json;
-use tidemill_client::{NewPartitions, ProducerRecord};
+use tidemill_client::ProducerRecord;
 use tidemill_environment::{Clock, SystemClock};
+use tidemill_testkit::wait_until;
 
 use crate::cluster::Cluster;
 
@@ -14,11 +15,6 @@ const STREAM: &str = "CREATE STREAM t (x INT) WITH (KAFKA_TOPIC='t', VALUE_FORMA
 const TOTALS: &str = "CREATE MATERIALIZED VIEW v AS SELECT x, COUNT(*) AS n FROM t GROUP BY x;";
 const WINDOWS: &str = "CREATE MATERIALIZED VIEW v WITH (PARTITIONS=2, WATERMARK_DELAY='1 HOUR') AS
     SELECT x, COUNT(*) AS n FROM TUMBLE(t, ROWTIME, INTERVAL '36500' DAY) GROUP BY x, window_end;";
-
-fn add_partitions(cluster: &Cluster) {
-    let wanted = NewPartitions { total: 3, assignments: Vec::new() };
-    cluster.broker.admin().create_partitions(&[("t", wanted)]).unwrap().pop().unwrap().1.unwrap();
-}
 
 /// Writes the keys 1 to `count`, which all have the value `x`.
 fn write_rows(cluster: &Cluster, count: i32, x: i32) {
@@ -33,7 +29,7 @@ fn a_view_and_its_reader_follow_a_table_that_gains_partitions() {
     server.execute(&format!("{TABLE} {TOTALS} CREATE MATERIALIZED VIEW w AS SELECT MAX(n) AS m FROM v;"));
     write_rows(&cluster, 10, 1);
     server.expect("SELECT * FROM w;", &json!([[10]]));
-    add_partitions(&cluster);
+    cluster.broker.add_partitions("t", 3);
     write_rows(&cluster, 20, 2);
     server.expect("SELECT * FROM w;", &json!([[20]]));
     server.wait_for_views();
@@ -64,7 +60,7 @@ fn a_view_with_watermarks_follows_a_stream_that_gains_partitions() {
     server.execute(&format!("{STREAM} {WINDOWS}"));
     write_rows(&cluster, 10, 1);
     server.expect("SELECT x, n FROM v;", &json!([[1, 10]]));
-    add_partitions(&cluster);
+    cluster.broker.add_partitions("t", 3);
     write_rows(&cluster, 20, 1);
     server.wait_for_views();
     server.expect("SELECT x, n FROM v;", &json!([[1, 30]]));
@@ -78,7 +74,7 @@ fn a_view_whose_stream_has_expired_stops_until_it_is_refreshed() {
     write_rows(&cluster, 10, 1);
     server.expect("SELECT * FROM v;", &json!([[1, 10]]));
     cluster.broker.expire_records("t");
-    add_partitions(&cluster);
+    cluster.broker.add_partitions("t", 3);
     write_rows(&cluster, 20, 1);
     server.wait_for_view("ERROR", "topic t of T has 3 partitions, but the view was planned for 1");
     server.wait_for_view("ERROR", "It is not refreshed automatically");
@@ -96,7 +92,7 @@ fn a_partitioned_view_reads_new_partitions_without_a_refresh() {
     server.expect("SELECT * FROM v;", &json!([[1, 10]]));
     let query_id = || server.execute("SHOW MATERIALIZED VIEWS;")[0]["views"][0]["queryId"].take();
     let first_id = query_id();
-    add_partitions(&cluster);
+    cluster.broker.add_partitions("t", 3);
     write_rows(&cluster, 20, 2);
     server.wait_for_views();
     server.expect("SELECT * FROM v;", &json!([[2, 20]]));
@@ -114,7 +110,7 @@ fn a_view_with_state_in_its_source_tasks_follows_a_stream_that_gains_partitions(
     ));
     write_rows(&cluster, 10, 1);
     server.expect("SELECT * FROM w;", &json!([[10]]));
-    add_partitions(&cluster);
+    cluster.broker.add_partitions("t", 3);
     write_rows(&cluster, 20, 1);
     server.wait_for_views();
     server.expect("SELECT COUNT(*) FROM v;", &json!([[30]]));
@@ -173,7 +169,7 @@ fn a_view_with_watermarks_adapts_to_a_topic_with_fewer_partitions() {
 }
 
 #[test]
-fn a_view_keeps_its_warning_about_lost_records_when_it_restarts() {
+fn a_view_keeps_its_warnings_when_it_restarts() {
     let cluster = Cluster::start();
     let server = cluster.plain_server("a");
     server.execute(&format!("{} {TOTALS}", STREAM.replace("PARTITIONS=1", "PARTITIONS=2")));
@@ -186,9 +182,81 @@ fn a_view_keeps_its_warning_about_lost_records_when_it_restarts() {
     write_rows(&cluster, 10, 1);
     server.expect("SELECT * FROM v;", &json!([[1, 20]]));
     server.wait_for_view("RUNNING", "has lost records");
-    add_partitions(&cluster);
+    cluster.write_all([ProducerRecord::new("t").value("not JSON")]);
+    server.wait_for_view("RUNNING", "skipped records: 1.");
+    cluster.broker.add_partitions("t", 3);
     write_rows(&cluster, 20, 1);
     server.wait_for("SHOW MATERIALIZED VIEWS;", |shown| shown[0]["views"][0]["sourceLag"] == 0);
     server.expect("SELECT * FROM v;", &json!([[1, 40]]));
     server.wait_for_view("RUNNING", "has lost records");
+    server.wait_for_view("RUNNING", "skipped records: 1.");
+}
+
+#[test]
+fn a_query_without_state_reads_new_partitions_and_one_with_state_names_its_repair() {
+    let cluster = Cluster::start();
+    let server = cluster.plain_server("a");
+    server.execute(&format!(
+        "{STREAM} CREATE STREAM copies AS SELECT x FROM t;
+         CREATE SOURCE TABLE s (id INT PRIMARY KEY, x INT) WITH (KAFKA_TOPIC='t', FORMAT='JSON');"
+    ));
+    write_rows(&cluster, 10, 1);
+    server.expect("SELECT COUNT(*) FROM s;", &json!([[10]]));
+    cluster.broker.add_partitions("t", 3);
+    write_rows(&cluster, 20, 2);
+    server.expect("SELECT COUNT(*) FROM copies;", &json!([[30]]));
+    wait_until("a query of the source table names the repair", || {
+        server.post("/query", &json!({ "ksql": "SELECT * FROM s;" })).1.contains("Drop S and create it again")
+    });
+}
+
+#[test]
+fn a_join_whose_input_gains_partitions_names_its_repair() {
+    let cluster = Cluster::start();
+    let server = cluster.plain_server("a");
+    server.execute(&format!(
+        "{TABLE} CREATE STREAM s (id INT KEY, y INT) WITH (KAFKA_TOPIC='s', FORMAT='JSON', PARTITIONS=1);
+         CREATE STREAM joined (id INT KEY, x INT) WITH (KAFKA_TOPIC='joined', FORMAT='JSON', PARTITIONS=1);
+         INSERT INTO joined SELECT s.id AS id, x FROM s JOIN t ON s.id = t.id;"
+    ));
+    cluster.broker.add_partitions("t", 3);
+    let id = server.execute("SHOW QUERIES;")[0]["queries"][0]["id"].as_str().unwrap().to_owned();
+    server.wait_for(&format!("EXPLAIN {id};"), |shown| {
+        let shown = shown.to_string();
+        shown.contains("t has 3") && shown.contains(&format!("Terminate {id} and run it again"))
+    });
+}
+
+#[test]
+fn a_scan_warns_of_a_key_in_several_partitions() {
+    let cluster = Cluster::start();
+    let server = cluster.plain_server("a");
+    server.execute(&TABLE.replace("PARTITIONS=1", "PARTITIONS=2"));
+    write_rows(&cluster, 20, 1);
+    write_rows(&cluster, 20, 2);
+    assert!(!server.warnings("SELECT * FROM t;").contains("several partitions"));
+    cluster.broker.add_partitions("t", 3);
+    cluster.write_all((1..=20).map(|id| ProducerRecord::new("t").key(id.to_string())));
+    for query in ["SELECT * FROM t WHERE x = 3;", "SELECT COUNT(*) FROM t;"] {
+        assert!(server.warnings(query).contains("a key is in several partitions of topic t"), "{query}");
+    }
+}
+
+#[test]
+fn a_view_orders_the_records_of_a_key_by_kafka_timestamp_and_not_by_event_time() {
+    let cluster = Cluster::start();
+    let server = cluster.plain_server("a");
+    server.execute(
+        "CREATE TABLE t (id INT PRIMARY KEY, ms BIGINT) WITH (KAFKA_TOPIC='t', FORMAT='JSON', PARTITIONS=2, TIMESTAMP='ms');
+         CREATE MATERIALIZED VIEW v AS SELECT id, ROWTIME AS row_ms FROM t;",
+    );
+    let now_ms = SystemClock::new().now().wall_ms;
+    let tombstone = |id: &'static str| ProducerRecord::new("t").key(id).partition(0).timestamp(now_ms);
+    let row = |id, ms: i64| tombstone(id).value(json!({ "MS": ms }).to_string());
+    cluster.write_all([row("1", 50), row("2", 50), row("3", 50), tombstone("3")]);
+    server.expect("SELECT * FROM v ORDER BY id;", &json!([[1, 50], [2, 50]]));
+    let later = [tombstone("1"), row("2", 20), row("3", 30)];
+    cluster.write_all(later.map(|record| record.partition(1).timestamp(now_ms + 1)));
+    server.expect("SELECT * FROM v ORDER BY id;", &json!([[2, 20], [3, 30]]));
+    server.wait_for_views();
 }

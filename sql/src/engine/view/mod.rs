@@ -43,6 +43,7 @@ fn reporter(problems: &Problems) -> Reporter {
 pub(super) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flow, LoweringError> {
     let (builder, plan, reporter) = (&lowering.builder, &view.plan, reporter(&lowering.problems));
     let functions = Functions::new(&view.functions, plan.version, lowering.problems.shared_tally())?;
+    view.warn_of_skipped_tombstones(lowering.problems.tally());
     let add_store = |name: &str| builder.add_state_store(StoreBuilder::key_value(name, bytes(), EntrySerde));
     let mut outputs: Vec<Messages> = Vec::with_capacity(plan.nodes.len());
     for (id, node) in plan.nodes.iter().enumerate() {

@@ -37,8 +37,8 @@ pub(crate) use state::{Entry, EntrySerde, corrupt};
 
 use self::evaluator::Compiler;
 use self::held_output::HeldOutput;
+use self::latest::Tombstones;
 use super::Functions;
-use super::earlier_plans;
 use super::plan::{AggregateCall, NodeId, Operator, ViewPlan};
 
 /// Creates the instance of an operator for one task.
@@ -74,12 +74,12 @@ pub(crate) fn compile(
         &Operator::Expire { time, ttl_ms } => factory(time::Expire::new(time, ttl_ms, reporter)),
         &Operator::Finalize { deadline } => factory(time::Finalize::new(deadline)),
         &Operator::Latest { key_count } => {
-            // Without an exchange there is one partition. The releases of earlier plans would read a tombstone as a row.
-            let has_exchange = matches!(inputs[0].operator, Operator::Exchange { .. });
-            factory(latest::Latest::new(
-                key_count,
-                has_exchange && plan.version > earlier_plans::LAST_VERSION,
-            ))
+            let tombstones = match inputs[0].operator {
+                _ if plan.keeps_tombstones(node) => Tombstones::kept(),
+                Operator::Exchange { .. } => Tombstones::unsupported(functions.tally()),
+                _ => Tombstones::Unneeded,
+            };
+            factory(latest::Latest::new(key_count, tombstones))
         }
         Operator::Values { rows } => factory(stateless::Values::new(rows, &compiler)?),
         Operator::Filter { condition } => {
