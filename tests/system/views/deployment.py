@@ -55,6 +55,13 @@ class SqlServer(Server):
     def execute(self, sql, parameters=None):
         return self.connection.execute(sql, parameters)
 
+    def view_warnings(self):
+        found = []
+        with self.connect(autocommit=True) as connection:
+            connection.add_notice_handler(lambda notice: found.append(notice.message_primary))
+            connection.execute("SHOW MATERIALIZED VIEWS")
+        return "\n".join(found)
+
 
 class Deployment(ServerGroup):
     """A broker, SQL servers with default settings, and a producer whose partitioner is not the Java client's."""

@@ -8,6 +8,7 @@ import tarfile
 import unittest
 from pathlib import Path
 
+from system.support.checks import eventually, require
 from system.views.deployment import Deployment, postgres
 from system.views.oracle import Source, differences
 
@@ -50,7 +51,10 @@ class StoredFormat(unittest.TestCase):
     def write(self, path):
         # The stored groups have a static member, which a new server must wait out.
         with postgres() as database, Deployment(options=["-Xksql.streams.session.timeout.ms=6000"]) as deployment:
-            table(deployment, database).change(INSERT.format(1, 30))
+            source = table(deployment, database)
+            source.change(INSERT.format(1, 40))
+            # The views store the tombstones of these keys.
+            source.change("DELETE FROM t WHERE id > 30")
             stream(deployment, database).change("INSERT INTO e SELECT * FROM t")
             timed(deployment, database).change("INSERT INTO w VALUES (1, '2020-01-01'), (2, '2020-01-01')")
             deployment.sql.execute(FINAL_VIEW)
@@ -83,3 +87,12 @@ class StoredFormat(unittest.TestCase):
                     timed(deployment, database, is_declared=True).change("INSERT INTO w VALUES (2, '2020-01-01'), (9, '2020-01-02')")
                     queries = queries | {"closed": "SELECT TIMESTAMP '2020-01-01', 5, 2"}
                 self.assertEqual(differences(deployment, database, queries), [])
+
+    def test_a_view_without_tombstones_warns_of_a_key_in_several_partitions(self):
+        warning = "a deleted row can return if its key is in several partitions"
+        with Deployment(stored=STORED / "views-3.tar.gz") as deployment:
+            self.assertNotIn(warning, deployment.sql.view_warnings())
+            for partition in (0, 1):
+                deployment.producer.produce("t", partition=partition, key="99", value="{}")
+            deployment.producer.flush()
+            eventually(lambda: require(warning in deployment.sql.view_warnings(), "the key is not reported"))

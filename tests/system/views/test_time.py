@@ -35,13 +35,6 @@ class Time(unittest.TestCase):
         await_idle(self.sql, 120)
         eventually(lambda: compare(read(self.sql, f"SELECT * FROM {view}"), rows))
 
-    def warnings(self):
-        found = []
-        with self.sql.connect(autocommit=True) as connection:
-            connection.add_notice_handler(lambda notice: found.append(notice.message_primary))
-            connection.execute("SHOW MATERIALIZED VIEWS")
-        return "\n".join(found)
-
     def test_a_window_is_final_once_all_partitions_have_passed_it(self):
         self.stream("clicks")
         windows = "SELECT k, window_start, COUNT(*) AS n FROM TUMBLE(clicks, ts, INTERVAL '10' SECOND) GROUP BY k, window_start"
@@ -55,7 +48,7 @@ class Time(unittest.TestCase):
         self.expect("busiest", [(at(0), 3)])
         self.produce("clicks", 1, ("a", 4), ("b", 26))
         self.expect("busiest", [(at(0), 3), (at(10), 2)])
-        eventually(lambda: require("behind the watermark" in self.warnings(), "the late record is not reported"))
+        eventually(lambda: require("behind the watermark" in self.sql.view_warnings(), "the late record is not reported"))
 
     def test_final_groups_feed_joins_and_aggregates_as_in_postgres(self):
         calls = "COUNT(*) AS n, COUNT(DISTINCT i) AS kinds, SUM(i) AS total, MAX(i) AS most"
@@ -146,4 +139,4 @@ class Time(unittest.TestCase):
         self.produce("readings", 1, ("new", -3590), start=time.time())
         self.expect("recent", [("new", 2)])
         self.expect("recent", [("new", 1)])
-        self.assertIn("older than the TTL", self.warnings())
+        self.assertIn("older than the TTL", self.sql.view_warnings())
