@@ -1,10 +1,16 @@
 //! Detects keys that are not in the partition where SQL would write them. Joins and key lookups would miss their rows.
+//! A key that is in several partitions also has several rows in its table.
 
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 use tidemill_client::murmur2_partition;
 use tidemill_streams::serde::Serde;
 
 use super::key::{Key, KeySerde};
+use super::key_sample::{KeySample, spread_key_warning};
 use super::problems::{Problems, RecordPlace};
+use crate::catalog::Source;
 
 /// Each task checks its first `SAMPLE` keys, and then one key in `SAMPLE`.
 const SAMPLE: u32 = 256;
@@ -34,12 +40,36 @@ impl KeyPlacement {
         let hashed = Serde::<Key>::partitioning_part(&self.serde, &bytes);
         if murmur2_partition(hashed, self.partitions) != place.position.0 {
             let warning = format!(
-                "topic {} has keys in unexpected partitions, so joins, key lookups and INSERT may miss or duplicate rows. Its producer uses \
-                 another partitioner (set partitioner=murmur2_random in librdkafka) or other key bytes, such as lower-case JSON field names. \
-                 Repartition it first with CREATE STREAM .. AS SELECT .. PARTITION BY an expression of the key",
+                "topic {} has keys in unexpected partitions, so joins, key lookups and INSERT may miss or duplicate rows. Partitions were added, \
+                 or its producer uses another partitioner (set partitioner=murmur2_random in librdkafka) or other key bytes, such as lower-case \
+                 JSON field names. Repartition it first with CREATE STREAM .. AS SELECT .. PARTITION BY an expression of the key",
                 place.topic
             );
             problems.warn(place, &warning);
+        }
+    }
+}
+
+/// Compares the keys of a table's partitions. Its clones share one sample, which therefore covers all tasks of a server.
+#[derive(Clone)]
+pub(super) struct SpreadKeys {
+    serde: KeySerde,
+    sample: Arc<Mutex<KeySample>>,
+    warning: Arc<str>,
+}
+
+impl SpreadKeys {
+    pub(super) fn new(serde: KeySerde, table: &Source) -> Self {
+        Self { serde, sample: Arc::default(), warning: spread_key_warning(table).into() }
+    }
+
+    pub(super) fn check(&self, key: &Key, place: RecordPlace, problems: &Problems) {
+        let mut bytes = Vec::new();
+        if key.is_null() || self.serde.serialize(key, &mut bytes).is_err() {
+            return;
+        }
+        if self.sample.lock().is_spread(&bytes, place.position.0) {
+            problems.warn(place, &self.warning);
         }
     }
 }

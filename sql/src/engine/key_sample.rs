@@ -5,6 +5,8 @@
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 
+use crate::catalog::Source;
+
 const MAX_KEYS: usize = 16_384;
 
 /// The partitions of some of the keys that were read.
@@ -19,12 +21,25 @@ impl KeySample {
     /// Notes a record, and returns whether its key is known from another partition.
     pub(crate) fn is_spread(&mut self, key: &[u8], partition: i32) -> bool {
         let hash = self.hasher.hash_one(key);
+        let is_full = self.partitions.len() == MAX_KEYS;
+        if is_full && self.partitions.last_key_value().is_some_and(|(largest, _)| hash > *largest) {
+            return false;
+        }
         let first_partition = *self.partitions.entry(hash).or_insert(partition);
         if self.partitions.len() > MAX_KEYS {
             self.partitions.pop_last();
         }
         first_partition != partition
     }
+}
+
+/// Returns the warning of a query that reads each partition of a table separately, and has found a key in several.
+pub(super) fn spread_key_warning(table: &Source) -> String {
+    format!(
+        "the result may have outdated or deleted rows of {}, because a key is in several partitions of topic {}; \
+         a materialized view of the table has only the latest row of each key",
+        table.name, table.topic.name
+    )
 }
 
 #[cfg(test)]

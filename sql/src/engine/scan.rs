@@ -16,7 +16,7 @@ use tokio::sync::mpsc;
 
 use super::answer::AnswerRow;
 use super::key::Key;
-use super::key_sample::KeySample;
+use super::key_sample::{KeySample, spread_key_warning};
 use super::problems::Problems;
 use super::row_steps::RowSteps;
 use super::source::RecordReader;
@@ -155,7 +155,7 @@ impl TopicScan {
                     let Some((key, row)) = self.read(batch, record).await? else { continue };
                     let place = (batch.partition(), self.reader.key_bytes(&key)?);
                     if sample.take_if(|sample| sample.is_spread(&place.1, batch.partition())).is_some() {
-                        self.warn_of_spread_key();
+                        self.problems.tally().note(&spread_key_warning(self.query.plan.sources()[0]));
                     }
                     let result = row.and_then(|mut row| {
                         fill(&mut row, latest.get(&place), &self.problems);
@@ -185,15 +185,6 @@ impl TopicScan {
             }
         }
         Ok(results)
-    }
-
-    fn warn_of_spread_key(&self) {
-        let source = self.query.plan.sources()[0];
-        self.problems.tally().note(&format!(
-            "the result may have outdated or deleted rows of {}, because a key is in several partitions of topic {}; \
-             a materialized view of the table has only the latest row of each key",
-            source.name, source.topic.name
-        ));
     }
 
     fn result(&self, row: Row) -> Option<Row> {

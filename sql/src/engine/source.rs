@@ -20,7 +20,7 @@ use tidemill_streams::{
 
 use super::LoweringError;
 use super::key::{Key, KeySerde};
-use super::key_placement::KeyPlacement;
+use super::key_placement::{KeyPlacement, SpreadKeys};
 use super::key_schemas::KeySchemas;
 use super::lowering::{Lowering, is_in_value};
 use super::problems::{Problems, RecordPlace};
@@ -47,7 +47,7 @@ const NO_TIME: i64 = 0;
 pub(super) enum RecordTime {
     /// The event time. A tombstone has none, and gets the partition time, so that it does not delay the records behind it.
     Event,
-    /// The Kafka timestamp, which orders the records of a key that is in several partitions.
+    /// The Kafka timestamp, by which a view merges the records of a key that is in several partitions.
     Kafka,
 }
 
@@ -91,6 +91,12 @@ pub(super) fn read(
     }
     let stream = builder.stream(&source.topic.name, consumed);
     let key = KeySerde::new(&source.schema, &source.internal_key_format())?;
+    // A view merges the partitions, and a preset connector reports the keys that it cannot keep in place.
+    let may_spread =
+        record_time == RecordTime::Event && source.kind == SourceKind::Table && !source.origin.is_preset;
+    if may_spread && !problems.has_one_partition(&source.topic.name) {
+        extension.spread_keys = Some(SpreadKeys::new(key.clone(), source));
+    }
     if source.has_change_events() && source.kind == SourceKind::Table {
         return Ok(last_rows::read(builder, &stream, extension, key));
     }
@@ -269,6 +275,7 @@ struct Extension {
     /// The query fails at an unreadable record.
     must_be_readable: bool,
     placement: Option<KeyPlacement>,
+    spread_keys: Option<SpreadKeys>,
     /// Set for a table whose keys embed a schema.
     key_schemas: Option<Arc<KeySchemas>>,
 }
@@ -311,6 +318,7 @@ impl Extension {
             needs_time: false,
             must_be_readable: false,
             placement: None,
+            spread_keys: None,
             key_schemas: (source.kind == SourceKind::Table
                 && source.has_schema_in_keys()
                 && !source.origin.is_preset)
@@ -356,6 +364,9 @@ impl Extension {
             let place = || RecordPlace { topic: Arc::clone(&self.source.topic.name), position: place };
             placement.check(&record.key, place, &self.problems);
         }
+        if let Some(spread_keys) = self.spread_keys.as_ref().filter(|_| is_readable) {
+            spread_keys.check(&record.key, self.place(place), &self.problems);
+        }
         Ok(self.row(record, place))
     }
 
@@ -395,7 +406,7 @@ impl Extension {
             }
         };
         let Some(event_time) = event_time else {
-            let reason = "its TIMESTAMP column is null or invalid";
+            let reason = "its TIMESTAMP column is null or invalid, or before 1970";
             self.problems.add_at("a record was skipped", Some(self.place(position)), &reason);
             return None;
         };

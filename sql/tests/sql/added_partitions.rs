@@ -206,7 +206,10 @@ fn a_query_without_state_reads_new_partitions_and_one_with_state_names_its_repai
     write_rows(&cluster, 20, 2);
     server.expect("SELECT COUNT(*) FROM copies;", &json!([[30]]));
     wait_until("a query of the source table names the repair", || {
-        server.post("/query", &json!({ "ksql": "SELECT * FROM s;" })).1.contains("Drop S and create it again")
+        server
+            .post("/query", &json!({ "ksql": "SELECT * FROM s;" }))
+            .1
+            .contains("with CREATE MATERIALIZED VIEW")
     });
 }
 
@@ -214,11 +217,12 @@ fn a_query_without_state_reads_new_partitions_and_one_with_state_names_its_repai
 fn a_join_whose_input_gains_partitions_names_its_repair() {
     let cluster = Cluster::start();
     let server = cluster.plain_server("a");
-    server.execute(&format!(
-        "{TABLE} CREATE STREAM s (id INT KEY, y INT) WITH (KAFKA_TOPIC='s', FORMAT='JSON', PARTITIONS=1);
+    server.execute(
+        "CREATE STREAM t (id INT KEY, x INT) WITH (KAFKA_TOPIC='t', FORMAT='JSON', PARTITIONS=1);
+         CREATE STREAM s (id INT KEY, y INT) WITH (KAFKA_TOPIC='s', FORMAT='JSON', PARTITIONS=1);
          CREATE STREAM joined (id INT KEY, x INT) WITH (KAFKA_TOPIC='joined', FORMAT='JSON', PARTITIONS=1);
-         INSERT INTO joined SELECT s.id AS id, x FROM s JOIN t ON s.id = t.id;"
-    ));
+         INSERT INTO joined SELECT s.id AS id, x FROM s JOIN t WITHIN 1 HOUR GRACE PERIOD 1 HOUR ON s.id = t.id;",
+    );
     cluster.broker.add_partitions("t", 3);
     let id = server.execute("SHOW QUERIES;")[0]["queries"][0]["id"].as_str().unwrap().to_owned();
     server.wait_for(&format!("EXPLAIN {id};"), |shown| {
@@ -228,7 +232,7 @@ fn a_join_whose_input_gains_partitions_names_its_repair() {
 }
 
 #[test]
-fn a_scan_warns_of_a_key_in_several_partitions() {
+fn a_scan_and_an_aggregate_warn_of_a_key_in_several_partitions() {
     let cluster = Cluster::start();
     let server = cluster.plain_server("a");
     server.execute(&TABLE.replace("PARTITIONS=1", "PARTITIONS=2"));
@@ -240,6 +244,10 @@ fn a_scan_warns_of_a_key_in_several_partitions() {
     for query in ["SELECT * FROM t WHERE x = 3;", "SELECT COUNT(*) FROM t;"] {
         assert!(server.warnings(query).contains("a key is in several partitions of topic t"), "{query}");
     }
+    server.execute("CREATE TABLE totals AS SELECT x, COUNT(*) AS n FROM t GROUP BY x;");
+    wait_until("the aggregate warns", || {
+        server.warnings("SELECT * FROM totals;").contains("a key is in several partitions of topic t")
+    });
 }
 
 #[test]

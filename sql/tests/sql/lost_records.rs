@@ -223,3 +223,20 @@ fn a_server_refuses_a_command_topic_that_cannot_keep_its_statements() {
     cluster.broker.expire_records(COMMANDS);
     assert!(cluster.refusal(&[]).contains("statements were deleted"));
 }
+
+#[test]
+fn a_restarted_query_reads_a_recreated_stream_from_its_start() {
+    let cluster = Cluster::start();
+    let server = cluster.plain_server("a");
+    server.execute(
+        "CREATE STREAM s (x INT) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);
+         CREATE STREAM c AS SELECT x FROM s; INSERT INTO s VALUES (1);",
+    );
+    server.expect("SELECT x FROM c;", &json!([[1]]));
+    server.stop();
+    cluster.broker.delete_topic("s");
+    cluster.broker.create_topic("s", 2);
+    cluster.write_all([ProducerRecord::new("s").value(r#"{"X": 2}"#)]);
+    let server = cluster.plain_server("a");
+    server.expect("SELECT x FROM c ORDER BY x;", &json!([[1], [2]]));
+}

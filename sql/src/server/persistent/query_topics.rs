@@ -19,12 +19,13 @@ use std::error::Error;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidemill_client::TopicPartition;
 use tidemill_client::retention::{BlockingLogInspector, Gap, ReadPosition, TableCleanup, TopicLog};
+use tidemill_client::{AdminError, TopicPartition};
 use tidemill_environment::{Clock, SystemClock};
 use tidemill_streams::{PositionResponse, SourcePosition, TopicGuard};
 
 use super::partition_fit::{PartitionFit, plan_mismatch, state_mismatch};
+use crate::ast::SourceKind;
 use crate::catalog::Source;
 use crate::engine::{LOST_RECORDS_ACTION, QueryError, StartedQuery};
 use crate::schema::quoted;
@@ -133,11 +134,8 @@ impl QueryTopics {
 
     /// Notes why the query cannot start. Streams' advice for changed partitions does not apply to SQL, and is replaced.
     pub(super) fn note_start_error(&self, error: QueryError) -> QueryError {
-        let Some(mut cause) = state_mismatch(&error) else { return error };
-        if self.started.query.plan.view().is_none() {
-            cause += ". Keys may have moved to other partitions, which only a materialized view can merge";
-        }
-        let message = self.with_repair(&cause);
+        let Some(cause) = state_mismatch(&error) else { return error };
+        let message = self.with_partition_repair(&cause);
         self.findings.lock().state_mismatch = Some(cause);
         QueryError::ChangedPartitions { message }
     }
@@ -165,6 +163,14 @@ impl QueryTopics {
         findings.topic_ids.extend(earlier.topic_ids.clone());
         findings.skipped.extend(earlier.skipped.clone());
         findings.lost_deletes.extend(earlier.lost_deletes.clone());
+    }
+
+    /// Removes the topics that were deleted and created again.
+    pub(super) fn without_recreated<'a>(&self, mut topics: Vec<&'a str>) -> Result<Vec<&'a str>, AdminError> {
+        let logs = self.inspector.describe(&topics)?;
+        let mut findings = self.findings.lock();
+        topics.retain(|topic| !logs.get(*topic).is_some_and(|log| findings.is_recreated(log)));
+        Ok(topics)
     }
 
     pub(super) fn skipped_gaps(&self) -> Vec<String> {
@@ -246,7 +252,7 @@ impl QueryTopics {
             _ => None,
         };
         findings.partition_fit = cause.clone().map_or(fit, PartitionFit::Mismatch);
-        cause.map(|cause| self.with_repair(&cause))
+        cause.map(|cause| self.with_partition_repair(&cause))
     }
 
     fn source_of(&self, topic: &str) -> Option<&Source> {
@@ -325,6 +331,20 @@ impl QueryTopics {
             self.with_repair(cause),
             quoted(&self.id)
         )
+    }
+
+    /// Adds the repair for changed partitions. Only a preset connector keeps the keys of a table in their partitions.
+    fn with_partition_repair(&self, cause: &str) -> String {
+        let plan = &self.started.query.plan;
+        let may_move = |source: &&Arc<Source>| source.kind == SourceKind::Table && !source.origin.is_preset;
+        match plan.sources().into_iter().find(may_move).filter(|_| plan.view().is_none()) {
+            Some(table) => format!(
+                "{cause}. If keys of {} have moved to other partitions, only a materialized view is right. Replace query {} with \
+                 CREATE MATERIALIZED VIEW.",
+                table.name, self.id
+            ),
+            None => self.with_repair(cause),
+        }
     }
 
     fn with_repair(&self, cause: &str) -> String {

@@ -8,7 +8,6 @@ use std::time::Duration;
 use serde_json::Value as Json;
 use tidemill_client::retention::BlockingLogInspector;
 use tidemill_client::{BlockingAdmin, ConfigError, Properties};
-use tidemill_streams::TopicGuard;
 use tidemill_streams::{
     Application, ApplicationState, DeserializationExceptionHandler, Emission, SharedRuntime, StateHost,
     StreamsConfig, ThreadFailureHandler, ThreadFailureResponse, Topology,
@@ -234,7 +233,7 @@ impl RunningQuery {
             (Err(error), _) => return Self::failed(started, problems, topics, error.into()),
             (_, Err(error)) => return Self::failed(started, problems, topics, error.into()),
         };
-        let application = run(&topology, &streams, admin, &started, topics.guard())
+        let application = run(&topology, &streams, admin, &started, &topics)
             .map_err(|error| topics.note_start_error(error));
         match &application {
             Ok(application) if started.is_paused => application.pause(),
@@ -429,10 +428,11 @@ fn run(
     streams: &StreamsConfig,
     admin: &BlockingAdmin,
     started: &StartedQuery,
-    guard: TopicGuard,
+    topics: &Arc<QueryTopics>,
 ) -> Result<Application, QueryError> {
     let (plan, sink) = (&started.query.plan, &started.query.sink);
-    let skipped = skipped_topics(plan, &started.properties);
+    // All records of a recreated topic are newer than the query.
+    let skipped = topics.without_recreated(skipped_topics(plan, &started.properties))?;
     if let Some(rebuild) = &started.rebuild {
         // A rebuild's topic name contains the command's offset, so it could not be created before the command
         // was logged.
@@ -458,7 +458,7 @@ fn run(
     if !skipped.is_empty() && !started.only_materializes {
         skip_to_end(admin, &streams.application_id, &skipped)?;
     }
-    Ok(Application::start_guarded(topology, streams, guard)?)
+    Ok(Application::start_guarded(topology, streams, topics.guard())?)
 }
 
 #[cfg(test)]
