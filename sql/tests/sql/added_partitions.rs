@@ -209,7 +209,7 @@ fn a_query_without_state_reads_new_partitions_and_one_with_state_names_its_repai
         server
             .post("/query", &json!({ "ksql": "SELECT * FROM s;" }))
             .1
-            .contains("with CREATE MATERIALIZED VIEW")
+            .contains("Drop S, declare it without SOURCE")
     });
 }
 
@@ -217,12 +217,11 @@ fn a_query_without_state_reads_new_partitions_and_one_with_state_names_its_repai
 fn a_join_whose_input_gains_partitions_names_its_repair() {
     let cluster = Cluster::start();
     let server = cluster.plain_server("a");
-    server.execute(
-        "CREATE STREAM t (id INT KEY, x INT) WITH (KAFKA_TOPIC='t', FORMAT='JSON', PARTITIONS=1);
-         CREATE STREAM s (id INT KEY, y INT) WITH (KAFKA_TOPIC='s', FORMAT='JSON', PARTITIONS=1);
+    server.execute(&format!(
+        "{TABLE} CREATE STREAM s (id INT KEY, y INT) WITH (KAFKA_TOPIC='s', FORMAT='JSON', PARTITIONS=1);
          CREATE STREAM joined (id INT KEY, x INT) WITH (KAFKA_TOPIC='joined', FORMAT='JSON', PARTITIONS=1);
-         INSERT INTO joined SELECT s.id AS id, x FROM s JOIN t WITHIN 1 HOUR GRACE PERIOD 1 HOUR ON s.id = t.id;",
-    );
+         INSERT INTO joined SELECT s.id AS id, x FROM s JOIN t ON s.id = t.id;"
+    ));
     cluster.broker.add_partitions("t", 3);
     let id = server.execute("SHOW QUERIES;")[0]["queries"][0]["id"].as_str().unwrap().to_owned();
     server.wait_for(&format!("EXPLAIN {id};"), |shown| {
@@ -245,6 +244,8 @@ fn a_scan_and_an_aggregate_warn_of_a_key_in_several_partitions() {
         assert!(server.warnings(query).contains("a key is in several partitions of topic t"), "{query}");
     }
     server.execute("CREATE TABLE totals AS SELECT x, COUNT(*) AS n FROM t GROUP BY x;");
+    // The table can be queried once all of its tasks run.
+    server.expect("SELECT * FROM totals WHERE n < 0;", &json!([]));
     wait_until("the aggregate warns", || {
         server.warnings("SELECT * FROM totals;").contains("a key is in several partitions of topic t")
     });

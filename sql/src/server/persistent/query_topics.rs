@@ -25,6 +25,7 @@ use tidemill_environment::{Clock, SystemClock};
 use tidemill_streams::{PositionResponse, SourcePosition, TopicGuard};
 
 use super::partition_fit::{PartitionFit, plan_mismatch, state_mismatch};
+use crate::analyzer::PersistentQuery;
 use crate::ast::SourceKind;
 use crate::catalog::Source;
 use crate::engine::{LOST_RECORDS_ACTION, QueryError, StartedQuery};
@@ -335,16 +336,20 @@ impl QueryTopics {
 
     /// Adds the repair for changed partitions. Only a preset connector keeps the keys of a table in their partitions.
     fn with_partition_repair(&self, cause: &str) -> String {
-        let plan = &self.started.query.plan;
-        let may_move = |source: &&Arc<Source>| source.kind == SourceKind::Table && !source.origin.is_preset;
-        match plan.sources().into_iter().find(may_move).filter(|_| plan.view().is_none()) {
-            Some(table) => format!(
-                "{cause}. If keys of {} have moved to other partitions, only a materialized view is right. Replace query {} with \
-                 CREATE MATERIALIZED VIEW.",
-                table.name, self.id
-            ),
-            None => self.with_repair(cause),
+        let PersistentQuery { plan, sink, .. } = &*self.started.query;
+        let may_move = |source: &Arc<Source>| source.kind == SourceKind::Table && !source.origin.is_preset;
+        if sink.is_view() || sink.kind == SourceKind::Stream || !plan.sources().into_iter().any(may_move) {
+            return self.with_repair(cause);
         }
+        let replacement = if self.started.only_materializes {
+            ", declare it without SOURCE, and query a materialized view of it"
+        } else {
+            " and create it as a materialized view"
+        };
+        format!(
+            "{cause}. Only a view merges keys that have moved to other partitions. Drop {}{replacement}.",
+            sink.name
+        )
     }
 
     fn with_repair(&self, cause: &str) -> String {
