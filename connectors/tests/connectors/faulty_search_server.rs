@@ -10,7 +10,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::extract::State;
-use axum::http::{HeaderMap, StatusCode, Uri, header};
+use axum::http::{HeaderMap, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use serde_json::{Map, Value as Json, json};
 use tidemill_environment::{Random, SeededRandom};
@@ -25,6 +25,8 @@ pub(crate) struct Behaviour {
     pub(crate) has_faults: bool,
     /// Delay after which some requests take effect, long after the client has timed out.
     pub(crate) lateness: Option<Duration>,
+    /// How long a mapping update takes.
+    pub(crate) mapping_delay: Duration,
 }
 
 /// The running mock. It stops on drop.
@@ -92,7 +94,13 @@ impl FaultySearchServer {
     }
 }
 
-async fn answer(State(index): State<Arc<Index>>, uri: Uri, headers: HeaderMap, body: Bytes) -> Response {
+async fn answer(
+    State(index): State<Arc<Index>>,
+    method: Method,
+    uri: Uri,
+    headers: HeaderMap,
+    body: Bytes,
+) -> Response {
     let given = headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
     if index.behaviour.authorization.is_some_and(|expected| given != Some(expected)) {
         let error = json!({ "type": "security_exception", "reason": "unable to authenticate" });
@@ -103,7 +111,12 @@ async fn answer(State(index): State<Arc<Index>>, uri: Uri, headers: HeaderMap, b
         "/_bulk" => index.bulk(&body).await,
         path if path.ends_with("/_mget") => index.versions(&body).to_string().into_response(),
         // Every index exists and has a mapping.
-        _ => index.mapping(&body).to_string().into_response(),
+        _ => {
+            if method == Method::PUT {
+                tokio::time::sleep(index.behaviour.mapping_delay).await;
+            }
+            index.mapping(&body).to_string().into_response()
+        }
     }
 }
 

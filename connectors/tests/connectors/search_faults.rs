@@ -11,8 +11,13 @@ use crate::faulty_search_server::{Behaviour, FaultySearchServer};
 use crate::topics::produce;
 use crate::worker::Connect;
 
-pub(crate) const SOUND: Behaviour =
-    Behaviour { version: "8.13.0", authorization: None, has_faults: false, lateness: None };
+pub(crate) const SOUND: Behaviour = Behaviour {
+    version: "8.13.0",
+    authorization: None,
+    has_faults: false,
+    lateness: None,
+    mapping_delay: Duration::ZERO,
+};
 const READ_TIMEOUT_MS: u64 = 300;
 
 /// Writes many changes of few documents to a server with faults, with a restart of the worker in between.
@@ -119,6 +124,15 @@ fn a_crash_in_a_partly_applied_write_keeps_the_number_of_equal_keyless_rows() {
             found => Err(format!("{earlier} then {later} with {blocked} blocked leaves {found:?} copies")),
         });
     }
+}
+
+#[test]
+fn the_preset_waits_for_a_slow_mapping_update() {
+    // Confluent's class waits for three seconds.
+    let server = FaultySearchServer::start(Behaviour { mapping_delay: Duration::from_secs(4), ..SOUND }, 1);
+    let connect = start_preset(&server.url(), json!({}));
+    change_row(&connect, "t", 1, "+");
+    wait_until("the row is indexed", || server.documents() != json!({}));
 }
 
 #[test]

@@ -16,7 +16,12 @@ pub(super) static FLAVOR: Flavor = Flavor {
         preset::keys(
             &elasticsearch::FLAVOR.keys,
             "Comma-separated URLs of the nodes of an Elasticsearch or OpenSearch cluster, such as http://host:9200.",
-            &[("connection.url", ""), ("behavior.on.null.values", "DELETE")],
+            &[
+                ("connection.url", ""),
+                ("behavior.on.null.values", "DELETE"),
+                // A busy server takes up to 30 s to confirm a new index or a mapping update.
+                ("read.timeout.ms", "60000"),
+            ],
         )
     }),
     defaults: preset::sink_defaults,

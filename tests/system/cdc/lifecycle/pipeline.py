@@ -203,7 +203,8 @@ class Pipeline:
             return common | (kind if role == "search" else {"connector.class": "tidemill.PostgresSink", "url": self.copy.url})
         if role == "search":
             kind = {"connector.class": "io.confluent.connect.elasticsearch.ElasticsearchSinkConnector", "connection.url": search_url}
-            return common | kind | {"behavior.on.null.values": "delete"}
+            # The class's default of three seconds is too short for a server that ten pipelines share.
+            return common | kind | {"behavior.on.null.values": "delete", "read.timeout.ms": "60000"}
         return common | {
             "connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector",
             "connection.url": f"jdbc:postgresql://127.0.0.1:{self.copy.port}/{self.copy.name}",
