@@ -3,33 +3,35 @@
 use super::call::converted;
 use super::decimal_type::common_decimal;
 use super::scope::{AnalysisError, Compiled, Frame};
+use crate::ast::WhenClause;
 use crate::schema::SqlType;
 use crate::value::Value;
 
-/// A `WHEN` branch, with source text for error messages.
-pub(super) struct Branch {
+/// A compiled `WHEN` branch, with its source for error messages.
+pub(super) struct Branch<'a> {
     pub(super) condition: Compiled,
-    pub(super) condition_text: String,
     pub(super) result: Compiled,
-    pub(super) text: String,
+    pub(super) source: &'a WhenClause,
 }
 
 /// Compiles the `WHEN` branches and the `ELSE` default.
-pub(super) fn case(branches: Vec<Branch>, default: Option<Compiled>) -> Result<Compiled, AnalysisError> {
+pub(super) fn case(branches: Vec<Branch<'_>>, default: Option<Compiled>) -> Result<Compiled, AnalysisError> {
     let (branches, default) = with_common_decimal(branches, default)?;
     let mut then: Option<SqlType> = None;
-    for Branch { condition, condition_text, result, text } in &branches {
+    for Branch { condition, result, source } in &branches {
         if condition.kind != Some(SqlType::Boolean) {
             return Err(AnalysisError::new(format!(
-                "WHEN operand type should be boolean.\nType for '{condition_text}' is {}",
+                "WHEN operand type should be boolean.\nType for '{}' is {}",
+                source.condition,
                 condition.kind_text()
             )));
         }
         match (&then, &result.kind) {
             (Some(then), Some(kind)) if then != kind => {
                 return Err(AnalysisError::new(format!(
-                    "Invalid Case expression. Type for all 'THEN' clauses should be the same.\nTHEN expression '{text}' has \
-                     type: {kind}.\nPrevious THEN expression(s) type: {then}."
+                    "Invalid Case expression. Type for all 'THEN' clauses should be the same.\nTHEN expression 'WHEN {} THEN {}' has \
+                     type: {kind}.\nPrevious THEN expression(s) type: {then}.",
+                    source.condition, source.result
                 )));
             }
             (None, Some(kind)) => then = Some(kind.clone()),
@@ -48,10 +50,11 @@ pub(super) fn case(branches: Vec<Branch>, default: Option<Compiled>) -> Result<C
     let kind = then.or(default_type);
     let kind =
         kind.ok_or_else(|| AnalysisError::new("Invalid Case expression. All case branches have NULL type"))?;
+    let branches: Vec<_> = branches.into_iter().map(|branch| (branch.condition, branch.result)).collect();
     Ok(Compiled::new(kind, move |frame: &Frame<'_>| {
-        for branch in &branches {
-            if let Value::Boolean(true) = (branch.condition.evaluate)(frame)? {
-                return (branch.result.evaluate)(frame);
+        for (condition, result) in &branches {
+            if let Value::Boolean(true) = (condition.evaluate)(frame)? {
+                return (result.evaluate)(frame);
             }
         }
         default.as_ref().map_or(Ok(Value::Null), |default| (default.evaluate)(frame))
@@ -60,13 +63,15 @@ pub(super) fn case(branches: Vec<Branch>, default: Option<Compiled>) -> Result<C
 
 /// Widens the results to one decimal type if they are decimals of different types, or decimals and integers.
 fn with_common_decimal(
-    branches: Vec<Branch>,
+    branches: Vec<Branch<'_>>,
     default: Option<Compiled>,
-) -> Result<(Vec<Branch>, Option<Compiled>), AnalysisError> {
+) -> Result<(Vec<Branch<'_>>, Option<Compiled>), AnalysisError> {
     let Some(common) = common_decimal(branches.iter().map(|branch| &branch.result).chain(&default)) else {
         return Ok((branches, default));
     };
-    let widen = |branch: Branch| Ok(Branch { result: converted(branch.result, &common)?, ..branch });
-    let branches = branches.into_iter().map(widen).collect::<Result<_, AnalysisError>>()?;
+    let widened = branches
+        .into_iter()
+        .map(|branch| Ok(Branch { result: converted(branch.result, &common)?, ..branch }));
+    let branches = widened.collect::<Result<_, AnalysisError>>()?;
     Ok((branches, default.map(|default| converted(default, &common)).transpose()?))
 }

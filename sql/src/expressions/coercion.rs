@@ -4,17 +4,19 @@
 use super::cast::caster;
 use super::decimal_type::{decimal_of, digits, widened};
 use super::scope::{AnalysisError, Compiled, Frame};
+use crate::ast::Expression;
 use crate::schema::{SqlType, StructField};
 use crate::value::{Decimal, Value};
 
-/// An expression with its text, for errors.
-pub(super) struct Item {
+/// A compiled expression and its source. Only an error formats the source: doing so at every level of a nested expression
+/// would take cubic time.
+pub(super) struct Item<'a> {
     pub(super) compiled: Compiled,
-    pub(super) text: String,
+    pub(super) source: &'a Expression,
 }
 
 /// Coerces expressions to their common type, which is `None` if all are `NULL`.
-pub(super) fn coerce(items: Vec<Item>) -> Result<(Option<SqlType>, Vec<Compiled>), AnalysisError> {
+pub(super) fn coerce(items: Vec<Item<'_>>) -> Result<(Option<SqlType>, Vec<Compiled>), AnalysisError> {
     let mut common: Option<SqlType> = None;
     for item in &items {
         common = match (common, &item.compiled.kind) {
@@ -30,13 +32,13 @@ pub(super) fn coerce(items: Vec<Item>) -> Result<(Option<SqlType>, Vec<Compiled>
     Ok((Some(target), converted))
 }
 
-fn convert(item: Item, target: &SqlType) -> Result<Compiled, AnalysisError> {
-    let Item { compiled, text } = item;
+fn convert(item: Item<'_>, target: &SqlType) -> Result<Compiled, AnalysisError> {
+    let Item { compiled, source } = item;
     let Some(kind) = &compiled.kind else { return Ok(compiled) };
     if kind == target {
         return Ok(compiled);
     }
-    let cast = caster(kind, target).map_err(|_| mismatch(target, kind, &text))?;
+    let cast = caster(kind, target).map_err(|_| mismatch(target, kind, source))?;
     if let Some(constant) = compiled.constant {
         let value = cast(constant).map_err(|error| AnalysisError::new(error.to_string()))?;
         return Ok(Compiled::constant(target.clone(), value));
@@ -44,14 +46,14 @@ fn convert(item: Item, target: &SqlType) -> Result<Compiled, AnalysisError> {
     Ok(Compiled::new(target.clone(), move |frame: &Frame<'_>| cast((compiled.evaluate)(frame)?)))
 }
 
-fn mismatch(target: &SqlType, source: &SqlType, text: &str) -> AnalysisError {
+fn mismatch(target: &SqlType, source: &SqlType, expression: &Expression) -> AnalysisError {
     AnalysisError::new(format!(
-        "operator does not exist: {target} = {source} ({text})\nHint: You might need to add explicit type casts."
+        "operator does not exist: {target} = {source} ({expression})\nHint: You might need to add explicit type casts."
     ))
 }
 
 /// Returns the common type of `target`, the type so far, and one more expression.
-fn common_type(target: &SqlType, source: &SqlType, item: &Item) -> Result<SqlType, AnalysisError> {
+fn common_type(target: &SqlType, source: &SqlType, item: &Item<'_>) -> Result<SqlType, AnalysisError> {
     if let Some(Value::String(text)) = &item.compiled.constant {
         let invalid = || {
             let target = target.base_name();
@@ -66,7 +68,7 @@ fn common_type(target: &SqlType, source: &SqlType, item: &Item) -> Result<SqlTyp
         }
     }
     let is_literal = item.compiled.constant.is_some();
-    common_of(target, source, is_literal).ok_or_else(|| mismatch(target, source, &item.text))
+    common_of(target, source, is_literal).ok_or_else(|| mismatch(target, source, item.source))
 }
 
 /// Returns whether a literal is a prefix of `true`, `yes`, `false` or `no`.

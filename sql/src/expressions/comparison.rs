@@ -4,6 +4,7 @@
 use std::cmp::Ordering;
 
 use super::cast::caster;
+use super::coercion::Item;
 use super::scope::{AnalysisError, Compiled, Frame};
 use crate::ast::ComparisonOperator;
 use crate::functions::Outcome;
@@ -48,12 +49,14 @@ fn can_compare(left: &SqlType, operator: ComparisonOperator, right: &SqlType) ->
     }
 }
 
-/// Compiles a comparison of two expressions, given with their texts for errors.
+/// Compiles a comparison of two expressions.
 pub(super) fn comparison(
     operator: ComparisonOperator,
-    (left, left_text): (Compiled, String),
-    (right, right_text): (Compiled, String),
+    left: Item<'_>,
+    right: Item<'_>,
 ) -> Result<Compiled, AnalysisError> {
+    let Item { compiled: left, source: left_source } = left;
+    let Item { compiled: right, source: right_source } = right;
     let (Some(left_type), Some(right_type)) = (left.kind.clone(), right.kind.clone()) else {
         let base = |side: &Compiled| side.kind.as_ref().map_or("NULL", SqlType::base_name);
         return Err(AnalysisError::new(format!(
@@ -66,7 +69,7 @@ pub(super) fn comparison(
     if !can_compare(&left_type, operator, &right_type) {
         let (operator, left, right) = (name(operator), left_type, right_type);
         return Err(AnalysisError::new(format!(
-            "Cannot compare {left_text} ({left}) to {right_text} ({right}) with {operator}."
+            "Cannot compare {left_source} ({left}) to {right_source} ({right}) with {operator}."
         )));
     }
     let (left, right) = (converted(left, &right_type)?, converted(right, &left_type)?);

@@ -30,15 +30,20 @@ pub(crate) fn compile(expression: &Expression, scope: &Scope<'_>) -> Result<Comp
     Ok(if allocates { compiled.limited() } else { compiled })
 }
 
-/// Compiles an expression and keeps its text for error messages.
-pub(super) fn item(expression: &Expression, scope: &Scope<'_>) -> Result<Item, AnalysisError> {
-    Ok(Item { compiled: compile(expression, scope)?, text: expression.to_string() })
+/// Compiles an expression and keeps its source for error messages.
+fn item<'a>(source: &'a Expression, scope: &Scope<'_>) -> Result<Item<'a>, AnalysisError> {
+    Ok(Item { compiled: compile(source, scope)?, source })
+}
+
+fn items<'a>(
+    sources: impl IntoIterator<Item = &'a Expression>,
+    scope: &Scope<'_>,
+) -> Result<Vec<Item<'a>>, AnalysisError> {
+    sources.into_iter().map(|source| item(source, scope)).collect()
 }
 
 fn kind(expression: &Expression, scope: &Scope<'_>) -> Result<Compiled, AnalysisError> {
     let part = |part: &Expression| compile(part, scope);
-    let items =
-        |parts: &[Expression]| parts.iter().map(|part| item(part, scope)).collect::<Result<Vec<_>, _>>();
     Ok(match &expression.kind {
         ExpressionKind::Arithmetic { operator, left, right } => {
             let operands = (part(left)?, part(right)?);
@@ -47,16 +52,16 @@ fn kind(expression: &Expression, scope: &Scope<'_>) -> Result<Compiled, Analysis
             })?
         }
         ExpressionKind::Signed { is_negative, operand } => arithmetic::signed(*is_negative, part(operand)?),
-        ExpressionKind::Comparison { operator, left, right } => comparison::comparison(
-            *operator,
-            (part(left)?, left.to_string()),
-            (part(right)?, right.to_string()),
-        )?,
+        ExpressionKind::Comparison { operator, left, right } => {
+            comparison::comparison(*operator, item(left, scope)?, item(right, scope)?)?
+        }
         ExpressionKind::Logical { operator, left, right } => logical(*operator, part(left)?, part(right)?),
         ExpressionKind::Not(operand) => not(part(operand)?),
         ExpressionKind::IsNull { operand, is_negated } => is_null(part(operand)?, *is_negated),
         ExpressionKind::Between { operand, lower, upper } => between(operand, (lower, upper), scope)?,
-        ExpressionKind::In { operand, list } => membership::in_list(item(operand, scope)?, items(list)?)?,
+        ExpressionKind::In { operand, list } => {
+            membership::in_list(item(operand, scope)?, items(list, scope)?)?
+        }
         ExpressionKind::Like { operand, pattern, escape } => {
             membership::like(part(operand)?, part(pattern)?, *escape)
         }
@@ -66,9 +71,8 @@ fn kind(expression: &Expression, scope: &Scope<'_>) -> Result<Compiled, Analysis
                 None => branches((whens, default), scope, part)?,
                 Some(operand) => compared(operand, scope, |compiled, scope| {
                     branches((whens, default), scope, |condition| {
-                        let operand = (compiled()?, operand.to_string());
-                        let condition = (compile(condition, scope)?, condition.to_string());
-                        comparison::comparison(ComparisonOperator::Equal, operand, condition)
+                        let operand = Item { compiled: compiled()?, source: operand };
+                        comparison::comparison(ComparisonOperator::Equal, operand, item(condition, scope)?)
                     })
                 })?,
             }
@@ -79,16 +83,14 @@ fn kind(expression: &Expression, scope: &Scope<'_>) -> Result<Compiled, Analysis
             if let Some(place) = scope.place(expression) { call.repeated(place) } else { call }
         }
         ExpressionKind::Subscript { base, index } => {
-            let texts = (&*expression.to_string(), &*base.to_string(), &*index.to_string());
-            containers::subscript(part(base)?, part(index)?, texts)?
+            containers::subscript(expression, item(base, scope)?, item(index, scope)?)?
         }
-        ExpressionKind::Dereference { base, field } => {
-            containers::dereference((part(base)?, &base.to_string()), field)?
-        }
-        ExpressionKind::Array(elements) => containers::array(items(elements)?)?,
+        ExpressionKind::Dereference { base, field } => containers::dereference(item(base, scope)?, field)?,
+        ExpressionKind::Array(elements) => containers::array(items(elements, scope)?)?,
         ExpressionKind::Map(entries) => {
-            let (keys, values): (Vec<_>, Vec<_>) = entries.iter().cloned().unzip();
-            containers::map(items(&keys)?, items(&values)?)?
+            let keys = items(entries.iter().map(|(key, _)| key), scope)?;
+            let values = items(entries.iter().map(|(_, value)| value), scope)?;
+            containers::map(keys, values)?
         }
         ExpressionKind::Struct(fields) => {
             let field = |(name, value): &(Arc<str>, Expression)| Ok((Arc::clone(name), part(value)?));
@@ -166,9 +168,8 @@ fn between(
 ) -> Result<Compiled, AnalysisError> {
     compared(operand, scope, |compiled, scope| {
         let bound = |operator, bound: &Expression| {
-            let operand = (compiled()?, operand.to_string());
-            let bound = item(bound, scope)?;
-            let bound = comparison::comparison(operator, operand, (bound.compiled, bound.text));
+            let operand = Item { compiled: compiled()?, source: operand };
+            let bound = comparison::comparison(operator, operand, item(bound, scope)?);
             bound.map_err(|error| AnalysisError {
                 message: format!("Invalid expression: {}", error.message),
                 ..error
@@ -185,14 +186,13 @@ fn branches(
     scope: &Scope<'_>,
     condition: impl Fn(&Expression) -> Result<Compiled, AnalysisError>,
 ) -> Result<Compiled, AnalysisError> {
-    let branch = |when: &WhenClause| {
+    let branches = whens.iter().map(|source| {
         Ok(Branch {
-            condition: condition(&when.condition)?,
-            condition_text: when.condition.to_string(),
-            result: compile(&when.result, scope)?,
-            text: format!("WHEN {} THEN {}", when.condition, when.result),
+            condition: condition(&source.condition)?,
+            result: compile(&source.result, scope)?,
+            source,
         })
-    };
-    let branches = whens.iter().map(branch).collect::<Result<Vec<Branch>, AnalysisError>>()?;
+    });
+    let branches = branches.collect::<Result<_, AnalysisError>>()?;
     case(branches, default.map(|default| compile(default, scope)).transpose()?)
 }

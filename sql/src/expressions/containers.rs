@@ -5,12 +5,12 @@ use std::sync::Arc;
 use super::coercion::{Item, coerce};
 use super::comparison::equal;
 use super::scope::{AnalysisError, Compiled, Frame};
-use crate::ast::name_suggestion;
+use crate::ast::{Expression, name_suggestion};
 use crate::schema::{SqlType, StructField};
 use crate::value::Value;
 
 /// Compiles `ARRAY[..]`, coercing the elements to their common type.
-pub(super) fn array(items: Vec<Item>) -> Result<Compiled, AnalysisError> {
+pub(super) fn array(items: Vec<Item<'_>>) -> Result<Compiled, AnalysisError> {
     if items.is_empty() {
         let message = "Array constructor cannot be empty. Please supply at least one element.";
         return Err(AnalysisError::new(message));
@@ -34,7 +34,7 @@ fn all_null(container: &str, parts: &str, part: &str) -> String {
 }
 
 /// Compiles `MAP(key := value, ..)`.
-pub(super) fn map(keys: Vec<Item>, values: Vec<Item>) -> Result<Compiled, AnalysisError> {
+pub(super) fn map(keys: Vec<Item<'_>>, values: Vec<Item<'_>>) -> Result<Compiled, AnalysisError> {
     if keys.is_empty() {
         let message = "Map constructor cannot be empty. Please supply at least one key value pair.";
         return Err(AnalysisError::new(message));
@@ -79,17 +79,15 @@ pub(super) fn structure(fields: Vec<(Arc<str>, Compiled)>) -> Result<Compiled, A
 }
 
 /// Compiles `base->field`.
-pub(super) fn dereference(
-    (base, base_text): (Compiled, &str),
-    field: &str,
-) -> Result<Compiled, AnalysisError> {
+pub(super) fn dereference(base: Item<'_>, field: &str) -> Result<Compiled, AnalysisError> {
+    let Item { compiled: base, source } = base;
     let Some(SqlType::Struct(fields)) = &base.kind else {
         return Err(AnalysisError::new(format!("Expected STRUCT type, got: {}", base.kind_text())));
     };
     let position = fields.iter().position(|known| &*known.name == field);
     let position = position.ok_or_else(|| {
         let meant = name_suggestion(field, fields.iter().map(|known| &*known.name));
-        AnalysisError::new(format!("Could not find field '{field}' in '{base_text}'.{meant}"))
+        AnalysisError::new(format!("Could not find field '{field}' in '{source}'.{meant}"))
     })?;
     let kind = fields[position].kind.clone();
     if let Some(path) = &base.path {
@@ -103,21 +101,23 @@ pub(super) fn dereference(
 
 /// Compiles `base[index]`. Array indexes are 1-based; negative ones count from the end.
 pub(super) fn subscript(
-    base: Compiled,
-    index: Compiled,
-    (text, base_text, index_text): (&str, &str, &str),
+    expression: &Expression,
+    base: Item<'_>,
+    index: Item<'_>,
 ) -> Result<Compiled, AnalysisError> {
+    let Item { compiled: base, source: base_source } = base;
+    let Item { compiled: index, source: index_source } = index;
     let kind = match &base.kind {
         Some(SqlType::Array(element)) => (**element).clone(),
         Some(SqlType::Map(_, value)) => (**value).clone(),
         other => {
             let hint = if let Some(SqlType::Struct(_)) = other {
-                format!(" Use the dereference operator for STRUCTS: {base_text}->{index_text}")
+                format!(" Use the dereference operator for STRUCTS: {base_source}->{index_source}")
             } else {
                 String::new()
             };
             let message =
-                format!("Subscript expression ({text}) do not apply to {}.{hint}", base.kind_text());
+                format!("Subscript expression ({expression}) do not apply to {}.{hint}", base.kind_text());
             return Err(AnalysisError::new(message));
         }
     };

@@ -8,7 +8,7 @@ use crate::schema::SqlType;
 use crate::value::Value;
 
 /// Compiles `operand IN (list)`. NULL never matches.
-pub(super) fn in_list(operand: Item, list: Vec<Item>) -> Result<Compiled, AnalysisError> {
+pub(super) fn in_list(operand: Item<'_>, list: Vec<Item<'_>>) -> Result<Compiled, AnalysisError> {
     let list = list.into_iter().filter(|item| item.compiled.kind.is_some());
     let (_, mut items) = coerce(std::iter::once(operand).chain(list).collect()).map_err(|error| {
         AnalysisError { message: format!("Invalid Predicate: {}", error.message), ..error }
