@@ -1,5 +1,6 @@
 //! The Elasticsearch sink against a mock that injects faults: no record is lost, and errors are reported.
 
+use std::net::TcpListener;
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
@@ -133,6 +134,18 @@ fn the_preset_waits_for_a_slow_mapping_update() {
     let connect = start_preset(&server.url(), json!({}));
     change_row(&connect, "t", 1, "+");
     wait_until("the row is indexed", || server.documents() != json!({}));
+}
+
+#[test]
+fn validation_reports_a_silent_node_without_waiting_for_the_read_timeout() {
+    let silent_node = TcpListener::bind("127.0.0.1:0").unwrap();
+    let config = json!({
+        "connector.class": "tidemill.ElasticsearchSink", "topics": "t", "read.timeout.ms": "3600000",
+        "url": format!("http://{}", silent_node.local_addr().unwrap()),
+    });
+    let (status, response) = Connect::start().ask("PUT", "/connectors/search/config", Some(&config));
+    assert_eq!(status, 400, "{response}");
+    assert!(response.to_string().contains("no response from"), "{response}");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! The Elasticsearch/OpenSearch sink connector.
 
 use std::sync::LazyLock;
+use std::time::Duration;
 
 use tidemill_connect_api::{BoxFuture, Config, ConfigKey, ConfigProblem, Connector, Settings, Task};
 use tidemill_connect_api::{ConnectorError, TargetReader, TaskContext};
@@ -16,6 +17,8 @@ use crate::elasticsearch::server::{self, ConnectionKeys};
 /// Minimum supported versions.
 const ELASTICSEARCH: [u32; 2] = [7, 0];
 const OPENSEARCH: [u32; 2] = [1, 0];
+/// A validation must report a silent node before its own client gives up.
+const MAX_VALIDATION_READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The class name and configuration keys of a Java connector that the sink is compatible with.
 pub(super) struct Flavor {
@@ -75,7 +78,11 @@ impl Connector for SearchSink {
             password: "connection.password",
         };
         Box::pin(async move {
-            let client = (self.0.read)(settings).and_then(|config| SearchClient::new(&config.connection));
+            let client = (self.0.read)(settings).and_then(|mut config| {
+                config.connection.read_timeout =
+                    config.connection.read_timeout.min(MAX_VALIDATION_READ_TIMEOUT);
+                SearchClient::new(&config.connection)
+            });
             let problem = match client {
                 Ok(client) => server::problem(&client, &KEYS, ELASTICSEARCH, OPENSEARCH).await,
                 Err(problem) => Some(problem),
