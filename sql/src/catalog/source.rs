@@ -166,6 +166,11 @@ impl Source {
         self.kind == SourceKind::Table && self.topic.key.window.is_none()
     }
 
+    /// Returns whether it is a table whose keys can move to other partitions. Only a preset connector keeps them in place.
+    pub(crate) fn may_move_keys(&self) -> bool {
+        self.kind == SourceKind::Table && !self.origin.is_preset && !self.is_keyless()
+    }
+
     /// Returns whether its values are change events, which may omit unchanged columns.
     pub(crate) fn has_change_events(&self) -> bool {
         debezium::is_format(&self.topic.value.info.name)

@@ -22,7 +22,9 @@ use tidemill_streams::Topology;
 use self::definitions::Definition;
 pub(crate) use self::inference::{declaration, property};
 pub(crate) use self::replacements::{CommandDetails, Replacement, Stage, Transition};
-pub(crate) use self::started_query::{LOST_RECORDS_ACTION, QueryOrigin, StartedQuery, application_id};
+pub(crate) use self::started_query::{
+    INSERT_ID_PREFIX, LOST_RECORDS_ACTION, QueryOrigin, StartedQuery, application_id,
+};
 pub(crate) use self::subjects::{Registration, registry_of};
 pub(crate) use self::views::PartitionCounts;
 use super::codec::ValueCodec;
@@ -267,7 +269,7 @@ impl Session {
             Statement::InsertInto { target, target_span, properties, query } => {
                 let target = Target { name: target, span: *target_span, created: None, properties };
                 let query = self.planned(query, target)?;
-                self.start(&format!("INSERTQUERY_{}", self.executed), query, &parsed.text)?;
+                self.start(&format!("{INSERT_ID_PREFIX}{}", self.executed), query, &parsed.text)?;
             }
             Statement::InsertValues(values) => {
                 return Ok(ExecutedStatement::Inserted(insert(&self.catalog, values)?));

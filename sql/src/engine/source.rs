@@ -91,9 +91,8 @@ pub(super) fn read(
     }
     let stream = builder.stream(&source.topic.name, consumed);
     let key = KeySerde::new(&source.schema, &source.internal_key_format())?;
-    // A view merges the partitions, and a preset connector reports the keys that it cannot keep in place.
-    let may_spread =
-        record_time == RecordTime::Event && source.kind == SourceKind::Table && !source.origin.is_preset;
+    // A view merges the partitions.
+    let may_spread = record_time == RecordTime::Event && source.may_move_keys();
     if may_spread && !problems.has_one_partition(&source.topic.name) {
         extension.spread_keys = Some(SpreadKeys::new(key.clone(), source));
     }

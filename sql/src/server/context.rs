@@ -3,7 +3,7 @@
 use super::access::AccessControl;
 use super::commands::log::CommandLogError;
 use super::config::SqlServerConfig;
-use super::persistent::running_query::Shared;
+use super::persistent::query_config::Shared;
 use super::processing_log::ProcessingLog;
 use std::net::SocketAddr;
 use std::sync::atomic::AtomicBool;

@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use super::operators::TOMBSTONE_RETENTION_DAYS;
 use super::plan::{AggregateFunction, Deadline, Field, Node, Operator, Ordering, Reach, ViewPlan};
 use super::scalar::{Function, Scalar};
 
@@ -136,7 +137,9 @@ impl ViewPlan {
             Operator::Expire { .. } => return Some("the rows within the TTL".to_owned()),
             Operator::Finalize { .. } => return Some("the rows ahead of the watermark".to_owned()),
             Operator::Latest { .. } if self.keeps_tombstones(node) => {
-                return Some("one row per key of the table, and deleted keys for 7 days".to_owned());
+                return Some(format!(
+                    "one row per key of the table, and deleted keys for {TOMBSTONE_RETENTION_DAYS} days"
+                ));
             }
             Operator::Latest { .. } => return Some("one row per key of the table".to_owned()),
             Operator::FinalAggregate { .. } => return Some("the groups ahead of the watermark".to_owned()),

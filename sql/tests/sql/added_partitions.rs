@@ -226,7 +226,8 @@ fn a_join_whose_input_gains_partitions_names_its_repair() {
     let id = server.execute("SHOW QUERIES;")[0]["queries"][0]["id"].as_str().unwrap().to_owned();
     server.wait_for(&format!("EXPLAIN {id};"), |shown| {
         let shown = shown.to_string();
-        shown.contains("t has 3") && shown.contains(&format!("Terminate {id} and run it again"))
+        shown.contains("t has 3")
+            && shown.contains(&format!("repartition one of them. Terminate {id} and run it again"))
     });
 }
 

@@ -10,7 +10,7 @@ mod rebuilds;
 use std::sync::Arc;
 
 pub(super) use self::rebuilds::Rebuild;
-use super::{Session, SqlError, StartedQuery};
+use super::{INSERT_ID_PREFIX, Session, SqlError, StartedQuery};
 use crate::analyzer::{
     PersistentQuery, Target, altered, check_query_upgrade, check_source_upgrade, define, materialized_source,
     persistent_query,
@@ -334,7 +334,7 @@ impl Session {
         }
         let (readers, writers) = (self.readers(name), self.writers(name));
         // The query that created the source is terminated with it.
-        let writers = writers.into_iter().map(|id| &**id).filter(|id| id.starts_with("INSERTQUERY_"));
+        let writers = writers.into_iter().map(|id| &**id).filter(|id| id.starts_with(INSERT_ID_PREFIX));
         let writers: Vec<&str> = writers.collect();
         if !readers.is_empty() || !writers.is_empty() {
             return Err(AnalysisError::new(format!(

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{Session, Stage, StartedQuery};
+use super::{INSERT_ID_PREFIX, Session, Stage, StartedQuery};
 use crate::analyzer::PersistentQuery;
 use crate::ast::{SourceKind, Span, Statement};
 use crate::catalog::Source;
@@ -112,7 +112,7 @@ impl Session {
     ) {
         for (id, started) in self.queries.iter().filter(|(_, started)| !started.only_materializes) {
             let sink = &started.query.sink;
-            let is_insert = id.starts_with("INSERTQUERY_");
+            let is_insert = id.starts_with(INSERT_ID_PREFIX);
             if !(started.query.sources.contains(name) || is_insert && sink.name == *name) {
                 continue;
             }

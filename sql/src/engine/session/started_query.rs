@@ -10,6 +10,9 @@ use crate::analyzer::PersistentQuery;
 /// The key that lets a query continue without the records that a table's topic has lost.
 pub(crate) const LOST_RECORDS_ACTION: &str = "tidemill.lost.records.action";
 
+/// The prefix of the id of an `INSERT INTO` query.
+pub(crate) const INSERT_ID_PREFIX: &str = "INSERTQUERY_";
+
 /// When a query was created, and on which logs.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct QueryOrigin {

@@ -9,8 +9,8 @@ use super::describer::{entity, warnings};
 use crate::engine::Session;
 use crate::engine::{Replacement, Stage};
 use crate::server::context::ServerContext;
+use crate::server::persistent::query_config::application_id;
 use crate::server::persistent::registry::PersistentQueries;
-use crate::server::persistent::running_query::application_id;
 use crate::server::persistent::topic_offsets::{ends, internal_topics, offsets};
 use crate::server::request::RequestError;
 

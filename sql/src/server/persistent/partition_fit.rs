@@ -63,14 +63,7 @@ pub(super) fn state_mismatch(error: &QueryError) -> Option<String> {
         {
             Some(format!("the partition count of a source does not match topic {topic}: {mismatch}"))
         }
-        QueryError::Start(StartError::NotCopartitioned { topics }) => {
-            let counts = topics.iter().map(|(topic, count)| format!("{topic} has {count}"));
-            let counts: Vec<String> = counts.collect();
-            Some(format!(
-                "topics that are joined must have the same number of partitions: {}",
-                counts.join(", ")
-            ))
-        }
+        QueryError::Start(error @ StartError::NotCopartitioned { .. }) => Some(error.to_string()),
         _ => None,
     }
 }

@@ -18,7 +18,7 @@ use tidemill_environment::{Clock, SystemClock};
 use tidemill_registry_client::Side as SchemaSide;
 
 use super::difference::{Difference, Side};
-use super::running_query::application_id;
+use super::query_config::application_id;
 use crate::engine::{Replacement, Stage, StartedQuery, Transition};
 use crate::server::commands::log::Command;
 use crate::server::commands::runner::CommandRunner;

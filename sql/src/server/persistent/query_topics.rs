@@ -28,7 +28,7 @@ use super::partition_fit::{PartitionFit, plan_mismatch, state_mismatch};
 use crate::analyzer::PersistentQuery;
 use crate::ast::SourceKind;
 use crate::catalog::Source;
-use crate::engine::{LOST_RECORDS_ACTION, QueryError, StartedQuery};
+use crate::engine::{INSERT_ID_PREFIX, LOST_RECORDS_ACTION, QueryError, StartedQuery};
 use crate::schema::quoted;
 
 /// The cause for a topic whose log no longer has every row.
@@ -60,7 +60,7 @@ struct Findings {
     skipped: BTreeMap<Arc<str>, String>,
     /// Why the query could not start, if its state does not fit the partitions of its sources.
     state_mismatch: Option<String>,
-    /// The results of the last periodic check.
+    // The last periodic check has set the remaining fields.
     partition_fit: PartitionFit,
     /// Whether every source topic exists, and none was recreated.
     has_same_sources: bool,
@@ -334,10 +334,10 @@ impl QueryTopics {
         )
     }
 
-    /// Adds the repair for changed partitions. Only a preset connector keeps the keys of a table in their partitions.
+    /// Adds the repair for changed partitions.
     fn with_partition_repair(&self, cause: &str) -> String {
         let PersistentQuery { plan, sink, .. } = &*self.started.query;
-        let may_move = |source: &Arc<Source>| source.kind == SourceKind::Table && !source.origin.is_preset;
+        let may_move = |source: &Arc<Source>| source.may_move_keys();
         if sink.is_view() || sink.kind == SourceKind::Stream || !plan.sources().into_iter().any(may_move) {
             return self.with_repair(cause);
         }
@@ -362,7 +362,7 @@ impl QueryTopics {
             name if self.started.only_materializes && sink.has_change_events() => {
                 format!("Once the topic has all rows, run: ALTER TABLE {} REFRESH;", quoted(name))
             }
-            _ if self.id.starts_with("INSERTQUERY_") => format!("Terminate {} and run it again.", self.id),
+            _ if self.id.starts_with(INSERT_ID_PREFIX) => format!("Terminate {} and run it again.", self.id),
             name => format!("Drop {name} and create it again."),
         };
         format!("{cause}. {repair}")

@@ -19,8 +19,8 @@ use std::time::Duration;
 use tidemill_client::{AdminError, OffsetSpec, Properties, TopicPartition};
 
 use super::publisher::Publisher;
+use super::query_config::application_id;
 use super::registry::PersistentQueries;
-use super::running_query::application_id;
 use super::topic_offsets::{ends, internal_topics, offsets};
 use super::unread::retain_unread;
 use crate::engine::{Session, Stage, StartedQuery, Transition};

@@ -10,11 +10,10 @@ use crate::engine::{AnswerRow, QueryError, TopicScan, push_topology};
 use crate::plan::Node;
 use crate::server::context::ServerContext;
 use crate::server::describe::diagnostics::PushDiagnostics;
+use crate::server::persistent::query_config::{application_id, skipped_topics, streams_config};
 use crate::server::persistent::query_errors::is_permanent;
 use crate::server::persistent::registry::PersistentQueries;
-use crate::server::persistent::running_query::{
-    application_id, keyed_topics, skipped_topics, source_partitions, streams_config,
-};
+use crate::server::persistent::running_query::{keyed_topics, source_partitions};
 use crate::server::persistent::topic_offsets::{ends, skip_to_end};
 use crate::server::request::Request;
 use crate::server::statements::table_logs::note_lost_rows;
@@ -110,7 +109,8 @@ impl PushQueries {
         rows: &mpsc::Sender<AnswerRow>,
     ) -> Result<StreamsConfig, QueryError> {
         let config = streams_config(
-            (&self.context.config, &self.context.shared),
+            &self.context.config,
+            &self.context.shared,
             application_id(&self.context.config, id),
             plan,
             properties,

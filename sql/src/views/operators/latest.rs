@@ -24,7 +24,8 @@ use crate::views::{earlier_plans, encoding};
 const ROW: u8 = 1;
 const EXPIRY: u8 = 2;
 /// How long a tombstone waits for an older record from another partition. A captured topic keeps its own as long.
-const TOMBSTONE_RETENTION_MS: i64 = 7 * 24 * 60 * 60 * 1_000;
+pub(crate) const TOMBSTONE_RETENTION_DAYS: i64 = 7;
+const TOMBSTONE_RETENTION_MS: i64 = TOMBSTONE_RETENTION_DAYS * 24 * 60 * 60 * 1_000;
 const EXPIRY_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 
 #[derive(Clone)]
@@ -33,7 +34,7 @@ pub(super) struct Latest {
     tombstones: Tombstones,
 }
 
-/// What happens to the tombstones of a table.
+/// The retention of the tombstones of a table.
 #[derive(Clone)]
 pub(super) enum Tombstones {
     /// The table has one partition, so no older record can follow.

@@ -33,6 +33,7 @@ use datafusion::common::{Result, internal_err};
 pub(crate) use changes::{Change, grouped, sums};
 pub(crate) use host::{Host, Input};
 pub(crate) use interface::{Message, Report, Reporter};
+pub(crate) use latest::TOMBSTONE_RETENTION_DAYS;
 pub(crate) use state::{Entry, EntrySerde, corrupt};
 
 use self::evaluator::Compiler;
