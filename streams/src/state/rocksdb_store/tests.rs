@@ -104,6 +104,8 @@ fn long_restore_defers_compaction() {
 fn lookups_work_with_partitioned_filters() {
     let folder = tempfile::tempdir().unwrap();
     let backend = open(folder.path());
+    // A compaction would add a second file, which may be unfinished when the test reads it.
+    backend.database.set_options_cf(backend.family(3), &[("disable_auto_compactions", "true")]).unwrap();
     let mut changes = Changes::default();
     for number in (0..200_000_u32).step_by(2) {
         changes.set(3, &number.to_be_bytes(), Some(b"1"));
