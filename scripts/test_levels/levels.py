@@ -21,17 +21,8 @@ class RustSelection:
     variables: Mapping[str, str] = field(default_factory=dict)
 
 
+# Longest first.
 SYSTEM_RUST_TESTS = [
-    RustSelection(
-        "kill loops",
-        "cli: cli",
-        ["cdc_kills::", "compaction::", "copier::", "instances::", "kill::", "sql_kills::", "workload::"],
-    ),
-    RustSelection(
-        "connector faults",
-        "connectors: connectors",
-        ["faults::postgres_restarts::", "faults::worker_kills::", "however_often_the_worker_crashes"],
-    ),
     RustSelection(
         "connector repairs",
         "connectors: connectors",
@@ -46,23 +37,33 @@ SYSTEM_RUST_TESTS = [
             "restored_targets::",
         ],
     ),
-    RustSelection("elasticsearch", "connectors: connectors", ["external::"]),
     RustSelection(
         "opensearch",
         "connectors: connectors",
         ["external::search_"],
         {"TIDEMILL_TEST_SEARCH_SERVER": "opensearch", "TIDEMILL_TEST_SEARCH_URL": ""},
     ),
+    RustSelection("elasticsearch", "connectors: connectors", ["external::"]),
     RustSelection("compaction model", "broker/log: log", ["compaction_model::"]),
+    RustSelection(
+        "kill loops",
+        "cli: cli",
+        ["cdc_kills::", "compaction::", "copier::", "instances::", "kill::", "sql_kills::", "workload::"],
+    ),
     RustSelection("generated sql", "sql: sql", ["robustness::"]),
     RustSelection(
         "cluster simulation",
         "broker: unit tests",
         ["simulation::seeds_are_clean", "simulation::a_seed_repeats_exactly", "simulation::planted_bugs_are_found"],
     ),
+    RustSelection(
+        "connector faults",
+        "connectors: connectors",
+        ["faults::postgres_restarts::", "faults::worker_kills::", "however_often_the_worker_crashes"],
+    ),
 ]
 # The suites of tests/system, longest first.
-SYSTEM_SUITES = ["views", "cluster", "kafka", "security/rest", "cdc", "registry", "security/broker", "deploy"]
+SYSTEM_SUITES = ["cdc", "security/broker", "views", "cluster", "kafka", "security/rest", "registry", "deploy"]
 # These test targets run longest, so they are compiled first.
 LONG_TARGETS = ["cli", "connectors", "sql", "streams"]
 
@@ -92,14 +93,14 @@ def system_level() -> list[Stage]:
     tidemill = str(BINARIES / "tidemill")
     binary = {"TIDEMILL": tidemill}
     return [
+        *(selected_stage(executables[selection.executable], selection) for selection in SYSTEM_RUST_TESTS),
         Stage("console", ["scripts/console-pages", "test", "--project=tidemill"], binary),
         *(Stage(suite, ["tests/system/run", "--short", suite], binary) for suite in SYSTEM_SUITES),
         Stage("interop", ["interop/run", tidemill]),
         Stage("conformance", ["conformance/run", tidemill, "--suite=kafka-python"]),
-        Stage("debezium", ["python3", "conformance/debezium/compare.py", tidemill, "--only=plain"]),
         Stage("client on apache kafka", ["broker/client/kafka/run.sh", "--test-threads=4"]),
-        *(selected_stage(executables[selection.executable], selection) for selection in SYSTEM_RUST_TESTS),
         Stage("cdc tutorial", ["examples/cdc/tutorial-test", tidemill]),
+        Stage("debezium", ["python3", "conformance/debezium/compare.py", tidemill, "--only=plain"]),
     ]
 
 
