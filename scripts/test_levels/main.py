@@ -12,6 +12,7 @@ from pathlib import Path
 from .external_cases import case_stages
 from .levels import rust_level, system_level
 from .rust_tests import SetupError, count
+from .scratch import ScratchDirectory
 from .stages import Stage, StagePool, StageResult
 
 INTERRUPTED_STATUS = 130
@@ -33,6 +34,8 @@ def main() -> int:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     start = time.monotonic()
     print("Compiling and running the tests. Each stage is reported when it ends.", flush=True)
+    scratch = ScratchDirectory()
+    results: list[StageResult] = []
     try:
         stages = level_stages(arguments.level, arguments.cases)
         results = StagePool(arguments.jobs).run(matching(stages, arguments.only))
@@ -41,6 +44,8 @@ def main() -> int:
         return 1
     except KeyboardInterrupt:
         return INTERRUPTED_STATUS
+    finally:
+        scratch.close(has_failures=not all(result.passed for result in results))
     if arguments.level == "rust":
         output = "\n".join(result.output for result in results)
         print(f"{count(output, 'passed')} passed, {count(output, 'failed')} failed")
