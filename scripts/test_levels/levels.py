@@ -63,7 +63,7 @@ SYSTEM_RUST_TESTS = [
     ),
 ]
 # The suites of tests/system, longest first.
-SYSTEM_SUITES = ["cdc", "security/broker", "views", "cluster", "kafka", "security/rest", "registry", "deploy"]
+SYSTEM_SUITES = ["views", "cluster", "kafka", "security/rest", "cdc", "registry", "security/broker", "deploy"]
 # These test targets run longest, so they are compiled first.
 LONG_TARGETS = ["cli", "connectors", "sql", "streams"]
 
@@ -93,14 +93,14 @@ def system_level() -> list[Stage]:
     tidemill = str(BINARIES / "tidemill")
     binary = {"TIDEMILL": tidemill}
     return [
-        *(selected_stage(executables[selection.executable], selection) for selection in SYSTEM_RUST_TESTS),
         Stage("console", ["scripts/console-pages", "test", "--project=tidemill"], binary),
         *(Stage(suite, ["tests/system/run", "--short", suite], binary) for suite in SYSTEM_SUITES),
         Stage("interop", ["interop/run", tidemill]),
         Stage("conformance", ["conformance/run", tidemill, "--suite=kafka-python"]),
-        Stage("client on apache kafka", ["broker/client/kafka/run.sh", "--test-threads=4"]),
-        Stage("cdc tutorial", ["examples/cdc/tutorial-test", tidemill]),
         Stage("debezium", ["python3", "conformance/debezium/compare.py", tidemill, "--only=plain"]),
+        Stage("client on apache kafka", ["broker/client/kafka/run.sh", "--test-threads=4"]),
+        *(selected_stage(executables[selection.executable], selection) for selection in SYSTEM_RUST_TESTS),
+        Stage("cdc tutorial", ["examples/cdc/tutorial-test", tidemill]),
     ]
 
 

@@ -35,7 +35,7 @@ test("5,000 topics can be listed, filtered and drawn", async ({ page }) => {
   test.slow();
   const dev = await startDev();
   const names = Array.from({ length: 5000 }, (_, n) => `sensor-${n}`);
-  while (names.length) cli(dev, ["topic", "create", "--partitions=1", ...names.splice(0, 250)]);
+  while (names.length) cli(dev, ["topic", "create", "--partitions=1", ...names.splice(0, 125)]);
   await page.goto(`http://${dev.at.console}/#/topics`);
   await expect(page.getByText("1–50 of 5,000")).toBeVisible();
   await audit(page, "topics");
