@@ -1,15 +1,20 @@
 //! Detects the server's product and version, and wraps the point-in-time (PIT) API, which differs between
 //! Elasticsearch and OpenSearch.
 
+use std::time::Duration;
+
 use reqwest::Method;
 use serde_json::{Value as Json, json};
 use tidemill_connect_api::ConfigProblem;
 use tidemill_text::root_cause;
 
 use super::client::{RequestError, SearchClient};
+use super::connection::ConnectionConfig;
 
 /// How long an unused PIT stays open.
 const KEEP_ALIVE: &str = "5m";
+/// A validation must report a silent node before its own client gives up.
+const MAX_VALIDATION_READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The server product.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -69,13 +74,18 @@ impl Server {
 
 /// Checks connectivity, credentials and version during validation. Returns the problem and its fix, if any.
 pub(super) async fn problem(
-    client: &SearchClient,
+    mut connection: ConnectionConfig,
     keys: &ConnectionKeys,
     elasticsearch: [u32; 2],
     opensearch: [u32; 2],
 ) -> Option<ConfigProblem> {
     let ConnectionKeys { address, user, password } = keys;
-    let (key, message) = match Server::ask(client).await {
+    connection.read_timeout = connection.read_timeout.min(MAX_VALIDATION_READ_TIMEOUT);
+    let client = match SearchClient::new(&connection) {
+        Ok(client) => client,
+        Err(problem) => return Some(problem),
+    };
+    let (key, message) = match Server::ask(&client).await {
         Ok(server) => (address, server.is_too_old(elasticsearch, opensearch)?),
         // A user who may write to an index is not necessarily allowed to read the version.
         Err(RequestError::Refused { status: 403, .. }) => return None,

@@ -139,13 +139,21 @@ fn the_preset_waits_for_a_slow_mapping_update() {
 #[test]
 fn validation_reports_a_silent_node_without_waiting_for_the_read_timeout() {
     let silent_node = TcpListener::bind("127.0.0.1:0").unwrap();
-    let config = json!({
+    let address = silent_node.local_addr().unwrap();
+    let sink = json!({
         "connector.class": "tidemill.ElasticsearchSink", "topics": "t", "read.timeout.ms": "3600000",
-        "url": format!("http://{}", silent_node.local_addr().unwrap()),
+        "url": format!("http://{address}"),
     });
-    let (status, response) = Connect::start().ask("PUT", "/connectors/search/config", Some(&config));
-    assert_eq!(status, 400, "{response}");
-    assert!(response.to_string().contains("no response from"), "{response}");
+    let source = json!({
+        "connector.class": "com.github.dariobalinzo.ElasticSourceConnector", "index.names": "t", "topic.prefix": "t",
+        "incrementing.field.name": "id", "es.host": "127.0.0.1", "es.port": address.port().to_string(),
+    });
+    let connect = Connect::start();
+    for config in [sink, source] {
+        let (status, response) = connect.ask("PUT", "/connectors/search/config", Some(&config));
+        assert_eq!(status, 400, "{response}");
+        assert!(response.to_string().contains("no response from"), "{response}");
+    }
 }
 
 #[test]

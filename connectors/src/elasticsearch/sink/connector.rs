@@ -1,7 +1,6 @@
 //! The Elasticsearch/OpenSearch sink connector.
 
 use std::sync::LazyLock;
-use std::time::Duration;
 
 use tidemill_connect_api::{BoxFuture, Config, ConfigKey, ConfigProblem, Connector, Settings, Task};
 use tidemill_connect_api::{ConnectorError, TargetReader, TaskContext};
@@ -11,14 +10,11 @@ use super::preset;
 use super::target_reader::IndexComparer;
 use super::task::IndexWriter;
 use super::{elasticsearch, opensearch};
-use crate::elasticsearch::client::SearchClient;
 use crate::elasticsearch::server::{self, ConnectionKeys};
 
 /// Minimum supported versions.
 const ELASTICSEARCH: [u32; 2] = [7, 0];
 const OPENSEARCH: [u32; 2] = [1, 0];
-/// A validation must report a silent node before its own client gives up.
-const MAX_VALIDATION_READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The class name and configuration keys of a Java connector that the sink is compatible with.
 pub(super) struct Flavor {
@@ -78,13 +74,8 @@ impl Connector for SearchSink {
             password: "connection.password",
         };
         Box::pin(async move {
-            let client = (self.0.read)(settings).and_then(|mut config| {
-                config.connection.read_timeout =
-                    config.connection.read_timeout.min(MAX_VALIDATION_READ_TIMEOUT);
-                SearchClient::new(&config.connection)
-            });
-            let problem = match client {
-                Ok(client) => server::problem(&client, &KEYS, ELASTICSEARCH, OPENSEARCH).await,
+            let problem = match (self.0.read)(settings) {
+                Ok(config) => server::problem(config.connection, &KEYS, ELASTICSEARCH, OPENSEARCH).await,
                 Err(problem) => Some(problem),
             };
             problem.into_iter().collect()

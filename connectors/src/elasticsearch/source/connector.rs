@@ -39,9 +39,8 @@ impl Connector for SearchSource {
         const KEYS: ConnectionKeys =
             ConnectionKeys { address: "es.host", user: "es.user", password: "es.password" };
         Box::pin(async move {
-            let client = config::read(settings).and_then(|config| SearchClient::new(&config.connection));
-            let problem = match client {
-                Ok(client) => server::problem(&client, &KEYS, ELASTICSEARCH, OPENSEARCH).await,
+            let problem = match config::read(settings) {
+                Ok(config) => server::problem(config.connection, &KEYS, ELASTICSEARCH, OPENSEARCH).await,
                 Err(problem) => Some(problem),
             };
             problem.into_iter().collect()
