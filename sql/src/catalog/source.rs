@@ -166,7 +166,8 @@ impl Source {
         self.kind == SourceKind::Table && self.topic.key.window.is_none()
     }
 
-    /// Returns whether it is a table whose keys can move to other partitions. Only a preset connector keeps them in place.
+    /// Returns whether it is a table whose keys can move to other partitions. A preset connector keeps them in place, and
+    /// the rows of a keyless table are counted across partitions.
     pub(crate) fn may_move_keys(&self) -> bool {
         self.kind == SourceKind::Table && !self.origin.is_preset && !self.is_keyless()
     }

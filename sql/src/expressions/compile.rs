@@ -58,7 +58,7 @@ fn kind(expression: &Expression, scope: &Scope<'_>) -> Result<Compiled, Analysis
         ExpressionKind::Logical { operator, left, right } => logical(*operator, part(left)?, part(right)?),
         ExpressionKind::Not(operand) => not(part(operand)?),
         ExpressionKind::IsNull { operand, is_negated } => is_null(part(operand)?, *is_negated),
-        ExpressionKind::Between { operand, lower, upper } => between(operand, (lower, upper), scope)?,
+        ExpressionKind::Between { operand, lower, upper } => between(operand, lower, upper, scope)?,
         ExpressionKind::In { operand, list } => {
             membership::in_list(item(operand, scope)?, items(list, scope)?)?
         }
@@ -68,9 +68,9 @@ fn kind(expression: &Expression, scope: &Scope<'_>) -> Result<Compiled, Analysis
         ExpressionKind::Case { operand, whens, default } => {
             let default = default.as_deref();
             match operand.as_deref() {
-                None => branches((whens, default), scope, part)?,
+                None => branches(whens, default, scope, part)?,
                 Some(operand) => compared(operand, scope, |compiled, scope| {
-                    branches((whens, default), scope, |condition| {
+                    branches(whens, default, scope, |condition| {
                         let operand = Item { compiled: compiled()?, source: operand };
                         comparison::comparison(ComparisonOperator::Equal, operand, item(condition, scope)?)
                     })
@@ -163,7 +163,8 @@ fn is_null(operand: Compiled, is_negated: bool) -> Compiled {
 /// Compiles `operand BETWEEN lower AND upper`.
 fn between(
     operand: &Expression,
-    (lower, upper): (&Expression, &Expression),
+    lower: &Expression,
+    upper: &Expression,
     scope: &Scope<'_>,
 ) -> Result<Compiled, AnalysisError> {
     compared(operand, scope, |compiled, scope| {
@@ -182,7 +183,8 @@ fn between(
 
 /// Compiles the branches of a `CASE`, using `condition` for each `WHEN` expression.
 fn branches(
-    (whens, default): (&[WhenClause], Option<&Expression>),
+    whens: &[WhenClause],
+    default: Option<&Expression>,
     scope: &Scope<'_>,
     condition: impl Fn(&Expression) -> Result<Compiled, AnalysisError>,
 ) -> Result<Compiled, AnalysisError> {
