@@ -100,6 +100,34 @@ fn a_repair_leaves_a_stopped_appending_sink_to_its_offset_reset() {
 }
 
 #[test]
+fn a_keyed_sink_skips_nothing_after_its_offsets_have_expired() {
+    let mut copy = DatabaseCopy::start(TABLE, "SELECT", &json!({}));
+    let keys = json!({ "tidemill.exactly.once": "false" });
+    copy.create_java_sink("keyed", &keys);
+    copy.wait_for_rows("SELECT count(*) FROM keyed", "10\n");
+    let connect = &mut copy.0.connect;
+    assert_eq!(connect.ask("PUT", "/connectors/keyed/stop", None).0, 204);
+    connect.update("keyed", &json!({ "consumer.override.auto.offset.reset": "latest" }));
+    copy.0.server.query("INSERT INTO t VALUES (11, 11)");
+    copy.0.topic(TOPIC).next(11);
+    copy.0.connect.expire_groups();
+    assert_eq!(copy.0.connect.ask("PUT", "/connectors/keyed/resume", None).0, 202);
+    copy.wait_for_rows("SELECT count(*) FROM keyed", "11\n");
+}
+
+#[test]
+fn an_appending_sink_warns_after_its_offsets_have_expired() {
+    let mut copy = DatabaseCopy::start(TABLE, "SELECT", &json!({}));
+    let appending = json!({
+        "insert.mode": "insert", "primary.key.mode": "none", "delete.enabled": "false", "tidemill.exactly.once": "false",
+    });
+    copy.create_java_sink("log", &appending);
+    copy.wait_for_rows("SELECT count(*) FROM log", "10\n");
+    copy.0.connect.expire_groups();
+    copy.0.connect.wait_for_status("log", "RUNNING", "the target may have duplicates");
+}
+
+#[test]
 fn a_sink_that_has_read_everything_survives_expiry() {
     let mut pipeline = copied_table();
     pipeline.0.connect.stop();

@@ -49,7 +49,7 @@ fn records_are_written_once_across_worker_and_database_restarts() {
     }
     wait_for_rows(&connect, &server, COUNT, "2600|2600");
     // The sink resumes from the offsets in the database, not from those of the consumer group.
-    connect.forget_group("connect-numbers");
+    connect.expire_groups();
     send(&connect, 100..101);
     wait_for_rows(&connect, &server, COUNT, "2601|2601");
 }

@@ -138,14 +138,10 @@ impl Connect {
         }));
     }
 
-    /// Stops the worker, deletes a consumer group with its offsets, and starts another worker.
-    pub(crate) fn forget_group(&mut self, group: &str) {
+    /// Stops the worker, lets the offsets of all consumer groups expire, and starts another worker.
+    pub(crate) fn expire_groups(&mut self) {
         self.stop();
-        let admin = self.broker.admin();
-        eventually(|| match admin.delete_groups(&[group]).map_err(|error| error.to_string())?.pop() {
-            Some((_, Ok(()))) => Ok(()),
-            deleted => Err(format!("{deleted:?}")),
-        });
+        self.broker.expire_groups();
         self.restart();
     }
 

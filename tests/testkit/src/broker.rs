@@ -13,9 +13,9 @@ use tidemill_client::{
     Admin, AdminConfig, AdminError, BlockingAdmin, NewPartitions, NewTopic, OffsetSpec, Producer,
     ProducerConfig, ProducerRecord, Properties, TopicPartition,
 };
-use tidemill_client::{AlterOperation, ConfigAlteration, ConfigResource};
+use tidemill_client::{AlterOperation, ConfigAlteration, ConfigResource, ConsumerGroupMetadata, ErrorCode};
 
-use crate::polling::{eventually, wait_until};
+use crate::polling::{TIMEOUT, eventually, wait_until};
 use crate::ports::free_address;
 use crate::process::Process;
 use crate::wire::Wire;
@@ -215,6 +215,29 @@ impl TestBroker {
         let ends = end_offsets(&admin, name).expect("ListOffsets");
         for (_, deleted) in admin.delete_records(&ends).expect("DeleteRecords") {
             deleted.expect("the records are deleted");
+        }
+    }
+
+    /// Deletes all consumer groups, as `offsets.retention.minutes` would. Their processes must have stopped.
+    pub fn expire_groups(&self) {
+        let admin = self.admin();
+        for listed in admin.list_groups().expect("ListGroups") {
+            let group = listed.group_id.as_str();
+            let described = admin.describe_groups(&[group]).expect("DescribeGroups").remove(0).1;
+            // A static member stays until its session times out.
+            for member in described.map(|described| described.members).unwrap_or_default() {
+                let member = ConsumerGroupMetadata {
+                    group_id: group.into(),
+                    generation_id: -1,
+                    member_id: member.member_id,
+                    group_instance_id: member.group_instance_id,
+                };
+                drop(admin.remove_static_member(&member, TIMEOUT));
+            }
+            eventually(|| match admin.delete_groups(&[group]).expect("DeleteGroups").remove(0).1 {
+                Err(error) if error.code() != Some(ErrorCode::GroupIdNotFound) => Err(error.to_string()),
+                _ => Ok(()),
+            });
         }
     }
 

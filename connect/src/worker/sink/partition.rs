@@ -163,13 +163,7 @@ impl PartitionReader<'_> {
                 self.resume(delivery, assigned, checkpoint.position(position))
             }
             (Some(position), None) => self.resume(delivery, assigned, position),
-            // The group's offsets have expired or were deleted. Earlier records are read again, as in Kafka Connect.
-            (None, Some(checkpoint)) => {
-                match self.find_loss(delivery, checkpoint.offset, checkpoint.caught_up_ms)? {
-                    Some(_) => self.resume(delivery, assigned, checkpoint.offset),
-                    None => self.reset(assigned),
-                }
-            }
+            (None, Some(checkpoint)) => self.resume_without_offset(delivery, assigned, &checkpoint.clone()),
             (None, None) if self.reset == AutoOffsetReset::Earliest => {
                 self.start_at_beginning(delivery, assigned, epoch)
             }
@@ -232,6 +226,28 @@ impl PartitionReader<'_> {
     /// Starts where `auto.offset.reset` says.
     fn reset(&self, assigned: &mut Assigned) -> Result<(), TaskError> {
         let position = self.consumer.position(self.partition).map_err(TaskError::Seek)?;
+        self.read_from(assigned, position)
+    }
+
+    /// Continues a partition whose offset in the group has expired or was deleted.
+    ///
+    /// As in Kafka Connect, `auto.offset.reset` applies. A keyed target may get records again, but must miss none.
+    fn resume_without_offset(
+        &self,
+        delivery: &mut Delivery,
+        assigned: &mut Assigned,
+        checkpoint: &PartitionCheckpoint,
+    ) -> Result<(), TaskError> {
+        if self.find_loss(delivery, checkpoint.offset, checkpoint.caught_up_ms)?.is_some() {
+            return self.resume(delivery, assigned, checkpoint.offset);
+        }
+        let position = self.consumer.position(self.partition).map_err(TaskError::Seek)?;
+        if delivery.kind(&self.log.name) != TargetKind::Stream {
+            return self.read_from(assigned, position.min(checkpoint.offset));
+        }
+        if !(checkpoint.delivered_end..=checkpoint.offset).contains(&position) {
+            assigned.skipped = Some(rules::reset_message(self.partition, checkpoint.offset, position));
+        }
         self.read_from(assigned, position)
     }
 

@@ -1,5 +1,6 @@
 //! The keys of all sinks, and the rules for records that a topic lost before the sink read them.
 
+use tidemill_client::TopicPartition;
 use tidemill_client::retention::Gap;
 use tidemill_connect_api::{ConfigKey, ConfigType, Settings, TargetKind};
 
@@ -173,6 +174,16 @@ pub(super) fn lost_offset_message(topic: &str) -> String {
     format!(
         "the target database has lost the offset of topic {topic}, so the sink continues at that of its consumer \
          group. If the database was restored from a backup, it lacks records: stop the sink and set its offsets back"
+    )
+}
+
+/// Returns the status message for an appending sink that has `reached` an offset, and that `auto.offset.reset` moves to `position`.
+pub(super) fn reset_message(partition: &TopicPartition, reached: i64, position: i64) -> String {
+    let effect = if position < reached { "may have duplicates" } else { "lacks the records in between" };
+    format!(
+        "the consumer group had no offset for partition {} of topic {}, because it expired or was deleted. The sink \
+         continues at offset {position} instead of {reached}, so the target {effect}",
+        partition.partition, partition.topic
     )
 }
 

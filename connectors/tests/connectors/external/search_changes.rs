@@ -73,7 +73,7 @@ fn truncate_deletes_earlier_documents_only_also_when_replayed() {
     let mut source = indexed(sql, "cdc-truncated", &json!({ "skipped.operations": "none" }));
     source.server.query("TRUNCATE t; INSERT INTO t VALUES (1)");
     wait_for_documents(&source.connect, "cdc-truncated", &json!({ "1": { "id": 1 } }));
-    source.connect.forget_group("connect-search");
+    source.connect.expire_groups();
     source.server.query("INSERT INTO t VALUES (2000)");
     wait_for_documents(
         &source.connect,
