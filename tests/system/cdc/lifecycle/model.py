@@ -9,6 +9,7 @@ from functools import partial
 from random import Random
 
 from system.cdc.deployment import Tidemill, delete_indexes, postgres_server, search_address
+from system.cdc.lifecycle.groups import expire_groups
 from system.cdc.lifecycle.history import EVENTS_PER_PHASE, PHASES, History
 from system.cdc.lifecycle.oracle import Oracle
 from system.cdc.lifecycle.pipeline import EVENT_PAUSE_SECONDS, Pipeline
@@ -17,6 +18,8 @@ from system.support.checks import TIMEOUT, CheckFailed, eventually, require
 from system.support.files import discard_directory
 
 BROKER_SETTINGS = ["-Xlog.retention.check.interval.ms=300", "-Xlog.cleaner.backoff.ms=300"]
+# How often a killed server loses the offsets of its consumer groups.
+EXPIRY_PROBABILITY = 0.5
 
 
 class Batch:
@@ -24,6 +27,7 @@ class Batch:
         self.passing = [Oracle(Pipeline(History(seed), environment, has_presets)) for seed in seeds]
         self.failures: dict[int, str] = {}
         self._tidemill = environment.tidemill
+        self._has_presets = has_presets
         self._random = Random(seeds[0])
 
     def run(self) -> None:
@@ -49,6 +53,9 @@ class Batch:
         server = self._random.choice([self._tidemill.worker, self._tidemill.worker, self._tidemill.sql])
         time.sleep(self._random.uniform(0, 3 * EVENTS_PER_PHASE * EVENT_PAUSE_SECONDS))
         server.kill()
+        # A sink of a Java class warns about each keyless table whose offsets have expired.
+        if self._random.random() < EXPIRY_PROBABILITY and (server is self._tidemill.sql or self._has_presets):
+            expire_groups(self._tidemill.bootstrap_server, "_tidemill-sql-" if server is self._tidemill.sql else "connect-seed")
         server.start()
 
     def _each(self, action: Callable[[Oracle], None], meanwhile: Callable[[], None] = lambda: None) -> None:
