@@ -3,17 +3,33 @@
 use super::access::AccessControl;
 use super::commands::log::CommandLogError;
 use super::config::SqlServerConfig;
-use super::persistent::query_config::Shared;
 use super::processing_log::ProcessingLog;
+use crate::engine::SharedRows;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use tidemill_access::Authorizer;
 use tidemill_client::retention::BlockingLogInspector;
 use tidemill_client::{Admin, AdminConfig, BlockingAdmin, BlockingProducer, Producer};
+use tidemill_streams::SharedRuntime;
 
 /// The timeout of admin requests for details that a response can omit.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The resources that the queries of a server share.
+pub(crate) struct Shared {
+    /// Threads, connections, fetches and memory for state.
+    pub(crate) runtime: SharedRuntime,
+    pub(crate) rows: Arc<SharedRows>,
+}
+
+impl Shared {
+    pub(crate) fn new(config: &SqlServerConfig) -> Self {
+        let runtime = SharedRuntime::new(config.query_threads, config.state_memory_bytes);
+        Self { runtime, rows: Arc::default() }
+    }
+}
 
 /// The resources that every component of a server shares.
 pub(crate) struct ServerContext {

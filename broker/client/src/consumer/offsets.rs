@@ -138,6 +138,13 @@ impl Consumer {
         Some((state.fetcher.visible_end(partition)? - position.offset).max(0))
     }
 
+    /// Returns the id of a topic in the consumer's metadata, without a request; `None` if it is not known.
+    #[must_use]
+    pub fn topic_id(&self, topic: &str) -> Option<String> {
+        let id = self.shared.cluster.metadata().topic_id(topic);
+        (!id.is_zero()).then(|| id.to_string())
+    }
+
     async fn ends(
         &self,
         partitions: &[TopicPartition],

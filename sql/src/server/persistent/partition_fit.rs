@@ -2,11 +2,25 @@
 
 use std::collections::BTreeMap;
 
+use tidemill_client::BlockingAdmin;
 use tidemill_client::retention::TopicLog;
 use tidemill_streams::StartError;
 
 use crate::engine::QueryError;
 use crate::plan::Node;
+use crate::server::statements::topics::{find, partitions};
+
+/// Returns the partition count of each source topic that exists.
+pub(crate) fn source_partitions(admin: &BlockingAdmin, plan: &Node) -> BTreeMap<String, i32> {
+    let count = |topic: &str| Some((topic.to_owned(), partitions(&find(admin, topic).ok()??)));
+    plan.topics().into_iter().filter_map(count).collect()
+}
+
+/// Returns those of `counts` whose topics have several partitions, and whose keys a plan does not repartition.
+pub(crate) fn keyed_topics(plan: &Node, counts: &BTreeMap<String, i32>) -> BTreeMap<String, i32> {
+    let count = |topic: &str| Some((topic.to_owned(), *counts.get(topic)?));
+    plan.keyed_topics().into_iter().filter_map(count).filter(|(_, count)| *count > 1).collect()
+}
 
 /// How the partitions of its sources fit a query.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

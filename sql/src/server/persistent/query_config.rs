@@ -1,33 +1,17 @@
 //! Derives the Streams configuration of a query from its plan, the server's settings and its own.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use tidemill_client::{ConfigError, Properties};
 use tidemill_streams::{
-    DeserializationExceptionHandler, Emission, SharedRuntime, StreamsConfig, ThreadFailureHandler,
-    ThreadFailureResponse,
+    DeserializationExceptionHandler, Emission, StreamsConfig, ThreadFailureHandler, ThreadFailureResponse,
 };
 
 use crate::ast::SourceKind;
-use crate::engine::SharedRows;
 use crate::plan::Node;
 use crate::server::config::SqlServerConfig;
+use crate::server::context::Shared;
 use crate::server::keys;
-
-/// The resources that the queries of a server share.
-pub(crate) struct Shared {
-    /// Threads, connections, fetches and memory for state.
-    pub(crate) runtime: SharedRuntime,
-    pub(crate) rows: Arc<SharedRows>,
-}
-
-impl Shared {
-    pub(crate) fn new(config: &SqlServerConfig) -> Self {
-        let runtime = SharedRuntime::new(config.query_threads, config.state_memory_bytes);
-        Self { runtime, rows: Arc::default() }
-    }
-}
 
 /// Returns a query's application id, which is its group id and the prefix of its internal topics.
 pub(crate) fn application_id(config: &SqlServerConfig, query: &str) -> String {

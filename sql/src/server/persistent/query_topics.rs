@@ -58,6 +58,8 @@ struct Findings {
     lost_deletes: BTreeSet<String>,
     /// The last gap that was skipped in each topic.
     skipped: BTreeMap<Arc<str>, String>,
+    /// The warning about offsets that were lost, and had no backup.
+    lost_offsets: Option<String>,
     /// Why the query could not start, if its state does not fit the partitions of its sources.
     state_mismatch: Option<String>,
     // The last periodic check has set the remaining fields.
@@ -164,6 +166,17 @@ impl QueryTopics {
         findings.topic_ids.extend(earlier.topic_ids.clone());
         findings.skipped.extend(earlier.skipped.clone());
         findings.lost_deletes.extend(earlier.lost_deletes.clone());
+        findings.lost_offsets.clone_from(&earlier.lost_offsets);
+    }
+
+    /// Notes that the query starts without the offsets that it has had.
+    pub(super) fn note_lost_offsets(&self) {
+        let warning = self.with_repair(
+            "the result may lack records or include some twice, because the query had no committed offsets when it \
+             started; they expire after the broker's offsets.retention.minutes",
+        );
+        tracing::warn!(query = %self.id, "{warning}");
+        self.findings.lock().lost_offsets = Some(warning);
     }
 
     /// Removes the topics that were deleted and created again.
@@ -180,7 +193,7 @@ impl QueryTopics {
 
     pub(super) fn warnings(&self) -> Vec<String> {
         let findings = self.findings.lock();
-        findings.skipped.values().chain(&findings.warnings).cloned().collect()
+        findings.skipped.values().chain(&findings.lost_offsets).chain(&findings.warnings).cloned().collect()
     }
 
     /// Returns the guard of the query's application.

@@ -1,25 +1,28 @@
 //! Runs the topology of one persistent query as a Streams application, and deletes its topics and group
 //! afterwards.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value as Json;
 use tidemill_client::BlockingAdmin;
 use tidemill_client::retention::BlockingLogInspector;
-use tidemill_streams::{Application, ApplicationState, StateHost, StreamsConfig, Topology};
+use tidemill_streams::{
+    Application, ApplicationState, OFFSET_BACKUP_KEY, StateHost, StreamsConfig, Topology,
+};
 
-use super::query_config::{Shared, application_id, pre_aggregates, skipped_topics, streams_config};
+use super::offset_history::OffsetHistory;
+use super::partition_fit::{keyed_topics, source_partitions};
+use super::query_config::{application_id, pre_aggregates, skipped_topics, streams_config};
 use super::query_errors;
 use super::query_errors::QueryErrors;
 use super::query_topics::QueryTopics;
 use super::topic_offsets::{internal_topics, skip_to_end};
 use super::withheld_rows::{self, RemoteReason};
 use crate::engine::{MaterializedTable, Problems, QueryError, StartedQuery, Tally, queryable_topology};
-use crate::plan::Node;
 use crate::server::config::SqlServerConfig;
-use crate::server::statements::topics::{NeededTopic, find, partitions};
+use crate::server::context::Shared;
+use crate::server::statements::topics::{NeededTopic, find};
 
 /// How long a query may take to close.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -52,18 +55,6 @@ pub(crate) struct RunningQuery {
 pub(super) struct EarlierRun {
     topics: Arc<QueryTopics>,
     problems: Problems,
-}
-
-/// Returns the partition count of each source topic that exists.
-pub(crate) fn source_partitions(admin: &BlockingAdmin, plan: &Node) -> BTreeMap<String, i32> {
-    let count = |topic: &str| Some((topic.to_owned(), partitions(&find(admin, topic).ok()??)));
-    plan.topics().into_iter().filter_map(count).collect()
-}
-
-/// Returns those of `counts` whose topics have several partitions, and whose keys a plan does not repartition.
-pub(crate) fn keyed_topics(plan: &Node, counts: &BTreeMap<String, i32>) -> BTreeMap<String, i32> {
-    let count = |topic: &str| Some((topic.to_owned(), *counts.get(topic)?));
-    plan.keyed_topics().into_iter().filter_map(count).filter(|(_, count)| *count > 1).collect()
 }
 
 /// Deletes the local state, internal topics and group of a terminated query.
@@ -122,6 +113,10 @@ impl RunningQuery {
             (Ok((topology, kept)), Ok(mut streams)) => {
                 // Other servers forward pull queries to this address.
                 streams.application_server = Some(address.to_owned());
+                streams
+                    .client_properties
+                    .entry(OFFSET_BACKUP_KEY.to_owned())
+                    .or_insert_with(|| true.to_string());
                 let sink = &started.query.sink.topic.name;
                 errors.watch(&mut streams, &problems, sink, fails_on_production_error);
                 (topology, kept, streams)
@@ -327,8 +322,18 @@ fn run(
     topics: &Arc<QueryTopics>,
 ) -> Result<Application, QueryError> {
     let (plan, sink) = (&started.query.plan, &started.query.sink);
-    // All records of a recreated topic are newer than the query.
-    let skipped = topics.without_recreated(skipped_topics(plan, &started.properties))?;
+    let history = OffsetHistory::of(admin, streams)?;
+    let is_new = history != OffsetHistory::Committed;
+    // A source table is always read from the beginning of its topic.
+    let skipped = if is_new && !started.only_materializes {
+        // All records of a recreated topic are newer than the query.
+        topics.without_recreated(skipped_topics(plan, &started.properties))?
+    } else {
+        Vec::new()
+    };
+    if history.may_have_lost_position(admin, &streams.application_id, started, &skipped)? {
+        topics.note_lost_offsets();
+    }
     if let Some(rebuild) = &started.rebuild {
         // A rebuild's topic name contains the command's offset, so it could not be created before the command
         // was logged.
@@ -339,7 +344,7 @@ fn run(
     }
     // A new staging topic would lack the rows that the query has already written.
     if let Some(replacement) = started.replacement.as_ref().filter(|_| !started.only_materializes)
-        && admin.list_group_offsets(&streams.application_id, None)?.is_empty()
+        && is_new
     {
         let view = Arc::new(replacement.view.clone());
         let mut topic = NeededTopic::of(sink, &replacement.properties, Some(&view));
@@ -350,8 +355,7 @@ fn run(
             .create_if_missing(admin, &started.text)
             .map_err(|error| QueryError::SinkTopic { reason: error.to_string() })?;
     }
-    // A source table is always read from the beginning of its topic.
-    if !skipped.is_empty() && !started.only_materializes {
+    if !skipped.is_empty() {
         skip_to_end(admin, &streams.application_id, &skipped)?;
     }
     Ok(Application::start_guarded(topology, streams, topics.guard())?)

@@ -7,6 +7,7 @@ use tidemill_client::{AdminError, BlockingAdmin, OffsetAndMetadata, OffsetSpec, 
 
 /// Commits the current end offsets of the topics for a group that has no offsets yet.
 pub(crate) fn skip_to_end(admin: &BlockingAdmin, group: &str, topics: &[&str]) -> Result<(), AdminError> {
+    // Another server may have just done so.
     if !admin.list_group_offsets(group, None)?.is_empty() {
         return Ok(());
     }

@@ -22,6 +22,7 @@ use crate::runtime::errors::kinds::{StartError, ThreadError};
 use crate::runtime::errors::uncaught::ThreadFailureResponse;
 use crate::runtime::restore::changelogs::Changelogs;
 use crate::runtime::restore::restorer::Restorer;
+use crate::runtime::topics::offset_backup::OffsetBackup;
 use crate::task_id::TaskId;
 
 /// The initial backoff before a failed thread is replaced; it doubles with each consecutive failure.
@@ -241,7 +242,12 @@ impl StreamThreads {
             status: Arc::clone(&context.status),
             inbox,
         };
-        let tasks = ThreadTasks::new(Arc::clone(context), sender, restorer, self.admin.blocking(), config);
+        let mut tasks =
+            ThreadTasks::new(Arc::clone(context), sender, restorer, self.admin.blocking(), config);
+        if context.has_offset_backup {
+            let reader = config.restore_consumer()?;
+            tasks.backup = Some(OffsetBackup::new(&config.application_id, self.admin.blocking(), reader));
+        }
         Ok(StreamThread::new(options, consumer, tasks))
     }
 }

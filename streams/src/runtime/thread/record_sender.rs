@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use tidemill_client::{
     BlockingConsumer, BlockingProducer, BorrowedRecord, CommitError, ConfigError, Delivery, HeaderRef,
-    OffsetAndMetadata, Producer, ProducerConfig, RunRecord, TopicPartition, TransactionError,
+    OffsetAndMetadata, Producer, ProducerConfig, ProducerRecord, RunRecord, TopicPartition, TransactionError,
     murmur2_partition,
 };
 use tidemill_recovery::{Recoverable, Recovery};
@@ -237,15 +237,20 @@ impl RecordSender {
     /// Waits until all sent records are acknowledged, and commits `offsets`. Returns false if a rebalance
     /// defers the offset commit.
     ///
+    /// The `backup` records of the offsets are part of the transaction. Without one they are written last, so that they
+    /// never cover output that was not acknowledged.
+    ///
     /// # Errors
     /// [`ThreadError`] if a send or the commit fails. With transactions, the caller must then abort.
     pub(crate) fn commit(
         &mut self,
         consumer: &BlockingConsumer,
         offsets: Offsets,
+        backup: Vec<ProducerRecord>,
     ) -> Result<bool, ThreadError> {
         if self.is_transactional() {
             self.begin()?;
+            self.send_backup(backup)?;
             if let Some(group) = consumer.group_metadata() {
                 let sent = self.producer.send_offsets_to_transaction(offsets, &group);
                 sent.map_err(ThreadError::Transaction)?;
@@ -257,7 +262,20 @@ impl RecordSender {
             return Ok(true);
         }
         self.confirm()?;
-        if offsets.is_empty() { Ok(true) } else { commit_offsets(consumer, offsets) }
+        let is_committed = offsets.is_empty() || commit_offsets(consumer, offsets)?;
+        if is_committed && !backup.is_empty() {
+            self.send_backup(backup)?;
+            self.confirm()?;
+        }
+        Ok(is_committed)
+    }
+
+    fn send_backup(&mut self, records: Vec<ProducerRecord>) -> Result<(), ThreadError> {
+        for record in records {
+            let delivery = self.producer.send(record).map_err(ThreadError::Send)?;
+            self.note(delivery);
+        }
+        Ok(())
     }
 
     /// Waits until all sent records are acknowledged, including the dead-letter records of rejected ones.

@@ -36,6 +36,7 @@ pub(crate) struct SharedTaskContext {
     pub(crate) sources: Arc<SourceTopics>,
     /// The source topics that the application writes itself.
     pub(crate) repartition_topics: BTreeSet<String>,
+    pub(crate) has_offset_backup: bool,
     pub(crate) guard: Option<TopicGuard>,
     pub(crate) globals: Arc<GlobalTables>,
     pub(crate) max_task_idle: Option<Duration>,

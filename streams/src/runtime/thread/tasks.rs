@@ -19,7 +19,7 @@ use super::assigned_partitions::{AssignedPartitions, note_positions};
 use super::backpressure::FetchFlow;
 use super::fetched::records_of;
 use super::overlay_memory::OverlayPart;
-use super::record_sender::RecordSender;
+use super::record_sender::{Offsets, RecordSender};
 use super::scheduler::Scheduler;
 use super::shared_context::SharedTaskContext;
 use crate::operator::task_metrics::TaskMetrics;
@@ -32,6 +32,7 @@ use crate::runtime::restore::progress::RestoreProgress;
 use crate::runtime::restore::restorer::{Purpose, Restorer, consumer_error};
 use crate::runtime::task::partition_time;
 use crate::runtime::task::stream_task::{PreparedCommit, Task};
+use crate::runtime::topics::offset_backup::OffsetBackup;
 use crate::runtime::topics::purge::Purge;
 use crate::task_id::TaskId;
 
@@ -51,6 +52,7 @@ pub(super) struct ThreadTasks {
     running: BTreeMap<TaskId, Task>,
     failed_tasks: FailedTasks,
     changelog_topics: Vec<Arc<str>>,
+    pub(super) backup: Option<OffsetBackup>,
     purge: Purge,
     flow: FetchFlow,
     /// The offsets of the source partitions at the last commit.
@@ -91,6 +93,7 @@ impl ThreadTasks {
             sender,
             running: BTreeMap::new(),
             changelog_topics,
+            backup: None,
             purge: Purge::new(admin, purged, config.purge_interval, now),
             flow: FetchFlow::new(config.buffered_records),
             committed: HashMap::new(),
@@ -116,6 +119,7 @@ impl ThreadTasks {
         self.scheduler.alignment.forget_published();
         let tasks = self.assigned.add(partitions)?;
         self.pending.extend(tasks);
+        self.backup.iter_mut().for_each(|backup| backup.assign(partitions));
         Ok(())
     }
 
@@ -180,6 +184,7 @@ impl ThreadTasks {
     fn give_up(&mut self, partitions: &[TopicPartition]) -> Result<Vec<Task>, ThreadError> {
         for partition in partitions {
             self.committed.remove(partition);
+            self.backup.iter_mut().for_each(|backup| backup.revoke(partition));
             let reader = self.assigned.task_of(partition).and_then(|task| self.running.get_mut(&task));
             if let Some(task) = reader {
                 task.remove_topic(&partition.topic);
@@ -221,6 +226,9 @@ impl ThreadTasks {
         timeout: Duration,
         consumer: &BlockingConsumer,
     ) -> Result<Vec<TopicPartition>, ThreadError> {
+        if !self.commit_start_offsets(consumer)? {
+            return Ok(Vec::new());
+        }
         let is_transactional = self.sender.is_transactional();
         let restored = {
             let (assigned, committed) = (&self.assigned, &mut self.committed);
@@ -251,6 +259,21 @@ impl ThreadTasks {
             note_positions(&mut self.committed, consumer, &partitions)?;
         }
         Ok(partitions)
+    }
+
+    /// Gives the group and the backup the same offsets for newly assigned partitions. Returns false if a rebalance
+    /// defers that; the partitions must then wait.
+    fn commit_start_offsets(&mut self, consumer: &BlockingConsumer) -> Result<bool, ThreadError> {
+        let Some(backup) = &mut self.backup else { return Ok(true) };
+        let offsets = backup.start_offsets(consumer)?;
+        let is_committed = offsets.is_empty()
+            || self
+                .commit_with(offsets, consumer)
+                .or_else(|error| self.undo(error, consumer).map(|()| false))?;
+        if is_committed {
+            self.backup.iter_mut().for_each(OffsetBackup::note_started);
+        }
+        Ok(is_committed)
     }
 
     /// Returns whether every assigned task runs.
@@ -430,6 +453,16 @@ impl ThreadTasks {
     /// # Errors
     /// [`ThreadError`] if any step fails; the tasks must then be restarted or discarded.
     pub(crate) fn commit(&mut self, consumer: &BlockingConsumer) -> Result<(), ThreadError> {
+        self.commit_with(Offsets::new(), consumer).map(drop)
+    }
+
+    /// Commits, together with the offsets of partitions that no task reads yet. Returns false if a rebalance defers the
+    /// offsets.
+    fn commit_with(
+        &mut self,
+        start_offsets: Offsets,
+        consumer: &BlockingConsumer,
+    ) -> Result<bool, ThreadError> {
         let mut prepared: Vec<(TaskId, PreparedCommit, HashMap<usize, Delivery>)> = Vec::new();
         let mut offsets = BTreeMap::new();
         for (id, task) in self.running.iter_mut().filter(|(_, task)| task.needs_commit()) {
@@ -445,15 +478,17 @@ impl ThreadTasks {
             }
             prepared.push((*id, commit, last_changes));
         }
-        if prepared.is_empty() {
+        if prepared.is_empty() && start_offsets.is_empty() {
             // The share may have shrunk because other threads now need memory.
             let overlay_limit_bytes = self.overlay_limit_bytes(std::iter::empty());
             self.running.values_mut().for_each(|task| task.evict(overlay_limit_bytes));
-            return Ok(());
+            return Ok(true);
         }
         self.assigned.remove_deleted_topics(&mut offsets, &self.committed, consumer);
+        offsets.extend(start_offsets);
         let next: Vec<_> = offsets.iter().map(|(partition, next)| (partition.clone(), next.offset)).collect();
-        let offsets_are_committed = self.sender.commit(consumer, offsets)?;
+        let backup = self.backup.as_ref().map(|backup| backup.records(&offsets, consumer));
+        let offsets_are_committed = self.sender.commit(consumer, offsets, backup.unwrap_or_default())?;
         if offsets_are_committed {
             self.committed.extend(next);
             self.purge.run(self.context.clock.now().monotonic, &self.committed);
@@ -473,7 +508,7 @@ impl ThreadTasks {
                 }
             }
         }
-        Ok(())
+        Ok(offsets_are_committed)
     }
 
     /// Commits and closes everything.

@@ -1,0 +1,143 @@
+//! Queries whose consumer groups have lost their offsets.
+
+use serde_json::json;
+use tidemill_client::ProducerRecord;
+
+use crate::change_events::event;
+use crate::cluster::{Cluster, Server};
+
+const STREAM: &str =
+    "CREATE STREAM s (k STRING, v INT) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=2);";
+const VIEW: &str = "CREATE MATERIALIZED VIEW m AS SELECT k, SUM(v) AS total FROM s GROUP BY k;";
+const COPY: &str = "CREATE STREAM c AS SELECT v FROM s;";
+
+fn write(cluster: &Cluster, partition: i32, v: i32) {
+    let value = json!({ "K": "a", "V": v }).to_string();
+    cluster.write_all([ProducerRecord::new("s").partition(partition).value(value)]);
+}
+
+fn stop_until_offsets_expire(cluster: &Cluster, server: Server) {
+    server.stop();
+    cluster.broker.expire_groups();
+}
+
+#[test]
+fn queries_over_a_stream_continue_where_they_stopped() {
+    for guarantee in ["at_least_once", "exactly_once_v2"] {
+        let cluster = Cluster::start();
+        let server = cluster.plain_server("a");
+        server.execute(STREAM);
+        // Only the view reads this record. The other queries commit nothing for its partition.
+        write(&cluster, 1, 1000);
+        server.execute(&format!(
+            "SET 'processing.guarantee'='{guarantee}'; {COPY} {VIEW}
+             CREATE TABLE t AS SELECT k, SUM(v) AS total FROM s GROUP BY k;"
+        ));
+        write(&cluster, 0, 1);
+        write(&cluster, 0, 2);
+        server.expect("SELECT total FROM m;", &json!([[1003]]));
+        server.expect("SELECT total FROM t;", &json!([[3]]));
+        server.expect("SELECT v FROM c;", &json!([[1], [2]]));
+        stop_until_offsets_expire(&cluster, server);
+        write(&cluster, 0, 10);
+        write(&cluster, 1, 20);
+
+        let server = cluster.plain_server("b");
+        write(&cluster, 0, 100);
+        server.expect("SELECT v FROM c;", &json!([[1], [2], [10], [20], [100]]));
+        server.expect("SELECT total FROM t;", &json!([[133]]));
+        server.wait_for_views();
+        server.expect("SELECT total FROM m;", &json!([[1133]]));
+    }
+}
+
+#[test]
+fn a_view_over_a_captured_table_continues_after_the_records_that_it_has_read() {
+    let row = |id: i32| event("t", &[("id", json!({ "type": "int32" }), json!(id))], 1, true);
+    let cluster = Cluster::start();
+    cluster.broker.create_topic("t", 2);
+    cluster.write_all([1, 2, 3].map(row));
+    let server = cluster.plain_server("a");
+    server.execute(
+        "CREATE SOURCE TABLE t WITH (KAFKA_TOPIC='t', FORMAT='DEBEZIUM_JSON');
+         CREATE MATERIALIZED VIEW v AS SELECT COUNT(*) AS n FROM t;",
+    );
+    server.expect("SELECT n FROM v;", &json!([[3]]));
+    server.expect("SELECT * FROM t;", &json!([[1], [2], [3]]));
+    stop_until_offsets_expire(&cluster, server);
+    cluster.broker.expire_records("t");
+    cluster.write_all([row(4)]);
+
+    let server = cluster.plain_server("a");
+    server.expect("SELECT n FROM v;", &json!([[4]]));
+    server.expect("SELECT * FROM t;", &json!([[1], [2], [3], [4]]));
+}
+
+#[test]
+fn a_view_reports_records_that_expired_together_with_its_offsets() {
+    let cluster = Cluster::start();
+    let server = cluster.plain_server("a");
+    server.execute(&format!("{STREAM} {VIEW}"));
+    write(&cluster, 0, 1);
+    server.expect("SELECT total FROM m;", &json!([[1]]));
+    stop_until_offsets_expire(&cluster, server);
+    write(&cluster, 0, 2);
+    write(&cluster, 0, 4);
+    cluster.broker.expire_records("s");
+    cluster.plain_server("a").wait_for_view("RUNNING", "offsets 1 to 2 of partition 0 expired");
+}
+
+#[test]
+fn the_offsets_of_a_deleted_topic_do_not_apply_to_its_successor() {
+    let cluster = Cluster::start();
+    let server = cluster.plain_server("a");
+    server.execute(&format!("{STREAM} {COPY}"));
+    write(&cluster, 0, 1);
+    server.expect("SELECT v FROM c;", &json!([[1]]));
+    stop_until_offsets_expire(&cluster, server);
+    cluster.broker.delete_topic("s");
+    cluster.broker.create_topic("s", 2);
+    write(&cluster, 0, 2);
+    write(&cluster, 0, 3);
+    cluster.plain_server("a").expect("SELECT v FROM c;", &json!([[1], [2], [3]]));
+}
+
+/// Leaves a view as an earlier release does, which keeps no backup of offsets.
+fn stop_without_backup(cluster: &Cluster) {
+    let server = cluster.plain_server("a");
+    server.execute(&format!("{STREAM} {VIEW}"));
+    write(cluster, 0, 1);
+    server.expect("SELECT total FROM m;", &json!([[1]]));
+    server.stop();
+    let topics = cluster.broker.admin().list_topics().unwrap();
+    let backups = topics.iter().filter(|topic| topic.name.ends_with("-tidemill-offsets-changelog"));
+    backups.for_each(|topic| cluster.broker.delete_topic(&topic.name));
+}
+
+#[test]
+fn an_idle_query_of_an_earlier_release_gets_a_backup_when_it_starts() {
+    let cluster = Cluster::start();
+    stop_without_backup(&cluster);
+    let server = cluster.plain_server("a");
+    server.expect("SELECT total FROM m;", &json!([[1]]));
+    write(&cluster, 1, 2);
+    server.expect("SELECT total FROM m;", &json!([[3]]));
+    stop_until_offsets_expire(&cluster, server);
+    write(&cluster, 0, 10);
+
+    let server = cluster.plain_server("a");
+    server.wait_for_views();
+    server.expect("SELECT total FROM m;", &json!([[13]]));
+}
+
+#[test]
+fn a_view_without_a_backup_warns_until_it_is_refreshed() {
+    let cluster = Cluster::start();
+    stop_without_backup(&cluster);
+    cluster.broker.expire_groups();
+    let server = cluster.plain_server("a");
+    server.wait_for_view("RUNNING", "had no committed offsets");
+    server.execute("REFRESH MATERIALIZED VIEW m;");
+    server.wait_for_views();
+    server.expect("SELECT total FROM m;", &json!([[1]]));
+}
