@@ -144,17 +144,21 @@ impl Positions {
             return Ok(());
         }
         for (partition, assigned) in &mut self.assigned {
-            let checkpoint = assigned.checkpoint.as_mut().filter(|checkpoint| checkpoint.is_first_write);
+            // The stop may have interrupted the check that identified the target, before that was stored.
+            let is_unidentified = assigned.stored.as_ref().is_some_and(|stored| stored.is_first_write);
+            let checkpoint = assigned.checkpoint.as_mut().filter(|_| is_unidentified);
             let name = delivery.task.target().map(|target| target.name(&partition.topic));
             let (Some(checkpoint), Some(TargetName::One(name))) = (checkpoint, name) else { continue };
-            let targets = TargetIds::look_up(delivery, vec![name])?;
-            let target =
-                delivery.task.target().and_then(|target| targets.current(target, &partition.topic, None));
-            if target.is_none() || checkpoint.delivered_end == 0 {
-                continue;
+            if checkpoint.is_first_write {
+                let targets = TargetIds::look_up(delivery, vec![name])?;
+                let target =
+                    delivery.task.target().and_then(|target| targets.current(target, &partition.topic, None));
+                if target.is_none() || checkpoint.delivered_end == 0 {
+                    continue;
+                }
+                checkpoint.target = target;
+                checkpoint.is_first_write = false;
             }
-            checkpoint.target = target;
-            checkpoint.is_first_write = false;
             let checkpoints = SinkCheckpoints::new(&self.job);
             let name = partition_name(&partition.topic, partition.partition);
             let written = delivery
