@@ -2,10 +2,13 @@
 
 use serde_json::json;
 use tidemill_client::ProducerRecord;
+use tidemill_environment::{Clock, SystemClock};
+use tidemill_testkit::wait_until;
 
 use crate::change_events::event;
 use crate::cluster::{Cluster, Server};
 
+const COMMANDS: &str = "_tidemill-sql-default_-commands";
 const STREAM: &str =
     "CREATE STREAM s (k STRING, v INT) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=2);";
 const VIEW: &str = "CREATE MATERIALIZED VIEW m AS SELECT k, SUM(v) AS total FROM s GROUP BY k;";
@@ -140,4 +143,65 @@ fn a_view_without_a_backup_warns_until_it_is_refreshed() {
     server.execute("REFRESH MATERIALIZED VIEW m;");
     server.wait_for_views();
     server.expect("SELECT total FROM m;", &json!([[1]]));
+}
+
+#[test]
+fn a_query_runs_without_a_backup_that_is_turned_off_or_cannot_be_created() {
+    // The single broker refuses a second replica, and this query has no other internal topic.
+    for setting in ["'tidemill.offsets.backup'='false'", "'replication.factor'='2'"] {
+        let cluster = Cluster::start();
+        let server = cluster.plain_server("a");
+        server.execute(&format!("{STREAM} SET {setting}; {COPY}"));
+        write(&cluster, 0, 1);
+        server.expect("SELECT v FROM c;", &json!([[1]]));
+        let topics = cluster.broker.admin().list_topics().unwrap();
+        assert!(topics.iter().all(|topic| !topic.name.ends_with("-changelog")), "{topics:?}");
+    }
+}
+
+#[test]
+fn a_stateless_query_without_a_backup_warns_if_it_may_skip_or_repeat_records() {
+    for reset in ["latest", "earliest"] {
+        let cluster = Cluster::start();
+        cluster.plain_server("a").stop();
+        cluster.broker.create_topic("s", 2);
+        cluster.broker.create_topic("C", 2);
+        write(&cluster, 0, 1);
+        cluster.write("C", r#"{"V": 1}"#);
+        let hour_ago_ms = SystemClock::new().now().wall_ms - 3_600_000;
+        cluster.write_all([STREAM, COPY].map(|statement| {
+            let properties = json!({ "ksql.streams.auto.offset.reset": reset });
+            let command = json!({ "version": 2, "statement": statement, "properties": properties });
+            ProducerRecord::new(COMMANDS).value(command.to_string()).timestamp(hour_ago_ms)
+        }));
+        let server = cluster.plain_server("a");
+        let id = server.execute("SHOW QUERIES;")[0]["queries"][0]["id"].take();
+        let explain = format!("EXPLAIN {};", id.as_str().unwrap());
+        server.wait_for(&explain, |shown| shown.to_string().contains("had no committed offsets"));
+    }
+}
+
+#[test]
+fn two_servers_restore_the_offsets_of_their_tasks() {
+    let cluster = Cluster::start();
+    let servers = ["a", "b"].map(|name| cluster.plain_server(name));
+    servers[0].execute(&format!("{STREAM} SET 'processing.guarantee'='exactly_once_v2'; {VIEW}"));
+    write(&cluster, 0, 1);
+    write(&cluster, 1, 2);
+    servers[1].wait_for("SHOW MATERIALIZED VIEWS;", |shown| shown[0]["views"][0]["state"] == "RUNNING");
+    servers[1].expect("SELECT total FROM m;", &json!([[3]]));
+    servers.into_iter().for_each(Server::stop);
+    cluster.broker.expire_groups();
+    write(&cluster, 0, 10);
+    write(&cluster, 1, 20);
+
+    let servers = ["a", "b"].map(|name| cluster.plain_server(name));
+    for server in &servers {
+        server.wait_for_views();
+        server.expect("SELECT total FROM m;", &json!([[33]]));
+    }
+    servers[0].execute("DROP MATERIALIZED VIEW m;");
+    wait_until("the backup is deleted", || {
+        cluster.broker.admin().list_topics().unwrap().iter().all(|topic| !topic.name.ends_with("-changelog"))
+    });
 }

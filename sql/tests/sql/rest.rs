@@ -255,15 +255,21 @@ fn a_headless_server_rejects_statements_and_resumes_after_a_restart() {
     watching.execute(&format!("{STREAM} {totals}"));
     // With `latest`, a query that restarted from scratch would miss the earlier record.
     let config = [("ksql.queries.file", path.as_str()), ("ksql.streams.auto.offset.reset", "latest")];
-    for count in 1..=2 {
+    for count in 1..=3 {
         let server = cluster.server_with("a", &config);
         assert_eq!(server.post("/ksql", &json!({ "ksql": "SHOW STREAMS;" })).0, 404);
         assert_eq!(server.get("/healthcheck")["isHealthy"], true);
-        watching.execute("INSERT INTO S VALUES (7, 'x');");
+        if count == 1 {
+            watching.execute("INSERT INTO S VALUES (7, 'x');");
+        }
         wait_until("the count has increased", || {
             watching.rows("SELECT * FROM TOTALS;").last() == Some(&json!([7, count]))
         });
         server.stop();
+        watching.execute("INSERT INTO S VALUES (7, 'x');");
+        if count == 2 {
+            cluster.broker.expire_groups();
+        }
     }
 }
 

@@ -9,10 +9,9 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tidemill_client::keys::CONNECTION;
 use tidemill_client::{Admin, BlockingAdmin, Consumer};
-use tidemill_config::warn;
+use tidemill_config::{Settings, warn};
 use tidemill_environment::SystemClock;
 use tidemill_http_server::ServerConfig;
-use tidemill_recovery::{Recoverable, Recovery};
 
 use super::TopicPlan;
 use super::alignment::AlignmentPlan;
@@ -29,10 +28,8 @@ use super::thread::global_thread::GlobalThread;
 use super::thread::pool::{RunningThread, StreamThreads};
 use super::thread::shared_context::SharedTaskContext;
 use super::topics::guard::TopicGuard;
-use super::topics::internal::{self, InternalTopic};
-use super::topics::offset_backup::{self, OFFSET_BACKUP_KEY};
 use super::topics::sources::SourceTopics;
-use super::topics::validation;
+use super::topics::{internal, lost_offsets, offset_backup, validation};
 use crate::operator::task_metrics::TaskMetrics;
 use crate::queries::{Finder, Locations};
 use crate::state::{
@@ -112,9 +109,8 @@ impl Application {
         let settings = config.extra_settings().map_err(StartError::Config)?;
         let admin =
             Admin::connect(config.admin().map_err(StartError::Config)?).map_err(StartError::Config)?;
-        let (sources, plan) = SourceTopics::look_up(topology, &config.application_id, &admin.blocking())?;
-        let sources = Arc::new(sources);
-        let has_offset_backup = prepare_topics(topology, config, &admin.blocking(), &plan)?;
+        let PreparedTopics { sources, plan, has_offset_backup } =
+            prepare_topics(topology, config, &admin.blocking(), &settings, guard.as_ref())?;
         let directory = open_directory(topology, config).map_err(StartError::State)?;
         let memory = config.databases();
         let globals = open_globals(topology, config, &directory, &memory).map_err(StartError::State)?;
@@ -411,40 +407,30 @@ fn http_config(config: &StreamsConfig) -> Result<ServerConfig, StartError> {
     Ok(http.allowing_host(config.application_server.as_deref().unwrap_or_default()))
 }
 
-/// Creates or checks the internal topics, and returns whether the offsets have a backup.
+/// The topics of an application that is starting.
+struct PreparedTopics {
+    sources: Arc<SourceTopics>,
+    plan: TopicPlan,
+    has_offset_backup: bool,
+}
+
+/// Finds the source topics, and creates or checks the internal ones.
 fn prepare_topics(
     topology: &Topology,
     config: &StreamsConfig,
     admin: &BlockingAdmin,
-    plan: &TopicPlan,
-) -> Result<bool, StartError> {
-    let settings = config.extra_settings().map_err(StartError::Config)?;
-    let ensure =
-        |topics: &[InternalTopic]| internal::ensure(admin, topics, config.replication_factor, &settings);
-    ensure(&plan.internal)?;
+    settings: &Settings<'_>,
+    guard: Option<&TopicGuard>,
+) -> Result<PreparedTopics, StartError> {
+    let (sources, plan) = SourceTopics::look_up(topology, &config.application_id, admin)?;
+    internal::ensure(admin, &plan.internal, config.replication_factor, settings)?;
     validation::check_source_changelogs(admin, topology)?;
-    let id = &config.application_id;
-    let mut has_backup = settings.boolean(OFFSET_BACKUP_KEY);
-    if has_backup {
-        match ensure(&[offset_backup::planned_topic(id)]) {
-            // An application that has run without a backup may lack the permission to create one.
-            Err(error @ StartError::Admin { .. })
-                if !matches!(error.recovery(), Recovery::Retry | Recovery::Refresh) =>
-            {
-                warn(&format_args!("application {id} runs without a backup of its offsets: {error}"));
-                has_backup = false;
-            }
-            ensured => ensured?,
-        }
+    let has_offset_backup = offset_backup::prepare(admin, config, settings)?;
+    // A guard is told about each partition without an offset.
+    if guard.is_none() {
+        lost_offsets::check(admin, &config.application_id, &plan, has_offset_backup);
     }
-    match offset_backup::lost_offsets_warning(admin, id, plan, has_backup) {
-        Ok(Some(warning)) => warn(&warning),
-        Ok(None) => {}
-        Err(error) => {
-            tracing::warn!(%error, "cannot check whether the offsets of the application have expired")
-        }
-    }
-    Ok(has_backup)
+    Ok(PreparedTopics { sources: Arc::new(sources), plan, has_offset_backup })
 }
 
 /// Opens the state directory and checks that the existing stores have the kinds that the topology expects.

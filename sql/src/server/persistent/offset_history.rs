@@ -8,7 +8,7 @@ use tidemill_client::{AdminError, BlockingAdmin, ErrorCode};
 use tidemill_environment::{Clock, SystemClock};
 use tidemill_streams::{OFFSET_BACKUP_KEY, StreamsConfig, offset_backup_topic};
 
-use super::topic_offsets::{ends, internal_topics};
+use super::topic_offsets::{ends, has_members, internal_topics};
 use crate::engine::StartedQuery;
 
 /// The lowest `offsets.retention.minutes`. No offset of a younger query has expired.
@@ -19,7 +19,7 @@ const MIN_OFFSET_RETENTION: Duration = Duration::from_secs(60);
 pub(super) enum OffsetHistory {
     /// The group or the backup has offsets.
     Committed,
-    /// The backup is empty, so the query has never committed.
+    /// The backup exists and is empty.
     Uncommitted,
     /// There is no backup: the query is new, or has lost its offsets.
     Unknown,
@@ -50,7 +50,8 @@ impl OffsetHistory {
         started: &StartedQuery,
         skipped: &[&str],
     ) -> Result<bool, AdminError> {
-        if self == Self::Committed {
+        // A server that already runs the query may not have reached its first commit.
+        if self == Self::Committed || has_members(admin, application_id)? {
             return Ok(false);
         }
         // A headless server does not know when a query was created.
@@ -61,7 +62,9 @@ impl OffsetHistory {
         if is_old && any_has_records(admin, skipped)? {
             return Ok(true);
         }
-        if self == Self::Uncommitted {
+        // During an upgrade, the servers of the earlier release may have had all tasks of its queries.
+        let is_of_earlier_release = is_old && started.origin.topic_ids.is_empty();
+        if self == Self::Uncommitted && !is_of_earlier_release {
             return Ok(false);
         }
         let mut written = internal_topics(admin, application_id)?;

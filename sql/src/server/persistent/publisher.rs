@@ -19,6 +19,7 @@ use tidemill_registry_client::Side as SchemaSide;
 
 use super::difference::{Difference, Side};
 use super::query_config::application_id;
+use super::topic_offsets::has_members;
 use crate::engine::{Replacement, Stage, StartedQuery, Transition};
 use crate::server::commands::log::Command;
 use crate::server::commands::runner::CommandRunner;
@@ -145,13 +146,7 @@ impl Publisher<'_> {
     /// Waits until no server runs a query, and its last transaction in a topic has ended.
     fn wait_until_closed(&self, reader: &RangeReader<'_>, query: &str, topic: &str) -> Outcome<()> {
         let group = application_id(&self.context.config, query);
-        self.wait_until(|| match self.context.admin.describe_groups(&[&group])?.pop() {
-            Some((_, Err(error))) if error.code() != Some(tidemill_client::ErrorCode::GroupIdNotFound) => {
-                Err(error.into())
-            }
-            Some((_, Ok(described))) => Ok(described.members.is_empty()),
-            _ => Ok(true),
-        })?;
+        self.wait_until(|| Ok(!has_members(&self.context.admin, &group)?))?;
         let ends = self.context.inspector.describe_one(topic)?.map(|log| log.end_offsets());
         for (partition, end) in ends.unwrap_or_default() {
             self.wait_until(|| Ok(reader.stable_end(&TopicPartition::new(topic, partition))? >= end))?;

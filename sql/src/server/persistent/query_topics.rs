@@ -188,7 +188,8 @@ impl QueryTopics {
     }
 
     pub(super) fn skipped_gaps(&self) -> Vec<String> {
-        self.findings.lock().skipped.values().cloned().collect()
+        let findings = self.findings.lock();
+        findings.skipped.values().chain(&findings.lost_offsets).cloned().collect()
     }
 
     pub(super) fn warnings(&self) -> Vec<String> {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tidemill_client::{AdminError, BlockingAdmin, OffsetAndMetadata, OffsetSpec, TopicPartition};
+use tidemill_client::{AdminError, BlockingAdmin, ErrorCode, OffsetAndMetadata, OffsetSpec, TopicPartition};
 
 /// Commits the current end offsets of the topics for a group that has no offsets yet.
 pub(crate) fn skip_to_end(admin: &BlockingAdmin, group: &str, topics: &[&str]) -> Result<(), AdminError> {
@@ -18,6 +18,15 @@ pub(crate) fn skip_to_end(admin: &BlockingAdmin, group: &str, topics: &[&str]) -
         altered?;
     }
     Ok(())
+}
+
+/// Returns whether a consumer group exists and has members.
+pub(super) fn has_members(admin: &BlockingAdmin, group: &str) -> Result<bool, AdminError> {
+    match admin.describe_groups(&[group])?.pop() {
+        Some((_, Err(error))) if error.code() != Some(ErrorCode::GroupIdNotFound) => Err(error),
+        Some((_, Ok(described))) => Ok(!described.members.is_empty()),
+        _ => Ok(false),
+    }
 }
 
 /// Returns the end offsets of all partitions of these topics.

@@ -24,7 +24,8 @@ const MAX_METADATA_POLLS: u32 = 100;
 /// The same for source topics, which may be newly created or simply missing.
 const MAX_SOURCE_METADATA_POLLS: u32 = 20;
 const METADATA_POLL_INTERVAL: Duration = Duration::from_millis(50);
-const REPARTITION_SEGMENT_BYTES: &str = "52428800";
+/// The segment size of repartition topics in Kafka Streams. Some services allow no smaller one.
+pub(super) const SMALL_SEGMENT_BYTES: &str = "52428800";
 
 /// A planned repartition or changelog topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -226,7 +227,7 @@ fn repartition_configs() -> Vec<(&'static str, String)> {
     vec![
         ("cleanup.policy", "delete".to_owned()),
         ("retention.ms", "-1".to_owned()),
-        ("segment.bytes", REPARTITION_SEGMENT_BYTES.to_owned()),
+        ("segment.bytes", SMALL_SEGMENT_BYTES.to_owned()),
         ("message.timestamp.type", "CreateTime".to_owned()),
     ]
 }

@@ -2,10 +2,11 @@
 //!
 //! `sources` resolves the source topics and patterns. `internal` creates the changelog and repartition topics,
 //! `validation` checks existing ones, and `purge` deletes processed records from repartition topics.
-//! `offset_backup` keeps the committed offsets in a topic.
+//! `offset_backup` keeps the committed offsets in a topic, and `lost_offsets` warns about state without offsets.
 
 pub(super) mod guard;
 pub(super) mod internal;
+pub(super) mod lost_offsets;
 pub(super) mod offset_backup;
 pub(super) mod purge;
 pub(super) mod sources;

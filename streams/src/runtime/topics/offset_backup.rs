@@ -9,24 +9,26 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::error::Error;
+use std::slice;
 use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tidemill_client::{
-    AdminError, BlockingAdmin, BlockingConsumer, Consumer, ConsumerConfig, IsolationLevel, OffsetAndMetadata,
-    OffsetSpec, ProducerRecord, Properties, TopicPartition,
+    AdminError, BlockingAdmin, BlockingConsumer, Consumer, ConsumerConfig, ErrorCode, IsolationLevel,
+    OffsetAndMetadata, OffsetSpec, ProducerRecord, Properties, TopicPartition,
 };
+use tidemill_config::{Settings, warn};
+use tidemill_recovery::{Recoverable, Recovery};
 
-use super::internal::{InternalTopic, TopicPlan};
-use crate::runtime::errors::kinds::ThreadError;
+use super::internal::{self, InternalTopic, SMALL_SEGMENT_BYTES};
+use crate::runtime::config::StreamsConfig;
+use crate::runtime::errors::kinds::{StartError, ThreadError};
 
 /// The configuration key that enables the backup.
 pub const OFFSET_BACKUP_KEY: &str = "tidemill.offsets.backup";
 
 const VERSION: u8 = 1;
-/// The active segment is not compacted, and a restore reads all of it.
-const SEGMENT_BYTES: &str = "4194304";
 const POLL: Duration = Duration::from_millis(100);
 /// A read waits for the open transaction of a crashed instance to time out. It fails after this many polls without records.
 const MAX_IDLE_POLLS: u32 = 600;
@@ -41,14 +43,48 @@ pub fn offset_backup_topic(application_id: &str) -> String {
     format!("{application_id}-tidemill-offsets-changelog")
 }
 
-/// Returns the plan of an application's backup topic.
-pub(crate) fn planned_topic(application_id: &str) -> InternalTopic {
+pub(super) fn planned_topic(application_id: &str) -> InternalTopic {
     InternalTopic {
         name: offset_backup_topic(application_id),
         partitions: 1,
-        configs: vec![("cleanup.policy", "compact".to_owned()), ("segment.bytes", SEGMENT_BYTES.to_owned())],
-        overrides: Properties::new(),
+        // The active segment is not compacted, and a restore reads all of it.
+        configs: vec![("segment.bytes", SMALL_SEGMENT_BYTES.to_owned())],
+        overrides: Properties::from([("cleanup.policy".to_owned(), "compact".to_owned())]),
     }
+}
+
+/// Creates or checks the backup topic, and returns whether the application has a backup.
+///
+/// # Errors
+/// [`StartError`] if an existing topic does not fit, or the cluster does not respond.
+pub(crate) fn prepare(
+    admin: &BlockingAdmin,
+    config: &StreamsConfig,
+    settings: &Settings<'_>,
+) -> Result<bool, StartError> {
+    if !settings.boolean(OFFSET_BACKUP_KEY) {
+        return Ok(false);
+    }
+    let topic = planned_topic(&config.application_id);
+    let refusal = match internal::ensure(admin, slice::from_ref(&topic), config.replication_factor, settings)
+    {
+        // An application that has run without a backup may lack the permission to create or check one.
+        Err(error @ StartError::Admin { .. })
+            if !matches!(error.recovery(), Recovery::Retry | Recovery::Refresh) =>
+        {
+            error
+        }
+        ensured => return ensured.map(|()| true),
+    };
+    let described = admin.describe_topics(&[&topic.name]).map_err(StartError::admin("describe topics"))?;
+    let exists = described.iter().all(|(_, topic)| topic.is_ok());
+    if !exists {
+        warn(&format_args!(
+            "application {} runs without a backup of its offsets: {refusal}",
+            config.application_id
+        ));
+    }
+    Ok(exists)
 }
 
 /// The value of a backup record.
@@ -66,8 +102,10 @@ pub(crate) struct OffsetBackup {
     partition: TopicPartition,
     admin: BlockingAdmin,
     reader: ConsumerConfig,
-    /// The assigned partitions whose offsets the thread has not committed yet.
+    /// The assigned partitions whose offsets have not been looked up.
     new_partitions: BTreeSet<TopicPartition>,
+    /// The offsets that were looked up, and that the thread has not committed yet.
+    start_offsets: Offsets,
     /// The id of each source topic when it was last assigned.
     topic_ids: HashMap<Arc<str>, String>,
 }
@@ -80,6 +118,7 @@ impl OffsetBackup {
             admin,
             reader: ConsumerConfig { isolation_level: IsolationLevel::ReadCommitted, ..reader },
             new_partitions: BTreeSet::new(),
+            start_offsets: Offsets::new(),
             topic_ids: HashMap::new(),
         }
     }
@@ -90,11 +129,12 @@ impl OffsetBackup {
 
     pub(crate) fn revoke(&mut self, partition: &TopicPartition) {
         self.new_partitions.remove(partition);
+        self.start_offsets.remove(partition);
     }
 
     /// Notes that the [`start_offsets`](Self::start_offsets) are committed.
     pub(crate) fn note_started(&mut self) {
-        self.new_partitions.clear();
+        self.start_offsets.clear();
     }
 
     /// Returns the offsets to commit before the newly assigned partitions are read: those of the group, or else those
@@ -103,9 +143,15 @@ impl OffsetBackup {
     /// # Errors
     /// [`ThreadError`] if the offsets of the group or of the backup cannot be read.
     pub(crate) fn start_offsets(&mut self, consumer: &BlockingConsumer) -> Result<Offsets, ThreadError> {
-        if self.new_partitions.is_empty() {
-            return Ok(Offsets::new());
+        if !self.new_partitions.is_empty() {
+            let offsets = self.look_up_offsets(consumer)?;
+            self.start_offsets.extend(offsets);
+            self.new_partitions.clear();
         }
+        Ok(self.start_offsets.clone())
+    }
+
+    fn look_up_offsets(&mut self, consumer: &BlockingConsumer) -> Result<Offsets, ThreadError> {
         let mut missing: Vec<TopicPartition> = self.new_partitions.iter().cloned().collect();
         self.look_up_topic_ids().map_err(ThreadError::Changelog)?;
         let mut offsets = consumer.committed(&missing).map_err(ThreadError::of_offsets)?;
@@ -153,7 +199,7 @@ impl OffsetBackup {
                 Ok(topic) if !topic.id.is_zero() => {
                     drop(self.topic_ids.insert(topic.name, topic.id.to_string()))
                 }
-                Err(error) if error.code() != Some(tidemill_client::ErrorCode::UnknownTopicOrPartition) => {
+                Err(error) if error.code() != Some(ErrorCode::UnknownTopicOrPartition) => {
                     return Err(error);
                 }
                 _ => {}
@@ -167,8 +213,13 @@ impl OffsetBackup {
         if partitions.is_empty() {
             return Ok(Vec::new());
         }
-        let end_offset =
-            total_end_offset(&self.admin, [self.partition.clone()]).map_err(ThreadError::Changelog)?;
+        let ends = end_offsets(&self.admin, partitions.iter().chain([&self.partition]).cloned());
+        let mut ends = ends.map_err(ThreadError::Changelog)?;
+        // An empty partition needs no offset.
+        ends.retain(|_, end| *end > 0);
+        let Some(end_offset) = ends.remove(&self.partition).filter(|_| !ends.is_empty()) else {
+            return Ok(Vec::new());
+        };
         let failed = |reason: String| ThreadError::Consumer {
             action: "read the backup of the offsets",
             reason: format!("topic {}: {reason}", self.partition.topic),
@@ -194,9 +245,6 @@ impl OffsetBackup {
     /// Reads the topic up to `end_offset`, and returns the last committed value of each key.
     fn last_values(&self, end_offset: i64) -> Result<HashMap<Vec<u8>, Vec<u8>>, Box<dyn Error>> {
         let mut values = HashMap::new();
-        if end_offset == 0 {
-            return Ok(values);
-        }
         let reader = Consumer::connect(self.reader.clone())?.blocking();
         reader.assign(vec![self.partition.clone()])?;
         let mut idle_polls = 0;
@@ -225,73 +273,12 @@ fn key(partition: &TopicPartition) -> String {
     format!("{}-{}", partition.topic, partition.partition)
 }
 
-/// Returns the sum of the end offsets of `partitions`, which is 0 if they have never had a record.
-fn total_end_offset(
+/// Returns the end offsets of `partitions`; 0 for one that has never had a record.
+pub(super) fn end_offsets(
     admin: &BlockingAdmin,
     partitions: impl IntoIterator<Item = TopicPartition>,
-) -> Result<i64, AdminError> {
+) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
     let wanted = partitions.into_iter().map(|partition| (partition, OffsetSpec::Latest)).collect();
-    admin.list_offsets(&wanted)?.into_iter().map(|(_, end)| Ok(end?.map_or(0, |end| end.offset))).sum()
-}
-
-/// Returns the warning for an application that has processed records, and has offsets neither in its group nor in a backup.
-///
-/// # Errors
-/// [`AdminError`] if the cluster does not respond.
-pub(crate) fn lost_offsets_warning(
-    admin: &BlockingAdmin,
-    application_id: &str,
-    plan: &TopicPlan,
-    has_backup: bool,
-) -> Result<Option<String>, AdminError> {
-    if plan.internal.is_empty() || !admin.list_group_offsets(application_id, None)?.is_empty() {
-        return Ok(None);
-    }
-    let backup = TopicPartition::new(offset_backup_topic(application_id), 0);
-    if has_backup && total_end_offset(admin, [backup])? > 0 {
-        return Ok(None);
-    }
-    let internal = plan.internal.iter().flat_map(|topic| {
-        (0..topic.partitions).map(|partition| TopicPartition::new(topic.name.as_str(), partition))
-    });
-    Ok((total_end_offset(admin, internal)? > 0).then(|| {
-        format!(
-            "application {application_id} has state, but its consumer group has no offsets, so it may process records twice \
-             or skip them. Offsets expire after the broker's offsets.retention.minutes; {OFFSET_BACKUP_KEY}=true keeps them. \
-             To compute the state again, stop the application and run: tidemill streams reset {application_id} \
-             --input-topic TOPIC --execute"
-        )
-    }))
-}
-
-#[cfg(test)]
-mod tests {
-    use tidemill_testkit::TestBroker;
-
-    use super::*;
-
-    #[test]
-    fn state_without_any_offsets_gets_a_warning() {
-        let broker = TestBroker::start();
-        let changelog = InternalTopic { name: "app-counts-changelog".to_owned(), ..planned_topic("app") };
-        broker.create_topic(&changelog.name, 1);
-        broker.create_topic(&offset_backup_topic("app"), 1);
-        let plan = TopicPlan {
-            source_partitions: BTreeMap::new(),
-            readers: BTreeMap::new(),
-            internal: vec![changelog],
-        };
-        let warning = |has_backup| lost_offsets_warning(&broker.admin(), "app", &plan, has_backup).unwrap();
-        assert_eq!(warning(false), None, "the application is new");
-
-        broker.produce_all([ProducerRecord::new("app-counts-changelog").key("k").value("1")]);
-        assert!(warning(true).unwrap().contains("tidemill streams reset app"));
-        broker.produce_all([ProducerRecord::new(offset_backup_topic("app")).key("k").value("1")]);
-        assert_eq!(warning(true), None);
-        assert!(warning(false).is_some(), "a backup that is not used may be outdated");
-
-        let offsets = [(TopicPartition::new("app-counts-changelog", 0), OffsetAndMetadata::new(1))].into();
-        broker.admin().alter_group_offsets("app", &offsets).unwrap();
-        assert_eq!(warning(false), None);
-    }
+    let ends = admin.list_offsets(&wanted)?.into_iter();
+    ends.map(|(partition, end)| Ok((partition, end?.map_or(0, |end| end.offset)))).collect()
 }

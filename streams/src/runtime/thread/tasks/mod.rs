@@ -1,25 +1,19 @@
 //! Opens, restores, feeds, commits and closes the tasks of one stream thread.
-//!
-//! A commit has three steps: wait until all output and changelog records are acknowledged; commit the input
-//! offsets; write each task's state and changelog offsets in one batch, which makes them visible. With
-//! transactions the first two steps are atomic. After a failed transaction the stores still hold the last
-//! commit, so the tasks restart from there.
+
+mod commit;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemill_client::{
-    BlockingAdmin, BlockingConsumer, ConsumedBatch, Delivery, OffsetAndMetadata, TopicPartition,
-    TransactionError,
-};
+use tidemill_client::{BlockingAdmin, BlockingConsumer, ConsumedBatch, TopicPartition, TransactionError};
 use tidemill_recovery::{Recoverable, Recovery};
 
 use super::assigned_partitions::{AssignedPartitions, note_positions};
 use super::backpressure::FetchFlow;
 use super::fetched::records_of;
 use super::overlay_memory::OverlayPart;
-use super::record_sender::{Offsets, RecordSender};
+use super::record_sender::RecordSender;
 use super::scheduler::Scheduler;
 use super::shared_context::SharedTaskContext;
 use crate::operator::task_metrics::TaskMetrics;
@@ -30,14 +24,11 @@ use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::restore::pending_tasks::PendingTasks;
 use crate::runtime::restore::progress::RestoreProgress;
 use crate::runtime::restore::restorer::{Purpose, Restorer, consumer_error};
-use crate::runtime::task::partition_time;
-use crate::runtime::task::stream_task::{PreparedCommit, Task};
+use crate::runtime::task::stream_task::Task;
 use crate::runtime::topics::offset_backup::OffsetBackup;
 use crate::runtime::topics::purge::Purge;
 use crate::task_id::TaskId;
 
-/// Estimated overlay bytes per changed byte: the deserialized value, the change and the resulting update.
-const OVERLAY_BYTES_PER_CHANGED: usize = 6;
 /// The number of consecutive aborted transactions after which the thread fails.
 const MAX_ABORTS: u32 = 10;
 /// How often state is flushed and its changelog position saved.
@@ -261,21 +252,6 @@ impl ThreadTasks {
         Ok(partitions)
     }
 
-    /// Gives the group and the backup the same offsets for newly assigned partitions. Returns false if a rebalance
-    /// defers that; the partitions must then wait.
-    fn commit_start_offsets(&mut self, consumer: &BlockingConsumer) -> Result<bool, ThreadError> {
-        let Some(backup) = &mut self.backup else { return Ok(true) };
-        let offsets = backup.start_offsets(consumer)?;
-        let is_committed = offsets.is_empty()
-            || self
-                .commit_with(offsets, consumer)
-                .or_else(|error| self.undo(error, consumer).map(|()| false))?;
-        if is_committed {
-            self.backup.iter_mut().for_each(OffsetBackup::note_started);
-        }
-        Ok(is_committed)
-    }
-
     /// Returns whether every assigned task runs.
     pub(super) fn all_run(&self) -> bool {
         self.pending.is_empty()
@@ -436,79 +412,6 @@ impl ThreadTasks {
             self.pending.restore(id, task.into_committed(&self.context.published), Purpose::Active)?;
         }
         Ok(())
-    }
-
-    /// Returns how many bytes each task's overlay may keep after a commit, leaving room for a similar volume
-    /// of changes.
-    fn overlay_limit_bytes<'a>(&self, commits: impl Iterator<Item = &'a PreparedCommit>) -> usize {
-        let thread_bytes = self.overlay.size_bytes();
-        let changes_bytes: usize = commits.map(PreparedCommit::size_bytes).sum();
-        let room_bytes =
-            (OVERLAY_BYTES_PER_CHANGED * changes_bytes).clamp(thread_bytes / 8, thread_bytes / 2);
-        (thread_bytes - room_bytes) / self.running.len().max(1)
-    }
-
-    /// Commits every task with uncommitted work.
-    ///
-    /// # Errors
-    /// [`ThreadError`] if any step fails; the tasks must then be restarted or discarded.
-    pub(crate) fn commit(&mut self, consumer: &BlockingConsumer) -> Result<(), ThreadError> {
-        self.commit_with(Offsets::new(), consumer).map(drop)
-    }
-
-    /// Commits, together with the offsets of partitions that no task reads yet. Returns false if a rebalance defers the
-    /// offsets.
-    fn commit_with(
-        &mut self,
-        start_offsets: Offsets,
-        consumer: &BlockingConsumer,
-    ) -> Result<bool, ThreadError> {
-        let mut prepared: Vec<(TaskId, PreparedCommit, HashMap<usize, Delivery>)> = Vec::new();
-        let mut offsets = BTreeMap::new();
-        for (id, task) in self.running.iter_mut().filter(|(_, task)| task.needs_commit()) {
-            let commit = task.prepare_commit().map_err(ThreadError::Task)?;
-            self.sender.send_all(task.take_output())?;
-            let last_changes =
-                self.sender.send_changes(&self.changelog_topics, id.partition, commit.changelog())?;
-            let frontiers = self.scheduler.alignment.publish(*id, task, consumer, self.context.clock.now());
-            for (topic, offset, time_ms) in task.offsets() {
-                let partition = TopicPartition::new(topic, id.partition);
-                let metadata = partition_time::encode(time_ms, frontiers.get(&partition).copied());
-                offsets.insert(partition, OffsetAndMetadata { metadata, ..OffsetAndMetadata::new(offset) });
-            }
-            prepared.push((*id, commit, last_changes));
-        }
-        if prepared.is_empty() && start_offsets.is_empty() {
-            // The share may have shrunk because other threads now need memory.
-            let overlay_limit_bytes = self.overlay_limit_bytes(std::iter::empty());
-            self.running.values_mut().for_each(|task| task.evict(overlay_limit_bytes));
-            return Ok(true);
-        }
-        self.assigned.remove_deleted_topics(&mut offsets, &self.committed, consumer);
-        offsets.extend(start_offsets);
-        let next: Vec<_> = offsets.iter().map(|(partition, next)| (partition.clone(), next.offset)).collect();
-        let backup = self.backup.as_ref().map(|backup| backup.records(&offsets, consumer));
-        let offsets_are_committed = self.sender.commit(consumer, offsets, backup.unwrap_or_default())?;
-        if offsets_are_committed {
-            self.committed.extend(next);
-            self.purge.run(self.context.clock.now().monotonic, &self.committed);
-        }
-        self.undone = 0;
-        let overlay_limit_bytes = self.overlay_limit_bytes(prepared.iter().map(|(_, commit, _)| commit));
-        for (id, commit, last_changes) in prepared {
-            let mut end_offsets = Vec::with_capacity(last_changes.len());
-            for (store, delivery) in last_changes {
-                let metadata = delivery.wait().map_err(ThreadError::Delivery)?;
-                end_offsets.push((store, metadata.offset + 1));
-            }
-            if let Some(task) = self.running.get_mut(&id) {
-                task.finish_commit(&commit, &end_offsets, overlay_limit_bytes).map_err(ThreadError::Task)?;
-                if !offsets_are_committed {
-                    task.require_commit();
-                }
-            }
-        }
-        Ok(offsets_are_committed)
     }
 
     /// Commits and closes everything.

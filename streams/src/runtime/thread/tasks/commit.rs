@@ -1,0 +1,111 @@
+//! Commits the tasks of one stream thread.
+//!
+//! A commit has three steps: wait until all output and changelog records are acknowledged; commit the input
+//! offsets; write each task's state and changelog offsets in one batch, which makes them visible. With
+//! transactions the first two steps are atomic. After a failed transaction the stores still hold the last
+//! commit, so the tasks restart from there.
+
+use std::collections::{BTreeMap, HashMap};
+
+use tidemill_client::{BlockingConsumer, Delivery, OffsetAndMetadata, TopicPartition};
+
+use super::ThreadTasks;
+use crate::runtime::errors::kinds::ThreadError;
+use crate::runtime::task::partition_time;
+use crate::runtime::task::stream_task::PreparedCommit;
+use crate::runtime::thread::record_sender::Offsets;
+use crate::runtime::topics::offset_backup::OffsetBackup;
+use crate::task_id::TaskId;
+
+/// Estimated overlay bytes per changed byte: the deserialized value, the change and the resulting update.
+const OVERLAY_BYTES_PER_CHANGED: usize = 6;
+
+impl ThreadTasks {
+    /// Commits every task with uncommitted work.
+    ///
+    /// # Errors
+    /// [`ThreadError`] if any step fails; the tasks must then be restarted or discarded.
+    pub(crate) fn commit(&mut self, consumer: &BlockingConsumer) -> Result<(), ThreadError> {
+        self.commit_with(Offsets::new(), consumer).map(drop)
+    }
+
+    /// Commits, together with the offsets of partitions that no task reads yet. Returns false if a rebalance defers the
+    /// offsets.
+    fn commit_with(
+        &mut self,
+        start_offsets: Offsets,
+        consumer: &BlockingConsumer,
+    ) -> Result<bool, ThreadError> {
+        let mut prepared: Vec<(TaskId, PreparedCommit, HashMap<usize, Delivery>)> = Vec::new();
+        let mut offsets = BTreeMap::new();
+        for (id, task) in self.running.iter_mut().filter(|(_, task)| task.needs_commit()) {
+            let commit = task.prepare_commit().map_err(ThreadError::Task)?;
+            self.sender.send_all(task.take_output())?;
+            let last_changes =
+                self.sender.send_changes(&self.changelog_topics, id.partition, commit.changelog())?;
+            let frontiers = self.scheduler.alignment.publish(*id, task, consumer, self.context.clock.now());
+            for (topic, offset, time_ms) in task.offsets() {
+                let partition = TopicPartition::new(topic, id.partition);
+                let metadata = partition_time::encode(time_ms, frontiers.get(&partition).copied());
+                offsets.insert(partition, OffsetAndMetadata { metadata, ..OffsetAndMetadata::new(offset) });
+            }
+            prepared.push((*id, commit, last_changes));
+        }
+        if prepared.is_empty() && start_offsets.is_empty() {
+            // The share may have shrunk because other threads now need memory.
+            let overlay_limit_bytes = self.overlay_limit_bytes(std::iter::empty());
+            self.running.values_mut().for_each(|task| task.evict(overlay_limit_bytes));
+            return Ok(true);
+        }
+        self.assigned.remove_deleted_topics(&mut offsets, &self.committed, consumer);
+        offsets.extend(start_offsets);
+        let next: Vec<_> = offsets.iter().map(|(partition, next)| (partition.clone(), next.offset)).collect();
+        let backup = self.backup.as_ref().map(|backup| backup.records(&offsets, consumer));
+        let offsets_are_committed = self.sender.commit(consumer, offsets, backup.unwrap_or_default())?;
+        if offsets_are_committed {
+            self.committed.extend(next);
+            self.purge.run(self.context.clock.now().monotonic, &self.committed);
+        }
+        self.undone = 0;
+        let overlay_limit_bytes = self.overlay_limit_bytes(prepared.iter().map(|(_, commit, _)| commit));
+        for (id, commit, last_changes) in prepared {
+            let mut end_offsets = Vec::with_capacity(last_changes.len());
+            for (store, delivery) in last_changes {
+                let metadata = delivery.wait().map_err(ThreadError::Delivery)?;
+                end_offsets.push((store, metadata.offset + 1));
+            }
+            if let Some(task) = self.running.get_mut(&id) {
+                task.finish_commit(&commit, &end_offsets, overlay_limit_bytes).map_err(ThreadError::Task)?;
+                if !offsets_are_committed {
+                    task.require_commit();
+                }
+            }
+        }
+        Ok(offsets_are_committed)
+    }
+
+    /// Gives the group and the backup the same offsets for newly assigned partitions. Returns false if a rebalance
+    /// defers that; the partitions must then wait.
+    pub(super) fn commit_start_offsets(&mut self, consumer: &BlockingConsumer) -> Result<bool, ThreadError> {
+        let Some(backup) = &mut self.backup else { return Ok(true) };
+        let offsets = backup.start_offsets(consumer)?;
+        let is_committed = offsets.is_empty()
+            || self
+                .commit_with(offsets, consumer)
+                .or_else(|error| self.undo(error, consumer).map(|()| false))?;
+        if is_committed {
+            self.backup.iter_mut().for_each(OffsetBackup::note_started);
+        }
+        Ok(is_committed)
+    }
+
+    /// Returns how many bytes each task's overlay may keep after a commit, leaving room for a similar volume
+    /// of changes.
+    fn overlay_limit_bytes<'a>(&self, commits: impl Iterator<Item = &'a PreparedCommit>) -> usize {
+        let thread_bytes = self.overlay.size_bytes();
+        let changes_bytes: usize = commits.map(PreparedCommit::size_bytes).sum();
+        let room_bytes =
+            (OVERLAY_BYTES_PER_CHANGED * changes_bytes).clamp(thread_bytes / 8, thread_bytes / 2);
+        (thread_bytes - room_bytes) / self.running.len().max(1)
+    }
+}
