@@ -54,9 +54,9 @@ pub(crate) enum QueryError {
     Offset(#[from] OffsetError),
     #[error(transparent)]
     Start(#[from] StartError),
-    /// The state of a persistent query does not fit the partitions of its sources.
+    /// The state of a persistent query is incomplete, or does not fit its offsets or the partitions of its sources.
     #[error("{message}")]
-    ChangedPartitions { message: String },
+    UnusableState { message: String },
     #[error("query exceeded the {timeout_ms} ms timeout; add a filter or raise tidemill.batch.timeout.ms")]
     Timeout { timeout_ms: u128 },
     #[error(

@@ -1,4 +1,4 @@
-//! Queries whose consumer groups have lost their offsets.
+//! Queries that have lost the offsets of their consumer groups, or an internal topic.
 
 use serde_json::json;
 use tidemill_client::ProducerRecord;
@@ -8,6 +8,7 @@ use tidemill_testkit::wait_until;
 use crate::change_events::event;
 use crate::cluster::{Cluster, Server};
 
+const BACKUP: &str = "-tidemill-offsets-changelog";
 const COMMANDS: &str = "_tidemill-sql-default_-commands";
 const STREAM: &str =
     "CREATE STREAM s (k STRING, v INT) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=2);";
@@ -112,9 +113,14 @@ fn stop_without_backup(cluster: &Cluster) {
     write(cluster, 0, 1);
     server.expect("SELECT total FROM m;", &json!([[1]]));
     server.stop();
-    let topics = cluster.broker.admin().list_topics().unwrap();
-    let backups = topics.iter().filter(|topic| topic.name.ends_with("-tidemill-offsets-changelog"));
-    backups.for_each(|topic| cluster.broker.delete_topic(&topic.name));
+    delete_topics(cluster, BACKUP);
+}
+
+fn delete_topics(cluster: &Cluster, suffix: &str) {
+    let mut topics = cluster.broker.admin().list_topics().unwrap();
+    topics.retain(|topic| topic.name.ends_with(suffix));
+    assert!(!topics.is_empty(), "no topic ends with {suffix}");
+    topics.iter().for_each(|topic| cluster.broker.delete_topic(&topic.name));
 }
 
 #[test]
@@ -134,15 +140,67 @@ fn an_idle_query_of_an_earlier_release_gets_a_backup_when_it_starts() {
 }
 
 #[test]
-fn a_view_without_a_backup_warns_until_it_is_refreshed() {
+fn a_view_without_a_backup_stops_until_it_is_refreshed() {
+    let cluster = Cluster::start();
+    stop_without_backup(&cluster);
+    cluster.broker.expire_groups();
+    let servers = ["a", "b"].map(|name| cluster.plain_server(name));
+    servers.iter().for_each(|server| server.wait_for_view("ERROR", "had no committed offsets"));
+    servers[0].execute("REFRESH MATERIALIZED VIEW m;");
+    servers[0].wait_for_views();
+    servers[0].expect("SELECT total FROM m;", &json!([[1]]));
+}
+
+#[test]
+fn a_view_without_a_backup_continues_with_a_warning_if_told_to_skip() {
     let cluster = Cluster::start();
     stop_without_backup(&cluster);
     cluster.broker.expire_groups();
     let server = cluster.plain_server("a");
-    server.wait_for_view("RUNNING", "had no committed offsets");
-    server.execute("REFRESH MATERIALIZED VIEW m;");
-    server.wait_for_views();
+    let id = server.execute("SHOW MATERIALIZED VIEWS;")[0]["views"][0]["queryId"].take();
+    server.execute(&format!("SET 'tidemill.lost.records.action'='skip'; RESUME {};", id.as_str().unwrap()));
+    server.wait_for_view("RUNNING", "include some twice");
+    server.expect("SELECT total FROM m;", &json!([[2]]));
+}
+
+#[test]
+fn a_view_whose_state_is_deleted_stops_until_it_is_refreshed() {
+    // A refresh would wait for the session of a static member to time out.
+    let dynamic = [("ksql.streams.tidemill.static.membership", "false")];
+    for suffix in ["-changelog", "-repartition"] {
+        let cluster = Cluster::start();
+        let server = cluster.server_with("a", &dynamic);
+        server.execute(&format!("{STREAM} {VIEW}"));
+        write(&cluster, 0, 1);
+        server.expect("SELECT total FROM m;", &json!([[1]]));
+        server.wait_for_views();
+        delete_topics(&cluster, suffix);
+        server.wait_for_view("ERROR", "has lost state");
+        server.stop();
+        write(&cluster, 0, 2);
+
+        let server = cluster.server_with("a", &dynamic);
+        server.wait_for_view("ERROR", "has lost state");
+        server.execute("REFRESH MATERIALIZED VIEW m;");
+        server.wait_for_views();
+        server.expect("SELECT total FROM m;", &json!([[3]]));
+    }
+}
+
+#[test]
+fn a_running_query_creates_its_deleted_backup_again() {
+    let cluster = Cluster::start();
+    let server = cluster.plain_server("a");
+    server.execute(&format!("{STREAM} {VIEW}"));
+    write(&cluster, 0, 1);
     server.expect("SELECT total FROM m;", &json!([[1]]));
+    server.wait_for_views();
+    delete_topics(&cluster, BACKUP);
+    wait_until("the backup exists", || {
+        cluster.broker.admin().list_topics().unwrap().iter().any(|topic| topic.name.ends_with(BACKUP))
+    });
+    write(&cluster, 0, 2);
+    server.expect("SELECT total FROM m;", &json!([[3]]));
 }
 
 #[test]

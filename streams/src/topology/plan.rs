@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::describe::describe;
 use super::mermaid::mermaid;
-use super::node::{Node, StoreSpec};
+use super::node::{Node, StoreSpec, TopicName};
 use super::sub_topology::SubTopology;
 use crate::operator::{DropListener, DroppedRecord, NodeGraph};
 use crate::record::Data;
@@ -74,6 +74,22 @@ impl Topology {
     #[must_use]
     pub fn mermaid(&self) -> String {
         mermaid(self)
+    }
+
+    /// Returns the names of the changelog and repartition topics that an application creates for it.
+    #[must_use]
+    pub fn internal_topics(&self, application_id: &str) -> BTreeSet<String> {
+        let mut topics = BTreeSet::new();
+        for part in self.sub_topologies().iter().filter(|part| !part.is_global) {
+            let stores = part.stores.iter().map(|store| &self.stores()[*store]);
+            topics.extend(
+                stores.filter(|store| store.logged).map(|store| store.changelog_topic(application_id)),
+            );
+            let read = part.sources.iter().flat_map(|source| self.nodes()[*source].role.topics());
+            let repartitioned = read.filter(|topic| matches!(topic, TopicName::Repartition { .. }));
+            topics.extend(repartitioned.map(|topic| topic.resolve(application_id)));
+        }
+        topics
     }
 
     /// Returns all nodes.

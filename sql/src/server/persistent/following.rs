@@ -18,6 +18,7 @@ use std::sync::Arc;
 
 use tidemill_client::retention::TopicLog;
 
+use super::query_topics::recreation_advice;
 use super::registry::PersistentQueries;
 use crate::ast::{ColumnDefinition, CreateSource, SourceKind, TableOrigin};
 use crate::catalog::Source;
@@ -197,7 +198,7 @@ impl<'a> Follower<'a> {
         let cause = session.outdated_source(started);
         if !started.query.sink.is_view() {
             return cause.map(|cause| {
-                format!("query {id} is outdated, because {cause}. Drop {name} and create it again.")
+                format!("query {id} is outdated, because {cause}. {}", recreation_advice(name))
             });
         }
         let is_publishing =

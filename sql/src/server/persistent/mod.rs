@@ -5,16 +5,16 @@
 //! `query_topics` stops a query whose topics have lost records, or whose `partition_fit` is wrong. `rebuilds` cuts over to the query that
 //! `CREATE OR REPLACE` started; for a view, `publisher` then writes the `difference` to its topic. `following`
 //! refreshes the tables and views whose sources have changed. `topic_offsets` and `unread` measure the progress of a query.
-//! `offset_history` tells a new query from one whose offsets have expired. `withheld_rows` shares unreadable rows between servers.
+//! `query_history` tells a new query from one that has lost its offsets or state. `withheld_rows` shares unreadable rows between servers.
 
 mod difference;
 pub(super) mod following;
 pub(crate) mod metrics;
-mod offset_history;
 pub(super) mod partition_fit;
 mod publisher;
 pub(super) mod query_config;
 pub(crate) mod query_errors;
+mod query_history;
 pub(super) mod query_topics;
 pub(super) mod rebuilds;
 pub(super) mod registry;

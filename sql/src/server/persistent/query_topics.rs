@@ -7,6 +7,7 @@
 //! unread records gone    the query stops           warning; reads from the start
 //! records will expire    warning
 //! deletes were lost      warning
+//! offsets or state lost  the query does not start  warning
 //! partitions were added  the query restarts; it stops if its plan or its state does not allow them
 //! ```
 //!
@@ -25,6 +26,7 @@ use tidemill_environment::{Clock, SystemClock};
 use tidemill_streams::{PositionResponse, SourcePosition, TopicGuard};
 
 use super::partition_fit::{PartitionFit, plan_mismatch, state_mismatch};
+use super::query_history::HistoryLoss;
 use crate::analyzer::PersistentQuery;
 use crate::ast::SourceKind;
 use crate::catalog::Source;
@@ -58,8 +60,11 @@ struct Findings {
     lost_deletes: BTreeSet<String>,
     /// The last gap that was skipped in each topic.
     skipped: BTreeMap<Arc<str>, String>,
-    /// The warning about offsets that were lost, and had no backup.
-    lost_offsets: Option<String>,
+    /// The warning about the offsets or the state that the query has started without.
+    lost_history: Option<String>,
+    /// The internal topics of the running application.
+    internal_topics: BTreeSet<String>,
+    has_deleted_internal_topic: bool,
     /// Why the query could not start, if its state does not fit the partitions of its sources.
     state_mismatch: Option<String>,
     // The last periodic check has set the remaining fields.
@@ -98,6 +103,11 @@ pub(crate) fn expiry_warning(table: &Source, log: &TopicLog) -> Option<String> {
             if table.is_keyless() { TableCleanup::KeepAll } else { TableCleanup::Compact }.command(&log.name)
         )
     })
+}
+
+/// Returns how to compute a stream or table again. Its topic would keep the earlier records, and a new query skips those of a stream.
+pub(super) fn recreation_advice(name: &str) -> String {
+    format!("Drop {name} with DELETE TOPIC, and create it again after SET 'auto.offset.reset'='earliest';")
 }
 
 impl QueryTopics {
@@ -140,7 +150,7 @@ impl QueryTopics {
         let Some(cause) = state_mismatch(&error) else { return error };
         let message = self.with_partition_repair(&cause);
         self.findings.lock().state_mismatch = Some(cause);
-        QueryError::ChangedPartitions { message }
+        QueryError::UnusableState { message }
     }
 
     /// Returns why a view must be refreshed, if the partitions of a source do not fit its plan or its state.
@@ -153,10 +163,11 @@ impl QueryTopics {
         }
     }
 
-    /// Returns whether the query must restart to read new partitions.
+    /// Returns whether the query must restart to read new partitions, or because an internal topic is missing.
     pub(super) fn needs_restart(&self) -> bool {
         let findings = self.findings.lock();
-        findings.partition_fit == PartitionFit::Added && findings.failure.is_none()
+        (findings.partition_fit == PartitionFit::Added || findings.has_deleted_internal_topic)
+            && findings.failure.is_none()
     }
 
     /// Takes over what an earlier run of the query has found, and a check cannot find again.
@@ -166,17 +177,37 @@ impl QueryTopics {
         findings.topic_ids.extend(earlier.topic_ids.clone());
         findings.skipped.extend(earlier.skipped.clone());
         findings.lost_deletes.extend(earlier.lost_deletes.clone());
-        findings.lost_offsets.clone_from(&earlier.lost_offsets);
+        findings.lost_history.clone_from(&earlier.lost_history);
     }
 
-    /// Notes that the query starts without the offsets that it has had.
-    pub(super) fn note_lost_offsets(&self) {
-        let warning = self.with_repair(
-            "the result may lack records or include some twice, because the query had no committed offsets when it \
-             started; they expire after the broker's offsets.retention.minutes",
-        );
+    /// Notes what the query lacks to continue where it stopped.
+    ///
+    /// # Errors
+    /// The reason not to start, if the result is a table that would be wrong. A start would hide the loss from other servers.
+    pub(super) fn note_loss(&self, loss: &HistoryLoss) -> Result<(), QueryError> {
+        let PersistentQuery { plan, sink, .. } = &*self.started.query;
+        if *loss != HistoryLoss::StartOffsets && self.stops_for(&sink.topic.name) {
+            self.findings.lock().lost.extend(plan.topics().into_iter().map(str::to_owned));
+            return Err(QueryError::UnusableState { message: self.stop_message(&loss.cause()) });
+        }
+        let warning = self.with_repair(&loss.cause());
         tracing::warn!(query = %self.id, "{warning}");
-        self.findings.lock().lost_offsets = Some(warning);
+        self.findings.lock().lost_history = Some(warning);
+        Ok(())
+    }
+
+    pub(super) fn internal_topics(&self) -> BTreeSet<String> {
+        self.findings.lock().internal_topics.clone()
+    }
+
+    pub(super) fn set_internal_topics(&self, topics: BTreeSet<String>) {
+        self.findings.lock().internal_topics = topics;
+    }
+
+    /// Restarts the query if one of its internal topics is `missing`. The start creates a backup again, or reports the loss.
+    pub(super) fn check_internal_topics(&self, missing: &BTreeSet<String>) {
+        let mut findings = self.findings.lock();
+        findings.has_deleted_internal_topic = !findings.internal_topics.is_disjoint(missing);
     }
 
     /// Removes the topics that were deleted and created again.
@@ -189,12 +220,12 @@ impl QueryTopics {
 
     pub(super) fn skipped_gaps(&self) -> Vec<String> {
         let findings = self.findings.lock();
-        findings.skipped.values().chain(&findings.lost_offsets).cloned().collect()
+        findings.skipped.values().chain(&findings.lost_history).cloned().collect()
     }
 
     pub(super) fn warnings(&self) -> Vec<String> {
         let findings = self.findings.lock();
-        findings.skipped.values().chain(&findings.lost_offsets).chain(&findings.warnings).cloned().collect()
+        findings.skipped.values().chain(&findings.lost_history).chain(&findings.warnings).cloned().collect()
     }
 
     /// Returns the guard of the query's application.
@@ -358,7 +389,7 @@ impl QueryTopics {
         let replacement = if self.started.only_materializes {
             ", declare it without SOURCE, and query a materialized view of it"
         } else {
-            " and create it as a materialized view"
+            " with DELETE TOPIC and create it as a materialized view"
         };
         format!(
             "{cause}. Only a view merges keys that have moved to other partitions. Drop {}{replacement}.",
@@ -376,8 +407,12 @@ impl QueryTopics {
             name if self.started.only_materializes && sink.has_change_events() => {
                 format!("Once the topic has all rows, run: ALTER TABLE {} REFRESH;", quoted(name))
             }
-            _ if self.id.starts_with(INSERT_ID_PREFIX) => format!("Terminate {} and run it again.", self.id),
-            name => format!("Drop {name} and create it again."),
+            _ if self.id.starts_with(INSERT_ID_PREFIX) => format!(
+                "Terminate {} and run it again. Topic {} keeps the records that it has written.",
+                self.id, sink.topic.name
+            ),
+            name if self.started.only_materializes => format!("Drop {name} and create it again."),
+            name => recreation_advice(name),
         };
         format!("{cause}. {repair}")
     }

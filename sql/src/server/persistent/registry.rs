@@ -2,6 +2,7 @@
 
 use super::query_topics::used_sources;
 use super::running_query::{Host, RunningQuery};
+use super::topic_offsets::missing_topics;
 use crate::catalog::Source;
 use crate::engine::Problems;
 use crate::engine::Stage;
@@ -11,7 +12,7 @@ use crate::server::context::ServerContext;
 use crate::server::request::Request;
 use parking_lot::RwLock;
 use serde_json::Value as Json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The persistent queries that run on this server.
@@ -121,10 +122,17 @@ impl PersistentQueries {
                 Err(error) => tracing::debug!(topic, %error, "cannot read the marks of a topic"),
             }
         }
+        let internal: Vec<String> =
+            running.values().flat_map(|query| query.topics.internal_topics()).collect();
+        let missing = missing_topics(&self.context.admin, &internal).unwrap_or_else(|error| {
+            tracing::debug!(%error, "cannot check the internal topics of the queries");
+            BTreeSet::new()
+        });
         let session = session();
         for (id, query) in &running {
             if let Some(started) = session.started().get(id) {
                 query.topics.check_logs(&logs, &lost_deletes);
+                query.topics.check_internal_topics(&missing);
                 query.share_withheld(&self.context.admin);
                 query.set_paused(started.is_paused);
             }

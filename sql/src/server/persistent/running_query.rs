@@ -8,16 +8,16 @@ use serde_json::Value as Json;
 use tidemill_client::BlockingAdmin;
 use tidemill_client::retention::BlockingLogInspector;
 use tidemill_streams::{
-    Application, ApplicationState, OFFSET_BACKUP_KEY, StateHost, StreamsConfig, Topology,
+    Application, ApplicationState, OFFSET_BACKUP_KEY, StateHost, StreamsConfig, Topology, offset_backup_topic,
 };
 
-use super::offset_history::OffsetHistory;
 use super::partition_fit::{keyed_topics, source_partitions};
 use super::query_config::{application_id, pre_aggregates, skipped_topics, streams_config};
 use super::query_errors;
 use super::query_errors::QueryErrors;
+use super::query_history::QueryHistory;
 use super::query_topics::QueryTopics;
-use super::topic_offsets::{internal_topics, skip_to_end};
+use super::topic_offsets::{internal_topics, missing_topics, skip_to_end};
 use super::withheld_rows::{self, RemoteReason};
 use crate::engine::{MaterializedTable, Problems, QueryError, StartedQuery, Tally, queryable_topology};
 use crate::server::config::SqlServerConfig;
@@ -131,7 +131,7 @@ impl RunningQuery {
             Ok(_) => {}
             Err(error) => {
                 tracing::warn!(query = id, %error, "cannot start a query");
-                let is_permanent = matches!(error, QueryError::ChangedPartitions { .. });
+                let is_permanent = matches!(error, QueryError::UnusableState { .. });
                 errors.add(&error.to_string(), if is_permanent { "USER" } else { "UNKNOWN" });
             }
         }
@@ -173,7 +173,7 @@ impl RunningQuery {
             && started.skips_lost_records() == self.started.skips_lost_records()
     }
 
-    /// Returns whether the query failed to start, or has new partitions to read.
+    /// Returns whether the query failed to start, has new partitions to read, or lacks an internal topic.
     pub(crate) fn needs_restart(&self) -> bool {
         self.application.is_err() || self.topics.needs_restart()
     }
@@ -322,8 +322,8 @@ fn run(
     topics: &Arc<QueryTopics>,
 ) -> Result<Application, QueryError> {
     let (plan, sink) = (&started.query.plan, &started.query.sink);
-    let history = OffsetHistory::of(admin, streams)?;
-    let is_new = history != OffsetHistory::Committed;
+    let history = QueryHistory::read(admin, streams, started)?;
+    let is_new = !history.has_offsets();
     // A source table is always read from the beginning of its topic.
     let skipped = if is_new && !started.only_materializes {
         // All records of a recreated topic are newer than the query.
@@ -331,8 +331,9 @@ fn run(
     } else {
         Vec::new()
     };
-    if history.may_have_lost_position(admin, &streams.application_id, started, &skipped)? {
-        topics.note_lost_offsets();
+    let mut internal = topology.internal_topics(&streams.application_id);
+    if let Some(loss) = history.find_loss(&internal, &skipped)? {
+        topics.note_loss(&loss)?;
     }
     if let Some(rebuild) = &started.rebuild {
         // A rebuild's topic name contains the command's offset, so it could not be created before the command
@@ -358,5 +359,11 @@ fn run(
     if !skipped.is_empty() {
         skip_to_end(admin, &streams.application_id, &skipped)?;
     }
-    Ok(Application::start_guarded(topology, streams, topics.guard())?)
+    let application = Application::start_guarded(topology, streams, topics.guard())?;
+    let backup = offset_backup_topic(&streams.application_id);
+    if missing_topics(admin, [&backup]).is_ok_and(|missing| missing.is_empty()) {
+        internal.insert(backup);
+    }
+    topics.set_internal_topics(internal);
+    Ok(application)
 }

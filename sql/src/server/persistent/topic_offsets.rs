@@ -20,6 +20,24 @@ pub(crate) fn skip_to_end(admin: &BlockingAdmin, group: &str, topics: &[&str]) -
     Ok(())
 }
 
+/// Returns those of `topics` that do not exist.
+pub(super) fn missing_topics<'a>(
+    admin: &BlockingAdmin,
+    topics: impl IntoIterator<Item = &'a String>,
+) -> Result<BTreeSet<String>, AdminError> {
+    let topics: Vec<&str> = topics.into_iter().map(String::as_str).collect();
+    let mut missing = BTreeSet::new();
+    if topics.is_empty() {
+        return Ok(missing);
+    }
+    for (name, described) in admin.describe_topics(&topics)? {
+        if described.is_err_and(|error| error.code() == Some(ErrorCode::UnknownTopicOrPartition)) {
+            missing.insert(name);
+        }
+    }
+    Ok(missing)
+}
+
 /// Returns whether a consumer group exists and has members.
 pub(super) fn has_members(admin: &BlockingAdmin, group: &str) -> Result<bool, AdminError> {
     match admin.describe_groups(&[group])?.pop() {
