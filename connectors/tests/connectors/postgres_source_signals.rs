@@ -42,7 +42,8 @@ fn an_incremental_snapshot_interleaves_with_changes_without_stale_rows() {
         let server = &*server;
         scope.spawn(move || {
             let mut round = 0;
-            while ended.try_recv() == Err(TryRecvError::Empty) {
+            // Each chunk waits for the changes before it, so a starved source must be able to catch up.
+            while ended.try_recv() == Err(TryRecvError::Empty) && round < 400 {
                 round += 1;
                 server.query(&format!(
                     "UPDATE items SET version = version + 1 WHERE id % 31 = {0};

@@ -245,8 +245,10 @@ impl PartitionReader<'_> {
         if delivery.kind(&self.log.name) != TargetKind::Stream {
             return self.read_from(assigned, position.min(checkpoint.offset));
         }
-        if !(checkpoint.delivered_end..=checkpoint.offset).contains(&position) {
-            assigned.skipped = Some(rules::reset_message(self.partition, checkpoint.offset, position));
+        // The checkpoint's offset is that of the last check, after which records may have been delivered.
+        let reached = checkpoint.offset.max(checkpoint.delivered_end);
+        if !(checkpoint.delivered_end..=reached).contains(&position) {
+            assigned.skipped = Some(rules::reset_message(self.partition, reached, position));
         }
         self.read_from(assigned, position)
     }
