@@ -188,6 +188,21 @@ fn a_view_whose_state_is_deleted_stops_until_it_is_refreshed() {
 }
 
 #[test]
+fn a_running_view_stops_if_its_changelog_is_created_again() {
+    let cluster = Cluster::start();
+    let server = cluster.plain_server("a");
+    server.execute(&format!("{STREAM} {VIEW}"));
+    write(&cluster, 0, 1);
+    server.expect("SELECT total FROM m;", &json!([[1]]));
+    server.wait_for_views();
+    let changelog = "_tidemill-sql-default_-query-VIEW_M_1-rows-changelog";
+    cluster.broker.delete_topic(changelog);
+    cluster.broker.create_topic(changelog, 2);
+    cluster.broker.alter_topic(changelog, &[("cleanup.policy", "compact")]);
+    server.wait_for_view("ERROR", changelog);
+}
+
+#[test]
 fn a_running_query_creates_its_deleted_backup_again() {
     let cluster = Cluster::start();
     let server = cluster.plain_server("a");

@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 use tidemill_client::retention::TopicLog;
 
-use super::query_topics::recreation_advice;
+use super::query_advice::QueryAdvice;
 use super::registry::PersistentQueries;
 use crate::ast::{ColumnDefinition, CreateSource, SourceKind, TableOrigin};
 use crate::catalog::Source;
@@ -197,9 +197,9 @@ impl<'a> Follower<'a> {
         let name = &started.query.sink.name;
         let cause = session.outdated_source(started);
         if !started.query.sink.is_view() {
-            return cause.map(|cause| {
-                format!("query {id} is outdated, because {cause}. {}", recreation_advice(name))
-            });
+            let advice = QueryAdvice { id, started, is_headless: self.context.is_headless() };
+            return cause
+                .map(|cause| advice.with_repair(&format!("query {id} is outdated, because {cause}")));
         }
         let is_publishing =
             session.replacement_of(name).is_some_and(|(_, pending)| pending.stage != Stage::Building);

@@ -1,7 +1,7 @@
 //! Persistent queries, which run as Streams applications until they are terminated.
 //!
 //! `registry` starts and stops them, `running_query` is one application, `query_config` has its settings, and
-//! `query_errors` keeps its recent failures.
+//! `query_errors` keeps its recent failures. `query_advice` says how to repair it.
 //! `query_topics` stops a query whose topics have lost records, or whose `partition_fit` is wrong. `rebuilds` cuts over to the query that
 //! `CREATE OR REPLACE` started; for a view, `publisher` then writes the `difference` to its topic. `following`
 //! refreshes the tables and views whose sources have changed. `topic_offsets` and `unread` measure the progress of a query.
@@ -12,6 +12,7 @@ pub(super) mod following;
 pub(crate) mod metrics;
 pub(super) mod partition_fit;
 mod publisher;
+mod query_advice;
 pub(super) mod query_config;
 pub(crate) mod query_errors;
 mod query_history;

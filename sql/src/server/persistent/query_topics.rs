@@ -26,12 +26,13 @@ use tidemill_environment::{Clock, SystemClock};
 use tidemill_streams::{PositionResponse, SourcePosition, TopicGuard};
 
 use super::partition_fit::{PartitionFit, plan_mismatch, state_mismatch};
+use super::query_advice::QueryAdvice;
 use super::query_history::HistoryLoss;
+use super::running_query::Host;
+use super::topic_offsets::TopicIds;
 use crate::analyzer::PersistentQuery;
-use crate::ast::SourceKind;
 use crate::catalog::Source;
-use crate::engine::{INSERT_ID_PREFIX, LOST_RECORDS_ACTION, QueryError, StartedQuery};
-use crate::schema::quoted;
+use crate::engine::{QueryError, StartedQuery};
 
 /// The cause for a topic whose log no longer has every row.
 pub(crate) const LOST_BEGINNING: &str = "its oldest records have expired";
@@ -40,6 +41,7 @@ pub(crate) const LOST_BEGINNING: &str = "its oldest records have expired";
 pub(crate) struct QueryTopics {
     id: Arc<str>,
     started: StartedQuery,
+    is_headless: bool,
     inspector: BlockingLogInspector,
     /// The partition count of each source topic when the query started.
     start_counts: BTreeMap<String, i32>,
@@ -62,8 +64,8 @@ struct Findings {
     skipped: BTreeMap<Arc<str>, String>,
     /// The warning about the offsets or the state that the query has started without.
     lost_history: Option<String>,
-    /// The internal topics of the running application.
-    internal_topics: BTreeSet<String>,
+    /// The internal topics with which this server last started the query.
+    internal_topics: TopicIds,
     has_deleted_internal_topic: bool,
     /// Why the query could not start, if its state does not fit the partitions of its sources.
     state_mismatch: Option<String>,
@@ -105,23 +107,19 @@ pub(crate) fn expiry_warning(table: &Source, log: &TopicLog) -> Option<String> {
     })
 }
 
-/// Returns how to compute a stream or table again. Its topic would keep the earlier records, and a new query skips those of a stream.
-pub(super) fn recreation_advice(name: &str) -> String {
-    format!("Drop {name} with DELETE TOPIC, and create it again after SET 'auto.offset.reset'='earliest';")
-}
-
 impl QueryTopics {
     pub(super) fn new(
         id: &str,
         started: &StartedQuery,
-        inspector: &BlockingLogInspector,
+        host: &Host<'_>,
         start_counts: BTreeMap<String, i32>,
     ) -> Self {
         let findings = Findings { topic_ids: started.origin.topic_ids.clone(), ..Findings::default() };
         Self {
             id: id.into(),
             started: started.clone(),
-            inspector: inspector.clone(),
+            is_headless: host.config.queries_file.is_some(),
+            inspector: host.inspector.clone(),
             start_counts,
             findings: Mutex::new(findings),
         }
@@ -148,7 +146,7 @@ impl QueryTopics {
     /// Notes why the query cannot start. Streams' advice for changed partitions does not apply to SQL, and is replaced.
     pub(super) fn note_start_error(&self, error: QueryError) -> QueryError {
         let Some(cause) = state_mismatch(&error) else { return error };
-        let message = self.with_partition_repair(&cause);
+        let message = self.advice().with_partition_repair(&cause);
         self.findings.lock().state_mismatch = Some(cause);
         QueryError::UnusableState { message }
     }
@@ -178,6 +176,7 @@ impl QueryTopics {
         findings.skipped.extend(earlier.skipped.clone());
         findings.lost_deletes.extend(earlier.lost_deletes.clone());
         findings.lost_history.clone_from(&earlier.lost_history);
+        findings.internal_topics.clone_from(&earlier.internal_topics);
     }
 
     /// Notes what the query lacks to continue where it stopped.
@@ -188,26 +187,28 @@ impl QueryTopics {
         let PersistentQuery { plan, sink, .. } = &*self.started.query;
         if *loss != HistoryLoss::StartOffsets && self.stops_for(&sink.topic.name) {
             self.findings.lock().lost.extend(plan.topics().into_iter().map(str::to_owned));
-            return Err(QueryError::UnusableState { message: self.stop_message(&loss.cause()) });
+            return Err(QueryError::UnusableState { message: self.advice().stop_message(&loss.cause()) });
         }
-        let warning = self.with_repair(&loss.cause());
+        let warning = self.advice().with_repair(&loss.cause());
         tracing::warn!(query = %self.id, "{warning}");
         self.findings.lock().lost_history = Some(warning);
         Ok(())
     }
 
-    pub(super) fn internal_topics(&self) -> BTreeSet<String> {
+    pub(super) fn internal_topics(&self) -> TopicIds {
         self.findings.lock().internal_topics.clone()
     }
 
-    pub(super) fn set_internal_topics(&self, topics: BTreeSet<String>) {
+    pub(super) fn set_internal_topics(&self, topics: TopicIds) {
         self.findings.lock().internal_topics = topics;
     }
 
-    /// Restarts the query if one of its internal topics is `missing`. The start creates a backup again, or reports the loss.
-    pub(super) fn check_internal_topics(&self, missing: &BTreeSet<String>) {
+    /// Restarts the query if one of its internal topics is not among the `current` ones. The start fills a new backup, or
+    /// reports the loss.
+    pub(super) fn check_internal_topics(&self, current: &TopicIds) {
         let mut findings = self.findings.lock();
-        findings.has_deleted_internal_topic = !findings.internal_topics.is_disjoint(missing);
+        findings.has_deleted_internal_topic =
+            findings.internal_topics.iter().any(|(topic, id)| current.get(topic) != Some(id));
     }
 
     /// Removes the topics that were deleted and created again.
@@ -250,7 +251,8 @@ impl QueryTopics {
         for source in used_sources(&self.started) {
             let topic = &*source.topic.name;
             let Some(log) = logs.get(topic) else {
-                failure = Some(self.with_repair(&format!("topic {topic} of {} was deleted", source.name)));
+                failure =
+                    Some(self.advice().with_repair(&format!("topic {topic} of {} was deleted", source.name)));
                 continue;
             };
             warnings.extend(expiry_warning(source, log));
@@ -260,7 +262,7 @@ impl QueryTopics {
                 findings.lost_deletes.insert(topic.to_owned());
             }
             if findings.lost_deletes.contains(topic) {
-                warnings.push(self.with_repair(&format!(
+                warnings.push(self.advice().with_repair(&format!(
                     "the result may include deleted rows of {}, because topic {topic} was repaired after its records had \
                      expired",
                     source.name
@@ -272,7 +274,7 @@ impl QueryTopics {
             let cause = format!("topic {topic} of {} was deleted and created again", source.name);
             if self.stops_for(topic) {
                 findings.lost.insert(topic.to_owned());
-                failure = Some(self.stop_message(&cause));
+                failure = Some(self.advice().stop_message(&cause));
             } else {
                 warnings.push(cause);
             }
@@ -298,7 +300,11 @@ impl QueryTopics {
             _ => None,
         };
         findings.partition_fit = cause.clone().map_or(fit, PartitionFit::Mismatch);
-        cause.map(|cause| self.with_partition_repair(&cause))
+        cause.map(|cause| self.advice().with_partition_repair(&cause))
+    }
+
+    fn advice(&self) -> QueryAdvice<'_> {
+        QueryAdvice { id: &self.id, started: &self.started, is_headless: self.is_headless }
     }
 
     fn source_of(&self, topic: &str) -> Option<&Source> {
@@ -316,7 +322,7 @@ impl QueryTopics {
         let TopicPartition { topic, partition } = &position.partition;
         let log = self.inspector.describe_one(topic)?.ok_or("it does not exist")?;
         if let Some(cause) = plan_mismatch(&self.started.query.plan, &log) {
-            return Ok(PositionResponse::Fail(self.with_repair(&cause)));
+            return Ok(PositionResponse::Fail(self.advice().with_repair(&cause)));
         }
         let range = log.range(*partition);
         let mut findings = self.findings.lock();
@@ -343,7 +349,7 @@ impl QueryTopics {
         let name = self.source_of(topic).map_or(&self.started.query.sink.name, |source| &source.name);
         let cause = format!("topic {topic} of {name} has lost records: {cause}");
         if stops {
-            let message = self.stop_message(&cause);
+            let message = self.advice().stop_message(&cause);
             let mut findings = self.findings.lock();
             findings.gap = Some(message.clone());
             findings.lost.insert(topic.to_string());
@@ -369,51 +375,5 @@ impl QueryTopics {
         // The query needs no tombstone that was written before it existed.
         let position = ReadPosition::new(partition, offset, read_ms.max(self.started.origin.time_ms));
         Ok(self.inspector.find_gap(log, position, SystemClock::new().now().wall_ms)?)
-    }
-
-    fn stop_message(&self, cause: &str) -> String {
-        format!(
-            "{} To continue with a wrong result instead, run: SET '{LOST_RECORDS_ACTION}'='skip'; RESUME {};",
-            self.with_repair(cause),
-            quoted(&self.id)
-        )
-    }
-
-    /// Adds the repair for changed partitions.
-    fn with_partition_repair(&self, cause: &str) -> String {
-        let PersistentQuery { plan, sink, .. } = &*self.started.query;
-        let may_move = |source: &Arc<Source>| source.may_move_keys();
-        if sink.is_view() || sink.kind == SourceKind::Stream || !plan.sources().into_iter().any(may_move) {
-            return self.with_repair(cause);
-        }
-        let replacement = if self.started.only_materializes {
-            ", declare it without SOURCE, and query a materialized view of it"
-        } else {
-            " with DELETE TOPIC and create it as a materialized view"
-        };
-        format!(
-            "{cause}. Only a view merges keys that have moved to other partitions. Drop {}{replacement}.",
-            sink.name
-        )
-    }
-
-    fn with_repair(&self, cause: &str) -> String {
-        let sink = &self.started.query.sink;
-        let repair = match sink.name.as_ref() {
-            name if sink.is_view() => format!(
-                "Once its sources have all their rows, run: REFRESH MATERIALIZED VIEW {};",
-                quoted(name)
-            ),
-            name if self.started.only_materializes && sink.has_change_events() => {
-                format!("Once the topic has all rows, run: ALTER TABLE {} REFRESH;", quoted(name))
-            }
-            _ if self.id.starts_with(INSERT_ID_PREFIX) => format!(
-                "Terminate {} and run it again. Topic {} keeps the records that it has written.",
-                self.id, sink.topic.name
-            ),
-            name if self.started.only_materializes => format!("Drop {name} and create it again."),
-            name => recreation_advice(name),
-        };
-        format!("{cause}. {repair}")
     }
 }

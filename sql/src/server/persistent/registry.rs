@@ -2,7 +2,7 @@
 
 use super::query_topics::used_sources;
 use super::running_query::{Host, RunningQuery};
-use super::topic_offsets::missing_topics;
+use super::topic_offsets::topic_ids;
 use crate::catalog::Source;
 use crate::engine::Problems;
 use crate::engine::Stage;
@@ -12,7 +12,7 @@ use crate::server::context::ServerContext;
 use crate::server::request::Request;
 use parking_lot::RwLock;
 use serde_json::Value as Json;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The persistent queries that run on this server.
@@ -123,16 +123,16 @@ impl PersistentQueries {
             }
         }
         let internal: Vec<String> =
-            running.values().flat_map(|query| query.topics.internal_topics()).collect();
-        let missing = missing_topics(&self.context.admin, &internal).unwrap_or_else(|error| {
-            tracing::debug!(%error, "cannot check the internal topics of the queries");
-            BTreeSet::new()
-        });
+            running.values().flat_map(|query| query.topics.internal_topics().into_keys()).collect();
+        let internal = match topic_ids(&self.context.admin, &internal) {
+            Ok(ids) => ids,
+            Err(error) => return tracing::debug!(%error, "cannot check the internal topics of the queries"),
+        };
         let session = session();
         for (id, query) in &running {
             if let Some(started) = session.started().get(id) {
                 query.topics.check_logs(&logs, &lost_deletes);
-                query.topics.check_internal_topics(&missing);
+                query.topics.check_internal_topics(&internal);
                 query.share_withheld(&self.context.admin);
                 query.set_paused(started.is_paused);
             }

@@ -17,7 +17,7 @@ use super::query_errors;
 use super::query_errors::QueryErrors;
 use super::query_history::QueryHistory;
 use super::query_topics::QueryTopics;
-use super::topic_offsets::{internal_topics, missing_topics, skip_to_end};
+use super::topic_offsets::{internal_topics, skip_to_end, topic_ids};
 use super::withheld_rows::{self, RemoteReason};
 use crate::engine::{MaterializedTable, Problems, QueryError, StartedQuery, Tally, queryable_topology};
 use crate::server::config::SqlServerConfig;
@@ -87,9 +87,9 @@ impl RunningQuery {
         problems: Problems,
         earlier: Option<&EarlierRun>,
     ) -> Self {
-        let Host { config, address, admin, inspector, shared } = *host;
+        let Host { config, address, admin, shared, .. } = *host;
         let counts = source_partitions(admin, &started.query.plan);
-        let topics = Arc::new(QueryTopics::new(id, &started, inspector, counts.clone()));
+        let topics = Arc::new(QueryTopics::new(id, &started, host, counts.clone()));
         if let Some(earlier) = earlier {
             topics.inherit(&earlier.topics);
             problems.tally().inherit_warnings(earlier.problems.tally());
@@ -124,8 +124,8 @@ impl RunningQuery {
             (Err(error), _) => return Self::failed(started, problems, topics, error.into()),
             (_, Err(error)) => return Self::failed(started, problems, topics, error.into()),
         };
-        let application = run(&topology, &streams, admin, &started, &topics)
-            .map_err(|error| topics.note_start_error(error));
+        let application =
+            run(&topology, &streams, host, &started, &topics).map_err(|error| topics.note_start_error(error));
         match &application {
             Ok(application) if started.is_paused => application.pause(),
             Ok(_) => {}
@@ -317,22 +317,29 @@ impl RunningQuery {
 fn run(
     topology: &Topology,
     streams: &StreamsConfig,
-    admin: &BlockingAdmin,
+    host: &Host<'_>,
     started: &StartedQuery,
     topics: &Arc<QueryTopics>,
 ) -> Result<Application, QueryError> {
     let (plan, sink) = (&started.query.plan, &started.query.sink);
-    let history = QueryHistory::read(admin, streams, started)?;
+    let admin = host.admin;
+    let history = QueryHistory::read(host, streams, started)?;
     let is_new = !history.has_offsets();
-    // A source table is always read from the beginning of its topic.
-    let skipped = if is_new && !started.only_materializes {
-        // All records of a recreated topic are newer than the query.
-        topics.without_recreated(skipped_topics(plan, &started.properties))?
-    } else {
-        Vec::new()
-    };
     let mut internal = topology.internal_topics(&streams.application_id);
-    if let Some(loss) = history.find_loss(&internal, &skipped)? {
+    let mut skipped = Vec::new();
+    let loss = if is_new {
+        // All records of a recreated topic are newer than the query.
+        let sources = topics.without_recreated(plan.topics())?;
+        // A source table is always read from the beginning of its topic.
+        if !started.only_materializes {
+            skipped = skipped_topics(plan, &started.properties);
+            skipped.retain(|topic| sources.contains(topic));
+        }
+        history.find_lost_offsets(&sources, &skipped)?
+    } else {
+        history.find_lost_topic(&internal, &topics.internal_topics())?
+    };
+    if let Some(loss) = loss {
         topics.note_loss(&loss)?;
     }
     if let Some(rebuild) = &started.rebuild {
@@ -360,10 +367,7 @@ fn run(
         skip_to_end(admin, &streams.application_id, &skipped)?;
     }
     let application = Application::start_guarded(topology, streams, topics.guard())?;
-    let backup = offset_backup_topic(&streams.application_id);
-    if missing_topics(admin, [&backup]).is_ok_and(|missing| missing.is_empty()) {
-        internal.insert(backup);
-    }
-    topics.set_internal_topics(internal);
+    internal.insert(offset_backup_topic(&streams.application_id));
+    topics.set_internal_topics(topic_ids(admin, &internal)?);
     Ok(application)
 }

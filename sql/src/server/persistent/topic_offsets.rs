@@ -20,22 +20,32 @@ pub(crate) fn skip_to_end(admin: &BlockingAdmin, group: &str, topics: &[&str]) -
     Ok(())
 }
 
-/// Returns those of `topics` that do not exist.
-pub(super) fn missing_topics<'a>(
+/// The id of each topic, by name.
+pub(super) type TopicIds = BTreeMap<String, String>;
+
+/// Returns the ids of those of `topics` that exist, and that the server may see.
+pub(super) fn topic_ids<'a>(
     admin: &BlockingAdmin,
     topics: impl IntoIterator<Item = &'a String>,
-) -> Result<BTreeSet<String>, AdminError> {
+) -> Result<TopicIds, AdminError> {
     let topics: Vec<&str> = topics.into_iter().map(String::as_str).collect();
-    let mut missing = BTreeSet::new();
+    let mut ids = TopicIds::new();
     if topics.is_empty() {
-        return Ok(missing);
+        return Ok(ids);
     }
     for (name, described) in admin.describe_topics(&topics)? {
-        if described.is_err_and(|error| error.code() == Some(ErrorCode::UnknownTopicOrPartition)) {
-            missing.insert(name);
+        match described {
+            Ok(topic) => drop(ids.insert(name, topic.id.to_string())),
+            Err(error) if is_absent(&error) => {}
+            Err(error) => return Err(error),
         }
     }
-    Ok(missing)
+    Ok(ids)
+}
+
+/// Returns whether an error says that a topic does not exist, or that the server may not see it.
+pub(super) fn is_absent(error: &AdminError) -> bool {
+    matches!(error.code(), Some(ErrorCode::UnknownTopicOrPartition | ErrorCode::TopicAuthorizationFailed))
 }
 
 /// Returns whether a consumer group exists and has members.
