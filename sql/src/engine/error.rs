@@ -3,7 +3,7 @@
 use tidemill_client::{AdminError, ConfigError, OffsetError, SubscribeError};
 use tidemill_date_format::PatternError;
 use tidemill_streams::serde::SerdeError;
-use tidemill_streams::{StartError, StateError, TopologyError};
+use tidemill_streams::{StartError, StateError, ThreadError, TopologyError};
 
 use super::SqlError;
 use crate::expressions::AnalysisError;
@@ -54,6 +54,8 @@ pub(crate) enum QueryError {
     Offset(#[from] OffsetError),
     #[error(transparent)]
     Start(#[from] StartError),
+    #[error(transparent)]
+    OffsetBackup(#[from] ThreadError),
     /// The state of a persistent query is incomplete, or does not fit its offsets or the partitions of its sources.
     #[error("{message}")]
     UnusableState { message: String },

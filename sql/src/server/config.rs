@@ -61,6 +61,11 @@ impl std::fmt::Debug for SqlServerConfig {
 }
 
 impl SqlServerConfig {
+    /// Returns whether the server runs only the statements of a queries file.
+    pub(crate) fn is_headless(&self) -> bool {
+        self.queries_file.is_some()
+    }
+
     /// Creates the default configuration for the Kafka cluster at `bootstrap`, a comma-separated list of
     /// `host:port`.
     ///

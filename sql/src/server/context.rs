@@ -104,6 +104,6 @@ impl ServerContext {
 
     /// Returns whether the server runs a queries file (`ksql.queries.file`).
     pub(crate) fn is_headless(&self) -> bool {
-        self.config.queries_file.is_some()
+        self.config.is_headless()
     }
 }

@@ -1,7 +1,7 @@
 //! Reads the committed records in ranges of offsets, without a consumer group.
 
 use std::error::Error;
-use std::ops::Range;
+use std::ops::{ControlFlow, Range};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -9,11 +9,10 @@ use tidemill_client::{BlockingConsumer, Consumer, IsolationLevel, Properties, Re
 
 use super::context::ServerContext;
 
-const POLL: Duration = Duration::from_millis(100);
 /// A fetch that waits at the end of one range delays the next range.
 const FETCH_WAIT: Duration = Duration::from_millis(10);
-/// A read fails after this many polls without progress.
-const MAX_IDLE_POLLS: u32 = 300;
+/// A read fails after this time without records.
+const MAX_IDLE: Duration = Duration::from_secs(30);
 
 pub(crate) type Outcome<T> = Result<T, Box<dyn Error>>;
 
@@ -46,25 +45,8 @@ impl<'a> RangeReader<'a> {
         offsets: Range<i64>,
         mut visit: impl FnMut(RecordRef<'_>) -> Outcome<()>,
     ) -> Outcome<()> {
-        if offsets.is_empty() {
-            return Ok(());
-        }
-        self.consumer.assign(vec![partition.clone()])?;
-        self.consumer.seek(partition, offsets.start)?;
-        let mut idle_polls = 0;
-        while self.consumer.position(partition)? < offsets.end {
-            if idle_polls == MAX_IDLE_POLLS || self.context.is_stopping.load(Ordering::Acquire) {
-                return Err(format!("cannot read {partition} up to offset {}", offsets.end).into());
-            }
-            let polled = self.consumer.poll(POLL)?;
-            idle_polls = if polled.is_empty() { idle_polls + 1 } else { 0 };
-            for record in polled.batches().flat_map(|batch| batch.records()) {
-                let record = record?;
-                if offsets.contains(&record.offset) {
-                    visit(record)?;
-                }
-            }
-        }
-        Ok(self.consumer.assign(Vec::new())?)
+        let gives_up = |idle| idle >= MAX_IDLE || self.context.is_stopping.load(Ordering::Acquire);
+        self.consumer
+            .read_range(partition, offsets, gives_up, |record| visit(record).map(ControlFlow::Continue))
     }
 }

@@ -1,19 +1,24 @@
 //! Queries that have lost the offsets of their consumer groups, or an internal topic.
 
+use std::ops::ControlFlow;
+
 use serde_json::json;
-use tidemill_client::ProducerRecord;
+use tidemill_client::{Consumer, ConsumerConfig, OffsetAndMetadata, ProducerRecord, TopicPartition};
 use tidemill_environment::{Clock, SystemClock};
-use tidemill_testkit::wait_until;
+use tidemill_testkit::{TIMEOUT, end_offsets, wait_until};
 
 use crate::change_events::event;
 use crate::cluster::{Cluster, Server};
 
 const BACKUP: &str = "-tidemill-offsets-changelog";
+const VIEW_GROUP: &str = "_tidemill-sql-default_-query-VIEW_M_1";
 const COMMANDS: &str = "_tidemill-sql-default_-commands";
 const STREAM: &str =
     "CREATE STREAM s (k STRING, v INT) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=2);";
 const VIEW: &str = "CREATE MATERIALIZED VIEW m AS SELECT k, SUM(v) AS total FROM s GROUP BY k;";
 const COPY: &str = "CREATE STREAM c AS SELECT v FROM s;";
+/// A refresh of a view that cannot start waits for the session of a static member to time out.
+const DYNAMIC_MEMBERSHIP: (&str, &str) = ("ksql.streams.tidemill.static.membership", "false");
 
 fn write(cluster: &Cluster, partition: i32, v: i32) {
     let value = json!({ "K": "a", "V": v }).to_string();
@@ -165,11 +170,9 @@ fn a_view_without_a_backup_continues_with_a_warning_if_told_to_skip() {
 
 #[test]
 fn a_view_whose_state_is_deleted_stops_until_it_is_refreshed() {
-    // A refresh would wait for the session of a static member to time out.
-    let dynamic = [("ksql.streams.tidemill.static.membership", "false")];
     for suffix in ["-changelog", "-repartition"] {
         let cluster = Cluster::start();
-        let server = cluster.server_with("a", &dynamic);
+        let server = cluster.server_with("a", &[DYNAMIC_MEMBERSHIP]);
         server.execute(&format!("{STREAM} {VIEW}"));
         write(&cluster, 0, 1);
         server.expect("SELECT total FROM m;", &json!([[1]]));
@@ -179,7 +182,7 @@ fn a_view_whose_state_is_deleted_stops_until_it_is_refreshed() {
         server.stop();
         write(&cluster, 0, 2);
 
-        let server = cluster.server_with("a", &dynamic);
+        let server = cluster.server_with("a", &[DYNAMIC_MEMBERSHIP]);
         server.wait_for_view("ERROR", "has lost state");
         server.execute("REFRESH MATERIALIZED VIEW m;");
         server.wait_for_views();
@@ -200,6 +203,102 @@ fn a_running_view_stops_if_its_changelog_is_created_again() {
     cluster.broker.create_topic(changelog, 2);
     cluster.broker.alter_topic(changelog, &[("cleanup.policy", "compact")]);
     server.wait_for_view("ERROR", changelog);
+}
+
+#[test]
+fn a_view_stops_if_an_internal_topic_was_created_again_while_no_server_ran() {
+    for (suffix, policy) in [("-rows-changelog", "compact"), ("-repartition", "delete")] {
+        let cluster = Cluster::start();
+        let server = cluster.server_with("a", &[DYNAMIC_MEMBERSHIP]);
+        server.execute(&format!("{STREAM} {VIEW}"));
+        write(&cluster, 0, 1);
+        server.expect("SELECT total FROM m;", &json!([[1]]));
+        server.stop();
+        let topics = cluster.broker.admin().list_topics().unwrap();
+        let topic = topics.iter().find(|topic| topic.name.ends_with(suffix)).unwrap();
+        cluster.broker.delete_topic(&topic.name);
+        cluster.broker.create_topic(&topic.name, topic.partitions.len().try_into().unwrap());
+        cluster.broker.alter_topic(&topic.name, &[("cleanup.policy", policy)]);
+
+        let server = cluster.server_with("b", &[DYNAMIC_MEMBERSHIP]);
+        server.wait_for_view("ERROR", "has lost state");
+        server.execute("REFRESH MATERIALIZED VIEW m;");
+        server.wait_for_views();
+        server.expect("SELECT total FROM m;", &json!([[1]]));
+    }
+}
+
+/// Leaves a view with the total 3 whose backup covers only the first record, as a rollback to an earlier release does.
+fn stop_with_outdated_backup(cluster: &Cluster, guarantee: &str) {
+    let server = cluster.server_with("a", &[DYNAMIC_MEMBERSHIP]);
+    server.execute(&format!("{STREAM} SET 'processing.guarantee'='{guarantee}'; {VIEW}"));
+    write(cluster, 0, 1);
+    server.expect("SELECT total FROM m;", &json!([[1]]));
+    server.stop();
+    let earlier_backup = read_backup(cluster);
+    let server = cluster.server_with("a", &[DYNAMIC_MEMBERSHIP]);
+    write(cluster, 0, 2);
+    server.expect("SELECT total FROM m;", &json!([[3]]));
+    server.stop();
+    cluster.write_all(earlier_backup);
+}
+
+fn read_backup(cluster: &Cluster) -> Vec<ProducerRecord> {
+    let topic = format!("{VIEW_GROUP}{BACKUP}");
+    let (partition, end) = end_offsets(&cluster.broker.admin(), &topic).unwrap().pop_first().unwrap();
+    let consumer =
+        Consumer::connect(ConsumerConfig::new(&cluster.broker.bootstrap_servers())).unwrap().blocking();
+    let mut records = Vec::new();
+    let read = consumer.read_range(
+        &partition,
+        0..end,
+        |idle| idle > TIMEOUT,
+        |record| {
+            let copy = ProducerRecord::new(topic.as_str()).key(record.key.unwrap().to_vec());
+            records.push(copy.value(record.value.unwrap().to_vec()));
+            Ok(ControlFlow::Continue(()))
+        },
+    );
+    read.unwrap();
+    records
+}
+
+#[test]
+fn a_view_with_an_outdated_backup_stops_until_it_is_refreshed() {
+    for guarantee in ["at_least_once", "exactly_once_v2"] {
+        let cluster = Cluster::start();
+        stop_with_outdated_backup(&cluster, guarantee);
+        cluster.broker.expire_groups();
+        let server = cluster.server_with("a", &[DYNAMIC_MEMBERSHIP]);
+        server.wait_for_view("ERROR", "their backup is older than");
+        server.execute("REFRESH MATERIALIZED VIEW m;");
+        server.wait_for_views();
+        server.expect("SELECT total FROM m;", &json!([[3]]));
+    }
+}
+
+#[test]
+fn a_view_with_an_outdated_backup_stops_if_only_its_source_offsets_are_reset() {
+    let cluster = Cluster::start();
+    stop_with_outdated_backup(&cluster, "exactly_once_v2");
+    cluster.broker.expire_groups();
+    let offsets = [(TopicPartition::new("s", 0), OffsetAndMetadata::new(2))].into();
+    cluster.broker.admin().alter_group_offsets(VIEW_GROUP, &offsets).unwrap();
+    cluster.plain_server("a").wait_for_view("ERROR", "their backup is older than");
+}
+
+#[test]
+fn a_start_brings_an_outdated_backup_up_to_date() {
+    let cluster = Cluster::start();
+    stop_with_outdated_backup(&cluster, "exactly_once_v2");
+    let server = cluster.plain_server("a");
+    server.expect("SELECT total FROM m;", &json!([[3]]));
+    stop_until_offsets_expire(&cluster, server);
+    write(&cluster, 0, 10);
+
+    let server = cluster.plain_server("a");
+    server.wait_for_views();
+    server.expect("SELECT total FROM m;", &json!([[13]]));
 }
 
 #[test]

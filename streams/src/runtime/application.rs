@@ -428,7 +428,12 @@ fn prepare_topics(
     let has_offset_backup = offset_backup::prepare(admin, config, settings)?;
     // A guard is told about each partition without an offset.
     if guard.is_none() {
-        lost_offsets::check(admin, &config.application_id, &plan, has_offset_backup);
+        lost_offsets::check(
+            admin,
+            config,
+            &topology.internal_topics(&config.application_id),
+            has_offset_backup,
+        );
     }
     Ok(PreparedTopics { sources: Arc::new(sources), plan, has_offset_backup })
 }

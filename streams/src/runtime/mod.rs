@@ -31,7 +31,9 @@ pub use shared_runtime::SharedRuntime;
 pub use status::ApplicationState;
 pub use thread::stack::THREAD_STACK_BYTES;
 pub use topics::guard::{PositionResponse, SourcePosition, TopicGuard};
-pub use topics::offset_backup::{OFFSET_BACKUP_KEY, offset_backup_topic};
+pub use topics::offset_backup::{
+    BackupMismatch, OFFSET_BACKUP_KEY, check_offset_backup, offset_backup_topic,
+};
 
 pub(crate) use assignor::GroupView;
 pub(crate) use errors::undecodable::Undecodable;

@@ -261,9 +261,5 @@ impl TestBroker {
 /// # Errors
 /// The topic does not exist, or a request failed.
 pub fn end_offsets(admin: &BlockingAdmin, topic: &str) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
-    let described = admin.describe_topics(&[topic])?.remove(0).1?;
-    let partitions = described.partitions.iter().map(|found| TopicPartition::new(topic, found.partition));
-    let latest = partitions.map(|partition| (partition, OffsetSpec::Latest)).collect();
-    let offsets = admin.list_offsets(&latest)?.into_iter();
-    offsets.map(|(partition, end)| Ok((partition, end?.map_or(0, |end| end.offset)))).collect()
+    admin.topic_offsets(&[topic], OffsetSpec::Latest)
 }

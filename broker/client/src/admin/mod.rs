@@ -12,6 +12,7 @@ mod errors;
 mod group_offsets;
 mod groups;
 mod handle;
+mod lookups;
 mod nodes;
 mod offsets;
 mod quotas;

@@ -35,6 +35,7 @@ mod offsets;
 mod partition_state;
 mod polled;
 mod positions;
+mod range;
 mod rebalance;
 mod shared_fetches;
 mod state;

@@ -144,7 +144,7 @@ pub(crate) struct TopicReader {
 
 /// Opens the command log of a service, and creates its topic if it is missing.
 pub(crate) fn open(config: &SqlServerConfig) -> Result<(CommandWriter, CommandReader), CommandLogError> {
-    if config.queries_file.is_some() {
+    if config.is_headless() {
         // A capacity of one suffices: the writer waits until each command has been executed.
         let (commands, written) = sync_channel(1);
         return Ok((CommandWriter::InMemory(AtomicI64::new(0), commands), CommandReader::InMemory(written)));

@@ -19,7 +19,7 @@ use crate::plan::{Node, Step};
 use crate::server::context::ServerContext;
 use crate::server::persistent::query_config::{application_id, skipped_topics};
 use crate::server::persistent::registry::PersistentQueries;
-use crate::server::persistent::topic_offsets::{ends, offsets};
+use crate::server::persistent::topic_offsets::ends;
 use crate::server::request::RequestError;
 use crate::server::transient::open_queries::OpenQuery;
 use crate::value::{Value, time_text};
@@ -144,7 +144,7 @@ impl Diagnostics {
         let committed = group
             .map(|group| self.context.short_timeout_admin.list_group_offsets(group, None))
             .transpose()?;
-        let starts = offsets(&self.context.short_timeout_admin, &topics, OffsetSpec::Earliest)?;
+        let starts = self.context.short_timeout_admin.topic_offsets(&topics, OffsetSpec::Earliest)?;
         let end: i64 = ends(&self.context.short_timeout_admin, &topics)?.values().sum();
         let left = committed.map(|committed| {
             let next = |(partition, start): (&TopicPartition, &i64)| {

@@ -6,8 +6,6 @@ use std::sync::Arc;
 use serde_json::{Value as Json, json};
 use tidemill_client::{AdminError, BlockingAdmin, OffsetSpec, TopicPartition};
 
-use crate::server::persistent::topic_offsets::offsets;
-
 /// Returns a group's committed offsets together with the start and end offsets of their partitions.
 pub(super) fn summary(admin: &BlockingAdmin, group: &str) -> Result<Json, AdminError> {
     let committed = admin.list_group_offsets(group, None)?;
@@ -16,8 +14,8 @@ pub(super) fn summary(admin: &BlockingAdmin, group: &str) -> Result<Json, AdminE
     if topics.is_empty() {
         return Ok(json!({ "groupId": group, "topicSummaries": [] }));
     }
-    let starts = offsets(admin, &topics, OffsetSpec::Earliest)?;
-    let ends = offsets(admin, &topics, OffsetSpec::Latest)?;
+    let starts = admin.topic_offsets(&topics, OffsetSpec::Earliest)?;
+    let ends = admin.topic_offsets(&topics, OffsetSpec::Latest)?;
     let partition = |(partition, end): (&TopicPartition, &i64)| {
         let committed = committed.get(partition).map_or(0, |committed| committed.offset);
         json!({

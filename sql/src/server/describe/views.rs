@@ -11,7 +11,7 @@ use crate::engine::{Replacement, Stage};
 use crate::server::context::ServerContext;
 use crate::server::persistent::query_config::application_id;
 use crate::server::persistent::registry::PersistentQueries;
-use crate::server::persistent::topic_offsets::{ends, internal_topics, offsets};
+use crate::server::persistent::topic_offsets::{ends, internal_topics};
 use crate::server::request::RequestError;
 
 use crate::server::persistent::unread::{Ranges, retain_unread};
@@ -114,7 +114,7 @@ impl ViewListing {
             return Ok(Progress::default());
         }
         let (committed, starts) =
-            (admin.list_group_offsets(group, None)?, offsets(admin, topics, OffsetSpec::Earliest)?);
+            (admin.list_group_offsets(group, None)?, admin.topic_offsets(topics, OffsetSpec::Earliest)?);
         for (partition, end) in ends(admin, topics)? {
             let start = starts.get(&partition).copied().unwrap_or(0);
             let position = committed.get(&partition).map_or(start, |committed| committed.offset.max(start));

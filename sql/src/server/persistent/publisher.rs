@@ -19,7 +19,6 @@ use tidemill_registry_client::Side as SchemaSide;
 
 use super::difference::{Difference, Side};
 use super::query_config::application_id;
-use super::topic_offsets::has_members;
 use crate::engine::{Replacement, Stage, StartedQuery, Transition};
 use crate::server::commands::log::Command;
 use crate::server::commands::runner::CommandRunner;
@@ -146,7 +145,7 @@ impl Publisher<'_> {
     /// Waits until no server runs a query, and its last transaction in a topic has ended.
     fn wait_until_closed(&self, reader: &RangeReader<'_>, query: &str, topic: &str) -> Outcome<()> {
         let group = application_id(&self.context.config, query);
-        self.wait_until(|| Ok(!has_members(&self.context.admin, &group)?))?;
+        self.wait_until(|| Ok(!self.context.admin.has_members(&group)?))?;
         let ends = self.context.inspector.describe_one(topic)?.map(|log| log.end_offsets());
         for (partition, end) in ends.unwrap_or_default() {
             self.wait_until(|| Ok(reader.stable_end(&TopicPartition::new(topic, partition))? >= end))?;

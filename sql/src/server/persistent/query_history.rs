@@ -6,16 +6,18 @@ use std::collections::BTreeSet;
 
 use tidemill_client::{AdminError, BlockingAdmin};
 use tidemill_environment::{Clock, SystemClock};
-use tidemill_streams::{OFFSET_BACKUP_KEY, StreamsConfig, offset_backup_topic};
+use tidemill_streams::{
+    BackupMismatch, OFFSET_BACKUP_KEY, StreamsConfig, check_offset_backup, offset_backup_topic,
+};
 
 use super::running_query::Host;
-use super::topic_offsets::{TopicIds, ends, has_members, internal_topics, is_absent, topic_ids};
-use crate::engine::{STORE, StartedQuery};
+use super::topic_offsets::{TopicIds, internal_topics, is_hidden_backup, topic_ids};
+use crate::engine::{QueryError, STORE, StartedQuery};
 
 /// The lowest `offsets.retention.minutes`. No offset of a younger query has expired.
 const MIN_OFFSET_RETENTION_MS: i64 = 60_000;
 
-/// What a query lacks to continue where it stopped.
+/// The committed offsets or the internal topic that a query lacks to continue where it stopped.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum HistoryLoss {
     /// It has written nothing, but starts at the end of a stream long after it was created.
@@ -23,6 +25,8 @@ pub(super) enum HistoryLoss {
     /// It has state or output, but no offsets.
     Offsets,
     InternalTopic(String),
+    /// Its state does not fit the backup of its offsets.
+    Backup(BackupMismatch),
 }
 
 impl HistoryLoss {
@@ -40,17 +44,19 @@ impl HistoryLoss {
             Self::InternalTopic(topic) => {
                 format!("the query has lost state, because its topic {topic} is missing or was created again")
             }
+            Self::Backup(mismatch) => mismatch.to_string(),
         }
     }
 }
 
-/// What the cluster knows about a query that is about to start.
+/// The committed offsets and the internal topics of a query that is about to start.
 pub(super) struct QueryHistory<'a> {
     admin: &'a BlockingAdmin,
-    application_id: &'a str,
+    streams: &'a StreamsConfig,
     started: &'a StartedQuery,
     /// Whether the query is old enough for its offsets to have expired.
     is_old: bool,
+    is_headless: bool,
     has_group_offsets: bool,
     /// Whether a task has committed one of the group's offsets. Other offsets have no metadata.
     has_task_offsets: bool,
@@ -70,18 +76,23 @@ impl<'a> QueryHistory<'a> {
         let setting = streams.client_properties.get(OFFSET_BACKUP_KEY);
         let has_backup_records = match setting {
             Some(value) if value.trim().eq_ignore_ascii_case("true") => {
-                has_records(admin, &offset_backup_topic(application_id))?
+                let backup = offset_backup_topic(application_id);
+                match admin.has_had_records(&backup) {
+                    Err(error) if is_hidden_backup(&backup, &error) => None,
+                    found => found?,
+                }
             }
             _ => None,
         };
         // A headless server does not know when a query was created.
-        let is_old = host.config.queries_file.is_none()
+        let is_old = !host.config.is_headless()
             && SystemClock::new().now().wall_ms - started.origin.time_ms >= MIN_OFFSET_RETENTION_MS;
         Ok(Self {
             admin,
-            application_id,
+            streams,
             started,
             is_old,
+            is_headless: host.config.is_headless(),
             has_group_offsets: !offsets.is_empty(),
             has_task_offsets: offsets.values().any(|offset| !offset.metadata.is_empty()),
             has_backup_records,
@@ -93,25 +104,49 @@ impl<'a> QueryHistory<'a> {
         self.has_group_offsets || self.has_backup_records == Some(true)
     }
 
-    /// Returns one of the `needed` internal topics that a query with offsets has lost. This server has last run it with the
-    /// `known` ones.
-    pub(super) fn find_lost_topic(
+    /// Returns what a query with offsets has lost. It needs the `internal` topics, and this server has last run it with
+    /// the `known` ones.
+    pub(super) fn find_lost_state(
+        &self,
+        internal: &BTreeSet<String>,
+        known: &TopicIds,
+    ) -> Result<Option<HistoryLoss>, QueryError> {
+        if let Some(topic) = self.find_lost_topic(internal, known)? {
+            return Ok(Some(HistoryLoss::InternalTopic(topic)));
+        }
+        if self.has_backup_records != Some(true) {
+            return Ok(None);
+        }
+        Ok(match check_offset_backup(self.admin, self.streams, internal)? {
+            Some(BackupMismatch::LostTopic(topic)) => Some(HistoryLoss::InternalTopic(topic)),
+            Some(BackupMismatch::NewerChangelog(_)) if self.may_read_again() => None,
+            mismatch => mismatch.map(HistoryLoss::Backup),
+        })
+    }
+
+    fn find_lost_topic(
         &self,
         needed: &BTreeSet<String>,
         known: &TopicIds,
-    ) -> Result<Option<HistoryLoss>, AdminError> {
-        let has_run_on_this_release =
-            self.has_backup_records == Some(true) || (self.has_task_offsets && !self.is_of_earlier_release());
+    ) -> Result<Option<String>, AdminError> {
+        let has_backup = self.has_backup_records == Some(true);
+        let has_run_on_this_release = has_backup || (self.has_task_offsets && !self.is_of_earlier_release());
         // The topology of an earlier release may have had fewer topics, but a view has always stored its result.
-        let result_topic = format!("{}-{STORE}-changelog", self.application_id);
+        let result_topic = format!("{}-{STORE}-changelog", self.streams.application_id);
         let is_view = self.started.query.sink.is_view();
-        let has_existed = |topic: &String| has_run_on_this_release || (is_view && *topic == result_topic);
+        // A replaced query may need a new changelog, so `check_offset_backup` decides whether one has existed. An edited
+        // file is not checked as a replacement is, and its new changelog would lack the earlier records.
+        let is_left_to_backup =
+            |topic: &String| has_backup && !self.is_headless && topic.ends_with("-changelog");
+        let has_existed = |topic: &String| {
+            (has_run_on_this_release && !is_left_to_backup(topic)) || (is_view && *topic == result_topic)
+        };
         let current = topic_ids(self.admin, needed)?;
         let is_lost = |topic: &&String| match known.get(*topic) {
             Some(id) => current.get(*topic) != Some(id),
             None => has_existed(topic) && !current.contains_key(*topic),
         };
-        Ok(needed.iter().find(is_lost).cloned().map(HistoryLoss::InternalTopic))
+        Ok(needed.iter().find(is_lost).cloned())
     }
 
     /// Returns what a query without offsets has lost. Its `sources` are the topics that were not recreated, and it starts at
@@ -122,16 +157,21 @@ impl<'a> QueryHistory<'a> {
         skipped: &[&str],
     ) -> Result<Option<HistoryLoss>, AdminError> {
         // A server that already runs the query may not have reached its first commit.
-        if has_members(self.admin, self.application_id)? {
+        if self.admin.has_members(&self.streams.application_id)? {
             return Ok(None);
         }
         // An empty backup shows that the query has never committed, unless servers of an earlier release had its tasks.
         let may_have_committed =
             self.has_backup_records.is_none() || (self.is_old && self.is_of_earlier_release());
-        if may_have_committed && self.has_written()? && any_has_records(self.admin, sources)? {
+        if may_have_committed && self.has_written()? && self.admin.any_has_had_records(sources)? {
             return Ok(Some(HistoryLoss::Offsets));
         }
-        Ok((self.is_old && any_has_records(self.admin, skipped)?).then_some(HistoryLoss::StartOffsets))
+        Ok((self.is_old && self.admin.any_has_had_records(skipped)?).then_some(HistoryLoss::StartOffsets))
+    }
+
+    /// Returns whether the query only stores the last record of each key, as a source table with a key does.
+    fn may_read_again(&self) -> bool {
+        self.started.only_materializes && !self.started.query.sink.is_keyless()
     }
 
     fn is_of_earlier_release(&self) -> bool {
@@ -142,30 +182,11 @@ impl<'a> QueryHistory<'a> {
     ///
     /// A young query may have crashed before its first commit, or share its sink, so only its changelogs count.
     fn has_written(&self) -> Result<bool, AdminError> {
-        let mut written = internal_topics(self.admin, self.application_id)?;
+        let mut written = internal_topics(self.admin, &self.streams.application_id)?;
         written.retain(|topic| self.is_old || topic.ends_with("-changelog"));
         if self.is_old && !self.started.only_materializes {
             written.push(self.started.query.sink.topic.name.clone());
         }
-        let written: Vec<&str> = written.iter().map(|topic| &**topic).collect();
-        any_has_records(self.admin, &written)
-    }
-}
-
-fn any_has_records(admin: &BlockingAdmin, topics: &[&str]) -> Result<bool, AdminError> {
-    for topic in topics {
-        if has_records(admin, topic)? == Some(true) {
-            return Ok(true);
-        }
-    }
-    Ok(false)
-}
-
-/// Returns whether a topic has ever had a record; `None` if it does not exist, or the server may not see it.
-fn has_records(admin: &BlockingAdmin, topic: &str) -> Result<Option<bool>, AdminError> {
-    match ends(admin, &[topic]) {
-        Ok(ends) => Ok(Some(ends.values().any(|end| *end > 0))),
-        Err(error) if is_absent(&error) => Ok(None),
-        Err(error) => Err(error),
+        self.admin.any_has_had_records(written)
     }
 }

@@ -118,7 +118,7 @@ impl QueryTopics {
         Self {
             id: id.into(),
             started: started.clone(),
-            is_headless: host.config.queries_file.is_some(),
+            is_headless: host.config.is_headless(),
             inspector: host.inspector.clone(),
             start_counts,
             findings: Mutex::new(findings),

@@ -21,7 +21,7 @@ use tidemill_client::{AdminError, OffsetSpec, Properties, TopicPartition};
 use super::publisher::Publisher;
 use super::query_config::application_id;
 use super::registry::PersistentQueries;
-use super::topic_offsets::{ends, internal_topics, offsets};
+use super::topic_offsets::{ends, internal_topics};
 use super::unread::retain_unread;
 use crate::engine::{Session, Stage, StartedQuery, Transition};
 use crate::server::commands::log::Command;
@@ -188,7 +188,7 @@ impl Rebuilds {
 
     fn left(&self, id: &str, started: &StartedQuery) -> Result<String, AdminError> {
         let topics = started.query.plan.topics();
-        let starts = offsets(&self.context.admin, &topics, OffsetSpec::Earliest)?;
+        let starts = self.context.admin.topic_offsets(&topics, OffsetSpec::Earliest)?;
         let ends = ends(&self.context.admin, &topics)?;
         let committed =
             self.context.admin.list_group_offsets(&application_id(&self.context.config, id), None)?;

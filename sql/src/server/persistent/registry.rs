@@ -124,15 +124,15 @@ impl PersistentQueries {
         }
         let internal: Vec<String> =
             running.values().flat_map(|query| query.topics.internal_topics().into_keys()).collect();
-        let internal = match topic_ids(&self.context.admin, &internal) {
-            Ok(ids) => ids,
-            Err(error) => return tracing::debug!(%error, "cannot check the internal topics of the queries"),
-        };
+        let internal = topic_ids(&self.context.admin, &internal)
+            .inspect_err(|error| tracing::debug!(%error, "cannot check the internal topics of the queries"));
         let session = session();
         for (id, query) in &running {
             if let Some(started) = session.started().get(id) {
                 query.topics.check_logs(&logs, &lost_deletes);
-                query.topics.check_internal_topics(&internal);
+                if let Ok(internal) = &internal {
+                    query.topics.check_internal_topics(internal);
+                }
                 query.share_withheld(&self.context.admin);
                 query.set_paused(started.is_paused);
             }

@@ -337,7 +337,7 @@ fn run(
         }
         history.find_lost_offsets(&sources, &skipped)?
     } else {
-        history.find_lost_topic(&internal, &topics.internal_topics())?
+        history.find_lost_state(&internal, &topics.internal_topics())?
     };
     if let Some(loss) = loss {
         topics.note_loss(&loss)?;
@@ -368,6 +368,11 @@ fn run(
     }
     let application = Application::start_guarded(topology, streams, topics.guard())?;
     internal.insert(offset_backup_topic(&streams.application_id));
-    topics.set_internal_topics(topic_ids(admin, &internal)?);
+    match topic_ids(admin, &internal) {
+        Ok(ids) => topics.set_internal_topics(ids),
+        Err(error) => {
+            tracing::warn!(%error, "cannot look up the internal topics of a query; their deletion goes unnoticed until it restarts")
+        }
+    }
     Ok(application)
 }

@@ -9,12 +9,12 @@ use std::sync::Arc;
 
 use tidemill_client::{BlockingConsumer, TopicPartition};
 
-use super::record_sender::Offsets;
 use super::shared_context::SharedTaskContext;
 use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::restore::restorer::consumer_error;
 use crate::runtime::task::partition_time;
 use crate::runtime::task::stream_task::Task;
+use crate::runtime::topics::offset_backup::Offsets;
 use crate::runtime::topics::sources::{Reader, SourceTopics};
 use crate::task_id::TaskId;
 
@@ -56,7 +56,7 @@ impl AssignedPartitions {
         known.difference(&self.tasks()).copied().collect()
     }
 
-    fn tasks(&self) -> BTreeSet<TaskId> {
+    pub(super) fn tasks(&self) -> BTreeSet<TaskId> {
         self.readers.values().map(|reader| reader.task).collect()
     }
 

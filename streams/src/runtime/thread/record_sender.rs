@@ -6,12 +6,12 @@
 //!
 //! Exactly once: the first record after a commit begins a transaction, which also includes the input offsets.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use tidemill_client::{
     BlockingConsumer, BlockingProducer, BorrowedRecord, CommitError, ConfigError, Delivery, HeaderRef,
-    OffsetAndMetadata, Producer, ProducerConfig, ProducerRecord, RunRecord, TopicPartition, TransactionError,
+    Producer, ProducerConfig, ProducerRecord, RunRecord, SendError, TopicPartition, TransactionError,
     murmur2_partition,
 };
 use tidemill_recovery::{Recoverable, Recovery};
@@ -20,6 +20,7 @@ use crate::operator::failure_handlers::RecordFailureHandler;
 use crate::operator::output::{OutgoingRecord, Placement};
 use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::errors::sent_records::SentRecords;
+use crate::runtime::topics::offset_backup::{CommitBackup, Offsets};
 
 /// Deliveries that are kept between two commits, 24 bytes each; records of one batch that were sent together share one.
 const MAX_UNCONFIRMED_RECORDS: usize = 500_000;
@@ -30,9 +31,6 @@ const RUN_RECORDS: usize = 1_000;
 const MIN_RUN_RECORDS: usize = 8;
 /// How often a transaction operation is attempted after timeouts, for `max.block.ms` each.
 const MAX_WAITS: u32 = 5;
-
-/// Input offsets to commit.
-pub(super) type Offsets = BTreeMap<TopicPartition, OffsetAndMetadata>;
 
 /// The sending half of a stream thread.
 pub(super) struct RecordSender {
@@ -237,8 +235,8 @@ impl RecordSender {
     /// Waits until all sent records are acknowledged, and commits `offsets`. Returns false if a rebalance
     /// defers the offset commit.
     ///
-    /// The `backup` records of the offsets are part of the transaction. Without one they are written last, so that they
-    /// never cover output that was not acknowledged.
+    /// The `backup` is part of the transaction. Without one it is written last, so that it
+    /// never covers output that was not acknowledged.
     ///
     /// # Errors
     /// [`ThreadError`] if a send or the commit fails. With transactions, the caller must then abort.
@@ -246,14 +244,21 @@ impl RecordSender {
         &mut self,
         consumer: &BlockingConsumer,
         offsets: Offsets,
-        backup: Vec<ProducerRecord>,
+        mut backup: Option<CommitBackup>,
     ) -> Result<bool, ThreadError> {
         if self.is_transactional() {
             self.begin()?;
-            self.send_backup(backup)?;
+            if let Some(backup) = &mut backup {
+                self.send_backup(std::mem::take(&mut backup.records))?;
+                // The changes are acknowledged while the offsets are added to the transaction.
+                self.producer.end_linger();
+            }
             if let Some(group) = consumer.group_metadata() {
                 let sent = self.producer.send_offsets_to_transaction(offsets, &group);
                 sent.map_err(ThreadError::Transaction)?;
+            }
+            if let Some(backup) = backup {
+                self.send_backup(backup.wait_for_changelog_records())?;
             }
             wait_for(|| self.producer.commit_transaction())?;
             self.transaction = TransactionPhase::Ready;
@@ -263,8 +268,12 @@ impl RecordSender {
         }
         self.confirm()?;
         let is_committed = offsets.is_empty() || commit_offsets(consumer, offsets)?;
-        if is_committed && !backup.is_empty() {
-            self.send_backup(backup)?;
+        if let Some(mut backup) = backup {
+            if is_committed {
+                self.send_backup(std::mem::take(&mut backup.records))?;
+            }
+            // The commit that repeats deferred offsets does not repeat the changes.
+            self.send_backup(backup.wait_for_changelog_records())?;
             self.confirm()?;
         }
         Ok(is_committed)
@@ -272,7 +281,10 @@ impl RecordSender {
 
     fn send_backup(&mut self, records: Vec<ProducerRecord>) -> Result<(), ThreadError> {
         for record in records {
-            let delivery = self.producer.send(record).map_err(ThreadError::Send)?;
+            let delivery = self.producer.send(record).map_err(|error| match error {
+                SendError::Transaction { source } => ThreadError::Transaction(source),
+                error => ThreadError::Send(error),
+            })?;
             self.note(delivery);
         }
         Ok(())

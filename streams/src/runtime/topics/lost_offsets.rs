@@ -1,14 +1,26 @@
-//! Warns about an application whose state has outlived its committed offsets.
+//! Warns about an application whose state does not fit its committed offsets.
 
-use tidemill_client::{AdminError, BlockingAdmin, TopicPartition};
+use std::collections::BTreeSet;
+use std::error::Error;
 
-use super::internal::TopicPlan;
-use super::offset_backup::{OFFSET_BACKUP_KEY, end_offsets, offset_backup_topic};
+use tidemill_client::BlockingAdmin;
+
+use super::offset_backup::{OFFSET_BACKUP_KEY, check_offset_backup, offset_backup_topic};
+use crate::runtime::config::StreamsConfig;
 
 /// Logs the warning, if it applies.
-pub(crate) fn check(admin: &BlockingAdmin, application_id: &str, plan: &TopicPlan, has_backup: bool) {
-    match lost_offsets_warning(admin, application_id, plan, has_backup) {
-        Ok(Some(warning)) => tidemill_config::warn(&warning),
+pub(crate) fn check(
+    admin: &BlockingAdmin,
+    config: &StreamsConfig,
+    internal_topics: &BTreeSet<String>,
+    has_backup: bool,
+) {
+    let application_id = &config.application_id;
+    match find_cause(admin, config, internal_topics, has_backup) {
+        Ok(Some(cause)) => tidemill_config::warn(&format_args!(
+            "application {application_id}: {cause}. To compute the state again, stop the application and run: \
+             tidemill streams reset {application_id} --input-topic TOPIC --execute"
+        )),
         Ok(None) => {}
         Err(error) => {
             tracing::warn!(%error, "cannot check whether the offsets of the application have expired")
@@ -16,78 +28,64 @@ pub(crate) fn check(admin: &BlockingAdmin, application_id: &str, plan: &TopicPla
     }
 }
 
-fn any_has_records(
+/// Returns why the state does not fit the backup of the offsets, or that it has offsets neither there nor in the group.
+fn find_cause(
     admin: &BlockingAdmin,
-    partitions: impl IntoIterator<Item = TopicPartition>,
-) -> Result<bool, AdminError> {
-    Ok(end_offsets(admin, partitions)?.values().any(|end| *end > 0))
-}
-
-/// Returns the warning for an application that has processed records, and has offsets neither in its group nor in a backup.
-fn lost_offsets_warning(
-    admin: &BlockingAdmin,
-    application_id: &str,
-    plan: &TopicPlan,
+    config: &StreamsConfig,
+    internal_topics: &BTreeSet<String>,
     has_backup: bool,
-) -> Result<Option<String>, AdminError> {
-    if plan.internal.is_empty() || !admin.list_group_offsets(application_id, None)?.is_empty() {
+) -> Result<Option<String>, Box<dyn Error>> {
+    let application_id = &config.application_id;
+    if has_backup && admin.any_has_had_records([offset_backup_topic(application_id)])? {
+        let mismatch = check_offset_backup(admin, config, internal_topics)?;
+        return Ok(mismatch.map(|mismatch| mismatch.to_string()));
+    }
+    if internal_topics.is_empty() || !admin.list_group_offsets(application_id, None)?.is_empty() {
         return Ok(None);
     }
     // A running instance may not have reached its first commit.
-    let groups = admin.describe_groups(&[application_id])?;
-    if groups.iter().any(|(_, group)| group.as_ref().is_ok_and(|group| !group.members.is_empty())) {
+    if admin.has_members(application_id)? {
         return Ok(None);
     }
-    let backup = TopicPartition::new(offset_backup_topic(application_id), 0);
-    if has_backup && any_has_records(admin, [backup])? {
-        return Ok(None);
-    }
-    let internal = plan.internal.iter().flat_map(|topic| {
-        (0..topic.partitions).map(|partition| TopicPartition::new(topic.name.as_str(), partition))
-    });
-    Ok(any_has_records(admin, internal)?.then(|| {
+    Ok(admin.any_has_had_records(internal_topics)?.then(|| {
         format!(
-            "application {application_id} has state, but its consumer group has no offsets, so it may process records twice \
-             or skip them. Offsets expire after the broker's offsets.retention.minutes; {OFFSET_BACKUP_KEY}=true keeps them. \
-             To compute the state again, stop the application and run: tidemill streams reset {application_id} \
-             --input-topic TOPIC --execute"
+            "it has state, but its consumer group has no offsets, so it may process records twice or skip them. Offsets \
+             expire after the broker's offsets.retention.minutes; {OFFSET_BACKUP_KEY}=true keeps them"
         )
     }))
 }
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
-    use tidemill_client::{OffsetAndMetadata, ProducerRecord};
+    use tidemill_client::{OffsetAndMetadata, ProducerRecord, TopicPartition};
     use tidemill_testkit::TestBroker;
 
     use super::*;
-    use crate::runtime::topics::internal::InternalTopic;
-    use crate::runtime::topics::offset_backup::planned_topic;
 
     #[test]
-    fn state_without_any_offsets_gets_a_warning() {
+    fn state_without_matching_offsets_gets_a_warning() {
+        const CHANGELOG: &str = "app-counts-changelog";
         let broker = TestBroker::start();
-        let changelog = InternalTopic { name: "app-counts-changelog".to_owned(), ..planned_topic("app") };
-        broker.create_topic(&changelog.name, 1);
+        broker.create_topic(CHANGELOG, 1);
         broker.create_topic(&offset_backup_topic("app"), 1);
-        let plan = TopicPlan {
-            source_partitions: BTreeMap::new(),
-            readers: BTreeMap::new(),
-            internal: vec![changelog],
-        };
-        let warning = |has_backup| lost_offsets_warning(&broker.admin(), "app", &plan, has_backup).unwrap();
-        assert_eq!(warning(false), None, "the application is new");
+        let config = StreamsConfig::new("app", &broker.bootstrap_servers());
+        let topics = BTreeSet::from([CHANGELOG.to_owned()]);
+        let cause = |has_backup| find_cause(&broker.admin(), &config, &topics, has_backup).unwrap();
+        assert_eq!(cause(false), None, "the application is new");
 
-        broker.produce_all([ProducerRecord::new("app-counts-changelog").key("k").value("1")]);
-        assert!(warning(true).unwrap().contains("tidemill streams reset app"));
-        broker.produce_all([ProducerRecord::new(offset_backup_topic("app")).key("k").value("1")]);
-        assert_eq!(warning(true), None);
-        assert!(warning(false).is_some(), "a backup that is not used may be outdated");
+        let write_change = || broker.produce_all([ProducerRecord::new(CHANGELOG).key("k").value("1")]);
+        write_change();
+        assert!(cause(true).unwrap().contains("has no offsets"));
+        let saved = ProducerRecord::new(offset_backup_topic("app")).key(format!("{CHANGELOG}-0"));
+        broker.produce_all([saved.value(r#"{"version":1,"topic_id":null,"offset":1,"metadata":""}"#)]);
+        assert_eq!(cause(true), None);
+        assert!(cause(false).is_some(), "a backup that is not used may be outdated");
+        write_change();
+        assert!(cause(true).unwrap().contains("older than topic app-counts-changelog"));
 
-        let offsets = [(TopicPartition::new("app-counts-changelog", 0), OffsetAndMetadata::new(1))].into();
+        let offsets = [(TopicPartition::new(CHANGELOG, 0), OffsetAndMetadata::new(1))].into();
         broker.admin().alter_group_offsets("app", &offsets).unwrap();
-        assert_eq!(warning(false), None);
+        assert_eq!(cause(false), None);
+        assert_eq!(cause(true), None);
     }
 }

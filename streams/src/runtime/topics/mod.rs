@@ -2,7 +2,7 @@
 //!
 //! `sources` resolves the source topics and patterns. `internal` creates the changelog and repartition topics,
 //! `validation` checks existing ones, and `purge` deletes processed records from repartition topics.
-//! `offset_backup` keeps the committed offsets in a topic, and `lost_offsets` warns about state without offsets.
+//! `offset_backup` keeps the committed offsets in a topic, and `lost_offsets` warns about state that does not fit them.
 
 pub(super) mod guard;
 pub(super) mod internal;

@@ -6,6 +6,7 @@
 //! commit, so the tasks restart from there.
 
 use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
 
 use tidemill_client::{BlockingConsumer, Delivery, OffsetAndMetadata, TopicPartition};
 
@@ -13,12 +14,19 @@ use super::ThreadTasks;
 use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::task::partition_time;
 use crate::runtime::task::stream_task::PreparedCommit;
-use crate::runtime::thread::record_sender::Offsets;
-use crate::runtime::topics::offset_backup::OffsetBackup;
+use crate::runtime::topics::offset_backup::{CommitBackup, OffsetBackup, Offsets};
 use crate::task_id::TaskId;
 
 /// Estimated overlay bytes per changed byte: the deserialized value, the change and the resulting update.
 const OVERLAY_BYTES_PER_CHANGED: usize = 6;
+
+/// A task whose changes have been sent.
+struct SentTask {
+    id: TaskId,
+    commit: PreparedCommit,
+    /// The last changelog record of each store that has changed.
+    last_changes: HashMap<usize, Delivery>,
+}
 
 impl ThreadTasks {
     /// Commits every task with uncommitted work.
@@ -36,7 +44,7 @@ impl ThreadTasks {
         start_offsets: Offsets,
         consumer: &BlockingConsumer,
     ) -> Result<bool, ThreadError> {
-        let mut prepared: Vec<(TaskId, PreparedCommit, HashMap<usize, Delivery>)> = Vec::new();
+        let mut prepared: Vec<SentTask> = Vec::new();
         let mut offsets = BTreeMap::new();
         for (id, task) in self.running.iter_mut().filter(|(_, task)| task.needs_commit()) {
             let commit = task.prepare_commit().map_err(ThreadError::Task)?;
@@ -49,7 +57,7 @@ impl ThreadTasks {
                 let metadata = partition_time::encode(time_ms, frontiers.get(&partition).copied());
                 offsets.insert(partition, OffsetAndMetadata { metadata, ..OffsetAndMetadata::new(offset) });
             }
-            prepared.push((*id, commit, last_changes));
+            prepared.push(SentTask { id: *id, commit, last_changes });
         }
         if prepared.is_empty() && start_offsets.is_empty() {
             // The share may have shrunk because other threads now need memory.
@@ -58,17 +66,18 @@ impl ThreadTasks {
             return Ok(true);
         }
         self.assigned.remove_deleted_topics(&mut offsets, &self.committed, consumer);
+        let starts_tasks = !start_offsets.is_empty();
         offsets.extend(start_offsets);
         let next: Vec<_> = offsets.iter().map(|(partition, next)| (partition.clone(), next.offset)).collect();
-        let backup = self.backup.as_ref().map(|backup| backup.records(&offsets, consumer));
-        let offsets_are_committed = self.sender.commit(consumer, offsets, backup.unwrap_or_default())?;
+        let backup = self.backup_of(&offsets, &prepared, starts_tasks, consumer)?;
+        let offsets_are_committed = self.sender.commit(consumer, offsets, backup)?;
         if offsets_are_committed {
             self.committed.extend(next);
             self.purge.run(self.context.clock.now().monotonic, &self.committed);
         }
         self.undone = 0;
-        let overlay_limit_bytes = self.overlay_limit_bytes(prepared.iter().map(|(_, commit, _)| commit));
-        for (id, commit, last_changes) in prepared {
+        let overlay_limit_bytes = self.overlay_limit_bytes(prepared.iter().map(|task| &task.commit));
+        for SentTask { id, commit, last_changes } in prepared {
             let mut end_offsets = Vec::with_capacity(last_changes.len());
             for (store, delivery) in last_changes {
                 let metadata = delivery.wait().map_err(ThreadError::Delivery)?;
@@ -82,6 +91,44 @@ impl ThreadTasks {
             }
         }
         Ok(offsets_are_committed)
+    }
+
+    /// Returns what a commit saves, if the application has a backup.
+    fn backup_of(
+        &self,
+        offsets: &Offsets,
+        sent_tasks: &[SentTask],
+        starts_tasks: bool,
+        consumer: &BlockingConsumer,
+    ) -> Result<Option<CommitBackup>, ThreadError> {
+        let Some(backup) = &self.backup else { return Ok(None) };
+        let mut commit = backup.of_commit(offsets, consumer);
+        if starts_tasks {
+            // An earlier owner may have written to the changelogs without a backup.
+            let waiting = self.assigned.tasks().into_iter().filter(|id| !self.running.contains_key(id));
+            for (changelog, end) in backup.end_offsets(waiting.flat_map(|id| self.changelogs_of(id)))? {
+                commit.add_changelog_end(&changelog, end);
+            }
+        }
+        for task in sent_tasks {
+            for (store, delivery) in &task.last_changes {
+                commit.add_last_change(self.changelog(*store, task.id), delivery.clone());
+            }
+        }
+        Ok(Some(commit))
+    }
+
+    /// Returns the changelog partitions that a task writes.
+    fn changelogs_of(&self, task: TaskId) -> impl Iterator<Item = TopicPartition> {
+        let topology = &self.context.topology;
+        let stores = topology.sub_topologies()[task.sub_topology].stores.iter();
+        stores
+            .filter(|store| topology.stores()[**store].logged)
+            .map(move |store| self.changelog(*store, task))
+    }
+
+    fn changelog(&self, store: usize, task: TaskId) -> TopicPartition {
+        TopicPartition::new(Arc::clone(&self.changelog_topics[store]), task.partition)
     }
 
     /// Gives the group and the backup the same offsets for newly assigned partitions. Returns false if a rebalance

@@ -1,26 +1,25 @@
 //! Keeps a copy of an application's committed offsets in a compacted topic, because a broker removes the offsets of a
 //! group that has been empty for `offsets.retention.minutes`. State and output outlive them.
 //!
-//! ```text
-//! TOPIC-PARTITION   {"version":1,"topic_id":"hM3..","offset":42,"metadata":"AgAA.."}
-//! ```
-//!
-//! Only the owner of a partition writes its record: when it is assigned, and with each commit.
+//! Only the owner of a partition writes its record: when it is assigned, and with each commit. The same commit saves
+//! the ends of the task's changelogs, by which `check` recognizes an outdated backup and a lost changelog.
+
+mod check;
+mod saved;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::error::Error;
 use std::slice;
 use std::sync::Arc;
-use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
 use tidemill_client::{
-    AdminError, BlockingAdmin, BlockingConsumer, Consumer, ConsumerConfig, ErrorCode, IsolationLevel,
+    AdminError, BlockingAdmin, BlockingConsumer, ConsumerConfig, Delivery, ErrorCode, IsolationLevel,
     OffsetAndMetadata, OffsetSpec, ProducerRecord, Properties, TopicPartition,
 };
 use tidemill_config::{Settings, warn};
 use tidemill_recovery::{Recoverable, Recovery};
 
+pub use self::check::{BackupMismatch, check_offset_backup};
+use self::saved::{SavedOffset, SavedOffsets};
 use super::internal::{self, InternalTopic, SMALL_SEGMENT_BYTES};
 use crate::runtime::config::StreamsConfig;
 use crate::runtime::errors::kinds::{StartError, ThreadError};
@@ -28,12 +27,8 @@ use crate::runtime::errors::kinds::{StartError, ThreadError};
 /// The configuration key that enables the backup.
 pub const OFFSET_BACKUP_KEY: &str = "tidemill.offsets.backup";
 
-const VERSION: u8 = 1;
-const POLL: Duration = Duration::from_millis(100);
-/// A read waits for the open transaction of a crashed instance to time out. It fails after this many polls without records.
-const MAX_IDLE_POLLS: u32 = 600;
-
-type Offsets = BTreeMap<TopicPartition, OffsetAndMetadata>;
+/// Input offsets to commit.
+pub(crate) type Offsets = BTreeMap<TopicPartition, OffsetAndMetadata>;
 
 /// Returns the topic in which an application with [`OFFSET_BACKUP_KEY`] keeps its offsets.
 ///
@@ -43,7 +38,7 @@ pub fn offset_backup_topic(application_id: &str) -> String {
     format!("{application_id}-tidemill-offsets-changelog")
 }
 
-pub(super) fn planned_topic(application_id: &str) -> InternalTopic {
+fn planned_topic(application_id: &str) -> InternalTopic {
     InternalTopic {
         name: offset_backup_topic(application_id),
         partitions: 1,
@@ -87,19 +82,40 @@ pub(crate) fn prepare(
     Ok(exists)
 }
 
-/// The value of a backup record.
-#[derive(Serialize, Deserialize)]
-struct SavedOffset {
-    version: u8,
-    /// `None` if the cluster has no topic ids.
-    topic_id: Option<String>,
-    offset: i64,
-    metadata: String,
+/// What one commit saves.
+pub(crate) struct CommitBackup {
+    topic: Arc<str>,
+    /// The records of the input offsets, and of the changelogs of tasks that start.
+    pub(crate) records: Vec<ProducerRecord>,
+    /// The last record that the commit writes to each changelog partition.
+    last_changes: Vec<(TopicPartition, Delivery)>,
+}
+
+impl CommitBackup {
+    pub(crate) fn add_changelog_end(&mut self, changelog: &TopicPartition, end_offset: i64) {
+        self.records.push(SavedOffset::of_changelog(end_offset).record(&self.topic, changelog));
+    }
+
+    pub(crate) fn add_last_change(&mut self, changelog: TopicPartition, delivery: Delivery) {
+        self.last_changes.push((changelog, delivery));
+    }
+
+    /// Waits until the last changes are acknowledged, and returns the records that save the ends of their changelogs.
+    /// A change that has failed gets none, and fails the commit.
+    pub(crate) fn wait_for_changelog_records(self) -> Vec<ProducerRecord> {
+        let mut records = Vec::new();
+        for (changelog, delivery) in self.last_changes {
+            if let Ok(written) = delivery.wait() {
+                records.push(SavedOffset::of_changelog(written.offset + 1).record(&self.topic, &changelog));
+            }
+        }
+        records
+    }
 }
 
 /// The backup as one stream thread uses it.
 pub(crate) struct OffsetBackup {
-    partition: TopicPartition,
+    topic: Arc<str>,
     admin: BlockingAdmin,
     reader: ConsumerConfig,
     /// The assigned partitions whose offsets have not been looked up.
@@ -114,7 +130,7 @@ impl OffsetBackup {
     /// Creates a backup that is read with the connection settings of `reader`.
     pub(crate) fn new(application_id: &str, admin: BlockingAdmin, reader: ConsumerConfig) -> Self {
         Self {
-            partition: TopicPartition::new(offset_backup_topic(application_id), 0),
+            topic: offset_backup_topic(application_id).into(),
             admin,
             reader: ConsumerConfig { isolation_level: IsolationLevel::ReadCommitted, ..reader },
             new_partitions: BTreeSet::new(),
@@ -170,25 +186,27 @@ impl OffsetBackup {
         Ok(offsets)
     }
 
-    /// Returns the records that save `offsets`.
-    pub(crate) fn records(&self, offsets: &Offsets, consumer: &BlockingConsumer) -> Vec<ProducerRecord> {
-        let record = |(partition, next): (&TopicPartition, &OffsetAndMetadata)| {
+    /// Returns the backup of a commit of `offsets`.
+    pub(crate) fn of_commit(&self, offsets: &Offsets, consumer: &BlockingConsumer) -> CommitBackup {
+        let mut records = Vec::new();
+        for (partition, next) in offsets {
             // The consumer knows a topic that was recreated since the assignment.
             let topic_id = consumer.topic_id(&partition.topic);
             let topic_id = topic_id.or_else(|| self.topic_ids.get(&partition.topic).cloned());
-            let saved = SavedOffset {
-                version: VERSION,
-                topic_id,
-                offset: next.offset,
-                metadata: next.metadata.clone(),
-            };
-            let value = serde_json::to_vec(&saved).expect("numbers and strings can be serialized");
-            ProducerRecord::new(Arc::clone(&self.partition.topic))
-                .partition(0)
-                .key(key(partition))
-                .value(value)
-        };
-        offsets.iter().map(record).collect()
+            records.push(SavedOffset::of_source(next, topic_id).record(&self.topic, partition));
+        }
+        CommitBackup { topic: Arc::clone(&self.topic), records, last_changes: Vec::new() }
+    }
+
+    /// Returns the end offsets of `partitions`.
+    ///
+    /// # Errors
+    /// [`ThreadError::Changelog`] if one of them cannot be looked up.
+    pub(crate) fn end_offsets(
+        &self,
+        partitions: impl IntoIterator<Item = TopicPartition>,
+    ) -> Result<BTreeMap<TopicPartition, i64>, ThreadError> {
+        self.admin.partition_offsets(partitions, OffsetSpec::Latest).map_err(ThreadError::Changelog)
     }
 
     fn look_up_topic_ids(&mut self) -> Result<(), AdminError> {
@@ -210,75 +228,15 @@ impl OffsetBackup {
 
     /// Returns the last saved offset of each of `partitions` that has one.
     fn read(&self, partitions: &[TopicPartition]) -> Result<Vec<(TopicPartition, SavedOffset)>, ThreadError> {
-        if partitions.is_empty() {
+        // An empty partition needs no offset.
+        if self.end_offsets(partitions.iter().cloned())?.values().all(|end| *end == 0) {
             return Ok(Vec::new());
         }
-        let ends = end_offsets(&self.admin, partitions.iter().chain([&self.partition]).cloned());
-        let mut ends = ends.map_err(ThreadError::Changelog)?;
-        // An empty partition needs no offset.
-        ends.retain(|_, end| *end > 0);
-        let Some(end_offset) = ends.remove(&self.partition).filter(|_| !ends.is_empty()) else {
-            return Ok(Vec::new());
-        };
-        let failed = |reason: String| ThreadError::Consumer {
-            action: "read the backup of the offsets",
-            reason: format!("topic {}: {reason}", self.partition.topic),
-        };
-        let values = self.last_values(end_offset).map_err(|error| failed(error.to_string()))?;
+        let saved = SavedOffsets::read(&self.admin, &self.reader, &self.topic)?;
         let mut offsets = Vec::new();
         for partition in partitions {
-            let Some(value) = values.get(key(partition).as_bytes()) else { continue };
-            match serde_json::from_slice::<SavedOffset>(value) {
-                Ok(saved) if saved.version == VERSION => offsets.push((partition.clone(), saved)),
-                _ => {
-                    return Err(failed(format!(
-                        "record {} is not of version {VERSION}; start the release that wrote it, or set the offset with \
-                         tidemill group reset-offsets",
-                        key(partition)
-                    )));
-                }
-            }
+            offsets.extend(saved.get(partition)?.map(|saved| (partition.clone(), saved)));
         }
         Ok(offsets)
     }
-
-    /// Reads the topic up to `end_offset`, and returns the last committed value of each key.
-    fn last_values(&self, end_offset: i64) -> Result<HashMap<Vec<u8>, Vec<u8>>, Box<dyn Error>> {
-        let mut values = HashMap::new();
-        let reader = Consumer::connect(self.reader.clone())?.blocking();
-        reader.assign(vec![self.partition.clone()])?;
-        let mut idle_polls = 0;
-        while reader.position(&self.partition)? < end_offset {
-            if idle_polls == MAX_IDLE_POLLS {
-                return Err(
-                    format!("no progress towards offset {end_offset}; a transaction may be open").into()
-                );
-            }
-            let polled = reader.poll(POLL)?;
-            idle_polls = if polled.is_empty() { idle_polls + 1 } else { 0 };
-            for record in polled.batches().flat_map(|batch| batch.records()) {
-                let record = record?;
-                let key = record.key.unwrap_or_default().to_vec();
-                match record.value {
-                    Some(value) => values.insert(key, value.to_vec()),
-                    None => values.remove(&key),
-                };
-            }
-        }
-        Ok(values)
-    }
-}
-
-fn key(partition: &TopicPartition) -> String {
-    format!("{}-{}", partition.topic, partition.partition)
-}
-
-/// Returns the end offsets of `partitions`; 0 for one that has never had a record.
-pub(super) fn end_offsets(
-    admin: &BlockingAdmin,
-    partitions: impl IntoIterator<Item = TopicPartition>,
-) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
-    let wanted = partitions.into_iter().map(|partition| (partition, OffsetSpec::Latest)).collect();
-    let ends = admin.list_offsets(&wanted)?.into_iter();
-    ends.map(|(partition, end)| Ok((partition, end?.map_or(0, |end| end.offset)))).collect()
 }
