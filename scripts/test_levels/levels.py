@@ -37,18 +37,19 @@ SYSTEM_RUST_TESTS = [
             "restored_targets::",
         ],
     ),
-    RustSelection(
-        "opensearch",
-        "connectors: connectors",
-        ["external::search_"],
-        {"TIDEMILL_TEST_SEARCH_SERVER": "opensearch", "TIDEMILL_TEST_SEARCH_URL": ""},
-    ),
     RustSelection("elasticsearch", "connectors: connectors", ["external::"]),
     RustSelection("compaction model", "broker/log: log", ["compaction_model::"]),
     RustSelection(
         "kill loops",
         "cli: cli",
         ["cdc_kills::", "compaction::", "copier::", "instances::", "kill::", "sql_kills::", "workload::"],
+    ),
+    # The requests in which the two servers differ. `make test-servers` runs all tests against OpenSearch.
+    RustSelection(
+        "opensearch",
+        "connectors: connectors",
+        ["external::search_edits::", "external::search_sink::", "external::search_source::"],
+        {"TIDEMILL_TEST_SEARCH_SERVER": "opensearch", "TIDEMILL_TEST_SEARCH_URL": ""},
     ),
     RustSelection("generated sql", "sql: sql", ["robustness::"]),
     RustSelection(

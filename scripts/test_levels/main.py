@@ -35,17 +35,17 @@ def main() -> int:
     start = time.monotonic()
     print("Compiling and running the tests. Each stage is reported when it ends.", flush=True)
     scratch = ScratchDirectory()
-    results: list[StageResult] = []
+    pool = StagePool(arguments.jobs)
     try:
         stages = level_stages(arguments.level, arguments.cases)
-        results = StagePool(arguments.jobs).run(matching(stages, arguments.only))
+        results = pool.run(matching(stages, arguments.only))
     except SetupError as error:
         print(f"test: {error}", file=sys.stderr)
         return 1
     except KeyboardInterrupt:
         return INTERRUPTED_STATUS
     finally:
-        scratch.close(has_failures=not all(result.passed for result in results))
+        scratch.close(has_failures=pool.has_failures)
     if arguments.level == "rust":
         output = "\n".join(result.output for result in results)
         print(f"{count(output, 'passed')} passed, {count(output, 'failed')} failed")

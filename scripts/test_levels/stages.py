@@ -47,6 +47,7 @@ class StagePool:
         self._lock = threading.Lock()
         self._running: set[subprocess.Popen[bytes]] = set()
         self._is_stopping = False
+        self.has_failures = False
 
     def run(self, stages: Iterable[Stage]) -> list[StageResult]:
         """Runs each stage as soon as `stages` yields it and a job is free."""
@@ -87,6 +88,7 @@ class StagePool:
         with self._lock:
             self._running.discard(process)
             if not self._is_stopping:
+                self.has_failures |= not passed
                 report(result)
         return result
 
