@@ -165,7 +165,8 @@ fn a_view_without_a_backup_continues_with_a_warning_if_told_to_skip() {
     let id = server.execute("SHOW MATERIALIZED VIEWS;")[0]["views"][0]["queryId"].take();
     server.execute(&format!("SET 'tidemill.lost.records.action'='skip'; RESUME {};", id.as_str().unwrap()));
     server.wait_for_view("RUNNING", "include some twice");
-    server.expect("SELECT total FROM m;", &json!([[2]]));
+    // The source repeats the record, and so does the repartition topic unless it was purged.
+    server.expect("SELECT k FROM m WHERE total IN (2, 3);", &json!([["a"]]));
 }
 
 #[test]

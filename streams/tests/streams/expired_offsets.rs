@@ -79,9 +79,8 @@ fn the_backup_of_an_aborted_transaction_is_ignored() {
             ProducerRecord::new(BACKUP_TOPIC).key(key).value(r#"{"version":1,"offset":0,"metadata":""}"#);
         producer.send(record).unwrap().wait().unwrap();
     }
-    let application = Application::start(&counting(), &config(&cluster, "one").exactly_once()).unwrap();
     producer.abort_transaction().unwrap();
-    assert_continues(&application);
+    assert_continues(&cluster.start_application(&counting(), &config(&cluster, "one").exactly_once()));
 }
 
 #[test]
