@@ -93,7 +93,7 @@ impl ThreadTasks {
         Ok(offsets_are_committed)
     }
 
-    /// Returns what a commit saves, if the application has a backup.
+    /// Returns the backup records of one commit, if the application has a backup.
     fn backup_of(
         &self,
         offsets: &Offsets,

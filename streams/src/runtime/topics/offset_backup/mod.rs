@@ -82,7 +82,7 @@ pub(crate) fn prepare(
     Ok(exists)
 }
 
-/// What one commit saves.
+/// The backup records of one commit.
 pub(crate) struct CommitBackup {
     topic: Arc<str>,
     /// The records of the input offsets, and of the changelogs of tasks that start.
