@@ -74,7 +74,7 @@ setup-system:
 
 .PHONY: build
 build: setup-build ## Compiles the unoptimised development binary
-	@[ -x $(TIDEMILL) ] || echo "Compiling Tidemill: the first build takes five to ten minutes on two cores."
+	@[ -x $(TIDEMILL) ] || echo "Compiling Tidemill: the first build takes six to twelve minutes on two cores."
 	@cargo build -p tidemill
 
 .PHONY: release
