@@ -65,10 +65,11 @@ pub use queries::{
 pub use record::{Data, Header, Headers, Record};
 pub use runtime::THREAD_STACK_BYTES;
 pub use runtime::{
-    Application, ApplicationState, BackupMismatch, CONFIG_KEYS, DeserializationExceptionHandler,
-    OFFSET_BACKUP_KEY, PositionResponse, ProcessingGuarantee, RestoreProgress, SharedRuntime, SourcePosition,
-    StartError, StateHost, StreamsConfig, ThreadError, ThreadFailureHandler, ThreadFailureResponse,
-    TopicGuard, TopicRecords, check_offset_backup, offset_backup_topic,
+    Application, ApplicationState, BackupMismatch, CHANGELOG_PURGE_KEY, CONFIG_KEYS,
+    DeserializationExceptionHandler, ExpiredChangelog, OFFSET_BACKUP_KEY, PositionResponse,
+    ProcessingGuarantee, RestoreProgress, SharedRuntime, SourcePosition, StartError, StateHost,
+    StreamsConfig, ThreadError, ThreadFailureHandler, ThreadFailureResponse, TopicGuard, TopicRecords,
+    check_offset_backup, offset_backup_topic,
 };
 pub use state::{
     CustomChange, CustomStore, Emission, KeyValueStore, ReadOnlyKeyValueStore, ReadOnlySessionStore,

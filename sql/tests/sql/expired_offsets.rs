@@ -17,8 +17,8 @@ const STREAM: &str =
     "CREATE STREAM s (k STRING, v INT) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=2);";
 const VIEW: &str = "CREATE MATERIALIZED VIEW m AS SELECT k, SUM(v) AS total FROM s GROUP BY k;";
 const COPY: &str = "CREATE STREAM c AS SELECT v FROM s;";
-/// A refresh of a view that cannot start waits for the session of a static member to time out.
-const DYNAMIC_MEMBERSHIP: (&str, &str) = ("ksql.streams.tidemill.static.membership", "false");
+/// Another server, or the refresh of a view that cannot start, waits for the session of a static member to time out.
+pub(crate) const DYNAMIC_MEMBERSHIP: (&str, &str) = ("ksql.streams.tidemill.static.membership", "false");
 
 fn write(cluster: &Cluster, partition: i32, v: i32) {
     let value = json!({ "K": "a", "V": v }).to_string();
@@ -164,7 +164,7 @@ fn a_view_without_a_backup_continues_with_a_warning_if_told_to_skip() {
     let server = cluster.plain_server("a");
     let id = server.execute("SHOW MATERIALIZED VIEWS;")[0]["views"][0]["queryId"].take();
     server.execute(&format!("SET 'tidemill.lost.records.action'='skip'; RESUME {};", id.as_str().unwrap()));
-    server.wait_for_view("RUNNING", "include some twice");
+    server.wait_for_view("RUNNING", "include some more than once");
     // The source repeats the record, and so does the repartition topic unless it was purged.
     server.expect("SELECT k FROM m WHERE total IN (2, 3);", &json!([["a"]]));
 }

@@ -10,6 +10,7 @@ mod change_events;
 mod cluster;
 mod configuration;
 mod diagnostics;
+mod expired_changelogs;
 mod expired_offsets;
 mod limits;
 mod lost_records;

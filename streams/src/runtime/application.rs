@@ -29,7 +29,7 @@ use super::thread::pool::{RunningThread, StreamThreads};
 use super::thread::shared_context::SharedTaskContext;
 use super::topics::guard::TopicGuard;
 use super::topics::sources::SourceTopics;
-use super::topics::{internal, lost_offsets, offset_backup, validation};
+use super::topics::{internal, lost_offsets, offset_backup, purge, validation};
 use crate::operator::task_metrics::TaskMetrics;
 use crate::queries::{Finder, Locations};
 use crate::state::{
@@ -131,6 +131,7 @@ impl Application {
             node_counts: Arc::clone(&node_counts),
             sources: Arc::clone(&sources),
             repartition_topics: plan.repartition_topics(),
+            purged_stores: purge::purged_stores(topology, &settings),
             has_offset_backup,
             guard,
             globals: Arc::clone(&globals),
@@ -422,7 +423,10 @@ fn prepare_topics(
     settings: &Settings<'_>,
     guard: Option<&TopicGuard>,
 ) -> Result<PreparedTopics, StartError> {
-    let (sources, plan) = SourceTopics::look_up(topology, &config.application_id, admin)?;
+    let (sources, mut plan) = SourceTopics::look_up(topology, &config.application_id, admin)?;
+    for store in purge::purged_stores(topology, settings).into_keys() {
+        plan.mark_purged(&topology.stores()[store].changelog_topic(&config.application_id));
+    }
     internal::ensure(admin, &plan.internal, config.replication_factor, settings)?;
     validation::check_source_changelogs(admin, topology)?;
     let has_offset_backup = offset_backup::prepare(admin, config, settings)?;

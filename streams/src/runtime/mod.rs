@@ -26,6 +26,7 @@ pub use config::{DeserializationExceptionHandler, KEYS as CONFIG_KEYS, Processin
 pub use errors::kinds::{StartError, ThreadError};
 pub use errors::uncaught::{ThreadFailureHandler, ThreadFailureResponse};
 pub use metrics::node_counts::TopicRecords;
+pub use restore::expired_changelogs::ExpiredChangelog;
 pub use restore::progress::RestoreProgress;
 pub use shared_runtime::SharedRuntime;
 pub use status::ApplicationState;
@@ -34,6 +35,7 @@ pub use topics::guard::{PositionResponse, SourcePosition, TopicGuard};
 pub use topics::offset_backup::{
     BackupMismatch, OFFSET_BACKUP_KEY, check_offset_backup, offset_backup_topic,
 };
+pub use topics::purge::CHANGELOG_PURGE_KEY;
 
 pub(crate) use assignor::GroupView;
 pub(crate) use errors::undecodable::Undecodable;

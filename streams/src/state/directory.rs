@@ -162,8 +162,8 @@ impl StateDirectory {
     /// reuse.
     pub(crate) fn delete_unused(self: &Arc<Self>, max_age: Duration) -> Result<(), StateError> {
         for task in self.tasks_with_state()? {
-            if let Some(unused) = self.claim(task) {
-                unused.wipe_if_old(max_age)?;
+            if let Some(unused) = self.claim(task).filter(|unused| unused.is_old(max_age)) {
+                unused.wipe()?;
             }
         }
         Ok(())
@@ -206,15 +206,13 @@ impl TaskDirectory {
         self.directory.current.lock().insert(self.task);
     }
 
-    /// Deletes the task's closed database if it was unused for `max_age`, since the changelog may have lost
-    /// tombstones.
-    pub(crate) fn wipe_if_old(&self, max_age: Duration) -> Result<(), StateError> {
+    /// Returns whether the task's closed database was unused for `max_age`.
+    pub(crate) fn is_old(&self, max_age: Duration) -> bool {
         let position = self.directory.position_path(self.task);
         // A crash before the first position was written still leaves a database.
         let last_used = fs::metadata(&position).or_else(|_| fs::metadata(position.with_file_name("rocksdb")));
         let written = last_used.and_then(|file| file.modified());
-        let is_old = written.is_ok_and(|written| written.elapsed().is_ok_and(|age| age > max_age));
-        if is_old { self.wipe() } else { Ok(()) }
+        written.is_ok_and(|written| written.elapsed().is_ok_and(|age| age > max_age))
     }
 
     /// Saves the task's changelog position for the next start.
@@ -337,8 +335,7 @@ mod tests {
         fs::create_dir_all(&database).unwrap();
         task.note_position(42);
         task.save_position().unwrap();
-        task.wipe_if_old(Duration::from_secs(3600)).unwrap();
-        assert!(database.exists());
+        assert!(!task.is_old(Duration::from_secs(3600)));
         let file = File::options().write(true).open(database.with_file_name("position")).unwrap();
         file.set_modified(std::time::SystemTime::UNIX_EPOCH).unwrap();
         directory.delete_unused(Duration::from_secs(3600)).unwrap();
@@ -350,18 +347,16 @@ mod tests {
     }
 
     #[test]
-    fn old_state_whose_process_crashed_early_is_wiped() {
+    fn state_without_a_position_file_has_the_age_of_its_database() {
         let folder = tempfile::tempdir().unwrap();
         let directory = Arc::new(StateDirectory::open(folder.path(), "flights").unwrap());
         let task = directory.claim(TaskId { sub_topology: 0, partition: 0 }).unwrap();
         let database = task.database_path().unwrap();
         fs::create_dir_all(&database).unwrap();
-        task.wipe_if_old(Duration::from_secs(3600)).unwrap();
-        assert!(database.exists());
+        assert!(!task.is_old(Duration::from_secs(3600)));
         let opened = File::options().read(true).open(&database).unwrap();
         opened.set_modified(std::time::SystemTime::UNIX_EPOCH).unwrap();
-        task.wipe_if_old(Duration::from_secs(3600)).unwrap();
-        assert!(!database.exists());
+        assert!(task.is_old(Duration::from_secs(3600)));
     }
 
     #[test]

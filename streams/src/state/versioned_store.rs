@@ -7,6 +7,7 @@
 //! A version is valid from its timestamp until that of the next one. Versions that ended before the history
 //! retention are removed when their key is next written.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::StateError;
@@ -89,6 +90,8 @@ pub(crate) struct VersionedStore<K, V> {
     history_ms: i64,
     times: StoreTimes,
     key_bytes: Vec<u8>,
+    /// The keys that have got a version before their latest one since the last commit.
+    out_of_order: BTreeSet<Vec<u8>>,
 }
 
 impl<K: Data, V: Data> VersionedStore<K, V> {
@@ -104,6 +107,7 @@ impl<K: Data, V: Data> VersionedStore<K, V> {
             history_ms,
             times,
             key_bytes: Vec::new(),
+            out_of_order: BTreeSet::new(),
         }
     }
 
@@ -171,6 +175,9 @@ impl<K: Data, V: Data> VersionedStore<K, V> {
             latest.map_or((None, true), |((time, _), version, _)| (version.0.clone(), timestamp >= time));
         self.set((timestamp, 0), Some(Version(value)))?;
         self.forget_history()?;
+        if !is_latest {
+            self.out_of_order.insert(self.key_bytes.clone());
+        }
         Ok(Put::Stored { old, is_latest })
     }
 
@@ -196,6 +203,15 @@ impl<K: Data, V: Data> VersionedStore<K, V> {
 
 impl<K: Data, V: Data> StateStore for VersionedStore<K, V> {
     fn stage(&mut self, changes: &mut Changes) -> Result<(), StateError> {
+        self.rows.stage(changes, i64::MIN)?;
+        // Compaction keeps the last record of a key, so that must be its latest version.
+        for key in std::mem::take(&mut self.out_of_order) {
+            self.key_bytes = key;
+            let latest = self.rows.fetch(&self.key_bytes, (0, i64::MAX), i64::MIN)?.next_back();
+            if let Some((row, version)) = latest.map(|(row, version, _)| (row, version.clone())) {
+                self.set(row, Some(version))?;
+            }
+        }
         self.rows.stage(changes, i64::MIN)
     }
 

@@ -61,7 +61,8 @@ impl<'a, K: Data, V: Data> WindowStore<'a, K, V> {
     }
 
     /// Stores a value for `key` in the window that starts at `start_ms`, with `timestamp` in milliseconds.
-    /// Returns false, and stores nothing, if the window is past the retention.
+    /// Returns false, and stores nothing, if the window is past the retention. The changelog record expires by
+    /// `timestamp`, which should thus not be before `start_ms`.
     ///
     /// # Errors
     /// As [`get`](Self::get).

@@ -11,6 +11,7 @@ mod compatibility;
 mod copies;
 mod describe;
 mod exactly_once;
+mod expired_changelogs;
 mod expired_offsets;
 mod failed_records;
 mod flipped_bits;

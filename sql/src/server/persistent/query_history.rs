@@ -39,7 +39,7 @@ impl HistoryLoss {
                 )
             }
             Self::Offsets => format!(
-                "the result may lack records or include some twice, because the query had no committed offsets; {EXPIRY}"
+                "the result may lack records or include some more than once, because the query had no committed offsets; {EXPIRY}"
             ),
             Self::InternalTopic(topic) => {
                 format!("the query has lost state, because its topic {topic} is missing or was created again")

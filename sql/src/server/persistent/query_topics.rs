@@ -23,7 +23,7 @@ use parking_lot::Mutex;
 use tidemill_client::retention::{BlockingLogInspector, Gap, ReadPosition, TableCleanup, TopicLog};
 use tidemill_client::{AdminError, TopicPartition};
 use tidemill_environment::{Clock, SystemClock};
-use tidemill_streams::{PositionResponse, SourcePosition, TopicGuard};
+use tidemill_streams::{ExpiredChangelog, PositionResponse, SourcePosition, TopicGuard};
 
 use super::partition_fit::{PartitionFit, plan_mismatch, state_mismatch};
 use super::query_advice::QueryAdvice;
@@ -237,7 +237,18 @@ impl QueryTopics {
                 PositionResponse::Fail(format!("cannot check topic {}: {error}", position.partition.topic))
             })
         };
-        TopicGuard::new(check).without_topic_creation()
+        let topics = Arc::clone(self);
+        TopicGuard::new(check)
+            .without_topic_creation()
+            .on_expired_changelog(move |expired| topics.note_expired_changelog(expired))
+    }
+
+    /// Only a query over a stream has windows, so it continues with a warning.
+    fn note_expired_changelog(&self, expired: &ExpiredChangelog) {
+        let with_repair = self.advice().with_repair(&expired.to_string());
+        let warning = format!("{with_repair} To keep the records of that topic, {}", expired.prevention);
+        tracing::warn!(query = %self.id, "{warning}");
+        self.findings.lock().skipped.insert(Arc::clone(&expired.partition.topic), warning);
     }
 
     /// Checks the identity and the settings of each topic. `logs` has all of them that exist.

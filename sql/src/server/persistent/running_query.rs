@@ -8,7 +8,8 @@ use serde_json::Value as Json;
 use tidemill_client::BlockingAdmin;
 use tidemill_client::retention::BlockingLogInspector;
 use tidemill_streams::{
-    Application, ApplicationState, OFFSET_BACKUP_KEY, StateHost, StreamsConfig, Topology, offset_backup_topic,
+    Application, ApplicationState, CHANGELOG_PURGE_KEY, OFFSET_BACKUP_KEY, StateHost, StreamsConfig,
+    Topology, offset_backup_topic,
 };
 
 use super::partition_fit::{keyed_topics, source_partitions};
@@ -113,10 +114,9 @@ impl RunningQuery {
             (Ok((topology, kept)), Ok(mut streams)) => {
                 // Other servers forward pull queries to this address.
                 streams.application_server = Some(address.to_owned());
-                streams
-                    .client_properties
-                    .entry(OFFSET_BACKUP_KEY.to_owned())
-                    .or_insert_with(|| true.to_string());
+                for key in [OFFSET_BACKUP_KEY, CHANGELOG_PURGE_KEY] {
+                    streams.client_properties.entry(key.to_owned()).or_insert_with(|| true.to_string());
+                }
                 let sink = &started.query.sink.topic.name;
                 errors.watch(&mut streams, &problems, sink, fails_on_production_error);
                 (topology, kept, streams)

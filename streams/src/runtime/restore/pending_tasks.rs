@@ -13,8 +13,8 @@ use crate::runtime::thread::shared_context::SharedTaskContext;
 use crate::state::{StateError, TaskDirectory};
 use crate::task_id::TaskId;
 
-/// State that was unused for this long is restored from scratch, because after a day (`delete.retention.ms`)
-/// compaction may have removed tombstones from the changelog.
+/// State that was unused for this long is restored from scratch if it lacks changes, because after a day
+/// (`delete.retention.ms`) compaction may have removed tombstones from the changelog.
 const MAX_UNUSED: Duration = Duration::from_secs(12 * 3600);
 /// How often the lag of standbys is refreshed.
 const LAG_REFRESH_INTERVAL: Duration = Duration::from_secs(1);
@@ -193,11 +193,7 @@ impl PendingTasks {
             return Ok(());
         };
         tracing::warn!(%task, "local state is ahead of its changelog; wiping it and restoring from scratch");
-        let Some(directory) = state.into_directory() else {
-            return Ok(());
-        };
-        directory.wipe().map_err(|source| ThreadError::Open { task, source })?;
-        let state = self.open(task, directory)?;
+        let state = self.wipe(state)?;
         self.restorer.add(task, state, purpose).map(drop)
     }
 
@@ -214,7 +210,32 @@ impl PendingTasks {
     }
 
     fn open(&self, task: TaskId, directory: TaskDirectory) -> Result<TaskState, ThreadError> {
-        directory.wipe_if_old(MAX_UNUSED).map_err(|source| ThreadError::Open { task, source })?;
+        let is_old = directory.is_old(MAX_UNUSED);
+        let state = self.open_as_it_is(task, directory)?;
+        // State that has every change stays, because a changelog may have expired or be disabled.
+        if is_old && self.restorer.lacks_changes(&state)? { self.wipe(state) } else { Ok(state) }
+    }
+
+    /// Replaces the state of a task with empty stores.
+    fn wipe(&self, state: TaskState) -> Result<TaskState, ThreadError> {
+        let task = state.task();
+        let topology = &self.context.topology;
+        for store in &topology.sub_topologies()[task.sub_topology].stores {
+            let store = &topology.stores()[*store];
+            if store.persistent && !store.has_changelog() {
+                tidemill_config::warn(&format_args!(
+                    "application {}, task {task}: store {} starts empty, because it has no changelog and the local \
+                     state of its task is outdated",
+                    self.context.application_id, store.name
+                ));
+            }
+        }
+        let directory = state.into_directory().expect("a pending task has a directory");
+        directory.wipe().map_err(|source| ThreadError::Open { task, source })?;
+        self.open_as_it_is(task, directory)
+    }
+
+    fn open_as_it_is(&self, task: TaskId, directory: TaskDirectory) -> Result<TaskState, ThreadError> {
         let location = StateLocation::Disk { directory, memory: &self.context.memory };
         let state: Result<TaskState, StateError> = TaskState::open(&self.context.topology, task, location);
         state.map_err(|source| ThreadError::Open { task, source })

@@ -14,6 +14,7 @@ use std::time::Duration;
 use tidemill_client::{BlockingConsumer, ConsumedBatch, TopicPartition};
 
 use super::changelogs::Changelogs;
+use super::expired_changelogs::{ExpiryCheck, PlannedRestore};
 use super::progress::RestoreProgress;
 use super::restored_rows::{RestoredRows, SourceTable};
 use crate::runtime::errors::kinds::ThreadError;
@@ -35,6 +36,7 @@ pub(crate) struct Restorer {
     context: Arc<SharedTaskContext>,
     consumer: BlockingConsumer,
     changelogs: Changelogs,
+    expiry: ExpiryCheck,
     tasks: BTreeMap<TaskId, RestoringTask>,
     /// The totals restored for active tasks since the current restore began.
     restored: RestoreProgress,
@@ -87,10 +89,11 @@ impl Restorer {
         context: Arc<SharedTaskContext>,
         consumer: BlockingConsumer,
         changelogs: Changelogs,
+        expiry: ExpiryCheck,
     ) -> Self {
         let restored = RestoreProgress::default();
         let overlay = OverlayPart::of(&context.overlays);
-        Self { context, consumer, changelogs, tasks: BTreeMap::new(), restored, overlay }
+        Self { context, consumer, changelogs, expiry, tasks: BTreeMap::new(), restored, overlay }
     }
 
     /// Begins to restore the state of `task`.
@@ -110,6 +113,10 @@ impl Restorer {
             let range = self.changelogs.range(&partition, is_source).map_err(ThreadError::Changelog)?;
             if position > range.max_valid_offset {
                 return Ok(Accepted::Ahead(state));
+            }
+            if !is_source {
+                let planned = PlannedRestore { task, store, changelog: &partition, range, position };
+                self.expiry.check(&planned).map_err(ThreadError::Changelog)?;
             }
             let position = position.max(range.start_offset);
             let has_end = purpose == Purpose::Active || is_source;
@@ -149,6 +156,27 @@ impl Restorer {
         self.tasks.insert(task, restoring);
         self.read_from(positions)?;
         Ok(Accepted::Yes)
+    }
+
+    /// Returns whether a store has restored or written a part of its changelog, but not the rest.
+    ///
+    /// # Errors
+    /// [`ThreadError::Changelog`] if the end of a changelog cannot be found.
+    pub(super) fn lacks_changes(&self, state: &TaskState) -> Result<bool, ThreadError> {
+        for (store, position) in state.changelog_positions() {
+            let (partition, is_source) = self.changelogs.of_store(store, state.task().partition);
+            let range = self.changelogs.range(&partition, is_source).map_err(ThreadError::Changelog)?;
+            // Only the application's own topics are known to end with a marker.
+            let is_behind = if is_source {
+                position < range.end_offset
+            } else {
+                self.expiry.is_behind(position, range.end_offset)
+            };
+            if position >= 0 && is_behind {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Assigns the unfinished changelogs to the consumer and seeks to `positions`.

@@ -437,7 +437,12 @@ impl Task {
         &self.nodes.counts
     }
 
-    /// Creates the committed state available to queries.
+    /// Returns the committed state.
+    pub(crate) fn state(&self) -> &TaskState {
+        &self.state
+    }
+
+    /// Makes the committed state available to queries.
     pub(crate) fn publish(&self, published: &PublishedState) {
         self.state.publish(published);
     }

@@ -1,6 +1,6 @@
 //! The settings and resources shared by all tasks of an application.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -36,6 +36,8 @@ pub(crate) struct SharedTaskContext {
     pub(crate) sources: Arc<SourceTopics>,
     /// The source topics that the application writes itself.
     pub(crate) repartition_topics: BTreeSet<String>,
+    /// The stores whose changelogs the application purges, each with the retention of its records in milliseconds.
+    pub(crate) purged_stores: BTreeMap<usize, i64>,
     pub(crate) has_offset_backup: bool,
     pub(crate) guard: Option<TopicGuard>,
     pub(crate) globals: Arc<GlobalTables>,

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use tidemill_client::{BlockingConsumer, TopicPartition};
 
 use crate::runtime::errors::kinds::ThreadError;
+use crate::runtime::restore::expired_changelogs::ExpiredChangelog;
 
 /// The position of an application in a partition of a source topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,24 +32,34 @@ pub enum PositionResponse {
     Fail(String),
 }
 
+type ExpiryListener = Arc<dyn Fn(&ExpiredChangelog) + Send + Sync>;
+
 /// Checks the positions in source topics. See [`Application::start_guarded`](crate::Application::start_guarded).
 #[derive(Clone)]
 pub struct TopicGuard {
     check: Arc<dyn Fn(&SourcePosition) -> PositionResponse + Send + Sync>,
     pub(crate) creates_sink_topics: bool,
+    pub(crate) on_expired_changelog: Option<ExpiryListener>,
 }
 
 impl TopicGuard {
     /// Creates a guard. `check` is called on a stream thread before a partition is read, and when its position is
     /// out of range or its topic was recreated.
     pub fn new(check: impl Fn(&SourcePosition) -> PositionResponse + Send + Sync + 'static) -> Self {
-        Self { check: Arc::new(check), creates_sink_topics: true }
+        Self { check: Arc::new(check), creates_sink_topics: true, on_expired_changelog: None }
     }
 
     /// Keeps the broker from creating a missing sink topic, which would get the default configuration.
     #[must_use]
     pub fn without_topic_creation(self) -> Self {
         Self { creates_sink_topics: false, ..self }
+    }
+
+    /// Calls `listener` instead of logging a warning if a store is restored from a changelog that may have lost
+    /// records. The restore continues.
+    #[must_use]
+    pub fn on_expired_changelog(self, listener: impl Fn(&ExpiredChangelog) + Send + Sync + 'static) -> Self {
+        Self { on_expired_changelog: Some(Arc::new(listener)), ..self }
     }
 
     /// Checks a position, and returns the offset to seek to.

@@ -38,6 +38,13 @@ pub(crate) struct InternalTopic {
     pub(crate) configs: Vec<(&'static str, String)>,
     /// The settings that the topology gives for this topic, which take precedence.
     pub(crate) overrides: Properties,
+    /// Whether it is a window changelog whose expired records the application deletes.
+    pub(crate) is_purged: bool,
+}
+
+/// Returns the command that keeps the broker from deleting the records of a topic.
+pub(crate) fn unlimited_retention_command(topic: &str) -> String {
+    format!("tidemill topic alter {topic} --config retention.ms=-1 --config retention.bytes=-1")
 }
 
 impl InternalTopic {
@@ -53,6 +60,10 @@ impl InternalTopic {
                 key.to_owned(),
                 (default_ms - ADDITIONAL_RETENTION_MS).saturating_add(additional_ms).to_string(),
             );
+        }
+        if self.is_purged {
+            configs.insert("retention.ms".to_owned(), "-1".to_owned());
+            configs.entry("retention.bytes".to_owned()).or_insert_with(|| "-1".to_owned());
         }
         configs
     }
@@ -132,6 +143,7 @@ pub(crate) fn plan(
                 partitions,
                 configs: changelog_configs(store.kind),
                 overrides: store.changelog_configs.clone(),
+                is_purged: false,
             });
         }
     }
@@ -166,6 +178,7 @@ fn plan_repartition_topics(topology: &Topology, application_id: &str, planned: &
                         partitions,
                         configs: repartition_configs(),
                         overrides: Properties::new(),
+                        is_purged: false,
                     });
                 }
             }
@@ -210,6 +223,13 @@ fn check_copartitioning(
 }
 
 impl TopicPlan {
+    /// Notes that the application deletes the expired records of a changelog.
+    pub(crate) fn mark_purged(&mut self, changelog: &str) {
+        for topic in self.internal.iter_mut().filter(|topic| topic.name == changelog) {
+            topic.is_purged = true;
+        }
+    }
+
     /// Returns the topics that the application both writes and reads.
     pub(crate) fn repartition_topics(&self) -> BTreeSet<String> {
         let names = self.internal.iter().map(|topic| &topic.name);

@@ -1,7 +1,7 @@
 //! The topics of an application.
 //!
 //! `sources` resolves the source topics and patterns. `internal` creates the changelog and repartition topics,
-//! `validation` checks existing ones, and `purge` deletes processed records from repartition topics.
+//! `validation` checks existing ones, and `purge` deletes their processed and expired records.
 //! `offset_backup` keeps the committed offsets in a topic, and `lost_offsets` warns about state that does not fit them.
 
 pub(super) mod guard;

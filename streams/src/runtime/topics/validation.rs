@@ -1,9 +1,10 @@
 //! Validates the configuration of existing internal topics, like Kafka Streams' `InternalTopicManager`.
 
+use tidemill_client::retention::Retention;
 use tidemill_client::{AdminError, BlockingAdmin, ConfigDescription, ConfigResource, ErrorCode};
 use tidemill_config::Settings;
 
-use super::internal::{ADDITIONAL_RETENTION_MS, InternalTopic};
+use super::internal::{ADDITIONAL_RETENTION_MS, InternalTopic, unlimited_retention_command};
 use crate::runtime::errors::kinds::StartError;
 use crate::topology::Topology;
 
@@ -24,6 +25,12 @@ pub(super) fn check(
         if let Some(topic) = topics.iter().find(|topic| topic.name == name) {
             check_cleanup_policy(topic, found.value(CLEANUP_POLICY))?;
             check_retention(topic, found.value(RETENTION_MS))?;
+            if topic.is_purged && Retention::read(|key| found.value(key)).expires {
+                tidemill_config::warn(&format_args!(
+                    "the records of topic {name} expire by the clock, so a restore can lack open windows. Run: {}",
+                    unlimited_retention_command(&name)
+                ));
+            }
             for (key, wanted) in topic.user_configs(settings) {
                 if found.entries.iter().all(|entry| entry.name != key) {
                     let known = found.entries.iter().map(|entry| &entry.name);
@@ -129,6 +136,7 @@ mod tests {
             partitions: 1,
             configs,
             overrides: [].into(),
+            is_purged: false,
         };
         let fits = |found| check_retention(&topic, Some(found)).is_ok();
         assert_eq!(["59999", "60000", "86460000", "-1"].map(fits), [false, true, true, true]);
@@ -144,6 +152,7 @@ mod tests {
             partitions: 1,
             configs,
             overrides: [].into(),
+            is_purged: false,
         };
         assert!(check_cleanup_policy(&topic, Some("delete, compact")).is_ok());
         let refused = check_cleanup_policy(&topic, Some("delete")).unwrap_err().to_string();

@@ -13,7 +13,7 @@ use tidemill_client::{BlockingConsumer, Delivery, OffsetAndMetadata, TopicPartit
 use super::ThreadTasks;
 use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::task::partition_time;
-use crate::runtime::task::stream_task::PreparedCommit;
+use crate::runtime::task::stream_task::{PreparedCommit, Task};
 use crate::runtime::topics::offset_backup::{CommitBackup, OffsetBackup, Offsets};
 use crate::task_id::TaskId;
 
@@ -73,7 +73,6 @@ impl ThreadTasks {
         let offsets_are_committed = self.sender.commit(consumer, offsets, backup)?;
         if offsets_are_committed {
             self.committed.extend(next);
-            self.purge.run(self.context.clock.now().monotonic, &self.committed);
         }
         self.undone = 0;
         let overlay_limit_bytes = self.overlay_limit_bytes(prepared.iter().map(|task| &task.commit));
@@ -89,6 +88,9 @@ impl ThreadTasks {
                     task.require_commit();
                 }
             }
+        }
+        if offsets_are_committed {
+            self.purge.run(&self.committed, self.running.values().map(Task::state));
         }
         Ok(offsets_are_committed)
     }

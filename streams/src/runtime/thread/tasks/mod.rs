@@ -68,7 +68,6 @@ impl ThreadTasks {
         admin: BlockingAdmin,
         config: &StreamsConfig,
     ) -> Self {
-        let (purged, now) = (context.repartition_topics.clone(), context.clock.now().monotonic);
         let alignment = Alignment::new(context.alignment.clone(), admin.clone());
         let topic =
             |store: &crate::topology::StoreSpec| store.changelog_topic(&context.application_id).into();
@@ -80,16 +79,17 @@ impl ThreadTasks {
             pending: PendingTasks::new(Arc::clone(&context), restorer),
             overlay: OverlayPart::of(&context.overlays),
             scheduler: Scheduler::new(Arc::clone(&context), alignment),
+            purge: Purge::new(Arc::clone(&context), admin, config.purge_interval),
+            // Saving also deletes old state, so it must not precede the first assignment.
+            positions_due: context.clock.now().monotonic + TIME_BETWEEN_POSITIONS,
             context,
             sender,
             running: BTreeMap::new(),
             changelog_topics,
             backup: None,
-            purge: Purge::new(admin, purged, config.purge_interval, now),
             flow: FetchFlow::new(config.buffered_records),
             committed: HashMap::new(),
             undone: 0,
-            positions_due: Duration::ZERO,
             closed_metrics: TaskMetrics::default(),
         }
     }

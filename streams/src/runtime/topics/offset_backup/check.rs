@@ -30,7 +30,7 @@ impl fmt::Display for BackupMismatch {
             }
             Self::NewerChangelog(topic) => write!(
                 formatter,
-                "the result may include some records twice, because the committed offsets are gone, and their backup is \
+                "the result may include some records more than once, because the committed offsets are gone, and their backup is \
                  older than topic {topic}"
             ),
         }
@@ -67,7 +67,8 @@ pub fn check_offset_backup(
         tracing::warn!(
             application = config.application_id,
             "the committed offsets are gone, and the application continues from their backup. It has no state to check \
-             the backup against: it repeats the output of any later run without {OFFSET_BACKUP_KEY}"
+             the backup against: it repeats the output of any later run without {OFFSET_BACKUP_KEY}. If there was such \
+             a run, such as of an earlier release, remove the duplicates from its output"
         );
     }
     let may_restore = !changelogs.is_empty() && (group.is_empty() || !unread_topics.is_empty());

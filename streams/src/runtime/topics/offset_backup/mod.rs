@@ -45,6 +45,7 @@ fn planned_topic(application_id: &str) -> InternalTopic {
         // The active segment is not compacted, and a restore reads all of it.
         configs: vec![("segment.bytes", SMALL_SEGMENT_BYTES.to_owned())],
         overrides: Properties::from([("cleanup.policy".to_owned(), "compact".to_owned())]),
+        is_purged: false,
     }
 }
 
