@@ -92,9 +92,11 @@ fn a_changelog_is_purged_by_stream_time_and_keeps_the_open_windows() {
     let server =
         cluster.server_with("a", &[DYNAMIC_MEMBERSHIP, ("ksql.streams.repartition.purge.interval.ms", "0")]);
     server.execute(&format!("{STREAMS} {TUMBLING}"));
-    let start_ms = days_ago_ms(3);
-    write(&cluster, "s", 1000, days_ago_ms(6));
-    server.expect("SELECT total FROM t;", &json!([[1000]]));
+    let start_ms = days_ago_ms(2);
+    for days in [6, 5, 4] {
+        write(&cluster, "s", days, days_ago_ms(days.into()));
+        server.expect("SELECT total FROM t;", &json!([[days]]));
+    }
     write(&cluster, "s", 1, start_ms);
     write(&cluster, "s", 2, start_ms + HOUR_MS);
     server.expect("SELECT total FROM t;", &json!([[1], [2]]));

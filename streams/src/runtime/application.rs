@@ -107,9 +107,8 @@ impl Application {
         check_names(topology, config)?;
         config.warnings().map_err(StartError::Config)?.iter().for_each(|warning| warn(warning));
         let settings = config.extra_settings().map_err(StartError::Config)?;
-        let admin =
-            Admin::connect(config.admin().map_err(StartError::Config)?).map_err(StartError::Config)?;
-        let PreparedTopics { sources, plan, has_offset_backup } =
+        let admin = config.admin().and_then(Admin::connect).map_err(StartError::Config)?;
+        let PreparedTopics { sources, plan, purged_stores, has_offset_backup } =
             prepare_topics(topology, config, &admin.blocking(), &settings, guard.as_ref())?;
         let directory = open_directory(topology, config).map_err(StartError::State)?;
         let memory = config.databases();
@@ -131,7 +130,7 @@ impl Application {
             node_counts: Arc::clone(&node_counts),
             sources: Arc::clone(&sources),
             repartition_topics: plan.repartition_topics(),
-            purged_stores: purge::purged_stores(topology, &settings),
+            purged_stores,
             has_offset_backup,
             guard,
             globals: Arc::clone(&globals),
@@ -412,6 +411,7 @@ fn http_config(config: &StreamsConfig) -> Result<ServerConfig, StartError> {
 struct PreparedTopics {
     sources: Arc<SourceTopics>,
     plan: TopicPlan,
+    purged_stores: BTreeMap<usize, i64>,
     has_offset_backup: bool,
 }
 
@@ -424,8 +424,9 @@ fn prepare_topics(
     guard: Option<&TopicGuard>,
 ) -> Result<PreparedTopics, StartError> {
     let (sources, mut plan) = SourceTopics::look_up(topology, &config.application_id, admin)?;
-    for store in purge::purged_stores(topology, settings).into_keys() {
-        plan.mark_purged(&topology.stores()[store].changelog_topic(&config.application_id));
+    let purged_stores = purge::purged_stores(topology, settings);
+    for store in purged_stores.keys() {
+        plan.mark_purged(&topology.stores()[*store].changelog_topic(&config.application_id));
     }
     internal::ensure(admin, &plan.internal, config.replication_factor, settings)?;
     validation::check_source_changelogs(admin, topology)?;
@@ -439,7 +440,7 @@ fn prepare_topics(
             has_offset_backup,
         );
     }
-    Ok(PreparedTopics { sources: Arc::new(sources), plan, has_offset_backup })
+    Ok(PreparedTopics { sources: Arc::new(sources), plan, purged_stores, has_offset_backup })
 }
 
 /// Opens the state directory and checks that the existing stores have the kinds that the topology expects.

@@ -25,6 +25,9 @@ use crate::record::{Change, Data, Origin, Record};
 use crate::serde::{Presence, Serde};
 use crate::windows::{Window, Windowed};
 
+/// A changelog record expires by its timestamp, by default one day after a row of that time.
+const MAX_TIMESTAMP_LEAD_MS: i64 = 24 * 60 * 60 * 1_000;
+
 /// Updates of the rows of a windowed table.
 pub(crate) type WindowUpdates<K, V> = Vec<Record<Windowed<K>, Change<V>>>;
 
@@ -42,6 +45,8 @@ pub(crate) struct SeriesStore<K, V> {
     waiting: Option<BTreeSet<WaitingRow>>,
     backend: Arc<dyn StateBackend>,
     index: usize,
+    /// Whether a value whose changelog record can expire before its row has been reported.
+    has_warned: bool,
 }
 
 /// The sort key of a waiting row, in the order of Kafka Streams' stores: time, session start, key, sequence
@@ -78,6 +83,7 @@ impl<K: Data, V: Data> SeriesStore<K, V> {
             times,
             selected: Vec::new(),
             waiting: None,
+            has_warned: false,
         }
     }
 
@@ -224,6 +230,15 @@ impl<K: Data, V: Data> SeriesStore<K, V> {
     /// # Errors
     /// [`StateError`] if the backend cannot be read.
     pub(super) fn set(&mut self, row: RowTime, value: Option<V>, timestamp: i64) -> Result<bool, StateError> {
+        if value.is_some() && row.0.saturating_sub(timestamp) > MAX_TIMESTAMP_LEAD_MS && !self.has_warned {
+            self.has_warned = true;
+            tidemill_config::warn(&format_args!(
+                "store {}: a value has timestamp {timestamp}, over a day before its window at {}. If the store has a \
+                 changelog, a restore can lack that value; use a timestamp within the window, or the end of a session",
+                self.rows.name(),
+                row.0
+            ));
+        }
         let changed = self.change(row, ChangeRule::SILENT, &Origin::default(), |_, _| (value, timestamp))?;
         Ok(changed.is_some())
     }

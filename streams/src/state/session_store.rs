@@ -57,7 +57,8 @@ impl<'a, K: Data, V: Data> SessionStore<'a, K, V> {
     }
 
     /// Stores the value of a session with `timestamp`, in milliseconds. Returns false, and stores nothing, if
-    /// the session is past the retention.
+    /// the session is past the retention. The changelog record expires by `timestamp`, which should thus not be before
+    /// the end of the session.
     ///
     /// # Errors
     /// As [`get`](Self::get).

@@ -75,14 +75,19 @@ fn changelog_start(cluster: &Cluster) -> i64 {
     cluster.admin().topic_offsets(&[CHANGELOG], OffsetSpec::Earliest).unwrap().into_values().sum()
 }
 
-/// Starts an instance, and returns the prevention of each changelog that it reports.
-fn reports_of_restore(topology: &Topology, config: &StreamsConfig) -> String {
+/// Starts an instance that collects the prevention of each changelog that it reports.
+fn start_reporting(topology: &Topology, config: &StreamsConfig) -> (Application, Arc<Mutex<String>>) {
     let reports = Arc::new(Mutex::new(String::new()));
     let listener = Arc::clone(&reports);
     let guard = TopicGuard::new(|_| PositionResponse::Continue)
         .on_expired_changelog(move |expired| listener.lock().unwrap().push_str(&expired.prevention));
     let application = Application::start_guarded(topology, config, guard).unwrap();
     assert_eq!(application.wait_until_running(TIMEOUT), ApplicationState::Running);
+    (application, reports)
+}
+
+fn reports_of_restore(topology: &Topology, config: &StreamsConfig) -> String {
+    let (application, reports) = start_reporting(topology, config);
     application.close(TIMEOUT);
     reports.lock().unwrap().clone()
 }
@@ -132,16 +137,56 @@ fn transaction_markers_neither_hide_a_loss_nor_count_as_one() {
 fn a_purge_keeps_the_retention_and_a_day_of_stream_time() {
     let cluster = start_cluster();
     let topology = hourly_counts(&[]);
-    process(&cluster, &topology, &with_purge(config(&cluster, "one")), &[150, 140, 119, 96]);
+    process(&cluster, &topology, &with_purge(config(&cluster, "one")), &[170, 160, 150, 140, 119, 96]);
     assert_eq!(cluster.topic_config(CHANGELOG, "retention.ms"), "-1");
-    assert_eq!(changelog_start(&cluster), 2);
+    assert_eq!(changelog_start(&cluster), 2, "two expired records stay");
     assert_eq!(reports_of_restore(&topology, &with_purge(config(&cluster, "two"))), "");
+}
+
+#[test]
+fn a_purge_of_sparse_events_is_not_reported() {
+    for exactly_once in [false, true] {
+        let cluster = start_cluster();
+        let topology = hourly_counts(&[]);
+        let config = |instance| with_purge(config(&cluster, instance));
+        let one = if exactly_once { config("one").exactly_once() } else { config("one") };
+        process(&cluster, &topology, &one, &[400, 300, 200, 96]);
+        // A marker has the time of the broker, so it has not expired.
+        assert_eq!(changelog_start(&cluster), i64::from(!exactly_once));
+        assert_eq!(reports_of_restore(&topology, &config("two")), "");
+    }
+}
+
+#[test]
+fn a_loss_is_still_reported_after_the_retention_is_removed() {
+    let cluster = start_cluster();
+    let topology = hourly_counts(&[]);
+    process(&cluster, &topology, &config(&cluster, "one"), &[96, 96]);
+    delete_changelog_before(&cluster, 2);
+    cluster.alter_topic(CHANGELOG, &UNLIMITED);
+    process(&cluster, &topology, &with_purge(config(&cluster, "one")), &[96]);
+    assert!(
+        reports_of_restore(&topology, &with_purge(config(&cluster, "two"))).contains("tidemill topic alter")
+    );
+}
+
+#[test]
+fn a_standby_reports_a_loss() {
+    let cluster = start_cluster();
+    let topology = hourly_counts(&[]);
+    let config = |instance| StreamsConfig { standby_replicas: 1, ..config(&cluster, instance) };
+    process(&cluster, &topology, &config("one"), &[96, 96]);
+    delete_changelog_before(&cluster, 1);
+    let (_active, active_reports) = start_reporting(&topology, &config("one"));
+    let (_standby, reports) = start_reporting(&topology, &config("two"));
+    wait_until("the standby reports the loss", || !reports.lock().unwrap().is_empty());
+    assert_eq!(*active_reports.lock().unwrap(), "");
 }
 
 #[test]
 fn a_changelog_with_a_configured_retention_is_not_purged() {
     let cluster = start_cluster();
-    process(&cluster, &hourly_counts(&UNLIMITED), &with_purge(config(&cluster, "one")), &[150, 96]);
+    process(&cluster, &hourly_counts(&UNLIMITED), &with_purge(config(&cluster, "one")), &[170, 160, 150, 96]);
     assert_eq!(changelog_start(&cluster), 0);
 }
 
@@ -155,16 +200,22 @@ fn a_versioned_changelog_ends_with_the_latest_version_of_a_key() {
 }
 
 #[test]
-fn a_restore_is_reported_if_compaction_can_have_removed_versions_of_the_history() {
+fn a_restore_is_reported_if_versions_of_the_history_are_missing() {
     let cluster = start_cluster();
     process(&cluster, &versions(), &config(&cluster, "one"), &[97, 96]);
+    assert_eq!(reports_of_restore(&versions(), &config(&cluster, "two")), "");
+    // Compaction would leave the same records.
+    cluster.alter_topic(CHANGELOG, &[("cleanup.policy", "compact,delete"), ("retention.ms", "-1")]);
+    delete_changelog_before(&cluster, 1);
+    cluster.alter_topic(CHANGELOG, &[("cleanup.policy", "compact")]);
     assert_eq!(reports_of_restore(&versions(), &config(&cluster, "one")), "");
-    assert!(reports_of_restore(&versions(), &config(&cluster, "two")).contains("min.compaction.lag.ms"));
+    assert!(reports_of_restore(&versions(), &config(&cluster, "three")).contains("min.compaction.lag.ms"));
 }
 
 /// Makes the local state of an instance look as it does after a long stop.
-fn age_state(config: &StreamsConfig) {
-    let position = File::options().write(true).open(config.state_dir.join("app/0_0/position")).unwrap();
+pub(crate) fn age_state(config: &StreamsConfig) {
+    let task = config.state_dir.join(&config.application_id).join("0_0");
+    let position = File::options().write(true).open(task.join("position")).unwrap();
     position.set_modified(SystemTime::UNIX_EPOCH).unwrap();
 }
 

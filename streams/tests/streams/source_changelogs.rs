@@ -13,6 +13,7 @@ use tidemill_streams::{
 use tidemill_testkit::{TIMEOUT, wait_for};
 
 use crate::cluster::Cluster;
+use crate::expired_changelogs::age_state;
 
 fn levels() -> Topology {
     levels_of("reuse.ktable.source.topics")
@@ -125,4 +126,20 @@ fn source_table_writes_no_changelog() {
         let written = driver.output_topic(topic, string(), string()).read_values().unwrap();
         assert_eq!(written, [] as [String; 0], "{topic}");
     }
+}
+
+#[test]
+fn old_state_is_not_reused_if_the_source_topic_has_unprocessed_records() {
+    let cluster = cluster();
+    let config = config(&cluster, &cluster.state_dir("one"));
+    let application = cluster.start_application(&levels(), &config);
+    cluster.produce_keyed("levels", [(Some("pier"), "4", 1)]);
+    wait_for("the level", || kept(&application), |kept| *kept == rows(&[("pier", 4)]));
+    application.close(TIMEOUT);
+    age_state(&config);
+    // The row is gone from the topic, as it is after compaction has removed its tombstone.
+    cluster.expire_records("levels");
+    cluster.produce_keyed("levels", [(Some("quay"), "7", 2)]);
+    let application = cluster.start_application(&levels(), &config);
+    wait_for("only the later level", || kept(&application), |kept| *kept == rows(&[("quay", 7)]));
 }

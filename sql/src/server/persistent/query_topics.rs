@@ -246,7 +246,7 @@ impl QueryTopics {
     /// Only a query over a stream has windows, so it continues with a warning.
     fn note_expired_changelog(&self, expired: &ExpiredChangelog) {
         let with_repair = self.advice().with_repair(&expired.to_string());
-        let warning = format!("{with_repair} To keep the records of that topic, {}", expired.prevention);
+        let warning = format!("{with_repair} {}", expired.prevention);
         tracing::warn!(query = %self.id, "{warning}");
         self.findings.lock().skipped.insert(Arc::clone(&expired.partition.topic), warning);
     }

@@ -50,7 +50,9 @@ impl JoinBuffer {
         &mut self,
         context: &mut OperatorContext<'_>,
     ) -> Result<(), ProcessError> {
-        Ok(context.stores.get::<SeriesStore<K, Buffered<V>>>(self.store).await_time(0)?)
+        let store = context.stores.get::<SeriesStore<K, Buffered<V>>>(self.store);
+        // A record past the retention has been released, but its tombstone may have expired before the restore.
+        Ok(store.await_time(store.min_live_ms())?)
     }
 
     /// Buffers a record and returns the records that are now due, in timestamp order. A late record or one

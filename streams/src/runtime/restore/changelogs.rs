@@ -33,6 +33,8 @@ struct Changelog {
 pub(super) struct LogRange {
     pub(super) start_offset: i64,
     pub(crate) end_offset: i64,
+    /// The end of the log, which in a source topic follows the unprocessed records.
+    pub(super) log_end_offset: i64,
     /// A checkpoint beyond this offset means that the topic was recreated or the application was reset.
     pub(super) max_valid_offset: i64,
 }
@@ -43,7 +45,7 @@ impl LogRange {
         let end_offset = committed.min(log_end_offset);
         // State may be slightly ahead if a rebalance prevented the offset commit.
         let max_valid_offset = if committed > start_offset { log_end_offset } else { start_offset };
-        Self { start_offset, end_offset, max_valid_offset }
+        Self { start_offset, end_offset, log_end_offset, max_valid_offset }
     }
 }
 
@@ -99,7 +101,12 @@ impl Changelogs {
         let (start_offset, end_offset) = (offset(OffsetSpec::Earliest)?, offset(OffsetSpec::Latest)?);
         Ok(match committed {
             Some(committed) => LogRange::of_source(start_offset, end_offset, committed),
-            None => LogRange { start_offset, end_offset, max_valid_offset: end_offset },
+            None => LogRange {
+                start_offset,
+                end_offset,
+                log_end_offset: end_offset,
+                max_valid_offset: end_offset,
+            },
         })
     }
 
@@ -158,7 +165,10 @@ mod tests {
     #[test]
     fn a_source_topic_counts_up_to_the_committed_offset() {
         let range = LogRange::of_source(3, 20, 12);
-        assert_eq!(range, LogRange { start_offset: 3, end_offset: 12, max_valid_offset: 20 });
+        assert_eq!(
+            range,
+            LogRange { start_offset: 3, end_offset: 12, log_end_offset: 20, max_valid_offset: 20 }
+        );
     }
 
     #[test]

@@ -1,30 +1,27 @@
-//! Reports a restore from a changelog that may have lost records of its store.
-//!
-//! A store keeps windows and versions by stream time, but a broker removes their records by its clock. Stream time falls
-//! behind the clock during a stop, and while an application reads old events.
+//! Watches the restores of window and versioned stores for missing records, and reports those that the store needs.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
 
-use tidemill_client::{AdminError, BlockingAdmin, ConfigResource, OffsetSpec, TopicPartition};
+use tidemill_client::{BlockingAdmin, ConfigResource, ConsumedBatch, OffsetSpec, TopicPartition};
 use tidemill_config::warn;
 
-use super::changelogs::LogRange;
-use crate::runtime::task::partition_time;
+use super::changelog_gaps::{Gap, TopicLimits};
+use crate::runtime::task::state::TaskState;
 use crate::runtime::thread::shared_context::SharedTaskContext;
 use crate::runtime::topics::internal::unlimited_retention_command;
+use crate::runtime::topics::lost_offsets::reset_advice;
 use crate::runtime::topics::purge::CHANGELOG_PURGE_KEY;
 use crate::state::StoreKind;
-use crate::task_id::TaskId;
 
 /// A changelog partition that may lack records which its store still needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ExpiredChangelog {
-    /// The partition from which the store is restored.
+    /// The partition from which the store was restored.
     pub partition: TopicPartition,
-    /// How to keep the broker from removing more such records.
+    /// A sentence that says how to keep the broker from removing more such records.
     pub prevention: String,
 }
 
@@ -32,139 +29,152 @@ impl fmt::Display for ExpiredChangelog {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             formatter,
-            "the result may be wrong, because state is restored from topic {}, whose records expire by the clock and \
+            "the result may be wrong, because state was restored from topic {}, which has lost records by the clock and \
              not by stream time",
             self.partition.topic
         )
     }
 }
 
-/// The restore of one store, before it begins.
-pub(super) struct PlannedRestore<'a> {
-    pub(super) task: TaskId,
-    pub(super) store: usize,
-    pub(super) changelog: &'a TopicPartition,
-    pub(super) range: LogRange,
-    /// The offset that the local state has reached; -1 without local state.
-    pub(super) position: i64,
+/// The progress of one restore through its changelog.
+struct WatchedChangelog {
+    store: usize,
+    /// The offset after the last record that the store has.
+    next_offset: i64,
+    /// The offset up to which the changelog is read before a gap is judged.
+    end_offset: i64,
+    /// The timestamp of the record after a gap that has not been judged; of the latest, if there are several.
+    after_gap_ms: Option<i64>,
 }
 
-/// Checks the restores of one thread.
-pub(crate) struct ExpiryCheck {
-    pub(crate) context: Arc<SharedTaskContext>,
-    pub(crate) admin: BlockingAdmin,
-    pub(crate) is_exactly_once: bool,
+/// Watches the restores of one thread. A standby keeps its entries when it becomes active.
+pub(crate) struct ExpiryWatch {
+    context: Arc<SharedTaskContext>,
+    admin: BlockingAdmin,
+    is_exactly_once: bool,
+    watched: HashMap<TopicPartition, WatchedChangelog>,
 }
 
-impl ExpiryCheck {
-    /// Tells the guard, or else the log, if a restore may lack records.
-    ///
-    /// # Errors
-    /// [`AdminError`] if the cluster does not respond.
-    pub(super) fn check(&self, restore: &PlannedRestore<'_>) -> Result<(), AdminError> {
-        let topic = &restore.changelog.topic;
-        let prevention = match self.context.topology.stores()[restore.store].kind {
-            StoreKind::Versioned { history_ms } if self.may_lack_versions(restore, history_ms)? => {
-                "raise its min.compaction.lag.ms by the longest delay of the events".to_owned()
-            }
-            kind => match kind.retention_ms() {
-                Some(retention_ms) if self.may_lack_windows(restore, retention_ms)? => {
-                    self.prevention_for_windows(restore.store, topic)
-                }
-                _ => return Ok(()),
-            },
-        };
-        let expired = ExpiredChangelog { partition: restore.changelog.clone(), prevention };
-        match self.context.guard.as_ref().and_then(|guard| guard.on_expired_changelog.as_ref()) {
-            Some(report) => report(&expired),
-            None => warn(&format_args!(
-                "application {id}, task {}: {expired}. To compute the state again, stop the application and run: tidemill \
-                 streams reset {id} --input-topic TOPIC --execute. To keep the records of that topic, {}",
-                restore.task,
-                expired.prevention,
-                id = self.context.application_id
-            )),
-        }
-        Ok(())
+impl ExpiryWatch {
+    pub(crate) fn new(context: Arc<SharedTaskContext>, admin: BlockingAdmin, is_exactly_once: bool) -> Self {
+        Self { context, admin, is_exactly_once, watched: HashMap::new() }
     }
 
-    fn prevention_for_windows(&self, store: usize, topic: &str) -> String {
-        let command = unlimited_retention_command(topic);
-        if self.context.purged_stores.contains_key(&store) {
-            return format!("run: {command}");
-        }
-        format!("set {CHANGELOG_PURGE_KEY}=true and run: {command}")
-    }
-
-    fn may_lack_versions(&self, restore: &PlannedRestore<'_>, history_ms: i64) -> Result<bool, AdminError> {
-        if !self.is_behind(restore.position, restore.range.end_offset) {
-            return Ok(false);
-        }
-        let [lag_ms] = self.limits(restore.changelog, ["min.compaction.lag.ms"])?;
-        let compacted_before_ms = self.context.clock.now().wall_ms.saturating_sub(lag_ms.unwrap_or_default());
-        Ok(!self.has_reached(restore, compacted_before_ms.saturating_add(history_ms))?)
-    }
-
-    /// The deleted records are not needed if stream time is a retention past the latest of them.
-    fn may_lack_windows(&self, restore: &PlannedRestore<'_>, retention_ms: i64) -> Result<bool, AdminError> {
-        if !self.is_behind(restore.position, restore.range.start_offset) {
-            return Ok(false);
-        }
-        // A purge never deletes the last record.
-        let Some(oldest_ms) = self.first_timestamp(restore.changelog, 0)? else { return Ok(true) };
-        let deleted_before_ms = match self.limits(restore.changelog, ["retention.ms", "retention.bytes"])? {
-            [None, None] => return Ok(false),
-            // The oldest record was within the retention when it was written, after the deleted ones.
-            [Some(max_age_ms), None] => {
-                let expired_before_ms = self.context.clock.now().wall_ms.saturating_sub(max_age_ms);
-                expired_before_ms.min(oldest_ms.saturating_add(retention_ms))
-            }
-            // A limit on the size gives no time, so this assumes that the records are in order.
-            [_, Some(_)] => oldest_ms,
-        };
-        Ok(!self.has_reached(restore, deleted_before_ms.saturating_add(retention_ms))?)
-    }
-
-    /// Returns whether local state at `position` lacks a record before `offset`. A marker follows each transaction.
+    /// Returns whether a store at `position` lacks a record before `offset`. A marker follows each transaction.
     pub(super) fn is_behind(&self, position: i64, offset: i64) -> bool {
         let markers = i64::from(self.is_exactly_once && position > 0);
         position.max(0) + markers < offset
     }
 
-    /// Returns the values of topic settings; `None` stands for no limit.
-    fn limits<const N: usize>(
-        &self,
-        changelog: &TopicPartition,
-        keys: [&str; N],
-    ) -> Result<[Option<i64>; N], AdminError> {
-        let described = self.admin.describe_configs(&[ConfigResource::topic(&*changelog.topic)])?;
-        let config = described.into_iter().next().map(|(_, config)| config).transpose()?;
-        let value = |key| config.as_ref()?.value(key)?.parse::<i64>().ok();
-        Ok(keys.map(|key| value(key).filter(|limit| *limit >= 0)))
-    }
-
-    /// Returns whether the stream time of the store is at least `time_ms`.
-    ///
-    /// The changelog alone cannot tell, because its transaction markers have the time of the broker. Neither can the
-    /// task's offsets, because a filter may keep its latest records from the store.
-    fn has_reached(&self, restore: &PlannedRestore<'_>, time_ms: i64) -> Result<bool, AdminError> {
-        if self.first_timestamp(restore.changelog, time_ms)?.is_none() {
-            return Ok(false);
+    /// Begins to watch a store whose local state is at `position`, if its rows have times.
+    pub(super) fn begin(&mut self, store: usize, changelog: &TopicPartition, position: i64, end_offset: i64) {
+        if self.context.topology.stores()[store].kind.row_format().is_some() {
+            let earlier = self.watched.remove(changelog).filter(|_| position > 0);
+            let after_gap_ms = earlier.and_then(|earlier| earlier.after_gap_ms);
+            let watched = WatchedChangelog { store, next_offset: position, end_offset, after_gap_ms };
+            self.watched.insert(changelog.clone(), watched);
         }
-        let mut committed = self.admin.list_group_offsets(&self.context.application_id, None)?;
-        committed.retain(|partition, _| {
-            let reader = self.context.sources.reader_of(partition).ok().flatten();
-            reader.is_some_and(|reader| reader.task == restore.task)
-        });
-        let times = committed.values().map(|next| partition_time::decode(&next.metadata));
-        Ok(times.filter(|task_ms| *task_ms >= 0).max().is_none_or(|task_ms| task_ms >= time_ms))
     }
 
-    /// Returns the timestamp of the first record that is not older than `min_ms`.
-    fn first_timestamp(&self, changelog: &TopicPartition, min_ms: i64) -> Result<Option<i64>, AdminError> {
-        let wanted = BTreeMap::from([(changelog.clone(), OffsetSpec::AtOrAfter(min_ms.max(0)))]);
-        let found =
-            self.admin.list_offsets(&wanted)?.into_iter().next().map(|(_, found)| found).transpose()?;
-        Ok(found.flatten().map(|record| record.timestamp))
+    /// Notes the gaps before and between the `batches` of one poll.
+    pub(super) fn note_batches(&mut self, changelog: &TopicPartition, batches: &[&ConsumedBatch]) {
+        let Some(mut watched) = self.watched.remove(changelog) else { return };
+        let spec = &self.context.topology.stores()[watched.store];
+        let mut records = batches.iter().flat_map(|batch| batch.records()).flatten();
+        if let StoreKind::Versioned { .. } = spec.kind {
+            // The writer of a source topic may use transactions.
+            let markers = i64::from(spec.source.is_some());
+            for record in records {
+                if self.is_behind(watched.next_offset, record.offset - markers) {
+                    watched.after_gap_ms = watched.after_gap_ms.max(Some(record.timestamp));
+                }
+                watched.next_offset = record.offset + 1;
+            }
+        } else if let (Some(first), Some(last)) = (records.next(), batches.last()) {
+            // Compaction also leaves gaps, but takes no row from a window store.
+            if self.is_behind(watched.next_offset, first.offset)
+                && self.is_deleted(changelog, watched.next_offset)
+            {
+                watched.after_gap_ms = Some(first.timestamp);
+                watched.end_offset = watched.end_offset.max(last.high_watermark());
+            }
+            watched.next_offset = last.next_offset();
+        }
+        self.watched.insert(changelog.clone(), watched);
+    }
+
+    /// Judges the gap in a changelog of a standby, once its `state` has the records before `position` and has caught up.
+    pub(super) fn check_standby(&mut self, state: &TaskState, changelog: &TopicPartition, position: i64) {
+        if self.watched.get(changelog).is_some_and(|watched| self.is_behind(position, watched.end_offset)) {
+            return;
+        }
+        let Some(watched) = self.watched.get_mut(changelog) else { return };
+        let store = watched.store;
+        if let Some(next_ms) = watched.after_gap_ms.take() {
+            self.judge(state, store, changelog, Some(next_ms));
+        }
+    }
+
+    /// Ends the watch of a changelog from which the `state` of an active task is restored, and judges its gap.
+    pub(super) fn finish(&mut self, state: &TaskState, changelog: &TopicPartition) {
+        let Some(watched) = self.watched.remove(changelog) else { return };
+        if self.is_behind(watched.next_offset, watched.end_offset)
+            && self.is_deleted(changelog, watched.next_offset)
+        {
+            self.judge(state, watched.store, changelog, None);
+        } else if watched.after_gap_ms.is_some() {
+            self.judge(state, watched.store, changelog, watched.after_gap_ms);
+        }
+    }
+
+    /// Returns whether the record at `position` is before the start of the log, or that start is unknown.
+    fn is_deleted(&self, changelog: &TopicPartition, position: i64) -> bool {
+        let starts = self.admin.partition_offsets([changelog.clone()], OffsetSpec::Earliest);
+        starts.map_or(true, |starts| starts.values().any(|start| self.is_behind(position, *start)))
+    }
+
+    fn limits_of(&self, topic: &str) -> TopicLimits {
+        let described = self.admin.describe_configs(&[ConfigResource::topic(topic)]);
+        match described.and_then(|configs| configs.into_iter().next().map(|(_, config)| config).transpose()) {
+            Ok(config) => config.as_ref().map(TopicLimits::of).unwrap_or_default(),
+            Err(error) => {
+                tracing::warn!(topic, %error, "cannot read the retention of a changelog");
+                TopicLimits::default()
+            }
+        }
+    }
+
+    fn judge(&self, state: &TaskState, store: usize, changelog: &TopicPartition, next_ms: Option<i64>) {
+        let times = state.times_of(store);
+        let stream_time_ms = times.stream_time_ms.max(times.last_row_ms);
+        let gap = Gap { next_ms, stream_time_ms, now_ms: self.context.clock.now().wall_ms };
+        let topic = &*changelog.topic;
+        let limits = self.limits_of(topic);
+        let kind = self.context.topology.stores()[store].kind;
+        let prevention = match (kind, kind.retention_ms()) {
+            (StoreKind::Versioned { history_ms }, _) if gap.may_hold_versions(history_ms, limits) => {
+                "To keep later changelog records, raise the topic's min.compaction.lag.ms by the longest delay of the events".to_owned()
+            }
+            (_, Some(retention_ms)) if gap.may_hold_windows(retention_ms, limits) => {
+                let is_purged = self.context.purged_stores.contains_key(&store);
+                let setting = if is_purged { String::new() } else { format!("set {CHANGELOG_PURGE_KEY}=true and ") };
+                format!("To keep later changelog records, {setting}run: {}", unlimited_retention_command(topic))
+            }
+            _ => return,
+        };
+        self.report(&ExpiredChangelog { partition: changelog.clone(), prevention });
+    }
+
+    fn report(&self, expired: &ExpiredChangelog) {
+        let application_id = &self.context.application_id;
+        match self.context.guard.as_ref().and_then(|guard| guard.on_expired_changelog.as_ref()) {
+            Some(listener) => listener(expired),
+            None => warn(&format_args!(
+                "application {application_id}, partition {}: {expired}. {}. {}",
+                expired.partition.partition,
+                expired.prevention,
+                reset_advice(application_id)
+            )),
+        }
     }
 }

@@ -197,13 +197,12 @@ impl PendingTasks {
         self.restorer.add(task, state, purpose).map(drop)
     }
 
-    /// Flushes and checkpoints the state of these tasks, and deletes task directories that are too old to
-    /// reuse.
+    /// Flushes and checkpoints the state of these tasks. With `is_assigned`, also deletes the old state of other tasks.
     ///
     /// # Errors
     /// [`ThreadError::Open`].
-    pub(crate) fn save_positions(&self) -> Result<(), ThreadError> {
-        if let Err(error) = self.context.directory.delete_unused(MAX_UNUSED) {
+    pub(crate) fn save_positions(&self, is_assigned: bool) -> Result<(), ThreadError> {
+        if is_assigned && let Err(error) = self.context.directory.delete_unused(MAX_UNUSED) {
             tracing::warn!(%error, "cannot delete the state of unassigned tasks");
         }
         self.restorer.save_positions()

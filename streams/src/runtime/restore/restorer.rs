@@ -14,7 +14,7 @@ use std::time::Duration;
 use tidemill_client::{BlockingConsumer, ConsumedBatch, TopicPartition};
 
 use super::changelogs::Changelogs;
-use super::expired_changelogs::{ExpiryCheck, PlannedRestore};
+use super::expired_changelogs::ExpiryWatch;
 use super::progress::RestoreProgress;
 use super::restored_rows::{RestoredRows, SourceTable};
 use crate::runtime::errors::kinds::ThreadError;
@@ -36,7 +36,7 @@ pub(crate) struct Restorer {
     context: Arc<SharedTaskContext>,
     consumer: BlockingConsumer,
     changelogs: Changelogs,
-    expiry: ExpiryCheck,
+    expiry: ExpiryWatch,
     tasks: BTreeMap<TaskId, RestoringTask>,
     /// The totals restored for active tasks since the current restore began.
     restored: RestoreProgress,
@@ -89,7 +89,7 @@ impl Restorer {
         context: Arc<SharedTaskContext>,
         consumer: BlockingConsumer,
         changelogs: Changelogs,
-        expiry: ExpiryCheck,
+        expiry: ExpiryWatch,
     ) -> Self {
         let restored = RestoreProgress::default();
         let overlay = OverlayPart::of(&context.overlays);
@@ -114,10 +114,7 @@ impl Restorer {
             if position > range.max_valid_offset {
                 return Ok(Accepted::Ahead(state));
             }
-            if !is_source {
-                let planned = PlannedRestore { task, store, changelog: &partition, range, position };
-                self.expiry.check(&planned).map_err(ThreadError::Changelog)?;
-            }
+            self.expiry.begin(store, &partition, position, range.end_offset);
             let position = position.max(range.start_offset);
             let has_end = purpose == Purpose::Active || is_source;
             let end_offset = if has_end { range.end_offset } else { i64::MAX };
@@ -166,9 +163,9 @@ impl Restorer {
         for (store, position) in state.changelog_positions() {
             let (partition, is_source) = self.changelogs.of_store(store, state.task().partition);
             let range = self.changelogs.range(&partition, is_source).map_err(ThreadError::Changelog)?;
-            // Only the application's own topics are known to end with a marker.
+            // The unprocessed records of a source topic count too, and its last offset need not be a marker.
             let is_behind = if is_source {
-                position < range.end_offset
+                position < range.log_end_offset
             } else {
                 self.expiry.is_behind(position, range.end_offset)
             };
@@ -330,6 +327,7 @@ impl Restorer {
             }
             for (partition, batches) in by_changelog {
                 self.read(partition, &batches)?;
+                self.expiry.note_batches(partition, &batches);
             }
             self.write()?;
             self.finish_changelogs()?;
@@ -344,6 +342,7 @@ impl Restorer {
                 if task.is_long {
                     task.state.note_restore(false);
                 }
+                task.done.keys().for_each(|changelog| self.expiry.finish(&task.state, changelog));
                 restored.push((id, task.state));
             }
         }
@@ -399,6 +398,9 @@ impl Restorer {
                 rows.times,
             );
             written.map_err(|source| ThreadError::Open { task: id, source })?;
+            if task.purpose == Purpose::Standby {
+                self.expiry.check_standby(&task.state, &partition, rows.next_offset);
+            }
         }
         self.overlay.is_exceeded_by(total_bytes);
         Ok(())

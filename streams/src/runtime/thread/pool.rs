@@ -21,7 +21,7 @@ use crate::runtime::config::StreamsConfig;
 use crate::runtime::errors::kinds::{StartError, ThreadError};
 use crate::runtime::errors::uncaught::ThreadFailureResponse;
 use crate::runtime::restore::changelogs::Changelogs;
-use crate::runtime::restore::expired_changelogs::ExpiryCheck;
+use crate::runtime::restore::expired_changelogs::ExpiryWatch;
 use crate::runtime::restore::restorer::Restorer;
 use crate::runtime::topics::offset_backup::OffsetBackup;
 use crate::task_id::TaskId;
@@ -218,11 +218,7 @@ impl StreamThreads {
         let creates_topics = context.guard.as_ref().is_none_or(|guard| guard.creates_sink_topics);
         let sender = RecordSender::connect(config.producer(process_id, number)?, creates_topics, handler)?;
         let restore_consumer = Consumer::connect(config.restore_consumer()?)?.blocking();
-        let expiry = ExpiryCheck {
-            context: Arc::clone(context),
-            admin: self.admin.blocking(),
-            is_exactly_once: config.is_exactly_once(),
-        };
+        let expiry = ExpiryWatch::new(Arc::clone(context), self.admin.blocking(), config.is_exactly_once());
         let restorer = Restorer::new(Arc::clone(context), restore_consumer, self.changelogs(), expiry);
         let inbox = Arc::new(Inbox::default());
         let assignor = TaskAssignor {

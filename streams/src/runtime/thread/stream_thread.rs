@@ -272,7 +272,7 @@ impl StreamThread {
                 (true, false) => ThreadPhase::Idle,
             };
             let (metrics, mut restoring) = (tasks.metrics(), tasks.restore_progress());
-            tasks.save_positions()?;
+            tasks.save_positions(received)?;
             self.restore_watch.note(self.options.clock.now().monotonic, &mut restoring);
             self.options.status.report(self.options.number, phase, metrics, restoring);
             Ok(())

@@ -55,8 +55,8 @@ impl TopicGuard {
         Self { creates_sink_topics: false, ..self }
     }
 
-    /// Calls `listener` instead of logging a warning if a store is restored from a changelog that may have lost
-    /// records. The restore continues.
+    /// Calls `listener` instead of logging a warning if a store was restored from a changelog that may have lost
+    /// records. Its task runs nevertheless.
     #[must_use]
     pub fn on_expired_changelog(self, listener: impl Fn(&ExpiredChangelog) + Send + Sync + 'static) -> Self {
         Self { on_expired_changelog: Some(Arc::new(listener)), ..self }

@@ -18,7 +18,7 @@ use crate::topology::{NodeRole, SubTopology, TopicName, Topology};
 
 /// How much longer than its store a window changelog keeps records: Kafka Streams'
 /// `windowstore.changelog.additional.retention.ms`, one day.
-pub(super) const ADDITIONAL_RETENTION_MS: i64 = 24 * 60 * 60 * 1_000;
+pub(crate) const ADDITIONAL_RETENTION_MS: i64 = 24 * 60 * 60 * 1_000;
 /// How often to poll the metadata until the brokers know the newly created internal topics.
 const MAX_METADATA_POLLS: u32 = 100;
 /// The same for source topics, which may be newly created or simply missing.

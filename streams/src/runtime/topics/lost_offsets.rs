@@ -17,15 +17,25 @@ pub(crate) fn check(
 ) {
     let application_id = &config.application_id;
     match find_cause(admin, config, internal_topics, has_backup) {
-        Ok(Some(cause)) => tidemill_config::warn(&format_args!(
-            "application {application_id}: {cause}. To compute the state again, stop the application and run: \
-             tidemill streams reset {application_id} --input-topic TOPIC --execute"
-        )),
+        Ok(Some(cause)) => {
+            tidemill_config::warn(&format_args!(
+                "application {application_id}: {cause}. {}",
+                reset_advice(application_id)
+            ));
+        }
         Ok(None) => {}
         Err(error) => {
             tracing::warn!(%error, "cannot check whether the offsets of the application have expired")
         }
     }
+}
+
+/// Returns the sentence that says how to compute the state of an application again.
+pub(crate) fn reset_advice(application_id: &str) -> String {
+    format!(
+        "To compute the state again, stop the application, delete its local state and run: tidemill streams reset \
+         {application_id} --input-topic TOPIC --to-earliest --execute"
+    )
 }
 
 /// Returns why the state does not fit the backup of the offsets, or that it has offsets neither there nor in the group.

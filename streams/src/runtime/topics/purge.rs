@@ -15,6 +15,9 @@ use crate::topology::Topology;
 
 /// The configuration key that makes window changelogs expire by stream time.
 pub const CHANGELOG_PURGE_KEY: &str = "tidemill.changelog.purge";
+const RETENTION_KEYS: [&str; 3] = ["cleanup.policy", "retention.ms", "retention.bytes"];
+/// An expired record and its transaction marker stay in a changelog. They show a restore that it lacks only older ones.
+const KEPT_EXPIRED_OFFSETS: i64 = 2;
 
 /// Returns the stores whose changelogs the application purges, and how long each keeps its records, in milliseconds of
 /// stream time. A changelog whose retention the topology configures is left to the broker.
@@ -25,8 +28,7 @@ pub(crate) fn purged_stores(topology: &Topology, settings: &Settings<'_>) -> BTr
     }
     let additional_ms = settings.integer("windowstore.changelog.additional.retention.ms");
     for (index, store) in topology.stores().iter().enumerate() {
-        let is_configured =
-            ["retention.ms", "cleanup.policy"].iter().any(|key| store.changelog_configs.contains_key(*key));
+        let is_configured = RETENTION_KEYS.iter().any(|key| store.changelog_configs.contains_key(*key));
         if let Some(retention_ms) = store.kind.retention_ms().filter(|_| store.logged && !is_configured) {
             stores.insert(index, retention_ms.saturating_add(additional_ms));
         }
@@ -40,6 +42,8 @@ pub(crate) struct Purge {
     admin: BlockingAdmin,
     interval: Duration,
     due: Duration,
+    /// The time up to which each changelog was last purged. An idle changelog needs no request.
+    purged_ms: HashMap<TopicPartition, i64>,
     has_warned: bool,
 }
 
@@ -47,11 +51,11 @@ impl Purge {
     /// Creates a purge that is due for the first time after one interval.
     pub(crate) fn new(context: Arc<SharedTaskContext>, admin: BlockingAdmin, interval: Duration) -> Self {
         let due = context.clock.now().monotonic.saturating_add(interval);
-        Self { context, admin, interval, due, has_warned: false }
+        Self { context, admin, interval, due, purged_ms: HashMap::new(), has_warned: false }
     }
 
     /// Purges the topics of `tasks` if a purge is due. Their state must be that of the `committed` offsets. Failures are
-    /// retried at the next purge.
+    /// made up for by a later purge.
     pub(crate) fn run<'a>(
         &mut self,
         committed: &HashMap<TopicPartition, i64>,
@@ -61,30 +65,34 @@ impl Purge {
         if now.monotonic < self.due {
             return;
         }
-        self.due = now.monotonic.saturating_add(self.interval);
-        let mut offsets = self.first_needed_offsets(tasks, now.wall_ms);
+        let mut offsets = self.changelog_offsets(tasks, now.wall_ms);
         for (partition, offset) in committed {
             if self.context.repartition_topics.contains(&*partition.topic) {
                 offsets.insert(partition.clone(), *offset);
             }
         }
+        self.delete_before(&offsets);
+        // A request can wait for a partition without a leader.
+        self.due = self.context.clock.now().monotonic.saturating_add(self.interval);
+    }
+
+    fn delete_before(&mut self, offsets: &BTreeMap<TopicPartition, i64>) {
         if offsets.is_empty() {
             return;
         }
-        match self.admin.delete_records(&offsets) {
-            Ok(results) => results
-                .iter()
-                .filter_map(|(_, result)| result.as_ref().err())
-                .for_each(|error| self.report(error)),
-            Err(error) => self.report(&error),
+        let results = self.admin.delete_records(offsets).inspect_err(|error| self.report(error));
+        for (_, result) in results.unwrap_or_default() {
+            if let Err(error) = result {
+                self.report(&error);
+            }
         }
     }
 
-    /// Returns the offset before which each window changelog of `tasks` has only expired rows.
+    /// Returns an offset before which each window changelog of `tasks` has only expired rows.
     ///
     /// A row's timestamp is not before the start of its window. So the row has expired once the store's latest row is a
     /// retention past that timestamp. The clock bounds that time, so that no record goes sooner than a broker would delete it.
-    fn first_needed_offsets<'a>(
+    fn changelog_offsets<'a>(
         &mut self,
         tasks: impl Iterator<Item = &'a TaskState>,
         now_ms: i64,
@@ -95,21 +103,26 @@ impl Purge {
             for (store, retention_ms) in purged_stores {
                 let needed_from_ms =
                     state.times_of(*store).last_row_ms.min(now_ms).saturating_sub(*retention_ms);
-                if needed_from_ms > 0 {
-                    let topic = topology.stores()[*store].changelog_topic(application_id);
-                    let changelog = TopicPartition::new(topic, state.task().partition);
+                if needed_from_ms <= 0 {
+                    continue;
+                }
+                let topic = topology.stores()[*store].changelog_topic(application_id);
+                let changelog = TopicPartition::new(topic, state.task().partition);
+                if self.purged_ms.insert(changelog.clone(), needed_from_ms) != Some(needed_from_ms) {
                     first_needed.insert(changelog, OffsetSpec::AtOrAfter(needed_from_ms));
                 }
             }
         }
-        if first_needed.is_empty() {
-            return BTreeMap::new();
-        }
         let mut offsets = BTreeMap::new();
+        if first_needed.is_empty() {
+            return offsets;
+        }
         let found = self.admin.list_offsets(&first_needed).inspect_err(|error| self.report(error));
         for (changelog, record) in found.unwrap_or_default() {
             match record {
-                Ok(Some(record)) if record.offset > 0 => drop(offsets.insert(changelog, record.offset)),
+                Ok(Some(record)) if record.offset > KEPT_EXPIRED_OFFSETS => {
+                    offsets.insert(changelog, record.offset - KEPT_EXPIRED_OFFSETS);
+                }
                 Ok(_) => {}
                 Err(error) => self.report(&error),
             }

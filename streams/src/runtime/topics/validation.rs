@@ -27,7 +27,7 @@ pub(super) fn check(
             check_retention(topic, found.value(RETENTION_MS))?;
             if topic.is_purged && Retention::read(|key| found.value(key)).expires {
                 tidemill_config::warn(&format_args!(
-                    "the records of topic {name} expire by the clock, so a restore can lack open windows. Run: {}",
+                    "the records of topic {name} do not expire by stream time alone, so a restore can lack open windows. Run: {}",
                     unlimited_retention_command(&name)
                 ));
             }

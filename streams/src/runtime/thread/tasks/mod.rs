@@ -80,7 +80,7 @@ impl ThreadTasks {
             overlay: OverlayPart::of(&context.overlays),
             scheduler: Scheduler::new(Arc::clone(&context), alignment),
             purge: Purge::new(Arc::clone(&context), admin, config.purge_interval),
-            // Saving also deletes old state, so it must not precede the first assignment.
+            // Saving also deletes old state, which the other threads need time to claim.
             positions_due: context.clock.now().monotonic + TIME_BETWEEN_POSITIONS,
             context,
             sender,
@@ -428,18 +428,19 @@ impl ThreadTasks {
     }
 
     /// Periodically flushes the state and saves its changelog position. Restoring after a crash must not
-    /// start so far back that compaction has already removed tombstones.
+    /// start so far back that compaction has already removed tombstones. `is_assigned` says whether the
+    /// thread has received an assignment.
     ///
     /// # Errors
     /// [`ThreadError`] if the write fails.
-    pub(crate) fn save_positions(&mut self) -> Result<(), ThreadError> {
+    pub(crate) fn save_positions(&mut self, is_assigned: bool) -> Result<(), ThreadError> {
         let now = self.context.clock.now().monotonic;
         if now < self.positions_due {
             return Ok(());
         }
         self.positions_due = now + TIME_BETWEEN_POSITIONS;
         self.running.values().try_for_each(Task::save).map_err(ThreadError::Task)?;
-        self.pending.save_positions()
+        self.pending.save_positions(is_assigned)
     }
 
     /// Drops everything without a commit, after an error.

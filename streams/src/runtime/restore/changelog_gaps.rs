@@ -1,0 +1,105 @@
+//! Decides whether the records that a broker has removed from a changelog were still part of its store.
+//!
+//! A store keeps windows and versions by stream time, but a broker removes their records by its clock. Stream time falls
+//! behind the clock during a stop, and while an application reads old events.
+
+use tidemill_client::ConfigDescription;
+
+use crate::runtime::topics::internal::ADDITIONAL_RETENTION_MS;
+
+/// Records that a restore has not found.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Gap {
+    /// The timestamp of the record after them; `None` if there is none.
+    pub(super) next_ms: Option<i64>,
+    /// The stream time of the restored store.
+    pub(super) stream_time_ms: i64,
+    pub(super) now_ms: i64,
+}
+
+/// The settings by which a broker removes the records of a topic. The default has no limits.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct TopicLimits {
+    max_age_ms: Option<i64>,
+    has_size_limit: bool,
+    compaction_lag_ms: i64,
+}
+
+impl TopicLimits {
+    pub(super) fn of(config: &ConfigDescription) -> Self {
+        let limit =
+            |key| config.value(key)?.parse::<i64>().ok().filter(|limit| (0..i64::MAX).contains(limit));
+        Self {
+            max_age_ms: limit("retention.ms"),
+            has_size_limit: limit("retention.bytes").is_some(),
+            compaction_lag_ms: limit("min.compaction.lag.ms").unwrap_or_default(),
+        }
+    }
+}
+
+impl Gap {
+    /// Returns whether a gap at the start of a window changelog can have had rows within `retention_ms`.
+    ///
+    /// It cannot if stream time is a retention past the latest deleted record. The clock and the next record both bound
+    /// the time of that record.
+    pub(super) fn may_hold_windows(self, retention_ms: i64, limits: TopicLimits) -> bool {
+        let Some(next_ms) = self.next_ms else { return true };
+        let deleted_before_ms = match limits.max_age_ms {
+            _ if limits.has_size_limit => next_ms,
+            // The next record may have been late, but by less than the retention.
+            Some(max_age_ms) => {
+                self.now_ms.saturating_sub(max_age_ms).min(next_ms.saturating_add(retention_ms))
+            }
+            // A purge leaves an expired record. Without one, the topic may have had its default limit until it was altered.
+            None => {
+                self.now_ms.saturating_sub(retention_ms.saturating_add(ADDITIONAL_RETENTION_MS)).min(next_ms)
+            }
+        };
+        self.stream_time_ms < deleted_before_ms.saturating_add(retention_ms)
+    }
+
+    /// Returns whether compaction, and not an aborted transaction, can have left this gap within `history_ms`.
+    pub(super) fn may_hold_versions(self, history_ms: i64, limits: TopicLimits) -> bool {
+        let history_start_ms = self.stream_time_ms.saturating_sub(history_ms);
+        let compacted_before_ms = self.now_ms.saturating_sub(limits.compaction_lag_ms);
+        self.next_ms.is_some_and(|next_ms| history_start_ms < next_ms.min(compacted_before_ms))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const HOUR_MS: i64 = 3_600_000;
+    const RETENTION_MS: i64 = 10 * HOUR_MS;
+
+    fn gap(next_hours_ago: i64, stream_time_hours_ago: i64) -> Gap {
+        Gap {
+            next_ms: Some(-next_hours_ago * HOUR_MS),
+            stream_time_ms: -stream_time_hours_ago * HOUR_MS,
+            now_ms: 0,
+        }
+    }
+
+    #[test]
+    fn deleted_records_matter_unless_the_clock_or_the_next_record_shows_that_they_had_expired() {
+        let unlimited = TopicLimits::default();
+        let by_age = TopicLimits { max_age_ms: Some(34 * HOUR_MS), ..unlimited };
+        let by_size = TopicLimits { has_size_limit: true, ..by_age };
+        let matters =
+            |gap: Gap| [unlimited, by_age, by_size].map(|limits| gap.may_hold_windows(RETENTION_MS, limits));
+        assert_eq!(matters(gap(100, 95)), [true, true, true]);
+        assert_eq!(matters(gap(100, 90)), [false, true, false]);
+        assert_eq!(matters(gap(100, 80)), [false, false, false]);
+        assert_eq!(matters(gap(25, 25)), [true, true, true]);
+        assert_eq!(matters(gap(24, 24)), [false, false, true]);
+        assert_eq!(matters(Gap { next_ms: None, ..gap(0, 0) }), [true, true, true]);
+    }
+
+    #[test]
+    fn a_gap_between_versions_matters_if_it_is_within_the_history_and_old_enough_for_compaction() {
+        let limits = TopicLimits { compaction_lag_ms: 34 * HOUR_MS, ..TopicLimits::default() };
+        let gaps = [gap(100, 95), gap(100, 90), gap(5, 0)];
+        assert_eq!(gaps.map(|gap| gap.may_hold_versions(RETENTION_MS, limits)), [true, false, false]);
+    }
+}
