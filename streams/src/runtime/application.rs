@@ -20,7 +20,7 @@ use super::config::StreamsConfig;
 use super::errors::kinds::{StartError, ThreadError};
 use super::errors::undecodable::Undecodable;
 use super::metrics::collector::MetricsCollector;
-use super::metrics::node_counts::{AllNodeCounts, TopicRecords};
+use super::metrics::node_counts::TopicRecords;
 use super::restore::progress::RestoreProgress;
 use super::status::{ApplicationState, Status};
 use super::task::global_tables::GlobalTables;
@@ -113,7 +113,7 @@ impl Application {
         let directory = open_directory(topology, config).map_err(StartError::State)?;
         let memory = config.databases();
         let globals = open_globals(topology, config, &directory, &memory).map_err(StartError::State)?;
-        let (published, node_counts) = (Arc::<PublishedState>::default(), Arc::<AllNodeCounts>::default());
+        let published = Arc::<PublishedState>::default();
         globals.publish(&published);
         let status = Arc::new(Status::new());
         let alignment = AlignmentPlan::new(topology, &plan, config, &settings);
@@ -127,10 +127,11 @@ impl Application {
             directory,
             memory,
             published: Arc::clone(&published),
-            node_counts: Arc::clone(&node_counts),
+            node_counts: Arc::default(),
             sources: Arc::clone(&sources),
             repartition_topics: plan.repartition_topics(),
             purged_stores,
+            unjudged_gaps: Mutex::default(),
             has_offset_backup,
             guard,
             globals: Arc::clone(&globals),
@@ -146,14 +147,8 @@ impl Application {
         let locations = Locations::new(topology, &plan, Arc::clone(&group));
         let finder = Arc::new(Finder::new(Arc::clone(&published), locations, http_config(config)?));
         let task_timeout = settings.millis("task.timeout.ms");
+        let collector = collector_of(&context);
         let threads = StreamThreads::new(config.clone(), context, admin.clone(), group, task_timeout);
-        let collector = MetricsCollector {
-            application_id: config.application_id.clone(),
-            topology: topology.clone(),
-            node_counts,
-            status: Arc::clone(&status),
-            published: Arc::clone(&published),
-        };
         let application = Self {
             topology: topology.clone(),
             status,
@@ -394,6 +389,16 @@ impl Application {
 impl Drop for Application {
     fn drop(&mut self) {
         self.close(DROP_TIMEOUT);
+    }
+}
+
+fn collector_of(context: &SharedTaskContext) -> MetricsCollector {
+    MetricsCollector {
+        application_id: context.application_id.clone(),
+        topology: context.topology.clone(),
+        node_counts: Arc::clone(&context.node_counts),
+        status: Arc::clone(&context.status),
+        published: Arc::clone(&context.published),
     }
 }
 

@@ -21,8 +21,13 @@ use crate::process::Process;
 use crate::wire::Wire;
 
 /// Test records are dated 1970, so Kafka's retention would delete them at its first check, after 30 seconds.
-const KAFKA_SETTINGS: [&str; 3] =
-    ["group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "log.retention.ms=-1"];
+/// Window changelogs have a retention of their own, so that check is also delayed.
+const KAFKA_SETTINGS: [&str; 4] = [
+    "group.initial.rebalance.delay.ms=0",
+    "offsets.topic.num.partitions=1",
+    "log.retention.ms=-1",
+    "log.initial.task.delay.ms=3600000",
+];
 
 /// Converts pairs of keys and values to owned properties.
 pub fn properties(pairs: &[(&str, &str)]) -> Properties {

@@ -22,18 +22,13 @@ pub(super) struct Gap {
 pub(super) struct TopicLimits {
     max_age_ms: Option<i64>,
     has_size_limit: bool,
-    compaction_lag_ms: i64,
 }
 
 impl TopicLimits {
     pub(super) fn of(config: &ConfigDescription) -> Self {
         let limit =
             |key| config.value(key)?.parse::<i64>().ok().filter(|limit| (0..i64::MAX).contains(limit));
-        Self {
-            max_age_ms: limit("retention.ms"),
-            has_size_limit: limit("retention.bytes").is_some(),
-            compaction_lag_ms: limit("min.compaction.lag.ms").unwrap_or_default(),
-        }
+        Self { max_age_ms: limit("retention.ms"), has_size_limit: limit("retention.bytes").is_some() }
     }
 }
 
@@ -44,25 +39,25 @@ impl Gap {
     /// the time of that record.
     pub(super) fn may_hold_windows(self, retention_ms: i64, limits: TopicLimits) -> bool {
         let Some(next_ms) = self.next_ms else { return true };
-        let deleted_before_ms = match limits.max_age_ms {
-            _ if limits.has_size_limit => next_ms,
+        // The topic may have had its default limit until it was altered.
+        let default_age_ms = retention_ms.saturating_add(ADDITIONAL_RETENTION_MS);
+        let max_age_ms = limits.max_age_ms.map_or(default_age_ms, |age_ms| age_ms.min(default_age_ms));
+        let expired_before_ms = self.now_ms.saturating_sub(max_age_ms);
+        let deleted_before_ms = if limits.has_size_limit {
+            next_ms
+        } else if limits.max_age_ms.is_some() {
             // The next record may have been late, but by less than the retention.
-            Some(max_age_ms) => {
-                self.now_ms.saturating_sub(max_age_ms).min(next_ms.saturating_add(retention_ms))
-            }
-            // A purge leaves an expired record. Without one, the topic may have had its default limit until it was altered.
-            None => {
-                self.now_ms.saturating_sub(retention_ms.saturating_add(ADDITIONAL_RETENTION_MS)).min(next_ms)
-            }
+            expired_before_ms.min(next_ms.saturating_add(retention_ms))
+        } else {
+            // A purge leaves an expired record.
+            expired_before_ms.min(next_ms)
         };
         self.stream_time_ms < deleted_before_ms.saturating_add(retention_ms)
     }
 
-    /// Returns whether compaction, and not an aborted transaction, can have left this gap within `history_ms`.
-    pub(super) fn may_hold_versions(self, history_ms: i64, limits: TopicLimits) -> bool {
-        let history_start_ms = self.stream_time_ms.saturating_sub(history_ms);
-        let compacted_before_ms = self.now_ms.saturating_sub(limits.compaction_lag_ms);
-        self.next_ms.is_some_and(|next_ms| history_start_ms < next_ms.min(compacted_before_ms))
+    /// Returns whether a gap in a versioned changelog is within `history_ms`.
+    pub(super) fn may_hold_versions(self, history_ms: i64) -> bool {
+        self.next_ms.is_some_and(|next_ms| self.stream_time_ms.saturating_sub(history_ms) < next_ms)
     }
 }
 
@@ -97,9 +92,16 @@ mod tests {
     }
 
     #[test]
-    fn a_gap_between_versions_matters_if_it_is_within_the_history_and_old_enough_for_compaction() {
-        let limits = TopicLimits { compaction_lag_ms: 34 * HOUR_MS, ..TopicLimits::default() };
-        let gaps = [gap(100, 95), gap(100, 90), gap(5, 0)];
-        assert_eq!(gaps.map(|gap| gap.may_hold_versions(RETENTION_MS, limits)), [true, false, false]);
+    fn a_raised_retention_does_not_hide_a_loss() {
+        let raised = TopicLimits { max_age_ms: Some(1000 * HOUR_MS), ..TopicLimits::default() };
+        assert!(gap(100, 95).may_hold_windows(RETENTION_MS, raised));
+    }
+
+    #[test]
+    fn a_gap_between_versions_matters_if_it_is_within_the_history() {
+        assert_eq!(
+            [gap(100, 95), gap(100, 90)].map(|gap| gap.may_hold_versions(RETENTION_MS)),
+            [true, false]
+        );
     }
 }

@@ -4,13 +4,14 @@ use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tidemill_client::{BlockingAdmin, ConfigResource, ConsumedBatch, OffsetSpec, TopicPartition};
 use tidemill_config::warn;
 
 use super::changelog_gaps::{Gap, TopicLimits};
 use crate::runtime::task::state::TaskState;
 use crate::runtime::thread::shared_context::SharedTaskContext;
-use crate::runtime::topics::internal::unlimited_retention_command;
+use crate::runtime::topics::internal::{ADDITIONAL_RETENTION_MS, unlimited_retention_command};
 use crate::runtime::topics::lost_offsets::reset_advice;
 use crate::runtime::topics::purge::CHANGELOG_PURGE_KEY;
 use crate::state::StoreKind;
@@ -43,11 +44,13 @@ struct WatchedChangelog {
     next_offset: i64,
     /// The offset up to which the changelog is read before a gap is judged.
     end_offset: i64,
-    /// The timestamp of the record after a gap that has not been judged; of the latest, if there are several.
-    after_gap_ms: Option<i64>,
 }
 
-/// Watches the restores of one thread. A standby keeps its entries when it becomes active.
+/// The timestamp of the record after the latest gap of each changelog, until that gap is judged. Another thread may
+/// finish the restore.
+pub(crate) type UnjudgedGaps = Mutex<HashMap<TopicPartition, i64>>;
+
+/// Watches the restores of one thread.
 pub(crate) struct ExpiryWatch {
     context: Arc<SharedTaskContext>,
     admin: BlockingAdmin,
@@ -66,27 +69,31 @@ impl ExpiryWatch {
         position.max(0) + markers < offset
     }
 
-    /// Begins to watch a store whose local state is at `position`, if its rows have times.
+    /// Begins to watch a store whose local state is at `position`, if its rows have times and its changelog is internal.
     pub(super) fn begin(&mut self, store: usize, changelog: &TopicPartition, position: i64, end_offset: i64) {
-        if self.context.topology.stores()[store].kind.row_format().is_some() {
-            let earlier = self.watched.remove(changelog).filter(|_| position > 0);
-            let after_gap_ms = earlier.and_then(|earlier| earlier.after_gap_ms);
-            let watched = WatchedChangelog { store, next_offset: position, end_offset, after_gap_ms };
-            self.watched.insert(changelog.clone(), watched);
+        let spec = &self.context.topology.stores()[store];
+        if spec.kind.row_format().is_none() || spec.source.is_some() {
+            return;
         }
+        if position <= 0 {
+            self.context.unjudged_gaps.lock().remove(changelog);
+        }
+        self.watched.insert(changelog.clone(), WatchedChangelog { store, next_offset: position, end_offset });
     }
 
     /// Notes the gaps before and between the `batches` of one poll.
     pub(super) fn note_batches(&mut self, changelog: &TopicPartition, batches: &[&ConsumedBatch]) {
         let Some(mut watched) = self.watched.remove(changelog) else { return };
-        let spec = &self.context.topology.stores()[watched.store];
         let mut records = batches.iter().flat_map(|batch| batch.records()).flatten();
-        if let StoreKind::Versioned { .. } = spec.kind {
-            // The writer of a source topic may use transactions.
-            let markers = i64::from(spec.source.is_some());
+        if let StoreKind::Versioned { history_ms } = self.context.topology.stores()[watched.store].kind {
+            // Within the default compaction lag, a gap is that of an aborted transaction.
+            let lag_ms = history_ms.saturating_add(ADDITIONAL_RETENTION_MS);
+            let compacted_before_ms = self.context.clock.now().wall_ms.saturating_sub(lag_ms);
             for record in records {
-                if self.is_behind(watched.next_offset, record.offset - markers) {
-                    watched.after_gap_ms = watched.after_gap_ms.max(Some(record.timestamp));
+                if self.is_behind(watched.next_offset, record.offset)
+                    && record.timestamp < compacted_before_ms
+                {
+                    self.note_gap(changelog, record.timestamp);
                 }
                 watched.next_offset = record.offset + 1;
             }
@@ -95,7 +102,7 @@ impl ExpiryWatch {
             if self.is_behind(watched.next_offset, first.offset)
                 && self.is_deleted(changelog, watched.next_offset)
             {
-                watched.after_gap_ms = Some(first.timestamp);
+                self.note_gap(changelog, first.timestamp);
                 watched.end_offset = watched.end_offset.max(last.high_watermark());
             }
             watched.next_offset = last.next_offset();
@@ -103,27 +110,36 @@ impl ExpiryWatch {
         self.watched.insert(changelog.clone(), watched);
     }
 
+    fn note_gap(&self, changelog: &TopicPartition, next_ms: i64) {
+        let mut gaps = self.context.unjudged_gaps.lock();
+        let latest_ms = gaps.entry(changelog.clone()).or_insert(next_ms);
+        *latest_ms = next_ms.max(*latest_ms);
+    }
+
+    fn take_gap(&self, changelog: &TopicPartition) -> Option<i64> {
+        self.context.unjudged_gaps.lock().remove(changelog)
+    }
+
     /// Judges the gap in a changelog of a standby, once its `state` has the records before `position` and has caught up.
-    pub(super) fn check_standby(&mut self, state: &TaskState, changelog: &TopicPartition, position: i64) {
-        if self.watched.get(changelog).is_some_and(|watched| self.is_behind(position, watched.end_offset)) {
-            return;
-        }
-        let Some(watched) = self.watched.get_mut(changelog) else { return };
-        let store = watched.store;
-        if let Some(next_ms) = watched.after_gap_ms.take() {
-            self.judge(state, store, changelog, Some(next_ms));
+    pub(super) fn check_standby(&self, state: &TaskState, changelog: &TopicPartition, position: i64) {
+        if let Some(watched) = self.watched.get(changelog)
+            && !self.is_behind(position, watched.end_offset)
+            && let Some(next_ms) = self.take_gap(changelog)
+        {
+            self.judge(state, watched.store, changelog, Some(next_ms));
         }
     }
 
     /// Ends the watch of a changelog from which the `state` of an active task is restored, and judges its gap.
     pub(super) fn finish(&mut self, state: &TaskState, changelog: &TopicPartition) {
         let Some(watched) = self.watched.remove(changelog) else { return };
+        let next_ms = self.take_gap(changelog);
         if self.is_behind(watched.next_offset, watched.end_offset)
             && self.is_deleted(changelog, watched.next_offset)
         {
             self.judge(state, watched.store, changelog, None);
-        } else if watched.after_gap_ms.is_some() {
-            self.judge(state, watched.store, changelog, watched.after_gap_ms);
+        } else if next_ms.is_some() {
+            self.judge(state, watched.store, changelog, next_ms);
         }
     }
 
@@ -149,13 +165,12 @@ impl ExpiryWatch {
         let stream_time_ms = times.stream_time_ms.max(times.last_row_ms);
         let gap = Gap { next_ms, stream_time_ms, now_ms: self.context.clock.now().wall_ms };
         let topic = &*changelog.topic;
-        let limits = self.limits_of(topic);
         let kind = self.context.topology.stores()[store].kind;
         let prevention = match (kind, kind.retention_ms()) {
-            (StoreKind::Versioned { history_ms }, _) if gap.may_hold_versions(history_ms, limits) => {
+            (StoreKind::Versioned { history_ms }, _) if gap.may_hold_versions(history_ms) => {
                 "To keep later changelog records, raise the topic's min.compaction.lag.ms by the longest delay of the events".to_owned()
             }
-            (_, Some(retention_ms)) if gap.may_hold_windows(retention_ms, limits) => {
+            (_, Some(retention_ms)) if gap.may_hold_windows(retention_ms, self.limits_of(topic)) => {
                 let is_purged = self.context.purged_stores.contains_key(&store);
                 let setting = if is_purged { String::new() } else { format!("set {CHANGELOG_PURGE_KEY}=true and ") };
                 format!("To keep later changelog records, {setting}run: {}", unlimited_retention_command(topic))

@@ -211,8 +211,15 @@ impl PendingTasks {
     fn open(&self, task: TaskId, directory: TaskDirectory) -> Result<TaskState, ThreadError> {
         let is_old = directory.is_old(MAX_UNUSED);
         let state = self.open_as_it_is(task, directory)?;
-        // State that has every change stays, because a changelog may have expired or be disabled.
-        if is_old && self.restorer.lacks_changes(&state)? { self.wipe(state) } else { Ok(state) }
+        if !is_old {
+            return Ok(state);
+        }
+        if self.restorer.lacks_changes(&state)? {
+            return self.wipe(state);
+        }
+        // State that has every change stays, because a changelog may have expired or be disabled. Saving renews its age.
+        state.save_position().map_err(|source| ThreadError::Open { task, source })?;
+        Ok(state)
     }
 
     /// Replaces the state of a task with empty stores.
