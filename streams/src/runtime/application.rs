@@ -131,7 +131,6 @@ impl Application {
             sources: Arc::clone(&sources),
             repartition_topics: plan.repartition_topics(),
             purged_stores,
-            unjudged_gaps: Mutex::default(),
             has_offset_backup,
             guard,
             globals: Arc::clone(&globals),

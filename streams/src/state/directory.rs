@@ -7,6 +7,7 @@
 //! <state.dir>/<application.id>/stores           "<store> <kind>\n" for each store
 //! <state.dir>/<application.id>/<task>/rocksdb   the database of a task
 //! <state.dir>/<application.id>/<task>/position  a lower bound of its changelog offset sum; rewritten while in use
+//! <state.dir>/<application.id>/<task>/gap-<n>   while store n is restored past missing records: the next one's timestamp
 //! <state.dir>/<application.id>/global/rocksdb   the database of the global tables
 //! ```
 
@@ -151,11 +152,7 @@ impl StateDirectory {
             remove_folder(&self.path.join(task.to_string()))?;
         }
         remove_folder(&self.path.join("global"))?;
-        let stores = self.path.join("stores");
-        match fs::remove_file(&stores) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(failed("remove", &stores)(error)),
-            _ => Ok(()),
-        }
+        remove_file(&self.path.join("stores"))
     }
 
     /// Deletes the state of closed tasks that has been unused for `max_age` and is therefore too old to
@@ -225,10 +222,36 @@ impl TaskDirectory {
         }
     }
 
+    /// Returns the timestamp that [`save_gap`](Self::save_gap) has saved for a store.
+    pub(crate) fn saved_gap(&self, store: usize) -> Result<Option<i64>, StateError> {
+        Ok(read_if_present(&self.gap_path(store))?.and_then(|text| text.trim_end().parse().ok()))
+    }
+
+    /// Saves the timestamp of the record after a gap in the changelog of a store, for a restore that is interrupted.
+    pub(crate) fn save_gap(&self, store: usize, next_ms: i64) -> Result<(), StateError> {
+        self.database_path()?;
+        write_atomically(&self.gap_path(store), &format!("{next_ms}\n"))
+    }
+
+    pub(crate) fn remove_gap(&self, store: usize) -> Result<(), StateError> {
+        remove_file(&self.gap_path(store))
+    }
+
+    fn gap_path(&self, store: usize) -> PathBuf {
+        self.directory.position_path(self.task).with_file_name(format!("gap-{store}"))
+    }
+
     /// Deletes the task's database, which must be closed.
     pub(crate) fn wipe(&self) -> Result<(), StateError> {
         self.directory.positions.lock().remove(&self.task);
         remove_folder(&self.database_path()?)
+    }
+}
+
+fn remove_file(path: &Path) -> Result<(), StateError> {
+    match fs::remove_file(path) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(failed("remove", path)(error)),
+        _ => Ok(()),
     }
 }
 

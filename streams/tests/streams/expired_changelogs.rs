@@ -4,7 +4,7 @@ use std::fs::File;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
-use tidemill_client::{OffsetSpec, TopicPartition};
+use tidemill_client::{OffsetSpec, Producer, ProducerConfig, ProducerRecord, TopicPartition};
 use tidemill_environment::{Clock, SystemClock};
 use tidemill_streams::serde::string;
 use tidemill_streams::{
@@ -168,6 +168,28 @@ fn a_loss_is_still_reported_after_the_retention_is_removed() {
     assert!(
         reports_of_restore(&topology, &with_purge(config(&cluster, "two"))).contains("tidemill topic alter")
     );
+}
+
+#[test]
+fn a_restore_that_was_interrupted_after_the_gap_reports_it() {
+    let cluster = start_cluster();
+    let topology = hourly_counts(&[]);
+    let config = |instance| config(&cluster, instance).exactly_once();
+    process(&cluster, &topology, &config("one"), &[96, 96]);
+    delete_changelog_before(&cluster, 2);
+    // An open transaction keeps the restore from its end.
+    let mut producer = ProducerConfig::new(&cluster.bootstrap_servers());
+    producer.transactional_id = Some("open".to_owned());
+    let producer = Producer::connect(producer).unwrap().blocking();
+    producer.init_transactions().unwrap();
+    producer.begin_transaction().unwrap();
+    producer.send(ProducerRecord::new(CHANGELOG).key("k").value("v")).unwrap().wait().unwrap();
+    let application = Application::start(&topology, &config("two")).unwrap();
+    wait_until("a record is restored", || application.restore_progress().restored_records > 0);
+    application.close(TIMEOUT);
+    producer.abort_transaction().unwrap();
+    assert_ne!(reports_of_restore(&topology, &config("two")), "");
+    assert_eq!(reports_of_restore(&topology, &config("two")), "", "the gap is reported once");
 }
 
 #[test]

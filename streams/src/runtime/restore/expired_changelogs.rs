@@ -2,9 +2,9 @@
 
 use std::collections::HashMap;
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
 use tidemill_client::{BlockingAdmin, ConfigResource, ConsumedBatch, OffsetSpec, TopicPartition};
 use tidemill_config::warn;
 
@@ -14,7 +14,7 @@ use crate::runtime::thread::shared_context::SharedTaskContext;
 use crate::runtime::topics::internal::{ADDITIONAL_RETENTION_MS, unlimited_retention_command};
 use crate::runtime::topics::lost_offsets::reset_advice;
 use crate::runtime::topics::purge::CHANGELOG_PURGE_KEY;
-use crate::state::StoreKind;
+use crate::state::{StateError, StoreKind};
 
 /// A changelog partition that may lack records which its store still needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,11 +44,10 @@ struct WatchedChangelog {
     next_offset: i64,
     /// The offset up to which the changelog is read before a gap is judged.
     end_offset: i64,
+    /// The timestamp of the record after the latest gap that has not been judged. The task directory has a copy, because
+    /// a restore that continues after an interruption does not meet the gap again.
+    after_gap_ms: Option<i64>,
 }
-
-/// The timestamp of the record after the latest gap of each changelog, until that gap is judged. Another thread may
-/// finish the restore.
-pub(crate) type UnjudgedGaps = Mutex<HashMap<TopicPartition, i64>>;
 
 /// Watches the restores of one thread.
 pub(crate) struct ExpiryWatch {
@@ -69,78 +68,114 @@ impl ExpiryWatch {
         position.max(0) + markers < offset
     }
 
-    /// Begins to watch a store whose local state is at `position`, if its rows have times and its changelog is internal.
-    pub(super) fn begin(&mut self, store: usize, changelog: &TopicPartition, position: i64, end_offset: i64) {
+    /// Begins to watch a store that has the `unread` offsets left, if its rows have times and its changelog is internal.
+    pub(super) fn begin(
+        &mut self,
+        state: &TaskState,
+        store: usize,
+        changelog: &TopicPartition,
+        unread: Range<i64>,
+    ) -> Result<(), StateError> {
         let spec = &self.context.topology.stores()[store];
         if spec.kind.row_format().is_none() || spec.source.is_some() {
-            return;
+            return Ok(());
         }
-        if position <= 0 {
-            self.context.unjudged_gaps.lock().remove(changelog);
+        if unread.start <= 0 {
+            state.directory().remove_gap(store)?;
         }
-        self.watched.insert(changelog.clone(), WatchedChangelog { store, next_offset: position, end_offset });
+        let after_gap_ms = state.directory().saved_gap(store)?;
+        let watched =
+            WatchedChangelog { store, next_offset: unread.start, end_offset: unread.end, after_gap_ms };
+        self.watched.insert(changelog.clone(), watched);
+        Ok(())
     }
 
-    /// Notes the gaps before and between the `batches` of one poll.
-    pub(super) fn note_batches(&mut self, changelog: &TopicPartition, batches: &[&ConsumedBatch]) {
-        let Some(mut watched) = self.watched.remove(changelog) else { return };
-        let mut records = batches.iter().flat_map(|batch| batch.records()).flatten();
-        if let StoreKind::Versioned { history_ms } = self.context.topology.stores()[watched.store].kind {
-            // Within the default compaction lag, a gap is that of an aborted transaction.
-            let lag_ms = history_ms.saturating_add(ADDITIONAL_RETENTION_MS);
-            let compacted_before_ms = self.context.clock.now().wall_ms.saturating_sub(lag_ms);
-            for record in records {
-                if self.is_behind(watched.next_offset, record.offset)
-                    && record.timestamp < compacted_before_ms
-                {
-                    self.note_gap(changelog, record.timestamp);
-                }
-                watched.next_offset = record.offset + 1;
-            }
-        } else if let (Some(first), Some(last)) = (records.next(), batches.last()) {
-            // Compaction also leaves gaps, but takes no row from a window store.
-            if self.is_behind(watched.next_offset, first.offset)
-                && self.is_deleted(changelog, watched.next_offset)
-            {
-                self.note_gap(changelog, first.timestamp);
-                watched.end_offset = watched.end_offset.max(last.high_watermark());
-            }
-            watched.next_offset = last.next_offset();
+    /// Notes the gaps before and between the `batches` of one poll, before they are written to `state`.
+    pub(super) fn note_batches(
+        &mut self,
+        state: &TaskState,
+        changelog: &TopicPartition,
+        batches: &[&ConsumedBatch],
+    ) -> Result<(), StateError> {
+        let Some(mut watched) = self.watched.remove(changelog) else { return Ok(()) };
+        let after_gap_ms = match self.context.topology.stores()[watched.store].kind {
+            StoreKind::Versioned { history_ms } => self.find_compacted(&mut watched, batches, history_ms),
+            _ => self.find_deleted(&mut watched, changelog, batches),
+        };
+        if let Some(next_ms) = after_gap_ms.filter(|_| after_gap_ms > watched.after_gap_ms) {
+            state.directory().save_gap(watched.store, next_ms)?;
+            watched.after_gap_ms = Some(next_ms);
         }
         self.watched.insert(changelog.clone(), watched);
+        Ok(())
     }
 
-    fn note_gap(&self, changelog: &TopicPartition, next_ms: i64) {
-        let mut gaps = self.context.unjudged_gaps.lock();
-        let latest_ms = gaps.entry(changelog.clone()).or_insert(next_ms);
-        *latest_ms = next_ms.max(*latest_ms);
+    /// Advances a versioned store past `batches`, and returns the latest timestamp after a gap in them.
+    fn find_compacted(
+        &self,
+        watched: &mut WatchedChangelog,
+        batches: &[&ConsumedBatch],
+        history_ms: i64,
+    ) -> Option<i64> {
+        // Within the default compaction lag, a gap is that of an aborted transaction.
+        let lag_ms = history_ms.saturating_add(ADDITIONAL_RETENTION_MS);
+        let compacted_before_ms = self.context.clock.now().wall_ms.saturating_sub(lag_ms);
+        let mut after_gap_ms = None;
+        for record in batches.iter().flat_map(|batch| batch.records()).flatten() {
+            if self.is_behind(watched.next_offset, record.offset) && record.timestamp < compacted_before_ms {
+                after_gap_ms = after_gap_ms.max(Some(record.timestamp));
+            }
+            watched.next_offset = record.offset + 1;
+        }
+        after_gap_ms
     }
 
-    fn take_gap(&self, changelog: &TopicPartition) -> Option<i64> {
-        self.context.unjudged_gaps.lock().remove(changelog)
+    /// Advances a window store past `batches`, and returns their first timestamp if records before them were deleted.
+    /// Compaction also leaves gaps, but takes no row from such a store.
+    fn find_deleted(
+        &self,
+        watched: &mut WatchedChangelog,
+        changelog: &TopicPartition,
+        batches: &[&ConsumedBatch],
+    ) -> Option<i64> {
+        let first = batches.iter().flat_map(|batch| batch.records()).flatten().next()?;
+        let last = batches.last()?;
+        let position = std::mem::replace(&mut watched.next_offset, last.next_offset());
+        if !self.is_behind(position, first.offset) || !self.is_deleted(changelog, position) {
+            return None;
+        }
+        watched.end_offset = watched.end_offset.max(last.high_watermark());
+        Some(first.timestamp)
     }
 
     /// Judges the gap in a changelog of a standby, once its `state` has the records before `position` and has caught up.
-    pub(super) fn check_standby(&self, state: &TaskState, changelog: &TopicPartition, position: i64) {
-        if let Some(watched) = self.watched.get(changelog)
-            && !self.is_behind(position, watched.end_offset)
-            && let Some(next_ms) = self.take_gap(changelog)
-        {
-            self.judge(state, watched.store, changelog, Some(next_ms));
+    pub(super) fn check_standby(
+        &mut self,
+        state: &TaskState,
+        changelog: &TopicPartition,
+        position: i64,
+    ) -> Result<(), StateError> {
+        let Some(watched) = self.watched.get(changelog) else { return Ok(()) };
+        if watched.after_gap_ms.is_none() || self.is_behind(position, watched.end_offset) {
+            return Ok(());
         }
+        let store = watched.store;
+        let next_ms = self.watched.get_mut(changelog).and_then(|watched| watched.after_gap_ms.take());
+        self.judge(state, store, changelog, next_ms);
+        state.directory().remove_gap(store)
     }
 
     /// Ends the watch of a changelog from which the `state` of an active task is restored, and judges its gap.
-    pub(super) fn finish(&mut self, state: &TaskState, changelog: &TopicPartition) {
-        let Some(watched) = self.watched.remove(changelog) else { return };
-        let next_ms = self.take_gap(changelog);
+    pub(super) fn finish(&mut self, state: &TaskState, changelog: &TopicPartition) -> Result<(), StateError> {
+        let Some(watched) = self.watched.remove(changelog) else { return Ok(()) };
         if self.is_behind(watched.next_offset, watched.end_offset)
             && self.is_deleted(changelog, watched.next_offset)
         {
             self.judge(state, watched.store, changelog, None);
-        } else if next_ms.is_some() {
-            self.judge(state, watched.store, changelog, next_ms);
+        } else if watched.after_gap_ms.is_some() {
+            self.judge(state, watched.store, changelog, watched.after_gap_ms);
         }
+        state.directory().remove_gap(watched.store)
     }
 
     /// Returns whether the record at `position` is before the start of the log, or that start is unknown.
@@ -166,17 +201,19 @@ impl ExpiryWatch {
         let gap = Gap { next_ms, stream_time_ms, now_ms: self.context.clock.now().wall_ms };
         let topic = &*changelog.topic;
         let kind = self.context.topology.stores()[store].kind;
-        let prevention = match (kind, kind.retention_ms()) {
+        let remedy = match (kind, kind.retention_ms()) {
             (StoreKind::Versioned { history_ms }, _) if gap.may_hold_versions(history_ms) => {
-                "To keep later changelog records, raise the topic's min.compaction.lag.ms by the longest delay of the events".to_owned()
+                "raise the topic's min.compaction.lag.ms by the longest delay of the events".to_owned()
             }
             (_, Some(retention_ms)) if gap.may_hold_windows(retention_ms, self.limits_of(topic)) => {
                 let is_purged = self.context.purged_stores.contains_key(&store);
-                let setting = if is_purged { String::new() } else { format!("set {CHANGELOG_PURGE_KEY}=true and ") };
-                format!("To keep later changelog records, {setting}run: {}", unlimited_retention_command(topic))
+                let setting =
+                    if is_purged { String::new() } else { format!("set {CHANGELOG_PURGE_KEY}=true and ") };
+                format!("{setting}run: {}", unlimited_retention_command(topic))
             }
             _ => return,
         };
+        let prevention = format!("To keep later changelog records, {remedy}");
         self.report(&ExpiredChangelog { partition: changelog.clone(), prevention });
     }
 

@@ -21,7 +21,7 @@ use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::task::state::TaskState;
 use crate::runtime::thread::overlay_memory::OverlayPart;
 use crate::runtime::thread::shared_context::SharedTaskContext;
-use crate::state::PublishedStaleStores;
+use crate::state::{PublishedStaleStores, StateError};
 use crate::task_id::TaskId;
 
 /// A restore of at least this many records is announced to the backend as a long one.
@@ -114,7 +114,9 @@ impl Restorer {
             if position > range.max_valid_offset {
                 return Ok(Accepted::Ahead(state));
             }
-            self.expiry.begin(store, &partition, position, range.end_offset);
+            self.expiry
+                .begin(&state, store, &partition, position..range.end_offset)
+                .map_err(state_error(task))?;
             let position = position.max(range.start_offset);
             let has_end = purpose == Purpose::Active || is_source;
             let end_offset = if has_end { range.end_offset } else { i64::MAX };
@@ -285,9 +287,9 @@ impl Restorer {
     /// # Errors
     /// [`ThreadError::Open`].
     pub(crate) fn save_positions(&self) -> Result<(), ThreadError> {
-        self.tasks.iter().try_for_each(|(task, restoring)| {
-            restoring.state.save_position().map_err(|source| ThreadError::Open { task: *task, source })
-        })
+        self.tasks
+            .iter()
+            .try_for_each(|(task, restoring)| restoring.state.save_position().map_err(state_error(*task)))
     }
 
     /// Returns whether no active task is being restored.
@@ -327,7 +329,6 @@ impl Restorer {
             }
             for (partition, batches) in by_changelog {
                 self.read(partition, &batches)?;
-                self.expiry.note_batches(partition, &batches);
             }
             self.write()?;
             self.finish_changelogs()?;
@@ -342,7 +343,9 @@ impl Restorer {
                 if task.is_long {
                     task.state.note_restore(false);
                 }
-                task.done.keys().for_each(|changelog| self.expiry.finish(&task.state, changelog));
+                for changelog in task.done.keys() {
+                    self.expiry.finish(&task.state, changelog).map_err(state_error(id))?;
+                }
                 restored.push((id, task.state));
             }
         }
@@ -397,9 +400,11 @@ impl Restorer {
                 rows.next_offset,
                 rows.times,
             );
-            written.map_err(|source| ThreadError::Open { task: id, source })?;
+            written.map_err(state_error(id))?;
             if task.purpose == Purpose::Standby {
-                self.expiry.check_standby(&task.state, &partition, rows.next_offset);
+                self.expiry
+                    .check_standby(&task.state, &partition, rows.next_offset)
+                    .map_err(state_error(id))?;
             }
         }
         self.overlay.is_exceeded_by(total_bytes);
@@ -426,6 +431,7 @@ impl Restorer {
             }
         }
         let records = (rows.changes.len() - before) as u64;
+        self.expiry.note_batches(&task.state, partition, batches).map_err(state_error(task.state.task()))?;
         task.restored_records += records;
         if task.purpose == Purpose::Active {
             self.restored.restored_records += records;
@@ -444,6 +450,10 @@ impl Restorer {
         }
         self.consumer.assign(partitions).map_err(consumer_error("read changelogs"))
     }
+}
+
+fn state_error(task: TaskId) -> impl Fn(StateError) -> ThreadError {
+    move |source| ThreadError::Open { task, source }
 }
 
 /// Returns a function that wraps the error of a consumer operation.

@@ -148,6 +148,14 @@ impl TaskState {
         self.directory.as_ref().map_or(Ok(()), TaskDirectory::save_position)
     }
 
+    /// Returns the task directory.
+    ///
+    /// # Panics
+    /// If the state has none, as that of a global table or of the test driver.
+    pub(crate) fn directory(&self) -> &TaskDirectory {
+        self.directory.as_ref().expect("the state of a stream thread has a directory")
+    }
+
     /// Closes the backends and returns the task directory.
     pub(crate) fn into_directory(self) -> Option<TaskDirectory> {
         self.directory

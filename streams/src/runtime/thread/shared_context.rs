@@ -12,7 +12,6 @@ use crate::runtime::alignment::AlignmentPlan;
 use crate::runtime::assignor::StandbyRules;
 use crate::runtime::errors::undecodable::Undecodable;
 use crate::runtime::metrics::node_counts::AllNodeCounts;
-use crate::runtime::restore::expired_changelogs::UnjudgedGaps;
 use crate::runtime::status::Status;
 use crate::runtime::task::global_tables::GlobalTables;
 use crate::runtime::task::stream_task::TaskOptions;
@@ -39,7 +38,6 @@ pub(crate) struct SharedTaskContext {
     pub(crate) repartition_topics: BTreeSet<String>,
     /// The stores whose changelogs the application purges, each with the retention of its records in milliseconds.
     pub(crate) purged_stores: BTreeMap<usize, i64>,
-    pub(crate) unjudged_gaps: UnjudgedGaps,
     pub(crate) has_offset_backup: bool,
     pub(crate) guard: Option<TopicGuard>,
     pub(crate) globals: Arc<GlobalTables>,
