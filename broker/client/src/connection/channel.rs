@@ -377,20 +377,19 @@ async fn read_frames(socket: ReadHalf, shared: Arc<Shared>, max_bytes: usize, ad
     shared.close();
 }
 
-/// Delivers a response to the oldest in-flight request. Returns false if the correlation ids do not match.
+/// Delivers a response to the oldest in-flight request. Returns false if the broker has broken that order.
 fn deliver(shared: &Shared, frame: &Bytes) -> bool {
     let Some(id) = frame.first_chunk::<4>().map(|bytes| i32::from_be_bytes(*bytes)) else {
         return false;
     };
-    let Some(awaiting) = shared.awaiting.lock().pop_front() else {
-        return false;
+    let oldest = shared.awaiting.lock().pop_front();
+    let Some(awaiting) = oldest.filter(|awaiting| awaiting.correlation_id == id) else {
+        // Another thread may have closed the connection, and discarded its requests, while the response was read.
+        return shared.closed.load(Ordering::Acquire);
     };
-    let matches = awaiting.correlation_id == id;
-    if matches {
-        // The caller may have cancelled the request.
-        drop(awaiting.reply.send(frame.clone()));
-    }
-    matches
+    // The caller may have cancelled the request.
+    drop(awaiting.reply.send(frame.clone()));
+    true
 }
 
 /// Reads one frame and strips its size prefix.
@@ -410,4 +409,18 @@ async fn read_frame(socket: &mut BufReader<ReadHalf>, max_bytes: usize) -> Resul
         }
     }
     Ok(bytes.freeze())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_response_without_a_request_is_an_error_only_on_an_open_connection() {
+        let shared = Shared::default();
+        let response = Bytes::copy_from_slice(&7_i32.to_be_bytes());
+        assert!(!deliver(&shared, &response));
+        shared.close();
+        assert!(deliver(&shared, &response));
+    }
 }
