@@ -90,7 +90,7 @@ impl ExpiryWatch {
         Ok(())
     }
 
-    /// Notes the gaps before and between the `batches` of one poll, before they are written to `state`.
+    /// Notes the gaps up to the end of the `batches` of one poll, before they are written to `state`.
     pub(super) fn note_batches(
         &mut self,
         state: &TaskState,
@@ -131,7 +131,7 @@ impl ExpiryWatch {
     }
 
     /// Advances a window store past `batches`, and returns their first timestamp if records before them were deleted.
-    /// Compaction also leaves gaps, but takes no row from such a store.
+    /// A consumer skips deleted records only between polls. Compaction also leaves gaps, but takes no row from such a store.
     fn find_deleted(
         &self,
         watched: &mut WatchedChangelog,

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::progress::RestoreProgress;
-use super::restorer::{Accepted, Purpose, Restorer};
+use super::restorer::{Accepted, Purpose, Restorer, state_error};
 use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::task::state::{StateLocation, TaskState};
 use crate::runtime::thread::shared_context::SharedTaskContext;
-use crate::state::{StateError, TaskDirectory};
+use crate::state::TaskDirectory;
 use crate::task_id::TaskId;
 
 /// State that was unused for this long is restored from scratch if it lacks changes, because after a day
@@ -92,7 +92,7 @@ impl PendingTasks {
 
     fn close_standby(&mut self, task: TaskId) -> Result<(), ThreadError> {
         match self.restorer.take_standby(task)? {
-            Some(state) => state.save_position().map_err(|source| ThreadError::Open { task, source }),
+            Some(state) => state.save_position().map_err(state_error(task)),
             None => Ok(()),
         }
     }
@@ -218,7 +218,7 @@ impl PendingTasks {
             return self.wipe(state);
         }
         // State that has every change stays, because a changelog may have expired or be disabled. Saving renews its age.
-        state.save_position().map_err(|source| ThreadError::Open { task, source })?;
+        state.save_position().map_err(state_error(task))?;
         Ok(state)
     }
 
@@ -237,13 +237,12 @@ impl PendingTasks {
             }
         }
         let directory = state.into_directory().expect("a pending task has a directory");
-        directory.wipe().map_err(|source| ThreadError::Open { task, source })?;
+        directory.wipe().map_err(state_error(task))?;
         self.open_as_it_is(task, directory)
     }
 
     fn open_as_it_is(&self, task: TaskId, directory: TaskDirectory) -> Result<TaskState, ThreadError> {
         let location = StateLocation::Disk { directory, memory: &self.context.memory };
-        let state: Result<TaskState, StateError> = TaskState::open(&self.context.topology, task, location);
-        state.map_err(|source| ThreadError::Open { task, source })
+        TaskState::open(&self.context.topology, task, location).map_err(state_error(task))
     }
 }

@@ -452,7 +452,8 @@ impl Restorer {
     }
 }
 
-fn state_error(task: TaskId) -> impl Fn(StateError) -> ThreadError {
+/// Returns a function that wraps the error of a task's state.
+pub(super) fn state_error(task: TaskId) -> impl Fn(StateError) -> ThreadError {
     move |source| ThreadError::Open { task, source }
 }
 
