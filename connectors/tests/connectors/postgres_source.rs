@@ -103,6 +103,7 @@ impl Source {
         let mut config = ConsumerConfig::new(&self.connect.bootstrap());
         config.auto_offset_reset = AutoOffsetReset::Earliest;
         config.isolation_level = IsolationLevel::ReadCommitted;
+        config.allow_auto_create_topics = false;
         let consumer = Consumer::connect(config).unwrap().blocking();
         consumer.assign(vec![TopicPartition::new(name, 0)]).unwrap();
         Topic { source: self, consumer, read: Vec::new() }

@@ -268,8 +268,14 @@ impl Cluster {
         self.shared.config.request_timeout
     }
 
+    /// Keeps later metadata requests from creating topics. Background tasks send some after a client is closed.
+    pub(crate) fn stop_creating_topics(&self) {
+        self.shared.interest.lock().may_create = false;
+    }
+
     /// Closes all connections.
     pub(crate) fn close(&self) {
+        self.stop_creating_topics();
         self.shared.brokers.close();
     }
 }

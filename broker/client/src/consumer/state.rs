@@ -169,6 +169,7 @@ impl Shared {
     /// Stops the driver and the commit task.
     pub(super) fn close(&self) {
         self.closed.store(true, Ordering::Release);
+        self.cluster.stop_creating_topics();
         self.end_commits();
         self.wake.notify_one();
         self.ready.notify_one();

@@ -1,12 +1,13 @@
 //! Tests the consumer with manually assigned partitions.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use tidemill_client::{
-    AutoOffsetReset, CommitError, OffsetAndMetadata, OffsetError, PollError, ProducerRecord, SubscribeError,
-    TopicPartition,
+    AutoOffsetReset, CommitError, ConnectionConfig, OffsetAndMetadata, OffsetError, PollError,
+    ProducerRecord, SubscribeError, TopicPartition,
 };
-use tidemill_testkit::{wait_for_some, wait_until};
+use tidemill_testkit::{TIMEOUT, wait_for_some, wait_until};
 
 use crate::cluster::{
     POLL, Received, admin, consumer, fill, fresh, numbers, partitions, poll_into, producer, read,
@@ -184,4 +185,32 @@ fn a_small_fetch_limit_does_not_starve_later_partitions() {
     let consumer = consumer(|config| (config.fetch_max_bytes, config.max_poll_records) = (1, 1));
     consumer.assign(partitions(&topic, 2)).unwrap();
     assert_eq!(read(&consumer, 90).len(), 2);
+}
+
+#[test]
+fn a_closed_client_does_not_create_a_deleted_topic_again() {
+    const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
+    let keep_refreshing = |connection: &mut ConnectionConfig| {
+        connection.metadata_max_age = Duration::from_millis(1);
+        connection.retry_backoff = REFRESH_INTERVAL;
+    };
+    let name = topic("deleted", 1);
+    let producer = producer(|config| keep_refreshing(&mut config.connection));
+    producer.send(ProducerRecord::new(name.as_str()).value("1")).unwrap().wait().unwrap();
+    producer.close(TIMEOUT).unwrap();
+    let [closed, dropped] = [(); 2].map(|()| {
+        let consumer = consumer(|config| {
+            keep_refreshing(&mut config.connection);
+            // The pending fetch outlives the handle.
+            config.fetch_max_wait = 10 * REFRESH_INTERVAL;
+        });
+        consumer.assign(partitions(&name, 1)).unwrap();
+        read(&consumer, 1);
+        consumer
+    });
+    closed.close(TIMEOUT);
+    drop(dropped);
+    admin().delete_topics(&[&name]).unwrap().remove(0).1.unwrap();
+    std::thread::sleep(2 * REFRESH_INTERVAL);
+    assert!(admin().list_topics().unwrap().iter().all(|topic| *topic.name != *name));
 }
