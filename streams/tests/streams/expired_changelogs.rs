@@ -30,7 +30,10 @@ fn hourly_counts(changelog_configs: &[(&str, &str)]) -> Topology {
 }
 
 fn versions() -> Topology {
-    let builder = StreamsBuilder::new();
+    versions_of(StreamsBuilder::new())
+}
+
+fn versions_of(builder: StreamsBuilder) -> Topology {
     let stored = Materialized::named("store").versioned(10 * HOUR);
     drop(builder.table("events", Consumed::with(string(), string()), stored));
     builder.build().unwrap()
@@ -53,10 +56,14 @@ fn with_purge(mut config: StreamsConfig) -> StreamsConfig {
 
 /// Commits one event for each of `hours_ago`, with that number as its value.
 fn process(cluster: &Cluster, topology: &Topology, config: &StreamsConfig, hours_ago: &[i64]) {
+    process_keyed(cluster, topology, config, &Vec::from_iter(hours_ago.iter().map(|hours| ("k", *hours))));
+}
+
+fn process_keyed(cluster: &Cluster, topology: &Topology, config: &StreamsConfig, events: &[(&str, i64)]) {
     let application = cluster.start_application(topology, config);
     let now_ms = SystemClock::new().now().wall_ms;
-    for hours in hours_ago {
-        cluster.produce_keyed("events", [(Some("k"), &*hours.to_string(), now_ms - hours * 3_600_000)]);
+    for (key, hours) in events {
+        cluster.produce_keyed("events", [(Some(*key), &*hours.to_string(), now_ms - hours * 3_600_000)]);
         let ends = end_offsets(&cluster.admin(), "events").unwrap();
         wait_until("the event is committed", || {
             let committed = cluster.admin().list_group_offsets("app", None).unwrap();
@@ -221,15 +228,56 @@ fn a_versioned_changelog_ends_with_the_latest_version_of_a_key() {
     assert_eq!(reports_of_restore(&versions(), &config(&cluster, "two")), "");
 }
 
+/// Leaves the records that compaction would, if the first record is the only one with a later version.
+fn compact_first_record(cluster: &Cluster, topic: &str) {
+    cluster.alter_topic(topic, &[("cleanup.policy", "compact,delete"), ("retention.ms", "-1")]);
+    let offsets = [(TopicPartition::new(topic, 0), 1)].into();
+    cluster.admin().delete_records(&offsets).unwrap().remove(0).1.unwrap();
+    cluster.alter_topic(topic, &[("cleanup.policy", "compact")]);
+}
+
+#[test]
+fn a_restore_is_reported_if_the_version_at_the_start_of_the_history_is_missing() {
+    // In the second case, the successor of the missing version is older than the history.
+    for (last_hours_ago, is_reported) in [(96, true), (0, false)] {
+        let cluster = start_cluster();
+        let events = [("k", 120), ("other", 119), ("k", 97), ("last", last_hours_ago)];
+        process_keyed(&cluster, &versions(), &config(&cluster, "one"), &events);
+        compact_first_record(&cluster, CHANGELOG);
+        let reports = reports_of_restore(&versions(), &config(&cluster, "two"));
+        assert_eq!(reports.contains("min.compaction.lag.ms"), is_reported, "{reports}");
+    }
+}
+
+#[test]
+fn a_restore_from_a_source_topic_is_reported_if_its_compaction_lag_is_below_the_history() {
+    let topology = versions_of(StreamsBuilder::optimized());
+    for (lag, is_reported) in [(Duration::ZERO, true), (20 * HOUR, false)] {
+        let cluster = start_cluster();
+        let lag_ms = lag.as_millis().to_string();
+        cluster.alter_topic("events", &[("retention.ms", "-1"), ("min.compaction.lag.ms", &lag_ms)]);
+        let events = [("k", 50), ("k", 30), ("other", 1)];
+        process_keyed(&cluster, &topology, &config(&cluster, "one"), &events);
+        assert_eq!(reports_of_restore(&topology, &config(&cluster, "two")), "");
+        compact_first_record(&cluster, "events");
+        let reports = reports_of_restore(&topology, &config(&cluster, "three"));
+        assert_eq!(reports.contains("min.compaction.lag.ms"), is_reported, "{reports}");
+    }
+}
+
+#[test]
+fn the_markers_in_a_versioned_changelog_are_not_reported() {
+    let cluster = start_cluster();
+    process(&cluster, &versions(), &config(&cluster, "one").exactly_once(), &[98, 97, 96]);
+    assert_eq!(reports_of_restore(&versions(), &config(&cluster, "two")), "");
+}
+
 #[test]
 fn a_restore_is_reported_if_versions_of_the_history_are_missing() {
     let cluster = start_cluster();
     process(&cluster, &versions(), &config(&cluster, "one"), &[97, 96]);
     assert_eq!(reports_of_restore(&versions(), &config(&cluster, "two")), "");
-    // Compaction would leave the same records.
-    cluster.alter_topic(CHANGELOG, &[("cleanup.policy", "compact,delete"), ("retention.ms", "-1")]);
-    delete_changelog_before(&cluster, 1);
-    cluster.alter_topic(CHANGELOG, &[("cleanup.policy", "compact")]);
+    compact_first_record(&cluster, CHANGELOG);
     assert_eq!(reports_of_restore(&versions(), &config(&cluster, "one")), "");
     assert!(reports_of_restore(&versions(), &config(&cluster, "three")).contains("min.compaction.lag.ms"));
 }

@@ -53,6 +53,8 @@ pub(super) struct Buffered {
     size_bytes: usize,
     /// Producers whose current transaction is known to be aborted.
     aborting: HashSet<i64>,
+    /// Whether the log has lacked an offset since the last batch with records was taken.
+    has_passed_gap: bool,
 }
 
 /// The end of the complete batches in a Fetch response.
@@ -132,6 +134,7 @@ impl Buffered {
         };
         let PartialBatch { set, end_offset, leader_epoch, high_watermark, is_transactional } = partial;
         let set = from(set, position)?;
+        let is_compacted = set.stated_count() > 0 && std::mem::take(&mut self.has_passed_gap);
         let mut batch = ConsumedBatch {
             partition: partition.clone(),
             set,
@@ -139,6 +142,7 @@ impl Buffered {
             high_watermark,
             leader_epoch,
             is_transactional,
+            is_compacted,
         };
         if batch.len() > max_records {
             let (taken, rest) = batch.set.split_at(max_records)?;
@@ -176,6 +180,8 @@ impl Buffered {
             let aborted = note_aborted(&mut self.aborting, &mut fetched.aborted, &batch, options)?;
             let hidden = aborted || batch.is_control();
             let header = *batch.header();
+            let offset_count = header.end_offset() - header.base_offset.min(position);
+            self.has_passed_gap |= i64::from(header.record_count) < offset_count;
             let set = if hidden { empty_set(&batch)? } else { batch.records(MAX_DECOMPRESSED_BYTES)? };
             return Ok(Some(PartialBatch {
                 set,

@@ -168,3 +168,23 @@ fn a_batch_is_handed_out_in_parts_from_any_position_and_each_part_holds_its_own_
     assert_eq!(parts, [(vec![3, 4, 5], 6), (vec![6, 7, 8], 9), (vec![9], 10)]);
     assert!(buffered.is_empty());
 }
+
+#[test]
+fn a_batch_is_compacted_after_a_missing_offset_but_not_after_a_marker_or_an_abort() {
+    let mut log =
+        Log::default().data(1, ["a", "b"]).data(2, ["c", "d"]).end(1, true).end(2, false).plain(None, "e");
+    log.end_offset += 1;
+    let mut log = log.end(1, true).plain(None, "f").plain(None, "g");
+    let mut buffered = Buffered::default();
+    buffered.push(log.answer(), aborted(&[(2, 2)]), 11);
+    let options = ReadOptions { check_crcs: true, isolation_level: IsolationLevel::ReadCommitted };
+    let mut position = 0;
+    let mut compacted_offsets = Vec::new();
+    while let Some(batch) = buffered.take(&TopicPartition::new("t", 0), position, 10, options).unwrap() {
+        position = batch.next_offset();
+        if batch.is_compacted() {
+            compacted_offsets.push(batch.last_offset());
+        }
+    }
+    assert_eq!(compacted_offsets, [9]);
+}

@@ -16,6 +16,7 @@ pub struct ConsumedBatch {
     pub(super) high_watermark: i64,
     pub(super) leader_epoch: i32,
     pub(crate) is_transactional: bool,
+    pub(super) is_compacted: bool,
 }
 
 impl ConsumedBatch {
@@ -72,6 +73,13 @@ impl ConsumedBatch {
     #[must_use]
     pub fn leader_epoch(&self) -> i32 {
         self.leader_epoch
+    }
+
+    /// Returns whether compaction has removed records from this batch, or since the previous batch or seek. Transaction
+    /// markers and aborted records also leave gaps between offsets, but do not count.
+    #[must_use]
+    pub fn is_compacted(&self) -> bool {
+        self.is_compacted
     }
 
     /// Iterates over the records without copying. The first corrupt record ends the iteration.

@@ -10,7 +10,8 @@ use crate::runtime::topics::internal::ADDITIONAL_RETENTION_MS;
 /// Records that a restore has not found.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Gap {
-    /// The timestamp of the record after them; `None` if there is none.
+    /// The timestamp of the record after them; `None` if there is none. In a versioned changelog, the latest timestamp of
+    /// the records that can have replaced them.
     pub(super) next_ms: Option<i64>,
     /// The stream time of the restored store.
     pub(super) stream_time_ms: i64,
@@ -22,13 +23,30 @@ pub(super) struct Gap {
 pub(super) struct TopicLimits {
     max_age_ms: Option<i64>,
     has_size_limit: bool,
+    /// `None` if the topic is not compacted.
+    compaction_lag_ms: Option<i64>,
 }
 
 impl TopicLimits {
     pub(super) fn of(config: &ConfigDescription) -> Self {
         let limit =
             |key| config.value(key)?.parse::<i64>().ok().filter(|limit| (0..i64::MAX).contains(limit));
-        Self { max_age_ms: limit("retention.ms"), has_size_limit: limit("retention.bytes").is_some() }
+        let is_compacted = config.value("cleanup.policy").is_some_and(|policy| policy.contains("compact"));
+        Self {
+            max_age_ms: limit("retention.ms"),
+            has_size_limit: limit("retention.bytes").is_some(),
+            compaction_lag_ms: limit("min.compaction.lag.ms").filter(|_| is_compacted),
+        }
+    }
+
+    /// Returns the time before which compaction can have reached the records of the topic.
+    pub(super) fn compacted_before_ms(self, now_ms: i64) -> i64 {
+        match self.compaction_lag_ms {
+            None => i64::MIN,
+            // Without a lag, a timestamp in the future does not protect a record either.
+            Some(0) => i64::MAX,
+            Some(lag_ms) => now_ms.saturating_sub(lag_ms),
+        }
     }
 }
 
@@ -55,9 +73,11 @@ impl Gap {
         self.stream_time_ms < deleted_before_ms.saturating_add(retention_ms)
     }
 
-    /// Returns whether a gap in a versioned changelog is within `history_ms`.
+    /// Returns whether a gap in a versioned changelog can have had a version that was valid within `history_ms`.
+    ///
+    /// A version is valid until its successor, however old it is itself.
     pub(super) fn may_hold_versions(self, history_ms: i64) -> bool {
-        self.next_ms.is_some_and(|next_ms| self.stream_time_ms.saturating_sub(history_ms) < next_ms)
+        self.next_ms.is_none_or(|next_ms| self.stream_time_ms.saturating_sub(history_ms) < next_ms)
     }
 }
 

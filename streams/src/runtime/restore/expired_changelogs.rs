@@ -10,8 +10,9 @@ use tidemill_config::warn;
 
 use super::changelog_gaps::{Gap, TopicLimits};
 use crate::runtime::task::state::TaskState;
+use crate::runtime::thread::fetched::records_of;
 use crate::runtime::thread::shared_context::SharedTaskContext;
-use crate::runtime::topics::internal::{ADDITIONAL_RETENTION_MS, unlimited_retention_command};
+use crate::runtime::topics::internal::unlimited_retention_command;
 use crate::runtime::topics::lost_offsets::reset_advice;
 use crate::runtime::topics::purge::CHANGELOG_PURGE_KEY;
 use crate::state::{StateError, StoreKind};
@@ -44,7 +45,9 @@ struct WatchedChangelog {
     next_offset: i64,
     /// The offset up to which the changelog is read before a gap is judged.
     end_offset: i64,
-    /// The timestamp of the record after the latest gap that has not been judged. The task directory has a copy, because
+    /// The time before which compaction can have reached the records. Only a versioned store needs it.
+    compacted_before_ms: i64,
+    /// The [`next_ms`](Gap::next_ms) of the gaps that have not been judged. The task directory has a copy, because
     /// a restore that continues after an interruption does not meet the gap again.
     after_gap_ms: Option<i64>,
 }
@@ -68,7 +71,7 @@ impl ExpiryWatch {
         position.max(0) + markers < offset
     }
 
-    /// Begins to watch a store that has the `unread` offsets left, if its rows have times and its changelog is internal.
+    /// Begins to watch a store that has the `unread` offsets left, if its rows have times.
     pub(super) fn begin(
         &mut self,
         state: &TaskState,
@@ -77,15 +80,26 @@ impl ExpiryWatch {
         unread: Range<i64>,
     ) -> Result<(), StateError> {
         let spec = &self.context.topology.stores()[store];
-        if spec.kind.row_format().is_none() || spec.source.is_some() {
+        if spec.kind.row_format().is_none() {
             return Ok(());
         }
         if unread.start <= 0 {
             state.directory().remove_gap(store)?;
         }
         let after_gap_ms = state.directory().saved_gap(store)?;
-        let watched =
-            WatchedChangelog { store, next_offset: unread.start, end_offset: unread.end, after_gap_ms };
+        let compacted_before_ms = match spec.kind {
+            StoreKind::Versioned { .. } => {
+                self.limits_of(&changelog.topic).compacted_before_ms(self.context.clock.now().wall_ms)
+            }
+            _ => i64::MIN,
+        };
+        let watched = WatchedChangelog {
+            store,
+            next_offset: unread.start,
+            end_offset: unread.end,
+            compacted_before_ms,
+            after_gap_ms,
+        };
         self.watched.insert(changelog.clone(), watched);
         Ok(())
     }
@@ -98,10 +112,10 @@ impl ExpiryWatch {
         batches: &[&ConsumedBatch],
     ) -> Result<(), StateError> {
         let Some(mut watched) = self.watched.remove(changelog) else { return Ok(()) };
-        let after_gap_ms = match self.context.topology.stores()[watched.store].kind {
-            StoreKind::Versioned { history_ms } => self.find_compacted(&mut watched, batches, history_ms),
-            _ => self.find_deleted(&mut watched, changelog, batches),
-        };
+        let mut after_gap_ms = self.find_deleted(&mut watched, changelog, batches).max(watched.after_gap_ms);
+        if let StoreKind::Versioned { .. } = self.context.topology.stores()[watched.store].kind {
+            after_gap_ms = self.find_successor(&watched, batches, after_gap_ms);
+        }
         if let Some(next_ms) = after_gap_ms.filter(|_| after_gap_ms > watched.after_gap_ms) {
             state.directory().save_gap(watched.store, next_ms)?;
             watched.after_gap_ms = Some(next_ms);
@@ -110,28 +124,34 @@ impl ExpiryWatch {
         Ok(())
     }
 
-    /// Advances a versioned store past `batches`, and returns the latest timestamp after a gap in them.
-    fn find_compacted(
+    /// Raises `after_gap_ms` to the latest time of a version in `batches` that can have replaced a missing one.
+    ///
+    /// Compaction has reached the records at a gap, and can have reached the later ones that are older than its lag.
+    fn find_successor(
         &self,
-        watched: &mut WatchedChangelog,
+        watched: &WatchedChangelog,
         batches: &[&ConsumedBatch],
-        history_ms: i64,
+        mut after_gap_ms: Option<i64>,
     ) -> Option<i64> {
-        // Within the default compaction lag, a gap is that of an aborted transaction.
-        let lag_ms = history_ms.saturating_add(ADDITIONAL_RETENTION_MS);
-        let compacted_before_ms = self.context.clock.now().wall_ms.saturating_sub(lag_ms);
-        let mut after_gap_ms = None;
-        for record in batches.iter().flat_map(|batch| batch.records()).flatten() {
-            if self.is_behind(watched.next_offset, record.offset) && record.timestamp < compacted_before_ms {
-                after_gap_ms = after_gap_ms.max(Some(record.timestamp));
+        let source = self.context.topology.stores()[watched.store].source.as_ref();
+        for batch in batches {
+            if after_gap_ms.is_none() && !batch.is_compacted() {
+                continue;
             }
-            watched.next_offset = record.offset + 1;
+            // The restore has already failed for a corrupt batch.
+            for record in records_of(batch).unwrap_or_default() {
+                if batch.is_compacted() || record.timestamp < watched.compacted_before_ms {
+                    // A timestamp extractor can give the version another time.
+                    let row = source.and_then(|source| (source.read)(&record, record.timestamp).ok()?);
+                    after_gap_ms = after_gap_ms.max(Some(row.map_or(record.timestamp, |row| row.timestamp)));
+                }
+            }
         }
         after_gap_ms
     }
 
-    /// Advances a window store past `batches`, and returns their first timestamp if records before them were deleted.
-    /// A consumer skips deleted records only between polls. Compaction also leaves gaps, but takes no row from such a store.
+    /// Advances a store past `batches`, and returns their first timestamp if records before them were deleted.
+    /// A consumer skips deleted records only between polls. Compaction also leaves gaps, but takes no row from a window store.
     fn find_deleted(
         &self,
         watched: &mut WatchedChangelog,
@@ -203,7 +223,7 @@ impl ExpiryWatch {
         let kind = self.context.topology.stores()[store].kind;
         let remedy = match (kind, kind.retention_ms()) {
             (StoreKind::Versioned { history_ms }, _) if gap.may_hold_versions(history_ms) => {
-                "raise the topic's min.compaction.lag.ms by the longest delay of the events".to_owned()
+                "set the topic's min.compaction.lag.ms to the history retention plus the longest delay of the events".to_owned()
             }
             (_, Some(retention_ms)) if gap.may_hold_windows(retention_ms, self.limits_of(topic)) => {
                 let is_purged = self.context.purged_stores.contains_key(&store);
