@@ -1,4 +1,4 @@
-//! Queries that have lost the offsets of their consumer groups, or an internal topic.
+//! Queries that have lost the offsets of their consumer groups.
 
 use std::ops::ControlFlow;
 
@@ -10,17 +10,17 @@ use tidemill_testkit::{TIMEOUT, end_offsets, wait_until};
 use crate::change_events::event;
 use crate::cluster::{Cluster, Server};
 
-const BACKUP: &str = "-tidemill-offsets-changelog";
+pub(crate) const BACKUP: &str = "-tidemill-offsets-changelog";
 const VIEW_GROUP: &str = "_tidemill-sql-default_-query-VIEW_M_1";
 const COMMANDS: &str = "_tidemill-sql-default_-commands";
-const STREAM: &str =
+pub(crate) const STREAM: &str =
     "CREATE STREAM s (k STRING, v INT) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=2);";
-const VIEW: &str = "CREATE MATERIALIZED VIEW m AS SELECT k, SUM(v) AS total FROM s GROUP BY k;";
+pub(crate) const VIEW: &str = "CREATE MATERIALIZED VIEW m AS SELECT k, SUM(v) AS total FROM s GROUP BY k;";
 const COPY: &str = "CREATE STREAM c AS SELECT v FROM s;";
 /// Another server, or the refresh of a view that cannot start, waits for the session of a static member to time out.
 pub(crate) const DYNAMIC_MEMBERSHIP: (&str, &str) = ("ksql.streams.tidemill.static.membership", "false");
 
-fn write(cluster: &Cluster, partition: i32, v: i32) {
+pub(crate) fn write(cluster: &Cluster, partition: i32, v: i32) {
     let value = json!({ "K": "a", "V": v }).to_string();
     cluster.write_all([ProducerRecord::new("s").partition(partition).value(value)]);
 }
@@ -121,7 +121,7 @@ fn stop_without_backup(cluster: &Cluster) {
     delete_topics(cluster, BACKUP);
 }
 
-fn delete_topics(cluster: &Cluster, suffix: &str) {
+pub(crate) fn delete_topics(cluster: &Cluster, suffix: &str) {
     let mut topics = cluster.broker.admin().list_topics().unwrap();
     topics.retain(|topic| topic.name.ends_with(suffix));
     assert!(!topics.is_empty(), "no topic ends with {suffix}");
@@ -167,66 +167,6 @@ fn a_view_without_a_backup_continues_with_a_warning_if_told_to_skip() {
     server.wait_for_view("RUNNING", "include some more than once");
     // The source repeats the record, and so does the repartition topic unless it was purged.
     server.expect("SELECT k FROM m WHERE total IN (2, 3);", &json!([["a"]]));
-}
-
-#[test]
-fn a_view_whose_state_is_deleted_stops_until_it_is_refreshed() {
-    for suffix in ["-changelog", "-repartition"] {
-        let cluster = Cluster::start();
-        let server = cluster.server_with("a", &[DYNAMIC_MEMBERSHIP]);
-        server.execute(&format!("{STREAM} {VIEW}"));
-        write(&cluster, 0, 1);
-        server.expect("SELECT total FROM m;", &json!([[1]]));
-        server.wait_for_views();
-        delete_topics(&cluster, suffix);
-        server.wait_for_view("ERROR", "has lost state");
-        server.stop();
-        write(&cluster, 0, 2);
-
-        let server = cluster.server_with("a", &[DYNAMIC_MEMBERSHIP]);
-        server.wait_for_view("ERROR", "has lost state");
-        server.execute("REFRESH MATERIALIZED VIEW m;");
-        server.wait_for_views();
-        server.expect("SELECT total FROM m;", &json!([[3]]));
-    }
-}
-
-#[test]
-fn a_running_view_stops_if_its_changelog_is_created_again() {
-    let cluster = Cluster::start();
-    let server = cluster.plain_server("a");
-    server.execute(&format!("{STREAM} {VIEW}"));
-    write(&cluster, 0, 1);
-    server.expect("SELECT total FROM m;", &json!([[1]]));
-    server.wait_for_views();
-    let changelog = "_tidemill-sql-default_-query-VIEW_M_1-rows-changelog";
-    cluster.broker.delete_topic(changelog);
-    cluster.broker.create_topic(changelog, 2);
-    cluster.broker.alter_topic(changelog, &[("cleanup.policy", "compact")]);
-    server.wait_for_view("ERROR", changelog);
-}
-
-#[test]
-fn a_view_stops_if_an_internal_topic_was_created_again_while_no_server_ran() {
-    for (suffix, policy) in [("-rows-changelog", "compact"), ("-repartition", "delete")] {
-        let cluster = Cluster::start();
-        let server = cluster.server_with("a", &[DYNAMIC_MEMBERSHIP]);
-        server.execute(&format!("{STREAM} {VIEW}"));
-        write(&cluster, 0, 1);
-        server.expect("SELECT total FROM m;", &json!([[1]]));
-        server.stop();
-        let topics = cluster.broker.admin().list_topics().unwrap();
-        let topic = topics.iter().find(|topic| topic.name.ends_with(suffix)).unwrap();
-        cluster.broker.delete_topic(&topic.name);
-        cluster.broker.create_topic(&topic.name, topic.partitions.len().try_into().unwrap());
-        cluster.broker.alter_topic(&topic.name, &[("cleanup.policy", policy)]);
-
-        let server = cluster.server_with("b", &[DYNAMIC_MEMBERSHIP]);
-        server.wait_for_view("ERROR", "has lost state");
-        server.execute("REFRESH MATERIALIZED VIEW m;");
-        server.wait_for_views();
-        server.expect("SELECT total FROM m;", &json!([[1]]));
-    }
 }
 
 /// Leaves a view with the total 3 whose backup covers only the first record, as a rollback to an earlier release does.
@@ -332,6 +272,22 @@ fn a_query_runs_without_a_backup_that_is_turned_off_or_cannot_be_created() {
     }
 }
 
+/// Logs statements as the first release did an hour ago.
+pub(crate) fn log_earlier_commands(cluster: &Cluster, statements: &[&str], reset: &str) {
+    let hour_ago_ms = SystemClock::new().now().wall_ms - 3_600_000;
+    cluster.write_all(statements.iter().map(|statement| {
+        let properties =
+            json!({ "ksql.streams.auto.offset.reset": reset, DYNAMIC_MEMBERSHIP.0: DYNAMIC_MEMBERSHIP.1 });
+        let command = json!({ "version": 2, "statement": statement, "properties": properties });
+        ProducerRecord::new(COMMANDS).value(command.to_string()).timestamp(hour_ago_ms)
+    }));
+}
+
+pub(crate) fn explain_first_query(server: &Server) -> String {
+    let id = server.execute("SHOW QUERIES;")[0]["queries"][0]["id"].take();
+    format!("EXPLAIN {};", id.as_str().unwrap())
+}
+
 #[test]
 fn a_stateless_query_without_a_backup_warns_if_it_may_skip_or_repeat_records() {
     for reset in ["latest", "earliest"] {
@@ -341,15 +297,9 @@ fn a_stateless_query_without_a_backup_warns_if_it_may_skip_or_repeat_records() {
         cluster.broker.create_topic("C", 2);
         write(&cluster, 0, 1);
         cluster.write("C", r#"{"V": 1}"#);
-        let hour_ago_ms = SystemClock::new().now().wall_ms - 3_600_000;
-        cluster.write_all([STREAM, COPY].map(|statement| {
-            let properties = json!({ "ksql.streams.auto.offset.reset": reset });
-            let command = json!({ "version": 2, "statement": statement, "properties": properties });
-            ProducerRecord::new(COMMANDS).value(command.to_string()).timestamp(hour_ago_ms)
-        }));
+        log_earlier_commands(&cluster, &[STREAM, COPY], reset);
         let server = cluster.plain_server("a");
-        let id = server.execute("SHOW QUERIES;")[0]["queries"][0]["id"].take();
-        let explain = format!("EXPLAIN {};", id.as_str().unwrap());
+        let explain = explain_first_query(&server);
         server.wait_for(&explain, |shown| shown.to_string().contains("had no committed offsets"));
     }
 }

@@ -14,6 +14,7 @@ mod expired_changelogs;
 mod expired_offsets;
 mod limits;
 mod lost_records;
+mod lost_state;
 mod many_queries;
 mod migrations;
 mod mistakes;

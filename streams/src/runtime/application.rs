@@ -108,7 +108,7 @@ impl Application {
         config.warnings().map_err(StartError::Config)?.iter().for_each(|warning| warn(warning));
         let settings = config.extra_settings().map_err(StartError::Config)?;
         let admin = config.admin().and_then(Admin::connect).map_err(StartError::Config)?;
-        let PreparedTopics { sources, plan, purged_stores, has_offset_backup } =
+        let PreparedTopics { sources, plan, purged_stores, backup_topic_ids } =
             prepare_topics(topology, config, &admin.blocking(), &settings, guard.as_ref())?;
         let directory = open_directory(topology, config).map_err(StartError::State)?;
         let memory = config.databases();
@@ -131,7 +131,7 @@ impl Application {
             sources: Arc::clone(&sources),
             repartition_topics: plan.repartition_topics(),
             purged_stores,
-            has_offset_backup,
+            backup_topic_ids,
             guard,
             globals: Arc::clone(&globals),
             max_task_idle: config.max_task_idle,
@@ -416,7 +416,7 @@ struct PreparedTopics {
     sources: Arc<SourceTopics>,
     plan: TopicPlan,
     purged_stores: BTreeMap<usize, i64>,
-    has_offset_backup: bool,
+    backup_topic_ids: Option<Arc<offset_backup::TopicIds>>,
 }
 
 /// Finds the source topics, and creates or checks the internal ones.
@@ -432,19 +432,20 @@ fn prepare_topics(
     for store in purged_stores.keys() {
         plan.mark_purged(&topology.stores()[*store].changelog_topic(&config.application_id));
     }
-    internal::ensure(admin, &plan.internal, config.replication_factor, settings)?;
+    let created_topics = internal::ensure(admin, &plan.internal, config.replication_factor, settings)?;
     validation::check_source_changelogs(admin, topology)?;
     let has_offset_backup = offset_backup::prepare(admin, config, settings)?;
-    // A guard is told about each partition without an offset.
+    let internal_topics = topology.internal_topics(&config.application_id);
+    // The owner of a guard makes these checks itself.
     if guard.is_none() {
-        lost_offsets::check(
-            admin,
-            config,
-            &topology.internal_topics(&config.application_id),
-            has_offset_backup,
-        );
+        lost_offsets::check(admin, config, &internal_topics, &created_topics, has_offset_backup);
     }
-    Ok(PreparedTopics { sources: Arc::new(sources), plan, purged_stores, has_offset_backup })
+    let mut backup_topic_ids = None;
+    if has_offset_backup {
+        let ids = offset_backup::topic_ids(admin, internal_topics.iter().map(String::as_str));
+        backup_topic_ids = Some(Arc::new(ids.map_err(StartError::admin("describe topics"))?));
+    }
+    Ok(PreparedTopics { sources: Arc::new(sources), plan, purged_stores, backup_topic_ids })
 }
 
 /// Opens the state directory and checks that the existing stores have the kinds that the topology expects.

@@ -25,11 +25,18 @@ pub(super) enum HistoryLoss {
     /// It has state or output, but no offsets.
     Offsets,
     InternalTopic(String),
+    /// It has output, but this changelog of its result is empty. Other writers of the sink would explain that too.
+    EmptyResult(String),
     /// Its state does not fit the backup of its offsets.
     Backup(BackupMismatch),
 }
 
 impl HistoryLoss {
+    /// Returns whether the result is known to be wrong if the query continues.
+    pub(super) fn is_certain(&self) -> bool {
+        !matches!(self, Self::StartOffsets | Self::EmptyResult(_))
+    }
+
     pub(super) fn cause(&self) -> String {
         const EXPIRY: &str = "they expire after the broker's offsets.retention.minutes";
         match self {
@@ -43,6 +50,11 @@ impl HistoryLoss {
             ),
             Self::InternalTopic(topic) => {
                 format!("the query has lost state, because its topic {topic} is missing or was created again")
+            }
+            Self::EmptyResult(topic) => {
+                format!(
+                    "the query may have lost state, because its result has rows and its topic {topic} has none"
+                )
             }
             Self::Backup(mismatch) => mismatch.to_string(),
         }
@@ -115,7 +127,7 @@ impl<'a> QueryHistory<'a> {
             return Ok(Some(HistoryLoss::InternalTopic(topic)));
         }
         if self.has_backup_records != Some(true) {
-            return Ok(None);
+            return Ok(self.find_empty_result(internal)?);
         }
         Ok(match check_offset_backup(self.admin, self.streams, internal)? {
             Some(BackupMismatch::LostTopic(topic)) => Some(HistoryLoss::InternalTopic(topic)),
@@ -130,23 +142,37 @@ impl<'a> QueryHistory<'a> {
         known: &TopicIds,
     ) -> Result<Option<String>, AdminError> {
         let has_backup = self.has_backup_records == Some(true);
-        let has_run_on_this_release = has_backup || (self.has_task_offsets && !self.is_of_earlier_release());
-        // The topology of an earlier release may have had fewer topics, but a view has always stored its result.
-        let result_topic = format!("{}-{STORE}-changelog", self.streams.application_id);
+        // Every release gives a query the same internal topics, and creates them before a task commits.
+        let has_run = has_backup || self.has_task_offsets;
+        let result_topic = self.result_topic();
         let is_view = self.started.query.sink.is_view();
         // A replaced query may need a new changelog, so `check_offset_backup` decides whether one has existed. An edited
         // file is not checked as a replacement is, and its new changelog would lack the earlier records.
         let is_left_to_backup =
             |topic: &String| has_backup && !self.is_headless && topic.ends_with("-changelog");
-        let has_existed = |topic: &String| {
-            (has_run_on_this_release && !is_left_to_backup(topic)) || (is_view && *topic == result_topic)
-        };
+        let has_existed =
+            |topic: &String| (has_run && !is_left_to_backup(topic)) || (is_view && *topic == result_topic);
         let current = topic_ids(self.admin, needed)?;
         let is_lost = |topic: &&String| match known.get(*topic) {
             Some(id) => current.get(*topic) != Some(id),
             None => has_existed(topic) && !current.contains_key(*topic),
         };
         Ok(needed.iter().find(is_lost).cloned())
+    }
+
+    /// Without a backup, only the output of a query shows that its changelog had records before it was created again.
+    fn find_empty_result(&self, internal: &BTreeSet<String>) -> Result<Option<HistoryLoss>, AdminError> {
+        let result_topic = self.result_topic();
+        let is_empty = self.has_task_offsets
+            && internal.contains(&result_topic)
+            && !self.admin.any_has_had_records([&result_topic])?
+            && self.admin.any_has_had_records([&self.started.query.sink.topic.name])?;
+        Ok(is_empty.then_some(HistoryLoss::EmptyResult(result_topic)))
+    }
+
+    /// Returns the name of the changelog in which a table or a view stores its result.
+    fn result_topic(&self) -> String {
+        format!("{}-{STORE}-changelog", self.streams.application_id)
     }
 
     /// Returns what a query without offsets has lost. Its `sources` are the topics that were not recreated, and it starts at

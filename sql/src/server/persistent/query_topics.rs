@@ -185,7 +185,7 @@ impl QueryTopics {
     /// The reason not to start, if the result is a table that would be wrong. A start would hide the loss from other servers.
     pub(super) fn note_loss(&self, loss: &HistoryLoss) -> Result<(), QueryError> {
         let PersistentQuery { plan, sink, .. } = &*self.started.query;
-        if *loss != HistoryLoss::StartOffsets && self.stops_for(&sink.topic.name) {
+        if loss.is_certain() && self.stops_for(&sink.topic.name) {
             self.findings.lock().lost.extend(plan.topics().into_iter().map(str::to_owned));
             return Err(QueryError::UnusableState { message: self.advice().stop_message(&loss.cause()) });
         }

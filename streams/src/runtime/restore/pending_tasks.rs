@@ -192,7 +192,12 @@ impl PendingTasks {
         let Accepted::Ahead(state) = self.restorer.add(task, state, purpose)? else {
             return Ok(());
         };
-        tracing::warn!(%task, "local state is ahead of its changelog; wiping it and restoring from scratch");
+        tracing::warn!(
+            application = self.context.application_id,
+            %task,
+            "local state is ahead of its changelog; wiping it and restoring from scratch. Unless the application was \
+             reset, the changelog has lost records and the result may be wrong"
+        );
         let state = self.wipe(state)?;
         self.restorer.add(task, state, purpose).map(drop)
     }

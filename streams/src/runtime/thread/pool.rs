@@ -246,9 +246,10 @@ impl StreamThreads {
         };
         let mut tasks =
             ThreadTasks::new(Arc::clone(context), sender, restorer, self.admin.blocking(), config);
-        if context.has_offset_backup {
+        if let Some(ids) = context.backup_topic_ids.clone() {
             let reader = config.restore_consumer()?;
-            tasks.backup = Some(OffsetBackup::new(&config.application_id, self.admin.blocking(), reader));
+            tasks.backup =
+                Some(OffsetBackup::new(&config.application_id, self.admin.blocking(), reader, ids));
         }
         Ok(StreamThread::new(options, consumer, tasks))
     }

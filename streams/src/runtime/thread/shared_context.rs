@@ -16,6 +16,7 @@ use crate::runtime::status::Status;
 use crate::runtime::task::global_tables::GlobalTables;
 use crate::runtime::task::stream_task::TaskOptions;
 use crate::runtime::topics::guard::TopicGuard;
+use crate::runtime::topics::offset_backup::TopicIds;
 use crate::runtime::topics::sources::SourceTopics;
 use crate::state::{Emission, PublishedState, StateDirectory, StateMemory};
 use crate::topology::Topology;
@@ -38,7 +39,8 @@ pub(crate) struct SharedTaskContext {
     pub(crate) repartition_topics: BTreeSet<String>,
     /// The stores whose changelogs the application purges, each with the retention of its records in milliseconds.
     pub(crate) purged_stores: BTreeMap<usize, i64>,
-    pub(crate) has_offset_backup: bool,
+    /// The ids of the internal topics at the start; `None` if the application has no backup of its offsets.
+    pub(crate) backup_topic_ids: Option<Arc<TopicIds>>,
     pub(crate) guard: Option<TopicGuard>,
     pub(crate) globals: Arc<GlobalTables>,
     pub(crate) max_task_idle: Option<Duration>,

@@ -330,7 +330,7 @@ fn create(admin: &BlockingAdmin, topics: &[NewTopic]) -> Result<Vec<Result<(), A
     Ok(created.into_iter().map(|(_, result)| result.map(drop)).collect())
 }
 
-/// Creates the planned topics that do not exist and checks those that do.
+/// Creates the planned topics that do not exist and checks those that do. Returns the names of the former.
 ///
 /// # Errors
 /// [`StartError::InternalTopic`] or [`StartError::ShortRetention`] if an existing topic does not fit, [`StartError::Admin`] if
@@ -340,7 +340,7 @@ pub(crate) fn ensure(
     topics: &[InternalTopic],
     replication_factor: i16,
     settings: &Settings<'_>,
-) -> Result<(), StartError> {
+) -> Result<Vec<String>, StartError> {
     let names: Vec<String> = topics.iter().map(|topic| topic.name.clone()).collect();
     let mut existing = partitions_of(admin, &names)?;
     let missing = topics.iter().filter(|topic| !existing.contains_key(&topic.name));
@@ -372,7 +372,8 @@ pub(crate) fn ensure(
             return Err(StartError::InternalTopic { topic: topic.name.clone(), mismatch });
         }
     }
-    validation::check(admin, topics, settings)
+    validation::check(admin, topics, settings)?;
+    Ok(new_topics.into_iter().map(|topic| topic.name).collect())
 }
 
 /// Returns the partition counts of topics, waiting for new ones: the controller knows them before the brokers

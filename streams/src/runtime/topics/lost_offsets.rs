@@ -8,15 +8,20 @@ use tidemill_client::BlockingAdmin;
 use super::offset_backup::{OFFSET_BACKUP_KEY, check_offset_backup, offset_backup_topic};
 use crate::runtime::config::StreamsConfig;
 
-/// Logs the warning, if it applies.
+/// Logs the warning, if it applies. This start has found the `created_topics` missing.
 pub(crate) fn check(
     admin: &BlockingAdmin,
     config: &StreamsConfig,
     internal_topics: &BTreeSet<String>,
+    created_topics: &[String],
     has_backup: bool,
 ) {
     let application_id = &config.application_id;
-    match find_cause(admin, config, internal_topics, has_backup) {
+    let cause = match find_cause(admin, config, internal_topics, has_backup) {
+        Ok(None) => find_late_topics(admin, application_id, created_topics),
+        found => found,
+    };
+    match cause {
         Ok(Some(cause)) => {
             tidemill_config::warn(&format_args!(
                 "application {application_id}: {cause}. {}",
@@ -65,6 +70,24 @@ fn find_cause(
     }))
 }
 
+/// Returns a cause if internal topics were created after a task has committed. Other offsets have no metadata.
+fn find_late_topics(
+    admin: &BlockingAdmin,
+    application_id: &str,
+    created_topics: &[String],
+) -> Result<Option<String>, Box<dyn Error>> {
+    if created_topics.is_empty() {
+        return Ok(None);
+    }
+    let offsets = admin.list_group_offsets(application_id, None)?;
+    Ok(offsets.values().any(|offset| !offset.metadata.is_empty()).then(|| {
+        format!(
+            "its state lacks the records that it has already processed, because these topics were deleted or are new: {}",
+            created_topics.join(", ")
+        )
+    }))
+}
+
 #[cfg(test)]
 mod tests {
     use tidemill_client::{OffsetAndMetadata, ProducerRecord, TopicPartition};
@@ -97,5 +120,25 @@ mod tests {
         broker.admin().alter_group_offsets("app", &offsets).unwrap();
         assert_eq!(cause(false), None);
         assert_eq!(cause(true), None);
+
+        let saved = ProducerRecord::new(offset_backup_topic("app")).key(format!("{CHANGELOG}-0"));
+        broker.produce_all([saved.value(r#"{"version":1,"topic_id":null,"offset":3,"metadata":""}"#)]);
+        assert!(cause(true).unwrap().contains("state is lost"), "the changelog ends at offset 2");
+    }
+
+    #[test]
+    fn a_topic_that_is_created_after_a_task_has_committed_gets_a_warning() {
+        let broker = TestBroker::start();
+        broker.create_topic("words", 1);
+        let cause = |metadata: &str, created_topics: &[String]| {
+            let next = OffsetAndMetadata { metadata: metadata.to_owned(), ..OffsetAndMetadata::new(1) };
+            let offsets = [(TopicPartition::new("words", 0), next)].into();
+            broker.admin().alter_group_offsets("app", &offsets).unwrap();
+            find_late_topics(&broker.admin(), "app", created_topics).unwrap()
+        };
+        let created_topics = ["app-counts-changelog".to_owned()];
+        assert_eq!(cause("", &created_topics), None, "the application was reset");
+        assert_eq!(cause("AgAAAAAAAAAB", &[]), None);
+        assert!(cause("AgAAAAAAAAAB", &created_topics).unwrap().ends_with("app-counts-changelog"));
     }
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tidemill_client::{BlockingAdmin, ConsumerConfig, IsolationLevel, OffsetSpec};
 
 use super::saved::{SavedOffsets, read_to_end};
-use super::{OFFSET_BACKUP_KEY, offset_backup_topic};
+use super::{OFFSET_BACKUP_KEY, offset_backup_topic, topic_ids};
 use crate::runtime::config::StreamsConfig;
 use crate::runtime::errors::kinds::ThreadError;
 
@@ -16,7 +16,7 @@ use crate::runtime::errors::kinds::ThreadError;
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum BackupMismatch {
-    /// An internal topic has had records, and is now missing or empty.
+    /// An internal topic has had records, and is now missing, shorter, or another topic of the same name.
     LostTopic(String),
     /// The group lacks offsets, and this changelog has changes that are newer than the backup.
     NewerChangelog(String),
@@ -39,8 +39,7 @@ impl fmt::Display for BackupMismatch {
 
 /// Returns why an application would compute a wrong result if it started now. Its backup must have records.
 ///
-/// `internal_topics` are [those of its topology](crate::Topology::internal_topics). The backup is read only if one of
-/// them is missing or empty, or if the group lacks offsets.
+/// `internal_topics` are [those of its topology](crate::Topology::internal_topics).
 ///
 /// # Errors
 /// [`ThreadError`] if a topic or the offsets of the group cannot be read.
@@ -51,18 +50,6 @@ pub fn check_offset_backup(
 ) -> Result<Option<BackupMismatch>, ThreadError> {
     let check = BackupCheck { admin, config };
     let group = check.topics_with_offsets()?;
-    let mut empty_topics = Vec::new();
-    let mut changelogs = Vec::new();
-    let mut unread_topics = Vec::new();
-    for topic in internal_topics {
-        if check.is_empty(topic)? {
-            empty_topics.push(topic.as_str());
-        } else if is_changelog(topic) {
-            changelogs.push(topic.as_str());
-        } else if !group.contains(topic.as_str()) {
-            unread_topics.push(topic.as_str());
-        }
-    }
     if group.is_empty() && !internal_topics.iter().any(|topic| is_changelog(topic)) {
         tracing::warn!(
             application = config.application_id,
@@ -71,25 +58,34 @@ pub fn check_offset_backup(
              a run, such as of an earlier release, remove the duplicates from its output"
         );
     }
-    let may_restore = !changelogs.is_empty() && (group.is_empty() || !unread_topics.is_empty());
-    if empty_topics.is_empty() && !may_restore {
+    if internal_topics.is_empty() {
         return Ok(None);
     }
+    let mut changelogs = Vec::new();
+    let mut unread_topics = Vec::new();
+    for topic in internal_topics {
+        if check.is_empty(topic)? {
+            continue;
+        }
+        if is_changelog(topic) {
+            changelogs.push(topic.as_str());
+        } else if !group.contains(topic.as_str()) {
+            unread_topics.push(topic.as_str());
+        }
+    }
+    let may_restore = !changelogs.is_empty() && (group.is_empty() || !unread_topics.is_empty());
 
     // A restore sees only committed records. An aborted one also proves that a topic has had records, so a start without a
     // restore need not wait for the transaction of a crashed instance.
     let isolation = if may_restore { IsolationLevel::ReadCommitted } else { IsolationLevel::ReadUncommitted };
     let backup = offset_backup_topic(&config.application_id).into();
     let saved = SavedOffsets::read(admin, &check.reader(isolation)?, &backup)?;
-    for topic in empty_topics {
-        // A running instance may have written the first records in the meantime.
-        if saved.has_progress_in(topic) && check.is_empty(topic)? {
-            return Ok(Some(BackupMismatch::LostTopic(topic.to_owned())));
-        }
+    if let Some(topic) = check.find_lost_topic(internal_topics, &saved)? {
+        return Ok(Some(BackupMismatch::LostTopic(topic)));
     }
 
     // Resetting the offsets of an expired group gives only the source topics new ones.
-    unread_topics.retain(|topic| saved.has_progress_in(topic));
+    unread_topics.retain(|topic| !saved.progress_in(topic).is_empty());
     let restores = |group: &BTreeSet<Arc<str>>| {
         group.is_empty() || unread_topics.iter().any(|topic| !group.contains(*topic))
     };
@@ -120,6 +116,37 @@ impl BackupCheck<'_> {
     /// Returns whether a topic is missing, or has never had a record.
     fn is_empty(&self, topic: &str) -> Result<bool, ThreadError> {
         Ok(self.admin.has_had_records(topic).map_err(ThreadError::Changelog)? != Some(true))
+    }
+
+    /// Returns a topic that lacks records which `saved` has counted. The ends are read after the backup, so a running
+    /// instance cannot move the backup past them.
+    fn find_lost_topic(
+        &self,
+        topics: &BTreeSet<String>,
+        saved: &SavedOffsets,
+    ) -> Result<Option<String>, ThreadError> {
+        let ids = topic_ids(self.admin, topics.iter().map(String::as_str)).map_err(ThreadError::Changelog)?;
+        for topic in topics {
+            let mut progress = saved.progress_in(topic);
+            if progress.is_empty() {
+                continue;
+            }
+            // After a reported loss, an idle partition keeps its record of the earlier topic.
+            let id = ids.get(topic.as_str());
+            progress.retain(|(_, saved)| saved.topic_id.is_none() || saved.topic_id.as_ref() == id);
+            if progress.is_empty() || self.is_empty(topic)? {
+                return Ok(Some(topic.clone()));
+            }
+            let ends =
+                self.admin.topic_offsets(&[topic], OffsetSpec::Latest).map_err(ThreadError::Changelog)?;
+            if progress
+                .iter()
+                .any(|(partition, saved)| ends.get(partition).is_none_or(|end| *end < saved.offset))
+            {
+                return Ok(Some(topic.clone()));
+            }
+        }
+        Ok(None)
     }
 
     fn reader(&self, isolation_level: IsolationLevel) -> Result<ConsumerConfig, ThreadError> {

@@ -2,7 +2,7 @@
 //! group that has been empty for `offsets.retention.minutes`. State and output outlive them.
 //!
 //! Only the owner of a partition writes its record: when it is assigned, and with each commit. The same commit saves
-//! the ends of the task's changelogs, by which `check` recognizes an outdated backup and a lost changelog.
+//! the ids and the ends of the task's changelogs, by which `check` recognizes an outdated backup and a lost changelog.
 
 mod check;
 mod saved;
@@ -29,6 +29,9 @@ pub const OFFSET_BACKUP_KEY: &str = "tidemill.offsets.backup";
 
 /// Input offsets to commit.
 pub(crate) type Offsets = BTreeMap<TopicPartition, OffsetAndMetadata>;
+
+/// The id of each topic, by name. A cluster may have none.
+pub(crate) type TopicIds = HashMap<Arc<str>, String>;
 
 /// Returns the topic in which an application with [`OFFSET_BACKUP_KEY`] keeps its offsets.
 ///
@@ -70,7 +73,7 @@ pub(crate) fn prepare(
         {
             error
         }
-        ensured => return ensured.map(|()| true),
+        ensured => return ensured.map(|_| true),
     };
     let described = admin.describe_topics(&[&topic.name]).map_err(StartError::admin("describe topics"))?;
     let exists = described.iter().all(|(_, topic)| topic.is_ok());
@@ -83,9 +86,33 @@ pub(crate) fn prepare(
     Ok(exists)
 }
 
+/// Returns the ids of those of `topics` that exist.
+///
+/// # Errors
+/// [`AdminError`] if a topic cannot be described.
+pub(crate) fn topic_ids<'a>(
+    admin: &BlockingAdmin,
+    topics: impl IntoIterator<Item = &'a str>,
+) -> Result<TopicIds, AdminError> {
+    let topics = Vec::from_iter(topics);
+    let mut ids = TopicIds::new();
+    if topics.is_empty() {
+        return Ok(ids);
+    }
+    for (name, described) in admin.describe_topics(&topics)? {
+        match described {
+            Ok(topic) if !topic.id.is_zero() => drop(ids.insert(name.into(), topic.id.to_string())),
+            Err(error) if error.code() != Some(ErrorCode::UnknownTopicOrPartition) => return Err(error),
+            _ => {}
+        }
+    }
+    Ok(ids)
+}
+
 /// The backup records of one commit.
 pub(crate) struct CommitBackup {
     topic: Arc<str>,
+    changelog_ids: Arc<TopicIds>,
     /// The records of the input offsets, and of the changelogs of tasks that start.
     pub(crate) records: Vec<ProducerRecord>,
     /// The last record that the commit writes to each changelog partition.
@@ -94,7 +121,12 @@ pub(crate) struct CommitBackup {
 
 impl CommitBackup {
     pub(crate) fn add_changelog_end(&mut self, changelog: &TopicPartition, end_offset: i64) {
-        self.records.push(SavedOffset::of_changelog(end_offset).record(&self.topic, changelog));
+        self.records.push(self.changelog_record(changelog, end_offset));
+    }
+
+    fn changelog_record(&self, changelog: &TopicPartition, end_offset: i64) -> ProducerRecord {
+        let topic_id = self.changelog_ids.get(&changelog.topic).cloned();
+        SavedOffset::of_changelog(end_offset, topic_id).record(&self.topic, changelog)
     }
 
     pub(crate) fn add_last_change(&mut self, changelog: TopicPartition, delivery: Delivery) {
@@ -103,11 +135,11 @@ impl CommitBackup {
 
     /// Waits until the last changes are acknowledged, and returns the records that save the ends of their changelogs.
     /// A change that has failed gets none, and fails the commit.
-    pub(crate) fn wait_for_changelog_records(self) -> Vec<ProducerRecord> {
+    pub(crate) fn wait_for_changelog_records(mut self) -> Vec<ProducerRecord> {
         let mut records = Vec::new();
-        for (changelog, delivery) in self.last_changes {
+        for (changelog, delivery) in std::mem::take(&mut self.last_changes) {
             if let Ok(written) = delivery.wait() {
-                records.push(SavedOffset::of_changelog(written.offset + 1).record(&self.topic, &changelog));
+                records.push(self.changelog_record(&changelog, written.offset + 1));
             }
         }
         records
@@ -124,19 +156,27 @@ pub(crate) struct OffsetBackup {
     /// The offsets that were looked up, and that the thread has not committed yet.
     start_offsets: Offsets,
     /// The id of each source topic when it was last assigned.
-    topic_ids: HashMap<Arc<str>, String>,
+    topic_ids: TopicIds,
+    /// The ids from the start of the application, so that the next start finds a changelog that was recreated meanwhile.
+    changelog_ids: Arc<TopicIds>,
 }
 
 impl OffsetBackup {
     /// Creates a backup that is read with the connection settings of `reader`.
-    pub(crate) fn new(application_id: &str, admin: BlockingAdmin, reader: ConsumerConfig) -> Self {
+    pub(crate) fn new(
+        application_id: &str,
+        admin: BlockingAdmin,
+        reader: ConsumerConfig,
+        changelog_ids: Arc<TopicIds>,
+    ) -> Self {
         Self {
             topic: offset_backup_topic(application_id).into(),
             admin,
             reader: ConsumerConfig { isolation_level: IsolationLevel::ReadCommitted, ..reader },
             new_partitions: BTreeSet::new(),
             start_offsets: Offsets::new(),
-            topic_ids: HashMap::new(),
+            topic_ids: TopicIds::new(),
+            changelog_ids,
         }
     }
 
@@ -196,7 +236,8 @@ impl OffsetBackup {
             let topic_id = topic_id.or_else(|| self.topic_ids.get(&partition.topic).cloned());
             records.push(SavedOffset::of_source(next, topic_id).record(&self.topic, partition));
         }
-        CommitBackup { topic: Arc::clone(&self.topic), records, last_changes: Vec::new() }
+        let changelog_ids = Arc::clone(&self.changelog_ids);
+        CommitBackup { topic: Arc::clone(&self.topic), changelog_ids, records, last_changes: Vec::new() }
     }
 
     /// Returns the end offsets of `partitions`.
@@ -212,18 +253,9 @@ impl OffsetBackup {
 
     fn look_up_topic_ids(&mut self) -> Result<(), AdminError> {
         let topics: BTreeSet<&str> = self.new_partitions.iter().map(|partition| &*partition.topic).collect();
-        for (name, described) in self.admin.describe_topics(&Vec::from_iter(topics))? {
-            self.topic_ids.remove(name.as_str());
-            match described {
-                Ok(topic) if !topic.id.is_zero() => {
-                    drop(self.topic_ids.insert(topic.name, topic.id.to_string()))
-                }
-                Err(error) if error.code() != Some(ErrorCode::UnknownTopicOrPartition) => {
-                    return Err(error);
-                }
-                _ => {}
-            }
-        }
+        let ids = topic_ids(&self.admin, topics.iter().copied())?;
+        self.topic_ids.retain(|topic, _| !topics.contains(&**topic));
+        self.topic_ids.extend(ids);
         Ok(())
     }
 

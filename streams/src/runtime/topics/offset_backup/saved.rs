@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! SOURCE-PARTITION      {"version":1,"topic_id":"hM3..","offset":42,"metadata":"AgAA.."}
-//! CHANGELOG-PARTITION   {"version":1,"topic_id":null,"offset":7,"metadata":""}
+//! CHANGELOG-PARTITION   {"version":1,"topic_id":"qT0..","offset":7,"metadata":""}
 //! ```
 //!
 //! The offset of a changelog follows its last record at the time of the commit.
@@ -29,7 +29,7 @@ const MAX_IDLE: Duration = Duration::from_secs(60);
 #[derive(Serialize, Deserialize)]
 pub(super) struct SavedOffset {
     version: u8,
-    /// `None` for a changelog, and if the cluster has no topic ids.
+    /// `None` if the cluster has no topic ids.
     pub(super) topic_id: Option<String>,
     pub(super) offset: i64,
     pub(super) metadata: String,
@@ -40,8 +40,8 @@ impl SavedOffset {
         Self { version: VERSION, topic_id, offset: next.offset, metadata: next.metadata.clone() }
     }
 
-    pub(super) fn of_changelog(end_offset: i64) -> Self {
-        Self::of_source(&OffsetAndMetadata::new(end_offset), None)
+    pub(super) fn of_changelog(end_offset: i64, topic_id: Option<String>) -> Self {
+        Self::of_source(&OffsetAndMetadata::new(end_offset), topic_id)
     }
 
     pub(super) fn record(&self, backup_topic: &Arc<str>, partition: &TopicPartition) -> ProducerRecord {
@@ -96,13 +96,20 @@ impl SavedOffsets {
         }
     }
 
-    /// Returns whether a partition of `topic` has a saved offset other than 0.
-    pub(super) fn has_progress_in(&self, topic: &str) -> bool {
-        self.values.iter().any(|(key, value)| {
-            let is_of_topic =
-                String::from_utf8_lossy(key).rsplit_once('-').is_some_and(|(name, _)| name == topic);
-            is_of_topic && serde_json::from_slice::<SavedOffset>(value).is_ok_and(|saved| saved.offset > 0)
-        })
+    /// Returns the saved offsets other than 0 in the partitions of `topic`.
+    pub(super) fn progress_in(&self, topic: &str) -> Vec<(TopicPartition, SavedOffset)> {
+        let mut progress = Vec::new();
+        for (key, value) in &self.values {
+            if let Some((name, number)) = String::from_utf8_lossy(key).rsplit_once('-')
+                && name == topic
+                && let Ok(number) = number.parse()
+                && let Ok(saved) = serde_json::from_slice::<SavedOffset>(value)
+                && saved.offset > 0
+            {
+                progress.push((TopicPartition::new(topic, number), saved));
+            }
+        }
+        progress
     }
 }
 
