@@ -172,6 +172,11 @@ impl Source {
         self.kind == SourceKind::Table && !self.origin.is_preset && !self.is_keyless()
     }
 
+    /// Returns whether it is a table whose keys move to other partitions if their schema changes.
+    pub(crate) fn may_change_key_schema(&self) -> bool {
+        self.may_move_keys() && self.has_schema_in_keys()
+    }
+
     /// Returns whether its values are change events, which may omit unchanged columns.
     pub(crate) fn has_change_events(&self) -> bool {
         debezium::is_format(&self.topic.value.info.name)

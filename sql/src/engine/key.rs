@@ -19,6 +19,8 @@ pub(super) struct Key {
     /// The deserialization error of an unreadable key, whose only column is then its bytes. Only the steps of a source
     /// see such keys.
     pub(super) problem: Option<Arc<SerdeError>>,
+    /// The partition of the hash of the bytes that were read, until the source has checked it.
+    pub(super) original_partition: Option<i32>,
 }
 
 impl Key {
@@ -26,7 +28,8 @@ impl Key {
         Self { columns: Some(columns.into()), ..Self::NULL }
     }
 
-    pub(super) const NULL: Self = Self { columns: None, window: None, problem: None };
+    pub(super) const NULL: Self =
+        Self { columns: None, window: None, problem: None, original_partition: None };
 
     pub(super) fn is_null(&self) -> bool {
         self.columns.is_none()
@@ -145,7 +148,7 @@ impl Serde<Key> for KeySerde {
             window = Some(Window { start_ms, end_ms });
         }
         let nested = |columns| if self.is_of_view { vec![Value::structure(columns)] } else { columns };
-        Ok(Key { columns: columns.map(nested).map(Into::into), window, problem: None })
+        Ok(Key { columns: columns.map(nested).map(Into::into), window, ..Key::NULL })
     }
 
     fn is_null(&self, key: &Key) -> bool {

@@ -11,6 +11,7 @@ use tidemill_streams::{
 };
 
 use super::key::{Key, KeySerde};
+use super::key_placement::spread_warning;
 use super::materialized_table::{MaterializedTable, STORE};
 use super::problems::{Problems, RecordPlace};
 use super::row_serde::{RowSerde, ValueSerde};
@@ -180,7 +181,8 @@ impl Lowering {
     }
 
     fn source(&self, source: &Source) -> Result<Flow, LoweringError> {
-        let stream = source::read(self, source, &self.needed, RecordTime::Event)?;
+        let warning = Some(spread_warning(source));
+        let stream = source::read(self, source, &self.needed, RecordTime::Event, warning)?;
         Ok(match source.kind {
             SourceKind::Stream => Flow::Stream(stream),
             SourceKind::Table => Flow::Table(stream.to_table(Materialized::with(RowSerde))),

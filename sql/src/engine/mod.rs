@@ -16,7 +16,7 @@
 //!   runs a temporary topology.
 //! * Errors: `error` has those that fail a query. Per-record errors go to the processing log (`problems`) and
 //!   are summarized for the client (`tally`). `key_placement` warns about keys in unexpected partitions,
-//!   and `key_sample` finds keys that are in several.
+//!   and `key_partitions` finds keys that are in several during a scan.
 
 mod aggregate;
 mod answer;
@@ -25,8 +25,8 @@ mod error;
 mod insert;
 mod join;
 mod key;
+mod key_partitions;
 mod key_placement;
-mod key_sample;
 mod key_schemas;
 mod lookup;
 mod lowering;
@@ -52,10 +52,11 @@ pub use codec::ValueCodec;
 pub(crate) use error::{LoweringError, QueryError};
 pub use insert::InsertedRecord;
 pub(crate) use insert::insert_object;
-pub(crate) use key_sample::KeySample;
+pub(crate) use key_partitions::KeyPartitions;
+pub(crate) use key_schemas::has_embedded_schema;
 pub(crate) use lowering::queryable_topology;
 pub(crate) use materialized_table::{MaterializedTable, STORE};
-pub(crate) use problems::{Problem, ProblemKind, Problems, QueryLog};
+pub(crate) use problems::{PartitionedTopic, PartitionedTopics, Problem, ProblemKind, Problems, QueryLog};
 pub(crate) use pull::{PullRules, check_pull, pull};
 pub(crate) use scan::{ScanCounts, TopicScan};
 pub use session::{ColumnDescription, ExecutedStatement, Query, Session, SourceDescription, SqlError};

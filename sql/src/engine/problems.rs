@@ -124,6 +124,19 @@ struct PlaceColumns {
     offset: usize,
 }
 
+/// What the checks of its keys need to know about a source topic.
+#[derive(Debug)]
+pub(crate) struct PartitionedTopic {
+    pub(crate) partitions: i32,
+    /// Whether the plan expects each key in the partition of its hash.
+    pub(crate) is_keyed: bool,
+    /// The first key of each partition, if the schema of the keys is watched.
+    pub(crate) first_keys: Vec<Vec<u8>>,
+}
+
+/// The source topics of a query, by name.
+pub(crate) type PartitionedTopics = BTreeMap<String, PartitionedTopic>;
+
 /// Reports the per-record errors of one plan step.
 #[derive(Clone)]
 pub(crate) struct Problems {
@@ -133,10 +146,9 @@ pub(crate) struct Problems {
     places: Arc<[PlaceColumns]>,
     log: Option<Arc<QueryLog>>,
     tally: Arc<Tally>,
-    /// The partition counts of the source topics whose keys must lie in the partition of their hash.
-    keyed_topics: Arc<BTreeMap<String, i32>>,
-    /// The partition counts of the source topics. Only a persistent query on a server has them.
-    partition_counts: Option<Arc<BTreeMap<String, i32>>>,
+    /// Only a query that runs a topology on a server has them.
+    partitioned_topics: Arc<PartitionedTopics>,
+    is_persistent: bool,
     /// Whether large computed values count toward the memory limit of a pull query.
     is_pulled: bool,
 }
@@ -151,8 +163,8 @@ impl Problems {
             places: Arc::new([]),
             log: None,
             tally: Arc::default(),
-            keyed_topics: Arc::default(),
-            partition_counts: None,
+            partitioned_topics: Arc::default(),
+            is_persistent: false,
             is_pulled: false,
         }
     }
@@ -172,26 +184,28 @@ impl Problems {
         Self { tally: Arc::clone(tally), ..self }
     }
 
-    /// Enables the key placement check for these topics, given with their partition counts.
-    pub(crate) fn with_keyed_topics(self, topics: BTreeMap<String, i32>) -> Self {
-        Self { keyed_topics: Arc::new(topics), ..self }
+    /// Enables the checks of the keys of these topics.
+    pub(crate) fn with_partitioned_topics(self, topics: PartitionedTopics) -> Self {
+        Self { partitioned_topics: Arc::new(topics), ..self }
     }
 
     /// Marks a query whose status is watched, so that it can continue after an unreadable change event.
-    pub(crate) fn persistent(self, partition_counts: BTreeMap<String, i32>) -> Self {
-        Self { partition_counts: Some(Arc::new(partition_counts)), ..self }
+    pub(crate) fn persistent(self) -> Self {
+        Self { is_persistent: true, ..self }
     }
 
     pub(super) fn is_persistent(&self) -> bool {
-        self.partition_counts.is_some()
+        self.is_persistent
     }
 
+    /// Returns whether a source topic of a persistent query has one partition.
     pub(super) fn has_one_partition(&self, topic: &str) -> bool {
-        self.partition_counts.as_ref().is_some_and(|counts| counts.get(topic) == Some(&1))
+        self.is_persistent && self.partitioned_topics.get(topic).is_some_and(|topic| topic.partitions == 1)
     }
 
-    pub(super) fn partitions_of_keyed(&self, topic: &str) -> Option<i32> {
-        self.keyed_topics.get(topic).copied()
+    /// Returns a source topic if it is known to have several partitions.
+    pub(super) fn partitioned_topic(&self, topic: &str) -> Option<&PartitionedTopic> {
+        self.partitioned_topics.get(topic).filter(|topic| topic.partitions > 1)
     }
 
     pub(crate) fn tally(&self) -> &Tally {

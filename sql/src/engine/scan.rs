@@ -16,7 +16,7 @@ use tokio::sync::mpsc;
 
 use super::answer::AnswerRow;
 use super::key::Key;
-use super::key_sample::{KeySample, spread_key_warning};
+use super::key_partitions::KeyPartitions;
 use super::problems::Problems;
 use super::row_steps::RowSteps;
 use super::source::RecordReader;
@@ -140,22 +140,27 @@ impl TopicScan {
         self,
         consumer: Consumer,
         mut ends: BTreeMap<TopicPartition, i64>,
+        mut key_check: Option<KeyPartitions>,
         take_memory: &impl Fn(usize) -> Result<(), QueryError>,
     ) -> Result<Vec<AnswerRow>, QueryError> {
         let mut latest: BTreeMap<(i32, Vec<u8>), Row> = BTreeMap::new();
         let mut bytes = 0;
-        // `None` if there is nothing left to find.
-        let mut sample = (ends.len() > 1).then(KeySample::default);
+        let table = self.query.plan.sources()[0];
+        let reserve = |key_check: &mut Option<KeyPartitions>, bytes| match key_check {
+            Some(check) => check.reserve(bytes, take_memory),
+            None => take_memory(bytes),
+        };
         // A change event may need columns of the previous row.
-        let keeps_whole_rows = self.query.plan.sources()[0].has_change_events();
+        let keeps_whole_rows = table.has_change_events();
         while !ends.is_empty() {
             for batch in poll(&consumer, POLL_NEAR_END).await.batches() {
                 let end = ends.get(batch.topic_partition()).copied().unwrap_or_default();
                 for record in records(batch, end) {
+                    let original_key = record.key.unwrap_or_default();
                     let Some((key, row)) = self.read(batch, record).await? else { continue };
                     let place = (batch.partition(), self.reader.key_bytes(&key)?);
-                    if sample.take_if(|sample| sample.is_spread(&place.1, batch.partition())).is_some() {
-                        self.problems.tally().note(&spread_key_warning(self.query.plan.sources()[0]));
+                    if let Some(check) = &mut key_check {
+                        check.note(key, original_key, &place.1, batch.partition());
                     }
                     let result = row.and_then(|mut row| {
                         fill(&mut row, latest.get(&place), &self.problems);
@@ -168,12 +173,16 @@ impl TopicScan {
                         Some(row) => latest.insert(place, row),
                         None => latest.remove(&place),
                     };
-                    take_memory(bytes)?;
+                    reserve(&mut key_check, bytes)?;
                 }
             }
-            take_memory(bytes)?;
+            reserve(&mut key_check, bytes)?;
             remove_finished(&consumer, &mut ends).await;
         }
+        if let Some(check) = key_check {
+            check.finish(table, self.problems.tally());
+        }
+        take_memory(bytes)?;
         let mut results = Vec::new();
         for row in latest.into_values() {
             if !keeps_whole_rows {

@@ -20,7 +20,7 @@ use tidemill_streams::{
 
 use super::LoweringError;
 use super::key::{Key, KeySerde};
-use super::key_placement::{KeyPlacement, SpreadKeys};
+use super::key_placement::KeyPlacement;
 use super::key_schemas::KeySchemas;
 use super::lowering::{Lowering, is_in_value};
 use super::problems::{Problems, RecordPlace};
@@ -51,12 +51,14 @@ pub(super) enum RecordTime {
     Kafka,
 }
 
-/// Adds a source to the topology. Only the `needed` columns are decoded.
+/// Adds a source to the topology. Only the `needed` columns are decoded. `spread_warning` is given if a key that is in
+/// several partitions of a table would make the result wrong.
 pub(super) fn read(
     lowering: &Lowering,
     source: &Source,
     needed: &Needed,
     record_time: RecordTime,
+    spread_warning: Option<String>,
 ) -> Result<Stream, LoweringError> {
     let Lowering { builder, problems, properties, rows, .. } = lowering;
     if source.is_keyless() {
@@ -66,9 +68,8 @@ pub(super) fn read(
     let value = SourceSerde::new(source, needed, rows.as_ref())?;
     let key = KeySerde::new(&source.schema, &source.topic.key)?;
     let mut extension = Extension::new(source, problems);
-    let mut consumed = Consumed::with(extension.key_serde(key.clone()), value);
-    extension.placement =
-        problems.partitions_of_keyed(&source.topic.name).map(|partitions| KeyPlacement::new(key, partitions));
+    extension.placement = KeyPlacement::of(source, key.clone(), spread_warning, problems);
+    let mut consumed = Consumed::with(extension.key_serde(key), value);
     let has_failing_handler = properties.iter().any(|(key, value)| {
         key.ends_with(".deserialization.exception.handler") && value.ends_with("LogAndFailExceptionHandler")
     });
@@ -91,11 +92,6 @@ pub(super) fn read(
     }
     let stream = builder.stream(&source.topic.name, consumed);
     let key = KeySerde::new(&source.schema, &source.internal_key_format())?;
-    // A view merges the partitions.
-    let may_spread = record_time == RecordTime::Event && source.may_move_keys();
-    if may_spread && !problems.has_one_partition(&source.topic.name) {
-        extension.spread_keys = Some(SpreadKeys::new(key.clone(), source));
-    }
     if source.has_change_events() && source.kind == SourceKind::Table {
         return Ok(last_rows::read(builder, &stream, extension, key));
     }
@@ -120,6 +116,7 @@ fn is_tombstone(kind: SourceKind, record: &Record<Key, Read>) -> bool {
 struct SourceKeySerde {
     inner: KeySerde,
     schemas: Option<Arc<KeySchemas>>,
+    placement: Option<KeyPlacement>,
 }
 
 impl Serde<Key> for SourceKeySerde {
@@ -133,8 +130,15 @@ impl Serde<Key> for SourceKeySerde {
                 let serialized = Value::Bytes(bytes.unwrap_or_default().into());
                 Ok(Key { problem: Some(Arc::new(error)), ..Key::new([serialized]) })
             }
-            key => key
-                .inspect(|_| self.schemas.iter().zip(bytes).for_each(|(schemas, key)| schemas.observe(key))),
+            Err(error) => Err(error),
+            Ok(mut key) => {
+                if let Some(bytes) = bytes {
+                    self.schemas.iter().for_each(|schemas| schemas.observe(bytes));
+                    key.original_partition =
+                        self.placement.as_ref().and_then(|placement| placement.original_partition(bytes));
+                }
+                Ok(key)
+            }
         }
     }
 
@@ -274,7 +278,6 @@ struct Extension {
     /// The query fails at an unreadable record.
     must_be_readable: bool,
     placement: Option<KeyPlacement>,
-    spread_keys: Option<SpreadKeys>,
     /// Set for a table whose keys embed a schema.
     key_schemas: Option<Arc<KeySchemas>>,
 }
@@ -317,11 +320,7 @@ impl Extension {
             needs_time: false,
             must_be_readable: false,
             placement: None,
-            spread_keys: None,
-            key_schemas: (source.kind == SourceKind::Table
-                && source.has_schema_in_keys()
-                && !source.origin.is_preset)
-                .then(Arc::default),
+            key_schemas: KeySchemas::of(source, problems).map(Arc::new),
         }
     }
 
@@ -359,18 +358,18 @@ impl Extension {
                 place.1, self.source.topic.name, place.0
             )));
         }
-        if let Some(placement) = self.placement.as_mut().filter(|_| is_readable) {
-            let place = || RecordPlace { topic: Arc::clone(&self.source.topic.name), position: place };
-            placement.check(&record.key, place, &self.problems);
+        // The first misplaced key ends the check.
+        if let Some(placement) =
+            self.placement.take_if(|placement| is_readable && placement.is_misplaced(&record.key, place.0))
+        {
+            self.problems.warn(self.place(place), &placement.warning);
         }
-        if let Some(spread_keys) = self.spread_keys.as_ref().filter(|_| is_readable) {
-            spread_keys.check(&record.key, self.place(place), &self.problems);
-        }
+        record.key.original_partition = None;
         Ok(self.row(record, place))
     }
 
     fn key_serde(&self, inner: KeySerde) -> SourceKeySerde {
-        SourceKeySerde { inner, schemas: self.key_schemas.clone() }
+        SourceKeySerde { inner, schemas: self.key_schemas.clone(), placement: self.placement.clone() }
     }
 
     fn place(&self, position: (i32, i64)) -> RecordPlace {

@@ -157,6 +157,17 @@ fn with_invalid_exponent(string: Scalar) -> Result<Scalar> {
 }
 
 impl View {
+    /// Returns whether the view has the latest row of a key that is in several partitions. For that it must store tombstones.
+    pub(crate) fn merges_partitions(&self) -> bool {
+        self.plan.version > LAST_VERSION
+    }
+
+    /// Returns the warning about a key that may be in several partitions, if the view needs one.
+    pub(crate) fn spread_warning(&self) -> Option<String> {
+        (!self.merges_partitions())
+            .then(|| warning("a deleted row can return if its key is in several partitions"))
+    }
+
     /// Warns of the tables whose tombstones an earlier release has skipped, because they lack the `TIMESTAMP` column.
     pub(crate) fn warn_of_skipped_tombstones(&self, tally: &Tally) {
         if self.plan.version > LAST_VERSION {
@@ -175,9 +186,13 @@ impl View {
 }
 
 pub(super) fn warn(tally: &Tally, fault: &str) {
-    tally.note(&format!(
+    tally.note(&warning(fault));
+}
+
+fn warning(fault: &str) -> String {
+    format!(
         "the view was created by an earlier release, in which {fault}; REFRESH MATERIALIZED VIEW corrects that"
-    ));
+    )
 }
 
 /// The `epoch` of a duration, the only part that is a double, was computed from its seconds and its nanoseconds, each as a

@@ -30,7 +30,8 @@ impl ViewPlan {
     /// stores tombstones.
     pub(crate) const VERSION: u32 = 4;
 
-    /// Returns whether a `Latest` node stores tombstones. Without an exchange before it, its table has one partition.
+    /// Returns whether a `Latest` node stores tombstones. Without an exchange before it, its table has one partition. The
+    /// release of an earlier plan would read a stored tombstone as a row.
     pub(super) fn keeps_tombstones(&self, latest: &Node) -> bool {
         let has_exchange = matches!(self.nodes[latest.inputs[0]].operator, Operator::Exchange { .. });
         has_exchange && self.version > earlier_plans::LAST_VERSION

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::json;
-use tidemill_client::ProducerRecord;
+use tidemill_client::{ProducerRecord, murmur2_partition};
 use tidemill_environment::{Clock, SystemClock};
 use tidemill_testkit::wait_until;
 
@@ -248,8 +248,62 @@ fn a_scan_and_an_aggregate_warn_of_a_key_in_several_partitions() {
     // The table can be queried once all of its tasks run.
     server.expect("SELECT * FROM totals WHERE n < 0;", &json!([]));
     wait_until("the aggregate warns", || {
-        server.warnings("SELECT * FROM totals;").contains("a key is in several partitions of topic t")
+        server.warnings("SELECT * FROM totals;").contains("a key may be in several partitions of topic t")
     });
+}
+
+/// Returns a record for the partition, of two, in which the default partitioner does not put its key.
+fn misplaced_row(id: i32, x: i32) -> ProducerRecord {
+    let partition = 1 - murmur2_partition(id.to_string().as_bytes(), 2);
+    ProducerRecord::new("t").partition(partition).key(id.to_string()).value(json!({ "X": x }).to_string())
+}
+
+#[test]
+fn a_scan_finds_one_key_in_several_partitions_among_many() {
+    let cluster = Cluster::start();
+    let server = cluster.plain_server("a");
+    server.execute(&TABLE.replace("PARTITIONS=1", "PARTITIONS=2"));
+    write_rows(&cluster, 50_000, 1);
+    let query = "SELECT * FROM t WHERE x = 2;";
+    let small = cluster.server_with("b", &[("tidemill.batch.memory.bytes", "1048576")]);
+    assert_eq!(small.warnings(query), "");
+    cluster.write_all([misplaced_row(0, 2)]);
+    assert_eq!(server.warnings(query), "");
+    cluster.write_all([misplaced_row(1, 2)]);
+    assert!(server.warnings(query).contains("a key is in several partitions of topic t"));
+    assert!(small.warnings(query).contains("a key may be in several partitions of topic t"));
+    small.expect(query, &json!([[0, 2], [1, 2]]));
+}
+
+#[test]
+fn an_aggregate_warns_of_a_key_that_moves_after_a_restart() {
+    let cluster = Cluster::start();
+    let server = cluster.plain_server("a");
+    server.execute(&TABLE.replace("PARTITIONS=1", "PARTITIONS=2"));
+    write_rows(&cluster, 20, 1);
+    server.execute("CREATE TABLE totals AS SELECT x, COUNT(*) AS n FROM t GROUP BY x;");
+    server.expect("SELECT * FROM totals;", &json!([[1, 20]]));
+    assert_eq!(server.warnings("SELECT * FROM totals;"), "");
+    server.stop();
+    cluster.write_all([misplaced_row(1, 2)]);
+
+    let server = cluster.plain_server("a");
+    server.expect("SELECT n FROM totals WHERE x = 2;", &json!([[1]]));
+    assert!(server.warnings("SELECT * FROM totals;").contains("a key may be in several partitions"));
+}
+
+#[test]
+fn an_aggregate_of_a_stream_warns_of_one_misplaced_key_among_many() {
+    let cluster = Cluster::start();
+    let server = cluster.plain_server("a");
+    server.execute(
+        "CREATE STREAM t (id INT KEY, x INT) WITH (KAFKA_TOPIC='t', FORMAT='JSON', PARTITIONS=2);
+         CREATE TABLE totals AS SELECT id, SUM(x) AS total FROM t GROUP BY id;",
+    );
+    write_rows(&cluster, 1_100, 1);
+    cluster.write_all([misplaced_row(1, 2)]);
+    server.expect("SELECT id FROM totals WHERE total = 2;", &json!([[1]]));
+    assert!(server.warnings("SELECT * FROM totals WHERE total = 2;").contains("unexpected partitions"));
 }
 
 #[test]

@@ -137,28 +137,44 @@ fn equal_keys_with_different_schema_ids_join_and_are_looked_up() {
     }
 }
 
+/// Returns a record of `orders` whose key has this Avro type.
+fn keyed_order(registry: &Registry, key_type: &str, id: i32) -> ProducerRecord {
+    let key = avro(registry, "orders", Side::Key, &json!(key_type), &json!(id));
+    order(registry, &first_fields(), &json!({ "id": 1, "item": "tea" })).key(key)
+}
+
 #[test]
 fn a_table_warns_when_its_key_schema_changes() {
     let Fixture { cluster, registry, server } = start();
-    let rows = |key_type: &'static str| {
-        let value = avro(
-            &registry,
-            "orders",
-            Side::Value,
-            &record(&first_fields()),
-            &json!({ "id": 1, "item": "tea" }),
-        );
-        let key = |id: i32| avro(&registry, "orders", Side::Key, &json!(key_type), &json!(id));
-        Vec::from_iter((0..9).map(|id| ProducerRecord::new("orders").key(key(id)).value(value.clone())))
-    };
-    cluster.write_all(rows("int"));
+    cluster.write_all((0..9).map(|id| keyed_order(&registry, "int", id)));
     server.execute("CREATE SOURCE TABLE orders WITH (KAFKA_TOPIC='orders', FORMAT='AVRO');");
     let scan = "SELECT * FROM orders ORDER BY rowkey;";
     assert_eq!(server.warnings(scan), "");
-    cluster.write_all(rows("long"));
+    cluster.write_all((0..9).map(|id| keyed_order(&registry, "long", id)));
     wait_until("the processing log has the warning", || {
         json!(server.rows("SELECT * FROM ksql_processing_log;")).to_string().contains("more than one schema")
     });
+}
+
+#[test]
+fn an_aggregate_warns_of_keys_with_a_schema_that_move_after_a_restart() {
+    for (key_type, warning) in [("long", "more than one schema"), ("int", "may be in several partitions")] {
+        let Fixture { cluster, registry, server } = start();
+        cluster.write_all((0..9).map(|id| keyed_order(&registry, "int", id)));
+        server.execute(
+            "CREATE TABLE orders WITH (KAFKA_TOPIC='orders', FORMAT='AVRO');
+             CREATE TABLE totals WITH (KEY_FORMAT='JSON') AS SELECT item, COUNT(*) AS n FROM orders GROUP BY item;",
+        );
+        server.expect("SELECT n FROM totals;", &json!([[9]]));
+        assert_eq!(server.warnings("SELECT n FROM totals;"), "");
+        server.stop();
+        let moved = |id| keyed_order(&registry, key_type, id);
+        cluster
+            .write_all((0..9).map(|id| if key_type == "int" { moved(id).partition(0) } else { moved(id) }));
+
+        let server = cluster.server_with("a", &[(URL, registry.url())]);
+        wait_until(warning, || server.warnings("SELECT n FROM totals;").contains(warning));
+    }
 }
 
 #[test]

@@ -50,9 +50,7 @@ pub(super) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flo
         let name: Arc<str> = format!("node-{id}").into();
         let emitted = lowering.problems.tally().emitted_by(id);
         outputs.push(match &node.operator {
-            Operator::Scan(read) => {
-                scan::lower(lowering, read, &view.sources[&read.source], Batch::new(emitted))?
-            }
+            Operator::Scan(read) => scan::lower(lowering, read, view, Batch::new(emitted))?,
             Operator::Exchange { keys, senders } => {
                 let topic = exchange::Topic {
                     name,

@@ -14,15 +14,17 @@ use crate::engine::lowering::Lowering;
 use crate::engine::source::{self, RecordTime};
 use crate::schema::{Needed, SqlType};
 use crate::value::{Rounding, Row, Value, nulls};
+use crate::views::View;
 use crate::views::operators::{Change, Message};
 use crate::views::plan::Scan;
 
 pub(super) fn lower(
     lowering: &Lowering,
     scan: &Scan,
-    source: &Arc<Source>,
+    view: &View,
     batch: Batch,
 ) -> Result<Messages, LoweringError> {
+    let source = &view.sources[&scan.source];
     let mut needed = if source.has_change_events() { Needed::Whole } else { Needed::default() };
     let names = scan
         .columns
@@ -42,7 +44,7 @@ pub(super) fn lower(
         .ok_or(LoweringError::InvalidPlan("a source lacks a column"))?;
     let batcher = Batcher { source: Arc::clone(source), columns, batch, record_count: 0 };
     let record_time = if source.kind == SourceKind::Table { RecordTime::Kafka } else { RecordTime::Event };
-    let records = source::read(lowering, source, &needed, record_time)?;
+    let records = source::read(lowering, source, &needed, record_time, view.spread_warning())?;
     Ok(records.process(move || batcher.clone(), &[]))
 }
 

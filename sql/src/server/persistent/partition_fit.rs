@@ -6,7 +6,7 @@ use tidemill_client::BlockingAdmin;
 use tidemill_client::retention::TopicLog;
 use tidemill_streams::StartError;
 
-use crate::engine::QueryError;
+use crate::engine::{PartitionedTopic, PartitionedTopics, QueryError};
 use crate::plan::Node;
 use crate::server::statements::topics::{find, partitions};
 
@@ -16,10 +16,15 @@ pub(crate) fn source_partitions(admin: &BlockingAdmin, plan: &Node) -> BTreeMap<
     plan.topics().into_iter().filter_map(count).collect()
 }
 
-/// Returns those of `counts` whose topics have several partitions, and whose keys a plan does not repartition.
-pub(crate) fn keyed_topics(plan: &Node, counts: &BTreeMap<String, i32>) -> BTreeMap<String, i32> {
-    let count = |topic: &str| Some((topic.to_owned(), *counts.get(topic)?));
-    plan.keyed_topics().into_iter().filter_map(count).filter(|(_, count)| *count > 1).collect()
+/// Describes the source topics of a plan, given their partition `counts`.
+pub(crate) fn partitioned_topics(plan: &Node, counts: BTreeMap<String, i32>) -> PartitionedTopics {
+    let keyed_topics = plan.keyed_topics();
+    let mut topics = PartitionedTopics::new();
+    for (name, partitions) in counts {
+        let is_keyed = keyed_topics.contains(&name.as_str());
+        topics.insert(name, PartitionedTopic { partitions, is_keyed, first_keys: Vec::new() });
+    }
+    topics
 }
 
 /// How the partitions of its sources fit a query.

@@ -12,7 +12,8 @@ use tidemill_streams::{
     Topology, offset_backup_topic,
 };
 
-use super::partition_fit::{keyed_topics, source_partitions};
+use super::first_keys::add_first_keys;
+use super::partition_fit::{partitioned_topics, source_partitions};
 use super::query_config::{application_id, pre_aggregates, skipped_topics, streams_config};
 use super::query_errors;
 use super::query_errors::QueryErrors;
@@ -102,8 +103,9 @@ impl RunningQuery {
             &started.query.plan,
             &started.properties,
         );
-        let problems =
-            problems.with_keyed_topics(keyed_topics(&started.query.plan, &counts)).persistent(counts);
+        let mut partitioned = partitioned_topics(&started.query.plan, counts);
+        add_first_keys(host, &started.query.plan, &mut partitioned);
+        let problems = problems.with_partitioned_topics(partitioned).persistent();
         let fails_on_production_error = config.fails_on_production_error(&started.properties);
         let pre_aggregates =
             streams.as_ref().is_ok_and(|streams| pre_aggregates(fails_on_production_error, streams));

@@ -21,7 +21,7 @@ use crate::analyzer::TransientQuery;
 use crate::batch::{BatchEngine, Offsets};
 use crate::catalog::Source;
 use crate::engine::Stage;
-use crate::engine::{AnswerRow, Pages, TopicScan};
+use crate::engine::{AnswerRow, KeyPartitions, Pages, TopicScan};
 use crate::engine::{PullRules, QueryError};
 use crate::server::cluster::forwarding;
 use crate::server::commands::runner::CommandRunner;
@@ -363,11 +363,12 @@ impl PullQueries {
         request: &Request,
     ) -> Result<Pages, QueryError> {
         let (scan, consumer, ends) = self.topic_scan(query, source, request)?;
+        let key_check = KeyPartitions::of(source, consumer.assignment().len())?;
         let memory = self.engine.memory();
         let take_memory = |bytes: usize| {
             if request.is_abandoned() { Err(QueryError::Abandoned) } else { memory(bytes) }
         };
-        let latest = self.engine.wait_for(scan.latest(consumer, ends, &take_memory));
+        let latest = self.engine.wait_for(scan.latest(consumer, ends, key_check, &take_memory));
         let latest = latest.map_err(|reason| QueryError::TopicScan {
             name: source.name.to_string(),
             reason: Box::new(reason),

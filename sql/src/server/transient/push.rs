@@ -10,7 +10,7 @@ use crate::engine::{AnswerRow, QueryError, TopicScan, push_topology};
 use crate::plan::Node;
 use crate::server::context::ServerContext;
 use crate::server::describe::diagnostics::PushDiagnostics;
-use crate::server::persistent::partition_fit::{keyed_topics, source_partitions};
+use crate::server::persistent::partition_fit::{partitioned_topics, source_partitions};
 use crate::server::persistent::query_config::{application_id, skipped_topics, streams_config};
 use crate::server::persistent::query_errors::is_permanent;
 use crate::server::persistent::registry::PersistentQueries;
@@ -80,7 +80,8 @@ impl PushQueries {
                 }
                 let config = self.push_config(&id, &query.plan, properties, &sender)?;
                 let counts = source_partitions(&self.context.admin, &query.plan);
-                let problems = problems.clone().with_keyed_topics(keyed_topics(&query.plan, &counts));
+                let problems =
+                    problems.clone().with_partitioned_topics(partitioned_topics(&query.plan, counts));
                 let topology = push_topology(problems, query, properties, sender)?;
                 if at_end {
                     skip_to_end(&self.context.admin, &config.application_id, &skipped)?;

@@ -9,17 +9,15 @@
 //! A key is in several partitions after partitions were added, or if its producers have different partitioners. Offsets
 //! do not order such records, so their timestamps do.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use super::changes::{Change, net};
 use super::interface::{Operator, Outcome, Step, time_ms};
 use super::state::Entry;
 use super::time_queue::TimeQueue;
-use crate::engine::{KeySample, Tally};
 use crate::value::Value;
+use crate::views::encoding;
 use crate::views::plan::UPSERT_COLUMNS;
-use crate::views::{earlier_plans, encoding};
 
 const ROW: u8 = 1;
 const EXPIRY: u8 = 2;
@@ -31,43 +29,13 @@ const EXPIRY_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 #[derive(Clone)]
 pub(super) struct Latest {
     key_count: usize,
-    tombstones: Tombstones,
-}
-
-/// The retention of the tombstones of a table.
-#[derive(Clone)]
-pub(super) enum Tombstones {
-    /// The table has one partition, so no older record can follow.
-    Unneeded,
-    /// They are stored, with their expiry in this queue.
-    Kept(TimeQueue),
-    /// The release of an earlier plan would read a stored tombstone as a row. The view warns instead.
-    Unsupported { sample: KeySample, tally: Arc<Tally> },
-}
-
-impl Tombstones {
-    pub(super) fn kept() -> Self {
-        Self::Kept(TimeQueue::with_key_prefix(&[EXPIRY]))
-    }
-
-    pub(super) fn unsupported(tally: &Arc<Tally>) -> Self {
-        Self::Unsupported { sample: KeySample::default(), tally: Arc::clone(tally) }
-    }
-
-    /// Warns if a key needs the tombstones that its plan does not support.
-    fn note_record(&mut self, key: &[u8], partition: &Value) {
-        if let Self::Unsupported { sample, tally } = self
-            && let Value::Integer(partition) = partition
-            && sample.is_spread(key, *partition)
-        {
-            earlier_plans::warn(tally, "a deleted row can return if its key is in several partitions");
-        }
-    }
+    /// The expiry of each stored tombstone; `None` if the plan stores none.
+    expiries: Option<TimeQueue>,
 }
 
 impl Latest {
-    pub(super) fn new(key_count: usize, tombstones: Tombstones) -> Self {
-        Self { key_count, tombstones }
+    pub(super) fn new(key_count: usize, keeps_tombstones: bool) -> Self {
+        Self { key_count, expiries: keeps_tombstones.then(|| TimeQueue::with_key_prefix(&[EXPIRY])) }
     }
 }
 
@@ -82,7 +50,6 @@ impl Operator for Latest {
             let (key_values, values) = row.split_at(self.key_count);
             let mut key = vec![ROW];
             encoding::write_all(key_values, &mut key);
-            self.tombstones.note_record(&key, partition);
             let stored = step.state.get(&key)?;
             if let Some(entry) = &stored
                 && let Some((old, [old_partition, old_time])) = entry.values.split_last_chunk()
@@ -99,7 +66,7 @@ impl Operator for Latest {
                 let values = [values, &origin].concat();
                 step.state.put(&key, Entry { count: 1, needed_until: None, values })?;
                 changes.push(Change { row: row.into(), weight: 1 });
-            } else if let Tombstones::Kept(expiries) = &mut self.tombstones {
+            } else if let Some(expiries) = &mut self.expiries {
                 let expiry_ms = step.now_ms.saturating_add(TOMBSTONE_RETENTION_MS);
                 step.state
                     .put(&key, Entry { count: 0, needed_until: Some(expiry_ms), values: origin.into() })?;
@@ -113,7 +80,7 @@ impl Operator for Latest {
     }
 
     fn wake(&mut self, step: &mut Step<'_>) -> Outcome {
-        let Tombstones::Kept(expiries) = &mut self.tombstones else { return Ok(()) };
+        let Some(expiries) = &mut self.expiries else { return Ok(()) };
         let has_more = expiries.remove(step.now_ms, step, |key, _, step| {
             // The key may have a row or a later tombstone by now.
             let expiry_ms = step.state.get(key.0)?.and_then(|entry| entry.needed_until);
@@ -129,6 +96,8 @@ impl Operator for Latest {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use bytes::Bytes;
     use tidemill_streams::serde::{Long, bytes};
     use tidemill_streams::{Consumed, StoreBuilder, StreamsBuilder, TopologyTestDriver};
@@ -152,8 +121,9 @@ mod tests {
     fn a_tombstone_expires_unless_its_key_was_written_again() {
         let builder = StreamsBuilder::new();
         builder.add_state_store(StoreBuilder::key_value("latest", bytes(), EntrySerde));
+        let keeps_tombstones = true;
         let host =
-            || Host::new(Box::new(Latest::new(1, Tombstones::kept())), "latest".into(), 1, Arc::default());
+            move || Host::new(Box::new(Latest::new(1, keeps_tombstones)), "latest".into(), 1, Arc::default());
         let ids = builder.stream("ids", Consumed::with(bytes(), Long));
         drop(ids.map(|_, id| ((), upsert(id))).process(host, &["latest"]));
         let driver = TopologyTestDriver::new(&builder.build().unwrap()).unwrap();

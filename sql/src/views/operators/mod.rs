@@ -38,7 +38,6 @@ pub(crate) use state::{Entry, EntrySerde, corrupt};
 
 use self::evaluator::Compiler;
 use self::held_output::HeldOutput;
-use self::latest::Tombstones;
 use super::Functions;
 use super::plan::{AggregateCall, NodeId, Operator, ViewPlan};
 
@@ -75,12 +74,7 @@ pub(crate) fn compile(
         &Operator::Expire { time, ttl_ms } => factory(time::Expire::new(time, ttl_ms, reporter)),
         &Operator::Finalize { deadline } => factory(time::Finalize::new(deadline)),
         &Operator::Latest { key_count } => {
-            let tombstones = match inputs[0].operator {
-                _ if plan.keeps_tombstones(node) => Tombstones::kept(),
-                Operator::Exchange { .. } => Tombstones::unsupported(functions.tally()),
-                _ => Tombstones::Unneeded,
-            };
-            factory(latest::Latest::new(key_count, tombstones))
+            factory(latest::Latest::new(key_count, plan.keeps_tombstones(node)))
         }
         Operator::Values { rows } => factory(stateless::Values::new(rows, &compiler)?),
         Operator::Filter { condition } => {
