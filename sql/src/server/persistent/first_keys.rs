@@ -7,6 +7,7 @@ use std::time::Duration;
 use tidemill_client::{Consumer, IsolationLevel, OffsetSpec, Properties, RecordRef};
 
 use super::running_query::Host;
+use crate::catalog::Source;
 use crate::engine::{PartitionedTopics, has_embedded_schema};
 use crate::plan::Node;
 
@@ -16,7 +17,7 @@ const MAX_IDLE: Duration = Duration::from_secs(5);
 const FETCH_WAIT: Duration = Duration::from_millis(10);
 /// One record of each partition is enough.
 const FETCH_BYTES: u32 = 1 << 12;
-/// A partition that starts with this many keys without a schema is taken to have no others.
+/// A partition that starts with this many null or unreadable keys is taken to have no others.
 const MAX_SKIPPED_RECORDS: u32 = 100;
 
 /// Adds the first keys to those of `topics` that need them.
@@ -27,7 +28,7 @@ pub(super) fn add_first_keys(host: &Host<'_>, plan: &Node, topics: &mut Partitio
     for table in plan.sources().into_iter().filter(|source| source.may_change_key_schema()) {
         let name = &*table.topic.name;
         let Some(topic) = topics.get_mut(name).filter(|topic| topic.partitions > 1) else { continue };
-        match read_first_keys(host, name) {
+        match read_first_keys(host, table) {
             Ok(keys) => topic.first_keys = keys,
             Err(error) => {
                 tracing::warn!(topic = name, %error, "cannot check whether the schema of a table's keys has changed");
@@ -36,7 +37,9 @@ pub(super) fn add_first_keys(host: &Host<'_>, plan: &Node, topics: &mut Partitio
     }
 }
 
-fn read_first_keys(host: &Host<'_>, topic: &str) -> Result<Vec<Vec<u8>>, Box<dyn Error>> {
+fn read_first_keys(host: &Host<'_>, table: &Source) -> Result<Vec<Vec<u8>>, Box<dyn Error>> {
+    let topic = &*table.topic.name;
+    let is_readable = |key: &&[u8]| !table.topic.key.info.is_registered() || has_embedded_schema(key);
     let starts = host.admin.topic_offsets(&[topic], OffsetSpec::Earliest)?;
     let ends = host.admin.topic_offsets(&[topic], OffsetSpec::Latest)?;
     let mut config = host.config.consumer(&Properties::new())?;
@@ -50,7 +53,7 @@ fn read_first_keys(host: &Host<'_>, topic: &str) -> Result<Vec<Vec<u8>>, Box<dyn
         let end = ends.get(&partition).copied().unwrap_or(start);
         let mut skipped_records = 0;
         let visit = |record: RecordRef<'_>| {
-            if let Some(key) = record.key.filter(|key| has_embedded_schema(key)) {
+            if let Some(key) = record.key.filter(is_readable) {
                 keys.push(key.to_vec());
                 return Ok(ControlFlow::Break(()));
             }
