@@ -148,6 +148,8 @@ impl Buffered {
             let (taken, rest) = batch.set.split_at(max_records)?;
             batch.end_offset = first_offset(&rest)?.unwrap_or(end_offset);
             batch.set = taken;
+            // The gap may be in the rest.
+            self.has_passed_gap = is_compacted;
             self.partial =
                 Some(PartialBatch { set: rest, end_offset, leader_epoch, high_watermark, is_transactional });
         } else if self.fetched.front().is_some_and(|fetched| fetched.rest.is_empty()) {

@@ -76,7 +76,7 @@ impl ConsumedBatch {
     }
 
     /// Returns whether compaction has removed records from this batch, or since the previous batch or seek. Transaction
-    /// markers and aborted records also leave gaps between offsets, but do not count.
+    /// markers and aborted records also leave gaps between offsets, but count only once compaction has removed them.
     #[must_use]
     pub fn is_compacted(&self) -> bool {
         self.is_compacted

@@ -18,13 +18,13 @@ pub(super) struct Gap {
     pub(super) now_ms: i64,
 }
 
-/// The settings by which a broker removes the records of a topic. The default has no limits.
+/// The settings by which a broker removes the records of a topic. The default deletes none, and compacts at once.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct TopicLimits {
     max_age_ms: Option<i64>,
     has_size_limit: bool,
-    /// `None` if the topic is not compacted.
-    compaction_lag_ms: Option<i64>,
+    /// `i64::MAX` if the topic is not compacted.
+    compaction_lag_ms: i64,
 }
 
 impl TopicLimits {
@@ -35,17 +35,16 @@ impl TopicLimits {
         Self {
             max_age_ms: limit("retention.ms"),
             has_size_limit: limit("retention.bytes").is_some(),
-            compaction_lag_ms: limit("min.compaction.lag.ms").filter(|_| is_compacted),
+            compaction_lag_ms: limit("min.compaction.lag.ms").filter(|_| is_compacted).unwrap_or(i64::MAX),
         }
     }
 
     /// Returns the time before which compaction can have reached the records of the topic.
     pub(super) fn compacted_before_ms(self, now_ms: i64) -> i64 {
         match self.compaction_lag_ms {
-            None => i64::MIN,
             // Without a lag, a timestamp in the future does not protect a record either.
-            Some(0) => i64::MAX,
-            Some(lag_ms) => now_ms.saturating_sub(lag_ms),
+            0 => i64::MAX,
+            lag_ms => now_ms.saturating_sub(lag_ms),
         }
     }
 }

@@ -6,6 +6,7 @@ use tidemill_config::Settings;
 
 use super::internal::{ADDITIONAL_RETENTION_MS, InternalTopic, unlimited_retention_command};
 use crate::runtime::errors::kinds::StartError;
+use crate::state::StoreKind;
 use crate::topology::Topology;
 
 const CLEANUP_POLICY: &str = "cleanup.policy";
@@ -49,7 +50,7 @@ pub(super) fn check(
     Ok(())
 }
 
-/// Warns about tables that are restored from a source topic whose retention can delete rows.
+/// Warns about tables that are restored from a source topic whose retention or compaction can delete rows.
 ///
 /// # Errors
 /// [`StartError::Admin`] if the cluster does not respond.
@@ -64,9 +65,28 @@ pub(crate) fn check_source_changelogs(admin: &BlockingAdmin, topology: &Topology
                 "a table is restored from a source topic whose retention can delete rows: set its \
                  cleanup.policy to compact, or build the topology without reuse.ktable.source.topics"
             );
+        } else if let Some(warning) = history_warning(topology, &topic, found.value("min.compaction.lag.ms"))
+        {
+            tidemill_config::warn(&warning);
         }
     }
     Ok(())
+}
+
+/// Returns a warning if a versioned table reuses a topic that is compacted within its history. A restore cannot find such
+/// a loss once the lag has been raised.
+fn history_warning(topology: &Topology, topic: &str, lag_ms: Option<&str>) -> Option<String> {
+    let lag_ms: i64 = lag_ms?.parse().ok()?;
+    let mut stores = topology.stores().iter();
+    let store = stores.find(|store| store.source.as_ref().is_some_and(|source| *source.topic == *topic))?;
+    let StoreKind::Versioned { history_ms } = store.kind else { return None };
+    (lag_ms < history_ms).then(|| {
+        format!(
+            "store {} is restored from topic {topic}, whose compaction can remove versions of its history. Set the topic's \
+             min.compaction.lag.ms to more than {history_ms}; a restore can lack versions for that long afterwards",
+            store.name
+        )
+    })
 }
 
 fn describe(
@@ -125,7 +145,21 @@ fn check_retention(topic: &InternalTopic, found: Option<&str>) -> Result<(), Sta
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
+    use crate::serde::string;
+    use crate::{Consumed, Materialized, StreamsBuilder};
+
+    #[test]
+    fn a_source_topic_that_is_compacted_within_the_history_of_its_table_gets_a_warning() {
+        let builder = StreamsBuilder::optimized();
+        let stored = Materialized::named("versions").versioned(Duration::from_secs(1));
+        drop(builder.table("prices", Consumed::with(string(), string()), stored));
+        let topology = builder.build().unwrap();
+        assert!(history_warning(&topology, "prices", Some("999")).unwrap().contains("more than 1000"));
+        assert_eq!(history_warning(&topology, "prices", Some("1000")), None);
+    }
 
     #[test]
     fn a_changelog_may_keep_windows_as_long_as_their_store_longer_or_for_ever() {

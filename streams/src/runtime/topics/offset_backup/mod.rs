@@ -112,7 +112,7 @@ pub(crate) fn topic_ids<'a>(
 /// The backup records of one commit.
 pub(crate) struct CommitBackup {
     topic: Arc<str>,
-    changelog_ids: Arc<TopicIds>,
+    internal_ids: Arc<TopicIds>,
     /// The records of the input offsets, and of the changelogs of tasks that start.
     pub(crate) records: Vec<ProducerRecord>,
     /// The last record that the commit writes to each changelog partition.
@@ -125,7 +125,7 @@ impl CommitBackup {
     }
 
     fn changelog_record(&self, changelog: &TopicPartition, end_offset: i64) -> ProducerRecord {
-        let topic_id = self.changelog_ids.get(&changelog.topic).cloned();
+        let topic_id = self.internal_ids.get(&changelog.topic).cloned();
         SavedOffset::of_changelog(end_offset, topic_id).record(&self.topic, changelog)
     }
 
@@ -157,8 +157,8 @@ pub(crate) struct OffsetBackup {
     start_offsets: Offsets,
     /// The id of each source topic when it was last assigned.
     topic_ids: TopicIds,
-    /// The ids from the start of the application, so that the next start finds a changelog that was recreated meanwhile.
-    changelog_ids: Arc<TopicIds>,
+    /// The ids from the start of the application, so that the next start finds an internal topic that was recreated meanwhile.
+    internal_ids: Arc<TopicIds>,
 }
 
 impl OffsetBackup {
@@ -167,7 +167,7 @@ impl OffsetBackup {
         application_id: &str,
         admin: BlockingAdmin,
         reader: ConsumerConfig,
-        changelog_ids: Arc<TopicIds>,
+        internal_ids: Arc<TopicIds>,
     ) -> Self {
         Self {
             topic: offset_backup_topic(application_id).into(),
@@ -176,7 +176,7 @@ impl OffsetBackup {
             new_partitions: BTreeSet::new(),
             start_offsets: Offsets::new(),
             topic_ids: TopicIds::new(),
-            changelog_ids,
+            internal_ids,
         }
     }
 
@@ -231,13 +231,14 @@ impl OffsetBackup {
     pub(crate) fn of_commit(&self, offsets: &Offsets, consumer: &BlockingConsumer) -> CommitBackup {
         let mut records = Vec::new();
         for (partition, next) in offsets {
+            let topic_id = self.internal_ids.get(&partition.topic).cloned();
             // The consumer knows a topic that was recreated since the assignment.
-            let topic_id = consumer.topic_id(&partition.topic);
+            let topic_id = topic_id.or_else(|| consumer.topic_id(&partition.topic));
             let topic_id = topic_id.or_else(|| self.topic_ids.get(&partition.topic).cloned());
             records.push(SavedOffset::of_source(next, topic_id).record(&self.topic, partition));
         }
-        let changelog_ids = Arc::clone(&self.changelog_ids);
-        CommitBackup { topic: Arc::clone(&self.topic), changelog_ids, records, last_changes: Vec::new() }
+        let internal_ids = Arc::clone(&self.internal_ids);
+        CommitBackup { topic: Arc::clone(&self.topic), internal_ids, records, last_changes: Vec::new() }
     }
 
     /// Returns the end offsets of `partitions`.
