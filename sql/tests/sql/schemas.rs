@@ -80,6 +80,12 @@ fn a_registry_outage_delays_records_and_skips_none() {
     cluster.write_all([order(&registry, &first_fields(), &json!({ "id": 1, "item": "tea" }))]);
     server.execute(COPY);
     server.expect("SELECT * FROM copied;", &json!([[1, "tea"]]));
+    // The outage restarts the query, which would repeat a record that it has not committed.
+    wait_until("the query commits the record", || {
+        let offsets =
+            cluster.broker.admin().list_group_offsets("_tidemill-sql-default_-query-CSAS_COPIED_5", None);
+        offsets.unwrap().values().any(|next| next.offset == 1)
+    });
     let unseen = order(&registry, &second_fields(), &json!({ "id": 2, "note": "gift" }));
     let address = registry.address().to_string();
     drop(registry);
