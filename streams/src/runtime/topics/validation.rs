@@ -83,7 +83,8 @@ fn history_warning(topology: &Topology, topic: &str, lag_ms: Option<&str>) -> Op
     (lag_ms < history_ms).then(|| {
         format!(
             "store {} is restored from topic {topic}, whose compaction can remove versions of its history. Set the topic's \
-             min.compaction.lag.ms to more than {history_ms}; a restore can lack versions for that long afterwards",
+             min.compaction.lag.ms to {history_ms} plus the longest delay of the events; a restore can lack versions for that \
+             long afterwards",
             store.name
         )
     })
@@ -157,7 +158,7 @@ mod tests {
         let stored = Materialized::named("versions").versioned(Duration::from_secs(1));
         drop(builder.table("prices", Consumed::with(string(), string()), stored));
         let topology = builder.build().unwrap();
-        assert!(history_warning(&topology, "prices", Some("999")).unwrap().contains("more than 1000"));
+        assert!(history_warning(&topology, "prices", Some("999")).unwrap().contains("to 1000 plus"));
         assert_eq!(history_warning(&topology, "prices", Some("1000")), None);
     }
 
