@@ -1,71 +1,39 @@
-//! Warns when the schema of a table's keys changes. The schema is part of a key's bytes, so a producer then sends
-//! an existing key to another partition, where it becomes a second row.
+//! Warns when the schema or the encoding of a table's keys changes. Both are part of a key's bytes, so a producer then
+//! sends an existing key to another partition, where it becomes a second row.
 
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 
 use tidemill_registry_client::wire;
+use tidemill_streams::serde::Serde;
 
+use super::key::{Key, KeySerde};
 use super::problems::{Problems, RecordPlace};
 use crate::catalog::Source;
+use crate::formats::debezium::{ANY_NOTATION, KeyEncoding};
+use crate::schema::Column;
 
-/// Compares the keys of one source, in all of its tasks, with the first key.
+/// Compares the keys of one source, in all of its tasks, with each other.
 #[derive(Default)]
 pub(super) struct KeySchemas {
-    /// The [`shape`] of the first key.
-    first: OnceLock<Vec<u8>>,
+    /// The key columns if the keys are JSON, or `None` if they start with a schema id.
+    json_columns: Option<Vec<Column>>,
+    /// The schema id or the [layout](KeyEncoding::layout) of the first key.
+    first_layout: OnceLock<Vec<u8>>,
+    /// For each field, the [notations](KeyEncoding::notations) that fit all of its values so far.
+    common_notations: OnceLock<Vec<AtomicU8>>,
     has_changed: AtomicBool,
     /// Whether the topic is known to have several partitions.
     is_partitioned: bool,
 }
 
-/// Returns the schema id, or the schema of a `JsonConverter` envelope.
-fn schema_part(key: &[u8]) -> &[u8] {
-    const PAYLOAD: &[u8] = b"\"payload\":";
-    let end = if key.starts_with(b"{\"schema\"") {
-        key.windows(PAYLOAD.len()).position(|part| part == PAYLOAD)
-    } else {
-        wire::split(key).ok().map(|_| wire::HEADER_BYTES)
-    };
-    &key[..end.unwrap_or(0)]
-}
-
-/// Returns the bytes that all keys of one schema share: that schema, or else the layout of a JSON object.
-fn shape(key: &[u8]) -> Vec<u8> {
-    match schema_part(key) {
-        [] if key.starts_with(b"{") => without_values(key),
-        schema => schema.to_vec(),
+/// Returns whether a query would compare this key with the others of its table. The Schema Registry is not asked.
+pub(crate) fn is_compared_key(table: &Source, key: &[u8]) -> bool {
+    if table.topic.key.info.is_registered() {
+        return wire::split(key).is_ok();
     }
-}
-
-/// Returns the field names of a JSON object in their order, with its punctuation and white space.
-fn without_values(object: &[u8]) -> Vec<u8> {
-    let mut layout = Vec::with_capacity(object.len());
-    let mut depth = 0;
-    let mut is_in_string = false;
-    let mut is_escaped = false;
-    let mut is_in_value = false;
-    for &byte in object {
-        match byte {
-            _ if is_escaped => is_escaped = false,
-            b'\\' => is_escaped = true,
-            b'"' => is_in_string = !is_in_string,
-            _ if is_in_string => {}
-            b'{' | b'[' => depth += 1,
-            b'}' | b']' => depth -= 1,
-            b':' | b',' if depth == 1 => is_in_value = byte == b':',
-            _ => {}
-        }
-        if !is_in_value || depth == 0 || (depth == 1 && !is_in_string && byte.is_ascii_whitespace()) {
-            layout.push(byte);
-        }
-    }
-    layout
-}
-
-/// Returns whether a key starts with a schema or its id.
-pub(crate) fn has_embedded_schema(key: &[u8]) -> bool {
-    !schema_part(key).is_empty()
+    let Ok(serde) = KeySerde::new(&table.schema, &table.topic.key) else { return false };
+    Serde::<Key>::deserialize(&serde, Some(key)).is_ok_and(|key| !key.is_null())
 }
 
 impl KeySchemas {
@@ -75,17 +43,37 @@ impl KeySchemas {
             return None;
         }
         let topic = problems.partitioned_topic(&source.topic.name);
-        let schemas = Self { is_partitioned: topic.is_some(), ..Self::default() };
+        let json_columns = (!source.topic.key.info.is_registered()).then(|| source.schema.record_key());
+        let schemas = Self { json_columns, is_partitioned: topic.is_some(), ..Self::default() };
         topic.iter().flat_map(|topic| &topic.first_keys).for_each(|key| schemas.observe(key));
         Some(schemas)
     }
 
     pub(super) fn observe(&self, key: &[u8]) {
-        let first = self.first.get_or_init(|| shape(key));
-        let has_same_schema = !first.is_empty() && key.starts_with(first);
-        if !has_same_schema && shape(key) != *first {
+        let fits = match &self.json_columns {
+            Some(columns) => {
+                KeyEncoding::of(key, columns).is_none_or(|encoding| self.add_encoding(&encoding))
+            }
+            None => key.get(..wire::HEADER_BYTES).is_none_or(|header| self.has_first_layout(header)),
+        };
+        if !fits {
             self.has_changed.store(true, Ordering::Relaxed);
         }
+    }
+
+    fn has_first_layout(&self, layout: &[u8]) -> bool {
+        self.first_layout.get_or_init(|| layout.to_vec()) == layout
+    }
+
+    /// Returns whether one converter can have written all keys so far: they have one layout, and the values of each field
+    /// have a notation in common.
+    fn add_encoding(&self, encoding: &KeyEncoding) -> bool {
+        let unrestricted = || encoding.notations.iter().map(|_| AtomicU8::new(ANY_NOTATION)).collect();
+        let common_notations = self.common_notations.get_or_init(unrestricted);
+        let mut fields = common_notations.iter().zip(&encoding.notations);
+        self.has_first_layout(&encoding.layout)
+            && fields
+                .all(|(common, &notations)| common.fetch_and(notations, Ordering::Relaxed) & notations != 0)
     }
 
     /// Warns after a change, if the topic has several partitions.
@@ -93,8 +81,8 @@ impl KeySchemas {
         if (self.is_partitioned || partition > 0) && self.has_changed.load(Ordering::Relaxed) {
             let place = place();
             let warning = format!(
-                "the keys of topic {} have more than one schema, so one key can be in two partitions and the table \
-                 can have duplicate or deleted rows. Write all rows to a new topic, and create the table on that",
+                "the keys of topic {} have more than one schema or encoding, so one key can be in two partitions and \
+                 the table can have duplicate or deleted rows. Write all rows to a new topic, and create the table on that",
                 place.topic
             );
             problems.warn(place, &warning);
@@ -105,23 +93,58 @@ impl KeySchemas {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::schema::SqlType;
 
-    fn has_changed(keys: [&str; 2]) -> bool {
-        let schemas = KeySchemas::default();
+    const DECIMAL: SqlType = SqlType::Decimal { precision: 9, scale: 2 };
+
+    /// Observes keys whose field `a` has this type.
+    fn has_changed(kind: &SqlType, keys: &[&str]) -> bool {
+        let columns = vec![Column::key("A", kind.clone()), Column::key("B", SqlType::String)];
+        let schemas = KeySchemas { json_columns: Some(columns), ..KeySchemas::default() };
         keys.iter().for_each(|key| schemas.observe(key.as_bytes()));
         schemas.has_changed.into_inner()
     }
 
     #[test]
     fn json_keys_change_with_their_envelope_or_their_layout() {
+        let has_changed = |keys: [&str; 2]| has_changed(&SqlType::Integer, &keys);
         let plain = r#"{"a":1,"b":"x"}"#;
-        let wrapped = r#"{"schema":{},"payload":{"a":1,"b":"x"}}"#;
-        for other in [wrapped, r#"{"b":"x","a":1}"#, r#"{"a": 1,"b": "x"}"#, r#"{"a":1,"B":"x"}"#, "1"] {
+        let wrapped = |schema: &str, payload: &str| format!(r#"{{"schema":{schema},"payload":{payload}}}"#);
+        for other in [r#"{"b":"x","a":1}"#, r#"{"a": 1,"b": "x"}"#, r#"{"a":1,"B":"x"}"#, "1"] {
             assert!(has_changed([plain, other]), "{other}");
             assert!(has_changed([other, plain]), "{other}");
+            assert!(has_changed([&wrapped("null", plain), &wrapped("null", other)]), "{other}");
         }
-        assert!(!has_changed([plain, r#"{"a":{"c": [1, 2]},"b":"y\", \\"}"#]));
-        assert!(!has_changed([wrapped, &wrapped.replace('1', "2")]));
-        assert!(!has_changed(["1", "22"]));
+        assert!(has_changed([plain, &wrapped("{}", plain)]));
+        assert!(has_changed([&wrapped("{}", plain), &wrapped(r#"{"name":"Key"}"#, plain)]));
+        assert!(!has_changed([plain, r#"{"a":-22,"b":"y\", \\"}"#]));
+        assert!(!has_changed([&wrapped("{}", plain), &wrapped("{}", &plain.replace('1', "2"))]));
+        assert!(!has_changed([plain, "null"]));
+    }
+
+    #[test]
+    fn json_keys_change_with_the_notation_of_a_value() {
+        let cases: [(SqlType, &[&str], bool); 11] = [
+            (SqlType::Bigint, &["1", "null", "22", "253402300800000000"], false),
+            (SqlType::Bigint, &["null", "1", r#""1""#], true),
+            (SqlType::Double, &["1", "1.5", "1e21"], false),
+            (SqlType::Double, &["1.0", "1.5", "1.0E7"], false),
+            (SqlType::Double, &["1.5", "1", "1.0"], true),
+            (DECIMAL, &[r#""1234""#, r#""-1""#, r#""1.50""#], false),
+            (DECIMAL, &[r#""1234""#, r#""AJY=""#], false),
+            (DECIMAL, &[r#""AJY=""#, r#""1.50""#], true),
+            (SqlType::String, &[r#""AJY=""#, r#""1.50""#], false),
+            (SqlType::Timestamp, &["0", "1700000000000000"], false),
+            (SqlType::Timestamp, &["1700000000000", "1700000000000000"], true),
+        ];
+        for (kind, values, expected) in cases {
+            assert_eq!(has_changed(&kind, values), expected, "{values:?}");
+            let keys = Vec::from_iter(values.iter().map(|value| format!(r#"{{"b":"x","a":{value}}}"#)));
+            assert_eq!(
+                has_changed(&kind, &Vec::from_iter(keys.iter().map(String::as_str))),
+                expected,
+                "{keys:?}"
+            );
+        }
     }
 }

@@ -53,7 +53,7 @@ pub(crate) use error::{LoweringError, QueryError};
 pub use insert::InsertedRecord;
 pub(crate) use insert::insert_object;
 pub(crate) use key_partitions::KeyPartitions;
-pub(crate) use key_schemas::has_embedded_schema;
+pub(crate) use key_schemas::is_compared_key;
 pub(crate) use lowering::queryable_topology;
 pub(crate) use materialized_table::{MaterializedTable, STORE};
 pub(crate) use problems::{PartitionedTopic, PartitionedTopics, Problem, ProblemKind, Problems, QueryLog};

@@ -124,7 +124,7 @@ struct PlaceColumns {
     offset: usize,
 }
 
-/// What the checks of its keys need to know about a source topic.
+/// The partition count and key metadata of a source topic.
 #[derive(Debug)]
 pub(crate) struct PartitionedTopic {
     pub(crate) partitions: i32,

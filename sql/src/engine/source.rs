@@ -68,6 +68,9 @@ pub(super) fn read(
     let value = SourceSerde::new(source, needed, rows.as_ref())?;
     let key = KeySerde::new(&source.schema, &source.topic.key)?;
     let mut extension = Extension::new(source, problems);
+    if spread_warning.is_some() {
+        extension.key_schemas = KeySchemas::of(source, problems).map(Arc::new);
+    }
     extension.placement = KeyPlacement::of(source, key.clone(), spread_warning, problems);
     let mut consumed = Consumed::with(extension.key_serde(key), value);
     let has_failing_handler = properties.iter().any(|(key, value)| {
@@ -166,7 +169,8 @@ impl RecordReader {
         let columns = columns(source);
         let time = source.timestamp.as_ref().map(|timestamp| EventTime::new(timestamp, source, &columns));
         let time = time.transpose()?.map(Arc::new);
-        let extension = Extension { time, ..Extension::new(source, problems) };
+        let key_schemas = KeySchemas::of(source, problems).map(Arc::new);
+        let extension = Extension { time, key_schemas, ..Extension::new(source, problems) };
         Ok(Self {
             key: extension.key_serde(KeySerde::new(&source.schema, &source.topic.key)?),
             internal_key: KeySerde::new(&source.schema, &source.internal_key_format())?,
@@ -278,7 +282,7 @@ struct Extension {
     /// The query fails at an unreadable record.
     must_be_readable: bool,
     placement: Option<KeyPlacement>,
-    /// Set for a table whose keys embed a schema.
+    /// Set for a table whose keys embed a schema, unless the query merges its partitions.
     key_schemas: Option<Arc<KeySchemas>>,
 }
 
@@ -320,7 +324,7 @@ impl Extension {
             needs_time: false,
             must_be_readable: false,
             placement: None,
-            key_schemas: KeySchemas::of(source, problems).map(Arc::new),
+            key_schemas: None,
         }
     }
 

@@ -8,10 +8,11 @@
 //!
 //! `schema` maps Connect schemas to SQL types and back, `read` and `write` convert values, and `column_types`
 //! handles the `COLUMN_TYPES` property. `avro` applies the same rules to `DEBEZIUM_AVRO`.
-//! `shape` describes the table that a record comes from.
+//! `shape` describes the table that a record comes from, and `key_encoding` how its key is written.
 
 mod avro;
 mod column_types;
+mod key_encoding;
 mod read;
 mod schema;
 mod shape;
@@ -27,6 +28,7 @@ use tidemill_connect_api::LogicalType;
 pub(crate) use avro::infer_avro_columns;
 pub(super) use avro::{ChangeReader, connect_schema, envelope};
 pub(crate) use column_types::{ColumnTypes, fits, read_column_types, write_column_types};
+pub(crate) use key_encoding::{ANY_NOTATION, KeyEncoding};
 pub(crate) use read::is_unavailable;
 pub(super) use read::{rounded, temporal};
 pub(crate) use schema::infer_columns;

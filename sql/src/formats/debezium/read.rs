@@ -110,7 +110,7 @@ pub(super) fn row(
 }
 
 /// Finds a column's field by exact name, or else by upper-casing the field names.
-fn find<'a>(fields: &'a Object<'a>, name: &str) -> Option<(&'a String, &'a RawValue)> {
+pub(super) fn find<'a>(fields: &'a Object<'a>, name: &str) -> Option<(&'a String, &'a RawValue)> {
     let found = fields.get_key_value(name).or_else(|| fields.get_key_value(&name.to_ascii_lowercase()));
     found
         .or_else(|| fields.iter().find(|(field, _)| field.to_uppercase() == name))
@@ -246,7 +246,7 @@ fn schemaless_decimal(text: &str, scale: u32) -> Result<String, FormatError> {
 }
 
 /// Infers the time unit from a number's magnitude when there is no schema. Fails in the ambiguous range.
-fn assumed_type(number: i64, kind: &SqlType) -> Result<LogicalType, FormatError> {
+pub(super) fn assumed_type(number: i64, kind: &SqlType) -> Result<LogicalType, FormatError> {
     /// The year 2286 in milliseconds, or April 1970 in microseconds.
     const MAX_MILLIS: u64 = 10_000_000_000_000;
     /// Beyond the year 9999 in milliseconds, or 1978 in microseconds.

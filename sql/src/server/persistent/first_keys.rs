@@ -8,7 +8,7 @@ use tidemill_client::{Consumer, IsolationLevel, OffsetSpec, Properties, RecordRe
 
 use super::running_query::Host;
 use crate::catalog::Source;
-use crate::engine::{PartitionedTopics, has_embedded_schema};
+use crate::engine::{PartitionedTopics, is_compared_key};
 use crate::plan::Node;
 
 /// The read fails after this time without records.
@@ -39,7 +39,6 @@ pub(super) fn add_first_keys(host: &Host<'_>, plan: &Node, topics: &mut Partitio
 
 fn read_first_keys(host: &Host<'_>, table: &Source) -> Result<Vec<Vec<u8>>, Box<dyn Error>> {
     let topic = &*table.topic.name;
-    let is_readable = |key: &&[u8]| !table.topic.key.info.is_registered() || has_embedded_schema(key);
     let starts = host.admin.topic_offsets(&[topic], OffsetSpec::Earliest)?;
     let ends = host.admin.topic_offsets(&[topic], OffsetSpec::Latest)?;
     let mut config = host.config.consumer(&Properties::new())?;
@@ -53,7 +52,7 @@ fn read_first_keys(host: &Host<'_>, table: &Source) -> Result<Vec<Vec<u8>>, Box<
         let end = ends.get(&partition).copied().unwrap_or(start);
         let mut skipped_records = 0;
         let visit = |record: RecordRef<'_>| {
-            if let Some(key) = record.key.filter(is_readable) {
+            if let Some(key) = record.key.filter(|key| is_compared_key(table, key)) {
                 keys.push(key.to_vec());
                 return Ok(ControlFlow::Break(()));
             }
