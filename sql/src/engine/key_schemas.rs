@@ -124,7 +124,7 @@ mod tests {
 
     #[test]
     fn json_keys_change_with_the_notation_of_a_value() {
-        let cases: [(SqlType, &[&str], bool); 11] = [
+        let cases: [(SqlType, &[&str], bool); 14] = [
             (SqlType::Bigint, &["1", "null", "22", "253402300800000000"], false),
             (SqlType::Bigint, &["null", "1", r#""1""#], true),
             (SqlType::Double, &["1", "1.5", "1e21"], false),
@@ -133,6 +133,9 @@ mod tests {
             (DECIMAL, &[r#""1234""#, r#""-1""#, r#""1.50""#], false),
             (DECIMAL, &[r#""1234""#, r#""AJY=""#], false),
             (DECIMAL, &[r#""AJY=""#, r#""1.50""#], true),
+            (DECIMAL, &[r#""Bw==""#, r#""7""#], true),
+            (SqlType::Double, &["1.0", r#""NaN""#, r#""-Infinity""#], false),
+            (SqlType::Timestamp, &["1700000000000", "9223372036825200000", "-9223372036832400000"], false),
             (SqlType::String, &[r#""AJY=""#, r#""1.50""#], false),
             (SqlType::Timestamp, &["0", "1700000000000000"], false),
             (SqlType::Timestamp, &["1700000000000", "1700000000000000"], true),

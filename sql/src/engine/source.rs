@@ -52,7 +52,7 @@ pub(super) enum RecordTime {
 }
 
 /// Adds a source to the topology. Only the `needed` columns are decoded. `spread_warning` is given if a key that is in
-/// several partitions of a table would make the result wrong.
+/// several partitions of a table would make the result wrong. Only then are the schemas of its keys compared.
 pub(super) fn read(
     lowering: &Lowering,
     source: &Source,

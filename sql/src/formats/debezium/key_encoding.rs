@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use serde_json::value::RawValue;
-use tidemill_connect_api::{LogicalType, TimeUnit};
+use tidemill_connect_api::{LogicalType, Moment, TimeUnit};
 
 use super::read::{assumed_type, find};
 use super::{Payload, is_null, object};
@@ -23,6 +23,9 @@ const FRACTIONAL: Notations = 1 << 3;
 const MICROSECONDS: Notations = 1 << 4;
 /// An object, an array or a boolean.
 const OTHER: Notations = 1 << 5;
+
+/// A converter writes these floating-point values as strings, and all others as numbers.
+const NON_FINITE_NUMBERS: [&str; 3] = [r#""NaN""#, r#""Infinity""#, r#""-Infinity""#];
 
 /// The encoding of one key.
 pub(crate) struct KeyEncoding {
@@ -84,6 +87,7 @@ impl Field<'_> {
         let has_assumed_unit = !has_schema && self.kind == Some(&SqlType::Timestamp);
         match self.json.as_bytes().first() {
             Some(b'n') => ANY_NOTATION,
+            _ if NON_FINITE_NUMBERS.contains(&self.json) => TEXT | INTEGRAL | FRACTIONAL,
             Some(b'"') if matches!(self.kind, Some(SqlType::Decimal { .. })) => decimal_notations(self.json),
             Some(b'"') => TEXT,
             Some(b'-' | b'0'..=b'9') if has_assumed_unit => timestamp_notations(self.json),
@@ -93,10 +97,10 @@ impl Field<'_> {
     }
 }
 
-/// Digits alone are also valid base64.
+/// Groups of four digits are also valid base64.
 fn decimal_notations(string: &str) -> Notations {
     let text = string.trim_matches('"');
-    if text.contains(['.', '-']) {
+    if text.contains(['.', '-']) || !text.len().is_multiple_of(4) {
         TEXT
     } else if text.bytes().all(|byte| byte.is_ascii_digit()) {
         TEXT | BASE64
@@ -105,16 +109,20 @@ fn decimal_notations(string: &str) -> Notations {
     }
 }
 
-/// The epoch is the same number in every unit.
+/// The epoch and the infinities are the same numbers in every unit.
 fn timestamp_notations(number: &str) -> Notations {
     match number.parse() {
-        Ok(0) => INTEGRAL | MICROSECONDS,
+        Ok(time) if time == 0 || is_infinite(time) => INTEGRAL | MICROSECONDS,
         Ok(time) => match assumed_type(time, &SqlType::Timestamp) {
             Ok(LogicalType::Timestamp(TimeUnit::Millis)) => INTEGRAL,
             _ => MICROSECONDS,
         },
         Err(_) => OTHER,
     }
+}
+
+fn is_infinite(time: i64) -> bool {
+    !matches!(Moment::of_timestamp(time, TimeUnit::Micros), Moment::Finite(_))
 }
 
 /// A number such as `1.5` does not show how its producer writes a whole number.
