@@ -130,3 +130,31 @@ fn a_view_stops_if_an_internal_topic_was_created_again_while_no_server_ran() {
         server.expect("SELECT total FROM m;", &json!([[1]]));
     }
 }
+
+#[test]
+fn a_view_and_a_table_warn_after_each_start_if_a_changelog_has_lost_its_first_records() {
+    let table = "CREATE TABLE m AS SELECT k, SUM(v) AS total FROM s GROUP BY k;";
+    for statement in [VIEW, table] {
+        let cluster = Cluster::start();
+        let server = cluster.server_with("a", &[DYNAMIC_MEMBERSHIP]);
+        server.execute(&format!("{STREAM} {statement}"));
+        write(&cluster, 0, 1);
+        server.expect("SELECT total FROM m;", &json!([[1]]));
+        server.stop();
+        let topics = cluster.broker.admin().list_topics().unwrap();
+        let changelog = &topics.iter().find(|topic| topic.name.ends_with("-rows-changelog")).unwrap().name;
+        cluster.broker.expire_records(changelog);
+        cluster.broker.alter_topic(changelog, &[("cleanup.policy", "compact")]);
+
+        for _ in 0..2 {
+            let server = cluster.server_with("b", &[DYNAMIC_MEMBERSHIP]);
+            server.expect("SELECT total FROM m;", &json!([]));
+            let warnings = server.warnings("SELECT total FROM m;");
+            assert!(
+                warnings.contains(&format!("topic {changelog} has lost the first records")),
+                "{warnings}"
+            );
+            server.stop();
+        }
+    }
+}

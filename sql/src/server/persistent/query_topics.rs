@@ -243,7 +243,7 @@ impl QueryTopics {
             .on_expired_changelog(move |expired| topics.note_expired_changelog(expired))
     }
 
-    /// Only a query over a stream has windows, so it continues with a warning.
+    /// The query continues with a warning, because its state need not depend on the missing records.
     fn note_expired_changelog(&self, expired: &ExpiredChangelog) {
         let with_repair = self.advice().with_repair(&expired.to_string());
         let warning = format!("{with_repair} {}", expired.prevention);

@@ -1,4 +1,4 @@
-//! Watches the restores of window and versioned stores for missing records, and reports those that the store needs.
+//! Watches restores for missing changelog records, and reports those that the store needs.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -25,16 +25,26 @@ pub struct ExpiredChangelog {
     pub partition: TopicPartition,
     /// A sentence that says how to keep the broker from removing more such records.
     pub prevention: String,
+    /// Whether the rows of the store expire. Any other store needs the last record of every key.
+    has_times: bool,
 }
 
 impl fmt::Display for ExpiredChangelog {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            formatter,
-            "the result may be wrong, because state was restored from topic {}, which has lost records by the clock and \
-             not by stream time",
-            self.partition.topic
-        )
+        let topic = &self.partition.topic;
+        if self.has_times {
+            write!(
+                formatter,
+                "the result may be wrong, because state was restored from topic {topic}, which has lost records by the \
+                 clock and not by stream time"
+            )
+        } else {
+            write!(
+                formatter,
+                "the result may be wrong, now or after its next restore, because topic {topic} has lost the first records \
+                 of its state"
+            )
+        }
     }
 }
 
@@ -69,6 +79,19 @@ impl ExpiryWatch {
     pub(super) fn is_behind(&self, position: i64, offset: i64) -> bool {
         let markers = i64::from(self.is_exactly_once && position > 0);
         position.max(0) + markers < offset
+    }
+
+    /// Reports the changelog of a store without times if it begins after offset 0. Compaction does not move that
+    /// `start_offset`, so the records were deleted. Local state may still have them, but no other instance can.
+    pub(super) fn check_start(&self, store: usize, changelog: &TopicPartition, start_offset: i64) {
+        let spec = &self.context.topology.stores()[store];
+        let may_delete =
+            spec.changelog_configs.get("cleanup.policy").is_some_and(|policy| policy.contains("delete"));
+        if start_offset > 0 && spec.kind.row_format().is_none() && spec.source.is_none() && !may_delete {
+            let prevention =
+                "To keep later changelog records, leave the topic's cleanup.policy at compact".to_owned();
+            self.report(&ExpiredChangelog { partition: changelog.clone(), prevention, has_times: false });
+        }
     }
 
     /// Begins to watch a store that has the `unread` offsets left, if its rows have times.
@@ -234,7 +257,7 @@ impl ExpiryWatch {
             _ => return,
         };
         let prevention = format!("To keep later changelog records, {remedy}");
-        self.report(&ExpiredChangelog { partition: changelog.clone(), prevention });
+        self.report(&ExpiredChangelog { partition: changelog.clone(), prevention, has_times: true });
     }
 
     fn report(&self, expired: &ExpiredChangelog) {

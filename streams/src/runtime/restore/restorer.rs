@@ -114,6 +114,7 @@ impl Restorer {
             if position > range.max_valid_offset {
                 return Ok(Accepted::Ahead(state));
             }
+            self.expiry.check_start(store, &partition, range.start_offset);
             self.expiry
                 .begin(&state, store, &partition, position..range.end_offset)
                 .map_err(state_error(task))?;
