@@ -10,15 +10,17 @@ use tidemill_streams::serde::Serde;
 use super::key::{Key, KeySerde};
 use super::problems::{Problems, RecordPlace};
 use crate::catalog::Source;
-use crate::formats::debezium::{ANY_NOTATION, KeyEncoding};
+use crate::formats::debezium::{self, ANY_NOTATION, KeyEncoding};
 use crate::schema::Column;
 
 /// Compares the keys of one source, in all of its tasks, with each other.
 #[derive(Default)]
 pub(super) struct KeySchemas {
-    /// The key columns if the keys are JSON, or `None` if they start with a schema id.
+    /// The key columns if the keys are JSON. Other formats have one encoding for each schema.
     json_columns: Option<Vec<Column>>,
-    /// The schema id or the [layout](KeyEncoding::layout) of the first key.
+    /// The schema id of the first key.
+    first_id: OnceLock<i32>,
+    /// The [layout](KeyEncoding::layout) of the first key.
     first_layout: OnceLock<Vec<u8>>,
     /// For each field, the [notations](KeyEncoding::notations) that fit all of its values so far.
     common_notations: OnceLock<Vec<AtomicU8>>,
@@ -43,26 +45,19 @@ impl KeySchemas {
             return None;
         }
         let topic = problems.partitioned_topic(&source.topic.name);
-        let json_columns = (!source.topic.key.info.is_registered()).then(|| source.schema.record_key());
+        let is_json = [debezium::NAME, "JSON_SR"].contains(&&*source.topic.key.info.name);
+        let json_columns = is_json.then(|| source.schema.record_key());
         let schemas = Self { json_columns, is_partitioned: topic.is_some(), ..Self::default() };
         topic.iter().flat_map(|topic| &topic.first_keys).for_each(|key| schemas.observe(key));
         Some(schemas)
     }
 
     pub(super) fn observe(&self, key: &[u8]) {
-        let fits = match &self.json_columns {
-            Some(columns) => {
-                KeyEncoding::of(key, columns).is_none_or(|encoding| self.add_encoding(&encoding))
-            }
-            None => key.get(..wire::HEADER_BYTES).is_none_or(|header| self.has_first_layout(header)),
-        };
-        if !fits {
+        let has_other_id = wire::split(key).is_ok_and(|(id, _)| *self.first_id.get_or_init(|| id) != id);
+        let encoding = self.json_columns.as_ref().and_then(|columns| KeyEncoding::of(key, columns));
+        if has_other_id || encoding.is_some_and(|encoding| !self.add_encoding(&encoding)) {
             self.has_changed.store(true, Ordering::Relaxed);
         }
-    }
-
-    fn has_first_layout(&self, layout: &[u8]) -> bool {
-        self.first_layout.get_or_init(|| layout.to_vec()) == layout
     }
 
     /// Returns whether one converter can have written all keys so far: they have one layout, and the values of each field
@@ -71,7 +66,7 @@ impl KeySchemas {
         let unrestricted = || encoding.notations.iter().map(|_| AtomicU8::new(ANY_NOTATION)).collect();
         let common_notations = self.common_notations.get_or_init(unrestricted);
         let mut fields = common_notations.iter().zip(&encoding.notations);
-        self.has_first_layout(&encoding.layout)
+        *self.first_layout.get_or_init(|| encoding.layout.clone()) == encoding.layout
             && fields
                 .all(|(common, &notations)| common.fetch_and(notations, Ordering::Relaxed) & notations != 0)
     }

@@ -184,6 +184,26 @@ fn an_aggregate_warns_of_keys_with_a_schema_that_move_after_a_restart() {
 }
 
 #[test]
+fn an_aggregate_warns_of_json_keys_whose_fields_change_their_order_under_one_schema() {
+    let Fixture { cluster, registry: _registry, server } = start();
+    server.execute(
+        "CREATE TABLE t (a INT PRIMARY KEY, b TIMESTAMP PRIMARY KEY, x INT)
+             WITH (KAFKA_TOPIC='orders', KEY_FORMAT='JSON_SR', VALUE_FORMAT='JSON');
+         CREATE TABLE totals WITH (KEY_FORMAT='JSON') AS SELECT x, COUNT(*) AS n FROM t GROUP BY x;
+         INSERT INTO t VALUES (1, '2024-01-01T00:00:00', 1);
+         INSERT INTO t VALUES (2, '9999-12-31T00:00:00', 1);",
+    );
+    server.expect("SELECT * FROM totals;", &json!([[1, 2]]));
+    assert_eq!(server.warnings("SELECT * FROM totals;"), "");
+    // The schema of the key is the first that was registered.
+    let reordered_key = [&b"\0\0\0\0\x01"[..], br#"{"B":1704067200000,"A":1}"#].concat();
+    cluster.write_all([ProducerRecord::new("orders").key(reordered_key).value(r#"{"X":2}"#)]);
+    server.expect("SELECT n FROM totals WHERE x = 2;", &json!([[1]]));
+    let warnings = server.warnings("SELECT * FROM totals;");
+    assert!(warnings.contains("more than one schema or encoding"), "{warnings}");
+}
+
+#[test]
 fn a_password_in_the_registry_url_is_hidden() {
     let cluster = Cluster::start();
     let registry = cluster.registry("127.0.0.1:0");

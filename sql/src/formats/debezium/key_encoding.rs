@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use serde_json::value::RawValue;
 use tidemill_connect_api::{LogicalType, Moment, TimeUnit};
+use tidemill_registry_client::wire;
 
 use super::read::{assumed_type, find};
 use super::{Payload, is_null, object};
@@ -36,16 +37,18 @@ pub(crate) struct KeyEncoding {
 }
 
 impl KeyEncoding {
-    /// Returns `None` for a key that is null or not JSON.
+    /// Returns `None` for a key that is null or not JSON. The key may start with a schema id, as in `JSON_SR`.
     pub(crate) fn of(key: &[u8], columns: &[Column]) -> Option<Self> {
-        let payload = Payload::of(key).ok().filter(|payload| !is_null(payload.value))?;
+        let after_id = wire::split(key).ok().map(|(_, json)| json);
+        let payload = Payload::of(after_id.unwrap_or(key)).ok().filter(|payload| !is_null(payload.value))?;
+        let has_schema = after_id.is_some() || payload.schema.is_some();
         let mut encoding = Self { layout: Vec::new(), notations: Vec::new() };
         let mut copied_bytes = 0;
         for field in fields(payload.value, columns) {
             let span = field.span_in(key);
             encoding.layout.extend(&key[copied_bytes..span.start]);
             copied_bytes = span.end;
-            encoding.notations.push(field.notations(payload.schema.is_some()));
+            encoding.notations.push(field.notations(has_schema));
         }
         encoding.layout.extend(&key[copied_bytes..]);
         Some(encoding)
