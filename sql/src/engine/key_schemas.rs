@@ -92,9 +92,12 @@ mod tests {
 
     const DECIMAL: SqlType = SqlType::Decimal { precision: 9, scale: 2 };
 
-    /// Observes keys whose field `a` has this type.
+    /// Observes keys whose field `a` has this type. They may also have the string `b`.
     fn has_changed(kind: &SqlType, keys: &[&str]) -> bool {
-        let columns = vec![Column::key("A", kind.clone()), Column::key("B", SqlType::String)];
+        let mut columns = vec![Column::key("A", kind.clone())];
+        if keys.iter().any(|key| key.contains(r#""b":"#)) {
+            columns.push(Column::key("B", SqlType::String));
+        }
         let schemas = KeySchemas { json_columns: Some(columns), ..KeySchemas::default() };
         keys.iter().for_each(|key| schemas.observe(key.as_bytes()));
         schemas.has_changed.into_inner()
@@ -105,7 +108,7 @@ mod tests {
         let has_changed = |keys: [&str; 2]| has_changed(&SqlType::Integer, &keys);
         let plain = r#"{"a":1,"b":"x"}"#;
         let wrapped = |schema: &str, payload: &str| format!(r#"{{"schema":{schema},"payload":{payload}}}"#);
-        for other in [r#"{"b":"x","a":1}"#, r#"{"a": 1,"b": "x"}"#, r#"{"a":1,"B":"x"}"#, "1"] {
+        for other in [r#"{"b":"x","a":1}"#, r#"{"a": 1,"b": "x"}"#, r#"{"a":1,"B":"x"}"#] {
             assert!(has_changed([plain, other]), "{other}");
             assert!(has_changed([other, plain]), "{other}");
             assert!(has_changed([&wrapped("null", plain), &wrapped("null", other)]), "{other}");
@@ -115,6 +118,20 @@ mod tests {
         assert!(!has_changed([plain, r#"{"a":-22,"b":"y\", \\"}"#]));
         assert!(!has_changed([&wrapped("{}", plain), &wrapped("{}", &plain.replace('1', "2"))]));
         assert!(!has_changed([plain, "null"]));
+        assert!(has_changed([r#"{"a":1}"#, "1"]));
+    }
+
+    #[test]
+    fn keys_of_one_json_schema_may_omit_a_property_and_mix_the_members_of_a_union() {
+        let has_changed = |kind: &SqlType, keys: [&str; 2]| {
+            let [first, second] = keys.map(|key| format!("\0\0\0\0\x01{key}"));
+            has_changed(kind, &[&first, &second])
+        };
+        let whole = r#"{"a":1,"b":"x"}"#;
+        let quoted = r#"{"a":"y","b":"x"}"#;
+        assert!(!has_changed(&SqlType::Integer, [r#"{"a":1}"#, whole]));
+        assert!(!has_changed(&SqlType::Struct([].into()), [quoted, whole]));
+        assert!(has_changed(&SqlType::String, [quoted, whole]));
     }
 
     #[test]

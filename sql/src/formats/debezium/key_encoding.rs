@@ -37,14 +37,19 @@ pub(crate) struct KeyEncoding {
 }
 
 impl KeyEncoding {
-    /// Returns `None` for a key that is null or not JSON. The key may start with a schema id, as in `JSON_SR`.
+    /// Describes a key, which may start with a schema id as in `JSON_SR`. Returns `None` if it is null or not JSON, or if it
+    /// omits an optional property, because the same producer writes that property in other keys.
     pub(crate) fn of(key: &[u8], columns: &[Column]) -> Option<Self> {
         let after_id = wire::split(key).ok().map(|(_, json)| json);
         let payload = Payload::of(after_id.unwrap_or(key)).ok().filter(|payload| !is_null(payload.value))?;
         let has_schema = after_id.is_some() || payload.schema.is_some();
+        let fields = fields(payload.value, columns);
+        if fields.len() < columns.len() {
+            return None;
+        }
         let mut encoding = Self { layout: Vec::new(), notations: Vec::new() };
         let mut copied_bytes = 0;
-        for field in fields(payload.value, columns) {
+        for field in fields {
             let span = field.span_in(key);
             encoding.layout.extend(&key[copied_bytes..span.start]);
             copied_bytes = span.end;
@@ -90,6 +95,8 @@ impl Field<'_> {
         let has_assumed_unit = !has_schema && self.kind == Some(&SqlType::Timestamp);
         match self.json.as_bytes().first() {
             Some(b'n') => ANY_NOTATION,
+            // A union is read as a struct, and its members have different JSON types.
+            _ if matches!(self.kind, Some(SqlType::Struct(_))) => ANY_NOTATION,
             _ if NON_FINITE_NUMBERS.contains(&self.json) => TEXT | INTEGRAL | FRACTIONAL,
             Some(b'"') if matches!(self.kind, Some(SqlType::Decimal { .. })) => decimal_notations(self.json),
             Some(b'"') => TEXT,
@@ -112,7 +119,7 @@ fn decimal_notations(string: &str) -> Notations {
     }
 }
 
-/// The epoch and the infinities are the same numbers in every unit.
+/// The epoch and the infinities do not show their unit.
 fn timestamp_notations(number: &str) -> Notations {
     match number.parse() {
         Ok(time) if time == 0 || is_infinite(time) => INTEGRAL | MICROSECONDS,
