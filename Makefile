@@ -81,7 +81,7 @@ build: setup-build ## Compiles the unoptimised development binary
 release: ## Compiles the optimised, stripped binary
 	@scripts/setup build
 	@scripts/console-pages
-	@[ -x $(RELEASE) ] || echo "Compiling the optimised binary: the first build takes about 25 minutes on two cores."
+	@[ -x $(RELEASE) ] || echo "Compiling the optimised binary: the first build takes 25 to 60 minutes on two cores."
 	@$(RELEASE_ENV) cargo build --release --locked -p tidemill
 
 .PHONY: install
