@@ -43,10 +43,10 @@ impl Page {
             config["name"] = connector["name"].clone();
             let class = config["connector.class"].as_str().unwrap();
             let path = format!("/connector-plugins/{class}/config/validate");
-            let (status, report) = connect.ask("PUT", &path, Some(&config));
+            let (status, report) = connect.send_config("PUT", &path, &config);
             assert_eq!(status, 200, "{report}");
             assert_eq!(report["error_count"], 0, "{report}");
-            let (status, body) = connect.ask("POST", "/connectors", Some(&connector));
+            let (status, body) = connect.send_config("POST", "/connectors", &connector);
             assert_eq!(status, 201, "{body}");
         }
     }

@@ -88,6 +88,18 @@ impl Connect {
         (response.status, response.json())
     }
 
+    /// Sends a request that validates a configuration, and returns status and body.
+    ///
+    /// Validation waits at most five seconds for a search server, which a real one can exceed while other
+    /// tests use it. The request is then repeated.
+    pub(crate) fn send_config(&self, method: &str, path: &str, config: &Json) -> (u16, Json) {
+        eventually(|| {
+            let (status, body) = self.ask(method, path, Some(config));
+            let text = body.to_string();
+            if text.contains("operation timed out") { Err(text) } else { Ok((status, body)) }
+        })
+    }
+
     /// Sends a GET request and asserts status 200.
     pub(crate) fn get(&self, path: &str) -> Json {
         let (status, body) = self.ask("GET", path, None);
@@ -97,7 +109,7 @@ impl Connect {
 
     /// Creates a connector.
     pub(crate) fn create(&self, name: &str, config: &Json) {
-        let (status, body) = self.ask("PUT", &format!("/connectors/{name}/config"), Some(config));
+        let (status, body) = self.send_config("PUT", &format!("/connectors/{name}/config"), config);
         assert_eq!(status, 201, "{body}");
     }
 
@@ -159,7 +171,7 @@ impl Connect {
 
     /// Changes some keys of a connector.
     pub(crate) fn update(&self, name: &str, keys: &Json) {
-        let (status, body) = self.ask("PATCH", &format!("/connectors/{name}/config"), Some(keys));
+        let (status, body) = self.send_config("PATCH", &format!("/connectors/{name}/config"), keys);
         assert_eq!(status, 200, "{body}");
     }
 
