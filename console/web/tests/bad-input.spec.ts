@@ -35,7 +35,9 @@ test("5,000 topics can be listed, filtered and drawn", async ({ page }) => {
   test.slow();
   const dev = await startDev();
   const names = Array.from({ length: 5000 }, (_, n) => `sensor-${n}`);
-  while (names.length) cli(dev, ["topic", "create", "--partitions=1", ...names.splice(0, 125)]);
+  // Beside another stage, a request of this size can outlast the default timeouts.
+  const timeouts = ["-Xrequest.timeout.ms=300000", "-Xdefault.api.timeout.ms=300000"];
+  while (names.length) cli(dev, ["topic", "create", "--partitions=1", ...timeouts, ...names.splice(0, 125)]);
   await page.goto(`http://${dev.at.console}/#/topics`);
   await expect(page.getByText("1–50 of 5,000")).toBeVisible();
   await audit(page, "topics");
