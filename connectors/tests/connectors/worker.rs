@@ -90,8 +90,8 @@ impl Connect {
 
     /// Sends a request that validates a configuration, and returns status and body.
     ///
-    /// Validation waits at most five seconds for a search server, which a real one can exceed while other
-    /// tests use it. The request is then repeated.
+    /// Retries if validation times out: it waits five seconds for Elasticsearch or OpenSearch, which can
+    /// respond later under the load of other tests.
     pub(crate) fn send_config(&self, method: &str, path: &str, config: &Json) -> (u16, Json) {
         eventually(|| {
             let (status, body) = self.ask(method, path, Some(config));
