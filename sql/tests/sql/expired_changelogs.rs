@@ -100,6 +100,7 @@ fn a_changelog_is_purged_by_stream_time_and_keeps_the_open_windows() {
     write(&cluster, "s", 1, start_ms);
     write(&cluster, "s", 2, start_ms + HOUR_MS);
     server.expect("SELECT total FROM t;", &json!([[1], [2]]));
+    wait_until("the changelog is purged", || deleted_offsets(&cluster, &window_changelog(&cluster)) > 0);
     server.stop();
     assert_eq!(deleted_offsets(&cluster, &window_changelog(&cluster)), 1);
 

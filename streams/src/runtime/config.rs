@@ -405,7 +405,7 @@ impl StreamsConfig {
     }
 
     /// Returns the admin's configuration.
-    pub(super) fn admin(&self) -> Result<AdminConfig, ConfigError> {
+    pub(crate) fn admin(&self) -> Result<AdminConfig, ConfigError> {
         let mut config = AdminConfig::from_properties(&self.properties_of(&keys::ADMIN, &["", "admin."]))?;
         config.connection.share(self.shared_connections());
         Ok(config)

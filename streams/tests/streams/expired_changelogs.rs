@@ -60,6 +60,30 @@ fn process(cluster: &Cluster, topology: &Topology, config: &StreamsConfig, hours
 }
 
 fn process_keyed(cluster: &Cluster, topology: &Topology, config: &StreamsConfig, events: &[(&str, i64)]) {
+    start_and_process(cluster, topology, config, events).close(TIMEOUT);
+}
+
+/// Like [`process`], but the application runs until its purge has moved the start of the changelog to `start`.
+fn process_and_purge(
+    cluster: &Cluster,
+    topology: &Topology,
+    config: &StreamsConfig,
+    hours_ago: &[i64],
+    start: i64,
+) {
+    let events = Vec::from_iter(hours_ago.iter().map(|hours| ("k", *hours)));
+    let application = start_and_process(cluster, topology, config, &events);
+    wait_until("the changelog is purged", || changelog_start(cluster) >= start);
+    application.close(TIMEOUT);
+    assert_eq!(changelog_start(cluster), start);
+}
+
+fn start_and_process(
+    cluster: &Cluster,
+    topology: &Topology,
+    config: &StreamsConfig,
+    events: &[(&str, i64)],
+) -> Application {
     let application = cluster.start_application(topology, config);
     let now_ms = SystemClock::new().now().wall_ms;
     for (key, hours) in events {
@@ -70,7 +94,7 @@ fn process_keyed(cluster: &Cluster, topology: &Topology, config: &StreamsConfig,
             ends.iter().all(|(events, end)| committed.get(events).is_some_and(|next| next.offset == *end))
         });
     }
-    application.close(TIMEOUT);
+    application
 }
 
 fn delete_changelog_before(cluster: &Cluster, offset: i64) {
@@ -144,9 +168,15 @@ fn transaction_markers_neither_hide_a_loss_nor_count_as_one() {
 fn a_purge_keeps_the_retention_and_a_day_of_stream_time() {
     let cluster = start_cluster();
     let topology = hourly_counts(&[]);
-    process(&cluster, &topology, &with_purge(config(&cluster, "one")), &[170, 160, 150, 140, 119, 96]);
+    // Two expired records stay.
+    process_and_purge(
+        &cluster,
+        &topology,
+        &with_purge(config(&cluster, "one")),
+        &[170, 160, 150, 140, 119, 96],
+        2,
+    );
     assert_eq!(cluster.topic_config(CHANGELOG, "retention.ms"), "-1");
-    assert_eq!(changelog_start(&cluster), 2, "two expired records stay");
     assert_eq!(reports_of_restore(&topology, &with_purge(config(&cluster, "two"))), "");
 }
 
@@ -157,9 +187,8 @@ fn a_purge_of_sparse_events_is_not_reported() {
         let topology = hourly_counts(&[]);
         let config = |instance| with_purge(config(&cluster, instance));
         let one = if exactly_once { config("one").exactly_once() } else { config("one") };
-        process(&cluster, &topology, &one, &[400, 300, 200, 96]);
         // A marker has the time of the broker, so it has not expired.
-        assert_eq!(changelog_start(&cluster), i64::from(!exactly_once));
+        process_and_purge(&cluster, &topology, &one, &[400, 300, 200, 96], i64::from(!exactly_once));
         assert_eq!(reports_of_restore(&topology, &config("two")), "");
     }
 }

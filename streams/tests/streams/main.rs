@@ -27,6 +27,7 @@ mod run_sizes;
 mod secured_queries;
 mod self_join;
 mod shared_runtime;
+mod slow_purge;
 mod source_changelogs;
 mod sources;
 mod threads;

@@ -245,7 +245,7 @@ impl StreamThreads {
             inbox,
         };
         let mut tasks =
-            ThreadTasks::new(Arc::clone(context), sender, restorer, self.admin.blocking(), config);
+            ThreadTasks::new(Arc::clone(context), sender, restorer, self.admin.blocking(), config)?;
         if let Some(ids) = context.backup_topic_ids.clone() {
             let reader = config.restore_consumer()?;
             tasks.backup =

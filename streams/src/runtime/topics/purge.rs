@@ -1,13 +1,18 @@
 //! Deletes the records that an application no longer needs from internal topics with unlimited retention: the processed
 //! records of repartition topics, and the expired rows of window changelogs.
+//!
+//! The requests have their own thread and connections. A broker holds DeleteRecords until all in-sync replicas have
+//! deleted the records, which takes a whole request timeout after a follower has died.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
+use std::thread;
 use std::time::Duration;
 
-use tidemill_client::{AdminError, BlockingAdmin, OffsetSpec, TopicPartition};
+use tidemill_client::{Admin, AdminConfig, AdminError, OffsetSpec, TopicPartition, park_until};
 use tidemill_config::{Settings, warn};
 use tidemill_recovery::{Recoverable, Recovery};
+use tokio::sync::watch;
 
 use crate::runtime::task::state::TaskState;
 use crate::runtime::thread::shared_context::SharedTaskContext;
@@ -36,25 +41,40 @@ pub(crate) fn purged_stores(topology: &Topology, settings: &Settings<'_>) -> BTr
     stores
 }
 
-/// The purge schedule of one thread, which deletes only records that its own tasks have committed.
+/// The first record that each partition must keep.
+#[derive(Debug, Clone, Default)]
+struct Bounds {
+    /// By offset, for repartition topics.
+    offsets: BTreeMap<TopicPartition, i64>,
+    /// By timestamp in milliseconds, for changelogs.
+    times_ms: BTreeMap<TopicPartition, i64>,
+}
+
+/// The purge schedule of one thread, which deletes only records that its own tasks have committed. Dropping it abandons
+/// the running purge.
 pub(crate) struct Purge {
     context: Arc<SharedTaskContext>,
-    admin: BlockingAdmin,
+    admin_config: AdminConfig,
     interval: Duration,
     due: Duration,
-    /// The time up to which each changelog was last purged. An idle changelog needs no request.
-    purged_ms: HashMap<TopicPartition, i64>,
-    has_warned: bool,
+    /// Passes the latest bounds to the purge thread. `None` until there is something to purge.
+    bounds: Option<watch::Sender<Bounds>>,
 }
 
 impl Purge {
     /// Creates a purge that is due for the first time after one interval.
-    pub(crate) fn new(context: Arc<SharedTaskContext>, admin: BlockingAdmin, interval: Duration) -> Self {
+    pub(crate) fn new(
+        context: Arc<SharedTaskContext>,
+        mut admin_config: AdminConfig,
+        interval: Duration,
+    ) -> Self {
+        // The application's own admin client has reported them.
+        admin_config.warnings.clear();
         let due = context.clock.now().monotonic.saturating_add(interval);
-        Self { context, admin, interval, due, purged_ms: HashMap::new(), has_warned: false }
+        Self { context, admin_config, interval, due, bounds: None }
     }
 
-    /// Purges the topics of `tasks` if a purge is due. Their state must be that of the `committed` offsets. Failures are
+    /// Starts to purge the topics of `tasks` if a purge is due. Their state must be that of the `committed` offsets. Failures are
     /// made up for by a later purge.
     pub(crate) fn run<'a>(
         &mut self,
@@ -65,22 +85,95 @@ impl Purge {
         if now.monotonic < self.due {
             return;
         }
-        let mut offsets = self.changelog_offsets(tasks, now.wall_ms);
+        self.due = now.monotonic.saturating_add(self.interval);
+        let mut bounds = Bounds { times_ms: self.changelog_times(tasks, now.wall_ms), ..Bounds::default() };
         for (partition, offset) in committed {
             if self.context.repartition_topics.contains(&*partition.topic) {
-                offsets.insert(partition.clone(), *offset);
+                bounds.offsets.insert(partition.clone(), *offset);
             }
         }
-        self.delete_before(&offsets);
-        // A request can wait for a partition without a leader.
-        self.due = self.context.clock.now().monotonic.saturating_add(self.interval);
+        if self.bounds.is_none() && !(bounds.offsets.is_empty() && bounds.times_ms.is_empty()) {
+            let started = self.start_thread();
+            self.bounds =
+                started.inspect_err(|error| tracing::warn!(%error, "cannot start a purge; will retry")).ok();
+        }
+        if let Some(sender) = &self.bounds {
+            sender.send_replace(bounds);
+        }
     }
 
-    fn delete_before(&mut self, offsets: &BTreeMap<TopicPartition, i64>) {
+    fn start_thread(&self) -> Result<watch::Sender<Bounds>, Box<dyn std::error::Error>> {
+        let purger = Purger {
+            application_id: self.context.application_id.to_string(),
+            admin: Admin::connect(self.admin_config.clone())?,
+            purged_ms: HashMap::new(),
+            has_warned: false,
+        };
+        let (sender, receiver) = watch::channel(Bounds::default());
+        thread::Builder::new()
+            .name("tidemill-purge".to_owned())
+            .spawn(move || park_until(purger.run(receiver)))?;
+        Ok(sender)
+    }
+
+    /// Returns a time before which each window changelog of `tasks` has only expired rows.
+    ///
+    /// A row's timestamp is not before the start of its window. So the row has expired once the store's latest row is a
+    /// retention past that timestamp. The clock bounds that time, so that no record goes sooner than a broker would delete it.
+    fn changelog_times<'a>(
+        &self,
+        tasks: impl Iterator<Item = &'a TaskState>,
+        now_ms: i64,
+    ) -> BTreeMap<TopicPartition, i64> {
+        let SharedTaskContext { topology, application_id, purged_stores, .. } = &*self.context;
+        let mut times_ms = BTreeMap::new();
+        for state in tasks {
+            for (store, retention_ms) in purged_stores {
+                let needed_from_ms =
+                    state.times_of(*store).last_row_ms.min(now_ms).saturating_sub(*retention_ms);
+                if needed_from_ms > 0 {
+                    let topic = topology.stores()[*store].changelog_topic(application_id);
+                    times_ms.insert(TopicPartition::new(topic, state.task().partition), needed_from_ms);
+                }
+            }
+        }
+        times_ms
+    }
+}
+
+/// The state of the purge thread.
+struct Purger {
+    application_id: String,
+    admin: Admin,
+    /// The time up to which each changelog was last purged. An idle changelog needs no request.
+    purged_ms: HashMap<TopicPartition, i64>,
+    has_warned: bool,
+}
+
+impl Purger {
+    /// Purges up to the latest bounds, one request at a time, until their sender is dropped.
+    async fn run(mut self, mut bounds: watch::Receiver<Bounds>) {
+        let mut sender_watch = bounds.clone();
+        let purging = async {
+            while bounds.changed().await.is_ok() {
+                let latest = bounds.borrow_and_update().clone();
+                self.purge(latest).await;
+            }
+        };
+        // A retry must not outlive the application, whose topics may then be deleted and created again.
+        tokio::select! {
+            () = purging => {}
+            _ = sender_watch.wait_for(|_| false) => {}
+        }
+    }
+
+    async fn purge(&mut self, bounds: Bounds) {
+        let mut offsets = self.changelog_offsets(bounds.times_ms).await;
+        offsets.extend(bounds.offsets);
         if offsets.is_empty() {
             return;
         }
-        let results = self.admin.delete_records(offsets).inspect_err(|error| self.report(error));
+        let results = self.admin.delete_records(&offsets).await.inspect_err(|error| self.report(error));
         for (_, result) in results.unwrap_or_default() {
             if let Err(error) = result {
                 self.report(&error);
@@ -88,36 +181,22 @@ impl Purge {
         }
     }
 
-    /// Returns an offset before which each window changelog of `tasks` has only expired rows.
-    ///
-    /// A row's timestamp is not before the start of its window. So the row has expired once the store's latest row is a
-    /// retention past that timestamp. The clock bounds that time, so that no record goes sooner than a broker would delete it.
-    fn changelog_offsets<'a>(
+    /// Converts the times that have changed since the last purge to offsets.
+    async fn changelog_offsets(
         &mut self,
-        tasks: impl Iterator<Item = &'a TaskState>,
-        now_ms: i64,
+        times_ms: BTreeMap<TopicPartition, i64>,
     ) -> BTreeMap<TopicPartition, i64> {
-        let SharedTaskContext { topology, application_id, purged_stores, .. } = &*self.context;
         let mut first_needed = BTreeMap::new();
-        for state in tasks {
-            for (store, retention_ms) in purged_stores {
-                let needed_from_ms =
-                    state.times_of(*store).last_row_ms.min(now_ms).saturating_sub(*retention_ms);
-                if needed_from_ms <= 0 {
-                    continue;
-                }
-                let topic = topology.stores()[*store].changelog_topic(application_id);
-                let changelog = TopicPartition::new(topic, state.task().partition);
-                if self.purged_ms.insert(changelog.clone(), needed_from_ms) != Some(needed_from_ms) {
-                    first_needed.insert(changelog, OffsetSpec::AtOrAfter(needed_from_ms));
-                }
+        for (changelog, needed_from_ms) in times_ms {
+            if self.purged_ms.insert(changelog.clone(), needed_from_ms) != Some(needed_from_ms) {
+                first_needed.insert(changelog, OffsetSpec::AtOrAfter(needed_from_ms));
             }
         }
         let mut offsets = BTreeMap::new();
         if first_needed.is_empty() {
             return offsets;
         }
-        let found = self.admin.list_offsets(&first_needed).inspect_err(|error| self.report(error));
+        let found = self.admin.list_offsets(&first_needed).await.inspect_err(|error| self.report(error));
         for (changelog, record) in found.unwrap_or_default() {
             match record {
                 Ok(Some(record)) if record.offset > KEPT_EXPIRED_OFFSETS => {
@@ -139,7 +218,7 @@ impl Purge {
         self.has_warned = true;
         warn(&format_args!(
             "application {}: an internal topic keeps growing, because its old records cannot be deleted: {error}",
-            self.context.application_id
+            self.application_id
         ));
     }
 }

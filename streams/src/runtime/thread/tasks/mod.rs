@@ -6,7 +6,9 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemill_client::{BlockingAdmin, BlockingConsumer, ConsumedBatch, TopicPartition, TransactionError};
+use tidemill_client::{
+    BlockingAdmin, BlockingConsumer, ConfigError, ConsumedBatch, TopicPartition, TransactionError,
+};
 use tidemill_recovery::{Recoverable, Recovery};
 
 use super::assigned_partitions::{AssignedPartitions, note_positions};
@@ -61,25 +63,28 @@ pub(super) struct ThreadTasks {
 
 impl ThreadTasks {
     /// Creates a thread without tasks.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if the admin client's properties are invalid.
     pub(crate) fn new(
         context: Arc<SharedTaskContext>,
         sender: RecordSender,
         restorer: Restorer,
         admin: BlockingAdmin,
         config: &StreamsConfig,
-    ) -> Self {
-        let alignment = Alignment::new(context.alignment.clone(), admin.clone());
+    ) -> Result<Self, ConfigError> {
+        let alignment = Alignment::new(context.alignment.clone(), admin);
         let topic =
             |store: &crate::topology::StoreSpec| store.changelog_topic(&context.application_id).into();
         let changelog_topics = context.topology.stores().iter().map(topic).collect();
         let handlers = context.failure_handlers.clone();
-        Self {
+        Ok(Self {
             failed_tasks: FailedTasks::new(handlers, sender.is_transactional()),
             assigned: AssignedPartitions::new(Arc::clone(&context.sources)),
             pending: PendingTasks::new(Arc::clone(&context), restorer),
             overlay: OverlayPart::of(&context.overlays),
             scheduler: Scheduler::new(Arc::clone(&context), alignment),
-            purge: Purge::new(Arc::clone(&context), admin, config.purge_interval),
+            purge: Purge::new(Arc::clone(&context), config.admin()?, config.purge_interval),
             // Saving also deletes old state, which the other threads need time to claim.
             positions_due: context.clock.now().monotonic + TIME_BETWEEN_POSITIONS,
             context,
@@ -91,7 +96,7 @@ impl ThreadTasks {
             committed: HashMap::new(),
             undone: 0,
             closed_metrics: TaskMetrics::default(),
-        }
+        })
     }
 
     /// Ends any transaction that the previous incarnation of this thread left open.
