@@ -14,8 +14,8 @@ use crate::catalog::change::{Change, TopicId};
 use crate::catalog::cluster::{Address, Registration};
 use crate::partition::leadership::IsrProposal;
 use crate::partition::partition::PartitionId;
-use crate::quorum::network::RaftRequest;
 use crate::quorum::stored::{Voter, VoterId};
+use crate::quorum::wire::RaftRequest;
 use crate::transaction::marker_log::MarkerWrite;
 use crate::transaction::service::Admission;
 

@@ -6,11 +6,12 @@
 //! metadata-quorum/log/            the later entries, as an ordinary partition log whose offsets are Raft indexes
 //! ```
 //!
-//! Reading order: `stored` defines the formats; `log_store`, `state_machine` and `network` implement the library's traits;
-//! `node` is the interface to the controller.
+//! Reading order: `stored` and `wire` define the formats; `log_store`, `state_machine` and `network` implement the library's
+//! traits; `node` is the interface to the controller.
 
 pub(crate) mod log_store;
 pub(crate) mod network;
 pub(crate) mod node;
 pub(crate) mod state_machine;
 pub(crate) mod stored;
+pub(crate) mod wire;

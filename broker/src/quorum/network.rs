@@ -6,33 +6,23 @@ use std::time::Duration;
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
+    VoteRequest, VoteResponse,
 };
 use openraft::type_config::alias::{SnapshotOf, VoteOf};
 use openraft::{RaftNetworkFactory, RaftNetworkV2};
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 
 use super::stored::{StoredSnapshot, Types, Voter, VoterId};
+use super::wire::{Append, AppendOutcome, Ballot, RaftRequest, SnapshotReceipt, TransferRejection};
 use crate::catalog::cluster::Address;
 use crate::config::cluster_config::ClusterConfig;
+use crate::peer::connection::PeerError;
 use crate::peer::messages::PeerRequest;
 use crate::peer::pool::Peers;
 
 /// The time limit for sending and installing a snapshot.
 pub(super) const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// A message of the Raft protocol.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum RaftRequest {
-    Append(AppendEntriesRequest<Types>),
-    PreVote(VoteRequest<Types>),
-    Vote(VoteRequest<Types>),
-    Snapshot { vote: VoteOf<Types>, snapshot: StoredSnapshot },
-    TransferLeader(TransferLeaderRequest<Types>),
-}
 
 /// Creates the client of each voter.
 pub(super) struct VoterClients {
@@ -63,17 +53,11 @@ impl RaftNetworkFactory<Types> for VoterClients {
 }
 
 impl VoterClient {
-    async fn call<T: DeserializeOwned + Send + 'static>(
-        &self,
-        request: RaftRequest,
-    ) -> Result<T, Unreachable<Types>> {
+    async fn call<T: DeserializeOwned>(&self, request: RaftRequest) -> Result<T, Unreachable<Types>> {
         let timeout =
             if matches!(request, RaftRequest::Snapshot { .. }) { SNAPSHOT_TIMEOUT } else { self.timeout };
-        let (peers, address) = (Arc::clone(&self.peers), self.address.clone());
         let request = PeerRequest::Raft { target: self.target, request };
-        // Raft abandons a call after one heartbeat interval. Its own task lets a slower handshake complete.
-        let call = tokio::spawn(async move { peers.call(&address, &request, timeout).await });
-        call.await.map_err(|error| Unreachable::new(&error))?.map_err(|error| Unreachable::new(&error))
+        self.peers.call(&self.address, &request, timeout).await.map_err(|error| Unreachable::new(&error))
     }
 }
 
@@ -84,8 +68,13 @@ impl RaftNetworkV2<Types> for VoterClient {
         &mut self,
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
-        Ok(self.call(RaftRequest::Append(request)).await?)
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
+        let request = Append::from(request);
+        let range = request.range();
+        let outcome: AppendOutcome = self.call(RaftRequest::Append(request)).await?;
+        let invalid =
+            || Unreachable::new(&PeerError::Malformed("a conflict before the first entry".to_owned()));
+        Ok(outcome.into_result(range).ok_or_else(invalid)?)
     }
 
     async fn pre_vote(
@@ -93,7 +82,7 @@ impl RaftNetworkV2<Types> for VoterClient {
         request: VoteRequest<Types>,
         _: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        Ok(self.call(RaftRequest::PreVote(request)).await?)
+        Ok(self.call::<Ballot>(RaftRequest::PreVote(request.into())).await?.into())
     }
 
     async fn vote(
@@ -101,7 +90,7 @@ impl RaftNetworkV2<Types> for VoterClient {
         request: VoteRequest<Types>,
         _: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        Ok(self.call(RaftRequest::Vote(request)).await?)
+        Ok(self.call::<Ballot>(RaftRequest::Vote(request.into())).await?.into())
     }
 
     async fn full_snapshot(
@@ -111,9 +100,10 @@ impl RaftNetworkV2<Types> for VoterClient {
         cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         _: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
+        let request = RaftRequest::Snapshot { vote: (&vote).into(), snapshot: snapshot.snapshot };
         tokio::select! {
             closed = cancel => Err(closed.into()),
-            response = self.call(RaftRequest::Snapshot { vote, snapshot: snapshot.snapshot }) => Ok(response?),
+            receipt = self.call::<SnapshotReceipt>(request) => Ok(SnapshotResponse { vote: receipt?.vote.into() }),
         }
     }
 
@@ -122,6 +112,8 @@ impl RaftNetworkV2<Types> for VoterClient {
         request: TransferLeaderRequest<Types>,
         _: RPCOption,
     ) -> Result<TransferLeaderResponse<Types>, RPCError<Types>> {
-        Ok(self.call(RaftRequest::TransferLeader(request)).await?)
+        let outcome: Result<(), TransferRejection> =
+            self.call(RaftRequest::TransferLeader(request.into())).await?;
+        Ok(outcome.map_err(Into::into))
     }
 }

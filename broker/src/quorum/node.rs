@@ -11,9 +11,10 @@ use serde_json::value::{RawValue, to_raw_value};
 use tidemill_protocol::ErrorCode;
 
 use super::log_store::{LogStore, failed};
-use super::network::{RaftRequest, SNAPSHOT_TIMEOUT, VoterClients};
+use super::network::{SNAPSHOT_TIMEOUT, VoterClients};
 use super::state_machine::{StateMachine, described};
 use super::stored::{Record, Runtime, Types, Voter, VoterId};
+use super::wire::{AppendOutcome, Ballot, RaftRequest, SnapshotReceipt, TransferRejection};
 use crate::catalog::change::Change;
 use crate::config::cluster_config::ClusterConfig;
 use crate::peer::messages::{QuorumStatus, Rejection, ReplicaProgress};
@@ -59,7 +60,7 @@ impl QuorumNode {
             max_payload_entries: KEPT_ENTRIES,
             install_snapshot_timeout: millis(SNAPSHOT_TIMEOUT),
             replication_lag_threshold: KEPT_ENTRIES,
-            backoff: "50ms 100ms ...200ms".to_owned(),
+            backoff: Some("50ms 100ms ...200ms".to_owned()),
             ..Config::default()
         };
         let clients = VoterClients { peers: Arc::new(peers), config: Arc::clone(&config) };
@@ -132,17 +133,27 @@ impl QuorumNode {
     /// Handles a message from another voter, and returns the response.
     pub(crate) async fn handle(&self, request: RaftRequest) -> io::Result<Box<RawValue>> {
         let raft = &self.raft;
+        let own_vote = self.metrics(|metrics| metrics.vote);
         Ok(match request {
             RaftRequest::Append(request) => {
-                to_raw_value(&raft.append_entries(request).await.map_err(failed)?)
+                let result = raft.append_entries(request.into()).await.map_err(failed)?;
+                to_raw_value(&AppendOutcome::from(result))
             }
-            RaftRequest::PreVote(request) => to_raw_value(&raft.pre_vote(request).await.map_err(failed)?),
-            RaftRequest::Vote(request) => to_raw_value(&raft.vote(request).await.map_err(failed)?),
+            RaftRequest::PreVote(request) => {
+                let response = raft.pre_vote(request.into_request(own_vote)).await.map_err(failed)?;
+                to_raw_value(&Ballot::from(response))
+            }
+            RaftRequest::Vote(request) => {
+                let response = raft.vote(request.into_request(own_vote)).await.map_err(failed)?;
+                to_raw_value(&Ballot::from(response))
+            }
             RaftRequest::Snapshot { vote, snapshot } => {
-                to_raw_value(&raft.install_full_snapshot(vote, described(snapshot)).await.map_err(failed)?)
+                let installed = raft.install_full_snapshot(vote.into(), described(snapshot)).await;
+                to_raw_value(&SnapshotReceipt { vote: (&installed.map_err(failed)?.vote).into() })
             }
             RaftRequest::TransferLeader(request) => {
-                to_raw_value(&raft.handle_transfer_leader(request).await.map_err(failed)?)
+                let response = raft.handle_transfer_leader(request.into()).await.map_err(failed)?;
+                to_raw_value(&response.map_err(TransferRejection::from))
             }
         }?)
     }
@@ -173,7 +184,7 @@ impl QuorumNode {
     pub(crate) fn has_unfinished_change(&self) -> bool {
         self.metrics(|metrics| {
             let members = metrics.membership_config.membership();
-            members.get_joint_config().len() > 1 || members.learner_ids().next().is_some()
+            members.get_joint_config().len() > 1 || members.non_write_voter_ids().next().is_some()
         })
     }
 
@@ -189,7 +200,7 @@ impl QuorumNode {
                 .change_membership(ChangeMembers::ReplaceAllVoters(voters.into_keys().collect()), false)
                 .await?;
             let learners: BTreeSet<VoterId> =
-                changed.membership.iter().flat_map(|members| members.learner_ids()).collect();
+                changed.membership.iter().flat_map(|members| members.non_write_voter_ids()).collect();
             if learners.is_empty() {
                 Ok(changed)
             } else {

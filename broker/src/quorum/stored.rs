@@ -127,8 +127,8 @@ impl From<StoredVote> for VoteOf<Types> {
 /// The members of the quorum. During a change there are two sets of voters, and a majority of each must agree.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Members {
-    voter_sets: Vec<BTreeSet<VoterId>>,
-    nodes: BTreeMap<VoterId, Voter>,
+    pub(super) voter_sets: Vec<BTreeSet<VoterId>>,
+    pub(super) nodes: BTreeMap<VoterId, Voter>,
 }
 
 impl From<&Membership<VoterId, Voter>> for Members {
