@@ -170,7 +170,7 @@ impl BrokerState {
 
     /// Deletes the metrics and the committed offsets of the topics that `new` no longer has.
     pub(crate) async fn forget_deleted_topics(&self, old: &MetadataImage, new: &MetadataImage) {
-        let deleted = old.topics().filter(|topic| new.topic_by_id(topic.id).is_none());
+        let deleted = old.topics_differing_from(new).filter(|topic| new.topic_by_id(topic.id).is_none());
         let deleted: Vec<String> = deleted.map(|topic| topic.name.to_string()).collect();
         if !deleted.is_empty() {
             deleted.iter().for_each(|topic| self.metrics.forget_topic(topic));

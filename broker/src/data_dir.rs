@@ -8,6 +8,7 @@
 //! __cluster_metadata-0/     the metadata of a standalone broker
 //! metadata-quorum/          the metadata of a cluster, on a controller
 //! high-watermarks.json      on a broker in a cluster
+//! last-seen.json            on a broker in a cluster
 //! <topic>-<index>/          one partition each
 //! ```
 
@@ -163,6 +164,16 @@ impl DataDir {
     /// Returns the id that tells this directory from the node's earlier ones. It is empty on a standalone broker.
     pub(crate) fn directory_id(&self) -> String {
         value_of(&self.meta.lock(), DIRECTORY_ID).unwrap_or_default().to_owned()
+    }
+
+    /// Replaces the directory's id, so that the controller takes it for a new disk. Durable on return.
+    pub(crate) fn set_directory_id(&self, id: &str) -> Result<(), DataDirError> {
+        let mut meta = self.meta.lock();
+        let others = meta.lines().filter(|line| value_of(line, DIRECTORY_ID).is_none());
+        let renamed = format!("{}\n{DIRECTORY_ID}={id}\n", others.collect::<Vec<_>>().join("\n"));
+        replace_file(&*self.storage, &self.path.join(META), renamed.as_bytes())?;
+        *meta = renamed;
+        Ok(())
     }
 
     /// Returns the quorum whose metadata describes the logs in this directory.

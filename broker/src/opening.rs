@@ -151,6 +151,7 @@ pub(crate) fn close(broker: BrokerState) {
         broker_epoch = cluster.epoch.borrow().or(broker.data_dir.clean_epoch());
         if cluster.has_opened_logs() {
             isr::checkpoint(&broker, &mut Vec::new());
+            cluster.broker.iter().for_each(|role| cluster::lifecycle::store_progress(cluster, role));
         }
         // A log that was not opened has not been recovered.
         clean = cluster.has_opened_logs() || broker.data_dir.was_clean();

@@ -1,16 +1,17 @@
 //! Operations on the identity and the data directory of a node that is not running.
 
+use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use tidemill_environment::{SeededRandom, SystemClock};
+use tidemill_environment::{Clock, SeededRandom, SystemClock};
 use tidemill_log::{Disk, Storage};
 
 use crate::StartError;
 use crate::data_dir::{DirectoryLock, random_id};
 use crate::opening::metadata_error;
-use crate::quorum::log_store::LogStore;
-use crate::quorum::state_machine::StateMachine;
+use crate::quorum::files::VoterFiles;
+use crate::quorum::starts::VoterStarts;
 use crate::quorum::stored::{DIRECTORY, VoterId};
 
 /// Returns a new cluster id, in Kafka's format.
@@ -20,7 +21,8 @@ pub fn random_cluster_id() -> String {
 }
 
 /// Makes the voter in `data_dir` the only one, and returns its node id. Everything in its log then counts as committed, and
-/// later changes are lost. The other voters must never start with their old directories again.
+/// later changes are lost. Producer ids and epochs continue above any that those changes can have issued. The other voters
+/// must never start with their old logs again.
 ///
 /// # Errors
 /// [`StartError`] if the directory is in use or has no voter, or on an I/O error.
@@ -30,11 +32,18 @@ pub fn recover_quorum(data_dir: &Path) -> Result<i32, StartError> {
         return Err(metadata_error(data_dir, "it is not the data directory of a controller"));
     }
     let _lock = DirectoryLock::acquire(data_dir)?;
-    let recover = || {
-        let log =
-            LogStore::open(Arc::clone(&storage), data_dir, VoterId::default(), Arc::new(SystemClock::new()))?;
-        log.become_only_voter(StateMachine::open(Arc::clone(&storage), data_dir)?.members())?;
-        Ok::<_, std::io::Error>(log.id().node_id)
-    };
-    recover().map_err(|error| metadata_error(data_dir, error))
+    let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
+    recover(&storage, data_dir, &clock).map_err(|error| metadata_error(data_dir, error))
+}
+
+/// Recovers the quorum from a directory that no node is using.
+pub(crate) fn recover(
+    storage: &Arc<dyn Storage>,
+    data_dir: &Path,
+    clock: &Arc<dyn Clock>,
+) -> io::Result<i32> {
+    let files = VoterFiles::open(storage, data_dir, VoterId::default(), clock)?;
+    let starts = VoterStarts::open(Arc::clone(storage), data_dir).map_err(io::Error::other)?;
+    files.recover(&starts, clock.now().wall_ms)?;
+    Ok(files.log.id().node_id)
 }

@@ -13,7 +13,7 @@ use crate::cluster::node::{Cluster, Startup};
 use crate::cluster::{lifecycle, metadata_feed, replicas};
 use crate::controller::decisions::Founding;
 use crate::controller::service::Controller;
-use crate::controller::{duties, formation};
+use crate::controller::{duties, formation, freshness};
 use crate::environment::in_background;
 use crate::network::listener::{self, Acceptor};
 use crate::quorum::node::QuorumNode;
@@ -138,16 +138,13 @@ async fn replicate(broker: Arc<BrokerState>) {
 
 async fn run_broker_role(broker: Arc<BrokerState>) {
     if let Some(cluster @ Cluster { broker: Some(role), .. }) = &broker.cluster {
-        tokio::join!(
-            lifecycle::run(&broker, cluster, role.register.clone()),
-            metadata_feed::fetch(cluster, broker.node_id)
-        );
+        tokio::join!(lifecycle::run(&broker, cluster, role), lifecycle::record_progress(cluster, role));
     }
 }
 
 async fn run_controller_role(broker: Arc<BrokerState>) {
-    let Some(cluster) = &broker.cluster else { return };
-    let Some(files) = cluster.voter_files.lock().take() else { return };
+    let Some(cluster @ Cluster { voter: Some(role), .. }) = &broker.cluster else { return };
+    let Some(files) = role.files.lock().take() else { return };
     let (config, peers, fixed) = (&cluster.config, cluster.control.peers(), &broker.config.fixed);
     let founding = Founding {
         quorum_id: data_dir::random_id(broker.random.lock().as_mut()).to_string(),
@@ -155,7 +152,11 @@ async fn run_controller_role(broker: Arc<BrokerState>) {
         initial_users: initial_users::changes(fixed).unwrap_or_default(),
     };
     let seed = broker.random.lock().next_u64();
-    let quorum = match QuorumNode::start(files, Arc::clone(config), peers.separate(), seed).await {
+    let starting = async {
+        let files = freshness::vouched_files(&broker, cluster, role, files).await?;
+        QuorumNode::start(files, Arc::clone(config), peers.separate(), seed).await
+    };
+    let quorum = match starting.await {
         Ok(quorum) => quorum,
         Err(error) => {
             return drop(
@@ -174,6 +175,8 @@ async fn run_controller_role(broker: Arc<BrokerState>) {
     tokio::join!(
         duties::run(Arc::clone(controller), fixed),
         formation::run(&broker, cluster, Arc::clone(controller)),
+        formation::report_failure(cluster, controller),
+        freshness::keep_reporting(cluster, role, &controller.quorum),
         feed
     );
 }

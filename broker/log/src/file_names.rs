@@ -79,7 +79,9 @@ pub fn deleted_directory_name(topic: &str, partition: i32, unique: u128) -> Stri
 /// Returns whether a directory belongs to a deleted partition and may be removed.
 #[must_use]
 pub fn is_deleted_directory_name(name: &str) -> bool {
-    name.ends_with(DELETE_SUFFIX)
+    let unique = name.strip_suffix(DELETE_SUFFIX).and_then(|rest| rest.rsplit_once('.'));
+    unique
+        .is_some_and(|(_, digits)| digits.len() == 32 && digits.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
 
 #[cfg(test)]
@@ -103,5 +105,6 @@ mod tests {
         let name = deleted_directory_name(&"t".repeat(249), 99_999, 1);
         assert!(name.len() <= 255 && is_deleted_directory_name(&name), "{name}");
         assert_eq!(parse_partition_directory_name(&name), None);
+        assert!(!is_deleted_directory_name("notes.do-not-delete"));
     }
 }

@@ -24,6 +24,9 @@ pub(crate) struct PartitionImage {
     /// Replicas that were eligible until an unclean shutdown, in which they may have lost unsynced records.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) last_known_elr: Vec<i32>,
+    /// After a recovery of the quorum, the number of logs in `last_known_elr` among which one has every committed record.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(crate) required_logs: usize,
     /// Replicas that a reassignment is adding.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) adding: Vec<i32>,
@@ -43,6 +46,7 @@ impl PartitionImage {
             partition_epoch: 0,
             elr: Vec::new(),
             last_known_elr: Vec::new(),
+            required_logs: 0,
             adding: Vec::new(),
             removing: Vec::new(),
         }
@@ -68,6 +72,10 @@ impl PartitionImage {
     }
 }
 
+fn is_zero(count: &usize) -> bool {
+    *count == 0
+}
+
 /// Returns the elements of `brokers` that are not in `excluded`, in order.
 pub(crate) fn without(brokers: &[i32], excluded: &[i32]) -> Vec<i32> {
     brokers.iter().copied().filter(|broker| !excluded.contains(broker)).collect()
@@ -80,6 +88,9 @@ pub(crate) struct BrokerImage {
     pub(crate) epoch: i64,
     pub(crate) registration: Registration,
     pub(crate) status: BrokerStatus,
+    /// The latest epoch in which the broker was active with this directory. Release 0.2 does not record it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) active_epoch: Option<i64>,
     /// Set from the first registration until `auto.partition.rebalance.enable` has given the broker its share.
     #[serde(default)]
     pub(crate) awaits_replicas: bool,

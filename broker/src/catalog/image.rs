@@ -10,6 +10,7 @@ use tidemill_protocol::Uuid;
 
 use super::change::{Change, Overrides, Resource, TopicId};
 use super::cluster::{BrokerImage, BrokerStatus, PartitionImage};
+use super::deleted_topics::DeletedTopics;
 use super::security::SecurityImage;
 
 /// The key of the smallest ISR that may commit records.
@@ -20,6 +21,7 @@ pub(crate) const MIN_ISR: &str = "min.insync.replicas";
 pub(crate) struct MetadataImage {
     topics: BTreeMap<Arc<str>, Arc<TopicImage>>,
     names: HashMap<Uuid, Arc<str>>,
+    deleted_topics: Arc<DeletedTopics>,
     broker_overrides: BTreeMap<i32, Overrides>,
     cluster_overrides: Overrides,
     security: Arc<SecurityImage>,
@@ -119,6 +121,26 @@ impl MetadataImage {
         self.topics.values()
     }
 
+    /// Returns the topics that `other` does not have in the same state. It compares only pointers for the others.
+    pub(crate) fn topics_differing_from<'a>(&'a self, other: &Self) -> impl Iterator<Item = &'a TopicImage> {
+        let mut others = other.topics.values().peekable();
+        let differs = move |topic: &&Arc<TopicImage>| {
+            while let Some(other) =
+                others.next_if(|other| Arc::ptr_eq(other, topic) || other.name <= topic.name)
+            {
+                if Arc::ptr_eq(other, topic) {
+                    return false;
+                }
+            }
+            true
+        };
+        self.topics.values().filter(differs).map(Arc::as_ref)
+    }
+
+    pub(crate) fn deleted_topics(&self) -> &DeletedTopics {
+        &self.deleted_topics
+    }
+
     /// Returns the topics in name order, starting at `name` (inclusive).
     pub(crate) fn topics_from<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a Arc<TopicImage>> {
         self.topics.range::<str, _>((Bound::Included(name), Bound::Unbounded)).map(|(_, topic)| topic)
@@ -211,6 +233,7 @@ impl MetadataImage {
         for (id, overrides) in &self.broker_overrides {
             changes.extend(overrides_set(Resource::Broker(*id), overrides));
         }
+        changes.extend(self.deleted_topics.to_changes());
         for image in self.topics() {
             let topic = TopicId(image.id);
             changes.push(Change::TopicCreated { name: image.name.to_string(), id: topic });
@@ -249,6 +272,7 @@ impl MetadataImage {
             Change::TopicDeleted { id } => {
                 let name = self.names.remove(&id.0).ok_or(ApplyError::UnknownTopic { id: id.0 })?;
                 self.topics.remove(&name);
+                Arc::make_mut(&mut self.deleted_topics).add(id.0, name);
             }
             Change::ConfigChanged { resource, key, value } => {
                 self.set_override(resource, key, value.as_deref())?
@@ -409,6 +433,28 @@ mod tests {
         let image = image.after(&[Change::TopicDeleted { id: id(1) }, created("orders", 2)]).unwrap();
         assert_eq!(image.topic("orders").unwrap().id, id(2).0);
         assert!(image.topic_by_id(id(1).0).is_none());
+    }
+
+    #[test]
+    fn a_snapshot_keeps_the_deleted_topics() {
+        let changes = [created("orders", 1), Change::TopicDeleted { id: id(1) }, created("orders", 2)];
+        let image = MetadataImage::default().after(&changes).unwrap();
+        let restored = MetadataImage::from_changes(&image.to_changes(), 1).unwrap();
+        assert_eq!(restored.deleted_topics().name_of(id(1).0), Some("orders"));
+        assert_eq!(restored, image);
+    }
+
+    #[test]
+    fn only_added_and_changed_topics_differ() {
+        let old = MetadataImage::default()
+            .after(&[created("a", 1), created("c", 2), created("d", 3), created("e", 4)])
+            .unwrap();
+        let new = old.after(&[created("b", 5), partition(3, 0), Change::TopicDeleted { id: id(1) }]).unwrap();
+        let names = |one: &MetadataImage, other| {
+            one.topics_differing_from(other).map(|topic| &*topic.name).collect::<String>()
+        };
+        assert_eq!(names(&new, &old), "bd");
+        assert_eq!(names(&old, &new), "ad");
     }
 
     #[test]

@@ -62,6 +62,9 @@ impl<'a> PartitionChange<'a> {
             state.elr = without(&[state.elr.as_slice(), &state.isr].concat(), &isr);
             state.last_known_elr = without(&state.last_known_elr, &isr);
         }
+        if !isr.is_empty() {
+            state.required_logs = 0;
+        }
         state.isr = isr;
     }
 

@@ -81,8 +81,11 @@ impl ControllerClient {
                     untried.push_front(self.config.voter_address(*id, stored));
                 }
                 PeerError::Rejected(
-                    rejection
-                    @ (Rejection::Refused { .. } | Rejection::StaleEpoch | Rejection::NotRegistered),
+                    rejection @ (Rejection::Refused { .. }
+                    | Rejection::StaleEpoch
+                    | Rejection::NotRegistered
+                    | Rejection::OutdatedDirectory
+                    | Rejection::QuorumBehind),
                 ) => {
                     return Err(ControllerError::Rejected(rejection.clone()));
                 }

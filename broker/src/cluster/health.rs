@@ -9,8 +9,12 @@ use tokio::time::Instant;
 /// The kinds of problem. A node has at most one of each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Problem {
-    /// The quorum cannot be formed, or this voter has stopped.
+    /// The quorum cannot be formed.
     Formation,
+    /// Raft has stopped on this node.
+    StoppedVoter,
+    /// This broker has seen metadata that the quorum has lost.
+    QuorumBehind,
     /// This controller cannot reach the active one.
     Quorum,
     /// This broker cannot register or send heartbeats.

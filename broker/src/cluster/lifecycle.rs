@@ -5,46 +5,104 @@ use std::time::Duration;
 
 use super::controller_client::{ControllerError, RETRY_BACKOFF};
 use super::health::Problem;
-use super::node::Cluster;
+use super::metadata_feed;
+use super::node::{BrokerRole, Cluster};
 use crate::broker_state::BrokerState;
+use crate::data_dir::random_id;
+use crate::environment::blocking;
+use crate::error_chain::chain;
 use crate::partition::partition::Role;
 use crate::peer::messages::{ControllerRequest, Heartbeat, LogEnd, PartitionKey, Register, Rejection};
 
 /// The time that clients get to learn the new leaders from this broker before its connections close.
 const HAND_OVER_TIME: Duration = Duration::from_millis(100);
+/// The shortest time between two writes of the metadata offset.
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Keeps the broker registered, until it is unregistered.
-pub(crate) async fn run(broker: &BrokerState, cluster: &Cluster, mut register: Register) {
-    // Only the quorum that this node founds has its topics. Any other would have it delete their logs.
+/// Runs the broker's session and its metadata feed for the life of the node.
+pub(crate) async fn run(broker: &BrokerState, cluster: &Cluster, role: &BrokerRole) {
+    // Each ends only if the quorum has lost metadata that this broker has seen.
+    tokio::select! {
+        () = stay_registered(broker, cluster, role) => {}
+        () = metadata_feed::fetch(cluster, broker.node_id) => {}
+    }
+    cluster.epoch.send_replace(None);
+    cluster.health.clear(Problem::Registration);
+    cluster.health.report(Problem::QuorumBehind, Rejection::QuorumBehind.to_string());
+    if let Err(error) = blocking(|| role.last_seen.update(|seen| seen.has_outrun_quorum = true)) {
+        tracing::error!(error = chain(&error), "cannot record that the quorum is behind");
+    }
+}
+
+/// Stores the offset of the metadata that the replicas follow, soon after each change, for the life of the broker.
+pub(crate) async fn record_progress(cluster: &Cluster, role: &BrokerRole) {
+    let mut offsets = cluster.applied_offset.subscribe();
+    while offsets.changed().await.is_ok() {
+        blocking(|| store_progress(cluster, role));
+        tokio::time::sleep(PROGRESS_INTERVAL).await;
+    }
+}
+
+/// Blocks on disk I/O.
+pub(crate) fn store_progress(cluster: &Cluster, role: &BrokerRole) {
+    let offset = *cluster.applied_offset.borrow();
+    let stored = role.last_seen.update(|seen| seen.metadata_offset = seen.metadata_offset.max(offset));
+    if let Err(error) = stored {
+        tracing::debug!(error = chain(&error), "cannot record the metadata offset");
+    }
+}
+
+async fn stay_registered(broker: &BrokerState, cluster: &Cluster, role: &BrokerRole) {
+    // Only the quorum that this node founds has its topics. Any other would have it give up their logs.
     while cluster.standalone.is_some() && !cluster.controller.get().is_some_and(|own| own.quorum.has_log()) {
         tokio::time::sleep(RETRY_BACKOFF).await;
     }
-    loop {
-        let epoch = loop {
-            match cluster
-                .control
-                .call(ControllerRequest::Register(register.clone()), cluster.config.session_timeout)
-                .await
-            {
-                Ok(epoch) => break epoch,
-                Err(error) => cluster.health.report_if_lasting(Problem::Registration, error.to_string()),
-            }
-            tokio::time::sleep(RETRY_BACKOFF * 2).await;
-        };
+    let mut request = role.register.clone();
+    while let Some(epoch) = register(broker, cluster, &mut request).await {
         tracing::info!(epoch, "registered with the controller");
         cluster.epoch.send_replace(Some(epoch));
         let ended = send_heartbeats(broker, cluster, epoch).await;
         cluster.epoch.send_replace(None);
         if matches!(ended, Rejection::NotRegistered) {
             let message = "this broker was decommissioned; stop it, or restart it to join the cluster again";
-            return cluster.health.report(Problem::Registration, message.to_owned());
+            cluster.health.report(Problem::Registration, message.to_owned());
+            return std::future::pending().await;
         }
-        register = Register {
+        request = Register {
             clean_epoch: None,
+            last_epoch: Some(epoch),
+            metadata_offset: role.last_seen.get().required_offset(),
             lost: Vec::new(),
             quorum_id: broker.data_dir.quorum_id(),
-            ..register
+            ..request
         };
+    }
+}
+
+/// Returns the broker epoch, or `None` if the quorum is behind this broker.
+async fn register(broker: &BrokerState, cluster: &Cluster, request: &mut Register) -> Option<i64> {
+    loop {
+        let call = ControllerRequest::Register(request.clone());
+        let failure = match cluster.control.call(call, cluster.config.session_timeout).await {
+            Ok(epoch) => return Some(epoch),
+            Err(ControllerError::Rejected(Rejection::QuorumBehind)) => return None,
+            Err(ControllerError::Rejected(outdated @ Rejection::OutdatedDirectory)) => {
+                let id = random_id(broker.random.lock().as_mut()).to_string();
+                match blocking(|| broker.data_dir.set_directory_id(&id)) {
+                    Ok(()) => {
+                        tracing::warn!(
+                            "{outdated}; it counts as a lost disk until its replicas have caught up"
+                        );
+                        request.registration.directory_id = id;
+                        continue;
+                    }
+                    Err(error) => format!("{outdated}: {}", chain(&error)),
+                }
+            }
+            Err(error) => error.to_string(),
+        };
+        cluster.health.report_if_lasting(Problem::Registration, failure);
+        tokio::time::sleep(RETRY_BACKOFF * 2).await;
     }
 }
 

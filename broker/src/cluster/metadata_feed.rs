@@ -3,16 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::controller_client::RETRY_BACKOFF;
+use super::controller_client::{ControllerError, RETRY_BACKOFF};
 use super::node::Cluster;
 use crate::catalog::image::{ApplyError, MetadataImage};
 use crate::controller::service::{Controller, METADATA_WAIT};
-use crate::peer::messages::{ControllerRequest, MetadataUpdate};
+use crate::peer::messages::{ControllerRequest, MetadataUpdate, Rejection};
 
 /// The time limit of the first fetch, which transfers the whole image.
 const FIRST_FETCH_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Fetches the metadata for the life of the broker.
+/// Fetches the metadata until the quorum turns out to be behind this broker.
 pub(crate) async fn fetch(cluster: &Cluster, broker: i32) {
     loop {
         let image = Arc::clone(&cluster.committed.borrow());
@@ -31,6 +31,7 @@ pub(crate) async fn fetch(cluster: &Cluster, broker: i32) {
                     tokio::time::sleep(METADATA_WAIT).await;
                 }
             },
+            Err(ControllerError::Rejected(Rejection::QuorumBehind)) => return,
             // The heartbeats report a missing controller.
             Err(_) => tokio::time::sleep(RETRY_BACKOFF).await,
         }
@@ -48,6 +49,10 @@ fn apply(image: &MetadataImage, update: MetadataUpdate) -> Result<MetadataImage,
 
 /// Passes on the images of the local voter, on a node that is only a controller.
 pub(crate) async fn follow_voter(cluster: &Cluster, controller: &Controller) {
+    // The voter's snapshot may have credentials that its log has replaced.
+    while !controller.has_caught_up() {
+        tokio::time::sleep(RETRY_BACKOFF).await;
+    }
     let mut images = controller.quorum.metadata().subscribe();
     loop {
         cluster.committed.send_replace(Arc::clone(&images.borrow_and_update()));

@@ -9,6 +9,7 @@ use tokio::sync::{Notify, watch};
 
 use super::controller_client::ControllerClient;
 use super::health::Health;
+use super::last_seen::LastSeenFile;
 use super::read_barrier::ReadBarrier;
 use crate::catalog::cluster::Address;
 use crate::catalog::image::MetadataImage;
@@ -17,7 +18,8 @@ use crate::controller::service::Controller;
 use crate::partition::partition::PartitionId;
 use crate::peer::messages::Register;
 use crate::peer::pool::Peers;
-use crate::quorum::node::VoterFiles;
+use crate::quorum::files::VoterFiles;
+use crate::quorum::starts::VoterStarts;
 use crate::replication::throttle::Throttles;
 
 /// How far a node has come since its start.
@@ -38,6 +40,14 @@ pub(crate) struct BrokerRole {
     pub(crate) peers: Peers,
     /// The checkpoint from before the start.
     pub(crate) high_watermarks: BTreeMap<PartitionId, i64>,
+    pub(crate) last_seen: LastSeenFile,
+}
+
+/// The controller role of a node.
+pub(crate) struct VoterRole {
+    /// Taken by the task that starts the controller.
+    pub(crate) files: Mutex<Option<VoterFiles>>,
+    pub(crate) starts: VoterStarts,
 }
 
 /// A node's connections, tasks and progress in its cluster.
@@ -51,8 +61,7 @@ pub(crate) struct Cluster {
     pub(crate) broker: Option<BrokerRole>,
     /// The advertised address of this node's controller listener.
     pub(crate) controller_address: Address,
-    /// Taken by the task that starts the controller.
-    pub(crate) voter_files: Mutex<Option<VoterFiles>>,
+    pub(crate) voter: Option<VoterRole>,
     pub(crate) controller: OnceLock<Arc<Controller>>,
     /// The metadata of the standalone broker that this node was, until a quorum has it.
     pub(crate) standalone: Option<MetadataImage>,
@@ -62,6 +71,8 @@ pub(crate) struct Cluster {
     pub(crate) epoch: watch::Sender<Option<i64>>,
     /// The broker epoch in which the replicas follow the metadata.
     pub(crate) applied_epoch: watch::Sender<Option<i64>>,
+    /// The end offset of the image that the replicas follow.
+    pub(crate) applied_offset: watch::Sender<i64>,
     pub(crate) has_opened_logs: AtomicBool,
     pub(crate) is_shutting_down: AtomicBool,
     pub(crate) startup: watch::Sender<Startup>,
@@ -90,12 +101,13 @@ impl Cluster {
             config,
             broker,
             controller_address,
-            voter_files: Mutex::default(),
+            voter: None,
             controller: OnceLock::new(),
             standalone: None,
             committed: watch::Sender::default(),
             epoch: watch::Sender::default(),
             applied_epoch: watch::Sender::default(),
+            applied_offset: watch::Sender::default(),
             has_opened_logs: AtomicBool::new(false),
             is_shutting_down: AtomicBool::new(false),
             startup: watch::Sender::new(Startup::Waiting),

@@ -2,12 +2,15 @@
 
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tidemill_access::{
     AclBinding, AclEntry, AclOperation, CLUSTER_NAME, PatternType, Permission, ResourcePattern, ResourceType,
 };
 use tidemill_environment::Random;
+use tidemill_log::Storage;
 
-use super::node::{BrokerRole, Cluster};
+use super::last_seen::LastSeenFile;
+use super::node::{BrokerRole, Cluster, VoterRole};
 use crate::broker::StartError;
 use crate::catalog::change::Change;
 use crate::catalog::cluster::{Address, Registration};
@@ -17,13 +20,13 @@ use crate::config::layers::BrokerLayers;
 use crate::config::listeners::Listener;
 use crate::data_dir::{DataDir, random_id};
 use crate::environment::Environment;
+use crate::json_file::JsonFileError;
 use crate::opening::{Plan, listen_error, metadata_error};
 use crate::partition::high_watermarks;
 use crate::peer::messages::Register;
 use crate::peer::pool::Peers;
-use crate::quorum::log_store::LogStore;
-use crate::quorum::node::VoterFiles;
-use crate::quorum::state_machine::StateMachine;
+use crate::quorum::files::VoterFiles;
+use crate::quorum::starts::VoterStarts;
 use crate::quorum::stored::VoterId;
 use crate::security::initial_users;
 use crate::security::outgoing::OutgoingSecurity;
@@ -56,32 +59,21 @@ pub(crate) fn open(
     let controllers = peers(&config.quorum_listener, "sasl.mechanism.controller.protocol")?;
     let mut broker = None;
     if let Some(inter_broker) = &config.inter_broker_listener {
-        let checkpoint =
-            high_watermarks::load(&**storage, path).map_err(|error| metadata_error(path, error))?;
-        let lost = checkpoint.iter().filter(|replica| replica.is_lost(&**storage, path));
-        let register = Register {
-            broker: node_id,
-            registration: registration(plan, inter_broker, data_dir, random.next_u64()),
-            quorum_id: data_dir.quorum_id(),
-            clean_epoch: data_dir.clean_epoch(),
-            lost: lost.map(|replica| replica.id().into()).collect(),
-        };
-        let high_watermarks = checkpoint.iter().map(|replica| (replica.id(), replica.offset)).collect();
-        broker = Some(BrokerRole {
-            register,
-            peers: peers(inter_broker, "sasl.mechanism.inter.broker.protocol")?,
-            high_watermarks,
-        });
+        let peers = peers(inter_broker, "sasl.mechanism.inter.broker.protocol")?;
+        let registration = registration(plan, inter_broker, data_dir, random.next_u64());
+        let role = broker_role(node_id, storage, data_dir, registration, peers);
+        broker = Some(role.map_err(|error| metadata_error(path, error))?);
     }
     let own = advertised(plan, &config.quorum_listener.name, &config.advertised_controllers);
     let (controller_address, is_controller) = (config.voter_address(node_id, &own), config.is_controller);
     let mut cluster = Cluster::new(config, controllers, broker, controller_address);
     if is_controller {
         let id = VoterId { node_id, directory: random_id(random) };
-        let log = LogStore::open(Arc::clone(storage), path, id, Arc::clone(&environment.clock));
-        let files = log
-            .and_then(|log| Ok(VoterFiles { log, metadata: StateMachine::open(Arc::clone(storage), path)? }));
-        *cluster.voter_files.get_mut() = Some(files.map_err(|error| metadata_error(path, error))?);
+        let files = VoterFiles::open(storage, path, id, &environment.clock)
+            .map_err(|error| metadata_error(path, error))?;
+        let starts =
+            VoterStarts::open(Arc::clone(storage), path).map_err(|error| metadata_error(path, error))?;
+        cluster.voter = Some(VoterRole { files: Mutex::new(Some(files)), starts });
     }
     // A standalone broker's directory stays usable as such until its quorum is formed.
     if standalone.is_none() && !local.has_moved_to_quorum() {
@@ -90,6 +82,30 @@ pub(crate) fn open(
     cluster.standalone = standalone;
     metadata.publish(Arc::new(provisional_image(plan)?));
     Ok(Some(cluster))
+}
+
+fn broker_role(
+    node_id: i32,
+    storage: &Arc<dyn Storage>,
+    data_dir: &DataDir,
+    registration: Registration,
+    peers: Peers,
+) -> Result<BrokerRole, JsonFileError> {
+    let path = data_dir.path();
+    let checkpoint = high_watermarks::load(&**storage, path)?;
+    let last_seen = LastSeenFile::open(Arc::clone(storage), path)?;
+    let lost = checkpoint.iter().filter(|replica| replica.is_lost(&**storage, path));
+    let register = Register {
+        broker: node_id,
+        registration,
+        quorum_id: data_dir.quorum_id(),
+        clean_epoch: data_dir.clean_epoch(),
+        last_epoch: last_seen.get().broker_epoch.max(data_dir.clean_epoch()),
+        metadata_offset: last_seen.get().required_offset(),
+        lost: lost.map(|replica| replica.id().into()).collect(),
+    };
+    let high_watermarks = checkpoint.iter().map(|replica| (replica.id(), replica.offset)).collect();
+    Ok(BrokerRole { register, peers, high_watermarks, last_seen })
 }
 
 /// Returns the users and ACLs for the time before the node has the cluster's: the configured SCRAM users can log in, and

@@ -8,10 +8,11 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::health::Problem;
-use super::node::{Cluster, Startup};
+use super::node::{BrokerRole, Cluster, Startup};
 use crate::broker_state::BrokerState;
 use crate::catalog::image::MetadataImage;
 use crate::coordinators;
+use crate::disk_space::release_reserve;
 use crate::environment::blocking;
 use crate::error_chain::chain;
 use crate::partition::partitions::Opening;
@@ -36,9 +37,11 @@ pub(crate) async fn run(broker: &BrokerState, cluster: &Cluster) {
         let image = Arc::clone(&committed.borrow_and_update());
         let registered = image.brokers().get(&broker.node_id).map(|own| own.epoch);
         let epoch = epochs.borrow_and_update().filter(|epoch| Some(*epoch) == registered);
+        let is_recorded = epoch.is_none_or(|epoch| record_epoch(broker, cluster, epoch));
+        let epoch = epoch.filter(|_| is_recorded);
         if image.quorum_id().is_some() {
             let followed = blocking(|| match &cluster.broker {
-                Some(_) => applied.follow(broker, cluster, &image, epoch),
+                Some(role) => applied.follow(broker, cluster, role, &image, epoch),
                 None => bind_to_quorum(broker, &image),
             });
             if let Err(message) = followed {
@@ -62,9 +65,28 @@ pub(crate) async fn run(broker: &BrokerState, cluster: &Cluster) {
         tokio::select! {
             _ = committed.changed() => {}
             _ = epochs.changed() => {}
-            () = tokio::time::sleep(RETRY_INTERVAL), if applied.is_incomplete => {}
+            () = tokio::time::sleep(RETRY_INTERVAL), if applied.is_incomplete || !is_recorded => {}
         }
     }
+}
+
+/// Stores the broker epoch before the broker can become active in it, and returns whether that succeeded.
+fn record_epoch(broker: &BrokerState, cluster: &Cluster, epoch: i64) -> bool {
+    let Some(role) = cluster.broker.as_ref().filter(|role| role.last_seen.get().broker_epoch != Some(epoch))
+    else {
+        return true;
+    };
+    let stored = blocking(|| {
+        role.last_seen.update(|seen| {
+            seen.broker_epoch = Some(epoch);
+            seen.has_outrun_quorum = false;
+        })
+    });
+    if let Err(error) = &stored {
+        cluster.health.report(Problem::Replicas, chain(error));
+        blocking(|| release_reserve(broker.data_dir_path()));
+    }
+    stored.is_ok()
 }
 
 impl Applied {
@@ -73,6 +95,7 @@ impl Applied {
         &mut self,
         broker: &BrokerState,
         cluster: &Cluster,
+        role: &BrokerRole,
         image: &Arc<MetadataImage>,
         epoch: Option<i64>,
     ) -> Result<(), String> {
@@ -84,7 +107,14 @@ impl Applied {
         let is_first = !cluster.has_opened_logs();
         if is_first {
             bind_to_quorum(broker, image)?;
-            strays::delete_unassigned(&**partitions.storage(), broker.data_dir_path(), image, broker.node_id);
+            let seen_offset = role.last_seen.get().metadata_offset;
+            strays::clean_up_replicas(
+                &**partitions.storage(),
+                broker.data_dir_path(),
+                image,
+                broker.node_id,
+                seen_offset,
+            );
         }
         partitions.follow(&self.image, image);
         let none = MetadataImage::default();
@@ -94,8 +124,7 @@ impl Applied {
         }
         let clean = is_first && broker.data_dir.was_clean();
         let no_checkpoint = Default::default();
-        let high_watermarks =
-            cluster.broker.as_ref().filter(|_| is_first).map_or(&no_checkpoint, |role| &role.high_watermarks);
+        let high_watermarks = if is_first { &role.high_watermarks } else { &no_checkpoint };
         let known = if self.is_incomplete { &none } else { &self.image };
         let opened = partitions.open_assigned(known, image, Opening::Replica { clean, high_watermarks });
         *self = Self { image: Arc::clone(image), is_incomplete: opened.is_err() };
@@ -108,6 +137,7 @@ impl Applied {
             }
             Err(error) => cluster.health.report(Problem::Replicas, error),
         }
+        cluster.applied_offset.send_replace(image.end_offset());
         cluster.has_opened_logs.store(true, Ordering::Release);
         Ok(())
     }

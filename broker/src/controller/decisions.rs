@@ -76,11 +76,19 @@ pub(super) fn register(
             return Err(Rejection::refused(ErrorCode::DuplicateBrokerRegistration, message));
         }
     }
+    let active_epoch = previous.filter(|_| !has_new_disk).and_then(|known| known.active_epoch);
+    let is_outdated = request.last_epoch.is_some() && request.last_epoch < active_epoch;
+    #[cfg(test)]
+    let is_outdated = crate::simulation::Bug::TrustedBackup.instead(is_outdated, false);
+    if is_outdated {
+        return Err(Rejection::OutdatedDirectory);
+    }
     let was_clean = previous.is_some_and(|known| Some(known.epoch) == request.clean_epoch);
     let broker = BrokerImage {
         epoch: image.end_offset(),
         registration: registration.clone(),
         status: BrokerStatus::Fenced,
+        active_epoch,
         awaits_replicas: previous.is_none_or(|known| known.awaits_replicas),
     };
     let registered = vec![Change::BrokerChanged { id: *id, broker: Some(broker) }];
@@ -109,8 +117,11 @@ pub(super) fn set_status(image: &MetadataImage, id: i32, status: BrokerStatus) -
     let changeable =
         image.brokers().get(&id).filter(|known| ![status, BrokerStatus::ShutDown].contains(&known.status));
     let Some(known) = changeable else { return Vec::new() };
-    let changed =
-        Change::BrokerChanged { id, broker: Some(BrokerImage { status, ..BrokerImage::clone(known) }) };
+    let mut broker = BrokerImage { status, ..BrokerImage::clone(known) };
+    if status == BrokerStatus::Active {
+        broker.active_epoch = Some(broker.epoch);
+    }
+    let changed = Change::BrokerChanged { id, broker: Some(broker) };
     with_partitions(image, vec![changed], |state| state.replicas.contains(&id), |_| {})
 }
 
@@ -165,7 +176,7 @@ pub(super) fn elect_longest_log(
         let mut change = change_of(image, *key)?;
         let state = change.state();
         let is_safe = state.elr.is_empty()
-            && !state.last_known_elr.is_empty()
+            && state.last_known_elr.len() >= state.required_logs.max(1)
             && state.last_known_elr.iter().all(|replica| image.is_active(*replica));
         if state.leader.is_some() || !(is_safe || is_unclean(&change)) {
             return None;

@@ -53,6 +53,7 @@ pub(crate) async fn run(broker: &BrokerState, cluster: &Cluster, controller: Arc
         let interval = match announce(cluster, &controller).await {
             Ok(status) => {
                 cluster.health.clear(Problem::Quorum);
+                controller.first_committed_end.get_or_init(|| status.committed_end);
                 note_voters(cluster, &controller, &status);
                 ANNOUNCE_INTERVAL
             }
@@ -61,14 +62,15 @@ pub(crate) async fn run(broker: &BrokerState, cluster: &Cluster, controller: Arc
                 RETRY_INTERVAL
             }
         };
-        if let Some(failure) = controller.quorum.failure() {
-            cluster.health.report(
-                Problem::Formation,
-                format!("this voter has stopped; fix the cause and restart it: {failure}"),
-            );
-        }
         tokio::time::sleep(interval).await;
     }
+}
+
+/// Reports the end of Raft, such as after a failed write to its log.
+pub(crate) async fn report_failure(cluster: &Cluster, controller: &Controller) {
+    let failure = controller.quorum.wait_for_failure().await;
+    let message = format!("this voter has stopped; fix the cause and restart it: {failure}");
+    cluster.health.report(Problem::StoppedVoter, message);
 }
 
 enum Progress {

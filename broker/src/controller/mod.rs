@@ -4,11 +4,13 @@
 //! from their own image, and the controller commits them if that image was current.
 //!
 //! Reading order: `decisions` turns requests into changes without I/O; `sessions` tracks the brokers' heartbeats; `service`
-//! serves the requests; `duties` is the periodic work; `voters` changes the quorum; `formation` creates it.
+//! serves the requests; `duties` is the periodic work; `voters` changes the quorum; `formation` creates it; `freshness`
+//! keeps a restored voter out of it.
 
 pub(crate) mod decisions;
 pub(crate) mod duties;
 pub(crate) mod formation;
+pub(crate) mod freshness;
 pub(crate) mod service;
 mod sessions;
 mod voters;

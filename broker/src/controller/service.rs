@@ -1,6 +1,6 @@
 //! Serves the requests to the active controller. Decisions are made and committed one at a time.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -31,6 +31,8 @@ pub(crate) struct Controller {
     pub(super) founding: Founding,
     clock: Arc<dyn Clock>,
     pub(super) sessions: Mutex<Sessions>,
+    /// The end of the committed log when this controller first reached the active one.
+    pub(super) first_committed_end: OnceLock<u64>,
     /// Held from a decision until its commit.
     writing: tokio::sync::Mutex<()>,
     /// Held during a change of the voters.
@@ -45,8 +47,22 @@ impl Controller {
         founding: Founding,
         clock: Arc<dyn Clock>,
     ) -> Self {
-        let (sessions, writing, changing_voters) = Default::default();
-        Self { quorum, config, peers, founding, clock, sessions, writing, changing_voters }
+        Self {
+            quorum,
+            config,
+            peers,
+            founding,
+            clock,
+            sessions: Mutex::default(),
+            first_committed_end: OnceLock::new(),
+            writing: tokio::sync::Mutex::default(),
+            changing_voters: Arc::default(),
+        }
+    }
+
+    /// Returns whether this controller has applied everything that was committed before its start.
+    pub(crate) fn has_caught_up(&self) -> bool {
+        self.first_committed_end.get().is_some_and(|end| self.quorum.metadata().applied_end() >= *end)
     }
 
     pub(super) fn now(&self) -> Duration {
@@ -100,9 +116,7 @@ impl Controller {
             Request::DescribeQuorum => encode(Ok(voters::status(self))),
             Request::Register(request) => encode(self.register(&request).await),
             Request::Heartbeat(heartbeat) => encode(self.heartbeat(&heartbeat).await),
-            Request::FetchMetadata { broker, offset } => {
-                encode(Ok(self.fetch_metadata(broker, offset).await))
-            }
+            Request::FetchMetadata { broker, offset } => encode(self.fetch_metadata(broker, offset).await),
             Request::Propose { broker, id, base, changes } => {
                 encode(self.propose(broker, id, base, changes).await)
             }
@@ -122,7 +136,20 @@ impl Controller {
         }
     }
 
+    /// Rejects a broker that has seen metadata up to `offset`, if the quorum no longer has that much.
+    async fn check_not_behind(&self, offset: i64) -> Result<(), Rejection> {
+        // A controller that was replaced is behind too, but it gets no read index.
+        if offset > self.quorum.metadata().image().end_offset() && offset > self.quorum.read_index().await? {
+            return Err(Rejection::QuorumBehind);
+        }
+        Ok(())
+    }
+
     async fn register(&self, request: &Register) -> Result<i64, Rejection> {
+        // Offsets of another quorum mean nothing here, and the decision reports that mismatch.
+        if request.quorum_id.as_deref() == self.quorum.metadata().image().quorum_id() {
+            self.check_not_behind(request.metadata_offset).await?;
+        }
         let registered = self.write(|image| {
             let is_in_session =
                 self.sessions.lock().silence(request.broker, self.now()) < self.config.session_timeout;
@@ -156,11 +183,12 @@ impl Controller {
         Ok(changed.await?.end_offset())
     }
 
-    async fn fetch_metadata(&self, broker: i32, offset: i64) -> MetadataUpdate {
+    async fn fetch_metadata(&self, broker: i32, offset: i64) -> Result<MetadataUpdate, Rejection> {
+        self.check_not_behind(offset).await?;
         self.sessions.lock().fetches.insert(broker, (self.now(), offset));
         let mut images = self.quorum.metadata().subscribe();
         drop(tokio::time::timeout(METADATA_WAIT, images.wait_for(|image| image.end_offset() > offset)).await);
-        self.quorum.metadata().update_from(offset)
+        Ok(self.quorum.metadata().update_from(offset))
     }
 
     async fn propose(

@@ -8,8 +8,8 @@ use tidemill_protocol::ErrorCode;
 
 use super::RequestContext;
 use crate::broker_state::BrokerState;
-use crate::controller::formation;
 use crate::controller::service::encode;
+use crate::controller::{formation, freshness};
 use crate::peer::messages::{Envelope, PREFIX, PeerRequest, Rejection};
 use crate::transaction::marker_log;
 
@@ -48,6 +48,10 @@ async fn answer(
     };
     match request {
         PeerRequest::Identify => encode(Ok(formation::identity(broker, cluster, &*controller()?))),
+        PeerRequest::ReportStarts { voter, starts } => {
+            let role = cluster.voter.as_ref().filter(|_| context.endpoint.is_controller);
+            encode(Ok(freshness::note_starts(broker, role.ok_or(Rejection::WrongListener)?, voter, starts)))
+        }
         PeerRequest::Raft { target, request } => {
             let controller = controller()?;
             if target != controller.quorum.id() {

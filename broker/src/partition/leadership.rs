@@ -119,10 +119,10 @@ impl Leadership {
         now: Duration,
     ) -> bool {
         let Some(follower) = self.followers.get_mut(&fetch.id) else { return false };
-        // A request may arrive after a later one.
+        // A request may arrive after a later one. Only a follower outside the ISR can really have given up records.
         match follower.progress {
             Some(known) if known.broker_epoch > fetch.broker_epoch => return false,
-            Some(known) if known.broker_epoch == fetch.broker_epoch => {
+            Some(known) if known.broker_epoch == fetch.broker_epoch && self.state.isr.contains(&fetch.id) => {
                 fetch.end_offset = fetch.end_offset.max(known.end_offset);
             }
             _ => {}

@@ -44,6 +44,17 @@ pub(crate) enum Role {
     Idle,
 }
 
+/// The reason to believe that a follower's log lacks no tombstone for a record that it has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Provenance {
+    /// None. The log was found on the disk, and may be an old copy.
+    Unknown,
+    /// The log was empty in this leader epoch, so all of it comes from one leader's log.
+    CopiedIn { epoch: i32 },
+    /// The replica has been in the ISR. Since then, the leaders have kept every tombstone that it has not copied.
+    InSync,
+}
+
 /// The metadata and configuration that apply to a replica.
 #[derive(Debug, Clone)]
 pub(crate) struct Assignment {
@@ -71,6 +82,7 @@ pub(crate) struct Partition {
     copied_by_all: AtomicI64,
     /// The lowest offset from which the log was replaced since the cleaner last asked.
     replaced_from: AtomicI64,
+    provenance: Mutex<Provenance>,
     waiters: Mutex<Waiters>,
     /// Set while the partition is in its shard's sync list.
     awaits_sync: AtomicBool,
@@ -102,6 +114,7 @@ impl Partition {
             copied_by_all: AtomicI64::new(0),
             replaced_from: AtomicI64::new(log.end_offset()),
             log: RwLock::new(log),
+            provenance: Mutex::new(Provenance::Unknown),
             waiters: Mutex::default(),
             awaits_sync: AtomicBool::new(false),
             closed: AtomicBool::new(false),
@@ -157,6 +170,9 @@ impl Partition {
         };
         self.syncs.store(syncs, Ordering::Release);
         self.set_role(role);
+        if state.isr.contains(&node_id) {
+            *self.provenance.lock() = Provenance::InSync;
+        }
         if matches!(role, Role::Leader { .. }) {
             let mut leadership = self.leadership.lock();
             let leadership = leadership
@@ -305,6 +321,17 @@ impl Partition {
             self.fail(&error);
         }
         changed
+    }
+
+    /// Returns whether this follower can skip the records that compaction has removed from the log of `epoch`'s leader.
+    /// Otherwise they may include the tombstone for one of its own records. Call it before each append.
+    pub(crate) fn can_skip_compacted(&self, epoch: i32) -> bool {
+        let is_empty = self.with_log(|log| log.start_offset() == log.end_offset());
+        let mut provenance = self.provenance.lock();
+        if is_empty && *provenance != Provenance::InSync {
+            *provenance = Provenance::CopiedIn { epoch };
+        }
+        [Provenance::InSync, Provenance::CopiedIn { epoch }].contains(&provenance)
     }
 
     /// Adopts the offsets in a leader's fetch response, unless the leader epoch has changed.

@@ -1,7 +1,7 @@
 //! The set of all partitions on this broker: opened at startup, and created or deleted as metadata changes.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -14,10 +14,11 @@ use tidemill_log::{
 
 use tidemill_protocol::Uuid;
 
-use super::parallel;
 use super::partition::{Assignment, Partition, PartitionId};
 use super::waiters::Closed;
+use super::{parallel, strays};
 use crate::catalog::image::{MetadataImage, TopicImage};
+use crate::catalog::recovery;
 use crate::config::broker_config::FlushBeforeAck;
 use crate::config::flush_policy::FlushPolicy;
 use crate::error_chain::chain;
@@ -95,19 +96,11 @@ pub(crate) enum Opening<'a> {
 
 /// The partitions of `new` that `old` does not have.
 fn added<'a>(old: &MetadataImage, new: &'a MetadataImage) -> Vec<(&'a TopicImage, i32)> {
-    let indexes = |topic: &'a Arc<TopicImage>| {
+    let indexes = |topic: &'a TopicImage| {
         let known = old.topic_by_id(topic.id).map_or(0, |before| before.partition_count());
-        (known..topic.partition_count()).map(move |index| (topic.as_ref(), index))
+        (known..topic.partition_count()).map(move |index| (topic, index))
     };
-    new.topics().flat_map(indexes).collect()
-}
-
-/// The topics of `new` that `old` does not have in the same state.
-fn changed<'a>(old: &MetadataImage, new: &'a MetadataImage) -> impl Iterator<Item = &'a TopicImage> {
-    let is_changed = |topic: &&Arc<TopicImage>| {
-        !old.topic_by_id(topic.id).is_some_and(|before| Arc::ptr_eq(before, topic))
-    };
-    new.topics().filter(is_changed).map(Arc::as_ref)
+    new.topics_differing_from(old).flat_map(indexes).collect()
 }
 
 impl Partitions {
@@ -168,10 +161,18 @@ impl Partitions {
         let is_gone = |&(topic, index): &(&TopicImage, i32)| {
             !new.partition(topic.id, index).is_some_and(|state| state.replicas.contains(&self.node_id))
         };
-        self.delete(changed(new, old).flat_map(|topic| self.assigned(topic)).filter(is_gone).collect());
+        let mut gone: Vec<_> =
+            old.topics_differing_from(new).flat_map(|topic| self.assigned(topic)).filter(is_gone).collect();
+        // A recovery may have lost the topic or the reassignment, and this may be the only copy of its records.
+        if recovery::generation(old.end_offset()) != recovery::generation(new.end_offset()) {
+            let unexplained =
+                gone.extract_if(.., |(topic, _)| new.deleted_topics().name_of(topic.id).is_none());
+            unexplained.for_each(|(topic, index)| self.keep_as_stray(topic, index));
+        }
+        self.delete(gone);
         let defaults_changed = new.alters_broker(old, self.node_id);
         let none = MetadataImage::default();
-        for topic in changed(if defaults_changed { &none } else { old }, new) {
+        for topic in new.topics_differing_from(if defaults_changed { &none } else { old }) {
             let (config, flush_policy) = (self.log_config_of)(topic, new);
             for partition in (0..topic.partition_count())
                 .filter_map(|index| self.get(PartitionId { topic_id: topic.id, index }))
@@ -194,7 +195,10 @@ impl Partitions {
         };
         self.open_each(
             new,
-            changed(old, new).flat_map(|topic| self.assigned(topic)).filter(is_missing).collect(),
+            new.topics_differing_from(old)
+                .flat_map(|topic| self.assigned(topic))
+                .filter(is_missing)
+                .collect(),
             opening,
         )
     }
@@ -292,7 +296,7 @@ impl Partitions {
             path: path.clone(),
             source: Box::new(reason),
         };
-        let named = self.check_owner(image, topic.id, &path, opening).map_err(failed)?;
+        let named = self.check_owner(image, topic, index, opening).map_err(failed)?;
         let (config, flush_policy) = (self.log_config_of)(topic, image);
         let now = self.clock.now();
         let storage = Arc::clone(&self.storage);
@@ -323,15 +327,17 @@ impl Partitions {
         Ok(())
     }
 
-    /// Returns whether the directory is marked with `topic_id`. For a new partition, removes the remains of a
-    /// deleted topic.
+    /// Returns whether the directory is marked with the topic's id. For a new partition, removes the remains of a
+    /// deleted topic, and moves aside those of an unknown one.
     fn check_owner(
         &self,
         image: &MetadataImage,
-        topic_id: Uuid,
-        path: &Path,
+        topic: &TopicImage,
+        index: i32,
         opening: Opening<'_>,
     ) -> Result<bool, OpenPartitionReason> {
+        let topic_id = topic.id;
+        let path = &self.directory(&topic.name, index);
         let Some(found) = PartitionMetadata::read(&*self.storage, path)?.map(|found| found.topic_id) else {
             return Ok(false);
         };
@@ -341,6 +347,14 @@ impl Partitions {
                 Err(OpenPartitionReason::OtherTopic { found, expected: topic_id })
             }
             (_, Some(owner)) => Err(OpenPartitionReason::SameDirectory(Arc::clone(&owner.name))),
+            (_, None) if image.deleted_topics().name_of(found) != Some(&topic.name) => {
+                strays::keep_stray(
+                    &*self.storage,
+                    &self.data_dir,
+                    &partition_directory_name(&topic.name, index),
+                )?;
+                Ok(false)
+            }
             (_, None) => {
                 tracing::warn!(path = %path.display(), topic_id = %found, "removing the remains of a deleted topic");
                 PartitionLog::delete_directory(&*self.storage, path)?;
@@ -349,13 +363,27 @@ impl Partitions {
         }
     }
 
-    /// Takes a partition out of service, renames its directory for deletion and returns the new path.
-    fn detach(&self, topic: &TopicImage, index: i32) -> Option<PathBuf> {
-        let partition = self.by_id.write().remove(&PartitionId { topic_id: topic.id, index })?;
+    /// Takes a replica out of service, so that its directory can be renamed. Returns `None` if it is not open.
+    fn retire(&self, id: PartitionId) -> Option<Arc<Partition>> {
+        let partition = self.by_id.write().remove(&id)?;
         partition.close(Closed::Gone);
         // A running compaction sees the closed flag and stops.
-        let _gate = partition.background_gate();
+        drop(partition.background_gate());
         partition.with_log_mut(PartitionLog::retire);
+        Some(partition)
+    }
+
+    fn keep_as_stray(&self, topic: &TopicImage, index: i32) {
+        self.retire(PartitionId { topic_id: topic.id, index });
+        let name = partition_directory_name(&topic.name, index);
+        if let Err(error) = strays::keep_stray(&*self.storage, &self.data_dir, &name) {
+            tracing::error!(error = chain(&error), "cannot rename the directory of an unknown partition");
+        }
+    }
+
+    /// Takes a partition out of service, renames its directory for deletion and returns the new path.
+    fn detach(&self, topic: &TopicImage, index: i32) -> Option<PathBuf> {
+        self.retire(PartitionId { topic_id: topic.id, index })?;
         let path = self.directory(&topic.name, index);
         let unique = u128::from_be_bytes(topic.id.0);
         let deleted = self.data_dir.join(deleted_directory_name(&topic.name, index, unique));

@@ -1,18 +1,23 @@
 //! Startup cleanup of stray partition directories, which belong to no topic in the metadata.
+//!
+//! A directory with records is deleted only if its `partition.metadata` names a topic that is known to be deleted, or a
+//! replica that is known to have moved. Any other is renamed and kept.
 
 use std::collections::HashSet;
 use std::path::Path;
 
 use tidemill_log::{
-    PartitionLog, Storage, StorageError, is_deleted_directory_name, parse_partition_directory_name,
-    partition_directory_name,
+    PartitionLog, PartitionMetadata, Storage, StorageError, is_deleted_directory_name,
+    parse_partition_directory_name, partition_directory_name,
 };
 
 use crate::catalog::image::{MetadataImage, TopicImage};
-use crate::catalog::metadata_log;
+use crate::catalog::{metadata_log, recovery};
 
 /// A directory with this suffix has records but no metadata; an operator decides whether to delete it.
 const STRAY_SUFFIX: &str = "-stray";
+/// The limit of common file systems on a name.
+const MAX_NAME_BYTES: usize = 255;
 
 /// There are partitions with records, but no metadata at all.
 #[derive(Debug, thiserror::Error)]
@@ -53,7 +58,7 @@ pub(crate) fn clean_up(
         } else if image.end_offset() == 0 {
             return Err(MissingMetadataError { partition: name });
         } else {
-            move_aside(storage, data_dir, &name)
+            keep_stray(storage, data_dir, &name)
         };
         if let Err(error) = cleaned {
             tracing::warn!(directory = name, %error, "cannot clean up a stray directory");
@@ -62,20 +67,44 @@ pub(crate) fn clean_up(
     Ok(())
 }
 
-/// Deletes the replicas that were removed or reassigned while this broker was down. `image` must be current, and come from
-/// the quorum that the directory belongs to.
-pub(crate) fn delete_unassigned(storage: &dyn Storage, data_dir: &Path, image: &MetadataImage, node_id: i32) {
+/// Removes the replicas that are no longer assigned to a broker that was down. `image` must be current, and come from the
+/// quorum that the directory belongs to. The replicas last followed the image at `seen_offset`.
+pub(crate) fn clean_up_replicas(
+    storage: &dyn Storage,
+    data_dir: &Path,
+    image: &MetadataImage,
+    node_id: i32,
+    seen_offset: i64,
+) {
+    // A recovery may have lost the reassignment that brought a replica here.
+    let knows_moves = recovery::generation(seen_offset) == recovery::generation(image.end_offset());
     let entries = storage.list(data_dir).unwrap_or_default();
     for name in entries.into_iter().filter(|entry| entry.is_directory).map(|entry| entry.name) {
-        let is_unassigned = parse_partition_directory_name(&name).is_some_and(|(topic, index)| {
-            let state = image.topic(topic).and_then(|topic| topic.partition(index));
-            name != metadata_log::DIRECTORY && !state.is_some_and(|state| state.replicas.contains(&node_id))
-        });
-        if is_unassigned || is_deleted_directory_name(&name) {
-            tracing::info!(directory = name, "deleting a replica that is no longer assigned to this broker");
-            if let Err(error) = PartitionLog::delete_directory(storage, &data_dir.join(&name)) {
-                tracing::warn!(directory = name, %error, "cannot delete the directory");
+        let path = data_dir.join(&name);
+        let cleaned = match parse_partition_directory_name(&name) {
+            None if is_deleted_directory_name(&name) => PartitionLog::delete_directory(storage, &path),
+            Some((topic, index)) if name != metadata_log::DIRECTORY => {
+                let is_partition = name == partition_directory_name(topic, index);
+                let current = image.topic(topic).filter(|_| is_partition);
+                let state = current.and_then(|current| current.partition(index));
+                if state.is_some_and(|state| state.replicas.contains(&node_id)) {
+                    continue;
+                }
+                let id = PartitionMetadata::read(storage, &path).ok().flatten().map(|found| found.topic_id);
+                let is_deleted =
+                    is_partition && id.and_then(|id| image.deleted_topics().name_of(id)) == Some(topic);
+                let has_moved = knows_moves && state.is_some() && id == current.map(|current| current.id);
+                if is_deleted || has_moved {
+                    tracing::info!(directory = name, "deleting a replica that was deleted or moved");
+                    PartitionLog::delete_directory(storage, &path)
+                } else {
+                    keep_stray(storage, data_dir, &name)
+                }
             }
+            _ => continue,
+        };
+        if let Err(error) = cleaned {
+            tracing::warn!(directory = name, %error, "cannot clean up a stray directory");
         }
     }
 }
@@ -84,16 +113,29 @@ pub(crate) fn delete_unassigned(storage: &dyn Storage, data_dir: &Path, image: &
 fn is_unused(storage: &dyn Storage, path: &Path) -> bool {
     storage.list(path).is_ok_and(|entries| {
         entries.iter().all(|entry| {
-            let is_empty_segment = entry.name.ends_with(".log") && entry.size_bytes == 0;
+            let is_empty_segment = entry.name == "00000000000000000000.log" && entry.size_bytes == 0;
             is_empty_segment || entry.name.starts_with("partition.metadata")
         })
     })
 }
 
-fn move_aside(storage: &dyn Storage, data_dir: &Path, name: &str) -> Result<(), StorageError> {
-    tracing::warn!(
-        directory = name,
-        "directory belongs to no topic; it is kept with the suffix {STRAY_SUFFIX}"
-    );
-    storage.rename(&data_dir.join(name), &data_dir.join(format!("{name}{STRAY_SUFFIX}")))
+/// Renames a directory that the metadata does not explain, and warns.
+pub(super) fn keep_stray(storage: &dyn Storage, data_dir: &Path, name: &str) -> Result<(), StorageError> {
+    let kept = move_aside(storage, data_dir, name)?;
+    tracing::warn!(directory = name, "directory belongs to no topic on this broker; it is kept as {kept}");
+    Ok(())
+}
+
+/// Renames a directory to `NAME-stray`, or to `NAME.2-stray` and so on if that exists. Returns the new name.
+pub(crate) fn move_aside(storage: &dyn Storage, data_dir: &Path, name: &str) -> Result<String, StorageError> {
+    let numbered = (2_u64..).map(|number| format!(".{number}{STRAY_SUFFIX}"));
+    let mut candidates = std::iter::once(STRAY_SUFFIX.to_owned()).chain(numbered).map(|suffix| {
+        let kept_bytes = name.floor_char_boundary(MAX_NAME_BYTES - suffix.len());
+        format!("{}{suffix}", &name[..kept_bytes])
+    });
+    let free =
+        candidates.find(|free| storage.list(&data_dir.join(free)).is_err()).expect("the numbers do not end");
+    storage.rename(&data_dir.join(name), &data_dir.join(&free))?;
+    storage.sync_directory(data_dir)?;
+    Ok(free)
 }

@@ -38,6 +38,8 @@ pub(crate) struct Envelope<R> {
 pub(crate) enum PeerRequest {
     /// To any controller. Returns its [`VoterIdentity`].
     Identify,
+    /// To any controller, even before its Raft has started: the number of starts of `voter`. Returns [`KnownStarts`].
+    ReportStarts { voter: VoterId, starts: u64 },
     /// To the voter `target`. Returns the response of the Raft call.
     Raft { target: VoterId, request: RaftRequest },
     /// To the active controller.
@@ -124,6 +126,12 @@ pub(crate) struct Register {
     pub(crate) quorum_id: Option<String>,
     /// The broker epoch that ended with a clean shutdown.
     pub(crate) clean_epoch: Option<i64>,
+    /// The latest broker epoch that the data directory records.
+    #[serde(default)]
+    pub(crate) last_epoch: Option<i64>,
+    /// The metadata offset that the quorum must have reached.
+    #[serde(default)]
+    pub(crate) metadata_offset: i64,
     /// Replicas whose directory is missing.
     pub(crate) lost: Vec<PartitionKey>,
 }
@@ -183,6 +191,15 @@ pub(crate) struct VoterIdentity {
     pub(crate) has_standalone_data: bool,
 }
 
+/// A controller's answer to [`PeerRequest::ReportStarts`].
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct KnownStarts {
+    /// The node that answers.
+    pub(crate) node_id: i32,
+    /// The highest count that the voter has ever reported to it.
+    pub(crate) starts: u64,
+}
+
 /// The active controller's view of the quorum.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct QuorumStatus {
@@ -218,6 +235,13 @@ pub(crate) enum Rejection {
     StaleEpoch,
     #[error("the broker was unregistered")]
     NotRegistered,
+    #[error("the data directory is older than the broker's last registration")]
+    OutdatedDirectory,
+    #[error(
+        "the quorum's metadata is older than this broker's, as after a restore of the voters from a backup; stop all \
+         nodes, and run `tidemill storage recover-quorum` on the voter with the latest metadata"
+    )]
+    QuorumBehind,
     #[error("{message}")]
     Refused { code: i16, message: String },
 }

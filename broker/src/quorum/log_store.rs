@@ -7,17 +7,16 @@ use std::ops::RangeBounds;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use openraft::entry::RaftPayload;
 use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::type_config::alias::{EntryOf, LogIdOf, VoteOf};
-use openraft::{Entry, EntryPayload, LogState, Membership, RaftLogReader};
+use openraft::{LogState, RaftLogReader};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tidemill_environment::Clock;
 use tidemill_log::{AppendOptions, AppendOrigin, LogConfig, OpenOptions, PartitionLog, Storage};
 use tidemill_protocol::records::{BatchBuilder, BatchOptions};
 
-use super::stored::{DIRECTORY, Members, Position, StoredEntry, StoredVote, Types, VoterId};
+use super::stored::{DIRECTORY, Position, StoredEntry, StoredVote, Types, VoterId};
 use crate::catalog::metadata_log::for_each_value;
 use crate::environment::blocking;
 use crate::error_chain::chain;
@@ -99,19 +98,27 @@ impl LogStore {
         self.stored.lock().log.end_offset() > 0
     }
 
-    /// Appends an entry, in a new term, that removes all other voters. `snapshot` has the members before the log's start.
-    pub(crate) fn become_only_voter(&self, snapshot: Members) -> io::Result<()> {
+    /// Returns the entries from `index` on.
+    pub(super) fn entries_from(&self, index: u64) -> Vec<EntryOf<Types>> {
+        self.stored.lock().entries.range(index..).map(|(_, entry)| entry.clone()).collect()
+    }
+
+    /// Votes for this voter in a new term, and returns the term's first position, which is at least `min_index`.
+    pub(super) fn begin_term(&self, min_index: u64) -> io::Result<Position> {
         let mut stored = self.stored.lock();
-        let id = stored.state.id;
-        let logged = stored.entries.values().rev().find_map(|entry| entry.payload.get_membership());
-        let own = logged.unwrap_or_else(|| snapshot.into()).get_node(&id).cloned();
-        let own = own.ok_or_else(|| io::Error::other("this controller is not a voter"))?;
         let term = stored.state.vote.map_or(0, |vote| VoteOf::<Types>::from(vote).leader_id.term) + 1;
-        let state = State { vote: Some((&VoteOf::<Types>::new(term, id)).into()), ..stored.state };
+        let state =
+            State { vote: Some((&VoteOf::<Types>::new(term, stored.state.id)).into()), ..stored.state };
         stored.store(state)?;
-        let log_id = Position { term, index: stored.log.end_offset().unsigned_abs() }.into();
-        let members = Membership::from(BTreeMap::from([(id, own)]));
-        stored.append(vec![Entry { log_id, payload: EntryPayload::Membership(members) }], &*self.clock)
+        Ok(Position { term, index: stored.log.end_offset().unsigned_abs().max(min_index) })
+    }
+
+    /// Deletes the entries up to and including `last`, which a snapshot has replaced.
+    pub(super) fn purge_through(&self, last: Position) -> io::Result<()> {
+        let mut stored = self.stored.lock();
+        let state = State { purged: Some(last), ..stored.state };
+        stored.store(state)?;
+        stored.delete_purged(&*self.clock)
     }
 }
 
@@ -220,12 +227,7 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn purge(&mut self, last_purged: LogIdOf<Types>) -> io::Result<()> {
-        blocking(|| {
-            let mut stored = self.stored.lock();
-            let state = State { purged: Some(last_purged.into()), ..stored.state };
-            stored.store(state)?;
-            stored.delete_purged(&*self.clock)
-        })
+        blocking(|| self.purge_through(last_purged.into()))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use openraft::rt::{Instant, WatchReceiver};
@@ -10,7 +10,8 @@ use openraft::{ChangeMembers, Config, Raft, RaftMetrics, ReadPolicy, ServerState
 use serde_json::value::{RawValue, to_raw_value};
 use tidemill_protocol::ErrorCode;
 
-use super::log_store::{LogStore, failed};
+use super::files::VoterFiles;
+use super::log_store::failed;
 use super::network::{SNAPSHOT_TIMEOUT, VoterClients};
 use super::state_machine::{StateMachine, described};
 use super::stored::{Record, Runtime, Types, Voter, VoterId};
@@ -25,17 +26,13 @@ const KEPT_ENTRIES: u64 = 32;
 /// The time limit for a new voter to copy the log, and for the change to commit.
 const VOTER_CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// The files of a voter, opened.
-pub(crate) struct VoterFiles {
-    pub(crate) log: LogStore,
-    pub(crate) metadata: StateMachine,
-}
-
 /// A running Raft node.
 pub(crate) struct QuorumNode {
     raft: Raft<Types, StateMachine>,
     files: VoterFiles,
     config: Arc<ClusterConfig>,
+    /// The reason why Raft has stopped.
+    failure: OnceLock<String>,
 }
 
 impl QuorumNode {
@@ -54,6 +51,8 @@ impl QuorumNode {
             // A voter that was cut off must not disturb the others when it returns, nor a leader that cannot commit.
             enable_pre_vote: Some(true),
             quorum_loss_probe_interval: Some(timeout_ms * 3),
+            // A volume snapshot from the voter's current run passes for its directory. The leader sends the rest again.
+            allow_log_reversion: Some(true),
             enable_leader_restore: Some(false),
             snapshot_policy: SnapshotPolicy::Never,
             max_in_snapshot_log_to_keep: KEPT_ENTRIES,
@@ -67,7 +66,8 @@ impl QuorumNode {
         let settings = Arc::new(settings.validate().map_err(failed)?);
         let starting =
             Raft::new(files.log.id(), settings, clients, files.log.clone(), files.metadata.clone());
-        Ok(Self { raft: Runtime::scope(seed, starting).await.map_err(failed)?, files, config })
+        let raft = Runtime::scope(seed, starting).await.map_err(failed)?;
+        Ok(Self { raft, files, config, failure: OnceLock::new() })
     }
 
     pub(crate) fn id(&self) -> VoterId {
@@ -86,14 +86,38 @@ impl QuorumNode {
         read(&self.raft.metrics().borrow_watched())
     }
 
-    /// Returns the error that has stopped Raft, such as a failed write to its log.
-    pub(crate) fn failure(&self) -> Option<String> {
-        self.metrics(|metrics| metrics.running_state.as_ref().err().map(ToString::to_string))
+    /// Waits until Raft stops, and returns the reason.
+    pub(crate) async fn wait_for_failure(&self) -> &str {
+        let mut metrics = self.raft.metrics();
+        let failure = loop {
+            if let Err(error) = &metrics.borrow_watched().running_state {
+                break error.to_string();
+            }
+            if metrics.changed().await.is_err() && metrics.borrow_watched().running_state.is_ok() {
+                break "Raft has panicked".to_owned();
+            }
+        };
+        self.failure.get_or_init(|| failure)
+    }
+
+    /// Returns the reason why Raft has stopped, once [`Self::wait_for_failure`] has noticed it.
+    pub(crate) fn failure(&self) -> Option<&str> {
+        self.failure.get().map(String::as_str)
+    }
+
+    /// Stops Raft for the rest of the process.
+    pub(crate) async fn stop(&self, reason: &str) {
+        self.failure.get_or_init(|| reason.to_owned());
+        // An error means that it has stopped already.
+        drop(self.raft.shutdown().await);
     }
 
     /// Returns the term if this node is the active controller: it leads, has applied the entries of all earlier terms, and
     /// has recently heard from a majority.
     pub(crate) fn active_term(&self) -> Result<u64, Rejection> {
+        if self.failure().is_some() {
+            return Err(Rejection::NotController { leader: None });
+        }
         self.metrics(|metrics| {
             let has_majority = metrics.membership_config.voter_ids().count() == 1
                 || metrics

@@ -80,6 +80,17 @@ impl StateMachine {
         self.applied.lock().membership.membership().into()
     }
 
+    /// Returns the index after the last applied entry.
+    pub(crate) fn applied_end(&self) -> u64 {
+        self.applied.lock().last.map_or(0, |last| last.index + 1)
+    }
+
+    /// Replaces the state and the stored snapshot. Blocks on disk I/O.
+    pub(super) fn install(&self, snapshot: &StoredSnapshot) -> io::Result<()> {
+        self.restore(snapshot)?;
+        self.store().map(drop)
+    }
+
     pub(super) fn bytes_since_snapshot(&self) -> usize {
         self.applied.lock().bytes_since_snapshot
     }
@@ -193,8 +204,7 @@ impl RaftStateMachine<Types> for StateMachine {
         _: &SnapshotMetaOf<Types>,
         snapshot: StoredSnapshot,
     ) -> io::Result<()> {
-        self.restore(&snapshot)?;
-        blocking(|| self.store()).map(drop)
+        blocking(|| self.install(&snapshot))
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<SnapshotOf<Types, StoredSnapshot>>> {

@@ -128,7 +128,18 @@ impl From<StoredVote> for VoteOf<Types> {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Members {
     pub(super) voter_sets: Vec<BTreeSet<VoterId>>,
-    pub(super) nodes: BTreeMap<VoterId, Voter>,
+    pub(crate) nodes: BTreeMap<VoterId, Voter>,
+}
+
+impl Members {
+    pub(crate) fn has_voter(&self, id: VoterId) -> bool {
+        self.voter_sets.iter().any(|voters| voters.contains(&id))
+    }
+
+    /// Returns the number of voters. During a change, these are the new ones.
+    pub(crate) fn voter_count(&self) -> usize {
+        self.voter_sets.last().map_or(0, BTreeSet::len)
+    }
 }
 
 impl From<&Membership<VoterId, Voter>> for Members {

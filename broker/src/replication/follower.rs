@@ -56,6 +56,14 @@ pub(super) async fn apply(
     if let Some(Records::Inline(records)) = data.records
         && let Ok(first) = RecordBatch::peek_header(&records)
     {
+        let can_skip = partition.can_skip_compacted(epoch);
+        #[cfg(test)]
+        let can_skip = crate::simulation::Bug::TrustedBackup.instead(can_skip, true);
+        if !can_skip && is_compacted(records.clone(), partition.with_log(PartitionLog::end_offset)) {
+            tracing::info!(topic = %partition.topic(), partition = partition.id().index,
+                "copying the whole log, because the leader has compacted records that this replica lacks");
+            return repair(&|log, now| log.truncate_fully_and_start_at(data.log_start_offset, now));
+        }
         // The leader's log may start inside a batch, which is copied whole.
         if partition
             .with_log(|log| log.start_offset() == log.end_offset() && first.base_offset < log.end_offset())
@@ -75,6 +83,18 @@ pub(super) async fn apply(
         repair(&|log, _| log.delete_records_before(start_offset))?;
     }
     Ok(())
+}
+
+/// Returns whether some offset from `next_offset` to the end of the batches has no record.
+fn is_compacted(mut batches: Bytes, mut next_offset: i64) -> bool {
+    while let Ok(Some(batch)) = RecordBatch::decode_next(&mut batches) {
+        let header = batch.header();
+        if header.base_offset > next_offset || header.record_count <= header.last_offset_delta {
+            return true;
+        }
+        next_offset = header.end_offset();
+    }
+    false
 }
 
 async fn append(broker: &BrokerState, followed: &Followed, records: Bytes) -> Result<(), FollowError> {

@@ -44,6 +44,8 @@ pub(crate) enum Bug {
     MissingTruncation,
     /// A coordinator acknowledges its pending writes although another broker has taken over.
     UnfencedCoordinator,
+    /// A directory from a backup passes for the current one.
+    TrustedBackup,
 }
 
 thread_local! {

@@ -5,6 +5,7 @@ use tidemill_protocol::Uuid;
 use super::*;
 use crate::catalog::change::TopicId;
 use crate::catalog::cluster::{Address, Registration};
+use crate::catalog::recovery;
 
 const KEY: PartitionKey = PartitionKey { topic: TopicId(Uuid::ZERO), index: 0 };
 
@@ -47,7 +48,15 @@ impl Cluster {
             inter_broker: Address { host: format!("host{id}"), port: 9092 },
             rack: None,
         };
-        Register { broker: id, registration, quorum_id: None, clean_epoch: None, lost: Vec::new() }
+        Register {
+            broker: id,
+            registration,
+            quorum_id: None,
+            clean_epoch: None,
+            last_epoch: None,
+            metadata_offset: 0,
+            lost: Vec::new(),
+        }
     }
 
     fn restart(&mut self, id: i32, disk: &str, was_clean: bool) {
@@ -217,4 +226,61 @@ fn a_snapshot_rebuilds_the_image() {
         MetadataImage::from_changes(&cluster.0.to_changes(), cluster.0.end_offset()).unwrap(),
         cluster.0
     );
+}
+
+#[test]
+fn a_directory_from_before_the_last_active_registration_is_rejected() {
+    let mut cluster = Cluster::new();
+    let backup_epoch = cluster.epoch(2);
+    let from_backup = |cluster: &Cluster| Register { last_epoch: Some(backup_epoch), ..cluster.request(2, "disk") };
+    // A broker that crashes before it has stored its new epoch has not become active in it.
+    for _ in 0..2 {
+        let request = from_backup(&cluster);
+        cluster.commit(|image| register(image, &request, false).unwrap());
+    }
+    cluster.commit(|image| set_status(image, 2, BrokerStatus::Active));
+    let rejected = register(&cluster.0, &from_backup(&cluster), false);
+    assert!(matches!(rejected, Err(Rejection::OutdatedDirectory)));
+}
+
+#[test]
+fn after_a_recovery_the_longest_log_leads_whatever_the_old_isr() {
+    let mut cluster = Cluster::new();
+    cluster.fence(&[3]);
+    cluster.0 = recovery::recover(&cluster.0, 0).unwrap();
+    (1..=2).for_each(|id| cluster.restart(id, "disk", true));
+    cluster.elect_among(&[(1, 5), (2, 5)], false);
+    assert_eq!(cluster.state().leader, None);
+    cluster.restart(3, "disk", true);
+    cluster.elect_among(&[(1, 5), (2, 5), (3, 9)], false);
+    assert_eq!(cluster.state().leader, Some(3));
+}
+
+#[test]
+fn after_a_recovery_two_lost_logs_need_an_unclean_election() {
+    for (second_disk, leader) in [("disk", Some(1)), ("new", None)] {
+        let mut cluster = Cluster::new();
+        cluster.0 = recovery::recover(&cluster.0, 0).unwrap();
+        cluster.restart(1, "disk", true);
+        cluster.restart(2, second_disk, true);
+        cluster.restart(3, "new", true);
+        cluster.elect_among(&[(1, 9), (2, 0), (3, 0)], false);
+        assert_eq!(cluster.state().leader, leader);
+    }
+}
+
+#[test]
+fn each_recovery_from_the_same_copy_issues_new_ids_and_epochs() {
+    const TODAY_MS: i64 = 1_800_000_000_000;
+    let copy = Cluster::new().0;
+    let counters = |image: &MetadataImage| {
+        let state = image.partition(KEY.topic.0, 0).unwrap();
+        [image.end_offset(), image.producer_ids_end(), state.leader_epoch.into(), state.partition_epoch.into()]
+    };
+    let first = recovery::recover(&copy, TODAY_MS).unwrap();
+    let second = recovery::recover(&copy, TODAY_MS + 3_600_000).unwrap();
+    let with_reset_clock = recovery::recover(&second, 0).unwrap();
+    for (earlier, later) in [(&copy, &first), (&first, &second), (&second, &with_reset_clock)] {
+        assert!(counters(earlier).iter().zip(counters(later)).all(|(before, after)| before + 1_000 < after));
+    }
 }

@@ -1,0 +1,143 @@
+//! Keeps a voter whose directory is an old copy out of the quorum. `quorum::starts` explains the test.
+//!
+//! The copy is moved aside, and the node continues like one with a new disk. Only a voter that was running during a later
+//! start can notice the copy.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+
+use crate::broker_state::BrokerState;
+use crate::catalog::cluster::Address;
+use crate::cluster::controller_client::RETRY_BACKOFF;
+use crate::cluster::health::Problem;
+use crate::cluster::node::{Cluster, VoterRole};
+use crate::data_dir::random_id;
+use crate::environment::blocking;
+use crate::error_chain::chain;
+use crate::partition::strays;
+use crate::peer::connection::PeerError;
+use crate::peer::messages::{KnownStarts, PeerRequest, Rejection};
+use crate::quorum::files::VoterFiles;
+use crate::quorum::node::QuorumNode;
+use crate::quorum::stored::{DIRECTORY, VoterId};
+
+const REPORT_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The responses to one report of this voter's count.
+#[derive(Default)]
+struct Responses {
+    /// The number of other controllers that have responded.
+    count: usize,
+    is_outdated: bool,
+    failures: Vec<String>,
+}
+
+/// Returns this controller's answer to [`PeerRequest::ReportStarts`].
+pub(crate) fn note_starts(
+    broker: &BrokerState,
+    role: &VoterRole,
+    voter: VoterId,
+    starts: u64,
+) -> KnownStarts {
+    if voter.node_id != broker.node_id && starts > role.starts.of(voter) {
+        // The voter repeats its report.
+        drop(blocking(|| role.starts.raise(voter, starts)));
+    }
+    KnownStarts { node_id: broker.node_id, starts: role.starts.of(voter) }
+}
+
+/// Returns the files to start Raft with, once a majority of the voters has vouched for them. Without a majority, Raft could
+/// do nothing either.
+pub(crate) async fn vouched_files(
+    broker: &BrokerState,
+    cluster: &Cluster,
+    role: &VoterRole,
+    mut files: VoterFiles,
+) -> io::Result<VoterFiles> {
+    let id = files.log.id();
+    let members = blocking(|| files.latest())?.members;
+    let stored =
+        members.nodes.iter().map(|(id, voter)| cluster.config.voter_address(id.node_id, &voter.address));
+    let addresses: BTreeSet<Address> = stored.chain(configured_addresses(cluster)).collect();
+    while members.has_voter(id) {
+        let responses = report(cluster, role, id, &addresses).await;
+        if responses.is_outdated {
+            drop(files);
+            files = blocking(|| replace_files(broker))?;
+            break;
+        }
+        if (responses.count + 1) * 2 > members.voter_count() {
+            break;
+        }
+        let message =
+            format!("no quorum: a majority of the voters must run; {}", responses.failures.join("; "));
+        cluster.health.report_if_lasting(Problem::Quorum, message);
+        tokio::time::sleep(RETRY_BACKOFF).await;
+    }
+    let id = files.log.id();
+    if let Err(error) = blocking(|| role.starts.raise(id, role.starts.of(id) + 1)) {
+        tracing::warn!(error = chain(&error), "cannot count this start of the voter");
+    }
+    Ok(files)
+}
+
+/// Reports this voter's count for the life of the node. Stops Raft if a voter that was down until now knows a higher one.
+pub(crate) async fn keep_reporting(cluster: &Cluster, role: &VoterRole, quorum: &QuorumNode) {
+    loop {
+        let voters = quorum.voters();
+        let stored =
+            voters.iter().map(|(id, voter)| cluster.config.voter_address(id.node_id, &voter.address));
+        let addresses = stored.chain(configured_addresses(cluster)).collect();
+        if report(cluster, role, quorum.id(), &addresses).await.is_outdated {
+            return quorum
+                .stop("its directory is older than its last start, or a recovery has removed it")
+                .await;
+        }
+        tokio::time::sleep(REPORT_INTERVAL).await;
+    }
+}
+
+fn configured_addresses(cluster: &Cluster) -> impl Iterator<Item = Address> {
+    cluster.config.voters.iter().map(|voter| voter.address.clone())
+}
+
+async fn report(
+    cluster: &Cluster,
+    role: &VoterRole,
+    voter: VoterId,
+    addresses: &BTreeSet<Address>,
+) -> Responses {
+    let starts = role.starts.of(voter);
+    let request = PeerRequest::ReportStarts { voter, starts };
+    let peers = cluster.control.peers();
+    let calls =
+        addresses.iter().map(|address| peers.call(address, &request, cluster.config.election_timeout));
+    let mut responses = Responses::default();
+    for (address, response) in addresses.iter().zip(join_all(calls).await) {
+        match response {
+            Ok(KnownStarts { node_id, .. }) if node_id == voter.node_id => {}
+            Ok(known) => {
+                responses.count += 1;
+                responses.is_outdated |= known.starts > starts;
+            }
+            // Release 0.2 does not know the request.
+            Err(PeerError::Rejected(Rejection::Refused { .. })) => responses.count += 1,
+            Err(error) => responses.failures.push(format!("voter {address}: {error}")),
+        }
+    }
+    responses
+}
+
+fn replace_files(broker: &BrokerState) -> io::Result<VoterFiles> {
+    let storage = broker.partitions.storage();
+    let kept = strays::move_aside(&**storage, broker.data_dir_path(), DIRECTORY).map_err(io::Error::other)?;
+    tracing::warn!(
+        "this voter's log is older than its last start, or a recovery has removed the voter; it counts as a lost disk, \
+         and is kept as {kept}"
+    );
+    let id = VoterId { node_id: broker.node_id, directory: random_id(broker.random.lock().as_mut()) };
+    VoterFiles::open(storage, broker.data_dir_path(), id, &broker.clock)
+}
