@@ -26,7 +26,7 @@ use crate::opening::{self, Plan};
 use crate::partition::background::BackgroundThreads;
 use crate::security::authorizer::warn_if_exposed;
 use crate::tasks::{DRAIN_LIMIT, Tasks};
-use crate::{disk_space, http};
+use crate::{disk, http};
 
 /// An error that prevents the broker from starting.
 #[derive(Debug, thiserror::Error)]
@@ -136,7 +136,7 @@ impl Broker {
         if let Some((socket, address)) = http_listener.zip(http_address) {
             tasks.add(http::run(socket, address, Arc::clone(&state), stop.clone()));
         }
-        tasks.add(disk_space::watch(state.data_dir_path().to_owned(), stop));
+        tasks.add(disk::space::watch(Arc::clone(&state.disk), stop));
         let message = if state.cluster.is_some() { "joining the cluster" } else { "broker is ready" };
         tracing::info!(%address, node_id = state.node_id, cluster_id = state.cluster_id(), "{message}");
         drop(inside);

@@ -24,6 +24,7 @@ use crate::config::broker_config::BrokerConfig;
 use crate::config::layers::BrokerLayers;
 use crate::coordinators;
 use crate::data_dir::DataDir;
+use crate::disk::watch::DiskWatch;
 use crate::environment::blocking;
 use crate::fetch_session::sessions::FetchSessions;
 use crate::group::offsets_topic;
@@ -74,6 +75,7 @@ pub(crate) struct BrokerState {
     /// `None` on a standalone broker.
     pub(crate) cluster: Option<Cluster>,
     pub(crate) data_dir: DataDir,
+    pub(crate) disk: Arc<DiskWatch>,
     /// Becomes true at shutdown. Waiting fetches then respond with the data that is available.
     pub(crate) stopping: watch::Receiver<bool>,
 }
@@ -213,7 +215,7 @@ impl BrokerState {
         self.leader(PartitionId { topic_id, index })
     }
 
-    /// Returns the replicas on fenced brokers, and this broker's if it rejects writes after a failed sync.
+    /// Returns the replicas on fenced brokers, and this broker's if it rejects all writes.
     pub(crate) fn offline_replicas(
         &self,
         image: &MetadataImage,

@@ -1,4 +1,4 @@
-//! Formats an error and its causes on one line.
+//! Inspects and formats an error and its causes.
 
 use std::error::Error;
 
@@ -16,6 +16,11 @@ pub(crate) fn chain(error: &dyn Error) -> String {
         cause = error.source();
     }
     text
+}
+
+/// Returns the error of the operating system among `error` and its causes.
+pub(crate) fn io_cause<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a std::io::Error> {
+    std::iter::successors(Some(error), |error| (*error).source()).find_map(|error| error.downcast_ref())
 }
 
 #[cfg(test)]

@@ -1,10 +1,11 @@
-//! Serves `/metrics`, `/health/live` and `/health/ready` on `http.listener`.
+//! Serves `/metrics` and the checks under `/health` on `http.listener`.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Router;
-use axum::extract::State;
+use axum::extract::{RawQuery, State};
 use axum::http::StatusCode;
 use axum::response::IntoResponse;
 use axum::routing::get;
@@ -12,13 +13,15 @@ use tidemill_http::RequestGuard;
 use tidemill_http::metrics::{Registry, respond};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use crate::broker_state::BrokerState;
-use crate::cluster::health::Problem;
-use crate::cluster::node::Startup;
-use crate::disk_space;
 use crate::environment::blocking;
-use crate::metrics::{groups, logs};
+use crate::metrics::{failures, groups, logs};
+use crate::readiness::{self, Findings};
+
+const MAX_WAIT_SECONDS: u64 = 3_600;
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Serves until `stopping` turns true.
 pub(crate) async fn run(
@@ -31,6 +34,8 @@ pub(crate) async fn run(
         .route("/metrics", get(metrics))
         .route("/health/live", get(async || "live\n"))
         .route("/health/ready", get(ready))
+        .route("/health/in-sync", get(in_sync))
+        .route("/health/stoppable", get(stoppable))
         .with_state(Arc::clone(&broker));
     let guard = RequestGuard::new(&broker.config.fixed);
     let guard = guard.allowing_host(broker.config.http_listener.as_deref().unwrap_or_default());
@@ -48,6 +53,11 @@ async fn metrics(State(broker): State<Arc<BrokerState>>) -> impl IntoResponse {
     broker.metrics.set_fetch_sessions(broker.fetch_sessions.counts());
     broker.metrics.replication.update(&broker);
     let mut scraped = Registry::default();
+    failures::collect(&broker, &mut scraped);
+    // The other metrics wait for the locks of logs.
+    if broker.disk.state().is_hanging {
+        return respond(&[&broker.metrics.registry, &scraped]);
+    }
     groups::collect(&broker, &mut scraped).await;
     blocking(|| {
         logs::collect(&broker, &mut scraped);
@@ -55,28 +65,42 @@ async fn metrics(State(broker): State<Arc<BrokerState>>) -> impl IntoResponse {
     })
 }
 
-/// Ready means that every local partition accepts writes, and that the node is a working member of its cluster.
-async fn ready(State(broker): State<Arc<BrokerState>>) -> impl IntoResponse {
-    let problems = broker.cluster.as_ref().map(|cluster| cluster.health.problems()).unwrap_or_default();
-    let mut lines: Vec<String> = problems.iter().map(|(_, message)| format!("{message}\n")).collect();
-    lines.dedup();
-    let details = lines.concat();
-    let is_starting =
-        broker.cluster.as_ref().is_some_and(|cluster| *cluster.startup.borrow() != Startup::Ready);
-    if is_starting || problems.iter().any(|(problem, _)| *problem != Problem::Voters) {
-        let summary = if is_starting { "this node has not joined its cluster yet\n" } else { "" };
-        return (StatusCode::SERVICE_UNAVAILABLE, format!("{summary}{details}"));
+async fn ready(State(broker): State<Arc<BrokerState>>) -> (StatusCode, String) {
+    answer("ready", &readiness::ready(&broker))
+}
+
+async fn in_sync(State(broker): State<Arc<BrokerState>>) -> (StatusCode, String) {
+    answer("in sync", &readiness::in_sync(&broker))
+}
+
+/// `?wait=SECONDS` delays the response until the check passes, for a hook that runs before a stop.
+async fn stoppable(
+    State(broker): State<Arc<BrokerState>>,
+    RawQuery(query): RawQuery,
+) -> (StatusCode, String) {
+    let seconds = query.map_or(Some(0), |query| query.strip_prefix("wait=")?.parse().ok());
+    let Some(seconds @ ..=MAX_WAIT_SECONDS) = seconds else {
+        return (
+            StatusCode::BAD_REQUEST,
+            format!("expected no query, or wait=SECONDS up to {MAX_WAIT_SECONDS}\n"),
+        );
+    };
+    let deadline = Instant::now() + Duration::from_secs(seconds);
+    loop {
+        let findings = readiness::stoppable(&broker);
+        if findings.obstacles.is_empty() || Instant::now() >= deadline || *broker.stopping.borrow() {
+            return answer("stoppable", &findings);
+        }
+        tokio::time::sleep(CHECK_INTERVAL).await;
     }
-    let path = broker.data_dir_path();
-    let failed = broker.partitions.all().iter().filter(|partition| partition.has_failed()).count();
-    if disk_space::is_full(path) {
-        (StatusCode::SERVICE_UNAVAILABLE, format!("the disk of {} is full\n", path.display()))
-    } else if failed == 0 {
-        (StatusCode::OK, format!("ready\n{details}"))
+}
+
+fn answer(success: &str, findings: &Findings) -> (StatusCode, String) {
+    let lines: String =
+        findings.obstacles.iter().chain(&findings.remarks).map(|line| format!("{line}\n")).collect();
+    if findings.obstacles.is_empty() {
+        (StatusCode::OK, format!("{success}\n{lines}"))
     } else {
-        (
-            StatusCode::SERVICE_UNAVAILABLE,
-            format!("{failed} partitions reject writes after a failed sync; see the log\n"),
-        )
+        (StatusCode::SERVICE_UNAVAILABLE, lines)
     }
 }

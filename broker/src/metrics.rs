@@ -1,6 +1,7 @@
 //! Broker metrics, under the names that Strimzi's dashboards and alerts use. This file has the counters, `requests` times the
 //! requests, and `logs` and `groups` read their values at each scrape.
 
+pub(crate) mod failures;
 pub(crate) mod groups;
 pub(crate) mod logs;
 pub(crate) mod requests;

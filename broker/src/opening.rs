@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidemill_environment::{Random, SeededRandom};
+use tidemill_environment::{Now, Random, SeededRandom};
 use tidemill_log::LogConfig;
 use tokio::sync::watch;
 
@@ -20,6 +20,7 @@ use crate::catalog::producer_ids::ProducerIds;
 use crate::catalog::security::SecurityImage;
 use crate::catalog::topics::RESERVED_NAME;
 use crate::cluster;
+use crate::cluster::opening::Opened;
 use crate::config::broker_config::{BrokerConfig, FlushBeforeAck};
 use crate::config::cluster_config::ClusterConfig;
 use crate::config::consumer_groups::ConsumerGroupConfig;
@@ -28,6 +29,8 @@ use crate::config::layers::BrokerLayers;
 use crate::config::listeners::Listener;
 use crate::config::topic_config::TopicConfig;
 use crate::data_dir::{DataDir, Owner};
+use crate::disk::watch::DiskWatch;
+use crate::disk::watched::WatchedStorage;
 use crate::environment::Environment;
 use crate::error_chain::chain;
 use crate::fetch_session::sessions::FetchSessions;
@@ -76,9 +79,11 @@ impl Plan {
 /// Opens the data directory and the metadata. A standalone broker also opens all partitions.
 pub(crate) fn open(
     plan: Plan,
-    environment: Environment,
+    mut environment: Environment,
     stopping: watch::Receiver<bool>,
 ) -> Result<BrokerState, StartError> {
+    let disk = DiskWatch::new(&plan.data_dir);
+    environment.storage = Arc::new(WatchedStorage { storage: environment.storage, watch: Arc::clone(&disk) });
     let (config, path, clock) = (&plan.config, &plan.data_dir, &environment.clock);
     let mut random = SeededRandom::new(environment.seed);
     let owner = Owner {
@@ -96,16 +101,17 @@ pub(crate) fn open(
         flush_before_ack: flush_before_ack(&plan),
         log_config_of: log_config_of(config),
     });
-    let cluster = cluster::opening::open(&plan, &environment, &data_dir, &metadata, &mut random)?;
+    let cluster = cluster::opening::open(
+        &plan,
+        &environment,
+        Opened { data_dir: &data_dir, disk: &disk, metadata: &metadata },
+        &mut random,
+    )?;
     let listeners = secure_listeners(&plan, &metadata.image())?;
     let policy = authorizer::policy(&config.fixed).map_err(|error| metadata_error(path, error))?;
     if cluster.is_none() {
-        let clean = data_dir.was_clean();
-        let users = initial_users::changes(&config.fixed).map_err(|error| metadata_error(path, error))?;
-        let started = metadata.commit(clock.now(), |image| (changes_at_start(image, clean, users), ()), None);
-        let image = started.map_err(|error| metadata_error(path, error))?.new;
+        let image = start_standalone(&plan, &metadata, &partitions, data_dir.was_clean(), clock.now())?;
         warn_about_stored_security(&listeners, policy.is_some(), image.security());
-        partitions.open_all(&image, clean).map_err(|error| StartError::Partition(error.into()))?;
     }
     let commit_options = GroupCommitOptions {
         shards: environment.io_threads,
@@ -138,9 +144,26 @@ pub(crate) fn open(
         quotas: Quotas::new(quota_window(config)),
         cluster,
         data_dir,
+        disk,
         stopping,
         config: plan.config,
     })
+}
+
+/// Records the start in the local metadata log and opens all partitions. Returns the resulting image.
+fn start_standalone(
+    plan: &Plan,
+    metadata: &Metadata,
+    partitions: &Partitions,
+    clean: bool,
+    now: Now,
+) -> Result<Arc<MetadataImage>, StartError> {
+    let path = &plan.data_dir;
+    let users = initial_users::changes(&plan.config.fixed).map_err(|error| metadata_error(path, error))?;
+    let started = metadata.commit(now, |image| (changes_at_start(image, clean, users), ()), None);
+    let image = started.map_err(|error| metadata_error(path, error))?.new;
+    partitions.open_all(&image, clean).map_err(|error| StartError::Partition(error.into()))?;
+    Ok(image)
 }
 
 /// Syncs and closes all logs, and marks the directory as clean. No request may be running.

@@ -9,6 +9,7 @@ use tidemill_log::{Disk, Storage};
 
 use crate::StartError;
 use crate::data_dir::{DirectoryLock, random_id};
+use crate::disk::watch::DiskWatch;
 use crate::opening::metadata_error;
 use crate::quorum::files::VoterFiles;
 use crate::quorum::starts::VoterStarts;
@@ -42,7 +43,7 @@ pub(crate) fn recover(
     data_dir: &Path,
     clock: &Arc<dyn Clock>,
 ) -> io::Result<i32> {
-    let files = VoterFiles::open(storage, data_dir, VoterId::default(), clock)?;
+    let files = VoterFiles::open(storage, &DiskWatch::new(data_dir), VoterId::default(), clock)?;
     let starts = VoterStarts::open(Arc::clone(storage), data_dir).map_err(io::Error::other)?;
     files.recover(&starts, clock.now().wall_ms)?;
     Ok(files.log.id().node_id)

@@ -10,7 +10,8 @@ use tokio::task::JoinSet;
 use crate::broker_state::BrokerState;
 use crate::catalog::image::MIN_ISR;
 use crate::cluster::node::{Cluster, Startup};
-use crate::cluster::{lifecycle, metadata_feed, replicas};
+use crate::cluster::{failed_replicas, lifecycle, metadata_feed, replicas};
+use crate::config::layers::BrokerLayers;
 use crate::controller::decisions::Founding;
 use crate::controller::service::Controller;
 use crate::controller::{duties, formation, freshness};
@@ -56,7 +57,11 @@ impl Tasks {
         );
         tasks.spawn(network, repeat(Arc::clone(&broker), RELOAD_INTERVAL, BrokerState::reload_listeners));
         tasks.spawn(network, transaction::markers::write_all(Arc::clone(&broker)));
+        tasks.spawn(network, watch_for_space(Arc::clone(&broker)));
+        tasks.spawn(control, watch_for_hangs(Arc::clone(&broker)));
         if broker.cluster.is_some() {
+            tasks.spawn(network, checkpoint(Arc::clone(&broker)));
+            tasks.spawn(network, repair_replicas(Arc::clone(&broker)));
             tasks.spawn(network, fetchers::run(Arc::clone(&broker)));
             tasks.spawn(network, replicate(Arc::clone(&broker)));
             tasks.spawn(network, follow_metadata(Arc::clone(&broker)));
@@ -132,13 +137,39 @@ async fn follow_metadata(broker: Arc<BrokerState>) {
 
 async fn replicate(broker: Arc<BrokerState>) {
     if let Some(cluster) = &broker.cluster {
-        tokio::join!(isr::run(&broker, cluster), isr::checkpoint_regularly(&broker, cluster));
+        isr::run(&broker, cluster).await;
+    }
+}
+
+async fn checkpoint(broker: Arc<BrokerState>) {
+    if let Some(cluster @ Cluster { broker: Some(role), .. }) = &broker.cluster {
+        tokio::join!(
+            isr::checkpoint_regularly(&broker, cluster),
+            lifecycle::record_progress(&broker, cluster, role)
+        );
+    }
+}
+
+async fn repair_replicas(broker: Arc<BrokerState>) {
+    if let Some(cluster @ Cluster { broker: Some(_), .. }) = &broker.cluster {
+        failed_replicas::run(&broker, cluster).await;
+    }
+}
+
+async fn watch_for_space(broker: Arc<BrokerState>) {
+    broker.disk.watch_for_space(&**broker.partitions.storage()).await;
+}
+
+async fn watch_for_hangs(broker: Arc<BrokerState>) {
+    let timeout_ms = BrokerLayers::of_static(&broker.config.fixed).integer("log.io.timeout.ms");
+    if let Ok(timeout_ms @ 1..) = timeout_ms {
+        broker.disk.watch_for_hangs(Duration::from_millis(timeout_ms)).await;
     }
 }
 
 async fn run_broker_role(broker: Arc<BrokerState>) {
     if let Some(cluster @ Cluster { broker: Some(role), .. }) = &broker.cluster {
-        tokio::join!(lifecycle::run(&broker, cluster, role), lifecycle::record_progress(cluster, role));
+        lifecycle::run(&broker, cluster, role).await;
     }
 }
 

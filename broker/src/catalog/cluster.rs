@@ -13,7 +13,7 @@ pub(crate) struct PartitionImage {
     pub(crate) isr: Vec<i32>,
     /// A member of the ISR; `None` if the partition is offline.
     pub(crate) leader: Option<i32>,
-    /// Increases when the leader changes.
+    /// Increases when the leader changes, or a follower gives up its log.
     pub(crate) leader_epoch: i32,
     /// Increases with every change.
     pub(crate) partition_epoch: i32,

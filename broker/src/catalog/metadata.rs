@@ -11,7 +11,8 @@ use tokio::sync::watch;
 use super::change::Change;
 use super::image::{ApplyError, MetadataImage};
 use super::metadata_log::{MetadataLog, MetadataLogError};
-use crate::partition::partitions::{OpenPartitionError, Partitions};
+use crate::partition::directories::OpenPartitionError;
+use crate::partition::partitions::Partitions;
 
 /// The current metadata image and the local metadata log.
 #[derive(Debug)]

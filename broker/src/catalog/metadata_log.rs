@@ -13,7 +13,7 @@ use tidemill_protocol::records::{BatchBuilder, BatchError, BatchOptions, RecordB
 
 use super::change::{self, Change, ChangeError};
 use super::image::{ApplyError, MetadataImage};
-use crate::disk_space::release_reserve;
+use crate::disk::space::release_reserve;
 
 /// The directory of the metadata log inside the data directory (Kafka's name).
 pub(crate) const DIRECTORY: &str = "__cluster_metadata-0";

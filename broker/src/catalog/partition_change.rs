@@ -83,6 +83,17 @@ impl<'a> PartitionChange<'a> {
         self.state.last_known_elr.retain(|replica| *replica != broker);
     }
 
+    /// Makes another member of the ISR the leader, if there is one.
+    pub(crate) fn hand_over(&mut self) {
+        let others = without(&self.state.isr, self.state.leader.as_slice());
+        self.state.leader = self.first_active(&others).or(self.state.leader);
+    }
+
+    /// Increases the leader epoch even if the leader stays, which makes it start afresh with all followers.
+    pub(crate) fn begin_leader_epoch(&mut self) {
+        self.state.leader_epoch += 1;
+    }
+
     /// Makes the preferred replica the leader.
     ///
     /// # Errors

@@ -35,10 +35,10 @@ pub(crate) async fn run(broker: &BrokerState, cluster: &Cluster, role: &BrokerRo
 }
 
 /// Stores the offset of the metadata that the replicas follow, soon after each change, for the life of the broker.
-pub(crate) async fn record_progress(cluster: &Cluster, role: &BrokerRole) {
+pub(crate) async fn record_progress(broker: &BrokerState, cluster: &Cluster, role: &BrokerRole) {
     let mut offsets = cluster.applied_offset.subscribe();
     while offsets.changed().await.is_ok() {
-        blocking(|| store_progress(cluster, role));
+        broker.disk.run(|| store_progress(cluster, role)).await;
         tokio::time::sleep(PROGRESS_INTERVAL).await;
     }
 }
@@ -130,10 +130,11 @@ async fn send_heartbeats(broker: &BrokerState, cluster: &Cluster, epoch: i64) ->
 }
 
 fn heartbeat(broker: &BrokerState, cluster: &Cluster, epoch: i64) -> Heartbeat {
-    let is_ready = *cluster.applied_epoch.borrow() == Some(epoch);
+    let wants_fence = broker.disk.state().is_hanging;
+    let is_ready = !wants_fence && *cluster.applied_epoch.borrow() == Some(epoch);
     let is_shutting_down = cluster.is_shutting_down.load(Ordering::Acquire);
     let log_ends = if is_ready { offline_log_ends(broker) } else { Vec::new() };
-    Heartbeat { broker: broker.node_id, epoch, is_ready, is_shutting_down, log_ends }
+    Heartbeat { broker: broker.node_id, epoch, is_ready, is_shutting_down, wants_fence, log_ends }
 }
 
 /// Returns the log ends of the replicas whose partition has no leader. They cannot change before the next leader epoch.

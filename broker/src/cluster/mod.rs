@@ -8,9 +8,11 @@
 //!
 //! Reading order: `node` holds the state, which `opening` builds; `controller_client` finds the active controller;
 //! `lifecycle`, `metadata_feed` and `replicas` are the tasks above; `proposals` changes the metadata; `read_barrier` detects
-//! outdated metadata, and `last_seen` a restored directory; `health` collects the problems to report.
+//! outdated metadata, and `last_seen` a restored directory; `failed_replicas` handles storage failures;
+//! `health` collects the problems to report.
 
 pub(crate) mod controller_client;
+pub(crate) mod failed_replicas;
 pub(crate) mod health;
 pub(crate) mod last_seen;
 pub(crate) mod lifecycle;

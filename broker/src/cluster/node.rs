@@ -1,6 +1,6 @@
 //! The state that a node has only in a cluster.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -80,6 +80,10 @@ pub(crate) struct Cluster {
     pub(crate) proposing: tokio::sync::Mutex<()>,
     /// Notified when a leader has a new ISR proposal.
     pub(crate) isr_proposed: Notify,
+    /// The replicas that must not fetch, because their storage has failed.
+    pub(crate) withdrawn: watch::Sender<BTreeSet<PartitionId>>,
+    /// Notified when a replica must be opened again.
+    pub(super) reopen_replicas: Notify,
     pub(crate) throttles: Throttles,
     pub(super) read_barrier: ReadBarrier,
 }
@@ -113,6 +117,8 @@ impl Cluster {
             startup: watch::Sender::new(Startup::Waiting),
             proposing: tokio::sync::Mutex::default(),
             isr_proposed: Notify::new(),
+            withdrawn: watch::Sender::default(),
+            reopen_replicas: Notify::new(),
             throttles: Throttles::default(),
             read_barrier: ReadBarrier::default(),
         }

@@ -19,6 +19,7 @@ use crate::catalog::metadata::Metadata;
 use crate::config::layers::BrokerLayers;
 use crate::config::listeners::Listener;
 use crate::data_dir::{DataDir, random_id};
+use crate::disk::watch::DiskWatch;
 use crate::environment::Environment;
 use crate::json_file::JsonFileError;
 use crate::opening::{Plan, listen_error, metadata_error};
@@ -31,15 +32,23 @@ use crate::quorum::stored::VoterId;
 use crate::security::initial_users;
 use crate::security::outgoing::OutgoingSecurity;
 
+/// The parts of the data directory that every node opens first.
+#[derive(Clone, Copy)]
+pub(crate) struct Opened<'a> {
+    pub(crate) data_dir: &'a DataDir,
+    pub(crate) disk: &'a Arc<DiskWatch>,
+    pub(crate) metadata: &'a Metadata,
+}
+
 /// Returns `None` for a standalone broker. Otherwise `metadata` is left with the image that applies until the node has the
 /// cluster's.
 pub(crate) fn open(
     plan: &Plan,
     environment: &Environment,
-    data_dir: &DataDir,
-    metadata: &Metadata,
+    opened: Opened<'_>,
     random: &mut dyn Random,
 ) -> Result<Option<Cluster>, StartError> {
+    let Opened { data_dir, disk, metadata } = opened;
     let Some(config) = plan.cluster.clone() else { return Ok(None) };
     let (path, node_id, storage) = (&plan.data_dir, plan.config.node_id, &environment.storage);
     let local = metadata.image();
@@ -69,7 +78,7 @@ pub(crate) fn open(
     let mut cluster = Cluster::new(config, controllers, broker, controller_address);
     if is_controller {
         let id = VoterId { node_id, directory: random_id(random) };
-        let files = VoterFiles::open(storage, path, id, &environment.clock)
+        let files = VoterFiles::open(storage, disk, id, &environment.clock)
             .map_err(|error| metadata_error(path, error))?;
         let starts =
             VoterStarts::open(Arc::clone(storage), path).map_err(|error| metadata_error(path, error))?;

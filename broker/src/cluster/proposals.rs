@@ -12,7 +12,7 @@ use crate::catalog::image::MetadataImage;
 use crate::catalog::metadata::CommitError;
 use crate::peer::messages::{ControllerRequest, Verdict};
 
-/// The time limit of a change. It covers the election of a new controller.
+/// The time limit of a change, without the time that this broker's disk takes. It covers the election of a new controller.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(8);
 
 /// Commits the changes of `decide`, and returns its result once this broker's image has them.
@@ -23,9 +23,9 @@ pub(crate) async fn propose<T>(
     cluster: &Cluster,
     mut decide: impl FnMut(&MetadataImage) -> (Vec<Change>, T),
 ) -> Result<T, CommitError> {
-    let deadline = Instant::now() + TIMEOUT;
+    let mut deadline = Instant::now() + TIMEOUT;
     let timed_out = |_| CommitError::Unconfirmed { reason: format!("no response within {TIMEOUT:?}") };
-    let _turn = timeout_at(deadline, cluster.proposing.lock()).await.map_err(timed_out)?;
+    let turn = timeout_at(deadline, cluster.proposing.lock()).await.map_err(timed_out)?;
     loop {
         let image = broker.metadata.image();
         let (changes, result) = crate::environment::blocking(|| decide(&image));
@@ -36,9 +36,16 @@ pub(crate) async fn propose<T>(
             cluster.client.call_within(request, deadline.saturating_duration_since(Instant::now())).await;
         let Verdict { is_accepted, end_offset } =
             verdict.map_err(|error| CommitError::Unconfirmed { reason: error.to_string() })?;
-        timeout_at(deadline, broker.metadata.reaches(end_offset)).await.map_err(timed_out)?;
+        let mut committed = cluster.committed.subscribe();
+        let fetched = async { drop(committed.wait_for(|image| image.end_offset() >= end_offset).await) };
+        timeout_at(deadline, fetched).await.map_err(timed_out)?;
         if is_accepted {
+            drop(turn);
+            broker.metadata.reaches(end_offset).await;
             return Ok(result);
         }
+        let applying_since = Instant::now();
+        broker.metadata.reaches(end_offset).await;
+        deadline += applying_since.elapsed();
     }
 }

@@ -12,10 +12,11 @@ use super::node::{BrokerRole, Cluster, Startup};
 use crate::broker_state::BrokerState;
 use crate::catalog::image::MetadataImage;
 use crate::coordinators;
-use crate::disk_space::release_reserve;
+use crate::disk::space::release_reserve;
 use crate::environment::blocking;
 use crate::error_chain::chain;
-use crate::partition::partitions::Opening;
+use crate::partition::directories::Opening;
+use crate::partition::fault::FaultKind;
 use crate::partition::strays;
 
 /// The interval between attempts to open a replica, for example on a full disk.
@@ -65,6 +66,7 @@ pub(crate) async fn run(broker: &BrokerState, cluster: &Cluster) {
         tokio::select! {
             _ = committed.changed() => {}
             _ = epochs.changed() => {}
+            () = cluster.reopen_replicas.notified() => {}
             () = tokio::time::sleep(RETRY_INTERVAL), if applied.is_incomplete || !is_recorded => {}
         }
     }
@@ -125,22 +127,37 @@ impl Applied {
         let clean = is_first && broker.data_dir.was_clean();
         let no_checkpoint = Default::default();
         let high_watermarks = if is_first { &role.high_watermarks } else { &no_checkpoint };
-        let known = if self.is_incomplete { &none } else { &self.image };
+        let has_repairs = partitions.begin_repairs();
+        let known = if self.is_incomplete || has_repairs { &none } else { &self.image };
         let opened = partitions.open_assigned(known, image, Opening::Replica { clean, high_watermarks });
         *self = Self { image: Arc::clone(image), is_incomplete: opened.is_err() };
-        match opened.map_err(|error| chain(&error)) {
+        match opened {
             Ok(()) => cluster.health.clear(Problem::Replicas),
-            Err(error) if is_first => {
-                return Err(format!(
-                    "{error}. If the partition has other replicas, remove the directory to replicate it again"
-                ));
-            }
-            Err(error) => cluster.health.report(Problem::Replicas, error),
+            Err(error) => cluster.health.report(Problem::Replicas, chain(&error)),
+        }
+        if is_first {
+            check_unopened(broker, image)?;
         }
         cluster.applied_offset.send_replace(image.end_offset());
         cluster.has_opened_logs.store(true, Ordering::Release);
         Ok(())
     }
+}
+
+/// Fails if a log that cannot be opened may be the best copy of its partition. An election would wait for it in vain.
+fn check_unopened(broker: &BrokerState, image: &MetadataImage) -> Result<(), String> {
+    let checkpoint =
+        broker.cluster.as_ref().and_then(|cluster| cluster.broker.as_ref()).map(|role| &role.high_watermarks);
+    for (id, fault) in broker.partitions.faults() {
+        let is_new =
+            fault.kind == FaultKind::Transient && !checkpoint.is_some_and(|known| known.contains_key(&id));
+        let leader = image.partition(id.topic_id, id.index).and_then(|state| state.leader);
+        if !is_new && leader.is_none_or(|leader| leader == broker.node_id) {
+            let remedy = "If the partition has other replicas, start them first, or remove the directory";
+            return Err(format!("{}. {remedy}", fault.cause));
+        }
+    }
+    Ok(())
 }
 
 fn bind_to_quorum(broker: &BrokerState, image: &MetadataImage) -> Result<(), String> {

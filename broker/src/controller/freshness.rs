@@ -139,5 +139,5 @@ fn replace_files(broker: &BrokerState) -> io::Result<VoterFiles> {
          and is kept as {kept}"
     );
     let id = VoterId { node_id: broker.node_id, directory: random_id(broker.random.lock().as_mut()) };
-    VoterFiles::open(storage, broker.data_dir_path(), id, &broker.clock)
+    VoterFiles::open(storage, &broker.disk, id, &broker.clock)
 }

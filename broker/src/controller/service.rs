@@ -172,7 +172,11 @@ impl Controller {
             BrokerStatus::ShutDown
         } else {
             self.sessions.lock().note_heartbeat(heartbeat, self.now());
-            if heartbeat.is_ready { BrokerStatus::Active } else { current }
+            match heartbeat {
+                Heartbeat { wants_fence: true, .. } => BrokerStatus::Fenced,
+                Heartbeat { is_ready: true, .. } => BrokerStatus::Active,
+                _ => current,
+            }
         };
         if wanted == current {
             return Ok(image.end_offset());

@@ -11,7 +11,7 @@ use tidemill_protocol::messages::describe_log_dirs::{
 
 use super::RequestContext;
 use crate::broker_state::BrokerState;
-use crate::disk_space::DiskSpace;
+use crate::disk::space::DiskSpace;
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 1..=5;
 

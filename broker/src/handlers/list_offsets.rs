@@ -98,6 +98,7 @@ fn find(
             time if time >= 0 => log.offset_for_timestamp(time),
             _ => return Err(ErrorCode::InvalidRequest),
         };
+        let found = found.inspect_err(|error| partition.note_failed_read(error, log.end_offset() - 1));
         let found = found.map_err(|error: ReadError| errors::of_read(&error))?;
         Ok(found.filter(|found| found.offset < visible_end).map(|found| Answer {
             timestamp: found.timestamp,

@@ -3,7 +3,7 @@
 use tidemill_http::metrics::{Labels, Registry, gauge};
 
 use crate::broker_state::BrokerState;
-use crate::disk_space::DiskSpace;
+use crate::disk::space::DiskSpace;
 use crate::partition::partition::{Partition, Role};
 
 /// A metric's name, its help text, whether only the leader reports it, and its accessor.
@@ -35,6 +35,8 @@ pub(crate) fn collect(broker: &BrokerState, registry: &mut Registry) {
             partitions.iter().filter(|one| !is_of_leader || matches!(one.role(), Role::Leader { .. }));
         gauge(registry, name, help, reported.map(|one| (labels(one.topic(), one.id().index), read(one))));
     }
+    let damaged: usize = partitions.iter().map(|one| one.with_log(|log| log.damaged_batches().count())).sum();
+    broker.metrics.cleaner.damaged_batches.set(i64::try_from(damaged).unwrap_or(i64::MAX));
     let count = [(Labels::new(), partitions.len() as f64)];
     gauge(registry, "kafka_server_replicamanager_partitioncount", "Replicas on this broker", count);
     let path = broker.data_dir_path();

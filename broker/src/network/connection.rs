@@ -22,6 +22,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
+use tidemill_log::{StorageError, parse_partition_directory_name};
 use tidemill_protocol::ApiKey;
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio::time::Instant;
@@ -33,6 +34,7 @@ use super::response_writer::{EncodedResponse, ResponseWriter};
 use super::transport::Transport;
 use crate::broker_state::{BrokerState, Endpoint};
 use crate::handlers::{self, RequestContext, RequestError};
+use crate::partition::fault::{Fault, FaultKind, is_medium_error};
 use crate::security::listeners::ListenerSecurity;
 
 #[cfg(test)]
@@ -111,11 +113,24 @@ pub(crate) async fn serve(stream: Transport, options: ConnectionOptions) -> Resu
     };
     let ended = connection.serve_frames(stopping).await;
     match ended {
-        Err(ConnectionError::Write(_)) => {}
+        Err(ConnectionError::Write(ref error)) => note_unreadable_segment(&broker, error),
         // Still send the responses that were completed before the error.
         _ => connection.flush().await?,
     }
     ended
+}
+
+/// Records the fault of a replica whose records the disk did not deliver while they were sent.
+fn note_unreadable_segment(broker: &BrokerState, error: &io::Error) {
+    let cause = error.get_ref().and_then(|cause| cause.downcast_ref::<StorageError>());
+    // Other errors can come from a truncation after a leader change.
+    let Some(cause) = cause.filter(|cause| is_medium_error(&cause.source)) else { return };
+    let directory = cause.path.parent().and_then(|parent| parent.file_name()?.to_str());
+    if let Some((topic, index)) = directory.and_then(parse_partition_directory_name)
+        && let Ok(partition) = broker.leader_by_name(topic, index)
+    {
+        partition.note_fault(Fault::new(FaultKind::Corrupt, cause).until_deleted(partition.high_watermark()));
+    }
 }
 
 impl<'a> Connection<'a> {

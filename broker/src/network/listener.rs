@@ -53,6 +53,9 @@ pub(crate) async fn run(
 ) {
     let mut stopping = broker.stopping.clone();
     let mut connections = JoinSet::new();
+    let mut disk = broker.disk.subscribe();
+    // Requests would wait for the disk, and this broker's metadata may name it as their leader.
+    let is_stuck = || broker.cluster.is_some() && !is_controller && broker.disk.state().is_hanging;
     let controller_places = Arc::new(Semaphore::new(MAX_CONTROLLER_CONNECTIONS));
     while !*stopping.borrow() {
         tokio::select! {
@@ -63,7 +66,7 @@ pub(crate) async fn run(
                     connections.spawn(async move { served.await; drop(place) });
                 }
                 // Closing the connection makes the client try another broker.
-                Ok(_) if broker.cluster.as_ref().is_some_and(|cluster| !cluster.has_opened_logs()) => {}
+                Ok(_) if is_stuck() || broker.cluster.as_ref().is_some_and(|cluster| !cluster.has_opened_logs()) => {}
                 Ok((stream, peer)) => {
                     let limit = limit_for(&broker, peer.ip());
                     let Some(admitted) = broker.connections_by_address.admit(peer.ip(), limit) else {
@@ -80,6 +83,7 @@ pub(crate) async fn run(
                     tokio::time::sleep(std::time::Duration::from_millis(100)).await;
                 }
             },
+            _ = disk.changed() => if is_stuck() { connections.abort_all() },
             _ = stopping.changed() => {}
         }
         while let Some(ended) = connections.try_join_next() {

@@ -16,7 +16,7 @@ pub(crate) struct CleanerMetrics {
     pub(super) max_dirty_percent: Gauge,
     pub(super) bytes_scrubbed: Counter<u64, AtomicU64>,
     pub(super) walks: Counter<u64, AtomicU64>,
-    pub(super) damaged_batches: Gauge,
+    pub(crate) damaged_batches: Gauge,
 }
 
 impl CleanerMetrics {

@@ -8,6 +8,7 @@ use tidemill_log::{AbortedTransaction, AppendOptions, AppendOrigin, EpochOffset,
 use tidemill_protocol::ErrorCode;
 use tokio::sync::oneshot;
 
+use super::fault::Fault;
 use super::leadership::{FollowerFetch, LeaderOffsets, Leadership};
 use super::partition::{Partition, Role};
 use super::waiters::{Closed, FetchWaiter};
@@ -170,7 +171,7 @@ impl Leader {
 
     /// Reads whole batches that `isolation` lets the reader see. The result is valid if [`Self::is_current`] holds afterwards.
     pub(crate) fn read(&self, options: ReadOptions) -> Result<PartitionRead, ReadError> {
-        self.with_log(|log| {
+        let read = self.with_log(|log| {
             let high_watermark = self.high_watermark();
             let last_stable_offset = log.last_stable_offset(high_watermark);
             let end_offset = match options.isolation {
@@ -191,6 +192,14 @@ impl Leader {
                 log_start_offset,
                 aborted_transactions,
             })
-        })
+        });
+        read.inspect_err(|error| self.note_failed_read(error, options.fetch_offset))
+    }
+
+    /// Records a failed read from `offset`, unless the reader is at fault.
+    pub(crate) fn note_failed_read(&self, error: &ReadError, offset: i64) {
+        if let Some(fault) = Fault::of_read(error, offset) {
+            self.note_fault(fault);
+        }
     }
 }

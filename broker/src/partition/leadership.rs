@@ -59,7 +59,7 @@ pub(crate) struct LeaderOffsets {
     pub(crate) high_watermark: i64,
 }
 
-/// An ISR that a leader asks the controller for. Without the leader in it, the leader resigns.
+/// An ISR that a leader asks the controller for. A leader of release 0.2 resigns by leaving itself out.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct IsrProposal {
     pub(crate) partition_epoch: i32,
@@ -173,17 +173,8 @@ impl Leadership {
                 && follower.caught_up_at.is_some_and(|at| now.saturating_sub(at) > max_lag)
         };
         let lagging = self.followers.iter().filter(|(_, follower)| is_lagging(follower));
-        self.propose_without(&lagging.map(|(id, _)| *id).collect::<Vec<_>>());
-    }
-
-    /// Proposes to hand the partition to another member of the ISR, if there is one.
-    pub(crate) fn resign(&mut self) {
-        self.propose_without(&[self.node_id]);
-    }
-
-    fn propose_without(&mut self, removed: &[i32]) {
-        let isr = without(&self.state.isr, removed);
-        if self.proposed.is_none() && !isr.is_empty() && isr != self.state.isr {
+        let isr = without(&self.state.isr, &lagging.map(|(id, _)| *id).collect::<Vec<_>>());
+        if self.proposed.is_none() && isr != self.state.isr {
             self.proposed = Some(isr);
         }
     }

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use parking_lot::{Mutex, MutexGuard, RwLock};
+use parking_lot::{Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use tidemill_environment::Now;
 use tidemill_log::{
     AppendError, AppendOptions, AppendOrigin, AppendedInfo, MaintenanceError, PartitionLog, SyncError,
@@ -17,12 +17,18 @@ use tidemill_log::{
 };
 use tidemill_protocol::Uuid;
 
+use super::fault::{Fault, FaultKind};
 use super::group_commit::AppendFailure;
 use super::leadership::Leadership;
 use super::waiters::{Closed, Waiters};
 use crate::catalog::cluster::PartitionImage;
 use crate::config::flush_policy::FlushPolicy;
+use crate::environment::blocking;
 use crate::error_chain::chain;
+
+/// How long a network thread waits for a log before it hands its other tasks to another thread. The holder of the lock may
+/// be stuck on the disk.
+const LOCK_WAIT: Duration = Duration::from_millis(20);
 
 /// A partition's identity inside the broker. Names can be reused, ids cannot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -92,6 +98,7 @@ pub(crate) struct Partition {
     writes_fail: AtomicBool,
     /// Set after a failed sync.
     failed: AtomicBool,
+    fault: Mutex<Option<Fault>>,
     /// Held while the cleaner writes into the partition's directory.
     background: Mutex<()>,
 }
@@ -120,6 +127,7 @@ impl Partition {
             closed: AtomicBool::new(false),
             writes_fail: AtomicBool::new(false),
             failed: AtomicBool::new(false),
+            fault: Mutex::default(),
             background: Mutex::default(),
         }
     }
@@ -151,18 +159,18 @@ impl Partition {
 
     /// Calls `look` with the log under a read lock.
     pub(crate) fn with_log<T>(&self, look: impl FnOnce(&PartitionLog) -> T) -> T {
-        look(&self.log.read())
+        look(&self.read_log())
     }
 
     /// Calls `change` with the log under the write lock. Not for appends.
     pub(crate) fn with_log_mut<T>(&self, change: impl FnOnce(&mut PartitionLog) -> T) -> T {
-        change(&mut self.log.write())
+        change(&mut self.write_log())
     }
 
     /// Applies the partition's committed metadata. Blocks on disk I/O if the replica must now sync its log.
     pub(crate) fn assign(&self, assignment: Assignment, now: Duration) {
         let Assignment { node_id, state, min_isr, syncs } = assignment;
-        let log = self.log.write();
+        let log = self.write_log();
         let role = match state.leader {
             Some(leader) if leader == node_id => Role::Leader { epoch: state.leader_epoch },
             Some(_) => Role::Follower { epoch: state.leader_epoch },
@@ -192,7 +200,7 @@ impl Partition {
 
     /// Gives up the role, because the broker's registration has ended.
     pub(crate) fn make_idle(&self) {
-        let _log = self.log.write();
+        let _log = self.write_log();
         self.set_role(Role::Idle);
     }
 
@@ -212,7 +220,7 @@ impl Partition {
         now: Duration,
         change: impl FnOnce(&PartitionLog, &mut Leadership) -> T,
     ) -> Option<T> {
-        let log = self.log.read();
+        let log = self.read_log();
         let mut leadership = self.leadership.lock();
         let leadership = leadership.as_mut()?;
         let result = change(&log, leadership);
@@ -261,12 +269,15 @@ impl Partition {
         let config = self.with_log(|log| log.config().clone());
         let batches = ValidatedBatches::new(records, options.origin, &config, now)?;
         let (epoch, is_replica) = (options.leader_epoch, options.origin == AppendOrigin::Replica);
-        let mut log = self.log.write();
+        let mut log = self.write_log();
         if self.role() != if is_replica { Role::Follower { epoch } } else { Role::Leader { epoch } } {
             return Err(AppendFailure::Closed);
         }
         let appended = log.append_validated(batches, options, now);
         self.log_write_state(&appended);
+        if let Err(error @ (AppendError::Storage(_) | AppendError::Refused(_))) = &appended {
+            self.note_failed_write(&log, error);
+        }
         let appended = appended?;
         if let Some(leadership) = &*self.leadership.lock() {
             self.advance(&log, leadership, now.monotonic);
@@ -284,7 +295,7 @@ impl Partition {
         // Cleared first: an append during the sync puts the partition on the list again.
         self.awaits_sync.store(false, Ordering::Release);
         let ticket = {
-            let mut log = self.log.write();
+            let mut log = self.write_log();
             // The directory may belong to a recreated topic by now.
             if self.is_closed() {
                 return;
@@ -293,7 +304,7 @@ impl Partition {
             log.begin_sync()
         };
         let outcome = ticket.run();
-        let synced = self.log.write().complete_sync(outcome);
+        let synced = self.write_log().complete_sync(outcome);
         match synced {
             Ok(()) => drop(self.lead(now, |_, _| {})),
             Err(_) if self.is_closed() => {}
@@ -309,7 +320,7 @@ impl Partition {
         epoch: i32,
         change: impl FnOnce(&mut PartitionLog) -> Result<(), MaintenanceError>,
     ) -> Result<(), MaintenanceError> {
-        let mut log = self.log.write();
+        let mut log = self.write_log();
         if self.role() != (Role::Follower { epoch }) || self.is_closed() {
             return Ok(());
         }
@@ -317,8 +328,8 @@ impl Partition {
         let high_watermark = self.high_watermark().clamp(log.start_offset(), log.end_offset());
         self.high_watermark.store(high_watermark, Ordering::Release);
         self.replaced_from.fetch_min(log.end_offset(), Ordering::AcqRel);
-        if let Err(error) = log.check_writable() {
-            self.fail(&error);
+        if let Err(error) = &changed {
+            self.note_failed_write(&log, error);
         }
         changed
     }
@@ -336,7 +347,7 @@ impl Partition {
 
     /// Adopts the offsets in a leader's fetch response, unless the leader epoch has changed.
     pub(crate) fn follow_leader(&self, epoch: i32, high_watermark: i64, copied_by_all: i64) {
-        let log = self.log.read();
+        let log = self.read_log();
         if self.role() == (Role::Follower { epoch }) {
             self.high_watermark.fetch_max(high_watermark.min(log.end_offset()), Ordering::AcqRel);
             self.copied_by_all.store(copied_by_all, Ordering::Release);
@@ -356,7 +367,7 @@ impl Partition {
     /// Fails every waiting request and all later appends and waits. Returns once no append is running.
     pub(crate) fn close(&self, reason: Closed) {
         self.closed.store(true, Ordering::Release);
-        drop(self.log.write());
+        drop(self.write_log());
         self.waiters.lock().close(reason);
     }
 
@@ -372,6 +383,24 @@ impl Partition {
     /// Returns whether a sync has failed, after which the log rejects writes.
     pub(crate) fn has_failed(&self) -> bool {
         self.failed.load(Ordering::Acquire)
+    }
+
+    /// Returns the current storage failure, if any. It does not wait for the log.
+    pub(crate) fn fault(&self) -> Option<Fault> {
+        let is_deleted = |offset| self.log.try_read().is_some_and(|log| offset < log.start_offset());
+        let mut fault = self.fault.lock();
+        fault.take_if(|fault| {
+            fault.has_passed() || (!self.has_failed() && fault.offset.is_some_and(is_deleted))
+        });
+        fault.clone()
+    }
+
+    /// Records a storage failure, unless a more severe one is known.
+    pub(crate) fn note_fault(&self, fault: Fault) {
+        let mut known = self.fault.lock();
+        if known.as_ref().is_none_or(|known| known.kind <= fault.kind) {
+            *known = Some(fault);
+        }
     }
 
     /// Logs the first append that the disk rejects, and the first that succeeds afterwards.
@@ -393,10 +422,27 @@ impl Partition {
         self.log.into_inner()
     }
 
+    fn note_failed_write(&self, log: &PartitionLog, error: &dyn std::error::Error) {
+        match log.check_writable() {
+            Ok(()) => self.note_fault(Fault::new(FaultKind::Transient, error)),
+            Err(error) => self.fail(&error),
+        }
+    }
+
     fn fail(&self, error: &SyncError) {
-        tracing::error!(topic = %self.topic, partition = self.id.index, %error,
-            "sync failed: the log rejects writes until the broker is restarted");
-        self.failed.store(true, Ordering::Release);
+        if !self.failed.swap(true, Ordering::AcqRel) {
+            tracing::error!(topic = %self.topic, partition = self.id.index, %error,
+                "sync failed: the log rejects writes until it is copied from another replica or the broker is restarted");
+        }
+        self.note_fault(Fault::new(FaultKind::Unsynced, error));
         self.waiters.lock().close(Closed::SyncFailed);
+    }
+
+    fn read_log(&self) -> RwLockReadGuard<'_, PartitionLog> {
+        self.log.try_read_for(LOCK_WAIT).unwrap_or_else(|| blocking(|| self.log.read()))
+    }
+
+    fn write_log(&self) -> RwLockWriteGuard<'_, PartitionLog> {
+        self.log.try_write_for(LOCK_WAIT).unwrap_or_else(|| blocking(|| self.log.write()))
     }
 }

@@ -1,22 +1,19 @@
 //! The set of all partitions on this broker: opened at startup, and created or deleted as metadata changes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::{Mutex, RwLock};
 use tidemill_environment::{Clock, Now};
-use tidemill_log::{
-    LogConfig, OpenError, OpenOptions, PartitionLog, PartitionMetadata, PartitionMetadataError,
-    RecoveryReport, Storage, StorageError, deleted_directory_name, partition_directory_name,
-};
+use tidemill_log::{LogConfig, PartitionLog, Storage};
 
-use tidemill_protocol::Uuid;
-
-use super::partition::{Assignment, Partition, PartitionId};
+use super::directories::{Directories, OpenPartitionError, OpenRequest, Opening};
+use super::fault::{Fault, FaultKind};
+use super::partition::{Assignment, Partition, PartitionId, Role};
 use super::waiters::Closed;
-use super::{parallel, strays};
+use super::{parallel, set_aside};
 use crate::catalog::image::{MetadataImage, TopicImage};
 use crate::catalog::recovery;
 use crate::config::broker_config::FlushBeforeAck;
@@ -30,12 +27,23 @@ pub(crate) type LogConfigOf =
 /// Every replica on this broker.
 pub(crate) struct Partitions {
     by_id: RwLock<BTreeMap<PartitionId, Arc<Partition>>>,
+    /// In a cluster, the assigned replicas that are not open.
+    unopened: Mutex<BTreeMap<PartitionId, Unopened>>,
+    /// The failed replicas that have given up their logs.
+    repairs: Mutex<BTreeSet<PartitionId>>,
     node_id: i32,
-    storage: Arc<dyn Storage>,
-    data_dir: PathBuf,
+    directories: Directories,
     clock: Arc<dyn Clock>,
     flush_before_ack: Option<FlushBeforeAck>,
     log_config_of: LogConfigOf,
+}
+
+/// A replica that could not be opened, or that was closed for a repair.
+struct Unopened {
+    topic: Arc<str>,
+    fault: Fault,
+    /// After a failed sync, the offset from which the records may be only in the page cache.
+    trusted_end: Option<i64>,
 }
 
 /// Options for [`Partitions::new`].
@@ -49,50 +57,8 @@ pub(crate) struct PartitionsOptions {
     pub(crate) log_config_of: LogConfigOf,
 }
 
-/// A partition log cannot be opened. This is fatal at startup, because serving the topic without the
-/// partition would look like data loss.
-#[derive(Debug, thiserror::Error)]
-#[error("cannot open partition {index} of topic {topic} in {path}")]
-pub(crate) struct OpenPartitionError {
-    topic: Arc<str>,
-    index: i32,
-    path: PathBuf,
-    source: Box<OpenPartitionReason>,
-}
-
-/// The cause of an `OpenPartitionError`.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum OpenPartitionReason {
-    #[error(transparent)]
-    Log(#[from] OpenError),
-    #[error(transparent)]
-    Metadata(#[from] PartitionMetadataError),
-    #[error(transparent)]
-    Storage(#[from] StorageError),
-    #[error(
-        "the directory belongs to topic id {found}, not {expected}; move it away and restore this topic's directory"
-    )]
-    OtherTopic { found: Uuid, expected: Uuid },
-    #[error("the directory belongs to topic {0}, because the file system ignores case; choose another name")]
-    SameDirectory(Arc<str>),
-}
-
 /// The replication factor from which replication replaces fsync by default.
 const UNSYNCED_FROM_REPLICAS: usize = 3;
-
-/// Whether a partition is new or must exist.
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum Opening<'a> {
-    New,
-    Existing {
-        clean: bool,
-    },
-    /// A replica in a cluster, which is created if it does not exist.
-    Replica {
-        clean: bool,
-        high_watermarks: &'a BTreeMap<PartitionId, i64>,
-    },
-}
 
 /// The partitions of `new` that `old` does not have.
 fn added<'a>(old: &MetadataImage, new: &'a MetadataImage) -> Vec<(&'a TopicImage, i32)> {
@@ -108,7 +74,16 @@ impl Partitions {
     pub(crate) fn new(options: PartitionsOptions) -> Self {
         let PartitionsOptions { node_id, storage, data_dir, clock, flush_before_ack, log_config_of } =
             options;
-        Self { by_id: RwLock::default(), node_id, storage, data_dir, clock, flush_before_ack, log_config_of }
+        Self {
+            by_id: RwLock::default(),
+            unopened: Mutex::default(),
+            repairs: Mutex::default(),
+            node_id,
+            directories: Directories { storage, data_dir },
+            clock,
+            flush_before_ack,
+            log_config_of,
+        }
     }
 
     pub(crate) fn get(&self, id: PartitionId) -> Option<Arc<Partition>> {
@@ -117,12 +92,62 @@ impl Partitions {
 
     /// Returns the storage that holds all partitions.
     pub(crate) fn storage(&self) -> &Arc<dyn Storage> {
-        &self.storage
+        &self.directories.storage
     }
 
     /// Returns all replicas.
     pub(crate) fn all(&self) -> Vec<Arc<Partition>> {
         self.by_id.read().values().cloned().collect()
+    }
+
+    /// Returns the current storage failures, including those of the replicas that cannot be opened.
+    pub(crate) fn faults(&self) -> Vec<(PartitionId, Fault)> {
+        let mut faults: Vec<_> =
+            self.by_id.read().iter().filter_map(|(id, partition)| Some((*id, partition.fault()?))).collect();
+        faults.extend(self.unopened.lock().iter().map(|(id, unopened)| (*id, unopened.fault.clone())));
+        faults
+    }
+
+    /// Marks a failed replica for [`Self::begin_repairs`]. It must no longer be eligible as a leader. Returns the name under
+    /// which its directory will be set aside, if it is corrupt.
+    pub(crate) fn request_repair(&self, id: PartitionId) -> Option<String> {
+        let (topic, fault) = self.topic_and_fault(id)?;
+        self.repairs.lock().insert(id);
+        (fault.kind == FaultKind::Corrupt).then(|| set_aside::name_of(&topic, id))
+    }
+
+    fn topic_and_fault(&self, id: PartitionId) -> Option<(Arc<str>, Fault)> {
+        match self.get(id) {
+            Some(partition) => Some((Arc::clone(partition.topic()), partition.fault()?)),
+            None => self
+                .unopened
+                .lock()
+                .get(&id)
+                .map(|unopened| (Arc::clone(&unopened.topic), unopened.fault.clone())),
+        }
+    }
+
+    /// Closes the marked replicas, and returns whether there were any. The next [`Self::open_assigned`] opens a corrupt one
+    /// empty, and another without its unsynced records.
+    pub(crate) fn begin_repairs(&self) -> bool {
+        let requested = std::mem::take(&mut *self.repairs.lock());
+        for &id in &requested {
+            let Some((topic, fault)) = self.topic_and_fault(id) else { continue };
+            // An unclean election may have chosen it since.
+            if self.get(id).is_some_and(|partition| !matches!(partition.role(), Role::Follower { .. })) {
+                continue;
+            }
+            tracing::warn!(%topic, partition = id.index, cause = fault.cause, "repairing a replica from its leader");
+            let trusted_end =
+                self.retire(id).map(|partition| partition.with_log(PartitionLog::synced_offset));
+            if fault.kind == FaultKind::Corrupt
+                && let Err(error) = self.directories.set_aside(&topic, id)
+            {
+                tracing::error!(error = chain(&error), "cannot set a corrupt replica aside");
+            }
+            self.unopened.lock().insert(id, Unopened { topic, fault, trusted_end });
+        }
+        !requested.is_empty()
     }
 
     /// Opens every partition of `image`, several at a time; `clean` skips the scan for torn tails.
@@ -149,7 +174,7 @@ impl Partitions {
         let deleted = Mutex::new(Vec::new());
         parallel::for_each(partitions, |(topic, index)| deleted.lock().extend(self.detach(topic, index)));
         parallel::for_each(deleted.into_inner(), |path| {
-            if let Err(error) = PartitionLog::delete_directory(&*self.storage, &path) {
+            if let Err(error) = PartitionLog::delete_directory(&**self.storage(), &path) {
                 tracing::error!(error = chain(&error), "cannot delete a partition's directory");
             }
         });
@@ -273,7 +298,8 @@ impl Partitions {
 
     /// Closes every log and returns whether all closed cleanly. The partitions must no longer be in use.
     pub(crate) fn close_all(self) -> bool {
-        let clean = AtomicBool::new(true);
+        // A log that was not opened has not been recovered.
+        let clean = AtomicBool::new(self.unopened.into_inner().is_empty());
         parallel::for_each(self.by_id.into_inner().into_values().collect(), |partition| {
             if !close(partition) {
                 clean.store(false, Ordering::Relaxed);
@@ -289,33 +315,16 @@ impl Partitions {
         index: i32,
         opening: Opening<'_>,
     ) -> Result<(), OpenPartitionError> {
-        let path = self.directory(&topic.name, index);
-        let failed = |reason: OpenPartitionReason| OpenPartitionError {
-            topic: Arc::clone(&topic.name),
-            index,
-            path: path.clone(),
-            source: Box::new(reason),
-        };
-        let named = self.check_owner(image, topic, index, opening).map_err(failed)?;
-        let (config, flush_policy) = (self.log_config_of)(topic, image);
-        let now = self.clock.now();
-        let storage = Arc::clone(&self.storage);
-        let opened = match opening {
-            Opening::New => PartitionLog::open(storage, &path, config, OpenOptions { clean: true }, now),
-            Opening::Replica { clean, .. } => {
-                PartitionLog::open(storage, &path, config, OpenOptions { clean }, now)
-            }
-            Opening::Existing { clean } => {
-                PartitionLog::open_existing(storage, &path, config, OpenOptions { clean }, now)
-            }
-        };
-        let (log, report) = opened.map_err(|error| failed(error.into()))?;
-        if !named {
-            let metadata = PartitionMetadata { topic_id: topic.id };
-            metadata.write(&*self.storage, &path).map_err(|error| failed(error.into()))?;
-        }
-        log_recovery(&topic.name, index, &report);
         let id = PartitionId { topic_id: topic.id, index };
+        let (config, flush_policy) = (self.log_config_of)(topic, image);
+        let trusted_end = self.unopened.lock().get(&id).and_then(|unopened| unopened.trusted_end);
+        let request = OpenRequest { topic, index, config, opening, trusted_end };
+        let log = self.directories.open(image, request, self.clock.now()).inspect_err(|error| {
+            if matches!(opening, Opening::Replica { .. }) {
+                let topic = Arc::clone(&topic.name);
+                self.unopened.lock().insert(id, Unopened { topic, fault: error.fault(), trusted_end });
+            }
+        })?;
         let high_watermark = match opening {
             Opening::Replica { high_watermarks, .. } => high_watermarks.get(&id).copied().unwrap_or(0),
             // A standalone broker has committed everything that it has recovered.
@@ -323,44 +332,9 @@ impl Partitions {
         };
         let partition = Arc::new(Partition::new(id, Arc::clone(&topic.name), log, high_watermark));
         self.assign(&partition, image, topic, flush_policy);
-        self.by_id.write().insert(partition.id(), partition);
+        self.by_id.write().insert(id, partition);
+        self.unopened.lock().remove(&id);
         Ok(())
-    }
-
-    /// Returns whether the directory is marked with the topic's id. For a new partition, removes the remains of a
-    /// deleted topic, and moves aside those of an unknown one.
-    fn check_owner(
-        &self,
-        image: &MetadataImage,
-        topic: &TopicImage,
-        index: i32,
-        opening: Opening<'_>,
-    ) -> Result<bool, OpenPartitionReason> {
-        let topic_id = topic.id;
-        let path = &self.directory(&topic.name, index);
-        let Some(found) = PartitionMetadata::read(&*self.storage, path)?.map(|found| found.topic_id) else {
-            return Ok(false);
-        };
-        match (opening, image.topic_by_id(found)) {
-            _ if found == topic_id => Ok(true),
-            (Opening::Existing { .. }, _) => {
-                Err(OpenPartitionReason::OtherTopic { found, expected: topic_id })
-            }
-            (_, Some(owner)) => Err(OpenPartitionReason::SameDirectory(Arc::clone(&owner.name))),
-            (_, None) if image.deleted_topics().name_of(found) != Some(&topic.name) => {
-                strays::keep_stray(
-                    &*self.storage,
-                    &self.data_dir,
-                    &partition_directory_name(&topic.name, index),
-                )?;
-                Ok(false)
-            }
-            (_, None) => {
-                tracing::warn!(path = %path.display(), topic_id = %found, "removing the remains of a deleted topic");
-                PartitionLog::delete_directory(&*self.storage, path)?;
-                Ok(false)
-            }
-        }
     }
 
     /// Takes a replica out of service, so that its directory can be renamed. Returns `None` if it is not open.
@@ -373,32 +347,21 @@ impl Partitions {
         Some(partition)
     }
 
+    /// Takes a replica out of service, renames its directory for deletion and returns the new path.
+    fn detach(&self, topic: &TopicImage, index: i32) -> Option<PathBuf> {
+        let id = PartitionId { topic_id: topic.id, index };
+        let was_unopened = self.unopened.lock().remove(&id).is_some();
+        let is_own = self.retire(id).is_some() || (was_unopened && self.directories.belongs_to(topic, index));
+        is_own.then(|| self.directories.rename_for_deletion(topic, index))?
+    }
+
     fn keep_as_stray(&self, topic: &TopicImage, index: i32) {
-        self.retire(PartitionId { topic_id: topic.id, index });
-        let name = partition_directory_name(&topic.name, index);
-        if let Err(error) = strays::keep_stray(&*self.storage, &self.data_dir, &name) {
+        let id = PartitionId { topic_id: topic.id, index };
+        self.unopened.lock().remove(&id);
+        self.retire(id);
+        if let Err(error) = self.directories.keep_as_stray(topic, index) {
             tracing::error!(error = chain(&error), "cannot rename the directory of an unknown partition");
         }
-    }
-
-    /// Takes a partition out of service, renames its directory for deletion and returns the new path.
-    fn detach(&self, topic: &TopicImage, index: i32) -> Option<PathBuf> {
-        self.retire(PartitionId { topic_id: topic.id, index })?;
-        let path = self.directory(&topic.name, index);
-        let unique = u128::from_be_bytes(topic.id.0);
-        let deleted = self.data_dir.join(deleted_directory_name(&topic.name, index, unique));
-        // Renaming lets a topic of the same name be created immediately.
-        match self.storage.rename(&path, &deleted) {
-            Ok(()) => Some(deleted),
-            Err(error) => {
-                tracing::error!(error = chain(&error), "cannot rename the directory of a deleted partition");
-                None
-            }
-        }
-    }
-
-    fn directory(&self, topic: &str, index: i32) -> PathBuf {
-        self.data_dir.join(partition_directory_name(topic, index))
     }
 }
 
@@ -416,12 +379,5 @@ fn close(partition: Arc<Partition>) -> bool {
             tracing::error!(%topic, partition = index, "cannot close the log: still in use at shutdown");
             false
         }
-    }
-}
-
-fn log_recovery(topic: &str, index: i32, report: &RecoveryReport) {
-    if let Some(cut) = &report.cut {
-        tracing::warn!(topic, partition = index, path = %cut.path.display(), bytes = cut.bytes, reason = cut.reason,
-            end_offset = cut.end_offset, "truncated a torn write left by a crash; no synced data was lost");
     }
 }

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemill_log::{ScrubError, SegmentToScrub};
+use tidemill_log::{ReadError, ScrubError, SegmentToScrub};
 
+use super::fault::{Fault, FaultKind, is_medium_error};
 use super::io_pace::IoPace;
 use super::partition::Partition;
 use crate::broker_state::BrokerState;
@@ -48,7 +49,6 @@ impl Scrubber {
     fn walk(&self, bytes_per_second: f64) -> bool {
         let metrics = &self.broker.metrics.cleaner;
         let is_current = || self.config().is_some_and(|(_, now)| now == bytes_per_second);
-        let mut damaged = 0;
         for partition in self.broker.partitions.all() {
             let mut offset = 0;
             while let Some(segment) = next_segment(&partition, offset) {
@@ -65,15 +65,18 @@ impl Scrubber {
                     Err(ScrubError::Stopped) => {
                         return self.config().is_none_or(|(_, bytes_per_second)| self.walk(bytes_per_second));
                     }
-                    Err(error) => {
+                    Err(ScrubError::Storage(error)) => {
                         tracing::error!(topic = %partition.topic(), partition = partition.id().index,
-                        error = chain(&error), "cannot scrub a segment")
+                            error = chain(&error), "cannot scrub a segment");
+                        // Other errors can come from a truncation during the scrub.
+                        if is_medium_error(&error.source) {
+                            partition
+                                .note_fault(Fault::new(FaultKind::Corrupt, &error).until_deleted(offset - 1));
+                        }
                     }
                 }
             }
-            damaged += partition.with_log(|log| log.damaged_batches().count());
         }
-        metrics.damaged_batches.set(i64::try_from(damaged).unwrap_or(i64::MAX));
         metrics.walks.inc();
         true
     }
@@ -88,6 +91,8 @@ fn next_segment(partition: &Partition, offset: i64) -> Option<SegmentToScrub> {
         Err(error) => {
             tracing::error!(topic = %partition.topic(), partition = partition.id().index,
                 error = chain(&error), "cannot open a segment for scrubbing");
+            let start_offset = partition.with_log(|log| log.start_offset()).max(offset);
+            partition.note_fault(Fault::new(FaultKind::of_read(&error), &error).until_deleted(start_offset));
             None
         }
     }
@@ -103,5 +108,8 @@ fn report(partition: &Partition, segment: &SegmentToScrub, found: Vec<tidemill_l
         tracing::error!(topic = %partition.topic(), partition = partition.id().index,
             path = %batch.path.display(), position = batch.position, offset = batch.offset, reason = batch.reason,
             "a stored batch is corrupt; reads of it will fail");
+        let offset = batch.offset;
+        let error = ReadError::Damaged(Box::new(batch));
+        partition.note_fault(Fault::new(FaultKind::Corrupt, &error).until_deleted(offset));
     }
 }

@@ -144,6 +144,9 @@ pub(crate) struct Heartbeat {
     /// Whether its logs are open, so that it may be unfenced.
     pub(crate) is_ready: bool,
     pub(crate) is_shutting_down: bool,
+    /// Whether its disk hangs, so that it must be fenced.
+    #[serde(default)]
+    pub(crate) wants_fence: bool,
     /// Its replicas of offline partitions.
     pub(crate) log_ends: Vec<(PartitionKey, LogEnd)>,
 }

@@ -2,24 +2,26 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::path::Path;
 use std::sync::Arc;
 
 use openraft::EntryPayload;
 use tidemill_environment::Clock;
 use tidemill_log::Storage;
 
+use super::disk::VoterDisk;
 use super::log_store::{LogStore, failed};
 use super::starts::{REMOVED, VoterStarts};
 use super::state_machine::StateMachine;
 use super::stored::{Members, StoredSnapshot, VoterId};
 use crate::catalog::image::MetadataImage;
 use crate::catalog::recovery;
+use crate::disk::watch::DiskWatch;
 
 /// The log and the snapshot of a voter.
 pub(crate) struct VoterFiles {
     pub(crate) log: LogStore,
     pub(crate) metadata: StateMachine,
+    pub(super) disk: VoterDisk,
 }
 
 /// The state after the last entry of a voter's log, whether or not that entry is committed.
@@ -29,15 +31,18 @@ pub(crate) struct Latest {
 }
 
 impl VoterFiles {
-    /// Opens the files under `data_dir`, or creates them for the voter `new_id`.
+    /// Opens the files in the watched directory, or creates them for the voter `new_id`.
     pub(crate) fn open(
         storage: &Arc<dyn Storage>,
-        data_dir: &Path,
+        watch: &Arc<DiskWatch>,
         new_id: VoterId,
         clock: &Arc<dyn Clock>,
     ) -> io::Result<Self> {
-        let log = LogStore::open(Arc::clone(storage), data_dir, new_id, Arc::clone(clock))?;
-        Ok(Self { log, metadata: StateMachine::open(Arc::clone(storage), data_dir)? })
+        let disk = VoterDisk::new(Arc::clone(watch));
+        let data_dir = watch.data_dir();
+        let log = LogStore::open(Arc::clone(storage), data_dir, new_id, Arc::clone(clock), disk.clone())?;
+        let metadata = StateMachine::open(Arc::clone(storage), data_dir, disk.clone())?;
+        Ok(Self { log, metadata, disk })
     }
 
     /// Applies the whole log to a copy of the snapshot. Call it before Raft starts.

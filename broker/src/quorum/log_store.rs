@@ -16,10 +16,10 @@ use tidemill_environment::Clock;
 use tidemill_log::{AppendOptions, AppendOrigin, LogConfig, OpenOptions, PartitionLog, Storage};
 use tidemill_protocol::records::{BatchBuilder, BatchOptions};
 
+use super::disk::VoterDisk;
 use super::stored::{DIRECTORY, Position, StoredEntry, StoredVote, Types, VoterId};
 use crate::catalog::metadata_log::for_each_value;
-use crate::environment::blocking;
-use crate::error_chain::chain;
+use crate::error_chain::{chain, io_cause};
 use crate::json_file;
 
 /// The size of a segment, and the limit on the size of an entry.
@@ -28,15 +28,23 @@ const SEGMENT_BYTES: u32 = 64 << 20;
 /// The log of one voter. Clones share it.
 #[derive(Clone)]
 pub(crate) struct LogStore {
-    stored: Arc<Mutex<StoredLog>>,
+    /// Locked during a write.
+    files: Arc<Mutex<LogFiles>>,
+    /// Never locked during I/O, so that a hanging disk blocks no reader.
+    cache: Arc<Mutex<Cache>>,
+    disk: VoterDisk,
     clock: Arc<dyn Clock>,
 }
 
-struct StoredLog {
+struct LogFiles {
     storage: Arc<dyn Storage>,
     state_path: PathBuf,
-    state: State,
     log: PartitionLog,
+}
+
+/// The content of the files.
+struct Cache {
+    state: State,
     entries: BTreeMap<u64, EntryOf<Types>>,
 }
 
@@ -50,11 +58,12 @@ struct State {
 
 impl LogStore {
     /// Opens the log under `data_dir`, or creates it for the voter `new_id`.
-    pub(crate) fn open(
+    pub(super) fn open(
         storage: Arc<dyn Storage>,
         data_dir: &Path,
         new_id: VoterId,
         clock: Arc<dyn Clock>,
+        disk: VoterDisk,
     ) -> io::Result<Self> {
         let directory = data_dir.join(DIRECTORY);
         let state_path = directory.join("state.json");
@@ -74,99 +83,105 @@ impl LogStore {
         )
         .map_err(failed)?;
         let state = stored.unwrap_or(State { id: new_id, vote: None, purged: None });
-        let mut opened = StoredLog { storage, state_path, state, log, entries: BTreeMap::new() };
         if stored.is_none() {
-            if opened.log.end_offset() > 0 {
-                return Err(io::Error::other(format!("{} is missing", opened.state_path.display())));
+            if log.end_offset() > 0 {
+                return Err(io::Error::other(format!("{} is missing", state_path.display())));
             }
             for created in [&directory.join("log"), &directory, data_dir] {
-                opened.storage.sync_directory(created).map_err(failed)?;
+                storage.sync_directory(created).map_err(failed)?;
             }
-            opened.store(state)?;
+            json_file::store(&*storage, &state_path, &state).map_err(failed)?;
         }
-        opened.delete_purged(&*clock)?;
-        opened.load_entries()?;
-        Ok(Self { stored: Arc::new(Mutex::new(opened)), clock })
+        let mut files = LogFiles { storage, state_path, log };
+        files.delete_purged(state.purged, &*clock)?;
+        let cache = Cache { state, entries: files.load_entries()? };
+        Ok(Self { files: Arc::new(Mutex::new(files)), cache: Arc::new(Mutex::new(cache)), disk, clock })
     }
 
     pub(crate) fn id(&self) -> VoterId {
-        self.stored.lock().state.id
+        self.cache.lock().state.id
     }
 
     /// Returns whether the voter has ever had an entry.
     pub(crate) fn has_entries(&self) -> bool {
-        self.stored.lock().log.end_offset() > 0
+        let cache = self.cache.lock();
+        cache.state.purged.is_some() || !cache.entries.is_empty()
     }
 
     /// Returns the entries from `index` on.
     pub(super) fn entries_from(&self, index: u64) -> Vec<EntryOf<Types>> {
-        self.stored.lock().entries.range(index..).map(|(_, entry)| entry.clone()).collect()
+        self.cache.lock().entries.range(index..).map(|(_, entry)| entry.clone()).collect()
     }
 
     /// Votes for this voter in a new term, and returns the term's first position, which is at least `min_index`.
     pub(super) fn begin_term(&self, min_index: u64) -> io::Result<Position> {
-        let mut stored = self.stored.lock();
-        let term = stored.state.vote.map_or(0, |vote| VoteOf::<Types>::from(vote).leader_id.term) + 1;
-        let state =
-            State { vote: Some((&VoteOf::<Types>::new(term, stored.state.id)).into()), ..stored.state };
-        stored.store(state)?;
-        Ok(Position { term, index: stored.log.end_offset().unsigned_abs().max(min_index) })
+        let state = self.cache.lock().state;
+        let term = state.vote.map_or(0, |vote| VoteOf::<Types>::from(vote).leader_id.term) + 1;
+        self.store_vote(&VoteOf::<Types>::new(term, state.id))?;
+        Ok(Position { term, index: self.files.lock().log.end_offset().unsigned_abs().max(min_index) })
     }
 
     /// Deletes the entries up to and including `last`, which a snapshot has replaced.
     pub(super) fn purge_through(&self, last: Position) -> io::Result<()> {
-        let mut stored = self.stored.lock();
-        let state = State { purged: Some(last), ..stored.state };
-        stored.store(state)?;
-        stored.delete_purged(&*self.clock)
+        self.store_state(|state| state.purged = Some(last))?;
+        self.cache.lock().entries.retain(|index, _| *index > last.index);
+        self.files.lock().delete_purged(Some(last), &*self.clock)
+    }
+
+    fn store_vote(&self, vote: &VoteOf<Types>) -> io::Result<()> {
+        self.store_state(|state| state.vote = Some(vote.into()))
+    }
+
+    fn store_state(&self, edit: impl FnOnce(&mut State)) -> io::Result<()> {
+        let files = self.files.lock();
+        let mut state = self.cache.lock().state;
+        edit(&mut state);
+        json_file::store(&*files.storage, &files.state_path, &state).map_err(failed)?;
+        self.cache.lock().state = state;
+        Ok(())
     }
 }
 
-impl StoredLog {
-    fn store(&mut self, state: State) -> io::Result<()> {
-        json_file::store(&*self.storage, &self.state_path, &state).map_err(failed)?;
-        self.state = state;
-        Ok(())
-    }
-
-    fn load_entries(&mut self) -> io::Result<()> {
+impl LogFiles {
+    fn load_entries(&self) -> io::Result<BTreeMap<u64, EntryOf<Types>>> {
         let mut values = Vec::new();
         for_each_value(&self.log, |_, value| {
             values.push(serde_json::from_slice::<StoredEntry>(value));
             Ok(())
         })
         .map_err(failed)?;
+        let mut entries = BTreeMap::new();
         for entry in values {
             let entry = entry.ok().filter(|entry| entry.version <= StoredEntry::VERSION);
             let entry: EntryOf<Types> =
                 entry.ok_or_else(|| io::Error::other("a newer release has written the quorum's log"))?.into();
-            self.entries.insert(entry.log_id.index, entry);
+            entries.insert(entry.log_id.index, entry);
         }
-        Ok(())
+        Ok(entries)
     }
 
-    fn append(&mut self, entries: Vec<EntryOf<Types>>, clock: &dyn Clock) -> io::Result<()> {
-        for entry in entries {
+    /// Appends and syncs entries, and removes each from `entries` once it is written. A failed call can be repeated.
+    fn append(&mut self, entries: &mut &[EntryOf<Types>], clock: &dyn Clock) -> io::Result<()> {
+        while let Some((entry, rest)) = entries.split_first() {
             assert_eq!(offset(entry.log_id.index), self.log.end_offset(), "Raft appends without gaps");
-            let value = serde_json::to_vec(&StoredEntry::from(&entry))?;
+            let value = serde_json::to_vec(&StoredEntry::from(entry))?;
             let mut batch = BatchBuilder::new(BatchOptions::default());
             batch.try_append(clock.now().wall_ms, None, Some(&value), &[]);
             let options = AppendOptions { origin: AppendOrigin::Coordinator, leader_epoch: 0 };
             self.log.append(batch.build().map_err(failed)?, options, clock.now()).map_err(failed)?;
-            self.entries.insert(entry.log_id.index, entry);
+            *entries = rest;
         }
         let outcome = self.log.begin_sync().run();
         self.log.complete_sync(outcome).map_err(failed)
     }
 
-    /// Deletes the entries up to the stored purge point, which may be beyond the end of the log.
-    fn delete_purged(&mut self, clock: &dyn Clock) -> io::Result<()> {
-        let start = self.state.purged.map_or(0, |purged| purged.index + 1);
-        self.entries = self.entries.split_off(&start);
-        if offset(start) > self.log.end_offset() {
-            self.log.truncate_fully_and_start_at(offset(start), clock.now()).map_err(failed)
+    /// Deletes the entries up to `purged`, which may be beyond the end of the log.
+    fn delete_purged(&mut self, purged: Option<Position>, clock: &dyn Clock) -> io::Result<()> {
+        let start = offset(purged.map_or(0, |purged| purged.index + 1));
+        if start > self.log.end_offset() {
+            self.log.truncate_fully_and_start_at(start, clock.now()).map_err(failed)
         } else {
-            self.log.delete_records_before(offset(start)).map_err(failed)
+            self.log.delete_records_before(start).map_err(failed)
         }
     }
 }
@@ -176,11 +191,11 @@ impl RaftLogReader<Types> for LogStore {
         &mut self,
         range: R,
     ) -> io::Result<Vec<EntryOf<Types>>> {
-        Ok(self.stored.lock().entries.range(range).map(|(_, entry)| entry.clone()).collect())
+        Ok(self.cache.lock().entries.range(range).map(|(_, entry)| entry.clone()).collect())
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<VoteOf<Types>>> {
-        Ok(self.stored.lock().state.vote.map(Into::into))
+        Ok(self.cache.lock().state.vote.map(Into::into))
     }
 }
 
@@ -188,10 +203,10 @@ impl RaftLogStorage<Types> for LogStore {
     type LogReader = Self;
 
     async fn get_log_state(&mut self) -> io::Result<LogState<Types>> {
-        let stored = self.stored.lock();
-        let last_purged_log_id = stored.state.purged.map(Into::into);
+        let cache = self.cache.lock();
+        let last_purged_log_id = cache.state.purged.map(Into::into);
         let last_log_id =
-            stored.entries.last_key_value().map(|(_, entry)| entry.log_id).or(last_purged_log_id);
+            cache.entries.last_key_value().map(|(_, entry)| entry.log_id).or(last_purged_log_id);
         Ok(LogState { last_purged_log_id, last_log_id })
     }
 
@@ -200,11 +215,7 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &VoteOf<Types>) -> io::Result<()> {
-        blocking(|| {
-            let mut stored = self.stored.lock();
-            let state = State { vote: Some(vote.into()), ..stored.state };
-            stored.store(state)
-        })
+        self.disk.write(|| self.store_vote(vote)).await
     }
 
     async fn append<I>(&mut self, entries: I, callback: IOFlushed<Types>) -> io::Result<()>
@@ -212,22 +223,27 @@ impl RaftLogStorage<Types> for LogStore {
         I: IntoIterator<Item = EntryOf<Types>> + Send,
         I::IntoIter: Send,
     {
-        blocking(|| self.stored.lock().append(entries.into_iter().collect(), &*self.clock))?;
+        let entries: Vec<_> = entries.into_iter().collect();
+        let mut unwritten = entries.as_slice();
+        self.disk.write(|| self.files.lock().append(&mut unwritten, &*self.clock)).await?;
+        self.cache.lock().entries.extend(entries.into_iter().map(|entry| (entry.log_id.index, entry)));
         callback.io_completed(Ok(()));
         Ok(())
     }
 
     async fn truncate_after(&mut self, last_kept: Option<LogIdOf<Types>>) -> io::Result<()> {
         let end = last_kept.map_or(0, |id| id.index + 1);
-        blocking(|| {
-            let mut stored = self.stored.lock();
-            stored.entries.split_off(&end);
-            stored.log.truncate_to(offset(end), self.clock.now()).map_err(failed)
-        })
+        self.cache.lock().entries.split_off(&end);
+        let truncate = || {
+            // A truncation that fails for lack of space cannot be repeated, so a smaller write goes first.
+            self.store_state(|_| {})?;
+            self.files.lock().log.truncate_to(offset(end), self.clock.now()).map_err(failed)
+        };
+        self.disk.write(truncate).await
     }
 
     async fn purge(&mut self, last_purged: LogIdOf<Types>) -> io::Result<()> {
-        blocking(|| self.purge_through(last_purged.into()))
+        self.disk.write(|| self.purge_through(last_purged.into())).await
     }
 }
 
@@ -235,7 +251,7 @@ fn offset(index: u64) -> i64 {
     index.cast_signed()
 }
 
-/// Converts an error with all its causes.
+/// Converts an error with all its causes, and keeps the kind of an I/O error among them.
 pub(super) fn failed(error: impl std::error::Error + 'static) -> io::Error {
-    io::Error::other(chain(&error))
+    io::Error::new(io_cause(&error).map_or(io::ErrorKind::Other, io::Error::kind), chain(&error))
 }

@@ -8,8 +8,9 @@
 //! ```
 //!
 //! Reading order: `stored` and `wire` define the formats; `log_store`, `state_machine` and `network` implement the library's
-//! traits; `files` opens and recovers them; `starts` detects an old copy; `node` is the interface to the controller.
+//! traits; `disk` runs their writes; `files` opens and recovers them; `starts` detects an old copy; `node` is the interface to the controller.
 
+mod disk;
 pub(crate) mod files;
 pub(crate) mod log_store;
 pub(crate) mod network;

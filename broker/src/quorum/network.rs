@@ -13,6 +13,7 @@ use openraft::type_config::alias::{SnapshotOf, VoteOf};
 use openraft::{RaftNetworkFactory, RaftNetworkV2};
 use serde::de::DeserializeOwned;
 
+use super::disk::VoterDisk;
 use super::stored::{StoredSnapshot, Types, Voter, VoterId};
 use super::wire::{Append, AppendOutcome, Ballot, RaftRequest, SnapshotReceipt, TransferRejection};
 use crate::catalog::cluster::Address;
@@ -28,6 +29,7 @@ pub(super) const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) struct VoterClients {
     pub(super) peers: Arc<Peers>,
     pub(super) config: Arc<ClusterConfig>,
+    pub(super) disk: VoterDisk,
 }
 
 /// Sends messages to one voter.
@@ -36,6 +38,7 @@ pub(super) struct VoterClient {
     target: VoterId,
     address: Address,
     timeout: Duration,
+    disk: VoterDisk,
 }
 
 impl RaftNetworkFactory<Types> for VoterClients {
@@ -48,12 +51,14 @@ impl RaftNetworkFactory<Types> for VoterClients {
             target,
             address,
             timeout: self.config.election_timeout * 3,
+            disk: self.disk.clone(),
         }
     }
 }
 
 impl VoterClient {
     async fn call<T: DeserializeOwned>(&self, request: RaftRequest) -> Result<T, Unreachable<Types>> {
+        self.disk.check_usable().map_err(|error| Unreachable::new(&error))?;
         let timeout =
             if matches!(request, RaftRequest::Snapshot { .. }) { SNAPSHOT_TIMEOUT } else { self.timeout };
         let request = PeerRequest::Raft { target: self.target, request };

@@ -62,7 +62,8 @@ impl QuorumNode {
             backoff: Some("50ms 100ms ...200ms".to_owned()),
             ..Config::default()
         };
-        let clients = VoterClients { peers: Arc::new(peers), config: Arc::clone(&config) };
+        let clients =
+            VoterClients { peers: Arc::new(peers), config: Arc::clone(&config), disk: files.disk.clone() };
         let settings = Arc::new(settings.validate().map_err(failed)?);
         let starting =
             Raft::new(files.log.id(), settings, clients, files.log.clone(), files.metadata.clone());
@@ -115,7 +116,7 @@ impl QuorumNode {
     /// Returns the term if this node is the active controller: it leads, has applied the entries of all earlier terms, and
     /// has recently heard from a majority.
     pub(crate) fn active_term(&self) -> Result<u64, Rejection> {
-        if self.failure().is_some() {
+        if self.failure().is_some() || self.files.disk.check_usable().is_err() {
             return Err(Rejection::NotController { leader: None });
         }
         self.metrics(|metrics| {
@@ -156,6 +157,7 @@ impl QuorumNode {
 
     /// Handles a message from another voter, and returns the response.
     pub(crate) async fn handle(&self, request: RaftRequest) -> io::Result<Box<RawValue>> {
+        self.files.disk.check_usable()?;
         let raft = &self.raft;
         let own_vote = self.metrics(|metrics| metrics.vote);
         Ok(match request {

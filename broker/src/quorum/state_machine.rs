@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use tidemill_log::Storage;
 use tokio::sync::watch;
 
+use super::disk::VoterDisk;
 use super::log_store::failed;
 use super::stored::{DIRECTORY, Members, Record, StoredSnapshot, Types};
 use crate::catalog::change;
@@ -30,6 +31,7 @@ pub(crate) struct StateMachine {
     applied: Arc<Mutex<Applied>>,
     image: watch::Sender<Arc<MetadataImage>>,
     storage: Arc<dyn Storage>,
+    disk: VoterDisk,
     /// The path of the snapshot. Its lock serializes the writers.
     snapshot_path: Arc<Mutex<PathBuf>>,
 }
@@ -45,10 +47,10 @@ struct Applied {
 
 impl StateMachine {
     /// Loads the snapshot under `data_dir`, if there is one.
-    pub(crate) fn open(storage: Arc<dyn Storage>, data_dir: &Path) -> io::Result<Self> {
+    pub(super) fn open(storage: Arc<dyn Storage>, data_dir: &Path, disk: VoterDisk) -> io::Result<Self> {
         let snapshot_path = Arc::new(Mutex::new(data_dir.join(DIRECTORY).join("snapshot.json")));
         let machine =
-            Self { applied: Arc::default(), image: watch::Sender::default(), storage, snapshot_path };
+            Self { applied: Arc::default(), image: watch::Sender::default(), storage, disk, snapshot_path };
         if let Some(snapshot) = machine.load()? {
             machine.restore(&snapshot)?;
         }
@@ -160,7 +162,7 @@ impl RaftSnapshotBuilder<Types> for StateMachine {
     type SnapshotData = StoredSnapshot;
 
     async fn build_snapshot(&mut self) -> io::Result<SnapshotOf<Types, StoredSnapshot>> {
-        blocking(|| self.store()).map(described)
+        self.disk.write(|| self.store()).await.map(described)
     }
 }
 
@@ -204,7 +206,7 @@ impl RaftStateMachine<Types> for StateMachine {
         _: &SnapshotMetaOf<Types>,
         snapshot: StoredSnapshot,
     ) -> io::Result<()> {
-        blocking(|| self.install(&snapshot))
+        self.disk.write(|| self.install(&snapshot)).await
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<SnapshotOf<Types, StoredSnapshot>>> {

@@ -1,6 +1,6 @@
 //! Keeps one fetcher running for each broker that leads a partition which this broker follows.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tokio::sync::watch;
@@ -9,16 +9,18 @@ use tokio::task::JoinSet;
 use super::fetcher::{self, Followed, Work};
 use crate::broker_state::BrokerState;
 use crate::catalog::image::MetadataImage;
-use crate::partition::partition::Role;
+use crate::partition::partition::{PartitionId, Role};
 
 /// Runs for the life of the broker.
 pub(crate) async fn run(broker: Arc<BrokerState>) {
+    let Some(cluster) = &broker.cluster else { return };
+    let mut withdrawn = cluster.withdrawn.subscribe();
     let mut images = broker.metadata.subscribe();
     let mut fetchers: BTreeMap<i32, watch::Sender<Work>> = BTreeMap::new();
     let mut tasks = JoinSet::new();
     loop {
         let image = Arc::clone(&images.borrow_and_update());
-        let wanted = work_by_leader(&broker, &image);
+        let wanted = work_by_leader(&broker, &image, &withdrawn.borrow_and_update());
         // A fetcher ends when its sender is dropped.
         fetchers.retain(|leader, fetcher| wanted.contains_key(leader) && !fetcher.is_closed());
         for (leader, work) in wanted {
@@ -34,6 +36,7 @@ pub(crate) async fn run(broker: Arc<BrokerState>) {
         }
         tokio::select! {
             _ = images.changed() => {}
+            _ = withdrawn.changed() => {}
             Some(ended) = tasks.join_next() => {
                 if let Err(error) = ended {
                     tracing::error!(%error, "a fetcher panicked; restarting it");
@@ -44,10 +47,16 @@ pub(crate) async fn run(broker: Arc<BrokerState>) {
     }
 }
 
-fn work_by_leader(broker: &BrokerState, image: &MetadataImage) -> BTreeMap<i32, Work> {
+fn work_by_leader(
+    broker: &BrokerState,
+    image: &MetadataImage,
+    withdrawn: &BTreeSet<PartitionId>,
+) -> BTreeMap<i32, Work> {
     let mut work = BTreeMap::new();
     let Some(own) = image.brokers().get(&broker.node_id) else { return work };
-    for partition in broker.partitions.all() {
+    for partition in
+        broker.partitions.all().into_iter().filter(|partition| !withdrawn.contains(&partition.id()))
+    {
         let Role::Follower { epoch } = partition.role() else { continue };
         let id = partition.id();
         let leader = image

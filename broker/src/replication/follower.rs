@@ -74,7 +74,7 @@ pub(super) async fn apply(
     }
     // The next fetch reports the log end offset as durable.
     if partition.syncs() && partition.with_log(|log| log.synced_offset() < log.end_offset()) {
-        blocking(|| partition.sync(broker.clock.now().monotonic));
+        broker.disk.run(|| partition.sync(broker.clock.now().monotonic)).await;
     }
     // For followers, the leader puts the offset that all replicas have copied in place of the last stable offset.
     partition.follow_leader(epoch, data.high_watermark, data.last_stable_offset);

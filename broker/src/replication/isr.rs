@@ -5,7 +5,6 @@ use std::time::Duration;
 use crate::broker_state::BrokerState;
 use crate::cluster::controller_client::RETRY_BACKOFF;
 use crate::cluster::node::Cluster;
-use crate::environment::blocking;
 use crate::error_chain::chain;
 use crate::partition::high_watermarks::{self, HighWatermark};
 use crate::partition::leadership::IsrProposal;
@@ -38,11 +37,7 @@ fn collect(broker: &BrokerState, max_lag: Duration) -> Vec<(PartitionKey, IsrPro
     let partitions = broker.partitions.all().into_iter();
     let proposals = partitions.filter_map(|partition| {
         let proposal = partition.lead(now, |log, leadership| {
-            if partition.has_failed() {
-                leadership.resign();
-            } else {
-                leadership.remove_lagging(log.end_offset(), max_lag, now);
-            }
+            leadership.remove_lagging(log.end_offset(), max_lag, now);
             leadership.proposal()
         })??;
         tracing::debug!(topic = %partition.topic(), partition = partition.id().index, isr = ?proposal.isr, "proposing an ISR");
@@ -57,7 +52,7 @@ pub(crate) async fn checkpoint_regularly(broker: &BrokerState, cluster: &Cluster
     loop {
         tokio::time::sleep(cluster.config.checkpoint_interval).await;
         if cluster.has_opened_logs() {
-            blocking(|| checkpoint(broker, &mut stored));
+            broker.disk.run(|| checkpoint(broker, &mut stored)).await;
         }
     }
 }

@@ -163,6 +163,12 @@ impl StoredFile {
         Self { path, handle }
     }
 
+    /// Returns the handle, for a storage that wraps another.
+    #[must_use]
+    pub fn into_handle(self) -> Box<dyn FileHandle> {
+        self.handle
+    }
+
     /// Returns the path at which the file was opened. It may have been renamed or removed since.
     #[must_use]
     pub fn path(&self) -> &Path {

@@ -232,7 +232,8 @@ fn a_snapshot_rebuilds_the_image() {
 fn a_directory_from_before_the_last_active_registration_is_rejected() {
     let mut cluster = Cluster::new();
     let backup_epoch = cluster.epoch(2);
-    let from_backup = |cluster: &Cluster| Register { last_epoch: Some(backup_epoch), ..cluster.request(2, "disk") };
+    let from_backup =
+        |cluster: &Cluster| Register { last_epoch: Some(backup_epoch), ..cluster.request(2, "disk") };
     // A broker that crashes before it has stored its new epoch has not become active in it.
     for _ in 0..2 {
         let request = from_backup(&cluster);
@@ -275,7 +276,12 @@ fn each_recovery_from_the_same_copy_issues_new_ids_and_epochs() {
     let copy = Cluster::new().0;
     let counters = |image: &MetadataImage| {
         let state = image.partition(KEY.topic.0, 0).unwrap();
-        [image.end_offset(), image.producer_ids_end(), state.leader_epoch.into(), state.partition_epoch.into()]
+        [
+            image.end_offset(),
+            image.producer_ids_end(),
+            state.leader_epoch.into(),
+            state.partition_epoch.into(),
+        ]
     };
     let first = recovery::recover(&copy, TODAY_MS).unwrap();
     let second = recovery::recover(&copy, TODAY_MS + 3_600_000).unwrap();

@@ -6,11 +6,14 @@
 
 use std::fs::{self, OpenOptions};
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use rustix::fs::{FallocateFlags, fallocate, statvfs};
 use tokio::sync::watch;
+
+use super::watch::DiskWatch;
 
 /// A file system with fewer usable bytes counts as full, in the log and in health checks.
 pub const FULL_DISK_BYTES: i64 = 1 << 20;
@@ -39,7 +42,7 @@ impl DiskSpace {
 }
 
 /// Returns whether the file system of `path` is full.
-pub(crate) fn is_full(path: &Path) -> bool {
+fn is_full(path: &Path) -> bool {
     DiskSpace::of(path).is_some_and(|space| space.usable_bytes < FULL_DISK_BYTES)
 }
 
@@ -60,24 +63,16 @@ fn allocate_reserve(data_dir: &Path) -> io::Result<()> {
     }
 }
 
-/// Maintains the reserve and logs each time the disk fills up or has space again, until `stopping` turns true.
-pub(crate) async fn watch(data_dir: PathBuf, mut stopping: watch::Receiver<bool>) {
-    let mut was_full = false;
+/// Maintains the reserve and reports the free space to `disk`, until `stopping` turns true.
+pub(crate) async fn watch(disk: Arc<DiskWatch>, mut stopping: watch::Receiver<bool>) {
     while !*stopping.borrow() {
-        let is_full = tokio::task::block_in_place(|| {
-            if let Err(error) = allocate_reserve(&data_dir) {
+        tokio::task::block_in_place(|| {
+            let _operation = disk.begin();
+            if let Err(error) = allocate_reserve(disk.data_dir()) {
                 tracing::debug!(%error, "cannot allocate the disk reserve");
             }
-            is_full(&data_dir)
+            disk.set_low_on_space(is_full(disk.data_dir()));
         });
-        let path = data_dir.display();
-        match (was_full, is_full) {
-            (false, true) => tracing::error!(%path,
-                "the disk is full and writes will fail; free some space, delete topics or lower their retention"),
-            (true, false) => tracing::info!(%path, "the disk has free space again"),
-            _ => {}
-        }
-        was_full = is_full;
         tokio::select! {
             () = tokio::time::sleep(CHECK_INTERVAL) => {}
             _ = stopping.changed() => {}
