@@ -31,7 +31,9 @@ pub(super) async fn handle(
         Some(topics) => context.version == 0 && topics.is_empty(),
     };
     let allow_creation = request.allow_auto_topic_creation || context.version < 4;
-    let wanted = request.topics.unwrap_or_default();
+    let mut wanted = request.topics.unwrap_or_default();
+    // As in Kafka, an id takes precedence. The Java client sends it with an empty name.
+    wanted.iter_mut().filter(|topic| !topic.topic_id.is_zero()).for_each(|topic| topic.name = None);
     let creations = create_missing(broker, context, &wanted, allow_creation).await;
     // One image for brokers and topics, so that every leader is listed.
     let image = broker.metadata.image();
