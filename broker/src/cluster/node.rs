@@ -15,6 +15,7 @@ use crate::catalog::cluster::Address;
 use crate::catalog::image::MetadataImage;
 use crate::config::cluster_config::ClusterConfig;
 use crate::controller::service::Controller;
+use crate::fetch_session::followers::FollowerSessions;
 use crate::partition::partition::PartitionId;
 use crate::peer::messages::Register;
 use crate::peer::pool::Peers;
@@ -84,6 +85,7 @@ pub(crate) struct Cluster {
     pub(crate) withdrawn: watch::Sender<BTreeSet<PartitionId>>,
     /// Notified when a replica must be opened again.
     pub(super) reopen_replicas: Notify,
+    pub(crate) follower_sessions: FollowerSessions,
     pub(crate) throttles: Throttles,
     pub(super) read_barrier: ReadBarrier,
 }
@@ -119,6 +121,7 @@ impl Cluster {
             isr_proposed: Notify::new(),
             withdrawn: watch::Sender::default(),
             reopen_replicas: Notify::new(),
+            follower_sessions: FollowerSessions::default(),
             throttles: Throttles::default(),
             read_barrier: ReadBarrier::default(),
         }

@@ -1,12 +1,15 @@
 //! One fetch session: the partitions that a client fetches and the offsets last sent for each.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
+use std::time::Duration;
 
 use tidemill_protocol::messages::fetch::{
     EpochEndOffset, FetchPartition, FetchTopic, FetchableTopicResponse, ForgottenTopic, PartitionData,
 };
 use tidemill_protocol::{ErrorCode, Records, Uuid};
+
+use crate::partition::waiters::FetchWaiter;
 
 /// The epoch of a request that opens a session.
 pub const INITIAL_EPOCH: i32 = 0;
@@ -32,6 +35,7 @@ struct CachedPartition {
     wanted: FetchPartition,
     /// The offsets last sent to the client.
     high_watermark: i64,
+    last_stable_offset: i64,
     log_start_offset: i64,
 }
 
@@ -46,6 +50,11 @@ pub struct FetchSession {
     order: BTreeMap<u64, CachedPartition>,
     positions: HashMap<PartitionKey, u64>,
     next_position: u64,
+    /// The keys in `order` of the partitions that must be read.
+    marked: BTreeSet<u64>,
+    /// The time and the metadata offset at which all partitions were last marked.
+    all_marked_at: Option<(Duration, i64)>,
+    waiter: Arc<FetchWaiter>,
 }
 
 impl FetchSession {
@@ -58,6 +67,9 @@ impl FetchSession {
             order: BTreeMap::new(),
             positions: HashMap::new(),
             next_position: 0,
+            marked: BTreeSet::new(),
+            all_marked_at: None,
+            waiter: FetchWaiter::new(),
         };
         session.update(topics, &[]);
         session
@@ -121,9 +133,39 @@ impl FetchSession {
     /// Returns the partitions to read, in order, in the form of a full request.
     #[must_use]
     pub fn wanted(&self) -> Vec<FetchTopic> {
+        Self::by_topic(self.order.values())
+    }
+
+    /// Returns the waiter that stays parked on the partitions between requests.
+    pub(crate) fn waiter(&self) -> &Arc<FetchWaiter> {
+        &self.waiter
+    }
+
+    /// Marks a partition to be read, if the session has it. A request marks those that it lists, and a response those with
+    /// an error.
+    pub(crate) fn mark(&mut self, topic: &str, topic_id: Uuid, index: i32) {
+        self.marked.extend(self.positions.get(&(self.key(topic, topic_id), index)));
+    }
+
+    /// Marks all partitions, unless that was done within `interval` and at the same metadata offset.
+    pub(crate) fn mark_all_if_due(&mut self, now: Duration, interval: Duration, metadata_offset: i64) {
+        let is_due = |(at, offset)| now.saturating_sub(at) >= interval || offset != metadata_offset;
+        if self.all_marked_at.is_none_or(is_due) {
+            self.all_marked_at = Some((now, metadata_offset));
+            self.marked = self.order.keys().copied().collect();
+        }
+    }
+
+    /// Returns the marked partitions like [`Self::wanted`], and removes the marks.
+    pub(crate) fn take_marked(&mut self) -> Vec<FetchTopic> {
+        let marked = std::mem::take(&mut self.marked);
+        Self::by_topic(marked.iter().filter_map(|position| self.order.get(position)))
+    }
+
+    fn by_topic<'a>(partitions: impl Iterator<Item = &'a CachedPartition>) -> Vec<FetchTopic> {
         let mut topics: Vec<FetchTopic> = Vec::new();
         let mut last: Option<&TopicKey> = None;
-        for partition in self.order.values() {
+        for partition in partitions {
             if last == Some(&partition.topic)
                 && let Some(topic) = topics.last_mut()
             {
@@ -143,7 +185,7 @@ impl FetchSession {
     /// Removes unchanged partitions from `topics` and caches the offsets that are sent.
     ///
     /// A partition is sent if it has records, an error, a diverging epoch, a preferred replica, or a new high
-    /// watermark or log start offset. As in Kafka, a change of only the last stable offset is not sent.
+    /// watermark, last stable offset or log start offset.
     pub fn note_response(&mut self, topics: &mut Vec<FetchableTopicResponse>) {
         for topic in topics.iter_mut() {
             let key = self.key(&topic.topic, topic.topic_id);
@@ -174,12 +216,17 @@ impl FetchSession {
         let is_sent = has_records
             || is_error
             || data.high_watermark != partition.high_watermark
+            || data.last_stable_offset != partition.last_stable_offset
             || data.log_start_offset != partition.log_start_offset
             || data.preferred_read_replica >= 0
             || data.diverging_epoch != EpochEndOffset::default();
         // Reset the cached offset so that the partition is sent again after an error.
         partition.high_watermark = if is_error { UNKNOWN_OFFSET } else { data.high_watermark };
+        partition.last_stable_offset = data.last_stable_offset;
         partition.log_start_offset = data.log_start_offset;
+        if is_error {
+            self.marked.insert(*position);
+        }
         if has_records && let Some(partition) = self.order.remove(position) {
             // Rotate to the end, so that size-limited responses do not starve other partitions.
             *position = self.next_position;
@@ -191,6 +238,7 @@ impl FetchSession {
 
     fn set(&mut self, topic: &TopicKey, wanted: &FetchPartition) {
         let position = *self.positions.entry((topic.clone(), wanted.partition)).or_insert(self.next_position);
+        self.marked.insert(position);
         if let Some(partition) = self.order.get_mut(&position) {
             partition.wanted = wanted.clone();
             return;
@@ -200,6 +248,7 @@ impl FetchSession {
             topic: topic.clone(),
             wanted: wanted.clone(),
             high_watermark: UNKNOWN_OFFSET,
+            last_stable_offset: UNKNOWN_OFFSET,
             log_start_offset: UNKNOWN_OFFSET,
         };
         self.order.insert(position, partition);
@@ -211,7 +260,7 @@ impl FetchSession {
 }
 
 /// Returns the next epoch, wrapping around to 1 to skip the initial and final epochs.
-fn epoch_after(epoch: i32) -> i32 {
+pub(crate) fn epoch_after(epoch: i32) -> i32 {
     epoch.checked_add(1).unwrap_or(INITIAL_EPOCH + 1)
 }
 
@@ -335,6 +384,23 @@ mod tests {
         // A partition that is added again is sent in full.
         session.update(&[topic("t", &[(0, 0)])], &[]);
         assert_eq!(answer(&mut session, vec![quiet(0)]), [0]);
+    }
+
+    #[test]
+    fn only_changed_partitions_are_marked_between_full_reads() {
+        let mut session = open(&[(0, 0), (1, 0), (2, 0)]);
+        let marked_at = |session: &mut FetchSession, seconds, metadata_offset| {
+            session.mark_all_if_due(Duration::from_secs(seconds), Duration::from_secs(10), metadata_offset);
+            let topics = session.take_marked();
+            Vec::from_iter(topics.iter().flat_map(|topic| &topic.partitions).map(|wanted| wanted.partition))
+        };
+        assert_eq!(marked_at(&mut session, 0, 1), [0, 1, 2]);
+        assert!(marked_at(&mut session, 1, 1).is_empty());
+        session.update(&[topic("t", &[(2, 7)])], &[]);
+        session.mark("t", Uuid::ZERO, 0);
+        assert_eq!(marked_at(&mut session, 2, 1), [0, 2]);
+        assert_eq!(marked_at(&mut session, 3, 2), [0, 1, 2]);
+        assert_eq!(marked_at(&mut session, 13, 2), [0, 1, 2]);
     }
 
     #[test]

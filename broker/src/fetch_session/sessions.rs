@@ -74,6 +74,20 @@ impl FetchSessions {
     /// The code of the response: FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH or
     /// FETCH_SESSION_TOPIC_ID_ERROR.
     pub fn begin(&self, now: Duration, request: &mut FetchRequest, by_id: bool) -> Result<Ticket, ErrorCode> {
+        let ticket = self.resume(now, request, by_id)?;
+        if let Ticket::Continues { session, .. } = &ticket {
+            request.topics = session.lock().wanted();
+        }
+        Ok(ticket)
+    }
+
+    /// Like [`Self::begin`], but leaves the choice of the partitions to read to the caller.
+    pub(crate) fn resume(
+        &self,
+        now: Duration,
+        request: &FetchRequest,
+        by_id: bool,
+    ) -> Result<Ticket, ErrorCode> {
         let (id, epoch) = (request.session_id, request.session_epoch);
         if epoch == INITIAL_EPOCH || epoch == FINAL_EPOCH {
             if id != NO_SESSION {
@@ -98,7 +112,6 @@ impl FetchSessions {
         if !self.slots.lock().touch(now, id, open.len()) {
             return Err(ErrorCode::FetchSessionIdNotFound);
         }
-        request.topics = open.wanted();
         drop(open);
         Ok(Ticket::Continues { id, epoch, session })
     }

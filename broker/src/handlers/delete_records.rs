@@ -76,7 +76,7 @@ fn delete_before(broker: &BrokerState, topic: &str, index: i32, offset: i64) -> 
             ErrorCode::KafkaStorageError
         })
     })?;
-    partition.wake_followers();
+    partition.wake_fetches();
     Ok(partition)
 }
 

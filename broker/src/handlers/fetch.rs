@@ -5,7 +5,7 @@
 //! response holds file regions, which the connection sends. A follower reads up to the end of the log, and waits for an
 //! append.
 //!
-//! Fetch sessions (KIP-227, see `fetch_session`) expand an incremental request beforehand and remove
+//! Fetch sessions (KIP-227, see `fetch_session` and `fetch_selection`) supply the partitions to read, and remove
 //! unchanged partitions from the response afterwards.
 
 use std::ops::RangeInclusive;
@@ -14,25 +14,26 @@ use std::time::Duration;
 use tidemill_access::AclOperation;
 use tidemill_log::Chunk;
 use tidemill_protocol::messages::fetch::{
-    FetchPartition, FetchRequest, FetchResponse, FetchTopic, FetchableTopicResponse, LeaderIdAndEpoch,
-    NodeEndpoint,
+    FetchRequest, FetchResponse, FetchableTopicResponse, LeaderIdAndEpoch, NodeEndpoint,
 };
-use tidemill_protocol::{ErrorCode, Records, Uuid};
+use tidemill_protocol::{ErrorCode, Records};
 
 use super::RequestContext;
 use super::fetch_reader::{Budget, FetchReader, Found};
+use super::fetch_selection::{Selection, Target, TopicTargets};
 use super::leader_hints::{Hint, LeaderHints};
 use super::throttle::Throttle;
 use crate::broker_state::{Advertised, BrokerState};
 use crate::catalog::security::QuotaKind;
 use crate::cluster::read_barrier;
+use crate::fetch_session::sessions::FetchSessions;
 use crate::partition::leader::{Isolation, Leader};
 use crate::partition::partition::PartitionId;
 use crate::partition::waiters::FetchWaiter;
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 4..=18;
 /// First version that identifies topics by id.
-const TOPIC_IDS_SINCE: i16 = 13;
+pub(super) const TOPIC_IDS_SINCE: i16 = 13;
 /// First version that has the addresses of leaders (KIP-951).
 const HINTS_SINCE: i16 = 16;
 
@@ -51,19 +52,16 @@ impl Reply {
     }
 }
 
-/// A partition of the request, resolved.
-struct Target<'a> {
-    wanted: &'a FetchPartition,
-    partition: Result<Leader, ErrorCode>,
-}
-
 /// One round of reading all partitions.
+#[derive(Default)]
 struct Round {
     response: FetchResponse,
     fillings: Vec<Vec<Chunk>>,
     size_bytes: u64,
     /// The round has an error or a diverging epoch, so the response must be sent immediately.
     urgent: bool,
+    /// The partitions that the next request of a session must read again.
+    unfinished: Vec<PartitionId>,
 }
 
 pub(super) async fn handle(
@@ -72,18 +70,19 @@ pub(super) async fn handle(
     mut request: FetchRequest,
 ) -> Reply {
     if request.replica_state.replica_id >= 0
-        && broker.cluster.is_some()
+        && let Some(cluster) = &broker.cluster
         && context.cluster_allows(AclOperation::ClusterAction)
     {
         if request.cluster_id.as_deref().is_some_and(|id| id != broker.cluster_id()) {
             return Reply::failed(ErrorCode::InconsistentClusterId);
         }
         // Client quotas do not apply to replication.
-        return read_in_session(broker, context, request).await;
+        let sessions = cluster.follower_sessions.of(&request, || broker.random.lock().next_u64());
+        return read_in_session(broker, context, &request, &sessions).await;
     }
     let mut throttle = Throttle::new(broker, context);
     request.max_bytes = request.max_bytes.min(throttle.fetch_allowance().await);
-    let mut reply = throttle.timing(read_in_session(broker, context, request)).await;
+    let mut reply = throttle.timing(read_in_session(broker, context, &request, &broker.fetch_sessions)).await;
     let partitions = reply.response.responses.iter().flat_map(|topic| &topic.partitions);
     let size_bytes =
         partitions.filter_map(|partition| partition.records.as_ref()).map(Records::size_bytes).sum();
@@ -92,13 +91,18 @@ pub(super) async fn handle(
     reply
 }
 
-async fn read_in_session(broker: &BrokerState, context: &RequestContext, mut request: FetchRequest) -> Reply {
+async fn read_in_session(
+    broker: &BrokerState,
+    context: &RequestContext,
+    request: &FetchRequest,
+    sessions: &FetchSessions,
+) -> Reply {
     let by_id = context.version >= TOPIC_IDS_SINCE;
-    let sessions = &broker.fetch_sessions;
-    match sessions.begin(broker.clock.now().monotonic, &mut request, by_id) {
+    match sessions.resume(broker.clock.now().monotonic, request, by_id) {
         Ok(ticket) => {
-            let mut reply = read(broker, context, &request).await;
-            sessions.finish(broker.clock.now().monotonic, ticket, &request, &mut reply.response);
+            let mut reply =
+                read(broker, context, request, Selection::new(broker, context, request, &ticket)).await;
+            sessions.finish(broker.clock.now().monotonic, ticket, request, &mut reply.response);
             if reply.response.responses.is_empty() {
                 reply.fillings.clear();
             }
@@ -108,40 +112,46 @@ async fn read_in_session(broker: &BrokerState, context: &RequestContext, mut req
     }
 }
 
-/// Reads all requested partitions, waiting for `min_bytes` if necessary.
-async fn read(broker: &BrokerState, context: &RequestContext, request: &FetchRequest) -> Reply {
-    let is_follower = request.replica_id >= 0 || request.replica_state.replica_id >= 0;
-    let topics: Vec<(&FetchTopic, Vec<Target<'_>>)> =
-        request.topics.iter().map(|topic| (topic, resolve(broker, context, topic, is_follower))).collect();
-    let waiter = FetchWaiter::new();
+/// Reads the selected partitions, waiting for `min_bytes` if necessary.
+async fn read(
+    broker: &BrokerState,
+    context: &RequestContext,
+    request: &FetchRequest,
+    mut selection: Selection<'_>,
+) -> Reply {
     let deadline = tokio::time::Instant::now() + milliseconds(request.max_wait_ms);
     let min_bytes = u64::try_from(request.min_bytes).unwrap_or(0);
-    let wait = request.max_wait_ms > 0 && min_bytes > 0 && !topics.is_empty();
+    let has_partitions = selection.is_in_session() || !selection.topics.is_empty();
+    let wait = request.max_wait_ms > 0 && min_bytes > 0 && has_partitions;
     let reader = FetchReader::new(broker, context.version, request);
     let limit = broker.config.network.fetch_max_bytes.min(u32::try_from(request.max_bytes).unwrap_or(0));
-    let mut is_first = true;
-    loop {
-        if wait {
-            let partitions = topics.iter().flat_map(|(_, targets)| targets);
-            partitions
-                .filter_map(|target| target.partition.as_ref().ok())
-                .for_each(|p| p.park_fetch(&waiter, reader.isolation));
+    let mut round = loop {
+        if wait || selection.is_in_session() {
+            let targets = selection.topics.iter().flat_map(|topic| &topic.targets);
+            for partition in targets.filter_map(|target| target.partition.as_ref().ok()) {
+                partition.park_fetch(&selection.waiter, reader.isolation);
+            }
         }
-        let mut round = read_all(&reader, limit, &topics, std::mem::take(&mut is_first));
+        let round = read_all(&reader, limit, &mut selection.topics);
         let done = !wait || round.urgent || round.size_bytes >= min_bytes;
-        if done || !may_find_more(broker, &waiter, deadline).await {
-            if reader.isolation != Isolation::Follower {
-                if round.urgent {
-                    confirm_out_of_range(broker, &topics, &mut round.response).await;
-                }
-                count(broker, &topics, &round.response);
-            }
-            if round.urgent && context.version >= HINTS_SINCE {
-                add_hints(LeaderHints::new(broker, &context.endpoint), &mut round.response);
-            }
-            return Reply { response: round.response, fillings: round.fillings };
+        if done || !may_find_more(broker, &selection.waiter, deadline).await {
+            break round;
         }
+        selection.add_changed();
+    };
+    if selection.is_in_session() {
+        selection.waiter.keep_awake(round.unfinished);
     }
+    if reader.isolation != Isolation::Follower {
+        if round.urgent {
+            confirm_out_of_range(broker, &selection.topics, &mut round.response).await;
+        }
+        count(broker, &selection.topics, &round.response);
+    }
+    if round.urgent && context.version >= HINTS_SINCE {
+        add_hints(LeaderHints::new(broker, &context.endpoint), &mut round.response);
+    }
+    Reply { response: round.response, fillings: round.fillings }
 }
 
 /// Waits for more records. Returns false at the deadline or at shutdown.
@@ -155,14 +165,10 @@ async fn may_find_more(broker: &BrokerState, waiter: &FetchWaiter, deadline: tok
 }
 
 /// Keeps OFFSET_OUT_OF_RANGE for an offset beyond the log end only if no later leader can have that offset.
-async fn confirm_out_of_range(
-    broker: &BrokerState,
-    topics: &[(&FetchTopic, Vec<Target<'_>>)],
-    response: &mut FetchResponse,
-) {
+async fn confirm_out_of_range(broker: &BrokerState, topics: &[TopicTargets], response: &mut FetchResponse) {
     let mut is_caught_up = None;
-    for ((_, targets), answers) in topics.iter().zip(&mut response.responses) {
-        for (Target { wanted, partition }, answer) in targets.iter().zip(&mut answers.partitions) {
+    for (topic, answers) in topics.iter().zip(&mut response.responses) {
+        for (Target { wanted, partition, .. }, answer) in topic.targets.iter().zip(&mut answers.partitions) {
             if answer.error_code != ErrorCode::OffsetOutOfRange.code()
                 || wanted.fetch_offset < answer.log_start_offset
             {
@@ -179,9 +185,9 @@ async fn confirm_out_of_range(
 }
 
 /// Updates the metrics of consumers.
-fn count(broker: &BrokerState, topics: &[(&FetchTopic, Vec<Target<'_>>)], response: &FetchResponse) {
-    for ((_, targets), answers) in topics.iter().zip(&response.responses) {
-        for (target, answer) in targets.iter().zip(&answers.partitions) {
+fn count(broker: &BrokerState, topics: &[TopicTargets], response: &FetchResponse) {
+    for (topic, answers) in topics.iter().zip(&response.responses) {
+        for (target, answer) in topic.targets.iter().zip(&answers.partitions) {
             if answer.error_code != ErrorCode::None.code() {
                 broker.metrics.count_failed_fetch();
             }
@@ -197,57 +203,23 @@ fn count(broker: &BrokerState, topics: &[(&FetchTopic, Vec<Target<'_>>)], respon
     }
 }
 
-fn resolve<'a>(
-    broker: &BrokerState,
-    context: &RequestContext,
-    topic: &'a FetchTopic,
-    is_follower: bool,
-) -> Vec<Target<'a>> {
-    let image = broker.metadata.image();
-    let by_id = context.version >= TOPIC_IDS_SINCE;
-    let (found, unknown) = if by_id {
-        (image.topic_by_id(topic.topic_id), ErrorCode::UnknownTopicId)
-    } else {
-        (image.topic(&topic.topic), ErrorCode::UnknownTopicOrPartition)
-    };
-    let allowed = match found {
-        _ if is_follower => context
-            .authorize_cluster(AclOperation::ClusterAction)
-            .map_err(|_| ErrorCode::TopicAuthorizationFailed),
-        Some(found) => context.authorize_topic(AclOperation::Read, &found.name),
-        None if by_id => Ok(()),
-        None => context.authorize_topic(AclOperation::Read, &topic.topic),
-    };
-    let topic_id: Result<Uuid, ErrorCode> = allowed.and(found.map(|topic| topic.id).ok_or(unknown));
-    let partition_of = |index| {
-        let id = PartitionId { topic_id: topic_id?, index };
-        broker.leader(id)
-    };
-    topic
-        .partitions
-        .iter()
-        .map(|wanted| Target { wanted, partition: partition_of(wanted.partition) })
-        .collect()
-}
-
-/// Reads every partition once. The first round also checks the reader's positions.
-fn read_all(
-    reader: &FetchReader<'_>,
-    limit: u32,
-    topics: &[(&FetchTopic, Vec<Target<'_>>)],
-    is_first: bool,
-) -> Round {
-    let mut round =
-        Round { response: FetchResponse::default(), fillings: Vec::new(), size_bytes: 0, urgent: false };
-    for (topic, targets) in topics {
-        let mut partitions = Vec::with_capacity(targets.len());
-        for Target { wanted, partition } in targets {
+/// Reads every partition once. The first read of a partition also checks the reader's position.
+fn read_all(reader: &FetchReader<'_>, limit: u32, topics: &mut [TopicTargets]) -> Round {
+    let mut round = Round::default();
+    for topic in topics {
+        let mut partitions = Vec::with_capacity(topic.targets.len());
+        for Target { wanted, partition, is_checked } in &mut topic.targets {
             let left = u32::try_from(u64::from(limit).saturating_sub(round.size_bytes)).unwrap_or(u32::MAX);
             let budget = Budget { left, first: round.size_bytes == 0 };
             let found = match partition {
                 Ok(partition) => {
+                    let is_first = !std::mem::replace(is_checked, true);
                     let early = is_first.then(|| reader.check_position(partition, wanted)).flatten();
-                    early.unwrap_or_else(|| reader.read(partition, wanted, budget))
+                    let found = early.unwrap_or_else(|| reader.read(partition, wanted, budget));
+                    if found.is_behind || found.is_urgent {
+                        round.unfinished.push(partition.id());
+                    }
+                    found
                 }
                 Err(error) => Found::refused(wanted.partition, *error),
             };
@@ -258,8 +230,8 @@ fn read_all(
             round.urgent |= found.is_urgent;
             partitions.push(found.data);
         }
-        let (topic, topic_id) = (topic.topic.clone(), topic.topic_id);
-        round.response.responses.push(FetchableTopicResponse { topic, topic_id, partitions });
+        let answers = FetchableTopicResponse { topic: topic.name.clone(), topic_id: topic.id, partitions };
+        round.response.responses.push(answers);
     }
     round
 }

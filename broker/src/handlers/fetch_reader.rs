@@ -40,6 +40,8 @@ pub(super) struct Found {
     pub(super) size_bytes: u32,
     /// Whether the response must be sent without waiting for more records.
     pub(super) is_urgent: bool,
+    /// Whether the reader is behind, whether or not the answer has records.
+    pub(super) is_behind: bool,
 }
 
 impl Found {
@@ -55,7 +57,7 @@ impl Found {
     }
 
     fn urgent(data: PartitionData) -> Self {
-        Self { data, chunks: Vec::new(), size_bytes: 0, is_urgent: true }
+        Self { data, chunks: Vec::new(), size_bytes: 0, is_urgent: true, is_behind: false }
     }
 }
 
@@ -151,6 +153,7 @@ impl<'a> FetchReader<'a> {
             high_watermark,
             mut last_stable_offset,
             log_start_offset,
+            visible_end_offset,
             aborted_transactions,
         } = match read {
             Ok(read) => read,
@@ -183,7 +186,8 @@ impl<'a> FetchReader<'a> {
         };
         // DeleteRecords waits for the followers to learn the new start.
         let is_urgent = self.follower.is_some() && wanted.log_start_offset < log_start_offset;
-        Found { data, chunks: read.chunks, size_bytes, is_urgent }
+        let is_behind = wanted.fetch_offset < visible_end_offset;
+        Found { data, chunks: read.chunks, size_bytes, is_urgent, is_behind }
     }
 }
 

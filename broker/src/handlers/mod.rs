@@ -53,6 +53,7 @@ mod end_txn;
 pub(crate) mod errors;
 mod fetch;
 mod fetch_reader;
+mod fetch_selection;
 mod find_coordinator;
 mod group_access;
 mod heartbeat;

@@ -32,6 +32,8 @@ pub(crate) struct PartitionRead {
     pub(crate) high_watermark: i64,
     pub(crate) last_stable_offset: i64,
     pub(crate) log_start_offset: i64,
+    /// The end of the records that the reader may see.
+    pub(crate) visible_end_offset: i64,
     /// Aborted transactions that a read_committed consumer must skip, ordered by first offset.
     pub(crate) aborted_transactions: Option<Vec<AbortedTransaction>>,
 }
@@ -164,9 +166,9 @@ impl Leader {
         }
     }
 
-    /// Makes the followers' waiting fetches look at the log again.
-    pub(crate) fn wake_followers(&self) {
-        self.waiters().wake_followers();
+    /// Makes all waiting fetches read the log again.
+    pub(crate) fn wake_fetches(&self) {
+        self.waiters().wake_all();
     }
 
     /// Reads whole batches that `isolation` lets the reader see. The result is valid if [`Self::is_current`] holds afterwards.
@@ -190,6 +192,7 @@ impl Leader {
                 high_watermark,
                 last_stable_offset,
                 log_start_offset,
+                visible_end_offset: end_offset,
                 aborted_transactions,
             })
         });

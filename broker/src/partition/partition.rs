@@ -122,7 +122,7 @@ impl Partition {
             replaced_from: AtomicI64::new(log.end_offset()),
             log: RwLock::new(log),
             provenance: Mutex::new(Provenance::Unknown),
-            waiters: Mutex::default(),
+            waiters: Mutex::new(Waiters::new(id)),
             awaits_sync: AtomicBool::new(false),
             closed: AtomicBool::new(false),
             writes_fail: AtomicBool::new(false),

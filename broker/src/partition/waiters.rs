@@ -1,13 +1,26 @@
 //! Requests parked on a partition until its high watermark moves.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 
+use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
-/// A fetch that waits for data on any of several partitions; each of them wakes it.
+use super::partition::PartitionId;
+
+/// A fetch, or a fetch session, that waits for data on any of several partitions; each of them wakes it.
 #[derive(Debug, Default)]
 pub(crate) struct FetchWaiter {
     changed: Notify,
+    partitions: Mutex<Awaited>,
+}
+
+#[derive(Debug, Default)]
+struct Awaited {
+    /// The partitions that will wake the waiter.
+    parked: BTreeSet<PartitionId>,
+    /// The partitions that have woken it, or that have more to read.
+    woken: BTreeSet<PartitionId>,
 }
 
 impl FetchWaiter {
@@ -20,14 +33,29 @@ impl FetchWaiter {
         self.changed.notified().await;
     }
 
-    fn wake(&self) {
+    /// Returns the partitions that must be read again.
+    pub(crate) fn take_woken(&self) -> BTreeSet<PartitionId> {
+        std::mem::take(&mut self.partitions.lock().woken)
+    }
+
+    /// Notes partitions that must be read again, although nothing new may arrive.
+    pub(crate) fn keep_awake(&self, partitions: Vec<PartitionId>) {
+        self.partitions.lock().woken.extend(partitions);
+    }
+
+    fn wake(&self, partition: PartitionId) {
+        let mut partitions = self.partitions.lock();
+        partitions.parked.remove(&partition);
+        partitions.woken.insert(partition);
+        drop(partitions);
         self.changed.notify_one();
     }
 }
 
 /// The requests parked on one partition. The owner provides locking and timeouts.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Waiters {
+    partition: PartitionId,
     fetches: Vec<Weak<FetchWaiter>>,
     /// Fetches of followers, which wait for an append.
     followers: Vec<Weak<FetchWaiter>>,
@@ -56,18 +84,22 @@ pub(crate) enum Closed {
 }
 
 impl Waiters {
+    pub(crate) fn new(partition: PartitionId) -> Self {
+        Self { partition, fetches: Vec::new(), followers: Vec::new(), durable: Vec::new() }
+    }
+
     /// Parks a fetch. Completed fetches are pruned at a later park or wake.
     pub(crate) fn park_fetch(&mut self, waiter: &Arc<FetchWaiter>) {
-        park(&mut self.fetches, waiter);
+        park(&mut self.fetches, waiter, self.partition);
     }
 
     /// Parks a follower's fetch.
     pub(crate) fn park_follower(&mut self, waiter: &Arc<FetchWaiter>) {
-        park(&mut self.followers, waiter);
+        park(&mut self.followers, waiter, self.partition);
     }
 
     pub(crate) fn wake_followers(&mut self) {
-        wake(&mut self.followers);
+        wake(&mut self.followers, self.partition);
     }
 
     /// Parks until `end_offset` is durable; the receiver fails if the partition is dropped.
@@ -86,7 +118,7 @@ impl Waiters {
             // The receiver is dropped if the connection closed.
             let _ = waiter.release.send(Ok(()));
         }
-        wake(&mut self.fetches);
+        wake(&mut self.fetches, self.partition);
     }
 
     /// Releases all waiters with an error.
@@ -94,12 +126,20 @@ impl Waiters {
         for waiter in self.durable.drain(..) {
             let _ = waiter.release.send(Err(reason));
         }
-        wake(&mut self.fetches);
+        self.wake_all();
+    }
+
+    /// Wakes the fetches of consumers and followers.
+    pub(crate) fn wake_all(&mut self) {
+        wake(&mut self.fetches, self.partition);
         self.wake_followers();
     }
 }
 
-fn park(parked: &mut Vec<Weak<FetchWaiter>>, waiter: &Arc<FetchWaiter>) {
+fn park(parked: &mut Vec<Weak<FetchWaiter>>, waiter: &Arc<FetchWaiter>, partition: PartitionId) {
+    if !waiter.partitions.lock().parked.insert(partition) {
+        return;
+    }
     // Amortised: the list at most doubles between two clean-ups.
     if parked.len() == parked.capacity() {
         parked.retain(|parked| parked.strong_count() > 0);
@@ -107,17 +147,32 @@ fn park(parked: &mut Vec<Weak<FetchWaiter>>, waiter: &Arc<FetchWaiter>) {
     parked.push(Arc::downgrade(waiter));
 }
 
-fn wake(parked: &mut Vec<Weak<FetchWaiter>>) {
-    parked.drain(..).filter_map(|parked| parked.upgrade()).for_each(|waiter| waiter.wake());
+fn wake(parked: &mut Vec<Weak<FetchWaiter>>, partition: PartitionId) {
+    parked.drain(..).filter_map(|parked| parked.upgrade()).for_each(|waiter| waiter.wake(partition));
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    const PARTITION: PartitionId = PartitionId { topic_id: tidemill_protocol::Uuid::ZERO, index: 3 };
+
+    #[test]
+    fn a_session_is_parked_once_and_learns_which_partition_woke_it() {
+        let mut waiters = Waiters::new(PARTITION);
+        let waiter = FetchWaiter::new();
+        for _ in 0..2 {
+            (0..10).for_each(|_| waiters.park_fetch(&waiter));
+            assert_eq!(waiters.fetches.len(), 1);
+            assert!(waiter.take_woken().is_empty());
+            waiters.advance(1);
+            assert_eq!(waiter.take_woken(), [PARTITION].into());
+        }
+    }
+
     #[test]
     fn a_durable_waiter_is_released_exactly_when_the_watermark_covers_it() {
-        let mut waiters = Waiters::default();
+        let mut waiters = Waiters::new(PARTITION);
         let mut released = waiters.park_durable(5);
         waiters.advance(4);
         assert!(released.try_recv().is_err());
@@ -127,7 +182,7 @@ mod tests {
 
     #[test]
     fn closing_tells_every_durable_waiter_why() {
-        let mut waiters = Waiters::default();
+        let mut waiters = Waiters::new(PARTITION);
         let mut released = waiters.park_durable(5);
         waiters.close(Closed::SyncFailed);
         assert_eq!(released.try_recv().unwrap(), Err(Closed::SyncFailed));
@@ -135,7 +190,7 @@ mod tests {
 
     #[test]
     fn fetches_that_were_answered_do_not_pile_up() {
-        let mut waiters = Waiters::default();
+        let mut waiters = Waiters::new(PARTITION);
         for _ in 0..10_000 {
             waiters.park_fetch(&FetchWaiter::new());
         }
@@ -144,7 +199,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_wake_before_the_wait_is_not_lost() {
-        let mut waiters = Waiters::default();
+        let mut waiters = Waiters::new(PARTITION);
         let waiter = FetchWaiter::new();
         waiters.park_fetch(&waiter);
         waiters.advance(1);

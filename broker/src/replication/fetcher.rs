@@ -5,15 +5,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidemill_protocol::messages::fetch::{
-    FetchPartition, FetchRequest, FetchResponse, FetchTopic, ReplicaState,
+    FetchPartition, FetchRequest, FetchResponse, FetchTopic, ForgottenTopic, ReplicaState,
 };
 use tidemill_protocol::{ErrorCode, Records};
 use tokio::sync::watch;
 
 use super::follower::{self, FollowError};
+use super::session::FollowerSession;
 use super::throttle::Side;
 use crate::broker_state::BrokerState;
 use crate::catalog::cluster::Address;
+use crate::catalog::image::MetadataImage;
 use crate::cluster::node::Cluster;
 use crate::error_chain::chain;
 use crate::partition::partition::{Partition, PartitionId};
@@ -74,24 +76,26 @@ struct Fetcher<'a> {
     connection: Option<PeerConnection>,
     backoff: Backoff,
     backoffs: BTreeMap<PartitionId, Backoff>,
-    /// The position of the partition that comes first in the next request, which is the one that always gets a batch.
+    session: FollowerSession,
+    /// The position of the partition that comes first in the next full request, which is the one that always gets a batch.
     first: usize,
 }
 
 /// Runs until the sender of `work` is dropped.
 pub(super) async fn run(broker: Arc<BrokerState>, leader: i32, mut work: watch::Receiver<Work>) {
     let Some(cluster) = &broker.cluster else { return };
+    let mut session = FollowerSession::default();
     loop {
-        let current = work.borrow_and_update().clone();
-        let (backoff, backoffs) = Default::default();
+        session.reset();
         let mut fetcher = Fetcher {
             broker: &broker,
             cluster,
             leader,
-            work: current,
+            work: work.borrow_and_update().clone(),
             connection: None,
-            backoff,
-            backoffs,
+            backoff: Backoff::default(),
+            backoffs: BTreeMap::new(),
+            session,
             first: 0,
         };
         // New work abandons the waiting request and its connection, but never a response that is being applied.
@@ -102,6 +106,7 @@ pub(super) async fn run(broker: Arc<BrokerState>, leader: i32, mut work: watch::
                 response = fetcher.fetch() => fetcher.apply(response).await,
             }
         }
+        session = fetcher.session;
     }
 }
 
@@ -117,17 +122,17 @@ impl Fetcher<'_> {
                 tokio::time::sleep(pause).await;
             }
             let (request, wait) = self.request();
-            if request.topics.is_empty() {
+            if self.session.is_empty() {
+                self.session.reset();
                 tokio::time::sleep(wait).await;
                 continue;
             }
             let limit = wait + self.cluster.config.max_lag / 2;
-            match tokio::time::timeout(limit, self.send(&request))
-                .await
-                .unwrap_or(Err(PeerError::Timeout(limit)))
-            {
+            let sent = tokio::time::timeout(limit, self.send(&request)).await;
+            match sent.unwrap_or(Err(PeerError::Timeout(limit))).inspect_err(|_| self.session.reset()) {
                 Ok(response) => {
                     self.backoff = Backoff::default();
+                    self.session.advance(response.session_id);
                     return response;
                 }
                 Err(error) if self.backoff.fail(self.now(), self.cluster.config.fetch_backoff) => {
@@ -156,38 +161,56 @@ impl Fetcher<'_> {
         }
     }
 
-    /// Returns a request for the partitions that may be fetched now, and the time until that set may change.
-    fn request(&mut self) -> (FetchRequest, Duration) {
-        let (config, now, image) = (&self.cluster.config, self.now(), self.broker.metadata.image());
-        let is_over_quota = self.cluster.throttles.is_exceeded(Side::Follower, now);
-        let (mut topics, mut wait) = (Vec::<FetchTopic>::new(), config.fetch_wait);
-        let count = self.work.partitions.len();
-        for Followed { partition, epoch } in self.work.partitions.iter().cycle().skip(self.first).take(count)
+    /// Returns the time for which a partition must not be fetched, if any.
+    fn pause_of(&self, partition: &Partition, image: &MetadataImage, now: Duration) -> Option<Duration> {
+        let id = partition.id();
+        if let Some(pause) = self.backoffs.get(&id).and_then(|backoff| backoff.until.checked_sub(now)) {
+            Some(pause + Duration::from_millis(1))
+        } else if self.cluster.throttles.is_exceeded(Side::Follower, now)
+            && Side::Follower.rate(self.broker, image, id, self.broker.node_id).is_some()
         {
-            let id = partition.id();
-            if let Some(pause) = self.backoffs.get(&id).and_then(|backoff| backoff.until.checked_sub(now)) {
-                wait = wait.min(pause + Duration::from_millis(1));
-            } else if is_over_quota
-                && Side::Follower.rate(self.broker, &image, id, self.broker.node_id).is_some()
-            {
-                wait = wait.min(THROTTLE_CHECK);
-            } else if !partition.has_failed() {
-                let wanted = partition.with_log(|log| FetchPartition {
-                    partition: id.index,
-                    current_leader_epoch: *epoch,
-                    fetch_offset: log.end_offset(),
-                    last_fetched_epoch: log.latest_epoch().unwrap_or(-1),
-                    log_start_offset: log.start_offset(),
-                    partition_max_bytes: config.fetch_partition_bytes,
-                    ..FetchPartition::default()
-                });
-                match topics.last_mut().filter(|topic| topic.topic_id == id.topic_id) {
-                    Some(topic) => topic.partitions.push(wanted),
-                    None => topics.push(FetchTopic {
-                        topic_id: id.topic_id,
-                        partitions: vec![wanted],
-                        ..FetchTopic::default()
-                    }),
+            Some(THROTTLE_CHECK)
+        } else {
+            partition.has_failed().then_some(Duration::MAX)
+        }
+    }
+
+    /// Returns the next request of the session, and the time until a paused partition may be fetched again.
+    fn request(&mut self) -> (FetchRequest, Duration) {
+        let config = &self.cluster.config;
+        let now = self.now();
+        let image = self.broker.metadata.image();
+        let mut wait = config.fetch_wait;
+        let mut topics = Vec::<FetchTopic>::new();
+        let mut forgotten_topics_data = Vec::new();
+        for position in self.session.take_pending(self.work.partitions.len(), self.first) {
+            let Followed { partition, epoch } = &self.work.partitions[position];
+            let PartitionId { topic_id, index } = partition.id();
+            if let Some(pause) = self.pause_of(partition, &image, now) {
+                wait = wait.min(pause);
+                if self.session.pause(position) {
+                    forgotten_topics_data.push(ForgottenTopic {
+                        topic_id,
+                        partitions: vec![index],
+                        ..Default::default()
+                    });
+                }
+                continue;
+            }
+            self.session.include(position);
+            let wanted = partition.with_log(|log| FetchPartition {
+                partition: index,
+                current_leader_epoch: *epoch,
+                fetch_offset: log.end_offset(),
+                last_fetched_epoch: log.latest_epoch().unwrap_or(-1),
+                log_start_offset: log.start_offset(),
+                partition_max_bytes: config.fetch_partition_bytes,
+                ..FetchPartition::default()
+            });
+            match topics.last_mut().filter(|topic| topic.topic_id == topic_id) {
+                Some(topic) => topic.partitions.push(wanted),
+                None => {
+                    topics.push(FetchTopic { topic_id, partitions: vec![wanted], ..FetchTopic::default() })
                 }
             }
         }
@@ -200,7 +223,10 @@ impl Fetcher<'_> {
             max_wait_ms: i32::try_from(wait.as_millis()).unwrap_or(i32::MAX),
             min_bytes: 1,
             max_bytes: config.fetch_response_bytes,
+            session_id: self.session.id,
+            session_epoch: self.session.epoch,
             topics,
+            forgotten_topics_data,
             ..FetchRequest::default()
         };
         (request, wait)
@@ -216,6 +242,7 @@ impl Fetcher<'_> {
                 else {
                     continue;
                 };
+                self.session.touch(position);
                 let size_bytes = data.records.as_ref().map_or(0, Records::size_bytes);
                 if size_bytes > 0 {
                     self.first = position + 1;
