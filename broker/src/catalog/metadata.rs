@@ -1,9 +1,11 @@
 //! Publishes the current metadata image. On a standalone broker it also serializes updates: each is computed from the
 //! current image, persisted, applied and then published.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tidemill_credentials::ScramHash;
 use tidemill_environment::Now;
 use tidemill_log::MaintenanceError;
 use tokio::sync::watch;
@@ -75,6 +77,11 @@ impl Metadata {
     pub(crate) fn with_latest(&self, read: impl FnOnce(&MetadataImage)) {
         let _updates = self.log.lock();
         read(&self.image());
+    }
+
+    /// See [`MetadataLog::past_credentials`]. Blocks on disk I/O.
+    pub(crate) fn past_credentials(&self) -> Result<BTreeSet<(String, ScramHash)>, MetadataLogError> {
+        self.log.lock().past_credentials()
     }
 
     /// Ends the local log with the record that hands the directory over to a quorum. Blocks on disk I/O.

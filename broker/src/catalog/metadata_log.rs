@@ -1,9 +1,11 @@
 //! The metadata log, `__cluster_metadata-0`: an ordinary partition log that is replayed into an image at
 //! startup.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use tidemill_credentials::ScramHash;
 use tidemill_environment::Now;
 use tidemill_log::{
     ACCEPT_DATA_LOSS, AppendError, AppendOptions, AppendOrigin, LogConfig, MaintenanceError, OpenError,
@@ -114,6 +116,22 @@ impl MetadataLog {
         appended.map_err(MetadataLogError::Append)?;
         let ticket = self.log.begin_sync();
         self.log.complete_sync(ticket.run()).map_err(MetadataLogError::Sync)
+    }
+
+    /// Returns every SCRAM credential that was ever set or deleted, by user and mechanism.
+    pub(crate) fn past_credentials(&self) -> Result<BTreeSet<(String, ScramHash)>, MetadataLogError> {
+        let mut credentials = BTreeSet::new();
+        for_each_value(&self.log, |offset, value| {
+            for change in
+                change::decode(value).map_err(|source| MetadataLogError::Change { offset, source })?
+            {
+                if let Change::ScramCredentialChanged { user, mechanism, .. } = change {
+                    credentials.insert((user, mechanism.0));
+                }
+            }
+            Ok(())
+        })?;
+        Ok(credentials)
     }
 
     /// Closes the log so that the next open needs no recovery.

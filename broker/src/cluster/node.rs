@@ -49,6 +49,8 @@ pub(crate) struct VoterRole {
     /// Taken by the task that starts the controller.
     pub(crate) files: Mutex<Option<VoterFiles>>,
     pub(crate) starts: VoterStarts,
+    /// The reason why this node could not work in a new quorum.
+    pub(crate) formation_obstacle: Mutex<Option<String>>,
 }
 
 /// A node's connections, tasks and progress in its cluster.

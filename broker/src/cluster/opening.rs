@@ -1,18 +1,16 @@
 //! Builds the cluster state of a starting node from its configuration and its data directory.
 
+use std::io;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidemill_access::{
-    AclBinding, AclEntry, AclOperation, CLUSTER_NAME, PatternType, Permission, ResourcePattern, ResourceType,
-};
 use tidemill_environment::Random;
 use tidemill_log::Storage;
 
+use super::credentials;
 use super::last_seen::LastSeenFile;
 use super::node::{BrokerRole, Cluster, VoterRole};
 use crate::broker::StartError;
-use crate::catalog::change::Change;
 use crate::catalog::cluster::{Address, Registration};
 use crate::catalog::image::MetadataImage;
 use crate::catalog::metadata::Metadata;
@@ -29,7 +27,6 @@ use crate::peer::pool::Peers;
 use crate::quorum::files::VoterFiles;
 use crate::quorum::starts::VoterStarts;
 use crate::quorum::stored::VoterId;
-use crate::security::initial_users;
 use crate::security::outgoing::OutgoingSecurity;
 
 /// The parts of the data directory that every node opens first.
@@ -53,8 +50,8 @@ pub(crate) fn open(
     let (path, node_id, storage) = (&plan.data_dir, plan.config.node_id, &environment.storage);
     let local = metadata.image();
     let has_records = local.end_offset() > i64::from(local.has_moved_to_quorum());
-    let standalone = (has_records && data_dir.quorum_id().is_none()).then(|| MetadataImage::clone(&local));
-    if standalone.is_some() && !(config.is_controller && config.is_broker) {
+    let is_growing = has_records && data_dir.quorum_id().is_none();
+    if is_growing && !(config.is_controller && config.is_broker) {
         let reason = "the directory has the topics of a standalone broker, so the node must start the cluster as a voter \
                       with process.roles=broker,controller";
         return Err(metadata_error(path, reason));
@@ -76,21 +73,40 @@ pub(crate) fn open(
     let own = advertised(plan, &config.quorum_listener.name, &config.advertised_controllers);
     let (controller_address, is_controller) = (config.voter_address(node_id, &own), config.is_controller);
     let mut cluster = Cluster::new(config, controllers, broker, controller_address);
+    let fixed = &plan.config.fixed;
+    if is_growing {
+        let grown = credentials::for_growth(metadata, fixed, &cluster);
+        cluster.standalone = Some(grown.map_err(|error| metadata_error(path, error))?);
+    }
+    let mut logged = None;
     if is_controller {
         let id = VoterId { node_id, directory: random_id(random) };
-        let files = VoterFiles::open(storage, disk, id, &environment.clock)
-            .map_err(|error| metadata_error(path, error))?;
-        let starts =
-            VoterStarts::open(Arc::clone(storage), path).map_err(|error| metadata_error(path, error))?;
-        cluster.voter = Some(VoterRole { files: Mutex::new(Some(files)), starts });
+        let (role, image) = voter_role(environment, disk, id).map_err(|error| metadata_error(path, error))?;
+        cluster.voter = Some(role);
+        logged = Some(image);
     }
     // A standalone broker's directory stays usable as such until its quorum is formed.
-    if standalone.is_none() && !local.has_moved_to_quorum() {
+    if !is_growing && !local.has_moved_to_quorum() {
         metadata.move_to_quorum(environment.clock.now()).map_err(|error| metadata_error(path, error))?;
     }
-    cluster.standalone = standalone;
-    metadata.publish(Arc::new(provisional_image(plan)?));
+    let provisional =
+        credentials::provisional_image(fixed, cluster.standalone.as_ref().or(logged.as_ref()), &cluster);
+    metadata.publish(Arc::new(provisional.map_err(|error| metadata_error(path, error))?));
     Ok(Some(cluster))
+}
+
+/// Opens the files of a voter, and also returns the metadata at the end of its log.
+fn voter_role(
+    environment: &Environment,
+    disk: &Arc<DiskWatch>,
+    new_id: VoterId,
+) -> io::Result<(VoterRole, MetadataImage)> {
+    let files = VoterFiles::open(&environment.storage, disk, new_id, &environment.clock)?;
+    let starts =
+        VoterStarts::open(Arc::clone(&environment.storage), disk.data_dir()).map_err(io::Error::other)?;
+    let image = files.latest()?.image;
+    let formation_obstacle = Mutex::new(Some("it is starting".to_owned()));
+    Ok((VoterRole { files: Mutex::new(Some(files)), starts, formation_obstacle }, image))
 }
 
 fn broker_role(
@@ -115,20 +131,6 @@ fn broker_role(
     };
     let high_watermarks = checkpoint.iter().map(|replica| (replica.id(), replica.offset)).collect();
     Ok(BrokerRole { register, peers, high_watermarks, last_seen })
-}
-
-/// Returns the users and ACLs for the time before the node has the cluster's: the configured SCRAM users can log in, and
-/// only super users are authorized.
-fn provisional_image(plan: &Plan) -> Result<MetadataImage, StartError> {
-    let mut changes =
-        initial_users::changes(&plan.config.fixed).map_err(|error| metadata_error(&plan.data_dir, error))?;
-    let name = CLUSTER_NAME.to_owned();
-    let pattern =
-        ResourcePattern { resource_type: ResourceType::Cluster, pattern_type: PatternType::Literal, name };
-    let (principal, host) = ("User:*".to_owned(), "*".to_owned());
-    let entry = AclEntry { principal, host, operation: AclOperation::All, permission: Permission::Deny };
-    changes.push(Change::AclCreated { acl: AclBinding { pattern, entry } });
-    MetadataImage::from_changes(&changes, 0).map_err(|error| metadata_error(&plan.data_dir, error))
 }
 
 fn registration(plan: &Plan, inter_broker: &Listener, data_dir: &DataDir, incarnation: u64) -> Registration {

@@ -11,6 +11,8 @@ use futures_util::future::join_all;
 
 use super::service::Controller;
 use crate::broker_state::BrokerState;
+use crate::catalog::image::MetadataImage;
+use crate::cluster::credentials;
 use crate::cluster::health::Problem;
 use crate::cluster::node::Cluster;
 use crate::config::cluster_config::ConfiguredVoter;
@@ -35,6 +37,7 @@ pub(crate) fn identity(broker: &BrokerState, cluster: &Cluster, controller: &Con
         has_log: controller.quorum.has_log(),
         was_member: broker.data_dir.quorum_id().is_some(),
         has_standalone_data: cluster.standalone.is_some(),
+        obstacle: cluster.voter.as_ref().and_then(|role| role.formation_obstacle.lock().clone()),
     }
 }
 
@@ -95,6 +98,9 @@ async fn form(broker: &BrokerState, cluster: &Cluster, controller: &Controller) 
             false => Ok(Progress::HasQuorum),
         };
     }
+    if let Some(role) = &cluster.voter {
+        *role.formation_obstacle.lock() = obstacle(cluster, controller, &answers);
+    }
     let identities = check(&own, answers)?;
     let mut with_data = identities.iter().filter(|(_, identity)| identity.has_standalone_data);
     let founder = match (with_data.next(), with_data.next()) {
@@ -124,6 +130,28 @@ async fn form(broker: &BrokerState, cluster: &Cluster, controller: &Controller) 
     Ok(Progress::HasQuorum)
 }
 
+/// Returns the reason why this node could not work in a new quorum. Its formation cannot be undone, so every voter must
+/// first have logged in to every other.
+fn obstacle(
+    cluster: &Cluster,
+    controller: &Controller,
+    answers: &[(&ConfiguredVoter, Result<VoterIdentity, PeerError>)],
+) -> Option<String> {
+    let mut imports_users = false;
+    for (voter, answer) in answers {
+        match answer {
+            Ok(identity) => imports_users |= identity.has_standalone_data,
+            Err(error) => return Some(format!("it cannot reach voter {voter}: {error}")),
+        }
+    }
+    if imports_users {
+        return None;
+    }
+    // Any voter may become the controller that stores its initial users.
+    let initial = MetadataImage::default().after(&controller.founding.initial_users).ok()?;
+    credentials::check_login(cluster.control.peers(), &initial).err().map(|error| error.to_string())
+}
+
 /// Checks that all voters have answered, agree with the configuration, and are new.
 fn check<'a>(
     own: &VoterIdentity,
@@ -148,6 +176,7 @@ fn check<'a>(
             Ok(other) if other.was_member => {
                 "it has belonged to a quorum, whose log is lost on all voters".to_owned()
             }
+            Ok(VoterIdentity { obstacle: Some(obstacle), .. }) => obstacle,
             Ok(other) => {
                 identities.push((voter, other));
                 continue;

@@ -192,6 +192,9 @@ pub(crate) struct VoterIdentity {
     pub(crate) was_member: bool,
     /// Whether it brings the metadata of a standalone broker.
     pub(crate) has_standalone_data: bool,
+    /// The reason why it could not work in a new quorum.
+    #[serde(default)]
+    pub(crate) obstacle: Option<String>,
 }
 
 /// A controller's answer to [`PeerRequest::ReportStarts`].

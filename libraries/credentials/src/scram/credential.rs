@@ -102,6 +102,15 @@ impl ScramHash {
     }
 }
 
+impl ScramCredential {
+    /// Returns whether this verifier was derived from `password`. It is not meant for a password from the network,
+    /// because the comparison does not take constant time.
+    #[must_use]
+    pub fn is_of(&self, hash: ScramHash, password: &str) -> bool {
+        SaltedPassword::with_salt(hash, password, self.iterations, self.salt.clone()).credential() == *self
+    }
+}
+
 impl SaltedPassword {
     /// Derives the salted password with a random salt. This takes milliseconds of CPU time.
     #[must_use]
