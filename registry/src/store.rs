@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock, RwLockReadGuard};
 use tidemill_client::{
-    Admin, AdminConfig, AutoOffsetReset, BlockingAdmin, BlockingConsumer, BlockingProducer, ConfigResource,
-    Consumer, ConsumerConfig, ErrorCode, IsolationLevel, NewTopic, OffsetSpec, Producer, ProducerConfig,
-    ProducerRecord, TopicPartition,
+    Admin, AdminConfig, AdminError, AutoOffsetReset, BlockingAdmin, BlockingConsumer, BlockingProducer,
+    ConfigResource, Consumer, ConsumerConfig, CreateTopicsOptions, ErrorCode, IsolationLevel, NewTopic,
+    OffsetSpec, Producer, ProducerConfig, ProducerRecord, TopicPartition,
 };
 use tidemill_environment::{Clock, SystemClock};
 
@@ -26,6 +26,10 @@ const POLL: Duration = Duration::from_millis(2);
 const MAX_STALL: Duration = Duration::from_secs(2);
 /// The longest wait of an instance that another has fenced.
 const MAX_BACKOFF_MS: u64 = 250;
+/// The replication factor that selects the default of the cluster.
+const CLUSTER_DEFAULT: i16 = -1;
+/// The time between attempts to create the topic while brokers are starting.
+const BROKER_WAIT: Duration = Duration::from_millis(250);
 /// The largest record; a topic's default `max.message.bytes` is a little larger.
 const MAX_RECORD_BYTES: usize = 1_040_000;
 
@@ -47,23 +51,13 @@ fn failed(error: impl Display) -> ApiError {
 }
 
 /// Creates the topic if it is missing, and rejects one that could lose or reorder schemas.
-fn prepare_topic(admin: &BlockingAdmin, config: &RegistryConfig, brokers: usize) -> Result<(), ApiError> {
+fn prepare_topic(admin: &BlockingAdmin, config: &RegistryConfig, brokers: i16) -> Result<(), ApiError> {
     let topic = config.topic.as_str();
     let found =
         admin.describe_topics(&[topic]).map_err(failed)?.into_iter().find_map(|(_, found)| found.ok());
-    let Some(found) = found else {
-        let replicas = config.replication_factor.min(i16::try_from(brokers).unwrap_or(i16::MAX));
-        let new = NewTopic::new(topic, 1).replication_factor(replicas).config("cleanup.policy", "compact");
-        let errors = admin
-            .create_topics(vec![new])
-            .map_err(failed)?
-            .into_iter()
-            .filter_map(|(_, created)| created.err());
-        return errors
-            .into_iter()
-            .find(|error| error.code() != Some(ErrorCode::TopicAlreadyExists))
-            .map_or(Ok(()), |error| Err(failed(error)));
-    };
+    let Some(found) = found else { return create_topic(admin, config, brokers) };
+    let replicas = found.partitions.first().map_or(0, |partition| partition.replicas.len());
+    warn_about_few_replicas(config, i16::try_from(replicas).unwrap_or(i16::MAX), brokers);
     for (_, described) in admin.describe_configs(&[ConfigResource::topic(topic)]).map_err(failed)? {
         let described = described.map_err(failed)?;
         let policy = described.value("cleanup.policy").unwrap_or_default();
@@ -77,6 +71,53 @@ fn prepare_topic(admin: &BlockingAdmin, config: &RegistryConfig, brokers: usize)
     Ok(())
 }
 
+/// Creates the topic with the configured number of replicas, or with as many as a smaller cluster can have.
+///
+/// `brokers` counts only the running ones. A cluster that cannot yet create a topic with its own default is still starting.
+fn create_topic(admin: &BlockingAdmin, config: &RegistryConfig, brokers: i16) -> Result<(), ApiError> {
+    let create = |replicas: i16, validate_only| {
+        let new = NewTopic::new(config.topic.as_str(), 1)
+            .replication_factor(replicas)
+            .config("cleanup.policy", "compact");
+        let results = admin.create_topics_with(vec![new], CreateTopicsOptions { validate_only })?;
+        results.into_iter().map(|(_, created)| created).next().transpose()
+    };
+    let lacks_brokers = |error: &AdminError| error.code() == Some(ErrorCode::InvalidReplicationFactor);
+    let clock = SystemClock::new();
+    let deadline = clock.now().monotonic + config.timeout;
+    let created = loop {
+        match create(config.replication_factor, false) {
+            Err(error) if lacks_brokers(&error) => {}
+            created => break created,
+        }
+        match create(CLUSTER_DEFAULT, true) {
+            Err(error) if lacks_brokers(&error) && clock.now().monotonic >= deadline => break Err(error),
+            Err(error) if lacks_brokers(&error) => std::thread::sleep(BROKER_WAIT),
+            validated => {
+                let default = validated.ok().flatten().map_or(1, |topic| topic.replication_factor);
+                let replicas = config.replication_factor.min(brokers.max(default));
+                warn_about_few_replicas(config, replicas, brokers);
+                break create(replicas, false);
+            }
+        }
+    };
+    match created {
+        Err(error) if error.code() != Some(ErrorCode::TopicAlreadyExists) => Err(failed(error)),
+        _ => Ok(()),
+    }
+}
+
+/// Warns unless the cluster is a single broker, which can have only one replica.
+fn warn_about_few_replicas(config: &RegistryConfig, replicas: i16, brokers: i16) {
+    if replicas < config.replication_factor && brokers > 1 {
+        tracing::warn!(
+            "topic {} has {replicas} replicas, but kafkastore.topic.replication.factor is {}; add replicas, or lower that key",
+            config.topic,
+            config.replication_factor
+        );
+    }
+}
+
 impl Store {
     /// Connects, and reads the topic to its end.
     pub(crate) fn open(config: &RegistryConfig) -> Result<Self, ApiError> {
@@ -84,7 +125,7 @@ impl Store {
             .map(|admin| AdminConfig { api_timeout: config.timeout, ..admin });
         let admin = admin.and_then(Admin::connect).map_err(failed)?.blocking();
         let cluster = admin.describe_cluster().map_err(failed)?;
-        prepare_topic(&admin, config, cluster.brokers.len())?;
+        prepare_topic(&admin, config, i16::try_from(cluster.brokers.len()).unwrap_or(i16::MAX))?;
         let mut consumer = ConsumerConfig::from_properties(&config.kafka).map_err(failed)?;
         (consumer.isolation_level, consumer.auto_offset_reset) =
             (IsolationLevel::ReadCommitted, AutoOffsetReset::Earliest);
