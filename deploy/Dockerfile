@@ -24,4 +24,5 @@ VOLUME /var/lib/tidemill
 EXPOSE 9092 9093 9404 8080 8081 8083 8088 8432
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["/usr/local/bin/tidemill"]
-CMD ["broker", "--data-dir", "/var/lib/tidemill/log", "--listen", "0.0.0.0:9092", "-X", "http.listener=0.0.0.0:9404"]
+# KAFKA_* variables override these defaults.
+CMD ["broker", "--default=log.dir=/var/lib/tidemill/log", "--default=listeners=PLAINTEXT://0.0.0.0:9092", "--default=http.listener=0.0.0.0:9404"]

@@ -36,6 +36,9 @@ pub(crate) struct BrokerArguments {
     /// A broker property; overrides KAFKA_* environment variables and the file
     #[arg(short = 'X', long = "property", value_name = "KEY=VALUE", value_parser = pair)]
     properties: Vec<Pair>,
+    /// A broker property that applies only if no flag, variable or file sets it, as in a container image
+    #[arg(long = "default", value_name = "KEY=VALUE", value_parser = pair)]
+    defaults: Vec<Pair>,
 }
 
 pub(crate) fn run(arguments: &BrokerArguments) -> anyhow::Result<ExitCode> {
@@ -51,7 +54,7 @@ pub(crate) fn run(arguments: &BrokerArguments) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Merges the configuration. Precedence, highest first: flags, environment, file, defaults.
+/// Merges the configuration. Precedence, highest first: flags, environment, file, `--default`, built-in defaults.
 fn configuration(arguments: &BrokerArguments) -> anyhow::Result<BrokerConfig> {
     let mut flags: BTreeMap<String, String> = arguments.properties.iter().cloned().collect();
     if let Some(address) = &arguments.listen {
@@ -83,7 +86,9 @@ fn configuration(arguments: &BrokerArguments) -> anyhow::Result<BrokerConfig> {
             "--listen replaces listeners={replaced} with a listener that has neither TLS nor SASL"
         );
     }
-    let mut merged = layers::merge(flags, from_environment.properties, file);
+    warn_about_overridden_variables(&flags, &from_environment.properties);
+    let mut merged: BTreeMap<String, String> = arguments.defaults.iter().cloned().collect();
+    merged.extend(layers::merge(flags, from_environment.properties, file));
     // The cluster id is used to format the data directory; it is not a Kafka configuration key.
     let cluster_id = merged.remove(CLUSTER_ID);
     let mut config = BrokerConfig::from_properties(merged)?;
@@ -93,4 +98,14 @@ fn configuration(arguments: &BrokerArguments) -> anyhow::Result<BrokerConfig> {
     }
     config.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     Ok(config)
+}
+
+/// The values are not logged, because they may be secrets.
+fn warn_about_overridden_variables(flags: &BTreeMap<String, String>, variables: &BTreeMap<String, String>) {
+    for (key, value) in variables {
+        let flag = flags.get(key).or_else(|| flags.get("log.dirs").filter(|_| key == "log.dir"));
+        if flag.is_some_and(|flag| flag != value) {
+            tracing::warn!("a command-line flag overrides the KAFKA_* variable for {key}");
+        }
+    }
 }

@@ -5,9 +5,9 @@ mod status;
 
 use std::process::ExitCode;
 
-use anyhow::{bail, ensure};
+use anyhow::ensure;
 use clap::{Args, Subcommand};
-use tidemill_client::{BlockingAdmin, ElectionType, TopicPartition};
+use tidemill_client::{BlockingAdmin, ElectionType, ErrorCode, TopicPartition};
 
 use self::moves::MoveOptions;
 use crate::arguments::Output;
@@ -56,10 +56,14 @@ enum ClusterCommand {
         #[command(flatten)]
         connection: Connection,
     },
-    /// Bring the offline partitions of a topic online with the longest running replica; committed records may be lost
+    /// Bring offline partitions online with the longest running replica; committed records may be lost
     ElectUnclean {
         /// The topic
-        topic: String,
+        #[arg(required_unless_present = "all")]
+        topic: Option<String>,
+        /// Include every topic, also those of consumer groups and transactions
+        #[arg(long, conflicts_with = "topic")]
+        all: bool,
         /// Confirm the possible loss of records
         #[arg(long)]
         yes: bool,
@@ -94,8 +98,8 @@ pub(crate) fn run(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {
         ClusterCommand::Decommission { id, options, connection } => {
             moves::decommission(&connection.admin()?, *id, options)?
         }
-        ClusterCommand::ElectUnclean { topic, yes, connection } => {
-            elect_unclean(&connection.admin()?, topic, *yes)?
+        ClusterCommand::ElectUnclean { topic, yes, connection, .. } => {
+            elect_unclean(&connection.admin()?, topic.as_deref(), *yes)?
         }
         ClusterCommand::AddVoter { id, connection } => {
             connection.admin()?.add_voter(*id)?;
@@ -109,16 +113,28 @@ pub(crate) fn run(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-fn elect_unclean(admin: &BlockingAdmin, name: &str, is_confirmed: bool) -> anyhow::Result<()> {
-    let Some(topic) = admin.list_topics()?.into_iter().find(|topic| *topic.name == *name) else {
-        bail!("topic {name} does not exist");
-    };
-    let offline = topic.partitions.iter().filter(|partition| partition.leader.is_none());
-    let offline: Vec<_> = offline.map(|partition| TopicPartition::new(name, partition.partition)).collect();
+/// Without a name, it covers all topics.
+fn elect_unclean(admin: &BlockingAdmin, name: Option<&str>, is_confirmed: bool) -> anyhow::Result<()> {
+    let mut topics = admin.list_topics()?;
+    if let Some(name) = name {
+        topics.retain(|topic| *topic.name == *name);
+        ensure!(!topics.is_empty(), "topic {name} does not exist");
+    }
+    let mut offline = Vec::new();
+    for topic in &topics {
+        let leaderless = topic.partitions.iter().filter(|partition| partition.leader.is_none());
+        offline.extend(leaderless.map(|partition| TopicPartition::new(&*topic.name, partition.partition)));
+    }
+    let scope = name.map_or_else(|| "the cluster".to_owned(), |name| format!("topic {name}"));
     let count = output::counted(offline.len() as u64, "partition");
-    ensure!(!offline.is_empty(), "topic {name} has no offline partition");
-    ensure!(is_confirmed, "{count} of {name} may lose committed records; confirm with --yes");
-    admin.elect_leaders(ElectionType::Unclean, &offline)?.into_iter().try_for_each(|(_, result)| result)?;
+    ensure!(!offline.is_empty(), "{scope} has no offline partition");
+    ensure!(is_confirmed, "{count} of {scope} may lose committed records; confirm with --yes");
+    let results = admin.elect_leaders(ElectionType::Unclean, &offline)?;
+    let mut failures: Vec<_> = results.into_iter().filter_map(|(_, result)| result.err()).collect();
+    // A partition that has a leader by now needs no election.
+    failures.retain(|error| error.code() != Some(ErrorCode::ElectionNotNeeded));
+    failures.iter().for_each(|error| eprintln!("{error}"));
+    ensure!(failures.is_empty(), "{} of {count} are still offline", failures.len());
     eprintln!("elected leaders for {count}");
     Ok(())
 }

@@ -22,14 +22,14 @@ enum StorageCommand {
     RandomUuid,
     /// Make a stopped controller the only voter, after a majority of the voters has lost its disks
     #[command(
-        after_help = "Stop all nodes first. Metadata changes that this voter had not received are lost, with the \
-                            records of any topic that they created."
+        after_help = "Stop all nodes first. Metadata changes that this voter had not received are lost. The \
+                            directories of topics that they created are kept with the suffix -stray."
     )]
     RecoverQuorum {
         /// The surviving voter's data directory
         #[arg(long, value_name = "DIR")]
         data_dir: PathBuf,
-        /// Confirm that no other voter will start again with its old data directory
+        /// Confirm that no other voter will start again with its old metadata-quorum directory
         #[arg(long)]
         yes: bool,
     },

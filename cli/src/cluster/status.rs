@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::process::ExitCode;
 
 use serde::Serialize;
-use tidemill_client::{BlockingAdmin, QuorumDescription, TopicMetadata};
+use tidemill_client::{BlockingAdmin, ConfigResource, QuorumDescription, TopicMetadata};
 
 use crate::arguments::OutputFormat;
 use crate::health::UNHEALTHY;
@@ -82,6 +82,10 @@ pub(super) fn print(admin: &BlockingAdmin, format: OutputFormat) -> anyhow::Resu
     let down = rows.iter().filter(|row| row.broker == Some("fenced") || row.quorum == Some("down"));
     problems.extend(down.map(|row| format!("node {} is down, cut off or starting", row.id)));
     output::print(&rows, format)?;
+    let running = rows.iter().find(|row| row.broker == Some("active"));
+    if let Some(warning) = running.and_then(|row| missing_replicas(admin, row.id, &topics)) {
+        eprintln!("warning: {warning}");
+    }
     problems.iter().for_each(|problem| eprintln!("unhealthy: {problem}"));
     Ok(if problems.is_empty() { ExitCode::SUCCESS } else { ExitCode::from(UNHEALTHY) })
 }
@@ -115,14 +119,38 @@ fn partition_problems(topics: &[TopicMetadata]) -> Vec<String> {
             }
         }
     }
-    let problems = [("offline partition", offline), ("under-replicated partition", behind)];
-    let describe = |(noun, names): (&str, Vec<String>)| {
-        let more = if names.len() > EXAMPLES { ", ..." } else { "" };
+    let mut problems = Vec::new();
+    if !offline.is_empty() {
+        problems.push(format!(
+            "{}; start their replicas, or if those are lost, run `tidemill cluster elect-unclean --all`",
+            counted_names("offline partition", &offline)
+        ));
+    }
+    if !behind.is_empty() {
+        problems.push(counted_names("under-replicated partition", &behind));
+    }
+    problems
+}
+
+/// Names the topics that have fewer replicas than a new topic would get. That may be intended, so it is not a problem.
+fn missing_replicas(admin: &BlockingAdmin, broker: i32, topics: &[TopicMetadata]) -> Option<String> {
+    // Managed clusters often deny this request.
+    let (_, config) = admin.describe_configs(&[ConfigResource::broker(broker)]).ok()?.pop()?;
+    let factor: usize = config.ok()?.value("default.replication.factor")?.trim().parse().ok()?;
+    let has_fewer =
+        |topic: &&TopicMetadata| topic.partitions.iter().any(|partition| partition.replicas.len() < factor);
+    let names: Vec<String> = topics.iter().filter(has_fewer).map(|topic| topic.name.to_string()).collect();
+    (!names.is_empty()).then(|| {
         format!(
-            "{}: {}{more}",
-            output::counted(names.len() as u64, noun),
-            names[..names.len().min(EXAMPLES)].join(", ")
+            "fewer replicas than default.replication.factor={factor} in {}; add them with `tidemill cluster rebalance \
+             --min-replicas {factor}`",
+            counted_names("topic", &names)
         )
-    };
-    problems.into_iter().filter(|(_, names)| !names.is_empty()).map(describe).collect()
+    })
+}
+
+fn counted_names(noun: &str, names: &[String]) -> String {
+    let more = if names.len() > EXAMPLES { ", ..." } else { "" };
+    let examples = names[..names.len().min(EXAMPLES)].join(", ");
+    format!("{}: {examples}{more}", output::counted(names.len() as u64, noun))
 }
