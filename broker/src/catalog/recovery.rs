@@ -53,6 +53,8 @@ pub(crate) fn recover(image: &MetadataImage, wall_ms: i64) -> Result<MetadataIma
             _ => {}
         }
     }
+    #[cfg(test)]
+    let changes = crate::simulation::Bug::ReissuedIds.instead(changes, image.to_changes());
     let end_offset = next_generation_start(image.end_offset()).max(i64::from(seconds) << RECORD_BITS);
     MetadataImage::from_changes(&changes, end_offset)
 }

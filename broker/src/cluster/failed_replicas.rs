@@ -103,6 +103,8 @@ impl Repairs<'_> {
             );
         }
         faults.extend(broker.partitions.faults().into_iter().map(|(id, fault)| (id, fault.kind)));
+        #[cfg(test)]
+        let faults = crate::simulation::Bug::IgnoredStorageFailure.instead(faults, BTreeMap::new());
         let remedies = faults.iter().filter_map(|(id, kind)| Some((*id, self.remedy(&image, *id, *kind)?)));
         let remedies: BTreeMap<PartitionId, Remedy> = remedies.collect();
         let withdrawn = remedies.iter().filter(|(_, remedy)| remedy.withdraws()).map(|(id, _)| *id).collect();

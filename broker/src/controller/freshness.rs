@@ -128,6 +128,11 @@ async fn report(
             Err(error) => responses.failures.push(format!("voter {address}: {error}")),
         }
     }
+    #[cfg(test)]
+    let responses = Responses {
+        is_outdated: crate::simulation::Bug::TrustedBackup.instead(responses.is_outdated, false),
+        ..responses
+    };
     responses
 }
 

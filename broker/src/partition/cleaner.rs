@@ -37,7 +37,7 @@ enum PassError {
 }
 
 /// State shared by the cleaner threads.
-pub(super) struct Cleaner {
+pub(crate) struct Cleaner {
     broker: Arc<BrokerState>,
     pace: Arc<IoPace>,
     seed: u128,
@@ -62,7 +62,7 @@ struct Work {
 }
 
 impl Cleaner {
-    pub(super) fn new(broker: Arc<BrokerState>, pace: Arc<IoPace>) -> Self {
+    pub(crate) fn new(broker: Arc<BrokerState>, pace: Arc<IoPace>) -> Self {
         let checkpoint_path = cleaner_checkpoint::path(broker.data_dir_path());
         let cleaned = cleaner_checkpoint::load(&**broker.partitions.storage(), &checkpoint_path);
         let seed = {
@@ -114,23 +114,28 @@ impl Cleaner {
     /// Compacts the logs that are due. A thread whose `number` is beyond `log.cleaner.threads` idles.
     fn work(&self, number: usize) {
         loop {
-            let config = self.config();
-            let mut tried = HashSet::new();
-            while config.enabled
-                && number < config.threads
-                && config == self.config()
-                && let Some(work) = self.take_dirtiest(&tried)
-            {
-                let id = work.partition.id();
-                let result = panic::catch_unwind(AssertUnwindSafe(|| self.compact(&work, &config)));
-                let goes_on = self.note(&work, result);
-                self.progress.lock().busy.remove(&id);
-                if !goes_on {
-                    tried.insert(id);
-                }
-            }
+            self.compact_due(number);
             if !self.pace.rest_for(|| self.config().backoff.max(MIN_BACKOFF)) {
                 return;
+            }
+        }
+    }
+
+    /// Compacts logs until none is due, or the configuration changes.
+    pub(crate) fn compact_due(&self, number: usize) {
+        let config = self.config();
+        let mut tried = HashSet::new();
+        while config.enabled
+            && number < config.threads
+            && config == self.config()
+            && let Some(work) = self.take_dirtiest(&tried)
+        {
+            let id = work.partition.id();
+            let result = panic::catch_unwind(AssertUnwindSafe(|| self.compact(&work, &config)));
+            let goes_on = self.note(&work, result);
+            self.progress.lock().busy.remove(&id);
+            if !goes_on {
+                tried.insert(id);
             }
         }
     }

@@ -16,7 +16,7 @@ pub(super) const CONFIG_POLL: Duration = Duration::from_secs(1);
 const MIN_WAIT: Duration = Duration::from_millis(10);
 
 /// A rate limit shared by several threads.
-pub(super) struct IoPace {
+pub(crate) struct IoPace {
     clock: Arc<dyn Clock>,
     state: Mutex<State>,
     stopped: Condvar,
@@ -32,7 +32,7 @@ struct State {
 }
 
 impl IoPace {
-    pub(super) fn new(clock: Arc<dyn Clock>) -> Self {
+    pub(crate) fn new(clock: Arc<dyn Clock>) -> Self {
         Self { clock, state: Mutex::default(), stopped: Condvar::new() }
     }
 

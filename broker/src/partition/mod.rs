@@ -14,14 +14,14 @@
 //! Nothing here uses a socket.
 
 pub(crate) mod background;
-mod cleaner;
+pub(crate) mod cleaner;
 mod cleaner_checkpoint;
 pub(crate) mod cleaner_metrics;
 pub(crate) mod directories;
 pub(crate) mod fault;
 pub(crate) mod group_commit;
 pub(crate) mod high_watermarks;
-mod io_pace;
+pub(crate) mod io_pace;
 pub(crate) mod leader;
 pub(crate) mod leadership;
 pub(crate) mod log_config;

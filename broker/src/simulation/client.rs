@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tidemill_environment::{Random, SeededRandom};
+use tidemill_protocol::messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
 use tidemill_protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use tidemill_protocol::messages::find_coordinator::FindCoordinatorRequest;
 use tidemill_protocol::messages::metadata::MetadataRequest;
@@ -25,6 +26,8 @@ pub(super) const TOPIC: &str = "events";
 pub(super) enum Route {
     Any,
     Leader(i32),
+    /// The leader of the compacted topic.
+    Table,
     Group(&'static str),
     Transaction(&'static str),
 }
@@ -85,17 +88,19 @@ impl Client {
         Some(response)
     }
 
+    /// Like a client without KIP-320, it follows outdated metadata too.
+    async fn look_up_leader(&mut self, node: i32, name: &str, index: i32) -> Option<i32> {
+        let response = self.send_to(node, &MetadataRequest { topics: None, ..Default::default() }, 9).await?;
+        let topic = response.topics.iter().find(|topic| topic.name.as_deref() == Some(name))?;
+        Some(topic.partitions[usize::try_from(index).unwrap()].leader_id)
+    }
+
     async fn look_up(&mut self, route: Route) -> Option<i32> {
         let any = 1 + self.below(self.nodes);
         let (key_type, key) = match route {
             Route::Any => return Some(any),
-            Route::Leader(index) => {
-                let response =
-                    self.send_to(any, &MetadataRequest { topics: None, ..Default::default() }, 9).await?;
-                let topic = response.topics.iter().find(|topic| topic.name.as_deref() == Some(TOPIC))?;
-                // Like a client without KIP-320, follow outdated metadata too.
-                return Some(topic.partitions[usize::try_from(index).unwrap()].leader_id);
-            }
+            Route::Leader(index) => return self.look_up_leader(any, TOPIC, index).await,
+            Route::Table => return self.look_up_leader(any, super::table::TOPIC, 0).await,
             Route::Group(key) => (0, key),
             Route::Transaction(key) => (1, key),
         };
@@ -142,6 +147,28 @@ impl Client {
                 }
                 outcome => return outcome,
             }
+        }
+    }
+
+    /// Creates a topic with three replicas, unless it exists.
+    pub(super) async fn create_topic(&mut self, name: &str, partitions: i32, configs: &[(&str, &str)]) {
+        let config = |(name, value): &(&str, &str)| CreatableTopicConfig {
+            name: name.to_string(),
+            value: Some(value.to_string()),
+        };
+        let topic = CreatableTopic {
+            name: name.to_owned(),
+            num_partitions: partitions,
+            replication_factor: 3,
+            configs: configs.iter().map(config).collect(),
+            ..Default::default()
+        };
+        let request = CreateTopicsRequest { topics: vec![topic], ..Default::default() };
+        while !matches!(
+            self.call(Route::Any, &request, 7, |all| all.topics[0].error_code).await,
+            Ok(_) | Err(ErrorCode::TopicAlreadyExists)
+        ) {
+            self.pause(100).await;
         }
     }
 

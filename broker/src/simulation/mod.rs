@@ -1,15 +1,18 @@
 //! Whole clusters in a seeded simulation. The brokers are the real ones, on a simulated clock, disk and network (`turmoil`).
 //!
 //! `nodes` runs them, `faults` breaks them, and `workload` uses them through `client`. A run passes if the history checker
-//! finds no anomaly, the cluster recovers in time, and all replicas end with the same log. Compaction, TLS and the threads of
-//! the write path are not simulated.
+//! finds no anomaly, the cluster recovers in time, and all replicas end with the same log. `backups` has the
+//! faults that take a node back in time, and `table` checks a compacted topic. TLS, the scrub and the threads of the write
+//! path are not simulated.
 //!
 //! `make simulate` runs many seeds, and `SEED=n make simulate` replays one. Seeding Tokio's scheduler needs
 //! `--cfg tokio_unstable`, which `.cargo/config.toml` sets. Without it, a run is valid but not repeatable.
 
+mod backups;
 mod client;
 mod faults;
 mod nodes;
+mod table;
 mod workload;
 
 use std::cell::Cell;
@@ -46,6 +49,10 @@ pub(crate) enum Bug {
     UnfencedCoordinator,
     /// A directory from a backup passes for the current one.
     TrustedBackup,
+    /// A recovered quorum continues with the producer ids, epochs and ISRs that it finds.
+    ReissuedIds,
+    /// A replica stays in the ISR although it cannot write.
+    IgnoredStorageFailure,
 }
 
 thread_local! {
@@ -97,7 +104,7 @@ fn run(seed: u64) -> Result<Run, String> {
     })?;
     let end = sim.elapsed() + FAULT_TIME;
     while sim.elapsed() < end {
-        faults.step(&mut sim);
+        faults.step(&mut sim)?;
         nodes.advance(&mut sim, Duration::from_millis(25))?;
     }
     faults.end_all(&mut sim);
@@ -186,8 +193,14 @@ fn a_seed_repeats_exactly() {
 #[test]
 fn planted_bugs_are_found() {
     // Each search starts at a seed that is known to find the bug. A change to the broker may need later seeds.
-    let searches =
-        [(Bug::EarlyHighWatermark, 1), (Bug::MissingTruncation, 1), (Bug::UnfencedCoordinator, 31)];
+    let searches = [
+        (Bug::EarlyHighWatermark, 1),
+        (Bug::MissingTruncation, 1),
+        (Bug::UnfencedCoordinator, 31),
+        (Bug::ReissuedIds, 0),
+        (Bug::TrustedBackup, 0),
+        (Bug::IgnoredStorageFailure, 0),
+    ];
     for (bug, first_seed) in searches {
         let finding_of = |seed| Some((seed, run_apart(seed, Some(bug)).err()?));
         let (seed, finding) = (first_seed..first_seed + 500).find_map(finding_of).expect("a finding");

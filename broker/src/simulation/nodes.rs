@@ -15,19 +15,23 @@ use tidemill_protocol::records::RecordBatch;
 use tokio::sync::{Notify, watch};
 use turmoil::Sim;
 
+use super::table;
 use crate::BrokerConfig;
 use crate::broker_state::BrokerState;
 use crate::catalog::cluster::Address;
+use crate::disk::watch::DiskState;
 use crate::environment::{Environment, Network, Socket};
 use crate::error_chain::chain;
 use crate::network::listener::Acceptor;
 use crate::opening::{self, Plan};
+use crate::partition::cleaner::Cleaner;
+use crate::partition::io_pace::IoPace;
 use crate::partition::partition::{Partition, PartitionId};
 use crate::tasks::Tasks;
 
 pub(super) const CLIENT_PORT: u16 = 9092;
-const VOTERS: i32 = 3;
-const DATA_DIR: &str = "/data";
+pub(super) const VOTERS: i32 = 3;
+pub(super) const DATA_DIR: &str = "/data";
 /// Short timeouts and small files, so that a few seconds see failovers, segment rolls and snapshots.
 const SETTINGS: &str = "
     controller.quorum.voters=1@node1:9093,2@node2:9093,3@node3:9093 controller.listener.names=CONTROLLER
@@ -36,7 +40,9 @@ const SETTINGS: &str = "
     replica.high.watermark.checkpoint.interval.ms=1000 leader.imbalance.check.interval.seconds=4
     metadata.log.max.record.bytes.between.snapshots=10000 offsets.topic.num.partitions=2
     transaction.state.log.num.partitions=2 transaction.abort.timed.out.transaction.cleanup.interval.ms=500
-    auto.create.topics.enable=false log.dirs=/data";
+    log.io.timeout.ms=500 log.cleaner.dedupe.buffer.size=65536 log.cleaner.io.buffer.size=65536
+    controller.quorum.auto.join.enable=true auto.create.topics.enable=false log.dirs=/data";
+const CLEANER_INTERVAL: Duration = Duration::from_millis(300);
 
 pub(super) fn host(id: i32) -> String {
     format!("node{id}")
@@ -54,13 +60,13 @@ impl Network for SimulatedNetwork {
 }
 
 /// The simulation's time, with a wall clock that is wrong by up to five minutes.
-struct SimulatedClock {
-    skew_ms: i64,
+pub(super) struct SimulatedClock {
+    pub(super) skew_ms: i64,
 }
 
 impl Clock for SimulatedClock {
     fn now(&self) -> Now {
-        let monotonic = turmoil::sim_elapsed().unwrap_or_default();
+        let monotonic = turmoil::in_simulation().then(turmoil::sim_elapsed).flatten().unwrap_or_default();
         Now {
             monotonic,
             wall_ms: 1_700_000_000_000 + self.skew_ms + i64::try_from(monotonic.as_millis()).unwrap(),
@@ -125,8 +131,18 @@ impl Node {
         let (stopping, stop) = watch::channel(false);
         let broker = Arc::new(opening::open(plan, environment, stop).map_err(|error| chain(&error))?);
         *self.broker.borrow_mut() = Arc::downgrade(&broker);
+        let cleaner = Cleaner::new(Arc::clone(&broker), Arc::new(IoPace::new(Arc::clone(&broker.clock))));
         let tasks = Tasks::start(broker, acceptors, &tokio::runtime::Handle::current(), stopping);
-        self.terminate.notified().await;
+        let cleaning = async move {
+            loop {
+                tokio::time::sleep(CLEANER_INTERVAL).await;
+                cleaner.compact_due(0);
+            }
+        };
+        tokio::select! {
+            () = cleaning => {}
+            () = self.terminate.notified() => {}
+        }
         let broker = tasks.stop().await;
         // Aborted tasks release the state when they are next scheduled.
         tokio::time::sleep(Duration::from_millis(10)).await;
@@ -134,7 +150,7 @@ impl Node {
         Ok(())
     }
 
-    fn broker(&self) -> Result<Arc<BrokerState>, String> {
+    pub(super) fn broker(&self) -> Result<Arc<BrokerState>, String> {
         self.broker.borrow().upgrade().ok_or_else(|| format!("node {} is not running", self.id))
     }
 }
@@ -158,6 +174,10 @@ impl Nodes {
             node
         });
         Self { all: all.collect(), syncs }
+    }
+
+    pub(super) fn get(&self, id: i32) -> &Node {
+        &self.all[usize::try_from(id - 1).unwrap()]
     }
 
     pub(super) fn count(&self) -> i32 {
@@ -195,6 +215,9 @@ impl Nodes {
             {
                 return Err(format!("node {id} is not active: {:?}", cluster.health.problems()));
             }
+            if !cluster.withdrawn.borrow().is_empty() || broker.disk.state() != DiskState::default() {
+                return Err(format!("node {id} has a storage failure"));
+            }
             let quorum = cluster.controller.get().map(|controller| &controller.quorum);
             if id <= VOTERS
                 && !quorum
@@ -212,6 +235,20 @@ impl Nodes {
         Ok(())
     }
 
+    /// Checks that other nodes lead all partitions.
+    pub(super) fn have_replaced(&self, id: i32) -> Result<(), String> {
+        let other = self.all.iter().find(|node| node.id != id).unwrap();
+        let image = other.broker()?.metadata.image();
+        for topic in image.topics() {
+            if let Some(state) =
+                topic.partitions.iter().find(|state| state.leader.is_none_or(|leader| leader == id))
+            {
+                return Err(format!("node {id} cannot write, but {} has {state:?}", topic.name));
+            }
+        }
+        Ok(())
+    }
+
     /// Checks that the replicas of each partition have the same batches, and no open transaction.
     pub(super) fn have_equal_logs(&self) -> Result<(), String> {
         self.are_in_sync()?;
@@ -223,7 +260,9 @@ impl Nodes {
                     let replica = node.broker()?.partitions.get(PartitionId { topic_id: topic.id, index });
                     logs.push(batches(&replica.ok_or("a replica is missing")?)?);
                 }
-                if logs.iter().any(|log| *log != logs[0]) {
+                if *topic.name == *table::TOPIC {
+                    table::check_equal(&logs)?;
+                } else if logs.iter().any(|log| *log != logs[0]) {
                     return Err(format!("the replicas of {}-{index} differ", topic.name));
                 }
             }

@@ -14,7 +14,6 @@ use tidemill_protocol::messages::add_partitions_to_txn::{
 use tidemill_protocol::messages::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
 };
-use tidemill_protocol::messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
 use tidemill_protocol::messages::end_txn::EndTxnRequest;
 use tidemill_protocol::messages::init_producer_id::InitProducerIdRequest;
 use tidemill_protocol::messages::offset_fetch::{OffsetFetchRequest, OffsetFetchRequestTopic};
@@ -24,6 +23,7 @@ use tidemill_protocol::messages::txn_offset_commit::{
 use tidemill_protocol::records::ProducerIdentity;
 
 use super::client::{Client, Route, TOPIC};
+use super::table;
 
 const PARTITIONS: i32 = 3;
 
@@ -80,25 +80,9 @@ impl Workload {
 
     pub(super) async fn run(self: Rc<Self>, seed: u64) -> turmoil::Result {
         let client = |number: u64| Client::new(seed ^ number, self.nodes);
-        let configs = vec![CreatableTopicConfig {
-            name: "internal.segment.bytes".to_owned(),
-            value: Some("2000".to_owned()),
-        }];
-        let topic = CreatableTopic {
-            name: TOPIC.to_owned(),
-            num_partitions: PARTITIONS,
-            replication_factor: 3,
-            configs,
-            ..Default::default()
-        };
-        let (request, mut admin) =
-            (CreateTopicsRequest { topics: vec![topic], ..Default::default() }, client(0));
-        while !matches!(
-            admin.call(Route::Any, &request, 7, |all| all.topics[0].error_code).await,
-            Ok(_) | Err(ErrorCode::TopicAlreadyExists)
-        ) {
-            admin.pause(100).await;
-        }
+        let mut admin = client(0);
+        admin.create_topic(TOPIC, PARTITIONS, &[("internal.segment.bytes", "2000")]).await;
+        admin.create_topic(table::TOPIC, 1, &table::CONFIG).await;
         self.enter(Phase::Working);
         let transactor = |id, bumps_epoch, client| Transactor {
             id,
@@ -113,6 +97,7 @@ impl Workload {
             self.transact(3, transactor("new", true, client(3))),
             self.consume(4, client(4), false),
             self.reassign(admin),
+            table::write(client(7), || self.phase.get() == Phase::Working),
         );
         // The last markers are written, and new leaders catch up.
         tokio::time::sleep(std::time::Duration::from_secs(3)).await;
@@ -170,9 +155,18 @@ impl Workload {
 
     async fn produce(&self, process: u64, mut client: Client) {
         let init = InitProducerIdRequest { transactional_id: None, ..Default::default() };
-        let id = client.call(Route::Any, &init, 4, |response| response.error_code).await.unwrap().producer_id;
+        let mut id = -1;
         let mut sequences = BTreeMap::new();
         while self.phase.get() == Phase::Working {
+            // Short-lived producers reveal an id that is issued twice.
+            if id < 0 || client.below(10) == 0 {
+                id = client
+                    .call(Route::Any, &init, 4, |response| response.error_code)
+                    .await
+                    .unwrap()
+                    .producer_id;
+                sequences.clear();
+            }
             let (index, value) = (client.below(PARTITIONS), self.next_value());
             let base_sequence = *sequences.entry(index).and_modify(|last| *last += 1).or_insert(0);
             self.record(process, EventKind::Invoke, Function::Send, vec![send(index, None, value)]);
