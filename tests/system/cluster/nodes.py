@@ -7,6 +7,7 @@
 Settings are broker keys such as `broker.rack`; the value None removes a key. A change takes effect at the next start.
 """
 
+import re
 import shutil
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
@@ -105,6 +106,20 @@ class Node(Server):
         self.kill()
         shutil.rmtree(self.data_directory)
         self.data_directory.mkdir()
+
+    def back_up(self) -> Path:
+        """Copies the data directory, and returns the copy."""
+        return shutil.copytree(self.data_directory, new_directory("backup") / "data")
+
+    def restore(self, backup: Path) -> None:
+        """Kills the process and replaces its data directory with a copy."""
+        self.wipe()
+        shutil.copytree(backup, self.data_directory, dirs_exist_ok=True)
+
+    def metric(self, name: str) -> float:
+        """Returns the value of a metric without labels."""
+        (line,) = [line for line in self.get("/metrics").text.splitlines() if re.match(rf"{name}(\{{\}})? ", line)]
+        return float(line.split()[1])
 
     def get(self, path: str) -> Response:
         self.require_alive()

@@ -1,10 +1,11 @@
-"""Compaction and deletion while a replica is stopped."""
+"""Compaction and deletion while a replica is stopped, or before it is restored from a backup."""
 
 import pytest
 from confluent_kafka import TopicPartition
 
 from system.cluster.clients import WAIT, numbered, results_of, text
 from system.cluster.cluster_case import ClusterCase
+from system.cluster.nodes import Node
 from system.support.checks import eventually, require
 
 COMPACT_EAGERLY = {
@@ -13,6 +14,13 @@ COMPACT_EAGERLY = {
     "min.cleanable.dirty.ratio": 0,
     "segment.ms": 100,
 }
+
+
+def has_bytes(node: Node, content: bytes) -> bool:
+    try:
+        return any(content in segment.read_bytes() for segment in node.data_directory.glob("table-0/*.log"))
+    except FileNotFoundError:
+        return True
 
 
 class CleanupTest(ClusterCase):
@@ -46,6 +54,45 @@ class CleanupTest(ClusterCase):
         self.clients.elect_preferred_leader("table")
         latest = {key: value for key, value in dict(self.table()).items() if value is not None}
         self.assertEqual(latest, {"kept": "old", "probe": "latest", "filler": "filler"})
+
+    def require_key_gone_everywhere(self) -> None:
+        self.clients.produce_records("table", [("filler", "filler")])
+        require(not any(has_bytes(node, b"deleted") for node in self.cluster), "the key is still stored")
+
+    def require_no_deleted_key_after_restore(self, is_running: bool) -> None:
+        cluster = self.define(3, {"log.cleaner.backoff.ms": 100}).start()
+        self.clients.create_topic("table", [[2, 1, 3]], config=COMPACT_EAGERLY)
+        self.clients.produce_records("table", [("deleted", "old"), ("kept", "old")])
+        if is_running:
+            cluster[2].pause()
+            backup = cluster[2].back_up()
+            cluster[2].resume()
+        else:
+            cluster[2].stop()
+            backup = cluster[2].back_up()
+        cluster.start()
+        self.clients.create_topic("later", 1)
+        self.clients.produce_records("table", [("deleted", None)])
+        self.compact_until_removed("deleted", "old")
+        self.compact_until_removed("deleted", None)
+        # Every replica must have compacted, whichever leads next.
+        eventually(self.require_key_gone_everywhere)
+
+        cluster[2].restore(backup)
+        cluster.start()
+        self.clients.elect_preferred_leader("table")
+        self.assertEqual(dict(self.table()), {"kept": "old", "filler": "filler"})
+        # The restored voter counts again, and Raft has survived on the others.
+        cluster[3].stop()
+        self.clients.create_topic("last", [[1, 2]])
+
+    @pytest.mark.short
+    def test_restored_backup_does_not_bring_a_deleted_key_back(self) -> None:
+        self.require_no_deleted_key_after_restore(is_running=False)
+        self.assertIn("older than the broker's last registration", self.cluster[2].current_log())
+
+    def test_reverted_volume_snapshot_does_not_bring_a_deleted_key_back(self) -> None:
+        self.require_no_deleted_key_after_restore(is_running=True)
 
     def test_deleted_records_do_not_return_with_a_stopped_replica(self) -> None:
         cluster = self.define(3).start()

@@ -98,7 +98,8 @@ class QuorumTest(ClusterCase):
         for node_id in (2, 3):
             self.succeed("cluster", "add-voter", node_id)
         self.wait_for_status("3 offline partitions")
-        self.succeed("cluster", "elect-unclean", "events", "--yes")
+        self.wait_for_status("elect-unclean --all")
+        self.succeed("cluster", "elect-unclean", "--all", "--yes")
         cluster.wait_until_healthy()
         cluster[1].kill()
         eventually(lambda: self.clients.create_topic("later", [[2, 3]]))

@@ -70,9 +70,12 @@ class UpgradeTest(ClusterCase):
         cluster.start()
         self.assertEqual([partition.replicas for partition in self.clients.partitions("events")], [[1]] * 3)
         self.require_frozen_data()
+        self.assertIn("rebalance --min-replicas 3", cluster.command("cluster", "status").stderr)
+        self.assertGreater(cluster[1].metric("tidemill_partitions_below_default_replication_factor"), 3)
 
         self.succeed("cluster", "rebalance", "--min-replicas", 3)
         cluster.wait_until_healthy()
+        self.assertNotIn("warning", cluster.command("cluster", "status").stderr)
         admin = self.clients.admin()
         for name, topic in admin.list_topics(timeout=WAIT).topics.items():
             for partition in topic.partitions.values():

@@ -30,6 +30,7 @@ TOOLS: dict[str, list[Callable[[], object]]] = {
     "cdc": [tools.psql, tools.elasticsearch],
     "cluster/faults/slow_faults.py": programs("ip"),
     "cluster/slow_kafka_tools.py": [tools.kafka_classpath],
+    "cluster/test_disk_faults.py": programs("cc", "unshare"),
     "cluster/test_security.py": programs("openssl"),
     "deploy/test_compose.py": programs("docker-compose"),
     "deploy/test_helm.py": programs("helm"),

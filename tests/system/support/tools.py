@@ -17,6 +17,7 @@ from system.support.files import CACHE, EXAMPLES, SCRIPTS, SYSTEM, TIDEMILL
 
 INSTALL_TIMEOUT = 1800
 DEBIAN_PACKAGES = {
+    "cc": "gcc",
     "curl": "curl",
     "ip": "iproute2",
     "java": "default-jdk-headless",
@@ -28,6 +29,7 @@ DEBIAN_PACKAGES = {
     "prometheus": "prometheus",
     "setpriv": "util-linux",
     "systemd-analyze": "systemd",
+    "unshare": "util-linux",
     "unzip": "unzip",
 }
 # Debian has no Helm, and its Docker Compose is too old.

@@ -1,0 +1,208 @@
+"""Each kind of storage failure on one node moves its partitions, is reported, and ends without a restart."""
+
+import contextlib
+import json
+import resource
+from pathlib import Path
+
+import pytest
+
+from system.cluster.clients import BackgroundProducer, numbered
+from system.cluster.cluster_case import ClusterCase
+from system.cluster.faults.replicas import require_identical_replicas
+from system.cluster.nodes import Node, Settings
+from system.support.checks import eventually, require, require_equal
+from system.support.commands import output_of
+from system.support.files import TIDEMILL
+
+ACTIVE_CONTROLLER = "kafka_controller_kafkacontroller_activecontrollercount"
+ON_SMALL_DISK = 'mkdir -p "$KAFKA_LOG_DIRS" && mount -t tmpfs -o size=24m tmpfs "$KAFKA_LOG_DIRS" && exec "$0" broker'
+
+
+def seen_by(node: Node, path: Path) -> Path:
+    """Returns a path in the node's own mount namespace."""
+    return Path(f"/proc/{node.process.pid}/root{path}")
+
+
+def fill_disk(node: Node) -> Path:
+    filler = seen_by(node, node.data_directory / "filler")
+    with contextlib.suppress(OSError), filler.open("ab", buffering=0) as file:
+        while True:
+            file.write(bytes(1 << 16))
+    return filler
+
+
+def flip_byte(segment: Path, position: int) -> None:
+    with segment.open("r+b") as file:
+        file.seek(position)
+        (byte,) = file.read(1)
+        file.seek(position)
+        file.write(bytes([byte ^ 0xFF]))
+
+
+class DiskFaultTest(ClusterCase):
+    def start_on_small_disks(self) -> None:
+        for node in self.define(3):
+            node.command = ["unshare", "--map-root-user", "--mount", "sh", "-c", ON_SMALL_DISK, TIDEMILL]
+        self.cluster.start()
+
+    def start_with_sync_faults(self, settings: Settings) -> None:
+        """A node's syncs depend on the files `hang` and `fail` in its directory; see sync_faults.c."""
+        cluster = self.define(3, settings)
+        library = cluster.directory / "sync_faults.so"
+        output_of("cc", "-shared", "-fPIC", "-Wall", "-Werror", "-o", library, Path(__file__).with_name("sync_faults.c"))
+        for node in cluster:
+            node.command = ["env", f"LD_PRELOAD={library}", f"SYNC_FAULTS={node.directory}", *node.command]
+        cluster.start()
+
+    def active_controller(self) -> Node:
+        rows = json.loads(self.succeed("cluster", "status", "-o", "json"))
+        return self.cluster[next(row["id"] for row in rows if row["quorum"] == "leader")]
+
+    def create_led_by(self, node: Node, topic: str = "events") -> None:
+        self.clients.create_topic(topic, [[node.id, *(other.id for other in self.cluster if other is not node)]])
+
+    def wait_until_replaced(self, node: Node, topic: str = "events") -> None:
+        self.clients.wait_for_partitions(topic, lambda partition: partition.leader and node.id not in partition.isr)
+
+    def require_repaired(self, values: list[str]) -> None:
+        """Requires that the preferred leader returns and serves all records."""
+        self.cluster.wait_until_healthy()
+        self.clients.elect_preferred_leader("events")
+        self.clients.require_values("events", values)
+
+    @pytest.mark.short
+    def test_full_disk_of_the_active_controller(self) -> None:
+        self.start_on_small_disks()
+        node = self.active_controller()
+        self.create_led_by(node)
+        with BackgroundProducer(self.clients, "events") as producer:
+            producer.wait_for_progress()
+            filler = fill_disk(node)
+            node.wait_for_symptom("is full")
+            self.assertEqual(node.metric("tidemill_log_dir_full"), 1)
+            self.wait_until_replaced(node)
+            producer.wait_for_progress()
+            self.create_led_by(node, "later")
+            self.clients.produce("later", numbered("record", 5))
+            filler.unlink()
+        self.require_repaired(producer.acknowledged)
+
+    def test_deleting_a_topic_ends_a_full_disk_on_every_node(self) -> None:
+        self.start_on_small_disks()
+        self.clients.create_topic("events", 3)
+        self.clients.create_topic("large", 1)
+        values = self.clients.produce("events", numbered("before", 10))
+        self.clients.produce("large", [f"{number}" + "x" * 500_000 for number in range(20)])
+        for node in self.cluster:
+            fill_disk(node)
+        for node in self.cluster:
+            node.wait_for_symptom("is full")
+        self.clients.require_values("events", values)
+        self.succeed("topic", "delete", "large")
+        self.cluster.wait_until_healthy()
+        values += self.clients.produce("events", numbered("after", 10))
+        self.clients.require_values("events", values)
+
+    def test_failing_appends(self) -> None:
+        cluster = self.define(3)
+        node = cluster[1]
+        node.command = ["sh", "-c", 'trap "" XFSZ; exec "$0" broker', TIDEMILL]
+        cluster.start()
+        self.create_led_by(node)
+        values = self.clients.produce("events", ["x" * 500_000])
+        # Only the segment is above this limit on the size of a file.
+        resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (400_000, resource.RLIM_INFINITY))
+        values += self.clients.produce("events", numbered("record", 10))
+        self.wait_until_replaced(node)
+        node.wait_for_symptom("File too large")
+        resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY, resource.RLIM_INFINITY))
+        self.require_repaired(values)
+
+    def test_replica_that_cannot_be_created(self) -> None:
+        node = self.define(3).start()[1]
+        obstacle = node.data_directory / "events-0"
+        obstacle.touch()
+        self.create_led_by(node)
+        values = self.clients.produce("events", numbered("record", 10))
+        node.wait_for_symptom("cannot open partition 0 of topic events")
+        obstacle.unlink()
+        self.require_repaired(values)
+
+    @pytest.mark.short
+    def test_hanging_disk_of_the_active_controller(self) -> None:
+        self.start_with_sync_faults({"log.flush.before.ack": "all"})
+        node = self.active_controller()
+        self.create_led_by(node)
+        with BackgroundProducer(self.clients, "events") as producer:
+            producer.wait_for_progress()
+            (node.directory / "hang").touch()
+            eventually(lambda: require("does not respond" in node.get("/health/ready").expect(503).text, "no symptom"))
+            self.assertEqual(node.metric("tidemill_log_dir_hanging"), 1)
+            self.assertEqual(node.metric(ACTIVE_CONTROLLER), 0)
+            self.assertIn("has not responded", node.current_log())
+            producer.wait_for_progress()
+            self.wait_until_replaced(node)
+            (node.directory / "hang").unlink()
+        self.require_repaired(producer.acknowledged)
+
+    def test_failed_sync_of_a_partition(self) -> None:
+        self.start_with_sync_faults({"log.flush.before.ack": "all"})
+        node = self.cluster[1]
+        self.create_led_by(node)
+        values = self.clients.produce("events", numbered("before", 10))
+        (node.directory / "fail").write_text("events-0")
+        values += self.clients.produce("events", numbered("after", 10))
+        self.wait_until_replaced(node)
+        node.wait_for_symptom("Input/output error")
+        (node.directory / "fail").unlink()
+        self.require_repaired(values)
+
+    def test_failed_sync_of_the_active_controller(self) -> None:
+        self.start_with_sync_faults({})
+        node = self.active_controller()
+        (node.directory / "fail").write_text("metadata-quorum")
+        self.clients.create_topic("events", 1)
+        node.wait_for_symptom("this voter has stopped")
+        self.assertEqual(node.metric("tidemill_quorum_voter_stopped"), 1)
+        eventually(lambda: require_equal([other.metric(ACTIVE_CONTROLLER) for other in self.cluster].count(1), 1))
+        self.assertEqual(node.metric(ACTIVE_CONTROLLER), 0)
+
+    def require_identical_logs(self) -> None:
+        directories = [node.data_directory for node in self.cluster]
+        with contextlib.suppress(FileNotFoundError):
+            require_identical_replicas(directories, ["events-0"])
+            require(not any(list(directory.glob("*-faulty")) for directory in directories), "a copy is still set aside")
+            return
+        require(False, "a segment has just been replaced")
+
+    @pytest.mark.short
+    def test_corruption_that_the_scrub_finds(self) -> None:
+        cluster = self.define(3, {"log.scrub.interval.ms": 200}).start()
+        self.create_led_by(cluster[1])
+        values = self.clients.produce("events", numbered("record", 50))
+        for node in (cluster[1], cluster[3]):
+            flip_byte(node.data_directory / "events-0" / f"{0:020}.log", 100)
+            node.wait_for_log("a stored batch is corrupt")
+            eventually(self.require_identical_logs)
+            self.assertEqual(node.metric("tidemill_log_damaged_batches"), 0)
+        self.require_repaired(values)
+
+    def test_corruption_that_prevents_opening_the_log(self) -> None:
+        node = self.define(3).start()[1]
+        self.create_led_by(node)
+        values = self.clients.produce("events", numbered("record", 50))
+        node.stop()
+        (node.data_directory / "events-0" / "tidemill-checkpoint").write_text("garbage")
+        node.start()
+        eventually(self.require_identical_logs)
+        self.require_repaired(values)
+
+    def test_segment_that_cannot_be_read(self) -> None:
+        node = self.define(3).start()[1]
+        self.create_led_by(node)
+        values = self.clients.produce("events", numbered("record", 50))
+        (node.data_directory / "events-0" / f"{0:020}.log").write_bytes(b"")
+        self.clients.require_values("events", values)
+        eventually(self.require_identical_logs)
+        self.require_repaired(values)
