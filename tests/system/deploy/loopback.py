@@ -40,9 +40,9 @@ class Network(ServerGroup):
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text(self.localize(name, text))
 
-    def launch_container(self, name, arguments, environment):
+    def launch_container(self, name, arguments, environment, entrypoint=(TIDEMILL,)):
         variables = {key: self.localize(name, value) for key, value in environment.items()}
-        return self.launch(name, [TIDEMILL, *(self.localize(name, argument) for argument in arguments)], variables)
+        return self.launch(name, [*entrypoint, *(self.localize(name, argument) for argument in arguments)], variables)
 
     def tidemill(self, name, *arguments, stdin=""):
         """Runs the command line as if inside a container."""

@@ -16,7 +16,7 @@ Kubernetes replaces $(POD_NAME) and $(POD_INDEX) in arguments.
 {{- define "tidemill.roles" -}}
 {{- $name := .Release.Name }}
 {{- $broker := .Values.broker }}
-{{- if gt (int $broker.voters) (int $broker.replicas) }}{{ fail "broker.voters must not exceed broker.replicas" }}{{ end }}
+{{- include "tidemill.checkBroker" . }}
 {{- $domains := dict }}
 {{- $schemes := dict }}
 {{- range list "broker" "registry" "connect" "sql" "console" }}
@@ -33,7 +33,7 @@ Kubernetes replaces $(POD_NAME) and $(POD_INDEX) in arguments.
 {{- $connect := printf "%s://%s-connect:8083" $schemes.connect $name }}
 broker:
   scheme: http
-  ports: { kafka: 9092, controller: 9093, http: 9404 }
+  ports: {{ include "tidemill.brokerPorts" . }}
   config:
     cluster.id: {{ $broker.clusterId | default (printf "%s/%s" .Release.Namespace $name | sha256sum | trunc 16 | b64enc | trimSuffix "==") | quote }}
     cluster.enable: "true"
@@ -48,7 +48,12 @@ broker:
     log.dirs: /var/lib/tidemill/log
   arguments:
     - -Xnode.id=$(POD_INDEX)
+    {{- if not $broker.externalListeners }}
     - -Xadvertised.listeners=KAFKA://$(POD_NAME).{{ $domains.broker }}:9092
+    {{- end }}
+    {{- if ($broker.rack).podLabel }}
+    - -Xbroker.rack=$(POD_RACK)
+    {{- end }}
 registry:
   scheme: {{ $schemes.registry }}
   ports: { http: 8081 }
@@ -101,11 +106,42 @@ console:
     {{- end }}
 {{- end }}
 
-{{/* The properties file of a role. Helm reads every number as a float, which it would print as 6.048e+08. */}}
+{{/* A properties file. Helm reads every number as a float, which it would print as 6.048e+08. */}}
 {{- define "tidemill.properties" -}}
-{{- range $key, $value := mergeOverwrite (deepCopy .spec.config) (.values.config | default dict) }}
+{{- range $key, $value := . }}
 {{- if kindIs "map" $value }}{{ fail (printf "the config key %s has nested keys; write the whole key with its dots, and escape them in --set" $key) }}{{ end }}
 {{- if kindIs "slice" $value }}{{ $value = join "," $value }}{{ end }}
 {{ $key }}={{ if kindIs "string" $value }}{{ $value | replace "\\" "\\\\" | replace "\n" "\\n" }}{{ else }}{{ toJson $value }}{{ end }}
 {{- end }}
+{{- end }}
+
+{{/* The name of a pod's properties file. Kubernetes cannot select an argument by index, so such values need a file per pod. */}}
+{{- define "tidemill.fileName" -}}
+tidemill{{ if or .values.externalListeners (.values.rack).names }}-{{ .index }}{{ end }}.properties
+{{- end }}
+
+{{/*
+The properties files of a role as JSON, by name. The brokers always get both the shared file and one per pod: during a
+rollout that switches between the two, a pod of the previous revision may restart.
+*/}}
+{{- define "tidemill.files" -}}
+{{- $config := mergeOverwrite (deepCopy .spec.config) (.values.config | default dict) }}
+{{- $files := dict "tidemill.properties" (include "tidemill.properties" $config | trim) }}
+{{- if eq .role "broker" }}
+{{- range $index := until (int .values.replicas) }}
+{{- $own := include "tidemill.brokerPodConfig" (dict "root" $.root "config" $config "index" $index) | fromJson }}
+{{- $_ := set $files (printf "tidemill-%d.properties" $index) (include "tidemill.properties" (mergeOverwrite (deepCopy $config) $own) | trim) }}
+{{- end }}
+{{- end }}
+{{- toJson $files }}
+{{- end }}
+
+{{/* The checksum of the files that the pods of a role read. A change restarts them. */}}
+{{- define "tidemill.checksum" -}}
+{{- $files := include "tidemill.files" . | fromJson }}
+{{- $read := list }}
+{{- range $index := until (int .values.replicas) }}
+{{- $read = append $read (get $files (include "tidemill.fileName" (dict "values" $.values "index" $index))) }}
+{{- end }}
+{{- uniq $read | toJson | sha256sum }}
 {{- end }}

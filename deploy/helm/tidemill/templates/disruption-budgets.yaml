@@ -8,6 +8,7 @@ metadata:
   name: {{ $.Release.Name }}-{{ $role }}
   labels: {{- $selector | nindent 4 }}
 spec:
+  # A pod is available while it passes its readiness probe, so a drain waits for a broker that is catching up.
   maxUnavailable: 1
   selector:
     matchLabels: {{- $selector | nindent 6 }}

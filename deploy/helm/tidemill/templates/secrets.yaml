@@ -12,7 +12,6 @@ kind: Secret
 metadata:
   name: {{ $.Release.Name }}-{{ $role }}
   labels: {{- include "tidemill.selector" (dict "root" $ "role" $role) | nindent 4 }}
-stringData:
-  tidemill.properties: {{ include "tidemill.properties" (dict "spec" $spec "values" $values) | trim | quote }}
+stringData: {{ include "tidemill.files" (dict "root" $ "role" $role "spec" $spec "values" $values) }}
 {{- end }}
 {{- end }}

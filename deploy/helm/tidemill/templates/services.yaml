@@ -1,5 +1,6 @@
 {{- range $role, $spec := include "tidemill.roles" . | fromYaml }}
-{{- if (get $.Values $role).replicas }}
+{{- $values := get $.Values $role }}
+{{- if $values.replicas }}
 {{- $selector := include "tidemill.selector" (dict "root" $ "role" $role) }}
 {{- range $suffix := list "" "-pods" }}
 ---
@@ -8,10 +9,16 @@ kind: Service
 metadata:
   name: {{ $.Release.Name }}-{{ $role }}{{ $suffix }}
   labels: {{- $selector | nindent 4 }}
+  {{- if and $values.serviceAnnotations (not $suffix) }}
+  annotations: {{ toJson $values.serviceAnnotations }}
+  {{- end }}
 spec:
   {{- if $suffix }}
   clusterIP: None
   # Voters must find each other before any of them is ready.
+  publishNotReadyAddresses: true
+  {{- else if eq $role "broker" }}
+  # Full disks or a lost quorum make every broker unready, and clients must still connect, for example to delete a topic.
   publishNotReadyAddresses: true
   {{- end }}
   selector: {{- $selector | nindent 4 }}
