@@ -5,6 +5,7 @@ name: tidemill
 services:
   tidemill:
     image: tidemill:0.1.0
+    restart: unless-stopped
     build:
       context: ../..
       dockerfile: deploy/Dockerfile
@@ -28,12 +29,13 @@ services:
     volumes:
       - tidemill:/var/lib/tidemill
     healthcheck:
-      test: [CMD, tidemill, health, --bootstrap-server=127.0.0.1:9092]
+      test: [CMD, tidemill, health, "--url=http://127.0.0.1:9404/health/ready"]
       interval: 5s
     stop_grace_period: 1m
 
   postgres:
     image: postgres:17
+    restart: unless-stopped
     command: [postgres, -c, wal_level=logical]
     environment:
       POSTGRES_DB: shop
@@ -49,6 +51,7 @@ services:
 
   elasticsearch:
     image: elasticsearch:8.17.0
+    restart: unless-stopped
     environment:
       discovery.type: single-node
       xpack.security.enabled: "false"

@@ -4,15 +4,20 @@ name: tidemill-cluster
 
 x-image: &image
   image: tidemill:0.1.0
-  restart: on-failure
+  restart: unless-stopped
   stop_grace_period: 1m
+
+x-healthcheck: &healthcheck
+  interval: 5s
+  # Recovering logs or replaying commands may take long.
+  start_period: 5m
 
 x-broker: &broker
   <<: *image
   command: [broker]
   healthcheck:
-    test: [CMD, tidemill, health, --bootstrap-server=127.0.0.1:9092]
-    interval: 5s
+    <<: *healthcheck
+    test: [CMD, tidemill, health, "--url=http://127.0.0.1:9404/health/ready"]
 
 x-broker-environment: &broker-environment
   CLUSTER_ID: ${CLUSTER_ID:-4L6g3nShT-eMCtK--X86sw}
@@ -69,6 +74,9 @@ services:
     <<: *client
     command: [registry, --listen=0.0.0.0:8081]
     ports: ["127.0.0.1:8081:8081"]
+    healthcheck:
+      <<: *healthcheck
+      test: [CMD, tidemill, health, "--url=http://127.0.0.1:8081/health/ready"]
 
   connect:
     <<: *client
@@ -79,6 +87,9 @@ services:
       - -Xrest.advertised.host.name=connect
       - -Xschema.registry.url=http://registry:8081
     ports: ["127.0.0.1:8083:8083"]
+    healthcheck:
+      <<: *healthcheck
+      test: [CMD, tidemill, health, "--url=http://127.0.0.1:8083/health/ready"]
 
   sql:
     <<: *client
@@ -92,6 +103,9 @@ services:
       - -Xksql.streams.state.dir=/var/lib/tidemill/state
     ports: ["127.0.0.1:8088:8088", "127.0.0.1:8432:8432"]
     volumes: ["sql:/var/lib/tidemill"]
+    healthcheck:
+      <<: *healthcheck
+      test: [CMD, tidemill, health, "--url=http://127.0.0.1:8088/health/ready"]
 
   console:
     <<: *client
@@ -102,6 +116,9 @@ services:
       - --sql-url=http://sql:8088
       - --registry-url=http://registry:8081
     ports: ["127.0.0.1:8080:8080"]
+    healthcheck:
+      <<: *healthcheck
+      test: [CMD, tidemill, health, "--url=http://127.0.0.1:8080/health/ready"]
 
 volumes:
   broker-1:
