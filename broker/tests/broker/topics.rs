@@ -1,6 +1,5 @@
 //! Tests of creating, describing, growing and deleting topics.
 
-use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::create_partitions::{CreatePartitionsRequest, CreatePartitionsTopic};
 use tidemill_protocol::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
 use tidemill_protocol::messages::delete_records::{
@@ -11,6 +10,7 @@ use tidemill_protocol::messages::describe_topic_partitions::{
     DescribeTopicPartitionsRequest, DescribeTopicPartitionsRequestCursor, TopicRequest,
 };
 use tidemill_protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse};
+use tidemill_protocol::{ErrorCode, Uuid};
 use tidemill_testkit::{TestBroker, Wire};
 
 use crate::batches::{batch, records};
@@ -49,6 +49,30 @@ fn no_list_of_topics_means_all_and_an_empty_list_means_none() {
     assert_eq!(found.topics[0].partitions.len(), 2);
     assert_eq!(found.controller_id, found.brokers[0].node_id);
     assert!(found.cluster_id.is_some());
+}
+
+#[test]
+fn metadata_finds_a_topic_by_id_whatever_name_is_sent_with_it() {
+    let broker = TestBroker::start();
+    let mut wire = broker.connect();
+    wire.create_topic("orders", 2, &[]);
+    let known_id = metadata(&mut wire, Some(&["orders"]), false, 12).topics[0].topic_id;
+    let unknown_id = Uuid([7; 16]);
+    // The Java client sends the empty name, librdkafka and franz-go send null.
+    for name in [Some(""), None, Some("other")] {
+        let by_id = |topic_id| MetadataRequestTopic { topic_id, name: name.map(Into::into) };
+        let request = MetadataRequest {
+            topics: Some(vec![by_id(known_id), by_id(unknown_id)]),
+            allow_auto_topic_creation: true,
+            ..MetadataRequest::default()
+        };
+        let topics = wire.call(&request, 12).topics;
+        assert_eq!((topics[0].error_code, topics[0].name.as_deref()), (0, Some("orders")), "{name:?}");
+        assert_eq!(topics[0].partitions.len(), 2);
+        assert_eq!(topics[1].error_code, ErrorCode::UnknownTopicId.code(), "{name:?}");
+        assert_eq!((topics[1].topic_id, topics[1].name.as_deref()), (unknown_id, None));
+    }
+    assert_eq!(metadata(&mut wire, None, false, 12).topics.len(), 1);
 }
 
 #[test]
