@@ -8,8 +8,8 @@ use tidemill_protocol::messages::alter_configs::{
 };
 
 use super::RequestContext;
-use super::configs::{BROKER_LOGGER, Target};
-use super::refusal::{Refusal, code_and_message};
+use super::configs::Target;
+use super::refusal::code_and_message;
 use crate::broker_state::BrokerState;
 use crate::config::alter;
 use crate::config::describe::BrokerResource;
@@ -36,16 +36,13 @@ async fn replace(
     validate_only: bool,
 ) -> AlterConfigsResourceResponse {
     let wanted = || resource.configs.iter().map(|config| (config.name.as_str(), config.value.as_deref()));
-    let target = match resource.resource_type {
-        BROKER_LOGGER => Err(Refusal::invalid("AlterConfigs does not support broker loggers")),
-        _ => Target::authorized(
-            broker,
-            context,
-            AclOperation::AlterConfigs,
-            resource.resource_type,
-            &resource.resource_name,
-        ),
-    };
+    let target = Target::authorized(
+        broker,
+        context,
+        AclOperation::AlterConfigs,
+        resource.resource_type,
+        &resource.resource_name,
+    );
     let result = async {
         let target = target?;
         let changed = target.change(broker, validate_only, |_, layers| match target {

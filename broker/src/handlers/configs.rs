@@ -19,6 +19,7 @@ use super::{RequestContext, errors};
 pub(super) const TOPIC: i8 = 2;
 pub(super) const BROKER: i8 = 4;
 pub(super) const BROKER_LOGGER: i8 = 8;
+pub(super) const CLIENT_METRICS: i8 = 16;
 pub(super) const GROUP: i8 = 32;
 
 /// The resource that a config request targets.
@@ -50,7 +51,7 @@ impl<'a> Target<'a> {
                 "broker {name:?} is not this broker, which is {}",
                 broker.node_id
             ))),
-            other => Err(Refusal::invalid(format!("config resource type {other} is not supported"))),
+            other => Err(unsupported_resource(other, name)),
         }
     }
 
@@ -149,6 +150,28 @@ impl<'a> Target<'a> {
             Self::ClusterDefault => Ok((Resource::ClusterDefault, image.cluster_overrides())),
         }
     }
+}
+
+/// Rejects a resource that has no configuration in this broker, and names the alternative.
+fn unsupported_resource(resource_type: i8, name: &str) -> Refusal {
+    Refusal::invalid(match resource_type {
+        GROUP => format!(
+            "group configurations are not supported (group {name:?}); set group.consumer.session.timeout.ms and \
+             group.consumer.heartbeat.interval.ms in the broker's configuration file, for all groups"
+        ),
+        BROKER_LOGGER => format!(
+            "broker loggers are not supported (broker {name:?}); set the log levels with the environment variable \
+             RUST_LOG, and restart the broker"
+        ),
+        CLIENT_METRICS => format!(
+            "client metrics subscriptions are not supported (subscription {name:?}); read the metrics from the \
+             clients, or from the broker's /metrics endpoint"
+        ),
+        _ => format!(
+            "unknown config resource type {resource_type} (resource {name:?}); expected a topic ({TOPIC}) or a \
+             broker ({BROKER})"
+        ),
+    })
 }
 
 /// Checks the configs of a CreateTopics request.

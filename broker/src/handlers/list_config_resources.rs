@@ -12,11 +12,10 @@ use tidemill_protocol::messages::list_config_resources::{
 };
 
 use super::RequestContext;
-use super::configs::{BROKER, BROKER_LOGGER, GROUP, TOPIC};
+use super::configs::{BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC};
 use crate::broker_state::BrokerState;
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=1;
-const CLIENT_METRICS: i8 = 16;
 const KINDS: [i8; 5] = [TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP];
 
 pub(super) async fn handle(

@@ -1,6 +1,7 @@
 //! Tests of the config APIs: every key is listed, and changes take effect.
 
 use tidemill_protocol::ErrorCode;
+use tidemill_protocol::messages::alter_configs;
 use tidemill_protocol::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResult,
 };
@@ -155,4 +156,35 @@ fn an_empty_list_of_keys_describes_all_keys() {
         DescribeConfigsResource { resource_type: TOPIC, resource_name: "orders".into(), configuration_keys };
     let described = wire.newest(&DescribeConfigsRequest { resources: vec![resource], ..Default::default() });
     assert_eq!(described.results[0].configs.len(), describe(&mut wire, TOPIC, "orders").configs.len());
+}
+
+#[test]
+fn an_unsupported_resource_is_named_with_its_alternative_in_every_request() {
+    let broker = TestBroker::start();
+    let mut wire = broker.connect();
+    for (resource_type, subject, alternative) in [
+        (32, "group configurations", "group.consumer.session.timeout.ms"),
+        (8, "broker loggers", "RUST_LOG"),
+        (16, "client metrics", "/metrics"),
+        (64, "resource type 64", "a topic (2) or a broker (4)"),
+    ] {
+        let described = describe(&mut wire, resource_type, "1");
+        let altered = alter(&mut wire, (resource_type, "1"), ("key", SET, Some("value")));
+        let resource = alter_configs::AlterConfigsResource {
+            resource_type,
+            resource_name: "1".into(),
+            configs: Vec::new(),
+        };
+        let request = alter_configs::AlterConfigsRequest { resources: vec![resource], ..Default::default() };
+        let replaced = wire.newest(&request).responses.remove(0);
+        for (error_code, message) in [
+            (described.error_code, described.error_message),
+            (altered.error_code, altered.error_message),
+            (replaced.error_code, replaced.error_message),
+        ] {
+            assert_eq!(error_code, ErrorCode::InvalidRequest.code());
+            let message = message.unwrap();
+            assert!([subject, "\"1\"", alternative].iter().all(|part| message.contains(part)), "{message}");
+        }
+    }
 }
