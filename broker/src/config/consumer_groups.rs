@@ -16,6 +16,40 @@ pub(crate) struct ConsumerGroupConfig {
     pub(crate) heartbeat_interval: Duration,
     pub(crate) session_timeout: Duration,
     pub(crate) max_size: usize,
+    pub(crate) migration_policy: MigrationPolicy,
+}
+
+/// `group.consumer.migration.policy`: the directions in which a group with members may change its protocol.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum MigrationPolicy {
+    Bidirectional,
+    /// Only from the classic to the consumer protocol.
+    Upgrade,
+    /// Only from the consumer to the classic protocol.
+    Downgrade,
+    Disabled,
+}
+
+impl MigrationPolicy {
+    fn new(layers: BrokerLayers<'_>) -> Result<Self, ConfigError> {
+        const KEY: &str = "group.consumer.migration.policy";
+        let text = layers.text(KEY)?;
+        match text.to_ascii_lowercase().as_str() {
+            "bidirectional" => Ok(Self::Bidirectional),
+            "upgrade" => Ok(Self::Upgrade),
+            "downgrade" => Ok(Self::Downgrade),
+            "disabled" => Ok(Self::Disabled),
+            _ => Err(invalid(KEY, &text, "bidirectional, upgrade, downgrade or disabled")),
+        }
+    }
+
+    pub(crate) fn allows_upgrade(self) -> bool {
+        matches!(self, Self::Bidirectional | Self::Upgrade)
+    }
+
+    pub(crate) fn allows_downgrade(self) -> bool {
+        matches!(self, Self::Bidirectional | Self::Downgrade)
+    }
 }
 
 impl ConsumerGroupConfig {
@@ -36,6 +70,7 @@ impl ConsumerGroupConfig {
             heartbeat_interval: duration(layers, INTERVAL)?,
             session_timeout: duration(layers, "group.consumer.session.timeout.ms")?,
             max_size: layers.integer("group.consumer.max.size")?,
+            migration_policy: MigrationPolicy::new(layers)?,
         };
         if config.heartbeat_interval >= config.session_timeout {
             return Err(invalid(

@@ -40,7 +40,7 @@ impl Coordinator for AuthorizedGroups<'_> {
     async fn ask(&self, group_id: &str, request: GroupRequest) -> Result<Reply, ErrorCode> {
         self.context.authorize_group(self.operation, group_id)?;
         coordinators::await_topic(self.broker, CoordinatorKind::Group).await;
-        self.broker.groups.ask(group_id, request).await
+        self.broker.groups.ask_with_image(group_id, request, self.broker.metadata.image()).await
     }
 
     async fn ask_all(&self, request: GroupRequest) -> Vec<Result<Reply, ErrorCode>> {

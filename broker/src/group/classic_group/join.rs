@@ -40,7 +40,22 @@ impl Join<'_> {
         turn.reply(self.token, refusal(member_id, error));
     }
 
-    fn update(&self) -> MemberUpdate {
+    /// Returns whether the client must repeat the request with the member id of the response (KIP-394).
+    pub(in crate::group) fn needs_member_id(&self) -> bool {
+        self.request.member_id == UNKNOWN_MEMBER_ID
+            && self.request.group_instance_id.is_none()
+            && self.version >= MEMBER_ID_REQUIRED_SINCE
+    }
+
+    /// Returns the request's member id, or generates one if it has none.
+    pub(in crate::group) fn member_id_or_new(&self, random: &mut dyn Random) -> String {
+        if self.request.member_id != UNKNOWN_MEMBER_ID {
+            return self.request.member_id.clone();
+        }
+        new_member_id(self.request.group_instance_id.as_deref().unwrap_or(self.client_id), random)
+    }
+
+    pub(super) fn update(&self) -> MemberUpdate {
         let session_timeout = milliseconds(self.request.session_timeout_ms);
         // Version 0 has no rebalance timeout; its default is -1.
         let rebalance_timeout = match self.request.rebalance_timeout_ms {
@@ -137,16 +152,15 @@ impl ClassicGroup {
     }
 
     fn join_as_new(&mut self, turn: &mut Turn<'_>, join: &Join<'_>, random: &mut dyn Random) {
+        let member_id = join.member_id_or_new(random);
         if let Some(instance_id) = &join.request.group_instance_id {
-            let member_id = new_member_id(instance_id, random);
             match self.members.id_of_instance(instance_id).map(str::to_owned) {
                 Some(old_member_id) => self.replace_static_member(turn, join, &old_member_id, member_id),
                 None => self.add_member(turn, join, member_id),
             }
             return;
         }
-        let member_id = new_member_id(join.client_id, random);
-        if join.version < MEMBER_ID_REQUIRED_SINCE {
+        if !join.needs_member_id() {
             self.add_member(turn, join, member_id);
             return;
         }

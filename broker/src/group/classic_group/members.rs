@@ -14,7 +14,7 @@ use crate::group::turn::ReplyToken;
 
 /// A member of a classic group.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct ClassicMember {
+pub(in crate::group) struct ClassicMember {
     pub(super) member_id: String,
     pub(super) instance_id: Option<String>,
     pub(super) client_id: String,

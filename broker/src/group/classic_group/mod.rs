@@ -14,7 +14,7 @@
 //! the group becomes empty.
 //!
 //! Reading order: `members`, `state`, `join` (KIP-394, KIP-345, KIP-814), `rebalance`, `sync`, `heartbeat`,
-//! `leave`, `persistence`, `description`.
+//! `leave`, `persistence`, `description`, `upgrade`.
 
 mod description;
 mod heartbeat;
@@ -25,7 +25,11 @@ mod persistence;
 mod rebalance;
 mod state;
 mod sync;
+mod upgrade;
 
 pub(super) use description::filtered;
 pub(super) use join::{Join, UNKNOWN_MEMBER_ID};
+pub(super) use members::ClassicMember;
+pub(super) use state::CONSUMER_PROTOCOL_TYPE;
 pub use state::{ClassicGroup, GroupState, OffsetRetention};
+pub(super) use upgrade::ClassicProfile;

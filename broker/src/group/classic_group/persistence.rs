@@ -42,6 +42,9 @@ impl ClassicGroup {
     }
 
     /// Restores a group from `record`: stable if it has members, otherwise empty.
+    ///
+    /// A record with members and no leader was written by a downgrade. That group must rebalance, because only a
+    /// leader that has computed the assignment watches the subscribed topics for new partitions.
     #[must_use]
     pub fn from_record(group_id: String, record: GroupMetadataValue) -> Self {
         let mut members = Members::default();
@@ -49,7 +52,11 @@ impl ClassicGroup {
             members
                 .insert(ClassicMember::from_record(member, record.protocol.as_deref().unwrap_or_default()));
         }
-        let state = if members.is_empty() { GroupState::Empty } else { GroupState::Stable };
+        let state = match &record.leader {
+            _ if members.is_empty() => GroupState::Empty,
+            Some(_) => GroupState::Stable,
+            None => GroupState::PreparingRebalance,
+        };
         let mut group = Self {
             state,
             generation_id: record.generation,
@@ -66,12 +73,13 @@ impl ClassicGroup {
         group
     }
 
-    /// Starts the member sessions after loading, and rebalances a group that exceeds `group.max.size`.
+    /// Starts the member sessions after loading, and rebalances a group that was downgraded or exceeds
+    /// `group.max.size`.
     pub(in crate::group) fn on_loaded(&mut self, turn: &mut Turn<'_>) {
         for member_id in self.members.ids() {
             self.restart_session(turn, &member_id);
         }
-        if self.members.len() > turn.config.max_size {
+        if self.state == GroupState::PreparingRebalance || self.members.len() > turn.config.max_size {
             self.prepare_rebalance(turn);
         }
     }
@@ -117,7 +125,7 @@ impl ClassicMember {
     }
 }
 
-fn whole_ms(timeout: Duration) -> i32 {
+pub(super) fn whole_ms(timeout: Duration) -> i32 {
     i32::try_from(timeout.as_millis()).unwrap_or(i32::MAX)
 }
 

@@ -12,7 +12,7 @@ use crate::group::timers::TimerKey;
 use crate::group::turn::{ReplyToken, Turn};
 
 /// The protocol type of consumers, whose subscriptions the coordinator can read.
-const CONSUMER_PROTOCOL_TYPE: &str = "consumer";
+pub(in crate::group) const CONSUMER_PROTOCOL_TYPE: &str = "consumer";
 
 /// The rebalance state of a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -227,7 +227,7 @@ impl ClassicGroup {
         }
     }
 
-    pub(super) fn is_consumer_group(&self) -> bool {
+    pub(in crate::group) fn is_consumer_group(&self) -> bool {
         self.protocol_type.as_deref() == Some(CONSUMER_PROTOCOL_TYPE)
     }
 

@@ -12,9 +12,10 @@ use super::group::ConsumerGroup;
 use super::member::{AWAY_EPOCH, Member, Partition, by_topic};
 use crate::config::consumer_groups::ConsumerGroupConfig;
 use crate::coordinator_shard::record_bytes::encode;
+use crate::group::classic_group::CONSUMER_PROTOCOL_TYPE;
 
-const PROTOCOL_TYPE: &str = "consumer";
-/// The member type of a client that uses the consumer protocol (KIP-1099).
+/// The member types, by the client's protocol (KIP-1099).
+const CLASSIC_MEMBER: i8 = 0;
 const CONSUMER_MEMBER: i8 = 1;
 
 fn state(group: &ConsumerGroup) -> &'static str {
@@ -35,7 +36,7 @@ fn state(group: &ConsumerGroup) -> &'static str {
 pub(in crate::group) fn list(group: &ConsumerGroup) -> ListedGroup {
     ListedGroup {
         group_id: group.id.clone(),
-        protocol_type: PROTOCOL_TYPE.to_owned(),
+        protocol_type: CONSUMER_PROTOCOL_TYPE.to_owned(),
         group_state: state(group).to_owned(),
         group_type: "Consumer".to_owned(),
     }
@@ -67,7 +68,7 @@ pub(in crate::group) fn describe(
             subscribed_topic_regex: metadata.subscribed_topic_regex,
             assignment: assignment(member.current.assigned.keys()),
             target_assignment: assignment(&member.target),
-            member_type: CONSUMER_MEMBER,
+            member_type: if member.is_classic() { CLASSIC_MEMBER } else { CONSUMER_MEMBER },
         }
     };
     wire::DescribedGroup {
@@ -117,7 +118,7 @@ pub(in crate::group) fn describe_as_classic(
     DescribedGroup {
         group_id: group.id.clone(),
         group_state: group_state.to_owned(),
-        protocol_type: PROTOCOL_TYPE.to_owned(),
+        protocol_type: CONSUMER_PROTOCOL_TYPE.to_owned(),
         protocol_data: group.assignor(config).name().to_owned(),
         members: group.members.iter().map(member).collect(),
         ..DescribedGroup::default()

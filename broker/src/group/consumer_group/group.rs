@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
+use tidemill_protocol::messages::consumer_group_record::ConsumerGroupMemberMetadataValue;
 use tidemill_protocol::{ErrorCode, Uuid};
 
 use super::assignor::{Assignor, Subscriber};
-use super::member::Member;
+use super::member::{Assignment, Member, Partition, Partitions};
 use super::records;
 use crate::catalog::image::MetadataImage;
 use crate::config::consumer_groups::ConsumerGroupConfig;
@@ -51,6 +52,10 @@ impl ConsumerGroup {
         self.members.is_empty()
     }
 
+    pub(in crate::group) fn member_count(&self) -> usize {
+        self.members.len()
+    }
+
     pub(in crate::group) fn is_subscribed_to(&self, topic: &str) -> bool {
         self.members.values().any(|member| self.topics_of(member).any(|name| name == topic))
     }
@@ -59,14 +64,41 @@ impl ConsumerGroup {
         if self.is_empty() { OffsetRetention::Since(self.target_ms) } else { OffsetRetention::SinceCommit }
     }
 
-    /// Checks the sender of an offset request. An older epoch suffices if the member has owned all `partitions` since then.
+    /// Returns the static member that has this instance id.
+    pub(super) fn instance_holder(&self, instance_id: Option<&str>) -> Option<(&String, &Member)> {
+        let instance_id = instance_id?;
+        self.members.iter().find(|(_, member)| member.metadata.instance_id.as_deref() == Some(instance_id))
+    }
+
+    /// Returns a member, if it is also the current holder of `instance_id`.
+    pub(super) fn identified_member(
+        &self,
+        member_id: &str,
+        instance_id: Option<&str>,
+    ) -> Result<&Member, ErrorCode> {
+        let member = self.members.get(member_id);
+        let has_instance = |member: &&Member| member.metadata.instance_id.as_deref() == instance_id;
+        match member.filter(|member| instance_id.is_none() || has_instance(member)) {
+            Some(member) => Ok(member),
+            None if self.instance_holder(instance_id).is_some() => Err(ErrorCode::FencedInstanceId),
+            None => Err(ErrorCode::UnknownMemberId),
+        }
+    }
+
+    /// Checks the sender of an offset request. An older epoch suffices if the member has owned all `partitions` since
+    /// then, except for a classic member.
     pub(in crate::group) fn check_member<'a>(
         &self,
         member_id: &str,
+        instance_id: Option<&str>,
         epoch: i32,
         mut partitions: impl Iterator<Item = (&'a str, i32)>,
     ) -> Result<(), ErrorCode> {
-        let current = &self.members.get(member_id).ok_or(ErrorCode::UnknownMemberId)?.current;
+        let member = self.identified_member(member_id, instance_id)?;
+        let current = &member.current;
+        if member.is_classic() && epoch != current.epoch {
+            return Err(ErrorCode::IllegalGeneration);
+        }
         let was_owned = |(topic, index): (&str, i32)| {
             let since = self.topic_ids.get(topic).and_then(|id| current.owned_since(&(*id, index)));
             since.is_some_and(|since| since <= epoch)
@@ -149,6 +181,62 @@ impl ConsumerGroup {
         turn.append(records::target_epoch(self));
     }
 
+    pub(super) fn is_owned_by_another(&self, member_id: &str, partition: &Partition) -> bool {
+        self.members
+            .iter()
+            .any(|(id, other)| id != member_id && other.current.owned_since(partition).is_some())
+    }
+
+    /// Returns a member's next assignment. `reported` has the partitions that it owns; `None` if they are unchanged.
+    pub(super) fn next_assignment(&self, member_id: &str, reported: Option<&Partitions>) -> Assignment {
+        let is_owned_by_another = |partition: &Partition| self.is_owned_by_another(member_id, partition);
+        self.members[member_id].reconcile(self.target_epoch, reported, is_owned_by_another)
+    }
+
+    pub(super) fn set_assignment(&mut self, turn: &mut Turn<'_>, member_id: &str, next: Assignment) {
+        if let Some(member) = self.members.get_mut(member_id).filter(|member| member.current != next) {
+            turn.append(records::assignment(&self.id, member_id, Some(&next)));
+            member.current = next;
+            member.rebalance_deadline = None;
+        }
+    }
+
+    pub(super) fn set_metadata(
+        &mut self,
+        turn: &mut Turn<'_>,
+        member_id: &str,
+        metadata: ConsumerGroupMemberMetadataValue,
+    ) {
+        if let Some(member) = self.members.get_mut(member_id).filter(|member| member.metadata != metadata) {
+            turn.append(records::member(&self.id, member_id, Some(&metadata)));
+            member.metadata = metadata;
+            self.checked_at = None;
+            self.drop_unused_matches(turn);
+        }
+    }
+
+    /// Gives a static member's partitions and target to its successor.
+    pub(super) fn replace_member(&mut self, turn: &mut Turn<'_>, previous_id: &str, member_id: &str) {
+        let member = self.take_member(turn, previous_id).expect("the predecessor is a member");
+        self.write_member(turn, member_id, &member);
+        self.members.insert(member_id.to_owned(), Member { rebalance_deadline: None, ..member });
+    }
+
+    fn write_member(&self, turn: &mut Turn<'_>, member_id: &str, member: &Member) {
+        turn.append(records::member(&self.id, member_id, Some(&member.metadata)));
+        turn.append(records::target(&self.id, member_id, Some(&member.target)));
+        turn.append(records::assignment(&self.id, member_id, Some(&member.current)));
+    }
+
+    /// Appends the records of a group that an upgrade has created.
+    pub(in crate::group) fn write_records(&mut self, turn: &mut Turn<'_>) {
+        turn.append(records::epoch(self));
+        for (member_id, member) in &self.members {
+            self.write_member(turn, member_id, member);
+        }
+        self.finish_target(turn);
+    }
+
     /// Removes a member that has left or timed out. The next heartbeat computes the new target assignment.
     pub(in crate::group) fn remove_member(&mut self, turn: &mut Turn<'_>, member_id: &str) {
         if self.take_member(turn, member_id).is_none() {
@@ -164,7 +252,7 @@ impl ConsumerGroup {
         }
     }
 
-    pub(super) fn take_member(&mut self, turn: &mut Turn<'_>, member_id: &str) -> Option<Member> {
+    fn take_member(&mut self, turn: &mut Turn<'_>, member_id: &str) -> Option<Member> {
         let member = self.members.remove(member_id)?;
         self.checked_at = None;
         turn.append(records::assignment(&self.id, member_id, None));
@@ -174,15 +262,18 @@ impl ConsumerGroup {
         Some(member)
     }
 
-    pub(super) fn drop_unused_matches(&mut self, turn: &mut Turn<'_>) {
+    fn drop_unused_matches(&mut self, turn: &mut Turn<'_>) {
         let is_used = |regex: &str| self.members.values().any(|member| member.regex() == Some(regex));
         for (regex, _) in self.matches.extract_if(.., |regex, _| !is_used(regex)) {
             turn.append(records::matches(&self.id, &regex, None));
         }
     }
 
-    /// Appends the tombstones of an empty group.
+    /// Appends the tombstones of the group and its members.
     pub(in crate::group) fn delete(mut self, turn: &mut Turn<'_>) {
+        while let Some(member_id) = self.members.keys().next().cloned() {
+            self.take_member(turn, &member_id);
+        }
         self.drop_unused_matches(turn);
         for record in [records::target_epoch(&self), records::epoch(&self)] {
             turn.append(crate::group::turn::CoordinatorRecord { value: None, ..record });
@@ -196,7 +287,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// Schedules the member's removal for the end of its session, or for its revocation deadline if that is earlier.
+    /// Schedules the member's removal for the end of its session, or for its rebalance deadline if that is earlier.
     pub(super) fn restart_session(
         &mut self,
         turn: &mut Turn<'_>,
@@ -205,11 +296,13 @@ impl ConsumerGroup {
     ) {
         let Some(member) = self.members.get_mut(member_id) else { return };
         let now = turn.now.monotonic;
-        let timeout = Duration::from_millis(u64::try_from(member.metadata.rebalance_timeout_ms).unwrap_or(0));
-        member.revocation_deadline = (!member.current.revoking.is_empty())
-            .then(|| member.revocation_deadline.unwrap_or(now + timeout));
-        let left = member.revocation_deadline.map_or(Duration::MAX, |deadline| deadline.saturating_sub(now));
+        if !member.is_classic() {
+            let deadline = member.rebalance_deadline.unwrap_or(now + member.rebalance_timeout());
+            member.rebalance_deadline = (!member.current.revoking.is_empty()).then_some(deadline);
+        }
+        let session_timeout = member.classic_session_timeout().unwrap_or(config.session_timeout);
+        let left = member.rebalance_deadline.map_or(Duration::MAX, |deadline| deadline.saturating_sub(now));
         let key = TimerKey::Session { group_id: self.id.clone(), member_id: member_id.to_owned() };
-        turn.schedule(key, left.min(config.session_timeout));
+        turn.schedule(key, left.min(session_timeout));
     }
 }

@@ -12,7 +12,7 @@ use tidemill_protocol::messages::consumer_group_heartbeat::{
 use tidemill_protocol::messages::consumer_group_record::ConsumerGroupMemberMetadataValue;
 
 use super::group::ConsumerGroup;
-use super::member::{AWAY_EPOCH, Assignment, Member, Partitions, by_topic};
+use super::member::{AWAY_EPOCH, Assignment, Partitions, by_topic};
 use super::records;
 use crate::catalog::image::MetadataImage;
 use crate::config::consumer_groups::ConsumerGroupConfig;
@@ -190,12 +190,7 @@ impl ConsumerGroup {
             self.update_subscription(turn, heartbeat);
             self.update_target(turn, config, &heartbeat.image);
             let member = &self.members[member_id];
-            let is_owned_by_another = |partition: &_| {
-                self.members
-                    .iter()
-                    .any(|(id, other)| id != member_id && other.current.owned_since(partition).is_some())
-            };
-            let next = member.reconcile(self.target_epoch, reported.as_ref(), is_owned_by_another);
+            let next = self.next_assignment(member_id, reported.as_ref());
             if heartbeat.is_complete() || !next.assigned.keys().eq(member.current.assigned.keys()) {
                 let topic = |(topic_id, partitions)| ConsumerGroupHeartbeatResponseTopicPartitions {
                     topic_id,
@@ -213,26 +208,51 @@ impl ConsumerGroup {
         Ok(response)
     }
 
-    /// Returns the member that has the request's instance id.
-    fn instance_holder(&self, heartbeat: &Heartbeat) -> Option<(&String, &Member)> {
-        let instance_id = heartbeat.request.instance_id.as_ref()?;
-        self.members.iter().find(|(_, member)| member.metadata.instance_id.as_ref() == Some(instance_id))
-    }
-
     fn check_sender(&self, heartbeat: &Heartbeat, reported: Option<&Partitions>) -> Result<(), Refusal> {
         let request = &heartbeat.request;
-        match self.instance_holder(heartbeat) {
-            Some((id, _)) if *id != request.member_id => return Err(ErrorCode::FencedInstanceId.into()),
-            None if request.instance_id.is_some() => return Err(ErrorCode::UnknownMemberId.into()),
-            _ => {}
+        let member = self.identified_member(&request.member_id, request.instance_id.as_deref())?;
+        if member.is_classic() {
+            return Err(ErrorCode::UnknownMemberId.into());
         }
-        let current = &self.members.get(&request.member_id).ok_or(ErrorCode::UnknownMemberId)?.current;
+        let current = &member.current;
         if request.member_epoch < JOIN_EPOCH || current.accepts(request.member_epoch, reported) {
             return Ok(());
         }
         let message =
             format!("the member has epoch {}, not {}; it must rejoin", current.epoch, request.member_epoch);
         Err(Refusal::new(ErrorCode::FencedMemberEpoch, message))
+    }
+
+    /// Checks that a member may join, and returns the id of the static member that it replaces.
+    ///
+    /// A classic static member does not leave when it stops, so its successor need not wait for that.
+    pub(in crate::group) fn check_admission(
+        &self,
+        config: &ConsumerGroupConfig,
+        heartbeat: &Heartbeat,
+    ) -> Result<Option<String>, Refusal> {
+        let request = &heartbeat.request;
+        let holder = self.instance_holder(request.instance_id.as_deref());
+        match holder.filter(|(id, _)| **id != request.member_id) {
+            Some((id, holder)) if holder.is_classic() || holder.current.epoch == AWAY_EPOCH => {
+                Ok(Some(id.clone()))
+            }
+            Some((id, _)) => {
+                let message =
+                    format!("member {id} has this group.instance.id until it leaves or its session expires");
+                Err(Refusal::new(ErrorCode::UnreleasedInstanceId, message))
+            }
+            None if self.members.len() >= config.max_size
+                && !self.members.contains_key(&request.member_id) =>
+            {
+                let message = format!(
+                    "the group has the {} members that group.consumer.max.size allows",
+                    config.max_size
+                );
+                Err(Refusal::new(ErrorCode::GroupMaxSizeReached, message))
+            }
+            None => Ok(None),
+        }
     }
 
     /// Makes sure that a joining member exists. A static one takes over the partitions of its predecessor.
@@ -243,42 +263,18 @@ impl ConsumerGroup {
         heartbeat: &Heartbeat,
     ) -> Result<(), Refusal> {
         let member_id = &heartbeat.request.member_id;
-        let predecessor = self.instance_holder(heartbeat).filter(|(id, _)| *id != member_id);
-        if let Some((id, _)) = predecessor.filter(|(_, holder)| holder.current.epoch != AWAY_EPOCH) {
-            let message =
-                format!("member {id} has this group.instance.id until it leaves or its session expires");
-            return Err(Refusal::new(ErrorCode::UnreleasedInstanceId, message));
+        if let Some(previous_id) = self.check_admission(config, heartbeat)? {
+            self.replace_member(turn, &previous_id, member_id);
         }
-        if let Some(previous_id) = predecessor.map(|(id, _)| id.clone()) {
-            let member = self.take_member(turn, &previous_id).expect("the predecessor is a member");
-            turn.append(records::member(&self.id, member_id, Some(&member.metadata)));
-            turn.append(records::target(&self.id, member_id, Some(&member.target)));
-            turn.append(records::assignment(&self.id, member_id, Some(&member.current)));
-            self.members.insert(member_id.clone(), member);
-        } else if !self.members.contains_key(member_id) {
-            if self.members.len() >= config.max_size {
-                let message = format!(
-                    "the group has the {} members that group.consumer.max.size allows",
-                    config.max_size
-                );
-                return Err(Refusal::new(ErrorCode::GroupMaxSizeReached, message));
-            }
-            self.members.insert(member_id.clone(), Member::default());
-        }
+        self.members.entry(member_id.clone()).or_default();
         Ok(())
     }
 
     fn update_subscription(&mut self, turn: &mut Turn<'_>, heartbeat: &Heartbeat) {
         let member_id = &heartbeat.request.member_id;
-        let member = self.members.get_mut(member_id).expect("the sender is a member");
-        let metadata = heartbeat.metadata(&member.metadata);
+        let metadata = heartbeat.metadata(&self.members[member_id].metadata);
         let regex = metadata.subscribed_topic_regex.clone();
-        if metadata != member.metadata {
-            turn.append(records::member(&self.id, member_id, Some(&metadata)));
-            member.metadata = metadata;
-            self.checked_at = None;
-            self.drop_unused_matches(turn);
-        }
+        self.set_metadata(turn, member_id, metadata);
         let (Some(regex), image) = (regex, &heartbeat.image) else { return };
         let known = self.matches.entry(regex.clone()).or_default();
         if known.checked_at.replace(image.changed_at()) != Some(image.changed_at())
@@ -295,13 +291,6 @@ impl ConsumerGroup {
                 known.topics = topics;
                 self.checked_at = None;
             }
-        }
-    }
-
-    fn set_assignment(&mut self, turn: &mut Turn<'_>, member_id: &str, next: Assignment) {
-        if let Some(member) = self.members.get_mut(member_id).filter(|member| member.current != next) {
-            turn.append(records::assignment(&self.id, member_id, Some(&next)));
-            (member.current, member.revocation_deadline) = (next, None);
         }
     }
 }

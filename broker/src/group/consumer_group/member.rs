@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tidemill_protocol::Uuid;
-use tidemill_protocol::messages::consumer_group_record::ConsumerGroupMemberMetadataValue;
+use tidemill_protocol::messages::consumer_group_record::{ClassicProtocol, ConsumerGroupMemberMetadataValue};
 
 /// A topic id and a partition index.
 pub(super) type Partition = (Uuid, i32);
@@ -20,8 +20,9 @@ pub(super) struct Member {
     pub(super) metadata: ConsumerGroupMemberMetadataValue,
     pub(super) current: Assignment,
     pub(super) target: Partitions,
-    /// The monotonic time by which the member must have revoked its partitions.
-    pub(super) revocation_deadline: Option<Duration>,
+    /// The monotonic time by which the member must have revoked its partitions. A classic member must instead have
+    /// sent its next JoinGroup or SyncGroup.
+    pub(super) rebalance_deadline: Option<Duration>,
 }
 
 /// A member's current assignment.
@@ -39,6 +40,28 @@ pub(super) struct Assignment {
 impl Member {
     pub(super) fn regex(&self) -> Option<&str> {
         self.metadata.subscribed_topic_regex.as_deref().filter(|regex| !regex.is_empty())
+    }
+
+    pub(super) fn is_classic(&self) -> bool {
+        self.metadata.classic_member_metadata.is_some()
+    }
+
+    /// Returns the protocols of a classic member in order of preference; none for other members.
+    pub(super) fn classic_protocols(&self) -> &[ClassicProtocol] {
+        self.metadata.classic_member_metadata.as_ref().map_or(&[], |classic| &classic.supported_protocols)
+    }
+
+    pub(super) fn classic_protocol(&self, name: &str) -> Option<&ClassicProtocol> {
+        self.classic_protocols().iter().find(|protocol| protocol.name == name)
+    }
+
+    /// Returns the session timeout that a classic member has chosen.
+    pub(super) fn classic_session_timeout(&self) -> Option<Duration> {
+        self.metadata.classic_member_metadata.as_ref().map(|classic| duration(classic.session_timeout_ms))
+    }
+
+    pub(super) fn rebalance_timeout(&self) -> Duration {
+        duration(self.metadata.rebalance_timeout_ms)
     }
 
     /// Returns the next assignment on the way to the target. `reported` has the partitions that the member says it owns.
@@ -98,6 +121,10 @@ impl Assignment {
             reported.is_some_and(|owned| owned.iter().all(|one| self.assigned.contains_key(one)));
         epoch == self.epoch || (epoch < self.epoch && epoch == self.previous_epoch && owns_nothing_else)
     }
+}
+
+fn duration(timeout_ms: i32) -> Duration {
+    Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0))
 }
 
 /// Groups partition indexes by topic.

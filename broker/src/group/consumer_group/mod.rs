@@ -6,18 +6,27 @@
 //! ```
 //! A partition is assigned to a member only after its previous owner has revoked it or was removed.
 //!
-//! Reading order: `member`, `assignor`, `group`, `heartbeat`, `records`, `description`.
+//! While an application changes its protocol, the group also has classic members. They converge in the same way.
+//!
+//! Reading order: `member`, `assignor`, `group`, `heartbeat`, `leave`, `records`, `description`; then for classic
+//! members `classic_payloads`, `classic_members`, `migration`.
 
 mod assignor;
+mod classic_members;
+mod classic_payloads;
 mod description;
 mod group;
 mod heartbeat;
+mod leave;
 mod member;
+mod migration;
 pub(super) mod records;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use assignor::Assignor;
+pub(super) use classic_members::ClassicContext;
 pub(super) use description::{describe, describe_as_classic, list};
 pub(super) use group::ConsumerGroup;
 pub(crate) use heartbeat::{Heartbeat, Refusal};
+pub(super) use migration::UpgradeError;

@@ -1,227 +1,104 @@
 //! Tests of the consumer protocol, on a whole shard.
 
+mod application;
+mod classic_client;
+mod harness;
+mod migration;
+
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
 
 use proptest::prelude::*;
-use tidemill_access::{Identity, Permissions};
-use tidemill_environment::{Now, Random, SeededRandom};
-use tidemill_protocol::messages::consumer_group_heartbeat::{
-    ConsumerGroupHeartbeatRequest as Request, ConsumerGroupHeartbeatRequestTopicPartitions as Reported,
-    ConsumerGroupHeartbeatResponse as Response,
-};
-use tidemill_protocol::messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
-use tidemill_protocol::messages::offset_commit::{
-    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
-};
-use tidemill_protocol::{ErrorCode, Uuid};
+use tidemill_environment::{Random, SeededRandom};
+use tidemill_protocol::ErrorCode;
 
+use self::application::{Application, Process, Protocol};
+use self::harness::{Coordinator, GROUP, changed, client, topic_id};
+use super::Assignor;
 use super::assignor::Subscriber;
 use super::member::{Partitions, by_topic};
-use super::{Assignor, Heartbeat};
-use crate::BrokerConfig;
-use crate::catalog::change::{Change, TopicId};
-use crate::catalog::image::MetadataImage;
-use crate::group::coordinator::{GroupRequest, GroupShard};
-use crate::group::turn::{LogEntry, Reply, ReplyToken};
 
-const GROUP: &str = "group";
-
-fn topic_id(name: &str) -> Uuid {
-    Uuid([name.as_bytes()[0]; 16])
+fn pick<T: Copy>(random: &mut SeededRandom, choices: &[T]) -> T {
+    choices[usize::try_from(random.below(choices.len().try_into().unwrap())).unwrap()]
 }
 
-/// A coordinator with its log, and the topic `a` with six partitions.
-struct Coordinator {
-    shard: GroupShard,
-    log: Vec<LogEntry>,
-    image: Arc<MetadataImage>,
-    now_ms: i64,
-}
-
-/// A client that sends every field with every heartbeat.
-#[derive(Clone)]
-struct Client {
-    request: Request,
-    owned: Partitions,
-}
-
-impl Coordinator {
-    fn new() -> Self {
-        let mut coordinator =
-            Self { shard: Self::empty_shard(), log: Vec::new(), image: Arc::default(), now_ms: 0 };
-        coordinator.add_partitions("a", 6);
-        coordinator.reload();
-        coordinator
-    }
-
-    fn empty_shard() -> GroupShard {
-        GroupShard::new(BrokerConfig::from_properties(BTreeMap::new()).unwrap().groups)
-    }
-
-    fn add_partitions(&mut self, name: &str, count: i32) {
-        let (topic, known) =
-            (TopicId(topic_id(name)), self.image.topic(name).map(|topic| topic.partition_count()));
-        let created = known.is_none().then(|| Change::TopicCreated { name: name.to_owned(), id: topic });
-        let added = (0..count).map(|index| Change::PartitionAdded {
-            topic,
-            index: known.unwrap_or(0) + index,
-            replicas: vec![1],
-        });
-        self.image =
-            Arc::new(self.image.after(&created.into_iter().chain(added).collect::<Vec<_>>()).unwrap());
-    }
-
-    /// Loads a new shard from the compacted log, which must give the same group.
-    fn reload(&mut self) {
-        let before = self.shard.describe_consumer_group(GROUP);
-        let mut keys = BTreeSet::new();
-        self.log.reverse();
-        self.log.retain(|entry| matches!(entry, LogEntry::Record(record) if keys.insert(record.key.clone())));
-        self.log.reverse();
-        self.shard = Self::empty_shard();
-        (0..).zip(&self.log).for_each(|(offset, entry)| self.shard.replay(offset, entry.clone()).unwrap());
-        assert_eq!(self.shard.describe_consumer_group(GROUP), before);
-        self.log.extend(self.shard.finish_loading(Now::at_ms(self.now_ms)).records);
-    }
-
-    fn wait(&mut self, time: Duration) {
-        self.now_ms += i64::try_from(time.as_millis()).unwrap();
-        self.log.extend(self.shard.on_time(Now::at_ms(self.now_ms)).records);
-    }
-
-    fn send(&mut self, client: &Client) -> Response {
-        let topics = by_topic(&client.owned)
-            .into_iter()
-            .map(|(topic_id, partitions)| Reported { topic_id, partitions });
-        let heartbeat = Heartbeat {
-            request: Request { topic_partitions: Some(topics.collect()), ..client.request.clone() },
-            client_id: "client".to_owned(),
-            client_host: "/127.0.0.1".to_owned(),
-            image: Arc::clone(&self.image),
-            permissions: Permissions::unrestricted(Identity::anonymous([127, 0, 0, 1].into())),
-        };
-        let (output, response) = self.shard.consumer_heartbeat(Now::at_ms(self.now_ms), &heartbeat);
-        self.log.extend(output.records);
-        response
-    }
-
-    /// Sends a heartbeat and lets the client follow the response. After an error, the client rejoins.
-    fn beat(&mut self, client: &mut Client) -> ErrorCode {
-        let response = self.send(client);
-        let topics = response.assignment.unwrap_or_default().topic_partitions;
-        client.owned = topics
-            .iter()
-            .flat_map(|topic| topic.partitions.iter().map(|index| (topic.topic_id, *index)))
-            .collect();
-        client.request.member_epoch = response.member_epoch.max(0);
-        ErrorCode::from_code(response.error_code)
-    }
-
-    fn settle(&mut self, clients: &mut [Client]) -> Vec<usize> {
-        for _ in 0..5 {
-            clients.iter_mut().for_each(|client| _ = self.beat(client));
+/// Performs one random action. `Application` checks the ownership after each step of a process.
+fn disturb(application: &mut Application, random: &mut SeededRandom, protocols: &[Protocol]) {
+    let index = pick(random, &[0, 1, 2, 3]);
+    match (random.below(40), &mut application.processes[index]) {
+        (0, _) => application.coordinator.reload(),
+        (1, _) => application.coordinator.add_partitions(pick(random, &["a", "b"]), 1),
+        (2, Process::Consumer(client)) => {
+            client.request.subscribed_topic_regex = Some(pick(random, &["", "[bc]"]).to_owned());
         }
-        assert_eq!(self.shard.describe_consumer_group(GROUP).unwrap().group_state, "Stable");
-        clients.iter().map(|client| client.owned.len()).collect()
+        (3, Process::Consumer(client)) => {
+            client.request.server_assignor = Some(pick(random, &["range", "uniform"]).to_owned());
+        }
+        (4, Process::Consumer(client)) => {
+            client.request.member_epoch = -1;
+            application.coordinator.beat(client);
+        }
+        (5..=7, _) => application.lose_response(index),
+        (8 | 9, _) => application.restart(index, pick(random, protocols)),
+        (10, _) => application.run_for_seconds(4),
+        _ => application.step(index),
     }
-
-    fn ask(&mut self, request: GroupRequest) -> Option<Reply> {
-        let mut output = self
-            .shard
-            .handle(Now::at_ms(self.now_ms), &mut SeededRandom::new(1), request, ReplyToken(0))
-            .unwrap();
-        self.log.append(&mut output.records);
-        output.replies.pop().map(|(_, reply)| reply)
-    }
-
-    fn commit(&mut self, client: &Client, partition_index: i32) -> ErrorCode {
-        let partitions =
-            vec![OffsetCommitRequestPartition { partition_index, committed_offset: 7, ..Default::default() }];
-        let request = OffsetCommitRequest {
-            group_id: GROUP.to_owned(),
-            member_id: client.request.member_id.clone(),
-            generation_id_or_member_epoch: client.request.member_epoch,
-            topics: vec![OffsetCommitRequestTopic { name: "a".to_owned(), partitions, ..Default::default() }],
-            ..Default::default()
-        };
-        let Some(Reply::OffsetCommit(response)) =
-            self.ask(GroupRequest::CommitOffsets { request, version: 9 })
-        else {
-            panic!()
-        };
-        ErrorCode::from_code(response.topics[0].partitions[0].error_code)
-    }
-
-    /// Returns the error of a classic JoinGroup, or `None` if it waits for the rebalance.
-    fn join_classic(&mut self) -> Option<ErrorCode> {
-        let request = JoinGroupRequest {
-            group_id: GROUP.to_owned(),
-            session_timeout_ms: 10_000,
-            rebalance_timeout_ms: 10_000,
-            protocol_type: "consumer".to_owned(),
-            protocols: vec![JoinGroupRequestProtocol { name: "range".to_owned(), ..Default::default() }],
-            ..Default::default()
-        };
-        let join =
-            GroupRequest::Join { request, version: 3, client_id: String::new(), client_host: String::new() };
-        let Reply::Join(response) = self.ask(join)? else { panic!() };
-        Some(ErrorCode::from_code(response.error_code))
-    }
-}
-
-fn client(member_id: &str) -> Client {
-    let request = Request {
-        group_id: GROUP.to_owned(),
-        member_id: member_id.to_owned(),
-        rebalance_timeout_ms: 30_000,
-        subscribed_topic_names: Some(vec!["a".to_owned()]),
-        ..Default::default()
-    };
-    Client { request, owned: Partitions::new() }
-}
-
-fn changed(client: &Client, change: impl FnOnce(&mut Request)) -> Client {
-    let mut client = client.clone();
-    change(&mut client.request);
-    client
 }
 
 #[test]
-fn no_partition_has_two_owners_under_lost_responses_departures_and_reloads() {
+fn no_partition_has_two_owners_under_lost_responses_restarts_reloads_and_protocol_changes() {
+    use Protocol::{Consumer, Cooperative, Eager};
+    let mixes: [&[Protocol]; 4] = [
+        &[Consumer],
+        &[Consumer, Eager, Cooperative],
+        &[Consumer, Cooperative, Cooperative, Cooperative],
+        &[Consumer, Eager, Eager, Eager],
+    ];
+    let mut changes = BTreeSet::new();
     for seed in 0..crate::simulation::scaled_seeds(200) {
-        let (mut coordinator, mut random) = (Coordinator::new(), SeededRandom::new(seed));
-        let mut clients = ["w", "x", "y", "z"].map(client);
-        for _ in 0..120 {
-            let client = &mut clients[usize::try_from(random.below(4)).unwrap()];
-            match random.below(20) {
-                0 => coordinator.reload(),
-                1 => coordinator.add_partitions(["a", "b"][usize::from(random.below(2) == 0)], 1),
-                2 => {
-                    client.request.subscribed_topic_regex =
-                        Some(["", "[bc]"][usize::from(random.below(2) == 0)].to_owned())
-                }
-                3 => {
-                    client.request.server_assignor =
-                        Some(["range", "uniform"][usize::from(random.below(2) == 0)].to_owned())
-                }
-                4 | 5 => drop(coordinator.send(client)),
-                6 => {
-                    client.request.member_epoch = -1;
-                    coordinator.beat(client);
-                }
-                _ => drop(coordinator.beat(client)),
-            }
-            let owned: Vec<_> = clients.iter().flat_map(|client| &client.owned).collect();
-            assert_eq!(owned.iter().collect::<BTreeSet<_>>().len(), owned.len(), "seed {seed}");
+        let mut random = SeededRandom::new(seed);
+        let protocols = pick(&mut random, &mixes);
+        let mut application = Application::new(Coordinator::new(), format!("seed {seed}"));
+        for instance_id in
+            [None, None, pick(&mut random, &[None, Some("y")]), pick(&mut random, &[None, Some("z")])]
+        {
+            application.start(pick(&mut random, protocols), instance_id);
         }
-        let wants_b =
-            clients.iter().any(|client| client.request.subscribed_topic_regex.as_deref() == Some("[bc]"));
-        let topics = coordinator.image.topics().filter(|topic| &*topic.name == "a" || wants_b);
-        let expected: usize = topics.map(|topic| topic.partitions.len()).sum();
-        assert_eq!(coordinator.settle(&mut clients).iter().sum::<usize>(), expected, "seed {seed}");
+        for _ in 0..200 {
+            let before = application.coordinator.group_type();
+            disturb(&mut application, &mut random, protocols);
+            changes.insert((before, application.coordinator.group_type()));
+        }
+        // The sessions of stopped processes expire in this time.
+        application.run_for_seconds(46);
+        application.settle();
     }
+    for (from, to) in [("Classic", "Consumer"), ("Consumer", "Classic")] {
+        assert!(changes.contains(&(Some(from.to_owned()), Some(to.to_owned()))), "{changes:?}");
+    }
+}
+
+#[test]
+fn leave_group_removes_members_by_instance_id_and_by_member_id() {
+    let instance =
+        |id: &str| changed(&client(id), |request| request.instance_id = Some(format!("instance-{id}")));
+    let mut coordinator = Coordinator::new();
+    let mut clients = [client("w"), client("x"), instance("y"), instance("z")];
+    coordinator.settle(&mut clients);
+    coordinator.send(&changed(&clients[3], |request| request.member_epoch = -2));
+    assert_eq!(coordinator.remove("", Some("instance-z")), ErrorCode::None);
+    assert_eq!(coordinator.settle(&mut clients[..3]), [2, 2, 2]);
+
+    assert_eq!(coordinator.remove("", Some("instance-z")), ErrorCode::UnknownMemberId);
+    assert_eq!(coordinator.remove("", None), ErrorCode::UnknownMemberId);
+    assert_eq!(coordinator.remove("x", Some("instance-y")), ErrorCode::FencedInstanceId);
+    assert_eq!(coordinator.remove("y", Some("instance-y")), ErrorCode::None);
+    assert_eq!(coordinator.remove("x", None), ErrorCode::None);
+    coordinator.reload();
+    assert_eq!(coordinator.settle(&mut clients[..1]), [6]);
+    assert_eq!(coordinator.beat(&mut clients[1]), ErrorCode::UnknownMemberId);
+    assert_eq!(coordinator.remove("w", None), ErrorCode::None);
+    assert_eq!(coordinator.shard.describe_consumer_group(GROUP).unwrap().group_state, "Empty");
 }
 
 #[test]
@@ -274,19 +151,6 @@ fn an_old_epoch_commits_only_partitions_that_the_member_has_owned_since() {
         ErrorCode::UnknownMemberId
     );
     assert_eq!(coordinator.send(&outdated).error_code, ErrorCode::FencedMemberEpoch.code());
-}
-
-#[test]
-fn only_an_empty_group_changes_its_protocol_and_it_keeps_its_offsets() {
-    let (mut coordinator, mut member) = (Coordinator::new(), client("x"));
-    coordinator.beat(&mut member);
-    coordinator.commit(&member, 0);
-    assert_eq!(coordinator.join_classic(), Some(ErrorCode::InconsistentGroupProtocol));
-    coordinator.wait(Duration::from_secs(45));
-    assert_eq!(coordinator.join_classic(), None);
-    assert_eq!(coordinator.beat(&mut client("y")), ErrorCode::GroupIdNotFound);
-    coordinator.reload();
-    assert_eq!(coordinator.shard.offsets().get(GROUP, "a", 0).unwrap().offset, 7);
 }
 
 #[test]

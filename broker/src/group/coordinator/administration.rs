@@ -69,9 +69,7 @@ impl GroupShard {
     fn remove_group(&mut self, turn: &mut Turn<'_>, group_id: &str) {
         turn.append(records::group_tombstone(group_id));
         self.groups.remove(group_id);
-        if let Some(group) = self.consumer_groups.remove(group_id) {
-            group.delete(turn);
-        }
+        self.delete_consumer_group(turn, group_id);
         // Session timers of pending member ids are not cancelled. They do nothing once the group is removed.
         turn.cancel(TimerKey::Join { group_id: group_id.to_owned() });
         turn.cancel(TimerKey::Sync { group_id: group_id.to_owned() });

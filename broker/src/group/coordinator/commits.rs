@@ -57,6 +57,7 @@ impl GroupShard {
     /// group.
     fn check_commit(&self, request: &OffsetCommitRequest, version: i16) -> Result<(), ErrorCode> {
         let generation_id = request.generation_id_or_member_epoch;
+        let instance_id = request.group_instance_id.as_deref();
         match self.any_group(&request.group_id) {
             Some(AnyGroup::Consumer(group)) if generation_id < 0 && group.is_empty() => Ok(()),
             Some(AnyGroup::Consumer(group)) => {
@@ -64,10 +65,9 @@ impl GroupShard {
                 let partitions = topics.flat_map(|topic| {
                     topic.partitions.iter().map(|one| (topic.name.as_str(), one.partition_index))
                 });
-                group.check_member(&request.member_id, generation_id, partitions)
+                group.check_member(&request.member_id, instance_id, generation_id, partitions)
             }
             Some(AnyGroup::Classic(group)) => {
-                let instance_id = request.group_instance_id.as_deref();
                 group.check_offset_commit(&request.member_id, instance_id, generation_id)
             }
             None if generation_id < 0 => Ok(()),
@@ -150,7 +150,7 @@ impl GroupShard {
         let group_id = &request.group_id;
         if let (Some(AnyGroup::Consumer(group)), Some(member_id), 0..) =
             (self.any_group(group_id), &request.member_id, request.member_epoch)
-            && let Err(error) = group.check_member(member_id, request.member_epoch, std::iter::empty())
+            && let Err(error) = group.check_member(member_id, None, request.member_epoch, std::iter::empty())
         {
             return OffsetFetchResponseGroup {
                 group_id: group_id.clone(),

@@ -1,5 +1,4 @@
-//! Routes JoinGroup, SyncGroup, Heartbeat, LeaveGroup and ConsumerGroupHeartbeat requests to their group. A group changes its
-//! protocol only while it is empty.
+//! Routes JoinGroup, SyncGroup, Heartbeat, LeaveGroup and ConsumerGroupHeartbeat requests to their group.
 
 use std::time::Duration;
 
@@ -12,23 +11,37 @@ use tidemill_protocol::messages::leave_group::{
 use tidemill_protocol::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
 
 use super::shard::GroupShard;
+use crate::catalog::image::MetadataImage;
 use crate::group::classic_group::{ClassicGroup, Join, UNKNOWN_MEMBER_ID};
-use crate::group::consumer_group::{ConsumerGroup, Heartbeat, Refusal};
+use crate::group::consumer_group::{ClassicContext, ConsumerGroup, Heartbeat, Refusal};
 use crate::group::turn::{Reply, ReplyToken, Turn};
 use tidemill_protocol::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatResponse;
 
 impl GroupShard {
-    /// Handles a JoinGroup request. A client without a member id creates the group if it does not exist.
-    pub(super) fn join(&mut self, turn: &mut Turn<'_>, join: &Join<'_>, random: &mut dyn Random) {
-        let group_id = &join.request.group_id;
-        if self.consumer_groups.get(group_id).is_some_and(|group| !group.is_empty()) {
-            return join.refuse(turn, &join.request.member_id, ErrorCode::InconsistentGroupProtocol);
+    /// Handles a JoinGroup request. A client without a member id creates the group if it does not exist, and an empty
+    /// consumer group becomes a classic group.
+    pub(super) fn join(
+        &mut self,
+        turn: &mut Turn<'_>,
+        join: &Join<'_>,
+        image: &MetadataImage,
+        random: &mut dyn Random,
+    ) {
+        let request = join.request;
+        let group_id = &request.group_id;
+        if let Err(error) = self.check_join(group_id, request.session_timeout_ms) {
+            return join.refuse(turn, &request.member_id, error);
+        }
+        if let Some(group) = self.consumer_groups.get_mut(group_id).filter(|group| !group.is_empty()) {
+            let context = ClassicContext { config: &self.consumer_config, image };
+            return match group.classic_join(turn, context, join, random) {
+                Ok(response) => turn.reply(join.token, Reply::Join(response)),
+                Err(error) => join.refuse(turn, &request.member_id, error),
+            };
         }
         self.join_classic(turn, join, random);
-        if self.groups.get(group_id).is_some_and(|group| !group.is_vacant())
-            && let Some(replaced) = self.consumer_groups.remove(group_id)
-        {
-            replaced.delete(turn);
+        if self.groups.get(group_id).is_some_and(|group| !group.is_vacant()) {
+            self.delete_consumer_group(turn, group_id);
         }
     }
 
@@ -39,15 +52,13 @@ impl GroupShard {
     ) -> Result<ConsumerGroupHeartbeatResponse, Refusal> {
         heartbeat.check(&self.consumer_config)?;
         let group_id = &heartbeat.request.group_id;
-        if self.groups.get(group_id).is_some_and(|group| !group.is_vacant()) {
-            let message = format!(
-                "group {group_id} has members with group.protocol=classic; stop them all before changing the protocol"
-            );
-            return Err(Refusal::new(ErrorCode::GroupIdNotFound, message));
-        }
         if heartbeat.is_joining() && !self.consumer_groups.contains_key(group_id) {
-            self.consumer_groups.insert(group_id.clone(), ConsumerGroup::new(group_id.clone()));
+            self.upgrade(turn, heartbeat)?;
+            self.consumer_groups
+                .entry(group_id.clone())
+                .or_insert_with(|| ConsumerGroup::new(group_id.clone()));
         }
+        // A member that was removed before a downgrade rejoins after this error.
         self.consumer_groups.get_mut(group_id).ok_or(ErrorCode::UnknownMemberId)?.heartbeat(
             turn,
             &self.consumer_config,
@@ -57,10 +68,6 @@ impl GroupShard {
 
     fn join_classic(&mut self, turn: &mut Turn<'_>, join: &Join<'_>, random: &mut dyn Random) {
         let request = join.request;
-        if let Err(error) = self.check_join(request.group_id.as_str(), request.session_timeout_ms) {
-            join.refuse(turn, &request.member_id, error);
-            return;
-        }
         if let Some(group) = self.groups.get_mut(&request.group_id) {
             group.join(turn, join, random);
             return;
@@ -90,31 +97,49 @@ impl GroupShard {
         }
     }
 
-    pub(super) fn sync(&mut self, turn: &mut Turn<'_>, request: &SyncGroupRequest, token: ReplyToken) {
-        match self.groups.get_mut(&request.group_id) {
-            Some(group) => group.sync(turn, request, token),
-            None => {
-                let error_code = missing_group(&request.group_id).code();
-                turn.reply(
-                    token,
-                    Reply::Sync(SyncGroupResponse { error_code, ..SyncGroupResponse::default() }),
-                );
-            }
-        }
+    pub(super) fn sync(
+        &mut self,
+        turn: &mut Turn<'_>,
+        request: &SyncGroupRequest,
+        image: &MetadataImage,
+        token: ReplyToken,
+    ) {
+        let result = if let Some(group) = self.consumer_groups.get_mut(&request.group_id) {
+            group.classic_sync(turn, ClassicContext { config: &self.consumer_config, image }, request)
+        } else if let Some(group) = self.groups.get_mut(&request.group_id) {
+            return group.sync(turn, request, token);
+        } else {
+            Err(missing_group(&request.group_id))
+        };
+        let failed = |error: ErrorCode| SyncGroupResponse { error_code: error.code(), ..Default::default() };
+        turn.reply(token, Reply::Sync(result.unwrap_or_else(failed)));
     }
 
-    pub(super) fn heartbeat(&mut self, turn: &mut Turn<'_>, request: &HeartbeatRequest, token: ReplyToken) {
-        match self.groups.get_mut(&request.group_id) {
-            Some(group) => group.heartbeat(turn, request, token),
-            None => {
-                let error_code = missing_group(&request.group_id).code();
-                let response = HeartbeatResponse { error_code, ..HeartbeatResponse::default() };
-                turn.reply(token, Reply::Heartbeat(response));
-            }
-        }
+    /// Handles a Heartbeat request. All classic members send them, so this is where a due downgrade happens.
+    pub(super) fn heartbeat(
+        &mut self,
+        turn: &mut Turn<'_>,
+        request: &HeartbeatRequest,
+        image: &MetadataImage,
+        token: ReplyToken,
+    ) {
+        self.downgrade(turn, &request.group_id, image);
+        let result = if let Some(group) = self.consumer_groups.get_mut(&request.group_id) {
+            group.classic_heartbeat(turn, ClassicContext { config: &self.consumer_config, image }, request)
+        } else if let Some(group) = self.groups.get_mut(&request.group_id) {
+            return group.heartbeat(turn, request, token);
+        } else {
+            Err(missing_group(&request.group_id))
+        };
+        let error_code = result.err().unwrap_or(ErrorCode::None).code();
+        turn.reply(token, Reply::Heartbeat(HeartbeatResponse { error_code, ..HeartbeatResponse::default() }));
     }
 
     pub(super) fn leave(&mut self, turn: &mut Turn<'_>, request: &LeaveGroupRequest, token: ReplyToken) {
+        if let Some(group) = self.consumer_groups.get_mut(&request.group_id) {
+            let response = group.leave(turn, request);
+            return turn.reply(token, Reply::Leave(response));
+        }
         if let Some(group) = self.groups.get_mut(&request.group_id) {
             group.leave(turn, request, token);
             return;

@@ -7,13 +7,14 @@
 //! shard, fails pending requests with COORDINATOR_NOT_AVAILABLE, and loads a new shard from the log.
 //!
 //! Reading order: `request` (request types), `shard` (dispatch, timers, loading), `membership` (member
-//! requests), `commits` (offsets), `transactions` (offsets pending a marker), `administration` (describe,
-//! delete, expiry).
+//! requests), `migration` (changes of the protocol), `commits` (offsets), `transactions` (offsets pending a
+//! marker), `administration` (describe, delete, expiry).
 
 mod administration;
 mod any_group;
 mod commits;
 mod membership;
+mod migration;
 mod request;
 mod shard;
 #[cfg(test)]
@@ -22,3 +23,4 @@ mod transactions;
 
 pub use request::GroupRequest;
 pub use shard::GroupShard;
+pub(super) use shard::RequestInputs;

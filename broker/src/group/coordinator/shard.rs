@@ -8,6 +8,7 @@ use tidemill_protocol::ErrorCode;
 
 use super::any_group::AnyGroup;
 use super::request::GroupRequest;
+use crate::catalog::image::MetadataImage;
 use crate::config::broker_config::GroupCoordinatorConfig;
 use crate::config::consumer_groups::ConsumerGroupConfig;
 use crate::coordinator_shard::timers::TimerQueue;
@@ -20,9 +21,18 @@ use crate::group::timers::TimerKey;
 use crate::group::turn::{CoordinatorRecord, LogEntry, Output, Reply, ReplyToken, TimerChange, Turn};
 use tidemill_protocol::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatResponse;
 
+/// The inputs of a request, apart from the request.
+pub(in crate::group) struct RequestInputs<'a> {
+    pub(in crate::group) now: Now,
+    pub(in crate::group) random: &'a mut dyn Random,
+    /// The topics that are assigned to the classic members of consumer groups.
+    pub(in crate::group) image: &'a MetadataImage,
+}
+
 /// All groups of one partition of `__consumer_offsets`.
 ///
-/// Invariant: a group that has offsets, or pending ones, exists.
+/// Invariants: a group that has offsets, or pending ones, exists. After loading, a classic group with the id of a
+/// consumer group is vacant.
 #[derive(Debug)]
 pub struct GroupShard {
     pub(super) config: GroupCoordinatorConfig,
@@ -113,6 +123,7 @@ impl GroupShard {
     pub fn finish_loading(&mut self, now: Now) -> Output {
         let config = self.config;
         let mut turn = Turn::new(now, &config, self.next_offset);
+        self.delete_superseded_consumer_groups(&mut turn);
         for group in self.groups.values_mut() {
             group.on_loaded(&mut turn);
         }
@@ -123,7 +134,7 @@ impl GroupShard {
         self.finish(turn)
     }
 
-    /// Handles a request.
+    /// Handles a request without topic metadata, which only the classic members of a consumer group need.
     ///
     /// The reply to `token` is in this output or in that of a later call; it is never lost while the shard lives.
     ///
@@ -136,17 +147,28 @@ impl GroupShard {
         request: GroupRequest,
         token: ReplyToken,
     ) -> Result<Output, ErrorCode> {
+        self.handle_with(RequestInputs { now, random, image: &MetadataImage::default() }, request, token)
+    }
+
+    /// Handles a request as [`Self::handle`] does, with topic metadata.
+    pub(in crate::group) fn handle_with(
+        &mut self,
+        inputs: RequestInputs<'_>,
+        request: GroupRequest,
+        token: ReplyToken,
+    ) -> Result<Output, ErrorCode> {
         request.check_texts()?;
+        let RequestInputs { now, random, image } = inputs;
         let config = self.config;
         let mut turn = Turn::new(now, &config, self.next_offset);
         match request {
             GroupRequest::Join { request, version, client_id, client_host } => {
                 let (client_id, client_host) = (client_id.as_str(), client_host.as_str());
                 let join = Join { request: &request, version, client_id, client_host, token };
-                self.join(&mut turn, &join, random);
+                self.join(&mut turn, &join, image, random);
             }
-            GroupRequest::Sync(request) => self.sync(&mut turn, &request, token),
-            GroupRequest::Heartbeat(request) => self.heartbeat(&mut turn, &request, token),
+            GroupRequest::Sync(request) => self.sync(&mut turn, &request, image, token),
+            GroupRequest::Heartbeat(request) => self.heartbeat(&mut turn, &request, image, token),
             GroupRequest::Leave(request) => self.leave(&mut turn, &request, token),
             GroupRequest::CommitOffsets { request, version } => {
                 let response = self.commit_offsets(&mut turn, &request, version);

@@ -38,6 +38,7 @@ impl GroupShard {
     /// Checks that the sender may commit. A consumer with manual assignment (no generation) may create the
     /// group.
     fn check_transactional_commit(&self, request: &TxnOffsetCommitRequest) -> Result<(), ErrorCode> {
+        let instance_id = request.group_instance_id.as_deref();
         match self.any_group(&request.group_id) {
             Some(AnyGroup::Consumer(group))
                 if request.generation_id < 0 && (group.is_empty() || request.member_id.is_empty()) =>
@@ -49,16 +50,13 @@ impl GroupShard {
                 let partitions = topics.flat_map(|topic| {
                     topic.partitions.iter().map(|one| (topic.name.as_str(), one.partition_index))
                 });
-                // Producers know only the classic error.
-                group.check_member(&request.member_id, request.generation_id, partitions).map_err(|error| {
-                    match error {
-                        ErrorCode::StaleMemberEpoch => ErrorCode::IllegalGeneration,
-                        error => error,
-                    }
-                })
+                match group.check_member(&request.member_id, instance_id, request.generation_id, partitions) {
+                    // Producers know only the classic error.
+                    Err(ErrorCode::StaleMemberEpoch) => Err(ErrorCode::IllegalGeneration),
+                    checked => checked,
+                }
             }
             Some(AnyGroup::Classic(group)) => {
-                let instance_id = request.group_instance_id.as_deref();
                 group.check_transactional_commit(&request.member_id, instance_id, request.generation_id)
             }
             None if request.generation_id < 0 => Ok(()),

@@ -8,6 +8,7 @@ use tidemill_environment::{Clock, Random};
 use tidemill_protocol::ErrorCode;
 
 use super::served_shard::{ServedConfig, ServedReply, ServedRequest, ServedShard};
+use crate::catalog::image::MetadataImage;
 use crate::config::broker_config::GroupCoordinatorConfig;
 use crate::config::consumer_groups::ConsumerGroupConfig;
 use crate::coordinator_shard::partitioning::partition_of;
@@ -83,6 +84,22 @@ impl GroupService {
             Reply::TransactionEnded => Ok(()),
             other => unreachable!("unexpected reply to a transaction marker: {other:?}"),
         }
+    }
+
+    /// Sends a request as [`Coordinator::ask`] does, and gives the requests of classic members the topic metadata.
+    pub(crate) async fn ask_with_image(
+        &self,
+        group_id: &str,
+        request: GroupRequest,
+        image: Arc<MetadataImage>,
+    ) -> Result<Reply, ErrorCode> {
+        let request = match request {
+            GroupRequest::Join { .. } | GroupRequest::Sync(_) | GroupRequest::Heartbeat(_) => {
+                ServedRequest::ClassicMember { request, image }
+            }
+            _ => ServedRequest::Common(request),
+        };
+        self.shards.ask(group_id, request).await.map(ServedReply::into_common)
     }
 
     pub(crate) async fn consumer_heartbeat(

@@ -1,6 +1,7 @@
 //! The shard that the service runs: a `GroupShard` that also takes the requests of the consumer protocol. They are not
 //! variants of `GroupRequest`, because programs match that enum exhaustively.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use tidemill_environment::{Now, Random};
@@ -9,12 +10,13 @@ use tidemill_protocol::messages::consumer_group_describe::DescribedGroup;
 use tidemill_protocol::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatResponse;
 use tidemill_protocol::records::RecordBatch;
 
+use crate::catalog::image::MetadataImage;
 use crate::config::broker_config::GroupCoordinatorConfig;
 use crate::config::consumer_groups::ConsumerGroupConfig;
 use crate::coordinator_shard::shard::Shard;
 use crate::coordinator_shard::step::{Output, ProducerCheck};
 use crate::group::consumer_group::Heartbeat;
-use crate::group::coordinator::{GroupRequest, GroupShard};
+use crate::group::coordinator::{GroupRequest, GroupShard, RequestInputs};
 use crate::group::turn::{self, LogEntry, Reply, ReplyToken};
 
 pub(crate) struct ServedShard(GroupShard);
@@ -28,8 +30,15 @@ pub(crate) struct ServedConfig {
 #[derive(Clone)]
 pub(crate) enum ServedRequest {
     Common(GroupRequest),
+    /// A JoinGroup, SyncGroup or Heartbeat request, with the topics that a consumer group may assign to its sender.
+    ClassicMember {
+        request: GroupRequest,
+        image: Arc<MetadataImage>,
+    },
     Heartbeat(Box<Heartbeat>),
-    Describe { group_id: String },
+    Describe {
+        group_id: String,
+    },
 }
 
 pub(crate) enum ServedReply {
@@ -88,6 +97,12 @@ impl Shard for ServedShard {
     ) -> Result<Output<ServedReply, LogEntry>, ErrorCode> {
         let (mut output, reply) = match request {
             ServedRequest::Common(request) => return self.0.handle(now, random, request, token).map(served),
+            ServedRequest::ClassicMember { request, image } => {
+                return self
+                    .0
+                    .handle_with(RequestInputs { now, random, image: &image }, request, token)
+                    .map(served);
+            }
             ServedRequest::Heartbeat(heartbeat) => {
                 let (output, response) = self.0.consumer_heartbeat(now, &heartbeat);
                 (served(output), ServedReply::Heartbeat(response))
