@@ -37,6 +37,38 @@ groups:
         annotations:
           summary: "{{ $value }} partitions on {{ $labels.instance }} have a replica outside the ISR."
 
+      - alert: TidemillPartitionsBelowDefaultReplicationFactor
+        expr: tidemill_partitions_below_default_replication_factor > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} partitions led by {{ $labels.instance }} have fewer replicas than default.replication.factor. Add them with `tidemill cluster rebalance --min-replicas`."
+
+      - alert: TidemillVoterStopped
+        expr: tidemill_quorum_voter_stopped > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "Raft has stopped on {{ $labels.instance }}, so the quorum has one voter less. /health/ready gives the cause."
+
+      - alert: TidemillOfflineReplicas
+        expr: kafka_server_replicamanager_offlinereplicacount > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} replicas on {{ $labels.instance }} have a storage failure. /health/ready gives the cause."
+
+      - alert: TidemillDiskHanging
+        expr: tidemill_log_dir_hanging > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "A disk operation on {{ $labels.instance }} has exceeded log.io.timeout.ms."
+
+      - alert: TidemillDiskFull
+        expr: tidemill_log_dir_full > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is full, and the broker rejects writes."
+
       - alert: TidemillDiskAlmostFull
         expr: tidemill_log_dir_usable_bytes / tidemill_log_dir_size_bytes < 0.1
         for: 5m

@@ -7,6 +7,8 @@ import urllib.parse
 
 import yaml
 
+from system.cluster.clients import Clients
+from system.cluster.nodes import Cluster
 from system.deploy.loopback import DEPLOY, fetch
 from system.support.checks import eventually, require
 from system.support.commands import output_of
@@ -32,6 +34,7 @@ class Metrics(unittest.TestCase):
         config = yaml.safe_load((DEPLOY / "prometheus" / "prometheus.yaml").read_text())
         config |= {"global": {"scrape_interval": "1s", "evaluation_interval": "1s"}, "rule_files": [str(ALERTS)]}
         config["scrape_configs"][0]["static_configs"] = [{"targets": [cls.at[role] for role in ("metrics", "connect", "sql", "registry", "console")]}]
+        config["scrape_configs"].append({"job_name": "cluster", "static_configs": [{"targets": [cls.start_cluster_node()]}]})
         file = directory / "prometheus.yaml"
         cls.prometheus = f"127.0.0.1:{free_port()}"
         file.write_text(yaml.safe_dump(config))
@@ -42,6 +45,13 @@ class Metrics(unittest.TestCase):
         clicks = [{"page": "home", "ts": 5000}, {"page": "shop", "ts": 6000}, {"page": "home", "ts": 1000}]
         cls.tidemill("produce", "clicks", stdin="".join(f"{json.dumps(click)}\n" for click in clicks) + "not JSON\n")
         cls.tidemill("group", "reset-offsets", GROUP, "--topic=clicks", "--to-offset=1", "--execute")
+
+    @classmethod
+    def start_cluster_node(cls):
+        """Returns the HTTP address of a voter with a topic that has too few replicas. A standalone broker lacks those gauges."""
+        cluster = cls.enterClassContext(Cluster.of(1, {"cluster.enable": "true", "default.replication.factor": 3})).start()
+        Clients(cluster).create_topic("single", 2, replicas=1)
+        return f"{cluster[1].host}:{cluster[1].http_port}"
 
     @classmethod
     def tidemill(cls, *arguments, stdin=""):
@@ -67,7 +77,10 @@ class Metrics(unittest.TestCase):
 
     def test_the_values_are_those_of_the_workload(self):
         expected = {
-            "sum(up)": 5,
+            "sum(up)": 6,
+            "tidemill_partitions_below_default_replication_factor": 2,
+            'ALERTS{alertname="TidemillPartitionsBelowDefaultReplicationFactor", alertstate="pending"}': 1,
+            'count(ALERTS{alertname=~"Tidemill(Disk(Full|Hanging)|OfflineReplicas|VoterStopped)"}) or vector(0)': 0,
             f"kafka_consumergroup_lag{{consumergroup={json.dumps(GROUP)}}}": 3,
             'kafka_topic_partition_current_offset{topic="clicks"}': 4,
             'tidemill_sql_query_rows_in_total{query=~"VIEW_PAGES.*"}': 4,
@@ -76,7 +89,7 @@ class Metrics(unittest.TestCase):
             'tidemill_sql_query_rows_skipped_total{query=~"VIEW_PAGES.*"}': 1,
             'tidemill_sql_query_rows_out_total{query=~"CSAS_HOMES.*"}': 2,
             'kafka_connect_sink_task_sink_record_send_total{connector="reports"}': 2,
-            'kafka_network_requestmetrics_requests_total{request="OffsetCommit"} > bool 0': 1,
+            'kafka_network_requestmetrics_requests_total{job="tidemill", request="OffsetCommit"} > bool 0': 1,
         }
         for expression, value in expected.items():
             with self.subTest(expression):
@@ -87,7 +100,7 @@ class Metrics(unittest.TestCase):
         expressions = [target["expr"] for panel in panels for target in panel.get("targets", [])]
         self.assertGreater(len(expressions), 20)
         for expression in expressions:
-            self.require_series(expression.replace("$job", "tidemill").replace("$__rate_interval", "1m"))
+            self.require_series(expression.replace("$job", "tidemill|cluster").replace("$__rate_interval", "1m"))
 
     def test_every_alert_compares_existing_series(self):
         rules = yaml.safe_load(ALERTS.read_text())["groups"][0]["rules"]
