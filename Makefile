@@ -179,13 +179,15 @@ test-kafka: build ## Client, console and Streams tests against Apache Kafka; Str
 	@scripts/setup cdc
 	@$(SYSTEM_TESTS) kafka/security
 	@$(SYSTEM_TESTS) --slow kafka
+	@$(SYSTEM_TESTS) deploy/slow_migration.py
 
 .PHONY: test-cluster
 test-cluster: build ## Clusters of real processes: scaling, recovery, security and Kafka's tools; Streams, SQL and Connect on three nodes
 	@scripts/setup kafka jdk cdc
-	@$(SYSTEM_TESTS) cluster cluster/slow_kafka_tools.py
+	@$(SYSTEM_TESTS) cluster cluster/slow_kafka_tools.py cluster/slow_rolling_upgrade.py
 	@cargo build --workspace --example word_count
 	@$(SYSTEM_TESTS) --slow kafka -- --brokers tidemill
+	@$(SYSTEM_TESTS) deploy/slow_rollout.py
 
 .PHONY: test-views
 test-views: build setup-test ## Materialized views against Postgres: 2,000 generated queries, TPC-H and Nexmark; the JDBC driver

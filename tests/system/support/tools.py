@@ -22,6 +22,7 @@ DEBIAN_PACKAGES = {
     "ip": "iproute2",
     "java": "default-jdk-headless",
     "javac": "default-jdk-headless",
+    "jq": "jq",
     "mvn": "maven",
     "node": "nodejs",
     "npm": "npm",
@@ -138,6 +139,11 @@ def kafka_classpath() -> str:
     # Apache Kafka's jars contain no SLF4J binding, so a node logs nothing without this one.
     logger = _maven_classpath("org.slf4j:slf4j-simple:1.7.36")
     return f"{_install('Apache Kafka', SCRIPTS / 'kafka', 'libs')}/*:{logger}"
+
+
+def mirror_maker_classpath() -> str:
+    artifacts = [f"org.apache.kafka:{name}:4.3.1" for name in ["connect-mirror", "connect-mirror-client"]]
+    return f"{kafka_classpath()}:{_maven_classpath(*artifacts)}"
 
 
 def old_kafka_classpath() -> str:
