@@ -181,7 +181,11 @@ pub(super) fn checked_topic_overrides(
 ) -> Result<Overrides, Refusal> {
     let image = broker.metadata.image();
     let pairs = configs.iter().map(|config| (config.name.as_str(), config.value.as_deref()));
-    alter::replace_topic(pairs, broker.layers(&image)).map_err(|error| refused(&error, ConfigScope::Topic))
+    alter::replace_topic(pairs, broker.layers(&image)).map_err(|error| match error {
+        // Kafka treats a null value as a malformed request only in the requests that alter a configuration.
+        ConfigError::NullValue { .. } => Refusal::new(ErrorCode::InvalidConfig, error.to_string()),
+        _ => refused(&error, ConfigScope::Topic),
+    })
 }
 
 /// Describes a topic that has these overrides.

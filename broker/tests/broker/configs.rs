@@ -2,6 +2,7 @@
 
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::alter_configs;
+use tidemill_protocol::messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
 use tidemill_protocol::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResult,
 };
@@ -187,4 +188,22 @@ fn an_unsupported_resource_is_named_with_its_alternative_in_every_request() {
             assert!([subject, "\"1\"", alternative].iter().all(|part| message.contains(part)), "{message}");
         }
     }
+}
+
+#[test]
+fn a_null_value_is_an_invalid_config_in_a_new_topic_and_an_invalid_request_in_an_alteration() {
+    let broker = TestBroker::start();
+    let mut wire = broker.connect();
+    let topic = CreatableTopic {
+        name: "orders".into(),
+        num_partitions: 1,
+        replication_factor: 1,
+        configs: vec![CreatableTopicConfig { name: "retention.ms".into(), value: None }],
+        ..Default::default()
+    };
+    let created = wire.newest(&CreateTopicsRequest { topics: vec![topic], ..Default::default() });
+    assert_eq!(created.topics[0].error_code, ErrorCode::InvalidConfig.code());
+    wire.create_topic("orders", 1, &[]);
+    let altered = alter(&mut wire, (TOPIC, "orders"), ("retention.ms", SET, None));
+    assert_eq!(altered.error_code, ErrorCode::InvalidRequest.code());
 }

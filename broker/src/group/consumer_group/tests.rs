@@ -11,12 +11,24 @@ use std::time::Duration;
 use proptest::prelude::*;
 use tidemill_environment::{Random, SeededRandom};
 use tidemill_protocol::ErrorCode;
+use tidemill_protocol::messages::offset_delete::OffsetDeleteRequest;
 
 use self::application::{Application, Process, Protocol};
 use self::harness::{Coordinator, GROUP, changed, client, topic_id};
 use super::Assignor;
 use super::assignor::Subscriber;
 use super::member::{Partitions, by_topic};
+use crate::group::coordinator::GroupRequest;
+use crate::group::turn::Reply;
+
+/// The errors of members whose epoch or id is outdated. A classic group does not store a static member's new id during
+/// a rebalance, so a reload can fence that member.
+const EXPECTED_ERRORS: [ErrorCode; 4] = [
+    ErrorCode::UnknownMemberId,
+    ErrorCode::IllegalGeneration,
+    ErrorCode::FencedMemberEpoch,
+    ErrorCode::FencedInstanceId,
+];
 
 fn pick<T: Copy>(random: &mut SeededRandom, choices: &[T]) -> T {
     choices[usize::try_from(random.below(choices.len().try_into().unwrap())).unwrap()]
@@ -55,7 +67,7 @@ fn no_partition_has_two_owners_under_lost_responses_restarts_reloads_and_protoco
         &[Consumer, Eager, Eager, Eager],
     ];
     let mut changes = BTreeSet::new();
-    for seed in 0..crate::simulation::scaled_seeds(200) {
+    for seed in 0..crate::simulation::scaled_seeds(500) {
         let mut random = SeededRandom::new(seed);
         let protocols = pick(&mut random, &mixes);
         let mut application = Application::new(Coordinator::new(), format!("seed {seed}"));
@@ -72,6 +84,8 @@ fn no_partition_has_two_owners_under_lost_responses_restarts_reloads_and_protoco
         // The sessions of stopped processes expire in this time.
         application.run_for_seconds(46);
         application.settle();
+        let is_expected = |error| EXPECTED_ERRORS.contains(error);
+        assert!(application.errors.iter().all(is_expected), "seed {seed}: {:?}", application.errors);
     }
     for (from, to) in [("Classic", "Consumer"), ("Consumer", "Classic")] {
         assert!(changes.contains(&(Some(from.to_owned()), Some(to.to_owned()))), "{changes:?}");
@@ -189,6 +203,15 @@ fn a_bad_request_gets_its_error_and_creates_no_group() {
         assert_eq!(coordinator.send(&bad).error_code, error.code());
     }
     assert!(coordinator.log.is_empty() && coordinator.shard.group_ids().is_empty());
+}
+
+#[test]
+fn an_empty_group_id_is_invalid_in_consumer_group_describe_and_offset_delete() {
+    let mut coordinator = Coordinator::new();
+    assert_eq!(coordinator.shard.describe_consumer_group(""), Err(ErrorCode::InvalidGroupId));
+    let reply = coordinator.ask(GroupRequest::DeleteOffsets(OffsetDeleteRequest::default()));
+    let Reply::OffsetDelete(response) = reply else { panic!() };
+    assert_eq!(response.error_code, ErrorCode::InvalidGroupId.code());
 }
 
 proptest! {

@@ -41,10 +41,11 @@ impl GroupShard {
         &self,
         group_id: &str,
     ) -> Result<consumer_group_describe::DescribedGroup, ErrorCode> {
-        let Some(AnyGroup::Consumer(group)) = self.any_group(group_id) else {
-            return Err(ErrorCode::GroupIdNotFound);
-        };
-        Ok(consumer_group::describe(group, &self.consumer_config))
+        match self.any_group(group_id) {
+            Some(AnyGroup::Consumer(group)) => Ok(consumer_group::describe(group, &self.consumer_config)),
+            None if group_id.is_empty() => Err(ErrorCode::InvalidGroupId),
+            _ => Err(ErrorCode::GroupIdNotFound),
+        }
     }
 
     /// Deletes an empty group and its offsets, including pending transactional offsets.

@@ -205,6 +205,7 @@ impl GroupShard {
         request: &OffsetDeleteRequest,
     ) -> OffsetDeleteResponse {
         let refused = match self.any_group(&request.group_id) {
+            None if request.group_id.is_empty() => Err(ErrorCode::InvalidGroupId),
             None => Err(ErrorCode::GroupIdNotFound),
             Some(group) => group.check_offset_delete(),
         };
