@@ -19,9 +19,10 @@ use crate::environment::blocking;
 use crate::error_chain::chain;
 use crate::partition::strays;
 use crate::peer::connection::PeerError;
-use crate::peer::messages::{KnownStarts, PeerRequest, Rejection};
+use crate::peer::messages::{KnownStarts, PeerRequest, Rejection, StartsReport};
 use crate::quorum::files::VoterFiles;
 use crate::quorum::node::QuorumNode;
+use crate::quorum::starts::REMOVED;
 use crate::quorum::stored::{DIRECTORY, VoterId};
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
@@ -31,26 +32,30 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 struct Responses {
     /// The number of other controllers that have responded.
     count: usize,
+    /// Whether one of them runs Raft and has a log.
+    has_log: bool,
     is_outdated: bool,
     failures: Vec<String>,
 }
 
 /// Returns this controller's answer to [`PeerRequest::ReportStarts`].
-pub(crate) fn note_starts(
-    broker: &BrokerState,
-    role: &VoterRole,
-    voter: VoterId,
-    starts: u64,
-) -> KnownStarts {
-    if voter.node_id != broker.node_id && starts > role.starts.of(voter) {
-        // The voter repeats its report.
+pub(crate) fn note_starts(broker: &BrokerState, role: &VoterRole, report: StartsReport) -> KnownStarts {
+    let StartsReport { voter, starts, began_empty } = report;
+    let known = role.starts.of(voter);
+    // The voter repeats its report, so a failed write needs no handling.
+    if voter.node_id != broker.node_id && starts > known {
         drop(blocking(|| role.starts.raise(voter, starts)));
+    } else if began_empty && known == REMOVED {
+        // A new disk that was about to replace a lost one has nothing from before the recovery.
+        drop(blocking(|| role.starts.readmit(voter, starts)));
     }
-    KnownStarts { node_id: broker.node_id, starts: role.starts.of(voter) }
+    let controller = broker.cluster.as_ref().and_then(|cluster| cluster.controller.get());
+    let has_log = controller.is_some_and(|controller| controller.quorum.has_log());
+    KnownStarts { node_id: broker.node_id, starts: role.starts.of(voter), has_log }
 }
 
 /// Returns the files to start Raft with, once a majority of the voters has vouched for them. Without a majority, Raft could
-/// do nothing either.
+/// do nothing either. A controller that does not vote yet, but has copied the log, waits for one other with a log.
 pub(crate) async fn vouched_files(
     broker: &BrokerState,
     cluster: &Cluster,
@@ -62,14 +67,19 @@ pub(crate) async fn vouched_files(
     let stored =
         members.nodes.iter().map(|(id, voter)| cluster.config.voter_address(id.node_id, &voter.address));
     let addresses: BTreeSet<Address> = stored.chain(configured_addresses(cluster)).collect();
-    while members.has_voter(id) {
-        let responses = report(cluster, role, id, &addresses).await;
+    let own = StartsReport { voter: id, starts: role.starts.of(id), began_empty: !files.log.has_entries() };
+    loop {
+        let responses = report(cluster, own, &addresses).await;
         if responses.is_outdated {
             drop(files);
             files = blocking(|| replace_files(broker))?;
             break;
         }
-        if (responses.count + 1) * 2 > members.voter_count() {
+        let is_vouched = match members.has_voter(id) {
+            true => (responses.count + 1) * 2 > members.voter_count(),
+            false => own.began_empty || responses.has_log,
+        };
+        if is_vouched {
             break;
         }
         let message =
@@ -86,12 +96,14 @@ pub(crate) async fn vouched_files(
 
 /// Reports this voter's count for the life of the node. Stops Raft if a voter that was down until now knows a higher one.
 pub(crate) async fn keep_reporting(cluster: &Cluster, role: &VoterRole, quorum: &QuorumNode) {
+    let id = quorum.id();
+    let own = StartsReport { voter: id, starts: role.starts.of(id), began_empty: !quorum.has_log() };
     loop {
         let voters = quorum.voters();
         let stored =
             voters.iter().map(|(id, voter)| cluster.config.voter_address(id.node_id, &voter.address));
         let addresses = stored.chain(configured_addresses(cluster)).collect();
-        if report(cluster, role, quorum.id(), &addresses).await.is_outdated {
+        if report(cluster, own, &addresses).await.is_outdated {
             return quorum
                 .stop("its directory is older than its last start, or a recovery has removed it")
                 .await;
@@ -104,27 +116,25 @@ fn configured_addresses(cluster: &Cluster) -> impl Iterator<Item = Address> {
     cluster.config.voters.iter().map(|voter| voter.address.clone())
 }
 
-async fn report(
-    cluster: &Cluster,
-    role: &VoterRole,
-    voter: VoterId,
-    addresses: &BTreeSet<Address>,
-) -> Responses {
-    let starts = role.starts.of(voter);
-    let request = PeerRequest::ReportStarts { voter, starts };
+async fn report(cluster: &Cluster, own: StartsReport, addresses: &BTreeSet<Address>) -> Responses {
+    let request = PeerRequest::ReportStarts(own);
     let peers = cluster.control.peers();
     let calls =
         addresses.iter().map(|address| peers.call(address, &request, cluster.config.election_timeout));
     let mut responses = Responses::default();
     for (address, response) in addresses.iter().zip(join_all(calls).await) {
         match response {
-            Ok(KnownStarts { node_id, .. }) if node_id == voter.node_id => {}
+            Ok(KnownStarts { node_id, .. }) if node_id == own.voter.node_id => {}
             Ok(known) => {
                 responses.count += 1;
-                responses.is_outdated |= known.starts > starts;
+                responses.has_log |= known.has_log;
+                responses.is_outdated |= known.starts > own.starts;
             }
             // Release 0.2 does not know the request.
-            Err(PeerError::Rejected(Rejection::Refused { .. })) => responses.count += 1,
+            Err(PeerError::Rejected(Rejection::Refused { .. })) => {
+                responses.count += 1;
+                responses.has_log = true;
+            }
             Err(error) => responses.failures.push(format!("voter {address}: {error}")),
         }
     }

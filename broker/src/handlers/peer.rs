@@ -48,9 +48,9 @@ async fn answer(
     };
     match request {
         PeerRequest::Identify => encode(Ok(formation::identity(broker, cluster, &*controller()?))),
-        PeerRequest::ReportStarts { voter, starts } => {
+        PeerRequest::ReportStarts(report) => {
             let role = cluster.voter.as_ref().filter(|_| context.endpoint.is_controller);
-            encode(Ok(freshness::note_starts(broker, role.ok_or(Rejection::WrongListener)?, voter, starts)))
+            encode(Ok(freshness::note_starts(broker, role.ok_or(Rejection::WrongListener)?, report)))
         }
         PeerRequest::Raft { target, request } => {
             let controller = controller()?;

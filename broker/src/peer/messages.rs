@@ -38,8 +38,8 @@ pub(crate) struct Envelope<R> {
 pub(crate) enum PeerRequest {
     /// To any controller. Returns its [`VoterIdentity`].
     Identify,
-    /// To any controller, even before its Raft has started: the number of starts of `voter`. Returns [`KnownStarts`].
-    ReportStarts { voter: VoterId, starts: u64 },
+    /// To any controller, even before its Raft has started. Returns [`KnownStarts`].
+    ReportStarts(StartsReport),
     /// To the voter `target`. Returns the response of the Raft call.
     Raft { target: VoterId, request: RaftRequest },
     /// To the active controller.
@@ -197,6 +197,15 @@ pub(crate) struct VoterIdentity {
     pub(crate) obstacle: Option<String>,
 }
 
+/// The number of starts of a controller's directory.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct StartsReport {
+    pub(crate) voter: VoterId,
+    pub(crate) starts: u64,
+    /// Whether its log was empty at this start.
+    pub(crate) began_empty: bool,
+}
+
 /// A controller's answer to [`PeerRequest::ReportStarts`].
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct KnownStarts {
@@ -204,6 +213,8 @@ pub(crate) struct KnownStarts {
     pub(crate) node_id: i32,
     /// The highest count that the voter has ever reported to it.
     pub(crate) starts: u64,
+    /// Whether it runs Raft and has a log.
+    pub(crate) has_log: bool,
 }
 
 /// The active controller's view of the quorum.

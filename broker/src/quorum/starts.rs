@@ -45,8 +45,22 @@ impl VoterStarts {
 
     /// Raises a voter's count to at least `starts`. Blocks on disk I/O.
     pub(crate) fn raise(&self, voter: VoterId, starts: u64) -> Result<(), JsonFileError> {
+        self.set_if(voter, starts, |known| known < starts)
+    }
+
+    /// Lets a removed voter join again with the same id. Blocks on disk I/O.
+    pub(crate) fn readmit(&self, voter: VoterId, starts: u64) -> Result<(), JsonFileError> {
+        self.set_if(voter, starts, |known| known == REMOVED)
+    }
+
+    fn set_if(
+        &self,
+        voter: VoterId,
+        starts: u64,
+        applies: impl Fn(u64) -> bool,
+    ) -> Result<(), JsonFileError> {
         let _writing = self.writing.lock();
-        if starts > self.of(voter) {
+        if applies(self.of(voter)) {
             let mut counts = self.counts.lock().clone();
             counts.starts.insert(voter, starts);
             json_file::store(&*self.storage, &self.path, &counts)?;

@@ -91,8 +91,10 @@ class QuorumTest(ClusterCase):
             node.stop()
         self.assertNotEqual(run(TIDEMILL, *recover).returncode, 0, "--yes is missing")
         succeeded(run(TIDEMILL, *recover, "--yes"))
-        for node in cluster:
-            node.launch()
+        # The survivor may have begun to replace a lost voter. That node starts before it can learn of the recovery.
+        for node_id in (2, 3):
+            cluster[node_id].launch().wait_for_log("joining the cluster")
+        cluster[1].launch()
         for node in cluster:
             node.wait_until_ready()
         for node_id in (2, 3):
