@@ -7,14 +7,16 @@ The archive is frozen: when that test fails, fix the product. For a new format, 
 
 import gzip
 import os
+import shutil
 import tarfile
 from pathlib import Path
 
 from system.cluster.clients import WAIT, numbered
 from system.cluster.cluster_case import ClusterCase
 from system.cluster.nodes import Cluster
-from system.support.checks import require
-from system.support.commands import succeeded
+from system.support.checks import eventually, require
+from system.support.commands import output_of, succeeded
+from system.support.files import TIDEMILL
 
 ARCHIVES = Path(__file__).resolve().parent / "stored"
 CLUSTER_ID = "c3RvcmVkLWNsdXN0ZXItMQ"
@@ -47,6 +49,20 @@ class Generator(ClusterCase):
             producer.flush(WAIT)
             end(WAIT)
 
+    def recover_quorum(self) -> None:
+        """Moves the offsets and epochs to a later generation."""
+        cluster = self.cluster
+        for node in cluster:
+            node.stop()
+        for node_id in (2, 3):
+            shutil.rmtree(cluster[node_id].data_directory / "metadata-quorum")
+        output_of(TIDEMILL, "storage", "recover-quorum", "--data-dir", cluster[1].data_directory, "--yes")
+        for node in cluster:
+            node.launch()
+        for node_id in (2, 3):
+            eventually(lambda node_id=node_id: self.succeed("cluster", "add-voter", node_id))
+        cluster.wait_until_healthy()
+
     def test_write_archive(self) -> None:
         path = ARCHIVES / os.environ["ARCHIVE"]
         settings = {
@@ -68,6 +84,7 @@ class Generator(ClusterCase):
         succeeded(cluster.command("user", "set", "stored-user", "--password-stdin", stdin="password\n"))
         self.write_transactions()
         self.clients.produce("events", ROUNDS[0])
+        self.recover_quorum()
         for node in cluster:
             node.stop()
             self.clients.produce("events", ROUNDS[node.id])

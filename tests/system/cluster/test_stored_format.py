@@ -8,9 +8,15 @@ from system.cluster.stored_cluster import ARCHIVES, ASSIGNMENT, CLUSTER_ID, ROUN
 
 
 class StoredFormatTest(ClusterCase):
-    def test_stored_cluster_opens_and_replaces_a_disk(self) -> None:
+    def test_cluster_of_release_0_2(self) -> None:
+        self.open_and_replace_a_disk("three-nodes-1.tar.gz")
+
+    def test_cluster_with_a_recovered_quorum(self) -> None:
+        self.open_and_replace_a_disk("three-nodes-2.tar.gz")
+
+    def open_and_replace_a_disk(self, name: str) -> None:
         cluster = self.define(3, {"cluster.id": CLUSTER_ID})
-        with tarfile.open(ARCHIVES / "three-nodes-1.tar.gz") as archive:
+        with tarfile.open(ARCHIVES / name) as archive:
             archive.extractall(cluster.directory)
         cluster.start()
 
