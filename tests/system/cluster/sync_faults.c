@@ -1,5 +1,5 @@
-/* Preloaded into a node, it makes fdatasync wait while the file $SYNC_FAULTS/hang exists, and fail for paths that contain
-   the content of $SYNC_FAULTS/fail. */
+/* Preloaded into a node, it makes fdatasync wait while the file $SYNC_FAULTS/hang exists, take 400 ms while
+   $SYNC_FAULTS/slow exists, and fail for paths that contain the content of $SYNC_FAULTS/fail. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -27,6 +27,8 @@ int fdatasync(int descriptor) {
     char name[PATH_MAX];
     snprintf(name, sizeof name, "%s/hang", getenv("SYNC_FAULTS"));
     while (access(name, F_OK) == 0) usleep(20000);
+    snprintf(name, sizeof name, "%s/slow", getenv("SYNC_FAULTS"));
+    if (access(name, F_OK) == 0) usleep(400000);
     if (must_fail(descriptor)) {
         errno = EIO;
         return -1;

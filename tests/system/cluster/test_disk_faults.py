@@ -3,12 +3,14 @@
 import contextlib
 import json
 import resource
+import time
 from pathlib import Path
 
 import pytest
 
 from system.cluster.clients import BackgroundProducer, numbered
 from system.cluster.cluster_case import ClusterCase
+from system.cluster.disks import fill_disk
 from system.cluster.faults.replicas import require_identical_replicas
 from system.cluster.nodes import Node, Settings
 from system.support.checks import eventually, require, require_equal
@@ -19,17 +21,9 @@ ACTIVE_CONTROLLER = "kafka_controller_kafkacontroller_activecontrollercount"
 ON_SMALL_DISK = 'mkdir -p "$KAFKA_LOG_DIRS" && mount -t tmpfs -o size=24m tmpfs "$KAFKA_LOG_DIRS" && exec "$0" broker'
 
 
-def seen_by(node: Node, path: Path) -> Path:
-    """Returns a path in the node's own mount namespace."""
-    return Path(f"/proc/{node.process.pid}/root{path}")
-
-
-def fill_disk(node: Node) -> Path:
-    filler = seen_by(node, node.data_directory / "filler")
-    with contextlib.suppress(OSError), filler.open("ab", buffering=0) as file:
-        while True:
-            file.write(bytes(1 << 16))
-    return filler
+def fill_own_disk(node: Node) -> Path:
+    """Fills a file system that exists only in the node's mount namespace."""
+    return fill_disk(Path(f"/proc/{node.process.pid}/root{node.data_directory}"))
 
 
 def flip_byte(segment: Path, position: int) -> None:
@@ -47,7 +41,7 @@ class DiskFaultTest(ClusterCase):
         self.cluster.start()
 
     def start_with_sync_faults(self, settings: Settings) -> None:
-        """A node's syncs depend on the files `hang` and `fail` in its directory; see sync_faults.c."""
+        """A node's syncs depend on the files `hang`, `slow` and `fail` in its directory; see sync_faults.c."""
         cluster = self.define(3, settings)
         library = cluster.directory / "sync_faults.so"
         output_of("cc", "-shared", "-fPIC", "-Wall", "-Werror", "-o", library, Path(__file__).with_name("sync_faults.c"))
@@ -78,7 +72,7 @@ class DiskFaultTest(ClusterCase):
         self.create_led_by(node)
         with BackgroundProducer(self.clients, "events") as producer:
             producer.wait_for_progress()
-            filler = fill_disk(node)
+            filler = fill_own_disk(node)
             node.wait_for_symptom("is full")
             self.assertEqual(node.metric("tidemill_log_dir_full"), 1)
             self.wait_until_replaced(node)
@@ -95,7 +89,7 @@ class DiskFaultTest(ClusterCase):
         values = self.clients.produce("events", numbered("before", 10))
         self.clients.produce("large", [f"{number}" + "x" * 500_000 for number in range(20)])
         for node in self.cluster:
-            fill_disk(node)
+            fill_own_disk(node)
         for node in self.cluster:
             node.wait_for_symptom("is full")
         self.clients.require_values("events", values)
@@ -145,6 +139,17 @@ class DiskFaultTest(ClusterCase):
             self.wait_until_replaced(node)
             (node.directory / "hang").unlink()
         self.require_repaired(producer.acknowledged)
+
+    def test_slow_disks_do_not_fail_the_creation_of_many_partitions(self) -> None:
+        self.start_with_sync_faults({})
+        for node in self.cluster:
+            (node.directory / "slow").touch()
+        began = time.monotonic()
+        self.clients.create_topic("events", 500)
+        self.assertGreater(time.monotonic() - began, 8, "the disks must outlast the limit of a metadata change")
+        for node in self.cluster:
+            (node.directory / "slow").unlink()
+        self.clients.require_values("events", self.clients.produce("events", numbered("record", 10)))
 
     def test_failed_sync_of_a_partition(self) -> None:
         self.start_with_sync_faults({"log.flush.before.ack": "all"})

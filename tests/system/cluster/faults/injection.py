@@ -1,12 +1,15 @@
 """The faults. Each starts on a healthy cluster and ends with all nodes running and connected."""
 
 import random
+import shutil
 import socket
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
+from pathlib import Path
 from typing import NamedTuple
 
+from system.cluster.disks import fill_disk
 from system.cluster.faults.load import Load
 from system.cluster.faults.network import CLIENTS, Link, Network
 from system.cluster.faults.targets import ROLES
@@ -25,6 +28,10 @@ PAUSE_SECONDS = Seconds(0.2, 4.5)
 PARTITION_SECONDS = Seconds(0.5, 5.0)
 # Beyond replica.lag.time.max.ms, so that a leader removes a follower that the controller has not fenced.
 LONG_PARTITION_SECONDS = Seconds(13.0, 16.0)
+# A node notices a full disk within about a second.
+FULL_DISK_SECONDS = Seconds(0.1, 4.0)
+# The share of the kills and pauses during which the node's backup is renewed.
+BACKUP_PROBABILITY = 0.3
 
 
 def both_ways(links: list[Link]) -> list[Link]:
@@ -51,16 +58,20 @@ class Injector:
     load: Load
     chooser: random.Random
     log: Callable[[str], None]
+    # The latest copy of each node's data directory, by node id.
+    backups: dict[int, Path]
 
     def kill_leader(self) -> None:
         node = self._target()
         node.kill()
+        self._maybe_back_up(node)
         self._hold(DOWN_SECONDS, failover_probability=0.4)
         node.start()
 
     def pause(self) -> None:
         node = self._target()
         node.pause()
+        self._maybe_back_up(node)
         self._hold(PAUSE_SECONDS, failover_probability=0.15)
         node.resume()
 
@@ -92,20 +103,42 @@ class Injector:
         self._hold(DOWN_SECONDS, failover_probability=0.4)
         node.start()
 
+    def restore_backup(self) -> None:
+        node = self._target()
+        node.restore(self.backups[node.id])
+        self._hold(DOWN_SECONDS, failover_probability=0.4)
+        node.start()
+
+    def full_disk(self) -> None:
+        node = self._target()
+        filler = fill_disk(node.data_directory.parent)
+        try:
+            self._hold(FULL_DISK_SECONDS, failover_probability=0.5, symptom=lambda: node.wait_for_symptom("is full"))
+        finally:
+            filler.unlink()
+
+    def _maybe_back_up(self, node: Node) -> None:
+        """A copy of a paused node stands for a volume snapshot."""
+        if self.chooser.random() < BACKUP_PROBABILITY:
+            self.log(f"backing up node {node.id}")
+            shutil.rmtree(self.backups[node.id])
+            self.backups[node.id] = node.back_up()
+
     def _target(self) -> Node:
         role = self.chooser.choice(list(ROLES))
         node = eventually(lambda: ROLES[role](self.cluster, self.chooser))
         self.log(f"the target is node {node.id}, the {role}")
         return node
 
-    def _hold(self, seconds: Seconds, failover_probability: float) -> None:
-        """Keeps the fault in place, either until the load continues without the target or for a time in `seconds`."""
+    def _hold(self, seconds: Seconds, failover_probability: float, symptom: Callable[[], None] = lambda: None) -> None:
+        """Keeps the fault in place, either for a time in `seconds`, or until `symptom` has returned and the load continues."""
         if self.chooser.random() >= failover_probability:
             duration = self.chooser.uniform(seconds.min, seconds.max)
             self.log(f"the fault lasts {duration:.1f} s")
             time.sleep(duration)
             return
         began = time.monotonic()
+        symptom()
         self.load.wait_for_progress()
         self.log(f"the load continued without the target after {time.monotonic() - began:.1f} s")
 

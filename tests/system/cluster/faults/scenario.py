@@ -5,13 +5,16 @@ import logging
 import math
 import os
 import random
+import shutil
 import sys
 import time
 from collections import Counter
 from collections.abc import Callable
 from contextlib import ExitStack
+from pathlib import Path
 from typing import NamedTuple
 
+from system.cluster.disks import mount_small_disk
 from system.cluster.faults.checker import anomalies
 from system.cluster.faults.clients import read_final_log
 from system.cluster.faults.history import IDEMPOTENT_TOPIC, TOPICS, History, Outcome
@@ -30,6 +33,7 @@ NODE_IDS = (1, 2, 3)
 FULL_ROUNDS = 200
 # A client that never returns ends the run with a stack dump, this many seconds after the start of the latest fault.
 HANG_TIMEOUT = 480
+DISK_MEBIBYTES = 512
 
 
 class Fault(NamedTuple):
@@ -44,6 +48,8 @@ FAULTS = (
     Fault("network partition", 50, Injector.partition),
     Fault("rolling restart", 20, Injector.rolling_restart),
     Fault("disk wipe", 10, Injector.wipe_disk),
+    Fault("restore", 20, Injector.restore_backup),
+    Fault("full disk", 20, Injector.full_disk),
 )
 
 
@@ -63,28 +69,46 @@ class Scenario(ExitStack):
         self.history = History()
         self.injected: Counter[str] = Counter()
         self.compared_batches = 0
+        self.backups: dict[int, Path] = {}
         self.cluster = self.enter_context(Cluster(name="faults"))
         logging.basicConfig(filename=self.cluster.directory / "clients.log", level="INFO", format="%(asctime)s %(message)s")
         self.network = Network(self.enter_context(ServerGroup("network")), NODE_IDS)
         for node_id in NODE_IDS:
-            self.cluster.add(node_id, host=host(node_id), prefix=self.network.prefix(node_id))
+            node = self.cluster.add(node_id, host=host(node_id), prefix=self.network.prefix(node_id))
+            mount_small_disk(node.directory / "disk", DISK_MEBIBYTES)
+            node.data_directory = node.directory / "disk" / "data"
         self.cluster.start()
         create_topics(self.cluster.bootstrap, TOPICS)
 
     def run(self) -> None:
         with self.report.check("the load runs to its end"), Load(self.cluster.bootstrap, self.history, self.seed) as load:
             load.wait_for_progress()
+            self.take_first_backups()
             for number, fault in enumerate(schedule(self.rounds, self.seed), start=1):
                 self.report.scenario = f"{number} {fault.name}"
                 faulthandler.dump_traceback_later(HANG_TIMEOUT, exit=True)
                 chooser = random.Random(f"{self.seed} {number}")
-                self.run_fault(fault, Injector(self.cluster, self.network, load, chooser, self.report.log))
+                self.run_fault(fault, Injector(self.cluster, self.network, load, chooser, self.report.log, self.backups))
             self.report.scenario = "results"
             load.drain()
         self.check_results()
         self.history.save(self.cluster.directory / "history.json")
+        if self.report.failures:
+            self.keep_data()
         self.report.print_summary()
         print(self.summary(), flush=True)
+
+    def take_first_backups(self) -> None:
+        for node in self.cluster:
+            node.pause()
+            self.backups[node.id] = node.back_up()
+            node.resume()
+
+    def keep_data(self) -> None:
+        """Copies the data directories, whose file systems end with this process."""
+        self.cluster.kill()
+        for node in self.cluster:
+            shutil.copytree(node.data_directory, node.directory / "data")
 
     def run_fault(self, fault: Fault, injector: Injector) -> None:
         """Raises an exception, which ends the faults, only if the cluster or the load cannot be brought back."""
