@@ -177,14 +177,14 @@ test-kafka: build ## Client, console and Streams tests against Apache Kafka; Str
 	  TIDEMILL_KAFKA_CLASSPATH="$$classes:$$libs/*:$$classes/*" cargo test --workspace --test takeover --test smoke
 	@cargo build --workspace --example word_count
 	@scripts/setup cdc
-	@$(SYSTEM_TESTS) kafka/security
+	@$(SYSTEM_TESTS) kafka/security cluster/java_client/slow_comparison.py
 	@$(SYSTEM_TESTS) --slow kafka
 	@$(SYSTEM_TESTS) deploy/slow_migration.py
 
 .PHONY: test-cluster
 test-cluster: build ## Clusters of real processes: scaling, recovery, security and Kafka's tools; Streams, SQL and Connect on three nodes
 	@scripts/setup kafka jdk cdc
-	@$(SYSTEM_TESTS) cluster cluster/slow_kafka_tools.py cluster/slow_rolling_upgrade.py
+	@$(SYSTEM_TESTS) cluster cluster/slow_kafka_tools.py cluster/slow_protocol_change.py cluster/slow_rolling_upgrade.py
 	@cargo build --workspace --example word_count
 	@$(SYSTEM_TESTS) --slow kafka -- --brokers tidemill
 	@$(SYSTEM_TESTS) deploy/slow_rollout.py

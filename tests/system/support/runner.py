@@ -29,6 +29,7 @@ def programs(*names: str) -> list[Callable[[], object]]:
 TOOLS: dict[str, list[Callable[[], object]]] = {
     "cdc": [tools.psql, tools.elasticsearch],
     "cluster/faults/slow_faults.py": programs("ip"),
+    "cluster/java_client": [tools.kafka_classpath],
     "cluster/slow_kafka_tools.py": [tools.kafka_classpath],
     "cluster/test_disk_faults.py": programs("cc", "unshare"),
     "cluster/test_security.py": programs("openssl"),
