@@ -1,12 +1,14 @@
 /* Work that librdkafka's own performance program cannot do, done with librdkafka.
  *
- * usage: librdkafka produce|consume|latency|transact|steady BOOTSTRAP TOPIC RECORDS SIZE ACKS
+ * usage: librdkafka produce|consume|latency|transact|steady|impatient|single BOOTSTRAP TOPIC RECORDS SIZE ACKS
  *   produce, consume   the peer of the native client, on partition 0 of the same broker
  *   latency            10,000 records a second to a consumer of the same process: from when a record was due to its arrival
  *   transact           transactions of 100 records, one after the other: from begin to committed
  *   steady             100 records a second, idempotent: from send to acknowledgement; prints "steady" after the first 50
+ *   impatient          like steady, but it gives up on a broker after half a second
+ *   single             one record at a time, each after the acknowledgement of the previous one
  * prints: one JSON object with records, failed, seconds, user_seconds, system_seconds of this process,
- *         and for the last three p50_ms, p99_ms, p999_ms, max_ms
+ *         and for all but the first two p50_ms, p99_ms, p999_ms, max_ms
  */
 #define _GNU_SOURCE
 #include <librdkafka/rdkafka.h>
@@ -222,6 +224,29 @@ static void steady(rd_kafka_t *client, const char *topic, long records, size_t s
     rd_kafka_topic_destroy(handle);
 }
 
+static void single(rd_kafka_t *client, const char *topic, long records, size_t size) {
+    rd_kafka_topic_t *handle = rd_kafka_topic_new(client, topic, NULL);
+    char *value = calloc(1, size);
+    for (long sent = 0; sent < records; sent++) {
+        if (rd_kafka_produce(handle, 0, RD_KAFKA_MSG_F_COPY, value, size, NULL, 0, NULL) != 0)
+            fail("produce", NULL);
+        while (rd_kafka_poll(client, 1000) == 0)
+            continue;
+    }
+    free(value);
+    rd_kafka_topic_destroy(handle);
+}
+
+/* With its default timeouts, the client would wait a minute for a paused broker, whatever the cluster does. */
+static void shorten_timeouts(rd_kafka_conf_t *conf) {
+    set(conf, "socket.timeout.ms", "500");
+    set(conf, "request.timeout.ms", "500");
+    set(conf, "api.version.request.timeout.ms", "500");
+    set(conf, "socket.connection.setup.timeout.ms", "1000");
+    set(conf, "topic.metadata.refresh.interval.ms", "200");
+    set(conf, "retry.backoff.max.ms", "100");
+}
+
 static int ascending(const void *one, const void *other) {
     unsigned a = *(const unsigned *)one, b = *(const unsigned *)other;
     return a < b ? -1 : a > b;
@@ -233,11 +258,14 @@ static double percentile_ms(double share) {
 
 int main(int argc, char **argv) {
     if (argc != 7) {
-        fprintf(stderr, "usage: %s produce|consume|latency|transact|steady BOOTSTRAP TOPIC RECORDS SIZE ACKS\n", argv[0]);
+        fprintf(stderr, "usage: %s produce|consume|latency|transact|steady|impatient|single BOOTSTRAP TOPIC RECORDS SIZE ACKS\n", argv[0]);
         return 2;
     }
     const char *work = argv[1];
     int consuming = strcmp(work, "consume") == 0;
+    int is_impatient = strcmp(work, "impatient") == 0;
+    int is_steady = is_impatient || strcmp(work, "steady") == 0;
+    int is_single = strcmp(work, "single") == 0;
     long records = atol(argv[4]);
     size_t size = (size_t)atol(argv[5]);
     taken = malloc(sizeof *taken * (size_t)(records + 1));
@@ -255,10 +283,11 @@ int main(int argc, char **argv) {
         set(conf, "socket.nagle.disable", at_once ? "true" : "false");
         if (strcmp(work, "transact") == 0)
             set(conf, "transactional.id", argv[3]);
-        int is_steady = strcmp(work, "steady") == 0;
         if (is_steady)
             set(conf, "enable.idempotence", "true");
-        rd_kafka_conf_set_dr_msg_cb(conf, is_steady ? delivered_steadily : delivered);
+        if (is_impatient)
+            shorten_timeouts(conf);
+        rd_kafka_conf_set_dr_msg_cb(conf, is_steady || is_single ? delivered_steadily : delivered);
     }
     char error[512];
     rd_kafka_t *client = rd_kafka_new(consuming ? RD_KAFKA_CONSUMER : RD_KAFKA_PRODUCER, conf, error, sizeof error);
@@ -273,8 +302,10 @@ int main(int argc, char **argv) {
         records = consume(client, argv[3], records);
     else if (strcmp(work, "transact") == 0)
         transact(client, argv[3], records, size);
-    else if (strcmp(work, "steady") == 0)
+    else if (is_steady)
         steady(client, argv[3], records, size);
+    else if (is_single)
+        single(client, argv[3], records, size);
     else if (strcmp(work, "latency") == 0)
         paced(client, argv[2], argv[3], records, size);
     else

@@ -187,13 +187,15 @@ impl Programs {
         json(&self.run_one(workload(program, kind, load))?)
     }
 
-    /// Produces 100 records a second, and calls `disturb` when the first ones are acknowledged.
+    /// Produces 100 records a second, and calls `disturb` when the first ones are acknowledged. `work` is `steady` or
+    /// `impatient`.
     pub(crate) fn steady(
         &self,
+        work: &str,
         load: Load<'_>,
         disturb: impl FnOnce() -> anyhow::Result<()>,
     ) -> anyhow::Result<Ran> {
-        let mut producer = self.spawn(workload(&self.librdkafka, "steady", load), "steady")?;
+        let mut producer = self.spawn(workload(&self.librdkafka, work, load), "steady")?;
         producer.wait_for("steady", clock::now())?;
         disturb()?;
         json(&producer.output(LIMIT, None)?)

@@ -205,6 +205,12 @@ impl Peer {
         }
     }
 
+    /// Sends a signal to the running process.
+    pub(crate) fn signal(&self, signal: Signal) -> anyhow::Result<()> {
+        let child = self.child.as_ref().with_context(|| format!("{} does not run", self.side.name()))?;
+        Ok(kill_process(pid(child)?, signal)?)
+    }
+
     /// Stops gracefully; returns how long it took.
     pub(crate) fn stop(&mut self) -> anyhow::Result<Duration> {
         let mut child = self.child.take().with_context(|| format!("{} does not run", self.side.name()))?;

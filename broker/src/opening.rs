@@ -101,12 +101,8 @@ pub(crate) fn open(
         flush_before_ack: flush_before_ack(&plan),
         log_config_of: log_config_of(config),
     });
-    let cluster = cluster::opening::open(
-        &plan,
-        &environment,
-        Opened { data_dir: &data_dir, disk: &disk, metadata: &metadata },
-        &mut random,
-    )?;
+    let opened = Opened { data_dir: &data_dir, disk: &disk, metadata: &metadata };
+    let cluster = cluster::opening::open(&plan, &environment, opened, &mut random)?;
     let listeners = secure_listeners(&plan, &metadata.image())?;
     let policy = authorizer::policy(&config.fixed).map_err(|error| metadata_error(path, error))?;
     if cluster.is_none() {

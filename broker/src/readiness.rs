@@ -80,15 +80,21 @@ pub(crate) fn in_sync(broker: &BrokerState) -> Findings {
     findings
 }
 
-/// Checks that every partition that tolerates the loss of a replica still accepts writes without this broker.
+/// Checks that every partition that tolerates the loss of a replica still accepts writes without this node, and that the
+/// quorum keeps its majority.
 pub(crate) fn stoppable(broker: &BrokerState) -> Findings {
     let dependent = partitions_where(broker, |state, min_isr| {
         state.isr.contains(&broker.node_id)
             && state.isr.len() <= min_isr
             && state.replication_factor() > min_isr
     });
-    let obstacle = summary("partitions would fall below min.insync.replicas", &dependent);
-    Findings { obstacles: Vec::from_iter(obstacle), remarks: Vec::new() }
+    let mut findings = Findings::default();
+    findings.obstacles.extend(summary("partitions would fall below min.insync.replicas", &dependent));
+    let controller = broker.cluster.as_ref().and_then(|cluster| cluster.controller.get());
+    if controller.is_some_and(|controller| controller.is_needed_for_majority()) {
+        findings.obstacles.push("the other running voters are not a majority".to_owned());
+    }
+    findings
 }
 
 /// Returns the names of the partitions that meet a condition on their state and their minimum ISR.

@@ -1,11 +1,14 @@
 //! `tidemill health`: checks that the cluster responds and has a quorum, every partition has a leader and no disk is full.
 
 use std::process::ExitCode;
+use std::time::Duration;
 
+use anyhow::ensure;
 use clap::Args;
 use serde::Serialize;
 use tidemill_broker::FULL_DISK_BYTES;
 use tidemill_client::{BlockingAdmin, ErrorCode};
+use tidemill_http::{Client, Method, StatusCode};
 
 use crate::arguments::Output;
 use crate::connection::Connection;
@@ -13,11 +16,15 @@ use crate::output::{self, Row};
 
 /// Exit code for an unhealthy cluster, the same as rpk's.
 pub(crate) const UNHEALTHY: u8 = 10;
+const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Arguments of `tidemill health`.
 #[derive(Debug, Args)]
 #[command(after_help = "Exit code: 0 if the cluster is healthy, 10 if it is unhealthy or unreachable.")]
 pub(crate) struct HealthArguments {
+    /// Request a server's own health check instead, such as http://127.0.0.1:9404/health/ready
+    #[arg(long, value_name = "URL", conflicts_with = "format")]
+    url: Option<String>,
     #[command(flatten)]
     output: Output,
     #[command(flatten)]
@@ -67,17 +74,37 @@ impl Row for HealthRow {
 }
 
 pub(crate) fn run(arguments: &HealthArguments) -> anyhow::Result<ExitCode> {
+    if let Some(url) = &arguments.url {
+        return match request_check(url) {
+            Ok(text) => output::write(&text).map(|()| ExitCode::SUCCESS),
+            Err(error) => Ok(report_unhealthy(&error)),
+        };
+    }
     let row = match check(&arguments.connection) {
         Ok(row) => row,
-        Err(error) => {
-            let line = output::error_line(&error);
-            eprintln!("unhealthy: {line}");
-            return Ok(ExitCode::from(UNHEALTHY));
-        }
+        Err(error) => return Ok(report_unhealthy(&error)),
     };
     let healthy = row.healthy;
     output::print(&[row], arguments.output.format)?;
     Ok(if healthy { ExitCode::SUCCESS } else { ExitCode::from(UNHEALTHY) })
+}
+
+fn report_unhealthy(error: &anyhow::Error) -> ExitCode {
+    eprintln!("unhealthy: {}", output::error_line(error));
+    ExitCode::from(UNHEALTHY)
+}
+
+/// Returns the response of a check that passes.
+fn request_check(url: &str) -> anyhow::Result<String> {
+    let mut response = Client::with_timeout(CHECK_TIMEOUT).request(Method::GET, url).send()?;
+    let text = response.text()?;
+    ensure!(
+        response.status == StatusCode::OK,
+        "{url} responds with {}: {}",
+        response.status,
+        text.trim_end()
+    );
+    Ok(text)
 }
 
 fn check(connection: &Connection) -> anyhow::Result<HealthRow> {

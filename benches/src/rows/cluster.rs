@@ -3,18 +3,19 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context, ensure};
+use rustix::process::Signal;
 
 use super::brokers::{KAFKA, observe};
 use crate::bench::{Bench, Plan};
 use crate::clients::Load;
 use crate::cluster::{Cluster, IDS};
 use crate::figures::{PEAK, RESIDENT, SECONDS, Sample, cost, mebibytes};
-use crate::peers::{Durability, Peer, Side};
+use crate::peers::{Durability, Side};
 use crate::topics::{delete_topic_from, record_count};
 
 /// Untimed rounds, in which the three JVMs compile their hot paths.
-const WARM_UPS: usize = 3;
-const TOPIC: &str = "replicated";
+pub(super) const WARM_UPS: usize = 3;
+pub(super) const TOPIC: &str = "replicated";
 /// The leader of each partition.
 const LEADERS: [i32; 6] = [1, 2, 3, 1, 2, 3];
 const OVERLOAD: &str = "cluster/a minute under CPU load";
@@ -49,11 +50,18 @@ const CASES: [Case; 3] = [
     },
 ];
 
-/// The role of the killed partition leader in the quorum.
+/// The role of the failing partition leader in the quorum.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Victim {
+pub(super) enum Victim {
     Voter,
     ActiveController,
+}
+
+/// How the leader fails.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Failure {
+    Kill,
+    Pause,
 }
 
 const STALLS: [(&str, Victim); 2] = [
@@ -81,7 +89,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
         if durability == Durability::PageCache {
             for (name, victim) in STALLS {
                 bench.compare(Plan::new(name, KAFKA), |side| {
-                    Ok(vec![(SECONDS, stall(bench, &mut clusters[of(side)], victim)?)])
+                    Ok(vec![(SECONDS, stall(bench, &mut clusters[of(side)], victim, Failure::Kill)?)])
                 });
             }
             bench.measure(OVERLOAD, || {
@@ -118,16 +126,32 @@ fn replicate(bench: &Bench, cluster: &Cluster, case: &Case) -> anyhow::Result<Sa
     Ok(sample)
 }
 
-/// Kills the leader under a steady producer, and returns the longest time to an acknowledgement in seconds.
-fn stall(bench: &Bench, cluster: &mut Cluster, victim: Victim) -> anyhow::Result<f64> {
+/// Makes the leader fail under a steady producer, and returns the longest time to an acknowledgement in seconds.
+pub(super) fn stall(
+    bench: &Bench,
+    cluster: &mut Cluster,
+    victim: Victim,
+    failure: Failure,
+) -> anyhow::Result<f64> {
     const RECORDS: u64 = 300;
     let controller = cluster.admin()?.describe_quorum()?.leader_id;
     let leader = if victim == Victim::ActiveController { controller } else { controller % 3 + 1 };
     cluster.create_topic(TOPIC, &[leader])?;
     let address = cluster.bootstrap();
     let load = Load { record_bytes: 100, records: RECORDS, ..Load::new(&address, TOPIC) };
-    let ran = bench.programs.steady(load, || cluster.node(leader).map(Peer::kill))?;
-    cluster.node(leader)?.start()?;
+    let node = cluster.node(leader)?;
+    let ran = match failure {
+        Failure::Kill => bench.programs.steady("steady", load, || {
+            node.kill();
+            Ok(())
+        }),
+        Failure::Pause => bench.programs.steady("impatient", load, || node.signal(Signal::STOP)),
+    };
+    match failure {
+        Failure::Kill => node.start().map(drop)?,
+        Failure::Pause => node.signal(Signal::CONT)?,
+    }
+    let ran = ran?;
     cluster.wait_until_in_sync()?;
     check_and_delete(cluster, RECORDS)?;
     Ok(ran.max_ms.context("the producer reports its latency")? / 1e3)
@@ -162,7 +186,7 @@ fn false_failovers(bench: &Bench, cluster: &Cluster) -> anyhow::Result<f64> {
 }
 
 /// Requires that the topic has exactly `records` committed records, and deletes it.
-fn check_and_delete(cluster: &Cluster, records: u64) -> anyhow::Result<()> {
+pub(super) fn check_and_delete(cluster: &Cluster, records: u64) -> anyhow::Result<()> {
     let stored = record_count(&cluster.admin()?, TOPIC)?;
     ensure!(stored == records, "{} has {stored} of {records} records", cluster.side.name());
     delete_topic_from(&cluster.nodes, TOPIC)

@@ -4,6 +4,7 @@ mod brokers;
 mod cluster;
 mod connect;
 mod fetch;
+mod idle_partitions;
 mod life;
 mod many;
 mod native;
@@ -37,6 +38,7 @@ pub(crate) const GROUPS: &[(&str, Group)] = &[
     ("broker scale", many::measure),
     ("client", native::measure),
     ("cluster", cluster::measure),
+    ("cluster with idle partitions", idle_partitions::measure),
     ("streams", streams::measure),
     ("streams state", state::measure),
     ("nexmark", nexmark::measure),

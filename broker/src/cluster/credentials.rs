@@ -68,14 +68,15 @@ pub(super) fn for_growth(
 
 /// Returns the users and ACLs for the time before the node has the cluster's. Only super users are authorized.
 ///
-/// The users are, in rising precedence, the configured initial ones, those of the node's `stored` metadata, and the node's
-/// own login. The last lets a voter with an empty or outdated log accept other nodes that log in as it does.
+/// The users are those of the node's `stored` metadata, or the configured initial ones if it has never had any. The node's
+/// own login is added, which lets a voter with an empty or outdated log accept other nodes that log in as it does.
 pub(super) fn provisional_image(
     fixed: &Properties,
     stored: Option<&MetadataImage>,
     cluster: &Cluster,
 ) -> Result<MetadataImage, AnyError> {
-    let mut changes = initial_users::changes(fixed)?;
+    let has_had_users = stored.is_some_and(|image| image.security().has_had_credentials);
+    let mut changes = if has_had_users { Vec::new() } else { initial_users::changes(fixed)? };
     let stored = stored.map(|image| image.security().to_changes()).unwrap_or_default();
     changes
         .extend(stored.into_iter().filter(|change| matches!(change, Change::ScramCredentialChanged { .. })));

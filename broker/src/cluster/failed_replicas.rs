@@ -5,9 +5,9 @@
 //!                                            +- gives up its log -> reopened, or copied again -+
 //! ```
 //!
-//! The last member of an ISR stays, and serves what it can. A full disk is a fault of every replica.
+//! The last member of an ISR stays, and serves what it can, unless its log is not open. A full disk is a fault of every replica.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tidemill_log::PartitionLog;
@@ -25,6 +25,8 @@ use crate::partition::partition::PartitionId;
 use crate::partition::set_aside;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
+/// If every replica is corrupt, they take turns at this interval, so that a new copy gets past each bad batch.
+const RESIGN_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The next step for a failed replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,22 +36,38 @@ enum Remedy {
     /// Another member of the ISR leads, but this one stays, because writes need it.
     Resign,
     LeaveIsr,
+    /// Its log is not open, so it leaves the ISR and the ELR. It can win an election by the length of its log later.
+    StepAside,
     /// It is outside the ISR until the fault has passed.
     Wait,
     /// It loses its eligibility, so that its log can be shortened or replaced.
     GiveUpLog,
 }
 
+/// The state of a failed replica's log.
+#[derive(Debug, Clone, Copy)]
+struct Failure {
+    kind: FaultKind,
+    is_open: bool,
+}
+
 impl Remedy {
-    fn of(kind: FaultKind, state: &PartitionImage, min_isr: usize, node_id: i32) -> Self {
+    fn of(failure: Failure, state: &PartitionImage, min_isr: usize, node_id: i32) -> Self {
+        let Failure { kind, is_open } = failure;
+        if kind == FaultKind::Lost {
+            return Self::GiveUpLog;
+        }
+        if !is_open && (state.isr.contains(&node_id) || state.elr.contains(&node_id)) {
+            return Self::StepAside;
+        }
         if !state.isr.contains(&node_id) {
             let can_be_copied = state.leader.is_some();
             return if kind != FaultKind::Transient && can_be_copied { Self::GiveUpLog } else { Self::Wait };
         }
-        // A corrupt log still accepts writes. If another replica is down, its repair would stop them, so it waits.
-        let is_needed = kind == FaultKind::Corrupt
-            && state.isr.len() <= min_isr
-            && state.isr.len() < state.replicas.len();
+        // A corrupt log still accepts writes, so it waits if its repair would stop them. It also waits as one of two
+        // sources of a third replica's copy, because the other source may be corrupt elsewhere.
+        let is_source = state.isr.len() == 2 && state.replicas.len() > 2;
+        let is_needed = kind == FaultKind::Corrupt && (state.isr.len() <= min_isr || is_source);
         match state.leader {
             _ if state.isr.len() == 1 => Self::Stay,
             Some(leader) if is_needed && leader == node_id => Self::Resign,
@@ -68,8 +86,10 @@ impl Remedy {
 struct Repairs<'a> {
     broker: &'a BrokerState,
     cluster: &'a Cluster,
-    /// The time before which a replica is not repaired, and does not resign, again.
+    /// The time before which a replica is not repaired again.
     paused_until: BTreeMap<PartitionId, Duration>,
+    /// The time before which a replica does not resign again.
+    resigned_until: BTreeMap<PartitionId, Duration>,
     /// The names of the directories that are set aside.
     set_aside: BTreeMap<PartitionId, String>,
 }
@@ -77,7 +97,13 @@ struct Repairs<'a> {
 /// Runs for the life of the broker.
 pub(crate) async fn run(broker: &BrokerState, cluster: &Cluster) {
     let set_aside = blocking(|| set_aside::list(&**broker.partitions.storage(), broker.data_dir_path()));
-    let mut repairs = Repairs { broker, cluster, paused_until: BTreeMap::new(), set_aside };
+    let mut repairs = Repairs {
+        broker,
+        cluster,
+        paused_until: BTreeMap::new(),
+        resigned_until: BTreeMap::new(),
+        set_aside,
+    };
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
         // A hanging disk fences the whole broker.
@@ -95,6 +121,7 @@ impl Repairs<'_> {
         let is_full = broker.disk.state().is_full;
         self.delete_set_aside(&image, is_full);
         self.paused_until.retain(|_, until| *until > now);
+        self.resigned_until.retain(|_, until| *until > now);
 
         let mut faults: BTreeMap<PartitionId, FaultKind> = BTreeMap::new();
         if is_full {
@@ -107,18 +134,16 @@ impl Repairs<'_> {
         let faults = crate::simulation::Bug::IgnoredStorageFailure.instead(faults, BTreeMap::new());
         let remedies = faults.iter().filter_map(|(id, kind)| Some((*id, self.remedy(&image, *id, *kind)?)));
         let remedies: BTreeMap<PartitionId, Remedy> = remedies.collect();
-        let withdrawn = remedies.iter().filter(|(_, remedy)| remedy.withdraws()).map(|(id, _)| *id).collect();
-        self.cluster.withdrawn.send_if_modified(|known| {
-            *known != withdrawn && {
-                *known = withdrawn;
-                true
-            }
-        });
+        let withdrawn: BTreeSet<PartitionId> =
+            remedies.iter().filter(|(_, remedy)| remedy.withdraws()).map(|(id, _)| *id).collect();
+        if *self.cluster.withdrawn.borrow() != withdrawn {
+            self.cluster.withdrawn.send_replace(withdrawn);
+        }
 
         let is_due = |id: &PartitionId, remedy: &Remedy| match remedy {
             Remedy::Stay | Remedy::Wait => false,
-            Remedy::LeaveIsr => true,
-            Remedy::Resign => !self.paused_until.contains_key(id),
+            Remedy::LeaveIsr | Remedy::StepAside => true,
+            Remedy::Resign => !self.resigned_until.contains_key(id),
             Remedy::GiveUpLog => !is_full && !self.paused_until.contains_key(id),
         };
         let mut due = remedies;
@@ -140,7 +165,8 @@ impl Repairs<'_> {
         let node_id = self.broker.node_id;
         let topic = image.topic_by_id(id.topic_id)?;
         let state = topic.partition(id.index).filter(|state| state.replicas.contains(&node_id))?;
-        Some(Remedy::of(kind, state, state.min_isr(image.min_isr(topic)), node_id))
+        let failure = Failure { kind, is_open: self.broker.partitions.get(id).is_some() };
+        Some(Remedy::of(failure, state, state.min_isr(image.min_isr(topic)), node_id))
     }
 
     /// Commits the remedies that still apply, and then repairs the logs that were given up.
@@ -161,12 +187,14 @@ impl Repairs<'_> {
         let Ok(applied) = committed.await else { return };
         let moved = applied.values().filter(|remedy| **remedy != Remedy::GiveUpLog).count();
         if moved > 0 {
-            tracing::warn!(partitions = moved, "other replicas have taken over after a storage failure");
+            tracing::warn!(partitions = moved, "replicas have stepped down after a storage failure");
         }
         let now = broker.clock.now().monotonic;
-        for (id, remedy) in applied.into_iter().filter(|(_, remedy)| *remedy != Remedy::LeaveIsr) {
-            self.paused_until.insert(id, now + HOLD_TIME);
-            if remedy == Remedy::GiveUpLog {
+        for (id, remedy) in applied {
+            if remedy == Remedy::Resign {
+                self.resigned_until.insert(id, now + RESIGN_INTERVAL);
+            } else if remedy == Remedy::GiveUpLog {
+                self.paused_until.insert(id, now + HOLD_TIME);
                 self.set_aside.extend(broker.partitions.request_repair(id).map(|name| (id, name)));
                 self.cluster.reopen_replicas.notify_one();
             }
@@ -203,6 +231,7 @@ fn change(image: &MetadataImage, id: PartitionId, remedy: Remedy, node_id: i32) 
         Remedy::Stay | Remedy::Wait => {}
         Remedy::Resign => change.hand_over(),
         Remedy::LeaveIsr => change.set_isr(without(&change.state().isr, &[node_id])),
+        Remedy::StepAside => change.note_unclean_shutdown(node_id),
         Remedy::GiveUpLog => {
             change.note_lost_log(node_id);
             // The leader must forget the position that this replica has reported, and any pending proposal to add it.
@@ -230,7 +259,25 @@ mod tests {
             (Corrupt, &[], None, Remedy::Wait),
         ] {
             let state = PartitionImage { isr: isr.to_vec(), leader, ..PartitionImage::new(vec![1, 2, 3], 0) };
-            assert_eq!(Remedy::of(kind, &state, 2, 1), expected, "{kind:?} with {isr:?}");
+            let failure = Failure { kind, is_open: true };
+            assert_eq!(Remedy::of(failure, &state, 2, 1), expected, "{kind:?} with {isr:?}");
         }
+    }
+
+    #[test]
+    fn an_unopened_replica_does_not_stay_eligible() {
+        let remedy = |kind, isr: &[i32], elr: &[i32]| {
+            let state = PartitionImage {
+                isr: isr.to_vec(),
+                elr: elr.to_vec(),
+                leader: isr.first().copied(),
+                ..PartitionImage::new(vec![1, 2], 0)
+            };
+            Remedy::of(Failure { kind, is_open: false }, &state, 2, 1)
+        };
+        assert_eq!(remedy(FaultKind::Transient, &[1], &[2]), Remedy::StepAside);
+        assert_eq!(remedy(FaultKind::Transient, &[2], &[1]), Remedy::StepAside);
+        assert_eq!(remedy(FaultKind::Corrupt, &[], &[]), Remedy::Wait);
+        assert_eq!(remedy(FaultKind::Lost, &[], &[]), Remedy::GiveUpLog);
     }
 }

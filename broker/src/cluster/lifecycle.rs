@@ -134,7 +134,15 @@ fn heartbeat(broker: &BrokerState, cluster: &Cluster, epoch: i64) -> Heartbeat {
     let is_ready = !wants_fence && *cluster.applied_epoch.borrow() == Some(epoch);
     let is_shutting_down = cluster.is_shutting_down.load(Ordering::Acquire);
     let log_ends = if is_ready { offline_log_ends(broker) } else { Vec::new() };
-    Heartbeat { broker: broker.node_id, epoch, is_ready, is_shutting_down, wants_fence, log_ends }
+    let unopened = unopened_offline_replicas(broker);
+    Heartbeat { broker: broker.node_id, epoch, is_ready, is_shutting_down, wants_fence, log_ends, unopened }
+}
+
+fn unopened_offline_replicas(broker: &BrokerState) -> Vec<PartitionKey> {
+    let image = broker.metadata.image();
+    let mut replicas = broker.partitions.unopened();
+    replicas.retain(|id| image.partition(id.topic_id, id.index).is_some_and(|state| state.leader.is_none()));
+    replicas.into_iter().map(PartitionKey::from).collect()
 }
 
 /// Returns the log ends of the replicas whose partition has no leader. They cannot change before the next leader epoch.

@@ -119,7 +119,8 @@ fn broker_role(
     let path = data_dir.path();
     let checkpoint = high_watermarks::load(&**storage, path)?;
     let last_seen = LastSeenFile::open(Arc::clone(storage), path)?;
-    let lost = checkpoint.iter().filter(|replica| replica.is_lost(&**storage, path));
+    let (lost, present): (Vec<_>, Vec<_>) =
+        checkpoint.iter().partition(|replica| replica.is_lost(&**storage, path));
     let register = Register {
         broker: node_id,
         registration,
@@ -127,9 +128,9 @@ fn broker_role(
         clean_epoch: data_dir.clean_epoch(),
         last_epoch: last_seen.get().broker_epoch.max(data_dir.clean_epoch()),
         metadata_offset: last_seen.get().required_offset(),
-        lost: lost.map(|replica| replica.id().into()).collect(),
+        lost: lost.iter().map(|replica| replica.id().into()).collect(),
     };
-    let high_watermarks = checkpoint.iter().map(|replica| (replica.id(), replica.offset)).collect();
+    let high_watermarks = present.iter().map(|replica| (replica.id(), replica.offset)).collect();
     Ok(BrokerRole { register, peers, high_watermarks, last_seen })
 }
 

@@ -8,15 +8,15 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::health::Problem;
-use super::node::{BrokerRole, Cluster, Startup};
+use super::node::{Cluster, Startup};
 use crate::broker_state::BrokerState;
 use crate::catalog::image::MetadataImage;
+use crate::catalog::recovery;
 use crate::coordinators;
 use crate::disk::space::release_reserve;
 use crate::environment::blocking;
 use crate::error_chain::chain;
 use crate::partition::directories::Opening;
-use crate::partition::fault::FaultKind;
 use crate::partition::strays;
 
 /// The interval between attempts to open a replica, for example on a full disk.
@@ -30,7 +30,7 @@ struct Applied {
     is_incomplete: bool,
 }
 
-/// Runs for the life of the node, or until its logs cannot be opened at startup.
+/// Runs for the life of the node, or until its directory cannot be bound to the quorum at startup.
 pub(crate) async fn run(broker: &BrokerState, cluster: &Cluster) {
     let (mut committed, mut epochs) = (cluster.committed.subscribe(), cluster.epoch.subscribe());
     let mut applied = Applied::default();
@@ -41,10 +41,7 @@ pub(crate) async fn run(broker: &BrokerState, cluster: &Cluster) {
         let is_recorded = epoch.is_none_or(|epoch| record_epoch(broker, cluster, epoch));
         let epoch = epoch.filter(|_| is_recorded);
         if image.quorum_id().is_some() {
-            let followed = blocking(|| match &cluster.broker {
-                Some(role) => applied.follow(broker, cluster, role, &image, epoch),
-                None => bind_to_quorum(broker, &image),
-            });
+            let followed = blocking(|| applied.follow(broker, cluster, &image, epoch));
             if let Err(message) = followed {
                 cluster.startup.send_replace(Startup::Failed(message));
                 return;
@@ -97,19 +94,22 @@ impl Applied {
         &mut self,
         broker: &BrokerState,
         cluster: &Cluster,
-        role: &BrokerRole,
         image: &Arc<MetadataImage>,
         epoch: Option<i64>,
     ) -> Result<(), String> {
+        let Some(role) = &cluster.broker else { return bind_to_quorum(broker, image) };
         let partitions = &broker.partitions;
         if epoch.is_none() {
             partitions.all().iter().for_each(|partition| partition.make_idle());
             return Ok(());
         }
         let is_first = !cluster.has_opened_logs();
+        let seen_offset =
+            if is_first { role.last_seen.get().metadata_offset } else { self.image.end_offset() };
+        let is_recovered =
+            seen_offset > 0 && recovery::generation(seen_offset) != recovery::generation(image.end_offset());
         if is_first {
             bind_to_quorum(broker, image)?;
-            let seen_offset = role.last_seen.get().metadata_offset;
             strays::clean_up_replicas(
                 &**partitions.storage(),
                 broker.data_dir_path(),
@@ -129,35 +129,20 @@ impl Applied {
         let high_watermarks = if is_first { &role.high_watermarks } else { &no_checkpoint };
         let has_repairs = partitions.begin_repairs();
         let known = if self.is_incomplete || has_repairs { &none } else { &self.image };
-        let opened = partitions.open_assigned(known, image, Opening::Replica { clean, high_watermarks });
+        let opened =
+            partitions.open_assigned(known, image, Opening::Replica { clean, high_watermarks, is_recovered });
         *self = Self { image: Arc::clone(image), is_incomplete: opened.is_err() };
         match opened {
             Ok(()) => cluster.health.clear(Problem::Replicas),
             Err(error) => cluster.health.report(Problem::Replicas, chain(&error)),
         }
-        if is_first {
-            check_unopened(broker, image)?;
+        // After a restart, the earlier offset shows again that the assignments come from a recovery.
+        if !partitions.has_lost_log() {
+            cluster.applied_offset.send_replace(image.end_offset());
         }
-        cluster.applied_offset.send_replace(image.end_offset());
         cluster.has_opened_logs.store(true, Ordering::Release);
         Ok(())
     }
-}
-
-/// Fails if a log that cannot be opened may be the best copy of its partition. An election would wait for it in vain.
-fn check_unopened(broker: &BrokerState, image: &MetadataImage) -> Result<(), String> {
-    let checkpoint =
-        broker.cluster.as_ref().and_then(|cluster| cluster.broker.as_ref()).map(|role| &role.high_watermarks);
-    for (id, fault) in broker.partitions.faults() {
-        let is_new =
-            fault.kind == FaultKind::Transient && !checkpoint.is_some_and(|known| known.contains_key(&id));
-        let leader = image.partition(id.topic_id, id.index).and_then(|state| state.leader);
-        if !is_new && leader.is_none_or(|leader| leader == broker.node_id) {
-            let remedy = "If the partition has other replicas, start them first, or remove the directory";
-            return Err(format!("{}. {remedy}", fault.cause));
-        }
-    }
-    Ok(())
 }
 
 fn bind_to_quorum(broker: &BrokerState, image: &MetadataImage) -> Result<(), String> {

@@ -19,8 +19,8 @@ mod tests;
 /// The most partitions that an automatic rebalance moves at a time.
 const MAX_AUTOMATIC_MOVES: usize = 16;
 
-/// The log ends that brokers have reported, by partition and broker.
-pub(super) type LogEnds = BTreeMap<PartitionKey, BTreeMap<i32, LogEnd>>;
+/// The log ends that brokers have reported, by partition and broker. `None` stands for a log that cannot be opened.
+pub(super) type LogEnds = BTreeMap<PartitionKey, BTreeMap<i32, Option<LogEnd>>>;
 
 /// The settings that a new cluster stores.
 pub(crate) struct Founding {
@@ -172,22 +172,23 @@ pub(super) fn elect_longest_log(
     log_ends: &LogEnds,
     is_unclean: impl Fn(&PartitionChange<'_>) -> bool,
 ) -> Vec<Change> {
-    let elect = |(key, reported): (&PartitionKey, &BTreeMap<i32, LogEnd>)| {
+    let elect = |(key, reported): (&PartitionKey, &BTreeMap<i32, Option<LogEnd>>)| {
         let mut change = change_of(image, *key)?;
         let state = change.state();
+        let is_available = |replica: &i32| image.is_active(*replica) && reported.get(replica) != Some(&None);
         let is_safe = state.elr.is_empty()
             && state.last_known_elr.len() >= state.required_logs.max(1)
-            && state.last_known_elr.iter().all(|replica| image.is_active(*replica));
+            && state.last_known_elr.iter().all(is_available);
         if state.leader.is_some() || !(is_safe || is_unclean(&change)) {
             return None;
         }
-        // Every active replica must have reported since the partition went offline. The preferred one wins a tie.
-        let active = state.replicas.iter().rev().filter(|replica| image.is_active(**replica));
+        // Every available replica must have reported since the partition went offline. The preferred one wins a tie.
+        let available = state.replicas.iter().rev().filter(|replica| is_available(replica));
         let end_of = |replica: &i32| {
-            Some((*replica, *reported.get(replica).filter(|end| end.offline_epoch == state.leader_epoch)?))
+            Some((*replica, reported.get(replica)?.filter(|end| end.offline_epoch == state.leader_epoch)?))
         };
         let (leader, _) =
-            active.map(end_of).collect::<Option<Vec<_>>>()?.into_iter().max_by_key(|(_, end)| *end)?;
+            available.map(end_of).collect::<Option<Vec<_>>>()?.into_iter().max_by_key(|(_, end)| *end)?;
         if !is_safe {
             tracing::warn!(topic = %change.topic().name, partition = key.index, leader,
                 "unclean leader election; committed records may be lost");

@@ -53,7 +53,9 @@ pub(crate) async fn run(broker: &BrokerState, cluster: &Cluster, controller: Arc
     }
     cluster.health.clear(Problem::Formation);
     loop {
-        let interval = match announce(cluster, &controller).await {
+        let announced = announce(cluster, &controller).await;
+        *controller.last_status.lock() = announced.as_ref().ok().cloned();
+        let interval = match announced {
             Ok(status) => {
                 cluster.health.clear(Problem::Quorum);
                 controller.first_committed_end.get_or_init(|| status.committed_end);

@@ -3,11 +3,12 @@
 //! The copy is moved aside, and the node continues like one with a new disk. Only a voter that was running during a later
 //! start can notice the copy.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use tidemill_protocol::ErrorCode;
 
 use crate::broker_state::BrokerState;
 use crate::catalog::cluster::Address;
@@ -23,15 +24,15 @@ use crate::peer::messages::{KnownStarts, PeerRequest, Rejection, StartsReport};
 use crate::quorum::files::VoterFiles;
 use crate::quorum::node::QuorumNode;
 use crate::quorum::starts::REMOVED;
-use crate::quorum::stored::{DIRECTORY, VoterId};
+use crate::quorum::stored::{DIRECTORY, Voter, VoterId};
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The responses to one report of this voter's count.
 #[derive(Default)]
 struct Responses {
-    /// The number of other controllers that have responded.
-    count: usize,
+    /// The node ids of the other controllers that have responded.
+    nodes: BTreeSet<i32>,
     /// Whether one of them runs Raft and has a log.
     has_log: bool,
     is_outdated: bool,
@@ -64,9 +65,7 @@ pub(crate) async fn vouched_files(
 ) -> io::Result<VoterFiles> {
     let id = files.log.id();
     let members = blocking(|| files.latest())?.members;
-    let stored =
-        members.nodes.iter().map(|(id, voter)| cluster.config.voter_address(id.node_id, &voter.address));
-    let addresses: BTreeSet<Address> = stored.chain(configured_addresses(cluster)).collect();
+    let addresses = addresses(cluster, &members.nodes);
     let own = StartsReport { voter: id, starts: role.starts.of(id), began_empty: !files.log.has_entries() };
     loop {
         let responses = report(cluster, own, &addresses).await;
@@ -76,7 +75,9 @@ pub(crate) async fn vouched_files(
             break;
         }
         let is_vouched = match members.has_voter(id) {
-            true => (responses.count + 1) * 2 > members.voter_count(),
+            true => {
+                members.has_majority(|node_id| node_id == id.node_id || responses.nodes.contains(&node_id))
+            }
             false => own.began_empty || responses.has_log,
         };
         if is_vouched {
@@ -99,11 +100,7 @@ pub(crate) async fn keep_reporting(cluster: &Cluster, role: &VoterRole, quorum: 
     let id = quorum.id();
     let own = StartsReport { voter: id, starts: role.starts.of(id), began_empty: !quorum.has_log() };
     loop {
-        let voters = quorum.voters();
-        let stored =
-            voters.iter().map(|(id, voter)| cluster.config.voter_address(id.node_id, &voter.address));
-        let addresses = stored.chain(configured_addresses(cluster)).collect();
-        if report(cluster, own, &addresses).await.is_outdated {
+        if report(cluster, own, &addresses(cluster, &quorum.voters())).await.is_outdated {
             return quorum
                 .stop("its directory is older than its last start, or a recovery has removed it")
                 .await;
@@ -112,27 +109,38 @@ pub(crate) async fn keep_reporting(cluster: &Cluster, role: &VoterRole, quorum: 
     }
 }
 
-fn configured_addresses(cluster: &Cluster) -> impl Iterator<Item = Address> {
-    cluster.config.voters.iter().map(|voter| voter.address.clone())
+/// Returns the addresses of the configured and the stored voters, each with its node id if that is known.
+fn addresses(cluster: &Cluster, stored: &BTreeMap<VoterId, Voter>) -> BTreeMap<Address, Option<i32>> {
+    let config = &cluster.config;
+    let configured = config.voters.iter().map(|voter| (voter.address.clone(), voter.id));
+    let stored =
+        stored.iter().map(|(id, voter)| (config.voter_address(id.node_id, &voter.address), Some(id.node_id)));
+    configured.chain(stored).collect()
 }
 
-async fn report(cluster: &Cluster, own: StartsReport, addresses: &BTreeSet<Address>) -> Responses {
+async fn report(
+    cluster: &Cluster,
+    own: StartsReport,
+    addresses: &BTreeMap<Address, Option<i32>>,
+) -> Responses {
     let request = PeerRequest::ReportStarts(own);
     let peers = cluster.control.peers();
     let calls =
-        addresses.iter().map(|address| peers.call(address, &request, cluster.config.election_timeout));
+        addresses.keys().map(|address| peers.call(address, &request, cluster.config.election_timeout));
     let mut responses = Responses::default();
-    for (address, response) in addresses.iter().zip(join_all(calls).await) {
+    for ((address, node_id), response) in addresses.iter().zip(join_all(calls).await) {
         match response {
             Ok(KnownStarts { node_id, .. }) if node_id == own.voter.node_id => {}
             Ok(known) => {
-                responses.count += 1;
+                responses.nodes.insert(known.node_id);
                 responses.has_log |= known.has_log;
                 responses.is_outdated |= known.starts > own.starts;
             }
             // Release 0.2 does not know the request.
-            Err(PeerError::Rejected(Rejection::Refused { .. })) => {
-                responses.count += 1;
+            Err(PeerError::Rejected(Rejection::Refused { code, .. }))
+                if code == ErrorCode::InvalidRequest.code() =>
+            {
+                responses.nodes.extend(node_id);
                 responses.has_log = true;
             }
             Err(error) => responses.failures.push(format!("voter {address}: {error}")),

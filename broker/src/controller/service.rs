@@ -16,7 +16,9 @@ use crate::catalog::change::Change;
 use crate::catalog::cluster::BrokerStatus;
 use crate::catalog::image::MetadataImage;
 use crate::config::cluster_config::ClusterConfig;
-use crate::peer::messages::{ControllerRequest, Heartbeat, MetadataUpdate, Register, Rejection, Verdict};
+use crate::peer::messages::{
+    ControllerRequest, Heartbeat, MetadataUpdate, QuorumStatus, Register, Rejection, Verdict,
+};
 use crate::peer::pool::Peers;
 use crate::quorum::node::QuorumNode;
 
@@ -33,6 +35,8 @@ pub(crate) struct Controller {
     pub(super) sessions: Mutex<Sessions>,
     /// The end of the committed log when this controller first reached the active one.
     pub(super) first_committed_end: OnceLock<u64>,
+    /// The active controller's view at the latest announcement; `None` without a quorum.
+    pub(super) last_status: Mutex<Option<QuorumStatus>>,
     /// Held from a decision until its commit.
     writing: tokio::sync::Mutex<()>,
     /// Held during a change of the voters.
@@ -55,6 +59,7 @@ impl Controller {
             clock,
             sessions: Mutex::default(),
             first_committed_end: OnceLock::new(),
+            last_status: Mutex::default(),
             writing: tokio::sync::Mutex::default(),
             changing_voters: Arc::default(),
         }
@@ -63,6 +68,16 @@ impl Controller {
     /// Returns whether this controller has applied everything that was committed before its start.
     pub(crate) fn has_caught_up(&self) -> bool {
         self.first_committed_end.get().is_some_and(|end| self.quorum.metadata().applied_end() >= *end)
+    }
+
+    /// Returns whether the quorum would end without this voter, although it is large enough to tolerate a failure.
+    pub(crate) fn is_needed_for_majority(&self) -> bool {
+        let own = self.quorum.id();
+        self.last_status.lock().as_ref().is_some_and(|status| {
+            let others = status.voters.iter().filter(|(id, ..)| *id != own);
+            let running = others.filter(|(.., progress)| voters::is_running(self, progress)).count();
+            status.voters.len() > 2 && running * 2 <= status.voters.len()
+        })
     }
 
     pub(super) fn now(&self) -> Duration {

@@ -27,7 +27,7 @@ struct Session {
     heard_at: Duration,
     /// The broker epoch that `log_ends` were reported in.
     epoch: i64,
-    log_ends: Vec<(PartitionKey, LogEnd)>,
+    log_ends: BTreeMap<PartitionKey, Option<LogEnd>>,
 }
 
 /// The last announcement of a controller.
@@ -49,11 +49,14 @@ impl Sessions {
     }
 
     pub(super) fn begin(&mut self, broker: i32, now: Duration) {
-        self.brokers.insert(broker, Session { heard_at: now, epoch: -1, log_ends: Vec::new() });
+        self.brokers.insert(broker, Session { heard_at: now, epoch: -1, log_ends: BTreeMap::new() });
     }
 
     pub(super) fn note_heartbeat(&mut self, heartbeat: &Heartbeat, now: Duration) {
-        let session = Session { heard_at: now, epoch: heartbeat.epoch, log_ends: heartbeat.log_ends.clone() };
+        let unopened = heartbeat.unopened.iter().map(|key| (*key, None));
+        let opened = heartbeat.log_ends.iter().map(|(key, end)| (*key, Some(*end)));
+        let session =
+            Session { heard_at: now, epoch: heartbeat.epoch, log_ends: unopened.chain(opened).collect() };
         self.brokers.insert(heartbeat.broker, session);
     }
 

@@ -76,14 +76,17 @@ pub(super) async fn remove(controller: &Arc<Controller>, node_id: i32) -> Result
     if remaining.extract_if(.., |(id, ..)| id.node_id == node_id).count() == 0 {
         return Err(Rejection::refused(ErrorCode::VoterNotFound, format!("node {node_id} is not a voter")));
     }
-    let limit_ms = millis(controller.config.election_timeout * 2);
-    let alive =
-        remaining.iter().filter(|(.., progress)| progress.silent_ms.is_some_and(|ms| ms < limit_ms)).count();
+    let alive = remaining.iter().filter(|(.., progress)| is_running(controller, progress)).count();
     if alive * 2 <= remaining.len() {
         let message = format!("without node {node_id}, the running voters would not be a majority");
         return Err(Rejection::refused(ErrorCode::InvalidRequest, message));
     }
     change(controller, remaining.into_iter().map(|(id, voter, _)| (id, voter)).collect()).await
+}
+
+/// Returns whether the active controller has recently heard from a voter.
+pub(super) fn is_running(controller: &Controller, progress: &ReplicaProgress) -> bool {
+    progress.silent_ms.is_some_and(|silent_ms| silent_ms < millis(controller.config.election_timeout * 2))
 }
 
 /// Completes or undoes a change that the previous leader did not finish.

@@ -13,13 +13,14 @@ use std::time::Duration;
 use rustix::fs::{FallocateFlags, fallocate, statvfs};
 use tokio::sync::watch;
 
-use super::watch::DiskWatch;
+use super::watch::{DiskWatch, is_out_of_space};
 
 /// A file system with fewer usable bytes counts as full, in the log and in health checks.
 pub const FULL_DISK_BYTES: i64 = 1 << 20;
 
 const RESERVE_FILE: &str = ".reserve";
 const RESERVE_BYTES: u64 = 4 << 20;
+const SMALL_LOAN_BYTES: u64 = 64 << 10;
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The size of a file system.
@@ -49,6 +50,26 @@ fn is_full(path: &Path) -> bool {
 /// Frees the reserve of a data directory, if it has one.
 pub(crate) fn release_reserve(data_dir: &Path) {
     drop(fs::remove_file(data_dir.join(RESERVE_FILE)));
+}
+
+/// Runs `work`, and lends it the reserve if it runs out of space. Producers can take any freed space, so a small part is
+/// tried first, and the rest is allocated again at once.
+pub(crate) fn with_reserve<T>(data_dir: &Path, mut work: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+    let mut result = work();
+    for loan_bytes in [SMALL_LOAN_BYTES, RESERVE_BYTES] {
+        if !result.as_ref().is_err_and(is_out_of_space) || shrink_reserve(data_dir, loan_bytes).is_err() {
+            break;
+        }
+        result = work();
+        // `watch` tries again.
+        drop(allocate_reserve(data_dir));
+    }
+    result
+}
+
+fn shrink_reserve(data_dir: &Path, bytes: u64) -> io::Result<()> {
+    let file = OpenOptions::new().write(true).open(data_dir.join(RESERVE_FILE))?;
+    file.set_len(file.metadata()?.len().saturating_sub(bytes))
 }
 
 /// Grows the reserve as far as the free space allows.

@@ -52,9 +52,15 @@ pub struct FetchSession {
     next_position: u64,
     /// The keys in `order` of the partitions that must be read.
     marked: BTreeSet<u64>,
-    /// The time and the metadata offset at which all partitions were last marked.
-    all_marked_at: Option<(Duration, i64)>,
+    last_full_read: Option<FullRead>,
     waiter: Arc<FetchWaiter>,
+}
+
+/// The moment at which all partitions were marked.
+#[derive(Debug, Clone, Copy)]
+struct FullRead {
+    at: Duration,
+    metadata_offset: i64,
 }
 
 impl FetchSession {
@@ -68,7 +74,7 @@ impl FetchSession {
             positions: HashMap::new(),
             next_position: 0,
             marked: BTreeSet::new(),
-            all_marked_at: None,
+            last_full_read: None,
             waiter: FetchWaiter::new(),
         };
         session.update(topics, &[]);
@@ -149,9 +155,11 @@ impl FetchSession {
 
     /// Marks all partitions, unless that was done within `interval` and at the same metadata offset.
     pub(crate) fn mark_all_if_due(&mut self, now: Duration, interval: Duration, metadata_offset: i64) {
-        let is_due = |(at, offset)| now.saturating_sub(at) >= interval || offset != metadata_offset;
-        if self.all_marked_at.is_none_or(is_due) {
-            self.all_marked_at = Some((now, metadata_offset));
+        let is_due = |last: FullRead| {
+            now.saturating_sub(last.at) >= interval || last.metadata_offset != metadata_offset
+        };
+        if self.last_full_read.is_none_or(is_due) {
+            self.last_full_read = Some(FullRead { at: now, metadata_offset });
             self.marked = self.order.keys().copied().collect();
         }
     }

@@ -1,7 +1,8 @@
 //! Opens the log in a replica's directory, and renames directories that are no longer in use.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use tidemill_environment::Now;
@@ -12,7 +13,7 @@ use tidemill_log::{
 };
 use tidemill_protocol::Uuid;
 
-use super::fault::Fault;
+use super::fault::{Fault, FaultKind};
 use super::partition::PartitionId;
 use super::{set_aside, strays};
 use crate::catalog::image::{MetadataImage, TopicImage};
@@ -46,11 +47,14 @@ pub(crate) enum OpenPartitionReason {
     OtherTopic { found: Uuid, expected: Uuid },
     #[error("the directory belongs to topic {0}, because the file system ignores case; choose another name")]
     SameDirectory(Arc<str>),
+    #[error("the log is missing")]
+    Lost,
 }
 
 impl OpenPartitionError {
     pub(super) fn fault(&self) -> Fault {
         let is_content_error = match &*self.source {
+            OpenPartitionReason::Lost => return Fault::new(FaultKind::Lost, self),
             OpenPartitionReason::Log(
                 OpenError::Checkpoint(CheckpointError::TooNew { .. }) | OpenError::Sync(_),
             ) => false,
@@ -68,10 +72,12 @@ pub(crate) enum Opening<'a> {
     Existing {
         clean: bool,
     },
-    /// A replica in a cluster, which is created if it does not exist.
+    /// A replica in a cluster, which is created if it does not exist and has had no records.
     Replica {
         clean: bool,
         high_watermarks: &'a BTreeMap<PartitionId, i64>,
+        /// Whether the assignments come from a recovery, and may name replicas that have since moved away.
+        is_recovered: bool,
     },
 }
 
@@ -83,6 +89,8 @@ pub(super) struct OpenRequest<'a> {
     pub(super) opening: Opening<'a>,
     /// The records from this offset on are dropped.
     pub(super) trusted_end: Option<i64>,
+    /// Whether the replica may be eligible as a leader, so that an empty log must not take its place.
+    pub(super) must_exist: bool,
 }
 
 /// The partition directories of one data directory.
@@ -115,9 +123,12 @@ impl Directories {
         request: OpenRequest<'_>,
         now: Now,
     ) -> Result<PartitionLog, OpenPartitionReason> {
-        let OpenRequest { topic, index, config, opening, trusted_end } = request;
+        let OpenRequest { topic, index, config, opening, trusted_end, must_exist } = request;
         let path = self.path_of(&topic.name, index);
         let is_marked = self.check_owner(image, topic, index, opening)?;
+        if must_exist && lacks_segments(&*self.storage, &path) {
+            return Err(OpenPartitionReason::Lost);
+        }
         let storage = Arc::clone(&self.storage);
         let (mut log, report) = match opening {
             Opening::New => PartitionLog::open(storage, &path, config, OpenOptions { clean: true }, now),
@@ -206,6 +217,14 @@ impl Directories {
 
     fn path_of(&self, topic: &str, index: i32) -> PathBuf {
         self.data_dir.join(partition_directory_name(topic, index))
+    }
+}
+
+/// Returns whether a directory is missing or has no segment. One that cannot be read may still have them.
+pub(super) fn lacks_segments(storage: &dyn Storage, directory: &Path) -> bool {
+    match storage.list(directory) {
+        Ok(entries) => !entries.iter().any(|entry| entry.name.contains(".log")),
+        Err(error) => matches!(error.source.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory),
     }
 }
 

@@ -21,6 +21,8 @@ pub(crate) enum FaultKind {
     Unsynced,
     /// Some records cannot be read.
     Corrupt,
+    /// The log has vanished, and the partition's state may still count on it.
+    Lost,
 }
 
 /// The most severe failure of a replica.

@@ -8,7 +8,8 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use tidemill_log::{Storage, partition_directory_name};
 
-use super::partition::{Partition, PartitionId};
+use super::directories::lacks_segments;
+use super::partition::PartitionId;
 use crate::catalog::change::TopicId;
 use crate::json_file::{self, JsonFileError};
 
@@ -24,10 +25,8 @@ pub(crate) struct HighWatermark {
 }
 
 impl HighWatermark {
-    pub(crate) fn of(partition: &Partition) -> Self {
-        let PartitionId { topic_id, index } = partition.id();
-        let (topic, offset) = (partition.topic().to_string(), partition.high_watermark());
-        Self { topic, topic_id: TopicId(topic_id), index, offset }
+    pub(super) fn new(topic: &str, id: PartitionId, offset: i64) -> Self {
+        Self { topic: topic.to_owned(), topic_id: TopicId(id.topic_id), index: id.index, offset }
     }
 
     pub(crate) fn id(&self) -> PartitionId {
@@ -36,9 +35,8 @@ impl HighWatermark {
 
     /// Returns whether the replica had records and now has no segment.
     pub(crate) fn is_lost(&self, storage: &dyn Storage, data_dir: &Path) -> bool {
-        let entries = storage.list(&data_dir.join(partition_directory_name(&self.topic, self.index)));
-        self.offset > 0
-            && !entries.is_ok_and(|entries| entries.iter().any(|entry| entry.name.contains(".log")))
+        let directory = data_dir.join(partition_directory_name(&self.topic, self.index));
+        self.offset > 0 && lacks_segments(storage, &directory)
     }
 }
 

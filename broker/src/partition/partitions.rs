@@ -11,6 +11,7 @@ use tidemill_log::{LogConfig, PartitionLog, Storage};
 
 use super::directories::{Directories, OpenPartitionError, OpenRequest, Opening};
 use super::fault::{Fault, FaultKind};
+use super::high_watermarks::HighWatermark;
 use super::partition::{Assignment, Partition, PartitionId, Role};
 use super::waiters::Closed;
 use super::{parallel, set_aside};
@@ -42,8 +43,26 @@ pub(crate) struct Partitions {
 struct Unopened {
     topic: Arc<str>,
     fault: Fault,
+    log: KnownLog,
+}
+
+/// The facts about a log that is not open.
+#[derive(Clone, Copy, Default)]
+struct KnownLog {
+    high_watermark: i64,
+    /// See [`OpenRequest::must_exist`].
+    must_exist: bool,
     /// After a failed sync, the offset from which the records may be only in the page cache.
     trusted_end: Option<i64>,
+}
+
+impl KnownLog {
+    /// Returns the facts before the first attempt to open a log.
+    fn of(id: PartitionId, opening: Opening<'_>) -> Self {
+        let Opening::Replica { high_watermarks, is_recovered, .. } = opening else { return Self::default() };
+        let high_watermark = high_watermarks.get(&id).copied().unwrap_or(0);
+        Self { high_watermark, must_exist: is_recovered || high_watermark > 0, trusted_end: None }
+    }
 }
 
 /// Options for [`Partitions::new`].
@@ -108,6 +127,28 @@ impl Partitions {
         faults
     }
 
+    /// Returns the assigned replicas that are not open.
+    pub(crate) fn unopened(&self) -> Vec<PartitionId> {
+        self.unopened.lock().keys().copied().collect()
+    }
+
+    /// Returns whether a log has vanished and has not been given up yet.
+    pub(crate) fn has_lost_log(&self) -> bool {
+        self.unopened.lock().values().any(|unopened| unopened.fault.kind == FaultKind::Lost)
+    }
+
+    /// Returns the high watermarks of all replicas, including those that are not open.
+    pub(crate) fn high_watermarks(&self) -> Vec<HighWatermark> {
+        // An opened replica is added to the open ones first, so this order misses none.
+        let mut all: Vec<_> = (self.unopened.lock().iter())
+            .map(|(id, unopened)| HighWatermark::new(&unopened.topic, *id, unopened.log.high_watermark))
+            .collect();
+        for partition in self.all() {
+            all.push(HighWatermark::new(partition.topic(), partition.id(), partition.high_watermark()));
+        }
+        all
+    }
+
     /// Marks a failed replica for [`Self::begin_repairs`]. It must no longer be eligible as a leader. Returns the name under
     /// which its directory will be set aside, if it is corrupt.
     pub(crate) fn request_repair(&self, id: PartitionId) -> Option<String> {
@@ -145,7 +186,8 @@ impl Partitions {
             {
                 tracing::error!(error = chain(&error), "cannot set a corrupt replica aside");
             }
-            self.unopened.lock().insert(id, Unopened { topic, fault, trusted_end });
+            let log = KnownLog { trusted_end, ..KnownLog::default() };
+            self.unopened.lock().insert(id, Unopened { topic, fault, log });
         }
         !requested.is_empty()
     }
@@ -317,16 +359,18 @@ impl Partitions {
     ) -> Result<(), OpenPartitionError> {
         let id = PartitionId { topic_id: topic.id, index };
         let (config, flush_policy) = (self.log_config_of)(topic, image);
-        let trusted_end = self.unopened.lock().get(&id).and_then(|unopened| unopened.trusted_end);
-        let request = OpenRequest { topic, index, config, opening, trusted_end };
+        let known =
+            self.unopened.lock().get(&id).map_or_else(|| KnownLog::of(id, opening), |unopened| unopened.log);
+        let KnownLog { trusted_end, must_exist, .. } = known;
+        let request = OpenRequest { topic, index, config, opening, trusted_end, must_exist };
         let log = self.directories.open(image, request, self.clock.now()).inspect_err(|error| {
             if matches!(opening, Opening::Replica { .. }) {
                 let topic = Arc::clone(&topic.name);
-                self.unopened.lock().insert(id, Unopened { topic, fault: error.fault(), trusted_end });
+                self.unopened.lock().insert(id, Unopened { topic, fault: error.fault(), log: known });
             }
         })?;
         let high_watermark = match opening {
-            Opening::Replica { high_watermarks, .. } => high_watermarks.get(&id).copied().unwrap_or(0),
+            Opening::Replica { .. } => known.high_watermark,
             // A standalone broker has committed everything that it has recovered.
             Opening::New | Opening::Existing { .. } => log.end_offset(),
         };

@@ -112,11 +112,15 @@ impl Waiters {
         released
     }
 
-    /// Releases the waiters that `high_watermark` satisfies, and wakes all fetches.
+    /// Releases the waiters that `high_watermark` satisfies, and wakes the fetches of consumers. Followers get the new value
+    /// with their next response.
     pub(crate) fn advance(&mut self, high_watermark: i64) {
         for waiter in self.durable.extract_if(.., |waiter| waiter.end_offset <= high_watermark) {
             // The receiver is dropped if the connection closed.
             let _ = waiter.release.send(Ok(()));
+        }
+        for follower in self.followers.iter().filter_map(Weak::upgrade) {
+            follower.partitions.lock().woken.insert(self.partition);
         }
         wake(&mut self.fetches, self.partition);
     }
@@ -133,6 +137,13 @@ impl Waiters {
     pub(crate) fn wake_all(&mut self) {
         wake(&mut self.fetches, self.partition);
         self.wake_followers();
+    }
+}
+
+/// A session that is still parked here could not park on the replica's successor.
+impl Drop for Waiters {
+    fn drop(&mut self) {
+        self.wake_all();
     }
 }
 
@@ -168,6 +179,26 @@ mod tests {
             waiters.advance(1);
             assert_eq!(waiter.take_woken(), [PARTITION].into());
         }
+    }
+
+    #[test]
+    fn a_follower_reads_a_partition_again_after_its_high_watermark_has_moved() {
+        let mut waiters = Waiters::new(PARTITION);
+        let follower = FetchWaiter::new();
+        waiters.park_follower(&follower);
+        waiters.advance(1);
+        assert_eq!(follower.take_woken(), [PARTITION].into());
+    }
+
+    #[test]
+    fn a_session_parks_again_on_a_replica_that_has_returned() {
+        let waiter = FetchWaiter::new();
+        Waiters::new(PARTITION).park_fetch(&waiter);
+        waiter.take_woken();
+        let mut returned = Waiters::new(PARTITION);
+        returned.park_fetch(&waiter);
+        returned.advance(1);
+        assert_eq!(waiter.take_woken(), [PARTITION].into());
     }
 
     #[test]

@@ -149,6 +149,9 @@ pub(crate) struct Heartbeat {
     pub(crate) wants_fence: bool,
     /// Its replicas of offline partitions.
     pub(crate) log_ends: Vec<(PartitionKey, LogEnd)>,
+    /// Its replicas of offline partitions whose logs it cannot open.
+    #[serde(default)]
+    pub(crate) unopened: Vec<PartitionKey>,
 }
 
 /// The end of an idle replica's log. Of two logs, the greater one has every committed record of the other.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use crate::disk::space::release_reserve;
+use crate::disk::space::with_reserve;
 use crate::disk::watch::{DiskWatch, is_out_of_space};
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
@@ -37,13 +37,7 @@ impl VoterDisk {
 
     /// Runs `work` until it no longer fails for lack of space. The reserve of the data directory is used first.
     pub(super) async fn write<T>(&self, mut work: impl FnMut() -> io::Result<T>) -> io::Result<T> {
-        let mut attempt = || match work() {
-            Err(error) if is_out_of_space(&error) => {
-                release_reserve(self.watch.data_dir());
-                work()
-            }
-            result => result,
-        };
+        let mut attempt = || with_reserve(self.watch.data_dir(), &mut work);
         let mut result = self.watch.run(&mut attempt).await;
         if result.as_ref().is_err_and(is_out_of_space) {
             tracing::warn!("the disk is full; this voter pauses until there is space");

@@ -136,9 +136,12 @@ impl Members {
         self.voter_sets.iter().any(|voters| voters.contains(&id))
     }
 
-    /// Returns the number of voters. During a change, these are the new ones.
-    pub(crate) fn voter_count(&self) -> usize {
-        self.voter_sets.last().map_or(0, BTreeSet::len)
+    /// Returns whether a majority of the voters meets a condition on the node id. During a change, these are the new ones.
+    pub(crate) fn has_majority(&self, condition: impl Fn(i32) -> bool) -> bool {
+        let has_majority = |voters: &BTreeSet<VoterId>| {
+            voters.iter().filter(|id| condition(id.node_id)).count() * 2 > voters.len()
+        };
+        self.voter_sets.last().is_some_and(has_majority)
     }
 }
 

@@ -59,8 +59,7 @@ pub(crate) async fn checkpoint_regularly(broker: &BrokerState, cluster: &Cluster
 
 /// Stores the high watermarks unless they equal `stored`. Blocks on disk I/O.
 pub(crate) fn checkpoint(broker: &BrokerState, stored: &mut Vec<HighWatermark>) {
-    let current: Vec<HighWatermark> =
-        broker.partitions.all().iter().map(|partition| HighWatermark::of(partition)).collect();
+    let current = broker.partitions.high_watermarks();
     if current != *stored {
         match high_watermarks::store(&**broker.partitions.storage(), broker.data_dir_path(), &current) {
             Ok(()) => *stored = current,

@@ -18,16 +18,27 @@ const TOPICS: usize = 4;
 /// The snapshot of a running node's volume.
 struct Backup {
     disk: Arc<SimulatedDisk>,
-    /// The voter, and its number of starts at the time.
-    voter: Option<(VoterId, u64)>,
+    voter: Option<VoterRun>,
+}
+
+/// A voter, and its number of starts so far.
+#[derive(Clone, Copy)]
+struct VoterRun {
+    id: VoterId,
+    starts: u64,
+}
+
+/// A voter's backup that has every topic and every current directory.
+struct QuorumBackup {
+    survivor: i32,
+    disk: Arc<SimulatedDisk>,
 }
 
 /// The oldest unused backup of each node.
 pub(super) struct Backups<'a> {
     nodes: &'a Nodes,
     of_nodes: BTreeMap<i32, Backup>,
-    /// A voter's backup that has every topic and every current directory.
-    of_quorum: Option<(i32, Arc<SimulatedDisk>)>,
+    of_quorum: Option<QuorumBackup>,
 }
 
 impl<'a> Backups<'a> {
@@ -57,15 +68,15 @@ impl<'a> Backups<'a> {
             && self.nodes.are_in_sync().is_ok()
             && self.have_equal_voters()
         {
-            self.of_quorum = Some((id, snapshot()));
+            self.of_quorum = Some(QuorumBackup { survivor: id, disk: snapshot() });
         }
     }
 
-    fn voter(&self, id: i32) -> Option<(VoterId, u64)> {
+    fn voter(&self, id: i32) -> Option<VoterRun> {
         let broker = self.nodes.get(id).broker().ok()?;
         let cluster = broker.cluster.as_ref()?;
         let voter = cluster.controller.get()?.quorum.id();
-        Some((voter, cluster.voter.as_ref()?.starts.of(voter)))
+        Some(VoterRun { id: voter, starts: cluster.voter.as_ref()?.starts.of(voter) })
     }
 
     fn have_equal_voters(&self) -> bool {
@@ -80,7 +91,7 @@ impl<'a> Backups<'a> {
     /// others have noted, unless they have every entry that it loses.
     pub(super) fn can_restore(&self, id: i32, is_calm: bool) -> bool {
         let Some(backup) = self.of_nodes.get(&id) else { return false };
-        let Some((voter, starts)) = backup.voter else { return true };
+        let Some(VoterRun { id: voter, starts }) = backup.voter else { return true };
         let knows_later_start = |other| {
             let broker = self.nodes.get(other).broker();
             broker.is_ok_and(|broker| {
@@ -106,7 +117,7 @@ impl<'a> Backups<'a> {
 
     /// Follows the manual after all voters have lost their logs, with a survivor that has missed every recent change.
     pub(super) fn recover_quorum(&mut self, sim: &mut Sim<'_>) {
-        let (survivor, backup) = self.of_quorum.take().unwrap();
+        let QuorumBackup { survivor, disk: backup } = self.of_quorum.take().unwrap();
         // The manual forbids starting a voter with its old log.
         self.of_nodes.clear();
         let directory = Path::new(DATA_DIR).join(DIRECTORY);

@@ -52,6 +52,12 @@ impl Fault {
     }
 }
 
+/// The node whose disk is the only fault, and the time by which others must lead its partitions.
+struct Failover {
+    node_id: i32,
+    due: Duration,
+}
+
 /// The faults of one run.
 pub(super) struct Faults<'a> {
     nodes: &'a Nodes,
@@ -62,8 +68,7 @@ pub(super) struct Faults<'a> {
     /// Whether a node has lost data, and the cluster has not been in sync since.
     has_lost_data: bool,
     backups: Backups<'a>,
-    /// The node whose disk is the only fault, and the time by which others must lead its partitions.
-    failover_due: Option<(i32, Duration)>,
+    failover: Option<Failover>,
     count: usize,
 }
 
@@ -76,7 +81,7 @@ impl<'a> Faults<'a> {
             next_at: Duration::ZERO,
             has_lost_data: false,
             backups: Backups::new(nodes),
-            failover_due: None,
+            failover: None,
             count: 0,
         }
     }
@@ -88,8 +93,8 @@ impl<'a> Faults<'a> {
     /// Ends the faults that are due, and sometimes starts new ones.
     pub(super) fn step(&mut self, sim: &mut Sim<'_>) -> Result<(), String> {
         let now = sim.elapsed();
-        if let Some((id, _)) = self.failover_due.take_if(|(_, due)| *due <= now) {
-            self.nodes.have_replaced(id)?;
+        if let Some(failover) = self.failover.take_if(|failover| failover.due <= now) {
+            self.nodes.have_replaced(failover.node_id)?;
         }
         let due: Vec<_> = self.active.extract_if(.., |(.., end)| *end <= now).collect();
         due.into_iter().for_each(|(fault, id, _)| self.end(sim, fault, id));
@@ -192,7 +197,7 @@ impl<'a> Faults<'a> {
         let mut end = sim.elapsed() + Duration::from_millis(self.random.below(longest_ms));
         if matches!(fault, Fault::FullDisk | Fault::HangingDisk) && is_calm && self.random.below(2) == 0 {
             end = sim.elapsed() + FAILOVER_TIME;
-            self.failover_due = Some((id, end));
+            self.failover = Some(Failover { node_id: id, due: end });
             self.next_at = end;
         }
         self.active.push((fault, id, end));

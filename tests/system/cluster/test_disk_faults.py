@@ -3,6 +3,7 @@
 import contextlib
 import json
 import resource
+import shutil
 import time
 from pathlib import Path
 
@@ -84,14 +85,16 @@ class DiskFaultTest(ClusterCase):
 
     def test_deleting_a_topic_ends_a_full_disk_on_every_node(self) -> None:
         self.start_on_small_disks()
-        self.clients.create_topic("events", 3)
+        # The last disk to fill is the leader's. A new leader could hide the latest records while it is alone.
+        self.create_led_by(self.cluster[3])
         self.clients.create_topic("large", 1)
         values = self.clients.produce("events", numbered("before", 10))
         self.clients.produce("large", [f"{number}" + "x" * 500_000 for number in range(20)])
         for node in self.cluster:
             fill_own_disk(node)
-        for node in self.cluster:
             node.wait_for_symptom("is full")
+            if node.id != 3:
+                self.wait_until_replaced(node)
         self.clients.require_values("events", values)
         self.succeed("topic", "delete", "large")
         self.cluster.wait_until_healthy()
@@ -122,6 +125,59 @@ class DiskFaultTest(ClusterCase):
         node.wait_for_symptom("cannot open partition 0 of topic events")
         obstacle.unlink()
         self.require_repaired(values)
+
+    def test_replica_that_cannot_be_created_does_not_block_an_election(self) -> None:
+        cluster = self.define(3).start()
+        (cluster[3].data_directory / "events-0").touch()
+        self.create_led_by(cluster[1])
+        values = self.clients.produce("events", numbered("record", 10))
+        self.wait_until_replaced(cluster[3])
+        for node_id in (1, 2):
+            cluster[node_id].kill()
+        for node_id in (1, 2):
+            cluster[node_id].launch()
+        self.clients.require_values("events", values)
+
+    def restart_with_unreadable_log(self, node: Node) -> Path:
+        """Returns the directory of the log."""
+        node.stop()
+        marker = node.data_directory / "events-0" / "partition.metadata"
+        marker.rename(marker.with_name("saved"))
+        marker.mkdir()
+        node.start()
+        node.wait_for_symptom("cannot open partition 0 of topic events")
+        return marker.parent
+
+    @pytest.mark.short
+    def test_unreadable_replica_does_not_replace_the_readable_one(self) -> None:
+        cluster = self.define(3).start()
+        self.clients.create_topic("events", [[1, 3]])
+        values = self.clients.produce("events", numbered("record", 10))
+        directory = self.restart_with_unreadable_log(cluster[3])
+        cluster[1].stop()
+        shutil.rmtree(directory)
+        cluster[1].start()
+        self.require_repaired(values)
+
+    def test_only_replica_is_offline_while_it_is_unreadable(self) -> None:
+        cluster = self.define(3).start()
+        self.clients.create_topic("events", [[3]])
+        values = self.clients.produce("events", numbered("record", 10))
+        directory = self.restart_with_unreadable_log(cluster[3])
+        self.wait_for_status("1 offline partition")
+        (directory / "partition.metadata").rmdir()
+        (directory / "saved").rename(directory / "partition.metadata")
+        self.clients.require_values("events", values)
+
+        # The loss of the directory is still noticed after a run in which the log was never open.
+        self.restart_with_unreadable_log(cluster[3])
+        cluster[3].stop()
+        cluster[3].start()
+        shutil.rmtree(directory)
+        cluster[3].wait_for_log("repairing a replica")
+        eventually(cluster[3].require_ready)
+        self.wait_for_status("1 offline partition")
+        eventually(lambda: self.succeed("cluster", "elect-unclean", "events", "--yes"))
 
     @pytest.mark.short
     def test_hanging_disk_of_the_active_controller(self) -> None:
@@ -192,6 +248,20 @@ class DiskFaultTest(ClusterCase):
             eventually(self.require_identical_logs)
             self.assertEqual(node.metric("tidemill_log_damaged_batches"), 0)
         self.require_repaired(values)
+
+    def test_corrupt_replicas_stay_while_writes_need_them(self) -> None:
+        cluster = self.define(3, {"log.scrub.interval.ms": 200}).start()
+        self.clients.create_topic("events", [[1, 2]])
+        self.clients.produce("events", ["x" * 1000])
+        self.clients.produce("events", ["y" * 1000])
+        for node_id, position in [(1, 500), (2, 1500)]:
+            flip_byte(cluster[node_id].data_directory / "events-0" / f"{0:020}.log", position)
+        for node_id in (1, 2):
+            cluster[node_id].wait_for_log("a stored batch is corrupt")
+            cluster[node_id].wait_for_log("replicas have stepped down")
+            self.assertIn("corrupt records", cluster[node_id].get("/health/ready").text)
+        self.clients.produce("events", ["later"])
+        self.assertCountEqual(self.clients.partitions("events")[0].isr, [1, 2])
 
     def test_corruption_that_prevents_opening_the_log(self) -> None:
         node = self.define(3).start()[1]

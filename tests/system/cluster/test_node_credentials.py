@@ -96,6 +96,22 @@ class NodeCredentialsTest(ClusterCase):
         self.start_standalone("admin")
         self.clients.require_values("events", values)
 
+    def test_deleted_initial_user_cannot_log_in_to_a_starting_voter(self) -> None:
+        self.define_secured(3)
+        cluster = self.cluster
+        cluster.settings[INITIAL] = credentials("admin", "node", "former")
+        cluster.settings["super.users"] += ";User:former"
+        cluster.start()
+        self.succeed("user", "delete", "former")
+        for node in cluster:
+            node.stop()
+        # Without a quorum, node 1 has only its own log.
+        cluster[2].wipe()
+        cluster[2].settings = node_login("former")
+        for node_id in (1, 2):
+            cluster[node_id].launch()
+        cluster[2].wait_for_symptom("authentication failed")
+
     def test_new_cluster_waits_until_it_would_store_the_user_of_the_nodes(self) -> None:
         self.define_secured(3)
         self.cluster.settings[INITIAL] = credentials("admin")

@@ -1,6 +1,7 @@
 """Backups, restores, the recovery of a quorum, and directories that the metadata does not explain."""
 
 import shutil
+from pathlib import Path
 
 import pytest
 
@@ -65,6 +66,39 @@ class RestoreTest(ClusterCase):
         self.assertEqual(epochs, sorted(epochs))
         segment = cluster[2].data_directory / "forgotten-0-stray" / f"{0:020}.log"
         self.assertIn(b"salvage me", segment.read_bytes())
+
+    def test_partition_whose_move_the_recovery_forgot_is_offline_until_it_is_salvaged(self) -> None:
+        self.start_separate_roles([7, 8, 9])
+        cluster = self.cluster
+        self.clients.create_topic("events", [[1]])
+        values = self.clients.produce("events", numbered("record", 5))
+        cluster[9].stop()
+        eventually(lambda: self.require_needed_for_quorum(cluster[8]))
+        self.succeed("cluster", "decommission", 1)
+        eventually(lambda: require("events-0" not in directories(cluster[1]), "the replica is still there"))
+        self.stop_all()
+        cluster[7].wipe()
+        cluster[8].wipe()
+
+        recover_quorum(cluster[9])
+        self.add_voters(7, 8)
+        cluster[1].wait_for_log("repairing a replica")
+        cluster[1].stop()
+        (stray,) = eventually(lambda: self.require_strays("events-0"))
+        shutil.rmtree(cluster[1].data_directory / "events-0", ignore_errors=True)
+        shutil.copytree(stray, cluster[1].data_directory / "events-0")
+        cluster[1].start()
+        self.wait_for_status("1 offline partition: events-0")
+        eventually(lambda: self.succeed("cluster", "elect-unclean", "events", "--yes"))
+        self.clients.require_values("events", values)
+
+    def require_needed_for_quorum(self, voter: Node) -> None:
+        require("majority" in voter.get("/health/stoppable").expect(503).text, "another obstacle")
+
+    def require_strays(self, partition: str) -> list[Path]:
+        found = list(self.cluster.directory.glob(f"*/data/{partition}-stray"))
+        require(found, "no node has a stray directory")
+        return found
 
     def test_brokers_stop_when_only_the_controller_is_restored(self) -> None:
         self.start_separate_roles([9])

@@ -87,7 +87,7 @@ impl Cluster {
         let offline_epoch = self.state().leader_epoch;
         let ends = end_offsets
             .iter()
-            .map(|&(id, end_offset)| (id, LogEnd { offline_epoch, last_epoch: Some(0), end_offset }));
+            .map(|&(id, end_offset)| (id, Some(LogEnd { offline_epoch, last_epoch: Some(0), end_offset })));
         let log_ends = LogEnds::from([(KEY, ends.collect())]);
         self.commit(|image| elect_longest_log(image, &log_ends, |_| is_unclean));
     }
