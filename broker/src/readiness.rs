@@ -44,7 +44,8 @@ pub(crate) fn ready(broker: &BrokerState) -> Findings {
         // A corrupt log that no other replica can replace continues to serve.
         let is_withdrawn =
             broker.cluster.as_ref().is_some_and(|cluster| cluster.withdrawn.borrow().contains(&id));
-        let is_serving = broker.partitions.get(id).is_some_and(|open| !open.has_failed()) && !is_withdrawn;
+        let is_serving =
+            broker.partitions.get(id).is_some_and(|open| !open.rejects_writes()) && !is_withdrawn;
         let list = if fault.kind == FaultKind::Corrupt && is_serving { &mut corrupt } else { &mut rejecting };
         list.push(fault.cause);
     }
@@ -65,6 +66,9 @@ pub(crate) fn in_sync(broker: &BrokerState) -> Findings {
             && !state.adding.contains(&own)
     });
     findings.obstacles.extend(summary("replicas are not in sync", &behind));
+    let offline =
+        partitions_where(broker, |state, _| state.leader.is_none() && state.replicas.contains(&own));
+    findings.remarks.extend(summary("partitions have no leader", &offline));
     if let Some(cluster) = broker.cluster.as_ref().filter(|cluster| cluster.config.is_controller) {
         let is_behind = cluster.controller.get().is_none_or(|controller| {
             // A controller that is not meant to vote has nothing to catch up with.

@@ -30,7 +30,10 @@ pub fn random_cluster_id() -> String {
 pub fn recover_quorum(data_dir: &Path) -> Result<i32, StartError> {
     let storage: Arc<dyn Storage> = Arc::new(Disk::new(16));
     if storage.list(&data_dir.join(DIRECTORY)).is_err() {
-        return Err(metadata_error(data_dir, "it is not the data directory of a controller"));
+        return Err(metadata_error(
+            data_dir,
+            format!("it is not the data directory of a controller, because it has no {DIRECTORY}"),
+        ));
     }
     let _lock = DirectoryLock::acquire(data_dir)?;
     let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());

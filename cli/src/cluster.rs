@@ -3,6 +3,7 @@
 mod moves;
 mod status;
 
+use std::collections::BTreeSet;
 use std::process::ExitCode;
 
 use anyhow::ensure;
@@ -103,7 +104,7 @@ pub(crate) fn run(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {
         }
         ClusterCommand::AddVoter { id, connection } => {
             connection.admin()?.add_voter(*id)?;
-            eprintln!("node {id} is a voter; add it to controller.quorum.voters on all nodes");
+            eprintln!("node {id} is a voter; controller.quorum.voters must list it on all nodes");
         }
         ClusterCommand::RemoveVoter { id, connection } => {
             connection.admin()?.remove_voter(*id)?;
@@ -121,9 +122,19 @@ fn elect_unclean(admin: &BlockingAdmin, name: Option<&str>, is_confirmed: bool) 
         ensure!(!topics.is_empty(), "topic {name} does not exist");
     }
     let mut offline = Vec::new();
+    let mut absent: BTreeSet<i32> = BTreeSet::new();
     for topic in &topics {
         let leaderless = topic.partitions.iter().filter(|partition| partition.leader.is_none());
-        offline.extend(leaderless.map(|partition| TopicPartition::new(&*topic.name, partition.partition)));
+        for partition in leaderless {
+            offline.push(TopicPartition::new(&*topic.name, partition.partition));
+            absent.extend(&partition.replicas);
+        }
+    }
+    for broker in admin.describe_cluster()?.brokers {
+        absent.remove(&broker.node_id);
+    }
+    for id in absent {
+        eprintln!("warning: broker {id} is not running, so records that only it has would be lost");
     }
     let scope = name.map_or_else(|| "the cluster".to_owned(), |name| format!("topic {name}"));
     let count = output::counted(offline.len() as u64, "partition");

@@ -20,7 +20,10 @@ pub(crate) const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ControllerError {
     /// No voter served the request. It may still take effect.
-    #[error("no quorum: no voter serves this node as the active controller; {voters}")]
+    #[error(
+        "no quorum: no voter serves this node as the active controller; {voters}. A majority of the voters must run; if \
+         that many have lost or restored their disks, see `tidemill storage recover-quorum --help`"
+    )]
     NoQuorum { voters: String },
     /// The active controller declined.
     #[error("the controller rejects this node's request: {0}")]

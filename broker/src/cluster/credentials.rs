@@ -8,6 +8,7 @@ use tidemill_access::{
 };
 use tidemill_credentials::{SaltedPassword, ScramHash};
 
+use super::health::Problem;
 use super::node::Cluster;
 use crate::catalog::change::Change;
 use crate::catalog::image::MetadataImage;
@@ -47,6 +48,33 @@ pub(crate) fn check_login(peers: &Peers, image: &MetadataImage) -> Result<(), Lo
     }
 }
 
+/// Returns the connections on which this node logs in to others.
+fn outgoing(cluster: &Cluster) -> impl Iterator<Item = &Peers> {
+    cluster.broker.iter().map(|role| &role.peers).chain([cluster.control.peers()])
+}
+
+/// Returns whether this node logs in to others with a SCRAM credential.
+pub(crate) fn logs_in_with(cluster: &Cluster, user: &str, hash: ScramHash) -> bool {
+    outgoing(cluster).any(|peers| {
+        let credentials = peers.security().current();
+        credentials.login.as_ref().is_some_and(|login| login.username == user && login.scram == Some(hash))
+    })
+}
+
+/// Reports a login that `image` rejects. Open connections continue, so nothing else would fail before the next restart.
+pub(super) fn report_rejected_login(cluster: &Cluster, image: &MetadataImage) {
+    let Err(LoginError::UnknownUser { user, .. } | LoginError::WrongPassword { user, .. }) =
+        outgoing(cluster).try_for_each(|peers| check_login(peers, image))
+    else {
+        return cluster.health.clear(Problem::Login);
+    };
+    let message = format!(
+        "other nodes reject this node's login as {user}; set that user's password as in sasl.jaas.config, or restart all \
+         nodes with the login of a super user that the cluster has"
+    );
+    cluster.health.report(Problem::Login, message);
+}
+
 /// Returns the metadata with which a standalone broker starts a cluster: its own, and the configured initial credentials
 /// that it has never had. Fails if this node could not log in to that cluster.
 pub(super) fn for_growth(
@@ -60,7 +88,7 @@ pub(super) fn for_growth(
         !matches!(change, Change::ScramCredentialChanged { user, mechanism, .. } if past.contains(&(user.clone(), mechanism.0)))
     });
     let image = metadata.image().after(&added)?;
-    for peers in cluster.broker.iter().map(|role| &role.peers).chain([cluster.control.peers()]) {
+    for peers in outgoing(cluster) {
         check_login(peers, &image).map_err(|error| format!("this node cannot start a cluster: {error}"))?;
     }
     Ok(image)

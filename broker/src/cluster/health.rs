@@ -19,6 +19,8 @@ pub(crate) enum Problem {
     Quorum,
     /// This broker cannot register or send heartbeats.
     Registration,
+    /// The cluster's users do not include this node's login.
+    Login,
     /// A replica cannot be opened.
     Replicas,
     /// The configured voters are not the actual ones. The node is ready nevertheless.

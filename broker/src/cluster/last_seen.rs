@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use tidemill_log::Storage;
 
 use crate::catalog::recovery;
+use crate::disk::space::with_reserve;
 use crate::json_file::{self, JsonFileError};
 
 const FILE: &str = "last-seen.json";
@@ -38,7 +39,7 @@ impl LastSeen {
 /// The file and its current content.
 pub(crate) struct LastSeenFile {
     storage: Arc<dyn Storage>,
-    path: PathBuf,
+    data_dir: PathBuf,
     content: Mutex<LastSeen>,
     /// Held during a write, which readers do not wait for.
     writing: Mutex<()>,
@@ -47,9 +48,13 @@ pub(crate) struct LastSeenFile {
 impl LastSeenFile {
     /// Reads the file. A directory of release 0.2 has none.
     pub(crate) fn open(storage: Arc<dyn Storage>, data_dir: &Path) -> Result<Self, JsonFileError> {
-        let path = data_dir.join(FILE);
-        let content = json_file::load(&*storage, &path)?.unwrap_or_default();
-        Ok(Self { storage, path, content: Mutex::new(content), writing: Mutex::default() })
+        let content = json_file::load(&*storage, &data_dir.join(FILE))?.unwrap_or_default();
+        Ok(Self {
+            storage,
+            data_dir: data_dir.to_owned(),
+            content: Mutex::new(content),
+            writing: Mutex::default(),
+        })
     }
 
     pub(crate) fn get(&self) -> LastSeen {
@@ -62,7 +67,9 @@ impl LastSeenFile {
         let mut content = self.get();
         edit(&mut content);
         if content != self.get() {
-            json_file::store(&*self.storage, &self.path, &content)?;
+            with_reserve(&self.data_dir, || {
+                json_file::store(&*self.storage, &self.data_dir.join(FILE), &content)
+            })?;
             *self.content.lock() = content;
         }
         Ok(())

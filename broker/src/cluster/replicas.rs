@@ -7,13 +7,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use super::credentials;
 use super::health::Problem;
 use super::node::{Cluster, Startup};
 use crate::broker_state::BrokerState;
 use crate::catalog::image::MetadataImage;
 use crate::catalog::recovery;
 use crate::coordinators;
-use crate::disk::space::release_reserve;
 use crate::environment::blocking;
 use crate::error_chain::chain;
 use crate::partition::directories::Opening;
@@ -38,7 +38,7 @@ pub(crate) async fn run(broker: &BrokerState, cluster: &Cluster) {
         let image = Arc::clone(&committed.borrow_and_update());
         let registered = image.brokers().get(&broker.node_id).map(|own| own.epoch);
         let epoch = epochs.borrow_and_update().filter(|epoch| Some(*epoch) == registered);
-        let is_recorded = epoch.is_none_or(|epoch| record_epoch(broker, cluster, epoch));
+        let is_recorded = epoch.is_none_or(|epoch| record_epoch(cluster, epoch));
         let epoch = epoch.filter(|_| is_recorded);
         if image.quorum_id().is_some() {
             let followed = blocking(|| applied.follow(broker, cluster, &image, epoch));
@@ -53,6 +53,11 @@ pub(crate) async fn run(broker: &BrokerState, cluster: &Cluster) {
             broker.forget_deleted_topics(&before, &image).await;
             broker.metadata.publish(Arc::clone(&image));
             blocking(|| broker.reload_listeners_if_altered(&before, &image));
+            if before.security().credentials != image.security().credentials
+                || image.alters_broker(&before, broker.node_id)
+            {
+                blocking(|| credentials::report_rejected_login(cluster, &image));
+            }
             cluster.applied_epoch.send_if_modified(|applied| std::mem::replace(applied, epoch) != epoch);
             if is_ready {
                 cluster
@@ -70,7 +75,7 @@ pub(crate) async fn run(broker: &BrokerState, cluster: &Cluster) {
 }
 
 /// Stores the broker epoch before the broker can become active in it, and returns whether that succeeded.
-fn record_epoch(broker: &BrokerState, cluster: &Cluster, epoch: i64) -> bool {
+fn record_epoch(cluster: &Cluster, epoch: i64) -> bool {
     let Some(role) = cluster.broker.as_ref().filter(|role| role.last_seen.get().broker_epoch != Some(epoch))
     else {
         return true;
@@ -83,7 +88,6 @@ fn record_epoch(broker: &BrokerState, cluster: &Cluster, epoch: i64) -> bool {
     });
     if let Err(error) = &stored {
         cluster.health.report(Problem::Replicas, chain(error));
-        blocking(|| release_reserve(broker.data_dir_path()));
     }
     stored.is_ok()
 }

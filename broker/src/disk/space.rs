@@ -4,6 +4,7 @@
 //! The file is deleted when the metadata log opens or runs out of space, and is then reallocated from the
 //! remaining space.
 
+use std::error::Error;
 use std::fs::{self, OpenOptions};
 use std::io;
 use std::path::Path;
@@ -14,6 +15,7 @@ use rustix::fs::{FallocateFlags, fallocate, statvfs};
 use tokio::sync::watch;
 
 use super::watch::{DiskWatch, is_out_of_space};
+use crate::error_chain::io_cause;
 
 /// A file system with fewer usable bytes counts as full, in the log and in health checks.
 pub const FULL_DISK_BYTES: i64 = 1 << 20;
@@ -54,10 +56,14 @@ pub(crate) fn release_reserve(data_dir: &Path) {
 
 /// Runs `work`, and lends it the reserve if it runs out of space. Producers can take any freed space, so a small part is
 /// tried first, and the rest is allocated again at once.
-pub(crate) fn with_reserve<T>(data_dir: &Path, mut work: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+pub(crate) fn with_reserve<T, E: Error + 'static>(
+    data_dir: &Path,
+    mut work: impl FnMut() -> Result<T, E>,
+) -> Result<T, E> {
     let mut result = work();
     for loan_bytes in [SMALL_LOAN_BYTES, RESERVE_BYTES] {
-        if !result.as_ref().is_err_and(is_out_of_space) || shrink_reserve(data_dir, loan_bytes).is_err() {
+        let lacks_space = result.as_ref().is_err_and(|error| io_cause(error).is_some_and(is_out_of_space));
+        if !lacks_space || shrink_reserve(data_dir, loan_bytes).is_err() {
             break;
         }
         result = work();

@@ -17,6 +17,7 @@ use super::refusal::{Refusal, code_and_message, commit_entries};
 use crate::broker_state::BrokerState;
 use crate::catalog::change::Change;
 use crate::catalog::image::MetadataImage;
+use crate::cluster::credentials;
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=0;
 
@@ -42,7 +43,7 @@ pub(super) async fn handle(
         if user.is_empty() {
             return Err(Refusal::new(ErrorCode::UnacceptableCredential, "the user name is empty"));
         }
-        let deletions = alterations.deletions.iter().map(|deletion| delete(image, deletion));
+        let deletions = alterations.deletions.iter().map(|deletion| delete(broker, image, deletion));
         let changes: Vec<Change> =
             deletions.chain(alterations.upsertions.iter().copied().map(upsert)).collect::<Result<_, _>>()?;
         if changes.len() > 1 {
@@ -64,13 +65,25 @@ pub(super) async fn handle(
     }
 }
 
-fn delete(image: &MetadataImage, deletion: &ScramCredentialDeletion) -> Result<Change, Refusal> {
+fn delete(
+    broker: &BrokerState,
+    image: &MetadataImage,
+    deletion: &ScramCredentialDeletion,
+) -> Result<Change, Refusal> {
     let hash = ScramHash::from_code(deletion.mechanism).ok_or(ErrorCode::UnsupportedSaslMechanism)?;
     if !image.security().credentials.get(&deletion.name).is_some_and(|own| own.contains_key(&hash)) {
         return Err(Refusal::new(
             ErrorCode::ResourceNotFound,
             format!("the user has no {} credential", hash.mechanism()),
         ));
+    }
+    if broker.cluster.as_ref().is_some_and(|cluster| credentials::logs_in_with(cluster, &deletion.name, hash))
+    {
+        let message = format!(
+            "node {} logs in to other nodes as this user; first restart all nodes with another user in sasl.jaas.config",
+            broker.node_id
+        );
+        return Err(Refusal::new(ErrorCode::InvalidRequest, message));
     }
     Ok(Change::scram_credential(&deletion.name, hash, None))
 }

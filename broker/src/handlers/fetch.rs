@@ -125,6 +125,7 @@ async fn read(
     let wait = request.max_wait_ms > 0 && min_bytes > 0 && has_partitions;
     let reader = FetchReader::new(broker, context.version, request);
     let limit = broker.config.network.fetch_max_bytes.min(u32::try_from(request.max_bytes).unwrap_or(0));
+    let mut is_last_round = !wait;
     let mut round = loop {
         if wait || selection.is_in_session() {
             let targets = selection.topics.iter().flat_map(|topic| &topic.targets);
@@ -133,8 +134,12 @@ async fn read(
             }
         }
         let round = read_all(&reader, limit, &mut selection.topics);
-        let done = !wait || round.urgent || round.size_bytes >= min_bytes;
-        if done || !may_find_more(broker, &selection.waiter, deadline).await {
+        if is_last_round || round.urgent || round.size_bytes >= min_bytes {
+            break round;
+        }
+        is_last_round = !may_find_more(broker, &selection.waiter, deadline).await;
+        // A new high watermark does not end a follower's wait, but its response must have it.
+        if is_last_round && !(selection.is_in_session() && selection.waiter.has_woken()) {
             break round;
         }
         selection.add_changed();

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use tidemill_environment::Now;
 use tidemill_log::{
-    CheckpointError, LogConfig, MaintenanceError, OpenError, OpenOptions, PartitionLog, PartitionMetadata,
-    PartitionMetadataError, RecoveryReport, Storage, StorageError, deleted_directory_name,
+    ACCEPT_DATA_LOSS, CheckpointError, LogConfig, MaintenanceError, OpenError, OpenOptions, PartitionLog,
+    PartitionMetadata, PartitionMetadataError, RecoveryReport, Storage, StorageError, deleted_directory_name,
     partition_directory_name,
 };
 use tidemill_protocol::Uuid;
@@ -132,6 +132,9 @@ impl Directories {
         let storage = Arc::clone(&self.storage);
         let (mut log, report) = match opening {
             Opening::New => PartitionLog::open(storage, &path, config, OpenOptions { clean: true }, now),
+            Opening::Replica { clean, .. } if self.must_be_complete(topic, index) => {
+                PartitionLog::open_complete(storage, &path, config, OpenOptions { clean }, now)
+            }
             Opening::Replica { clean, .. } => {
                 PartitionLog::open(storage, &path, config, OpenOptions { clean }, now)
             }
@@ -147,6 +150,19 @@ impl Directories {
             log.truncate_to(end_offset, now)?;
         }
         Ok(log)
+    }
+
+    /// Returns whether a replica with missing segments must be copied from another. The operator can accept the loss only
+    /// while no other replica leads.
+    fn must_be_complete(&self, topic: &TopicImage, index: i32) -> bool {
+        let Some(state) = topic.partition(index).filter(|state| state.replicas.len() > 1) else {
+            return false;
+        };
+        let has_marker = || {
+            let entries = self.storage.list(&self.path_of(&topic.name, index));
+            entries.is_ok_and(|entries| entries.iter().any(|entry| entry.name == ACCEPT_DATA_LOSS))
+        };
+        state.leader.is_some() || !has_marker()
     }
 
     /// Returns whether the directory is marked with the topic's id. For a new partition, removes the remains of a
@@ -208,6 +224,9 @@ impl Directories {
     pub(super) fn set_aside(&self, topic: &str, id: PartitionId) -> Result<(), StorageError> {
         let path = self.path_of(topic, id.index);
         let kept = self.data_dir.join(set_aside::name_of(topic, id));
+        if self.storage.list(&path).is_err_and(|error| error.source.kind() == io::ErrorKind::NotFound) {
+            return Ok(());
+        }
         if self.storage.list(&kept).is_ok() {
             return PartitionLog::delete_directory(&*self.storage, &path);
         }

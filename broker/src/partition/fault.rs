@@ -58,8 +58,16 @@ impl Fault {
 
     /// Classifies the failure to open a log. An error of the operating system, such as a missing permission, may pass.
     pub(crate) fn of_open(error: &(dyn Error + 'static), is_content_error: bool) -> Self {
-        let is_corrupt = io_cause(error).map_or(is_content_error, is_medium_error);
+        let is_damage =
+            |cause: &io::Error| cause.kind() == io::ErrorKind::InvalidData || is_medium_error(cause);
+        let is_corrupt = io_cause(error).map_or(is_content_error, is_damage);
         Self::new(if is_corrupt { FaultKind::Corrupt } else { FaultKind::Transient }, error)
+    }
+
+    /// Classifies a failed write that has left the log as it was. A removed directory does not come back.
+    pub(crate) fn of_write(error: &(dyn Error + 'static)) -> Self {
+        let is_missing = io_cause(error).is_some_and(|cause| cause.kind() == io::ErrorKind::NotFound);
+        Self::new(if is_missing { FaultKind::Corrupt } else { FaultKind::Transient }, error)
     }
 
     /// Returns whether the fault has ended by itself.

@@ -403,6 +403,11 @@ impl Partition {
         }
     }
 
+    /// Returns whether a sync or the latest append has failed.
+    pub(crate) fn rejects_writes(&self) -> bool {
+        self.has_failed() || self.writes_fail.load(Ordering::Relaxed)
+    }
+
     /// Logs the first append that the disk rejects, and the first that succeeds afterwards.
     fn log_write_state(&self, appended: &Result<AppendedInfo, AppendError>) {
         match appended {
@@ -422,9 +427,9 @@ impl Partition {
         self.log.into_inner()
     }
 
-    fn note_failed_write(&self, log: &PartitionLog, error: &dyn std::error::Error) {
+    fn note_failed_write(&self, log: &PartitionLog, error: &(dyn std::error::Error + 'static)) {
         match log.check_writable() {
-            Ok(()) => self.note_fault(Fault::new(FaultKind::Transient, error)),
+            Ok(()) => self.note_fault(Fault::of_write(error)),
             Err(error) => self.fail(&error),
         }
     }

@@ -33,6 +33,10 @@ impl FetchWaiter {
         self.changed.notified().await;
     }
 
+    pub(crate) fn has_woken(&self) -> bool {
+        !self.partitions.lock().woken.is_empty()
+    }
+
     /// Returns the partitions that must be read again.
     pub(crate) fn take_woken(&self) -> BTreeSet<PartitionId> {
         std::mem::take(&mut self.partitions.lock().woken)

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::process::ExitCode;
 
 use serde::Serialize;
-use tidemill_client::{BlockingAdmin, ConfigResource, QuorumDescription, TopicMetadata};
+use tidemill_client::{BlockingAdmin, ConfigDescription, ConfigResource, QuorumDescription, TopicMetadata};
 
 use crate::arguments::OutputFormat;
 use crate::health::UNHEALTHY;
@@ -83,8 +83,9 @@ pub(super) fn print(admin: &BlockingAdmin, format: OutputFormat) -> anyhow::Resu
     problems.extend(down.map(|row| format!("node {} is down, cut off or starting", row.id)));
     output::print(&rows, format)?;
     let running = rows.iter().find(|row| row.broker == Some("active"));
-    if let Some(warning) = running.and_then(|row| missing_replicas(admin, row.id, &topics)) {
-        eprintln!("warning: {warning}");
+    if let Some(config) = running.and_then(|row| broker_config(admin, row.id)) {
+        let warnings = [missing_replicas(&config, &topics), missing_voters(&config, &rows)];
+        warnings.iter().flatten().for_each(|warning| eprintln!("warning: {warning}"));
     }
     problems.iter().for_each(|problem| eprintln!("unhealthy: {problem}"));
     Ok(if problems.is_empty() { ExitCode::SUCCESS } else { ExitCode::from(UNHEALTHY) })
@@ -132,11 +133,27 @@ fn partition_problems(topics: &[TopicMetadata]) -> Vec<String> {
     problems
 }
 
-/// Names the topics that have fewer replicas than a new topic would get. That may be intended, so it is not a problem.
-fn missing_replicas(admin: &BlockingAdmin, broker: i32, topics: &[TopicMetadata]) -> Option<String> {
-    // Managed clusters often deny this request.
+/// Returns `None` if the request is denied, as managed clusters often do.
+fn broker_config(admin: &BlockingAdmin, broker: i32) -> Option<ConfigDescription> {
     let (_, config) = admin.describe_configs(&[ConfigResource::broker(broker)]).ok()?.pop()?;
-    let factor: usize = config.ok()?.value("default.replication.factor")?.trim().parse().ok()?;
+    config.ok()
+}
+
+/// Reports a quorum that is smaller than configured, as after a recovery.
+fn missing_voters(config: &ConfigDescription, rows: &[NodeRow]) -> Option<String> {
+    let configured = config.value("controller.quorum.voters")?.split_terminator(',').count();
+    let actual = rows.iter().filter(|row| row.quorum.is_some_and(|role| role != "observer")).count();
+    (1..configured).contains(&actual).then(|| {
+        format!(
+            "controller.quorum.voters lists {configured} voters, but the quorum has {actual}; add the others with \
+             `tidemill cluster add-voter ID`"
+        )
+    })
+}
+
+/// Names the topics that have fewer replicas than a new topic would get. That may be intended, so it is not a problem.
+fn missing_replicas(config: &ConfigDescription, topics: &[TopicMetadata]) -> Option<String> {
+    let factor: usize = config.value("default.replication.factor")?.trim().parse().ok()?;
     let has_fewer =
         |topic: &&TopicMetadata| topic.partitions.iter().any(|partition| partition.replicas.len() < factor);
     let names: Vec<String> = topics.iter().filter(has_fewer).map(|topic| topic.name.to_string()).collect();

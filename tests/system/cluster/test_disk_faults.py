@@ -2,8 +2,10 @@
 
 import contextlib
 import json
+import os
 import resource
 import shutil
+import signal
 import time
 from pathlib import Path
 
@@ -82,6 +84,19 @@ class DiskFaultTest(ClusterCase):
             self.clients.produce("later", numbered("record", 5))
             filler.unlink()
         self.require_repaired(producer.acknowledged)
+
+    def test_node_joins_after_a_restart_on_a_full_disk(self) -> None:
+        cluster = self.define(3)
+        node = cluster[3]
+        # The loop keeps the file system while the broker restarts.
+        script = ON_SMALL_DISK.replace('exec "$0" broker', 'for run in 1 2; do setpriv --pdeathsig KILL "$0" broker; done')
+        node.command = ["unshare", "--map-root-user", "--mount", "sh", "-c", script, TIDEMILL]
+        cluster.start()
+        fill_own_disk(node)
+        node.wait_for_symptom("is full")
+        pid = node.process.pid
+        os.kill(int(Path(f"/proc/{pid}/task/{pid}/children").read_text()), signal.SIGKILL)
+        eventually(lambda: require_equal(node.log().count("READY"), 2))
 
     def test_deleting_a_topic_ends_a_full_disk_on_every_node(self) -> None:
         self.start_on_small_disks()
@@ -270,6 +285,47 @@ class DiskFaultTest(ClusterCase):
         node.stop()
         (node.data_directory / "events-0" / "tidemill-checkpoint").write_text("garbage")
         node.start()
+        eventually(self.require_identical_logs)
+        self.require_repaired(values)
+
+    def write_segments(self, count: int) -> list[str]:
+        self.clients.create_topic("events", [[1, 2, 3]], config={"segment.bytes": 1 << 20})
+        return [value for number in range(count) for value in self.clients.produce("events", [f"{number}" + "x" * 600_000])]
+
+    def test_removed_segments(self) -> None:
+        node = self.define(3).start()[1]
+        values = self.write_segments(3)
+        directory = node.data_directory / "events-0"
+        for offset, has_marker in [(0, False), (1, False), (2, False), (1, True)]:
+            node.stop()
+            (directory / f"{offset:020}.log").unlink()
+            if has_marker:
+                (directory / "accept-data-loss").touch()
+            node.start()
+            eventually(self.require_identical_logs)
+            self.require_repaired(values)
+
+    def test_oldest_segment_that_every_replica_has_lost(self) -> None:
+        cluster = self.define(3).start()
+        values = self.write_segments(3)
+        for node in cluster:
+            node.stop()
+            (node.data_directory / "events-0" / f"{0:020}.log").unlink()
+        for node in cluster:
+            node.launch()
+        for node in cluster:
+            node.wait_for_symptom("accept-data-loss")
+        self.wait_for_status("1 offline partition")
+        for node in cluster:
+            (node.data_directory / "events-0" / "accept-data-loss").touch()
+        cluster.wait_until_healthy()
+        self.clients.require_values("events", values[1:])
+
+    def test_directory_that_is_removed_while_it_is_open(self) -> None:
+        node = self.define(3).start()[1]
+        values = self.write_segments(1)
+        shutil.rmtree(node.data_directory / "events-0")
+        values += self.clients.produce("events", ["y" * 600_000])
         eventually(self.require_identical_logs)
         self.require_repaired(values)
 

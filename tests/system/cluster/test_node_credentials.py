@@ -96,6 +96,16 @@ class NodeCredentialsTest(ClusterCase):
         self.start_standalone("admin")
         self.clients.require_values("events", values)
 
+    def test_user_of_the_nodes_cannot_be_deleted_and_a_changed_password_is_reported(self) -> None:
+        self.define_secured(3)
+        cluster = self.cluster.start()
+        self.fail_with("logs in to other nodes", "user", "delete", "node")
+        succeeded(cluster.command("user", "set", "node", "--password-stdin", stdin="changed\n"))
+        for node in cluster:
+            node.wait_for_symptom("other nodes reject")
+        cluster.settings.update(node_login("node", "changed"))
+        self.restart_all()
+
     def test_deleted_initial_user_cannot_log_in_to_a_starting_voter(self) -> None:
         self.define_secured(3)
         cluster = self.cluster

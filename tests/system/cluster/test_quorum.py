@@ -86,6 +86,7 @@ class QuorumTest(ClusterCase):
             cluster[node_id].wipe()
             cluster[node_id].launch()
         self.wait_for_status("quorum")
+        cluster[2].wait_for_symptom("recover-quorum")
 
         for node in cluster:
             node.stop()
@@ -97,6 +98,7 @@ class QuorumTest(ClusterCase):
         cluster[1].launch()
         for node in cluster:
             node.wait_until_ready()
+        self.wait_for_status("controller.quorum.voters lists 3 voters, but the quorum has 1")
         for node_id in (2, 3):
             self.succeed("cluster", "add-voter", node_id)
         self.wait_for_status("3 offline partitions")

@@ -8,6 +8,9 @@
 //!
 //! A file named `accept-data-loss` in the directory turns the errors into warnings for one start. Gaps in the part of a
 //! log that has been compacted cannot be detected.
+//!
+//! A replica that can be copied from another tolerates no loss. As a leader, it would make the others delete their oldest
+//! segments too.
 
 use super::PartitionLog;
 use crate::batch_scan::ScanError;
@@ -19,6 +22,14 @@ use crate::storage::{Storage, StorageError};
 use std::io;
 use std::ops::Range;
 use std::path::Path;
+
+/// The missing segments with which a log opens.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ToleratedLoss {
+    None,
+    OldestSegments,
+    Any,
+}
 
 /// Fails unless `directory` has a segment file or the operator has accepted the loss.
 pub(super) fn require_a_segment(storage: &dyn Storage, directory: &Path) -> Result<(), StorageError> {
@@ -40,7 +51,11 @@ fn missing(path: &Path, problem: &str) -> StorageError {
 
 impl PartitionLog {
     /// Reports every range of offsets that the segments should hold and do not.
-    pub(super) fn check_for_missing_segments(&mut self, accepts_loss: bool) -> Result<(), StorageError> {
+    pub(super) fn check_for_missing_segments(
+        &mut self,
+        tolerated: ToleratedLoss,
+    ) -> Result<(), StorageError> {
+        let accepts_loss = tolerated == ToleratedLoss::Any;
         let checkpoint = self.checkpoint.written();
         if accepts_loss {
             tracing::warn!(directory = %self.directory.display(),
@@ -49,7 +64,10 @@ impl PartitionLog {
         if let Some(first) = self.segments.first()
             && first.base_offset() > checkpoint.log_start_offset
         {
-            self.report_missing(checkpoint.log_start_offset..first.base_offset(), true)?;
+            self.report_missing(
+                checkpoint.log_start_offset..first.base_offset(),
+                tolerated != ToleratedLoss::None,
+            )?;
         }
         // Without the verified offsets, a gap may come from a compaction under an earlier cleanup policy.
         let is_uncertain = checkpoint.verified.is_none();

@@ -2,7 +2,7 @@
 
 use super::append::marker_of;
 use super::maintenance::MaintenanceError;
-use super::missing_segments::require_a_segment;
+use super::missing_segments::{ToleratedLoss, require_a_segment};
 use super::sync::SyncState;
 use super::{PartitionLog, SyncError};
 use crate::batch_scan::{BatchScan, ScanError};
@@ -28,6 +28,14 @@ use tidemill_environment::Now;
 pub struct OpenOptions {
     /// The log was closed before the process ended, so its indexes and its end can be trusted.
     pub clean: bool,
+}
+
+/// The checks of an opening.
+#[derive(Debug, Clone, Copy)]
+struct Demands {
+    clean: bool,
+    /// Whether the log must have all its segments.
+    is_complete: bool,
 }
 
 /// An error opening a log. The open can be retried without loss.
@@ -67,6 +75,30 @@ impl PartitionLog {
         options: OpenOptions,
         now: Now,
     ) -> Result<(Self, RecoveryReport), OpenError> {
+        Self::open_with(storage, directory, config, Demands { clean: options.clean, is_complete: false }, now)
+    }
+
+    /// As [`Self::open`], but any missing segment is an error, even if the operator has accepted the loss.
+    ///
+    /// # Errors
+    /// [`OpenError`].
+    pub fn open_complete(
+        storage: Arc<dyn Storage>,
+        directory: &Path,
+        config: LogConfig,
+        options: OpenOptions,
+        now: Now,
+    ) -> Result<(Self, RecoveryReport), OpenError> {
+        Self::open_with(storage, directory, config, Demands { clean: options.clean, is_complete: true }, now)
+    }
+
+    fn open_with(
+        storage: Arc<dyn Storage>,
+        directory: &Path,
+        config: LogConfig,
+        demands: Demands,
+        now: Now,
+    ) -> Result<(Self, RecoveryReport), OpenError> {
         let sizes = prepare_directory(&*storage, directory)?;
         let checkpoint = CheckpointFile::open(&*storage, directory.join(CHECKPOINT))?;
         let (epochs, has_epochs) = LeaderEpochs::open(&*storage, directory.join(LEADER_EPOCHS))?;
@@ -87,14 +119,19 @@ impl PartitionLog {
             storage,
         };
         log.drop_segments_below_start()?;
-        let accepts_loss = sizes.contains_key(ACCEPT_DATA_LOSS);
+        let tolerated = match sizes.contains_key(ACCEPT_DATA_LOSS) {
+            _ if demands.is_complete => ToleratedLoss::None,
+            true => ToleratedLoss::Any,
+            false => ToleratedLoss::OldestSegments,
+        };
+        let accepts_loss = tolerated == ToleratedLoss::Any;
         let bounds = RecoveryBounds {
             recovery_point: log.checkpoint.written().recovery_point,
             index_interval_bytes: log.config.index_interval_bytes,
-            clean: options.clean && !accepts_loss,
+            clean: demands.clean && !accepts_loss,
         };
         let (report, rebuilt_from) = recover(&*log.storage, &mut log.segments, &sizes, bounds)?;
-        log.check_for_missing_segments(accepts_loss)?;
+        log.check_for_missing_segments(tolerated)?;
         log.settle_bounds(now)?;
         log.load_epochs(has_epochs, rebuilt_from)?;
         log.load_producers(now, rebuilt_from)?;
