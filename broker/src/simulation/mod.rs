@@ -195,11 +195,11 @@ fn planted_bugs_are_found() {
     // Each search starts at a seed that is known to find the bug. A change to the broker may need later seeds.
     let searches = [
         (Bug::EarlyHighWatermark, 1),
-        (Bug::MissingTruncation, 1),
-        (Bug::UnfencedCoordinator, 31),
-        (Bug::ReissuedIds, 0),
-        (Bug::TrustedBackup, 0),
-        (Bug::IgnoredStorageFailure, 0),
+        (Bug::MissingTruncation, 2),
+        (Bug::UnfencedCoordinator, 37),
+        (Bug::ReissuedIds, 40),
+        (Bug::TrustedBackup, 1),
+        (Bug::IgnoredStorageFailure, 8),
     ];
     for (bug, first_seed) in searches {
         let finding_of = |seed| Some((seed, run_apart(seed, Some(bug)).err()?));

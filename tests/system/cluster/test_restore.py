@@ -217,6 +217,7 @@ class RestoreTest(ClusterCase):
         for name in ("notes-2026", "notes-2026-stray", "do-not-delete"):
             (data / name).mkdir()
             (data / name / "a.txt").write_text(name)
+        self.wait_for_status("node 3 is down")
         self.succeed("topic", "delete", "deleted")
         node.start()
         kept = {"orders-0.bak-20261227-stray", "deleted-0.bak-1-stray", "notes-2026-stray", "notes-2026.2-stray", "do-not-delete"}
