@@ -244,7 +244,6 @@ static void shorten_timeouts(rd_kafka_conf_t *conf) {
     set(conf, "api.version.request.timeout.ms", "500");
     set(conf, "socket.connection.setup.timeout.ms", "1000");
     set(conf, "topic.metadata.refresh.interval.ms", "200");
-    set(conf, "retry.backoff.max.ms", "100");
 }
 
 static int ascending(const void *one, const void *other) {
