@@ -1,6 +1,7 @@
 //! Three nodes against three Kafka nodes: the cost of replication, the write stall after a crash, and false failovers.
 
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use rustix::process::Signal;
@@ -8,6 +9,7 @@ use rustix::process::Signal;
 use super::brokers::{KAFKA, observe};
 use crate::bench::{Bench, Plan};
 use crate::clients::Load;
+use crate::clock;
 use crate::cluster::{Cluster, IDS};
 use crate::figures::{PEAK, RESIDENT, SECONDS, Sample, cost, mebibytes};
 use crate::peers::{Durability, Side};
@@ -18,6 +20,7 @@ pub(super) const WARM_UPS: usize = 3;
 pub(super) const TOPIC: &str = "replicated";
 /// The leader of each partition.
 const LEADERS: [i32; 6] = [1, 2, 3, 1, 2, 3];
+const RESUME_TIME: Duration = Duration::from_secs(30);
 const OVERLOAD: &str = "cluster/a minute under CPU load";
 const BUSY_THREADS_PER_CORE: usize = 8;
 
@@ -152,6 +155,10 @@ pub(super) fn stall(
         Failure::Pause => node.signal(Signal::CONT)?,
     }
     let ran = ran?;
+    // A node that has just resumed answers with its former state for a moment.
+    let is_current =
+        || Ok(record_count(&cluster.admin()?, TOPIC).is_ok_and(|count| count >= RECORDS).then_some(()));
+    clock::until(RESUME_TIME, Duration::from_millis(200), is_current).context("records are missing")?;
     cluster.wait_until_in_sync()?;
     check_and_delete(cluster, RECORDS)?;
     Ok(ran.max_ms.context("the producer reports its latency")? / 1e3)
