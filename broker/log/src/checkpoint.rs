@@ -112,6 +112,20 @@ impl CheckpointFile {
         self.write(storage, &mut state, checkpoint)
     }
 
+    /// Sets the log start offset in memory; the next write or [`Self::store_deferred`] stores it.
+    pub(crate) fn defer_log_start(&self, log_start_offset: i64) {
+        let mut state = self.state();
+        state.written.log_start_offset = log_start_offset;
+        state.is_certain = false;
+    }
+
+    /// Stores the deferred values, if there are any; durable on return.
+    pub(crate) fn store_deferred(&self, storage: &dyn Storage) -> Result<(), StorageError> {
+        let mut state = self.state();
+        let checkpoint = state.written;
+        self.write(storage, &mut state, checkpoint)
+    }
+
     /// Stores the verified offsets; durable on return.
     pub(crate) fn set_verified(&self, storage: &dyn Storage, verified: Verified) -> Result<(), StorageError> {
         let mut state = self.state();

@@ -1,5 +1,6 @@
 //! A broker's session with the controller: registration, heartbeats and controlled shutdown (KIP-631).
 
+use std::cmp::Reverse;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -11,6 +12,7 @@ use crate::broker_state::BrokerState;
 use crate::data_dir::random_id;
 use crate::environment::blocking;
 use crate::error_chain::chain;
+use crate::partition::fault::FaultKind;
 use crate::partition::partition::Role;
 use crate::peer::messages::{ControllerRequest, Heartbeat, LogEnd, PartitionKey, Register, Rejection};
 
@@ -134,14 +136,18 @@ fn heartbeat(broker: &BrokerState, cluster: &Cluster, epoch: i64) -> Heartbeat {
     let is_ready = !wants_fence && *cluster.applied_epoch.borrow() == Some(epoch);
     let is_shutting_down = cluster.is_shutting_down.load(Ordering::Acquire);
     let log_ends = if is_ready { offline_log_ends(broker) } else { Vec::new() };
-    let unopened = unopened_offline_replicas(broker);
+    let unopened = unopened_candidates(broker);
     Heartbeat { broker: broker.node_id, epoch, is_ready, is_shutting_down, wants_fence, log_ends, unopened }
 }
 
-fn unopened_offline_replicas(broker: &BrokerState) -> Vec<PartitionKey> {
+fn unopened_candidates(broker: &BrokerState) -> Vec<PartitionKey> {
     let image = broker.metadata.image();
     let mut replicas = broker.partitions.unopened();
-    replicas.retain(|id| image.partition(id.topic_id, id.index).is_some_and(|state| state.leader.is_none()));
+    replicas.retain(|id| {
+        image
+            .partition(id.topic_id, id.index)
+            .is_some_and(|state| state.leader.is_none() || state.elr.contains(&broker.node_id))
+    });
     replicas.into_iter().map(PartitionKey::from).collect()
 }
 
@@ -153,10 +159,12 @@ fn offline_log_ends(broker: &BrokerState) -> Vec<(PartitionKey, LogEnd)> {
         let id = partition.id();
         let offline_epoch =
             image.partition(id.topic_id, id.index).filter(|state| state.leader.is_none())?.leader_epoch;
+        let is_corrupt = Reverse(partition.fault().is_some_and(|fault| fault.kind == FaultKind::Corrupt));
         let end = partition.with_log(|log| LogEnd {
             offline_epoch,
             last_epoch: log.latest_epoch(),
             end_offset: log.end_offset(),
+            is_corrupt,
         });
         Some((id.into(), end))
     })

@@ -112,8 +112,14 @@ pub(super) fn registered(image: &MetadataImage, id: i32, epoch: i64) -> Result<&
     if broker.epoch == epoch { Ok(broker) } else { Err(Rejection::StaleEpoch) }
 }
 
-/// Fences or unfences a broker, and moves the leaders accordingly. A broker that has shut down stays so.
-pub(super) fn set_status(image: &MetadataImage, id: i32, status: BrokerStatus) -> Vec<Change> {
+/// Fences or unfences a broker, and moves the leaders accordingly. A broker that has shut down stays so. Its
+/// `unopened` replicas are no longer eligible.
+pub(super) fn set_status(
+    image: &MetadataImage,
+    id: i32,
+    status: BrokerStatus,
+    unopened: &[PartitionKey],
+) -> Vec<Change> {
     let changeable =
         image.brokers().get(&id).filter(|known| ![status, BrokerStatus::ShutDown].contains(&known.status));
     let Some(known) = changeable else { return Vec::new() };
@@ -122,7 +128,12 @@ pub(super) fn set_status(image: &MetadataImage, id: i32, status: BrokerStatus) -
         broker.active_epoch = Some(broker.epoch);
     }
     let changed = Change::BrokerChanged { id, broker: Some(broker) };
-    with_partitions(image, vec![changed], |state| state.replicas.contains(&id), |_| {})
+    let withdraw = |change: &mut PartitionChange<'_>| {
+        if unopened.contains(&key_of(change)) {
+            change.note_unclean_shutdown(id);
+        }
+    };
+    with_partitions(image, vec![changed], |state| state.replicas.contains(&id), withdraw)
 }
 
 /// Applies a leader's ISR proposals. Outdated ones are ignored.

@@ -87,7 +87,7 @@ async fn fence_if_dead(controller: &Controller, id: i32, address: &Address) -> R
         }
         tracing::warn!(broker = id, "fencing a broker that has sent no heartbeat for {limit:?}");
         controller.sessions.lock().end(id);
-        Ok(decisions::set_status(image, id, BrokerStatus::Fenced))
+        Ok(decisions::set_status(image, id, BrokerStatus::Fenced, &[]))
     });
     fenced.await.map(drop)
 }

@@ -12,6 +12,7 @@ use tidemill_protocol::ErrorCode;
 
 use crate::broker_state::BrokerState;
 use crate::catalog::cluster::Address;
+use crate::catalog::recovery;
 use crate::cluster::controller_client::RETRY_BACKOFF;
 use crate::cluster::health::Problem;
 use crate::cluster::node::{Cluster, VoterRole};
@@ -41,16 +42,20 @@ struct Responses {
 
 /// Returns this controller's answer to [`PeerRequest::ReportStarts`].
 pub(crate) fn note_starts(broker: &BrokerState, role: &VoterRole, report: StartsReport) -> KnownStarts {
-    let StartsReport { voter, starts, began_empty } = report;
+    let StartsReport { voter, starts, copied_offset } = report;
     let known = role.starts.of(voter);
+    let controller = broker.cluster.as_ref().and_then(|cluster| cluster.controller.get());
+    let own_offset = controller.map(|controller| controller.quorum.metadata().image().end_offset());
+    let is_new = copied_offset.is_some_and(|copied| {
+        copied == 0 || own_offset.is_some_and(|own| recovery::generation(copied) >= recovery::generation(own))
+    });
     // The voter repeats its report, so a failed write needs no handling.
     if voter.node_id != broker.node_id && starts > known {
         drop(blocking(|| role.starts.raise(voter, starts)));
-    } else if began_empty && known == REMOVED {
+    } else if is_new && known == REMOVED {
         // A new disk that was about to replace a lost one has nothing from before the recovery.
         drop(blocking(|| role.starts.readmit(voter, starts)));
     }
-    let controller = broker.cluster.as_ref().and_then(|cluster| cluster.controller.get());
     let has_log = controller.is_some_and(|controller| controller.quorum.has_log());
     KnownStarts { node_id: broker.node_id, starts: role.starts.of(voter), has_log }
 }
@@ -66,7 +71,8 @@ pub(crate) async fn vouched_files(
     let id = files.log.id();
     let members = blocking(|| files.latest())?.members;
     let addresses = addresses(cluster, &members.nodes);
-    let own = StartsReport { voter: id, starts: role.starts.of(id), began_empty: !files.log.has_entries() };
+    let is_empty = !files.log.has_entries();
+    let own = StartsReport { voter: id, starts: role.starts.of(id), copied_offset: is_empty.then_some(0) };
     loop {
         let responses = report(cluster, own, &addresses).await;
         if responses.is_outdated {
@@ -78,7 +84,7 @@ pub(crate) async fn vouched_files(
             true => {
                 members.has_majority(|node_id| node_id == id.node_id || responses.nodes.contains(&node_id))
             }
-            false => own.began_empty || responses.has_log,
+            false => is_empty || responses.has_log,
         };
         if is_vouched {
             break;
@@ -98,8 +104,10 @@ pub(crate) async fn vouched_files(
 /// Reports this voter's count for the life of the node. Stops Raft if a voter that was down until now knows a higher one.
 pub(crate) async fn keep_reporting(cluster: &Cluster, role: &VoterRole, quorum: &QuorumNode) {
     let id = quorum.id();
-    let own = StartsReport { voter: id, starts: role.starts.of(id), began_empty: !quorum.has_log() };
+    let began_empty = !quorum.has_log();
     loop {
+        let copied_offset = began_empty.then(|| quorum.metadata().image().end_offset());
+        let own = StartsReport { voter: id, starts: role.starts.of(id), copied_offset };
         if report(cluster, own, &addresses(cluster, &quorum.voters())).await.is_outdated {
             return quorum
                 .stop("its directory is older than its last start, or a recovery has removed it")

@@ -197,7 +197,8 @@ impl Controller {
             return Ok(image.end_offset());
         }
         let changed = self.write(|image| {
-            decisions::registered(image, broker, epoch).map(|_| decisions::set_status(image, broker, wanted))
+            decisions::registered(image, broker, epoch)
+                .map(|_| decisions::set_status(image, broker, wanted, &heartbeat.unopened))
         });
         Ok(changed.await?.end_offset())
     }

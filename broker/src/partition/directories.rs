@@ -91,6 +91,8 @@ pub(super) struct OpenRequest<'a> {
     pub(super) trusted_end: Option<i64>,
     /// Whether the replica may be eligible as a leader, so that an empty log must not take its place.
     pub(super) must_exist: bool,
+    /// Whether any missing segment is an error, because the replica can be copied from another.
+    pub(super) must_be_complete: bool,
 }
 
 /// The partition directories of one data directory.
@@ -123,7 +125,8 @@ impl Directories {
         request: OpenRequest<'_>,
         now: Now,
     ) -> Result<PartitionLog, OpenPartitionReason> {
-        let OpenRequest { topic, index, config, opening, trusted_end, must_exist } = request;
+        let OpenRequest { topic, index, config, opening, trusted_end, must_exist, must_be_complete } =
+            request;
         let path = self.path_of(&topic.name, index);
         let is_marked = self.check_owner(image, topic, index, opening)?;
         if must_exist && lacks_segments(&*self.storage, &path) {
@@ -132,7 +135,7 @@ impl Directories {
         let storage = Arc::clone(&self.storage);
         let (mut log, report) = match opening {
             Opening::New => PartitionLog::open(storage, &path, config, OpenOptions { clean: true }, now),
-            Opening::Replica { clean, .. } if self.must_be_complete(topic, index) => {
+            Opening::Replica { clean, .. } if must_be_complete => {
                 PartitionLog::open_complete(storage, &path, config, OpenOptions { clean }, now)
             }
             Opening::Replica { clean, .. } => {
@@ -152,17 +155,10 @@ impl Directories {
         Ok(log)
     }
 
-    /// Returns whether a replica with missing segments must be copied from another. The operator can accept the loss only
-    /// while no other replica leads.
-    fn must_be_complete(&self, topic: &TopicImage, index: i32) -> bool {
-        let Some(state) = topic.partition(index).filter(|state| state.replicas.len() > 1) else {
-            return false;
-        };
-        let has_marker = || {
-            let entries = self.storage.list(&self.path_of(&topic.name, index));
-            entries.is_ok_and(|entries| entries.iter().any(|entry| entry.name == ACCEPT_DATA_LOSS))
-        };
-        state.leader.is_some() || !has_marker()
+    /// Returns whether the operator has accepted the loss of a partition's records.
+    pub(super) fn has_loss_marker(&self, topic: &str, index: i32) -> bool {
+        let entries = self.storage.list(&self.path_of(topic, index));
+        entries.is_ok_and(|entries| entries.iter().any(|entry| entry.name == ACCEPT_DATA_LOSS))
     }
 
     /// Returns whether the directory is marked with the topic's id. For a new partition, removes the remains of a

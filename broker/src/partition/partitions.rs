@@ -1,6 +1,7 @@
 //! The set of all partitions on this broker: opened at startup, and created or deleted as metadata changes.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -362,7 +363,16 @@ impl Partitions {
         let known =
             self.unopened.lock().get(&id).map_or_else(|| KnownLog::of(id, opening), |unopened| unopened.log);
         let KnownLog { trusted_end, must_exist, .. } = known;
-        let request = OpenRequest { topic, index, config, opening, trusted_end, must_exist };
+        let replicated = topic.partition(index).filter(|state| state.replication_factor() > 1);
+        // The operator's marker counts only when no other replica leads, and this one is no longer eligible.
+        let accepts_loss = replicated.is_some_and(|state| {
+            state.leader.is_none()
+                && !state.elr.contains(&self.node_id)
+                && self.directories.has_loss_marker(&topic.name, index)
+        });
+        let must_be_complete = replicated.is_some() && !accepts_loss;
+        let request =
+            OpenRequest { topic, index, config, opening, trusted_end, must_exist, must_be_complete };
         let log = self.directories.open(image, request, self.clock.now()).inspect_err(|error| {
             if matches!(opening, Opening::Replica { .. }) {
                 let topic = Arc::clone(&topic.name);
@@ -375,6 +385,12 @@ impl Partitions {
             Opening::New | Opening::Existing { .. } => log.end_offset(),
         };
         let partition = Arc::new(Partition::new(id, Arc::clone(&topic.name), log, high_watermark));
+        if accepts_loss {
+            // Replicas with different gaps would differ for good, so it is copied again once another leads.
+            let cause =
+                io::Error::other(format!("{}-{index} was opened without some of its records", topic.name));
+            partition.note_fault(Fault::new(FaultKind::Corrupt, &cause));
+        }
         self.assign(&partition, image, topic, flush_policy);
         self.by_id.write().insert(id, partition);
         self.unopened.lock().remove(&id);

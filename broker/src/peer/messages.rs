@@ -7,6 +7,8 @@
 //!
 //! Within a version, fields are only added, with a default.
 
+use std::cmp::Reverse;
+
 use serde::{Deserialize, Serialize};
 use tidemill_protocol::ErrorCode;
 
@@ -149,7 +151,7 @@ pub(crate) struct Heartbeat {
     pub(crate) wants_fence: bool,
     /// Its replicas of offline partitions.
     pub(crate) log_ends: Vec<(PartitionKey, LogEnd)>,
-    /// Its replicas of offline partitions whose logs it cannot open.
+    /// Its replicas whose logs it cannot open, if their partition is offline or they are eligible leaders.
     #[serde(default)]
     pub(crate) unopened: Vec<PartitionKey>,
 }
@@ -162,6 +164,9 @@ pub(crate) struct LogEnd {
     /// The epoch of the last record.
     pub(crate) last_epoch: Option<i32>,
     pub(crate) end_offset: i64,
+    /// A corrupt log loses a tie.
+    #[serde(default)]
+    pub(crate) is_corrupt: Reverse<bool>,
 }
 
 /// The metadata after a broker's offset.
@@ -205,8 +210,8 @@ pub(crate) struct VoterIdentity {
 pub(crate) struct StartsReport {
     pub(crate) voter: VoterId,
     pub(crate) starts: u64,
-    /// Whether its log was empty at this start.
-    pub(crate) began_empty: bool,
+    /// If its log was empty at this start, the end offset of the metadata that it has applied since.
+    pub(crate) copied_offset: Option<i64>,
 }
 
 /// A controller's answer to [`PeerRequest::ReportStarts`].

@@ -316,10 +316,30 @@ class DiskFaultTest(ClusterCase):
         for node in cluster:
             node.wait_for_symptom("accept-data-loss")
         self.wait_for_status("1 offline partition")
+        self.assertFalse(list(cluster.directory.glob("*/data/*-faulty")))
         for node in cluster:
+            node.stop()
             (node.data_directory / "events-0" / "accept-data-loss").touch()
-        cluster.wait_until_healthy()
-        self.clients.require_values("events", values[1:])
+        for _ in range(2):
+            cluster.start()
+            self.clients.require_values("events", values[1:])
+            cluster.kill()
+
+    def test_marker_does_not_make_an_incomplete_replica_the_leader(self) -> None:
+        cluster = self.define(3).start()
+        values = self.write_segments(3)
+        for offset in (0, 1):
+            for node_id in (3, 2, 1):
+                cluster[node_id].stop()
+            directory = cluster[1].data_directory / "events-0"
+            (directory / f"{offset:020}.log").unlink()
+            (directory / "accept-data-loss").touch()
+            cluster[1].launch()
+            cluster[3].start()
+            cluster[1].wait_for_log("opening with accept-data-loss")
+            cluster.start()
+            eventually(self.require_identical_logs)
+            self.require_repaired(values)
 
     def test_directory_that_is_removed_while_it_is_open(self) -> None:
         node = self.define(3).start()[1]

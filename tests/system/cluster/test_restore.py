@@ -100,6 +100,19 @@ class RestoreTest(ClusterCase):
         require(found, "no node has a stray directory")
         return found
 
+    def test_removed_voters_that_return_do_not_undo_the_recovery(self) -> None:
+        cluster = self.define(3).start()
+        for node_id in (2, 3):
+            cluster[node_id].pause()
+        cluster[1].kill()
+        recover_quorum(cluster[1])
+        cluster[1].start()
+        for node_id in (2, 3):
+            cluster[node_id].resume()
+        for node_id in (2, 3):
+            cluster[node_id].wait_for_symptom("a recovery has removed it")
+        self.clients.create_topic("events", [[1]])
+
     def test_brokers_stop_when_only_the_controller_is_restored(self) -> None:
         self.start_separate_roles([9])
         cluster = self.cluster

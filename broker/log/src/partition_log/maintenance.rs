@@ -96,7 +96,9 @@ impl PartitionLog {
         self.log_start_offset = start_offset;
         let removed = self.remove_below_start()?;
         self.storage.sync_directory(&self.directory)?;
-        self.checkpoint.set_log_start(&*self.storage, start_offset)?;
+        // Until this is stored, the log looks as if its oldest segments had been lost.
+        self.checkpoint.defer_log_start(start_offset);
+        self.checkpoint.store_deferred(&*self.storage)?;
         self.epochs.truncate_start(&*self.storage, start_offset)?;
         Ok(removed)
     }
@@ -313,6 +315,9 @@ impl PartitionLog {
         }
         if self.has_unsynced_closed_segments() || self.synced_offset() != end_offset {
             self.sync_everything()?;
+        }
+        if let Err(error) = self.checkpoint.store_deferred(&*storage) {
+            tracing::warn!(%error, "cannot update the checkpoint of a closed log");
         }
         for segment in &self.segments {
             segment.close(&*storage);

@@ -139,7 +139,10 @@ impl PartitionLog {
         log.store_recovered(rebuilt_from)?;
         log.verify_timestamps(rebuilt_from)?;
         if accepts_loss {
+            log.checkpoint.set_log_start(&*log.storage, log.log_start_offset)?;
             log.allow_gaps_below(log.active_base_offset())?;
+        }
+        if sizes.contains_key(ACCEPT_DATA_LOSS) {
             log.storage.remove_file(&directory.join(ACCEPT_DATA_LOSS))?;
         }
         Ok((log, report))

@@ -62,11 +62,11 @@ impl Cluster {
     fn restart(&mut self, id: i32, disk: &str, was_clean: bool) {
         let request = Register { clean_epoch: was_clean.then(|| self.epoch(id)), ..self.request(id, disk) };
         self.commit(|image| register(image, &request, false).unwrap());
-        self.commit(|image| set_status(image, id, BrokerStatus::Active));
+        self.commit(|image| set_status(image, id, BrokerStatus::Active, &[]));
     }
 
     fn fence(&mut self, ids: &[i32]) {
-        ids.iter().for_each(|id| self.commit(|image| set_status(image, *id, BrokerStatus::Fenced)));
+        ids.iter().for_each(|id| self.commit(|image| set_status(image, *id, BrokerStatus::Fenced, &[])));
     }
 
     fn proposal(&self, isr: &[i32]) -> IsrProposal {
@@ -85,9 +85,17 @@ impl Cluster {
 
     fn elect_among(&mut self, end_offsets: &[(i32, i64)], is_unclean: bool) {
         let offline_epoch = self.state().leader_epoch;
-        let ends = end_offsets
-            .iter()
-            .map(|&(id, end_offset)| (id, Some(LogEnd { offline_epoch, last_epoch: Some(0), end_offset })));
+        let ends = end_offsets.iter().map(|&(id, end_offset)| {
+            (
+                id,
+                Some(LogEnd {
+                    offline_epoch,
+                    last_epoch: Some(0),
+                    end_offset,
+                    is_corrupt: Default::default(),
+                }),
+            )
+        });
         let log_ends = LogEnds::from([(KEY, ends.collect())]);
         self.commit(|image| elect_longest_log(image, &log_ends, |_| is_unclean));
     }
@@ -239,7 +247,7 @@ fn a_directory_from_before_the_last_active_registration_is_rejected() {
         let request = from_backup(&cluster);
         cluster.commit(|image| register(image, &request, false).unwrap());
     }
-    cluster.commit(|image| set_status(image, 2, BrokerStatus::Active));
+    cluster.commit(|image| set_status(image, 2, BrokerStatus::Active, &[]));
     let rejected = register(&cluster.0, &from_backup(&cluster), false);
     assert!(matches!(rejected, Err(Rejection::OutdatedDirectory)));
 }
@@ -289,4 +297,15 @@ fn each_recovery_from_the_same_copy_issues_new_ids_and_epochs() {
     for (earlier, later) in [(&copy, &first), (&first, &second), (&second, &with_reset_clock)] {
         assert!(counters(earlier).iter().zip(counters(later)).all(|(before, after)| before + 1_000 < after));
     }
+}
+
+#[test]
+fn an_eligible_replica_that_cannot_be_opened_is_not_elected() {
+    let mut cluster = Cluster::new();
+    cluster.fence(&[1, 2, 3]);
+    cluster.commit(|image| set_status(image, 3, BrokerStatus::Active, &[KEY]));
+    let state = cluster.state();
+    assert_eq!(state.leader, None);
+    assert_eq!(state.elr, [2]);
+    assert_eq!(state.last_known_elr, [3]);
 }
