@@ -8,7 +8,7 @@ use tidemill_protocol::messages::alter_configs::{
 };
 
 use super::RequestContext;
-use super::configs::Target;
+use super::configs::{BROKER_LOGGER, Target, unsupported_resource};
 use super::refusal::code_and_message;
 use crate::broker_state::BrokerState;
 use crate::config::alter;
@@ -36,13 +36,17 @@ async fn replace(
     validate_only: bool,
 ) -> AlterConfigsResourceResponse {
     let wanted = || resource.configs.iter().map(|config| (config.name.as_str(), config.value.as_deref()));
-    let target = Target::authorized(
-        broker,
-        context,
-        AclOperation::AlterConfigs,
-        resource.resource_type,
-        &resource.resource_name,
-    );
+    let target = match resource.resource_type {
+        // As in Kafka, this request rejects loggers before it checks permissions.
+        BROKER_LOGGER => Err(unsupported_resource(BROKER_LOGGER, &resource.resource_name)),
+        _ => Target::authorized(
+            broker,
+            context,
+            AclOperation::AlterConfigs,
+            resource.resource_type,
+            &resource.resource_name,
+        ),
+    };
     let result = async {
         let target = target?;
         let changed = target.change(broker, validate_only, |_, layers| match target {

@@ -153,7 +153,7 @@ impl<'a> Target<'a> {
 }
 
 /// Rejects a resource that has no configuration in this broker, and names the alternative.
-fn unsupported_resource(resource_type: i8, name: &str) -> Refusal {
+pub(super) fn unsupported_resource(resource_type: i8, name: &str) -> Refusal {
     Refusal::invalid(match resource_type {
         GROUP => format!(
             "group configurations are not supported (group {name:?}); set group.consumer.session.timeout.ms and \
