@@ -6,9 +6,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use tidemill_environment::Now;
+use tidemill_log::storage::replace_file;
 use tidemill_log::{
-    ACCEPT_DATA_LOSS, CheckpointError, LogConfig, MaintenanceError, OpenError, OpenOptions, PartitionLog,
-    PartitionMetadata, PartitionMetadataError, RecoveryReport, Storage, StorageError, deleted_directory_name,
+    CheckpointError, LogConfig, MaintenanceError, OpenError, OpenOptions, PartitionLog, PartitionMetadata,
+    PartitionMetadataError, RecoveryReport, Storage, StorageError, deleted_directory_name,
     partition_directory_name,
 };
 use tidemill_protocol::Uuid;
@@ -18,6 +19,9 @@ use super::partition::PartitionId;
 use super::{set_aside, strays};
 use crate::catalog::image::{MetadataImage, TopicImage};
 use crate::error_chain::chain;
+
+/// The file in a replica that was opened without some of its records. It lasts until the replica is copied again.
+pub(super) const INCOMPLETE: &str = "incomplete";
 
 /// A partition log cannot be opened. A standalone broker then does not start, because serving the topic
 /// without the partition would look like data loss.
@@ -93,6 +97,8 @@ pub(super) struct OpenRequest<'a> {
     pub(super) must_exist: bool,
     /// Whether any missing segment is an error, because the replica can be copied from another.
     pub(super) must_be_complete: bool,
+    /// Whether the replica gets the file [`INCOMPLETE`].
+    pub(super) accepts_loss: bool,
 }
 
 /// The partition directories of one data directory.
@@ -125,12 +131,23 @@ impl Directories {
         request: OpenRequest<'_>,
         now: Now,
     ) -> Result<PartitionLog, OpenPartitionReason> {
-        let OpenRequest { topic, index, config, opening, trusted_end, must_exist, must_be_complete } =
-            request;
+        let OpenRequest {
+            topic,
+            index,
+            config,
+            opening,
+            trusted_end,
+            must_exist,
+            must_be_complete,
+            accepts_loss,
+        } = request;
         let path = self.path_of(&topic.name, index);
         let is_marked = self.check_owner(image, topic, index, opening)?;
         if must_exist && lacks_segments(&*self.storage, &path) {
             return Err(OpenPartitionReason::Lost);
+        }
+        if accepts_loss {
+            replace_file(&*self.storage, &path.join(INCOMPLETE), &[])?;
         }
         let storage = Arc::clone(&self.storage);
         let (mut log, report) = match opening {
@@ -155,10 +172,10 @@ impl Directories {
         Ok(log)
     }
 
-    /// Returns whether the operator has accepted the loss of a partition's records.
-    pub(super) fn has_loss_marker(&self, topic: &str, index: i32) -> bool {
+    /// Returns whether the directory of a partition has the file `name`.
+    pub(super) fn has_file(&self, topic: &str, index: i32, name: &str) -> bool {
         let entries = self.storage.list(&self.path_of(topic, index));
-        entries.is_ok_and(|entries| entries.iter().any(|entry| entry.name == ACCEPT_DATA_LOSS))
+        entries.is_ok_and(|entries| entries.iter().any(|entry| entry.name == name))
     }
 
     /// Returns whether the directory is marked with the topic's id. For a new partition, removes the remains of a

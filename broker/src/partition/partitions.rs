@@ -8,9 +8,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::{Mutex, RwLock};
 use tidemill_environment::{Clock, Now};
-use tidemill_log::{LogConfig, PartitionLog, Storage};
+use tidemill_log::{ACCEPT_DATA_LOSS, LogConfig, PartitionLog, Storage};
 
-use super::directories::{Directories, OpenPartitionError, OpenRequest, Opening};
+use super::directories::{Directories, INCOMPLETE, OpenPartitionError, OpenRequest, Opening};
 use super::fault::{Fault, FaultKind};
 use super::high_watermarks::HighWatermark;
 use super::partition::{Assignment, Partition, PartitionId, Role};
@@ -368,11 +368,19 @@ impl Partitions {
         let accepts_loss = replicated.is_some_and(|state| {
             state.leader.is_none()
                 && !state.elr.contains(&self.node_id)
-                && self.directories.has_loss_marker(&topic.name, index)
+                && self.directories.has_file(&topic.name, index, ACCEPT_DATA_LOSS)
         });
         let must_be_complete = replicated.is_some() && !accepts_loss;
-        let request =
-            OpenRequest { topic, index, config, opening, trusted_end, must_exist, must_be_complete };
+        let request = OpenRequest {
+            topic,
+            index,
+            config,
+            opening,
+            trusted_end,
+            must_exist,
+            must_be_complete,
+            accepts_loss,
+        };
         let log = self.directories.open(image, request, self.clock.now()).inspect_err(|error| {
             if matches!(opening, Opening::Replica { .. }) {
                 let topic = Arc::clone(&topic.name);
@@ -385,7 +393,7 @@ impl Partitions {
             Opening::New | Opening::Existing { .. } => log.end_offset(),
         };
         let partition = Arc::new(Partition::new(id, Arc::clone(&topic.name), log, high_watermark));
-        if accepts_loss {
+        if replicated.is_some() && self.directories.has_file(&topic.name, index, INCOMPLETE) {
             // Replicas with different gaps would differ for good, so it is copied again once another leads.
             let cause =
                 io::Error::other(format!("{}-{index} was opened without some of its records", topic.name));

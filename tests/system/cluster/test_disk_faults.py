@@ -337,6 +337,8 @@ class DiskFaultTest(ClusterCase):
             cluster[1].launch()
             cluster[3].start()
             cluster[1].wait_for_log("opening with accept-data-loss")
+            eventually(lambda marker=directory / "accept-data-loss": require(not marker.exists(), "the log is not open"))
+            cluster[1].kill()
             cluster.start()
             eventually(self.require_identical_logs)
             self.require_repaired(values)
