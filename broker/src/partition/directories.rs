@@ -85,6 +85,17 @@ pub(crate) enum Opening<'a> {
     },
 }
 
+/// The reaction to a log that lacks some of its segments.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum MissingSegments {
+    /// There is no other replica, so the rules of a standalone broker apply.
+    OnlyReplica,
+    /// The log does not open, and is copied from another replica.
+    Rejected,
+    /// The operator has accepted the loss. The replica gets the file [`INCOMPLETE`].
+    Accepted,
+}
+
 /// A log to open.
 pub(super) struct OpenRequest<'a> {
     pub(super) topic: &'a TopicImage,
@@ -95,10 +106,7 @@ pub(super) struct OpenRequest<'a> {
     pub(super) trusted_end: Option<i64>,
     /// Whether the replica may be eligible as a leader, so that an empty log must not take its place.
     pub(super) must_exist: bool,
-    /// Whether any missing segment is an error, because the replica can be copied from another.
-    pub(super) must_be_complete: bool,
-    /// Whether the replica gets the file [`INCOMPLETE`].
-    pub(super) accepts_loss: bool,
+    pub(super) missing_segments: MissingSegments,
 }
 
 /// The partition directories of one data directory.
@@ -131,28 +139,20 @@ impl Directories {
         request: OpenRequest<'_>,
         now: Now,
     ) -> Result<PartitionLog, OpenPartitionReason> {
-        let OpenRequest {
-            topic,
-            index,
-            config,
-            opening,
-            trusted_end,
-            must_exist,
-            must_be_complete,
-            accepts_loss,
-        } = request;
+        let OpenRequest { topic, index, config, opening, trusted_end, must_exist, missing_segments } =
+            request;
         let path = self.path_of(&topic.name, index);
         let is_marked = self.check_owner(image, topic, index, opening)?;
         if must_exist && lacks_segments(&*self.storage, &path) {
             return Err(OpenPartitionReason::Lost);
         }
-        if accepts_loss {
+        if missing_segments == MissingSegments::Accepted {
             replace_file(&*self.storage, &path.join(INCOMPLETE), &[])?;
         }
         let storage = Arc::clone(&self.storage);
         let (mut log, report) = match opening {
             Opening::New => PartitionLog::open(storage, &path, config, OpenOptions { clean: true }, now),
-            Opening::Replica { clean, .. } if must_be_complete => {
+            Opening::Replica { clean, .. } if missing_segments == MissingSegments::Rejected => {
                 PartitionLog::open_complete(storage, &path, config, OpenOptions { clean }, now)
             }
             Opening::Replica { clean, .. } => {

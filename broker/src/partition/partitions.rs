@@ -10,7 +10,9 @@ use parking_lot::{Mutex, RwLock};
 use tidemill_environment::{Clock, Now};
 use tidemill_log::{ACCEPT_DATA_LOSS, LogConfig, PartitionLog, Storage};
 
-use super::directories::{Directories, INCOMPLETE, OpenPartitionError, OpenRequest, Opening};
+use super::directories::{
+    Directories, INCOMPLETE, MissingSegments, OpenPartitionError, OpenRequest, Opening,
+};
 use super::fault::{Fault, FaultKind};
 use super::high_watermarks::HighWatermark;
 use super::partition::{Assignment, Partition, PartitionId, Role};
@@ -363,24 +365,9 @@ impl Partitions {
         let known =
             self.unopened.lock().get(&id).map_or_else(|| KnownLog::of(id, opening), |unopened| unopened.log);
         let KnownLog { trusted_end, must_exist, .. } = known;
-        let replicated = topic.partition(index).filter(|state| state.replication_factor() > 1);
-        // The operator's marker counts only when no other replica leads, and this one is no longer eligible.
-        let accepts_loss = replicated.is_some_and(|state| {
-            state.leader.is_none()
-                && !state.elr.contains(&self.node_id)
-                && self.directories.has_file(&topic.name, index, ACCEPT_DATA_LOSS)
-        });
-        let must_be_complete = replicated.is_some() && !accepts_loss;
-        let request = OpenRequest {
-            topic,
-            index,
-            config,
-            opening,
-            trusted_end,
-            must_exist,
-            must_be_complete,
-            accepts_loss,
-        };
+        let missing_segments = self.missing_segments(topic, index);
+        let request =
+            OpenRequest { topic, index, config, opening, trusted_end, must_exist, missing_segments };
         let log = self.directories.open(image, request, self.clock.now()).inspect_err(|error| {
             if matches!(opening, Opening::Replica { .. }) {
                 let topic = Arc::clone(&topic.name);
@@ -393,8 +380,10 @@ impl Partitions {
             Opening::New | Opening::Existing { .. } => log.end_offset(),
         };
         let partition = Arc::new(Partition::new(id, Arc::clone(&topic.name), log, high_watermark));
-        if replicated.is_some() && self.directories.has_file(&topic.name, index, INCOMPLETE) {
-            // Replicas with different gaps would differ for good, so it is copied again once another leads.
+        if missing_segments != MissingSegments::OnlyReplica
+            && self.directories.has_file(&topic.name, index, INCOMPLETE)
+        {
+            // The fault makes this replica copy the leader's log, so that all replicas have the same records.
             let cause =
                 io::Error::other(format!("{}-{index} was opened without some of its records", topic.name));
             partition.note_fault(Fault::new(FaultKind::Corrupt, &cause));
@@ -403,6 +392,17 @@ impl Partitions {
         self.by_id.write().insert(id, partition);
         self.unopened.lock().remove(&id);
         Ok(())
+    }
+
+    /// The operator's marker counts only when the partition has no leader, and this replica is not in the ELR.
+    fn missing_segments(&self, topic: &TopicImage, index: i32) -> MissingSegments {
+        let Some(state) = topic.partition(index).filter(|state| state.replication_factor() > 1) else {
+            return MissingSegments::OnlyReplica;
+        };
+        let is_accepted = state.leader.is_none()
+            && !state.elr.contains(&self.node_id)
+            && self.directories.has_file(&topic.name, index, ACCEPT_DATA_LOSS);
+        if is_accepted { MissingSegments::Accepted } else { MissingSegments::Rejected }
     }
 
     /// Takes a replica out of service, so that its directory can be renamed. Returns `None` if it is not open.
