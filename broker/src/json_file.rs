@@ -5,12 +5,16 @@
 //! ```
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use tidemill_log::storage::{read_file, replace_file};
 use tidemill_log::{Storage, StorageError};
+
+use crate::disk::space::with_reserve;
 
 const VERSION: u16 = 1;
 
@@ -62,6 +66,45 @@ pub(crate) fn store(
     let crc32c = crc32c::crc32c(content.get().as_bytes());
     let envelope = Envelope { version: VERSION, oldest_reader: VERSION, crc32c, content: &content };
     Ok(replace_file(storage, path, &serde_json::to_vec(&envelope).expect("state serializes to JSON"))?)
+}
+
+/// A state file and its current content. On a full disk, a write borrows from the reserve of the data directory.
+pub(crate) struct CachedJsonFile<T> {
+    storage: Arc<dyn Storage>,
+    data_dir: PathBuf,
+    path: PathBuf,
+    content: Mutex<T>,
+    /// Held during a write, which readers do not wait for.
+    writing: Mutex<()>,
+}
+
+impl<T: Clone + Default + PartialEq + Serialize + DeserializeOwned> CachedJsonFile<T> {
+    /// Reads the file `name` of a data directory. A missing file has the default content.
+    pub(crate) fn open(
+        storage: Arc<dyn Storage>,
+        data_dir: &Path,
+        name: impl AsRef<Path>,
+    ) -> Result<Self, JsonFileError> {
+        let path = data_dir.join(name);
+        let content = Mutex::new(load(&*storage, &path)?.unwrap_or_default());
+        Ok(Self { storage, data_dir: data_dir.to_owned(), path, content, writing: Mutex::default() })
+    }
+
+    pub(crate) fn get(&self) -> T {
+        self.content.lock().clone()
+    }
+
+    /// Stores a change, if `edit` makes one. Blocks on disk I/O.
+    pub(crate) fn update(&self, edit: impl FnOnce(&mut T)) -> Result<(), JsonFileError> {
+        let _writing = self.writing.lock();
+        let mut content = self.get();
+        edit(&mut content);
+        if content != self.get() {
+            with_reserve(&self.data_dir, || store(&*self.storage, &self.path, &content))?;
+            *self.content.lock() = content;
+        }
+        Ok(())
+    }
 }
 
 #[cfg(test)]

@@ -9,13 +9,14 @@ use tokio::sync::{Notify, watch};
 
 use super::controller_client::ControllerClient;
 use super::health::Health;
-use super::last_seen::LastSeenFile;
+use super::last_seen::LastSeen;
 use super::read_barrier::ReadBarrier;
 use crate::catalog::cluster::Address;
 use crate::catalog::image::MetadataImage;
 use crate::config::cluster_config::ClusterConfig;
 use crate::controller::service::Controller;
 use crate::fetch_session::followers::FollowerSessions;
+use crate::json_file::CachedJsonFile;
 use crate::partition::partition::PartitionId;
 use crate::peer::messages::Register;
 use crate::peer::pool::Peers;
@@ -41,7 +42,7 @@ pub(crate) struct BrokerRole {
     pub(crate) peers: Peers,
     /// The checkpoint from before the start.
     pub(crate) high_watermarks: BTreeMap<PartitionId, i64>,
-    pub(crate) last_seen: LastSeenFile,
+    pub(crate) last_seen: CachedJsonFile<LastSeen>,
 }
 
 /// The controller role of a node.

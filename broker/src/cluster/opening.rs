@@ -8,7 +8,7 @@ use tidemill_environment::Random;
 use tidemill_log::Storage;
 
 use super::credentials;
-use super::last_seen::LastSeenFile;
+use super::last_seen::{self, LastSeen};
 use super::node::{BrokerRole, Cluster, VoterRole};
 use crate::broker::StartError;
 use crate::catalog::cluster::{Address, Registration};
@@ -19,7 +19,7 @@ use crate::config::listeners::Listener;
 use crate::data_dir::{DataDir, random_id};
 use crate::disk::watch::DiskWatch;
 use crate::environment::Environment;
-use crate::json_file::JsonFileError;
+use crate::json_file::{CachedJsonFile, JsonFileError};
 use crate::opening::{Plan, listen_error, metadata_error};
 use crate::partition::high_watermarks;
 use crate::peer::messages::Register;
@@ -118,7 +118,7 @@ fn broker_role(
 ) -> Result<BrokerRole, JsonFileError> {
     let path = data_dir.path();
     let checkpoint = high_watermarks::load(&**storage, path)?;
-    let last_seen = LastSeenFile::open(Arc::clone(storage), path)?;
+    let last_seen = CachedJsonFile::<LastSeen>::open(Arc::clone(storage), path, last_seen::FILE)?;
     let (lost, present): (Vec<_>, Vec<_>) =
         checkpoint.iter().partition(|replica| replica.is_lost(&**storage, path));
     let register = Register {

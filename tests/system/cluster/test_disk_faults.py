@@ -97,6 +97,8 @@ class DiskFaultTest(ClusterCase):
         pid = node.process.pid
         os.kill(int(Path(f"/proc/{pid}/task/{pid}/children").read_text()), signal.SIGKILL)
         eventually(lambda: require_equal(node.log().count("READY"), 2))
+        # Without the count, a backup from the previous run would pass for a current directory.
+        self.assertNotIn("cannot count this start", node.log())
 
     def test_deleting_a_topic_ends_a_full_disk_on_every_node(self) -> None:
         self.start_on_small_disks()
