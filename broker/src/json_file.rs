@@ -62,10 +62,15 @@ pub(crate) fn store(
     path: &Path,
     content: &impl Serialize,
 ) -> Result<(), JsonFileError> {
+    Ok(replace_file(storage, path, &encode(content))?)
+}
+
+/// Returns the bytes of a file.
+pub(crate) fn encode(content: &impl Serialize) -> Vec<u8> {
     let content = serde_json::value::to_raw_value(content).expect("state serializes to JSON");
     let crc32c = crc32c::crc32c(content.get().as_bytes());
     let envelope = Envelope { version: VERSION, oldest_reader: VERSION, crc32c, content: &content };
-    Ok(replace_file(storage, path, &serde_json::to_vec(&envelope).expect("state serializes to JSON"))?)
+    serde_json::to_vec(&envelope).expect("state serializes to JSON")
 }
 
 /// A state file and its current content. On a full disk, a write borrows from the reserve of the data directory.

@@ -31,6 +31,8 @@ services:
     healthcheck:
       test: [CMD, tidemill, health, "--url=http://127.0.0.1:9404/health/ready"]
       interval: 5s
+      # Recovering logs or replaying commands may take long.
+      start_period: 5m
     stop_grace_period: 1m
 
   postgres:

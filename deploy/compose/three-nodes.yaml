@@ -34,6 +34,7 @@ x-client: &client
   <<: *image
   environment:
     TIDEMILL_BOOTSTRAP_SERVER: broker-1:9092,broker-2:9092,broker-3:9092
+  # While a broker is unhealthy, start a service with `docker compose up --no-deps SERVICE`.
   depends_on:
     broker-1: { condition: service_healthy }
     broker-2: { condition: service_healthy }

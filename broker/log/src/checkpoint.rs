@@ -80,6 +80,8 @@ struct State {
     written: Checkpoint,
     /// Whether the file is known to equal `written`. After a failed write it may hold the new content.
     is_certain: bool,
+    /// Whether the file has a lower log start offset than `written`.
+    is_start_deferred: bool,
     generation: u64,
 }
 
@@ -90,7 +92,8 @@ impl CheckpointFile {
             Some(content) => parse(&path, &String::from_utf8_lossy(&content))?,
             None => Checkpoint::default(),
         };
-        Ok(Self { path, state: Mutex::new(State { written, is_certain: true, generation: 0 }) })
+        let state = State { written, is_certain: true, is_start_deferred: false, generation: 0 };
+        Ok(Self { path, state: Mutex::new(state) })
     }
 
     pub(crate) fn written(&self) -> Checkpoint {
@@ -117,6 +120,11 @@ impl CheckpointFile {
         let mut state = self.state();
         state.written.log_start_offset = log_start_offset;
         state.is_certain = false;
+        state.is_start_deferred = true;
+    }
+
+    pub(crate) fn is_start_deferred(&self) -> bool {
+        self.state().is_start_deferred
     }
 
     /// Stores the deferred values, if there are any; durable on return.
@@ -185,7 +193,9 @@ impl CheckpointFile {
         }
         state.is_certain = false;
         replace_file(storage, &self.path, text.as_bytes())?;
-        (state.written, state.is_certain) = (checkpoint, true);
+        state.written = checkpoint;
+        state.is_certain = true;
+        state.is_start_deferred = false;
         Ok(())
     }
 

@@ -57,6 +57,12 @@ impl PartitionImage {
         self.replicas.len() - self.adding.len()
     }
 
+    /// Returns whether every replica but `broker` is still being added, and has never been in sync.
+    pub(crate) fn is_only_copy(&self, broker: i32) -> bool {
+        let mut eligible = self.isr.iter().chain(&self.elr).chain(&self.last_known_elr);
+        without(&self.replicas, &self.adding) == [broker] && eligible.all(|replica| *replica == broker)
+    }
+
     /// Caps a topic's `min.insync.replicas` at the replication factor, as Kafka does.
     pub(crate) fn min_isr(&self, configured: usize) -> usize {
         configured.min(self.replication_factor())

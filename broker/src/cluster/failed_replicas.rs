@@ -21,8 +21,10 @@ use crate::catalog::partition_change::PartitionChange;
 use crate::environment::blocking;
 use crate::error_chain::chain;
 use crate::partition::fault::{FaultKind, HOLD_TIME};
+use crate::partition::leader::Leader;
 use crate::partition::partition::PartitionId;
-use crate::partition::set_aside;
+use crate::partition::{accepted_loss, set_aside};
+use crate::replication::leader_check;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// If every replica is corrupt, they take turns at this interval, so that a new copy gets past each bad batch.
@@ -129,7 +131,11 @@ impl Repairs<'_> {
                 broker.partitions.all().iter().map(|partition| (partition.id(), FaultKind::Transient)),
             );
         }
-        faults.extend(broker.partitions.faults().into_iter().map(|(id, fault)| (id, fault.kind)));
+        for (id, fault) in broker.partitions.faults() {
+            if !self.settle_accepted_loss(id) {
+                faults.insert(id, fault.kind);
+            }
+        }
         #[cfg(test)]
         let faults = crate::simulation::Bug::IgnoredStorageFailure.instead(faults, BTreeMap::new());
         let remedies = faults.iter().filter_map(|(id, kind)| Some((*id, self.remedy(&image, *id, *kind)?)));
@@ -155,9 +161,31 @@ impl Repairs<'_> {
             let postponed = due.extract_if(.., |_, remedy| *remedy == Remedy::GiveUpLog);
             self.paused_until.extend(postponed.map(|(id, _)| (id, now + HOLD_TIME)));
         }
+        // Without a leader to copy from, a corrupt log may be the best that is left.
+        let is_replaced = |id: &PartitionId| due[id] == Remedy::GiveUpLog && faults[id] == FaultKind::Corrupt;
+        let replaced: Vec<PartitionId> = due.keys().copied().filter(is_replaced).collect();
+        let served = leader_check::served(self.cluster, &image, &replaced).await;
+        for id in replaced.iter().filter(|id| !served.contains(id)) {
+            due.remove(id);
+        }
         if !due.is_empty() {
             self.apply(&faults, &due).await;
         }
+    }
+
+    /// Ends the fault of an incomplete replica that has become the leader, and returns whether it did.
+    fn settle_accepted_loss(&mut self, id: PartitionId) -> bool {
+        let partitions = &self.broker.partitions;
+        let Some(leader) = partitions.get(id).and_then(Leader::of) else { return false };
+        if leader.lost_offsets() == 0 || self.paused_until.contains_key(&id) {
+            return false;
+        }
+        let now = self.broker.clock.now();
+        if let Err(error) = blocking(|| accepted_loss::settle(&leader, &**partitions.storage(), now)) {
+            tracing::error!(error = chain(&error), "cannot store an accepted loss; retrying");
+            self.paused_until.insert(id, now.monotonic + HOLD_TIME);
+        }
+        leader.lost_offsets() == 0
     }
 
     /// Returns `None` if the replica is no longer assigned to this broker.

@@ -165,6 +165,7 @@ fn offline_log_ends(broker: &BrokerState) -> Vec<(PartitionKey, LogEnd)> {
             last_epoch: log.latest_epoch(),
             end_offset: log.end_offset(),
             is_corrupt,
+            lost_offsets: partition.lost_offsets(),
         });
         Some((id.into(), end))
     })

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use tidemill_protocol::ErrorCode;
 
+use super::best_log::{self, BestLog, Candidate};
 use crate::catalog::change::{Change, Resource};
 use crate::catalog::cluster::{BrokerImage, BrokerStatus, PartitionImage};
 use crate::catalog::image::{MIN_ISR, MetadataImage};
@@ -195,12 +196,17 @@ pub(super) fn elect_longest_log(
         }
         // Every available replica must have reported since the partition went offline. The preferred one wins a tie.
         let available = state.replicas.iter().rev().filter(|replica| is_available(replica));
-        let end_of = |replica: &i32| {
-            Some((*replica, reported.get(replica)?.filter(|end| end.offline_epoch == state.leader_epoch)?))
+        let candidate = |&replica: &i32| {
+            let end = reported.get(&replica)?.filter(|end| end.offline_epoch == state.leader_epoch)?;
+            Some(Candidate { replica, end })
         };
-        let (leader, _) =
-            available.map(end_of).collect::<Option<Vec<_>>>()?.into_iter().max_by_key(|(_, end)| *end)?;
-        if !is_safe {
+        let logs = available.map(candidate).collect::<Option<Vec<_>>>()?;
+        let BestLog { replica: leader, has_all_records } = best_log::choose(state, &logs)?;
+        // A replica that is not available may have the records that the others have lost.
+        if !(has_all_records || state.replicas.iter().all(is_available) || is_unclean(&change)) {
+            return None;
+        }
+        if !(is_safe && has_all_records) {
             tracing::warn!(topic = %change.topic().name, partition = key.index, leader,
                 "unclean leader election; committed records may be lost");
         }

@@ -5,8 +5,9 @@
 //!
 //! Reading order: `decisions` turns requests into changes without I/O; `sessions` tracks the brokers' heartbeats; `service`
 //! serves the requests; `duties` is the periodic work; `voters` changes the quorum; `formation` creates it; `freshness`
-//! keeps a restored voter out of it.
+//! keeps a restored voter out of it. `best_log` ranks the logs of an offline partition.
 
+mod best_log;
 pub(crate) mod decisions;
 pub(crate) mod duties;
 pub(crate) mod formation;

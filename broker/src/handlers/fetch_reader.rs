@@ -101,6 +101,7 @@ impl<'a> FetchReader<'a> {
         let &(cluster, ReplicaState { replica_id: id, replica_epoch: broker_epoch }) =
             self.follower.as_ref()?;
         if wanted.current_leader_epoch < 0
+            || partition.lost_offsets() > 0
             || !partition.state().is_ok_and(|state| state.replicas.contains(&id))
         {
             return refuse(ErrorCode::NotLeaderOrFollower);

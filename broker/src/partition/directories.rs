@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use tidemill_environment::Now;
-use tidemill_log::storage::replace_file;
 use tidemill_log::{
     CheckpointError, LogConfig, MaintenanceError, OpenError, OpenOptions, PartitionLog, PartitionMetadata,
     PartitionMetadataError, RecoveryReport, Storage, StorageError, deleted_directory_name,
@@ -16,12 +15,10 @@ use tidemill_protocol::Uuid;
 
 use super::fault::{Fault, FaultKind};
 use super::partition::PartitionId;
-use super::{set_aside, strays};
+use super::{accepted_loss, set_aside, strays};
 use crate::catalog::image::{MetadataImage, TopicImage};
 use crate::error_chain::chain;
-
-/// The file in a replica that was opened without some of its records. It lasts until the replica is copied again.
-pub(super) const INCOMPLETE: &str = "incomplete";
+use crate::json_file::JsonFileError;
 
 /// A partition log cannot be opened. A standalone broker then does not start, because serving the topic
 /// without the partition would look like data loss.
@@ -45,6 +42,8 @@ pub(crate) enum OpenPartitionReason {
     Truncation(#[from] MaintenanceError),
     #[error(transparent)]
     Storage(#[from] StorageError),
+    #[error(transparent)]
+    AcceptedLoss(#[from] JsonFileError),
     #[error(
         "the directory belongs to topic id {found}, not {expected}; move it away and restore this topic's directory"
     )]
@@ -92,7 +91,7 @@ pub(super) enum MissingSegments {
     OnlyReplica,
     /// The log does not open, and is copied from another replica.
     Rejected,
-    /// The operator has accepted the loss. The replica gets the file [`INCOMPLETE`].
+    /// The operator has accepted the loss; see [`accepted_loss`].
     Accepted,
 }
 
@@ -109,6 +108,13 @@ pub(super) struct OpenRequest<'a> {
     pub(super) missing_segments: MissingSegments,
 }
 
+/// A log that has been opened.
+pub(super) struct OpenedLog {
+    pub(super) log: PartitionLog,
+    /// See [`accepted_loss`].
+    pub(super) lost_offsets: i64,
+}
+
 /// The partition directories of one data directory.
 pub(super) struct Directories {
     pub(super) storage: Arc<dyn Storage>,
@@ -122,7 +128,7 @@ impl Directories {
         image: &MetadataImage,
         request: OpenRequest<'_>,
         now: Now,
-    ) -> Result<PartitionLog, OpenPartitionError> {
+    ) -> Result<OpenedLog, OpenPartitionError> {
         let topic = Arc::clone(&request.topic.name);
         let index = request.index;
         self.open_log(image, request, now).map_err(|reason| OpenPartitionError {
@@ -138,7 +144,7 @@ impl Directories {
         image: &MetadataImage,
         request: OpenRequest<'_>,
         now: Now,
-    ) -> Result<PartitionLog, OpenPartitionReason> {
+    ) -> Result<OpenedLog, OpenPartitionReason> {
         let OpenRequest { topic, index, config, opening, trusted_end, must_exist, missing_segments } =
             request;
         let path = self.path_of(&topic.name, index);
@@ -146,14 +152,17 @@ impl Directories {
         if must_exist && lacks_segments(&*self.storage, &path) {
             return Err(OpenPartitionReason::Lost);
         }
-        if missing_segments == MissingSegments::Accepted {
-            replace_file(&*self.storage, &path.join(INCOMPLETE), &[])?;
-        }
         let storage = Arc::clone(&self.storage);
         let (mut log, report) = match opening {
             Opening::New => PartitionLog::open(storage, &path, config, OpenOptions { clean: true }, now),
             Opening::Replica { clean, .. } if missing_segments == MissingSegments::Rejected => {
                 PartitionLog::open_complete(storage, &path, config, OpenOptions { clean }, now)
+            }
+            Opening::Replica { .. } if missing_segments == MissingSegments::Accepted => {
+                // An interrupted open may have left only a part of the loss to find.
+                let known = accepted_loss::load(&*self.storage, &path)?;
+                let on_loss = |count: i64| accepted_loss::store(&*self.storage, &path, count.max(known));
+                PartitionLog::open_reporting_loss(storage, &path, config, on_loss, now)
             }
             Opening::Replica { clean, .. } => {
                 PartitionLog::open(storage, &path, config, OpenOptions { clean }, now)
@@ -162,6 +171,10 @@ impl Directories {
                 PartitionLog::open_existing(storage, &path, config, OpenOptions { clean }, now)
             }
         }?;
+        let lost_offsets = match opening {
+            Opening::Replica { .. } => accepted_loss::load(&*self.storage, &path)?,
+            Opening::New | Opening::Existing { .. } => 0,
+        };
         if !is_marked {
             PartitionMetadata { topic_id: topic.id }.write(&*self.storage, &path)?;
         }
@@ -169,7 +182,7 @@ impl Directories {
         if let Some(end_offset) = trusted_end {
             log.truncate_to(end_offset, now)?;
         }
-        Ok(log)
+        Ok(OpenedLog { log, lost_offsets })
     }
 
     /// Returns whether the directory of a partition has the file `name`.

@@ -107,6 +107,11 @@ impl Leadership {
         self.epoch_start_offset
     }
 
+    /// Raises the offset that a follower must reach to join the ISR.
+    pub(super) fn set_epoch_start_offset(&mut self, offset: i64) {
+        self.epoch_start_offset = offset;
+    }
+
     pub(crate) fn is_under_min_isr(&self) -> bool {
         self.state.isr.len() < self.min_isr
     }

@@ -2,7 +2,7 @@
 //!
 //! Reading order:
 //! * `partition`: one replica with its role and high watermark; `waiters`: the requests parked on it; `fault`: its
-//!   storage failures;
+//!   storage failures; `accepted_loss`: the records that it was opened without;
 //! * `leader`: the operations of a leader; `leadership`: its view of the followers;
 //! * `group_commit`: orders appends and syncs; `shard` and `sync_list` own its threads;
 //! * `partitions`: the set of all partitions, opened in `parallel` at startup after `strays` are moved aside;
@@ -13,6 +13,7 @@
 //!
 //! Nothing here uses a socket.
 
+pub(crate) mod accepted_loss;
 pub(crate) mod background;
 pub(crate) mod cleaner;
 mod cleaner_checkpoint;

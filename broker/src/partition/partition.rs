@@ -99,6 +99,7 @@ pub(crate) struct Partition {
     /// Set after a failed sync.
     failed: AtomicBool,
     fault: Mutex<Option<Fault>>,
+    lost_offsets: AtomicI64,
     /// Held while the cleaner writes into the partition's directory.
     background: Mutex<()>,
 }
@@ -128,6 +129,7 @@ impl Partition {
             writes_fail: AtomicBool::new(false),
             failed: AtomicBool::new(false),
             fault: Mutex::default(),
+            lost_offsets: AtomicI64::new(0),
             background: Mutex::default(),
         }
     }
@@ -180,6 +182,9 @@ impl Partition {
         self.set_role(role);
         if state.isr.contains(&node_id) {
             *self.provenance.lock() = Provenance::InSync;
+        } else if role == Role::Idle && !state.elr.contains(&node_id) {
+            // The next leader may have lost records that this replica has.
+            *self.provenance.lock() = Provenance::Unknown;
         }
         if matches!(role, Role::Leader { .. }) {
             let mut leadership = self.leadership.lock();
@@ -385,8 +390,21 @@ impl Partition {
         self.failed.load(Ordering::Acquire)
     }
 
+    /// Returns the number of offsets that this replica lacks and others may have; see `accepted_loss`.
+    pub(crate) fn lost_offsets(&self) -> i64 {
+        self.lost_offsets.load(Ordering::Acquire)
+    }
+
+    pub(super) fn set_lost_offsets(&self, count: i64) {
+        self.lost_offsets.store(count, Ordering::Release);
+    }
+
     /// Returns the current storage failure, if any. It does not wait for the log.
     pub(crate) fn fault(&self) -> Option<Fault> {
+        if self.lost_offsets() > 0 {
+            let cause = format!("{}-{} was opened without some of its records", self.topic, self.id.index);
+            return Some(Fault::new(FaultKind::Corrupt, &std::io::Error::other(cause)));
+        }
         let is_deleted = |offset| self.log.try_read().is_some_and(|log| offset < log.start_offset());
         let mut fault = self.fault.lock();
         fault.take_if(|fault| {

@@ -1,7 +1,6 @@
 //! The set of all partitions on this broker: opened at startup, and created or deleted as metadata changes.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,14 +9,12 @@ use parking_lot::{Mutex, RwLock};
 use tidemill_environment::{Clock, Now};
 use tidemill_log::{ACCEPT_DATA_LOSS, LogConfig, PartitionLog, Storage};
 
-use super::directories::{
-    Directories, INCOMPLETE, MissingSegments, OpenPartitionError, OpenRequest, Opening,
-};
+use super::directories::{Directories, MissingSegments, OpenPartitionError, OpenRequest, OpenedLog, Opening};
 use super::fault::{Fault, FaultKind};
 use super::high_watermarks::HighWatermark;
 use super::partition::{Assignment, Partition, PartitionId, Role};
 use super::waiters::Closed;
-use super::{parallel, set_aside};
+use super::{accepted_loss, parallel, set_aside};
 use crate::catalog::image::{MetadataImage, TopicImage};
 use crate::catalog::recovery;
 use crate::config::broker_config::FlushBeforeAck;
@@ -294,6 +291,9 @@ impl Partitions {
             };
         let min_isr = state.min_isr(image.min_isr(topic));
         partition.set_flush_policy(flush_policy);
+        if !state.adding.is_empty() && state.is_only_copy(self.node_id) {
+            accepted_loss::prepare_for_followers(partition);
+        }
         partition
             .assign(Assignment { node_id: self.node_id, state, min_isr, syncs }, self.clock.now().monotonic);
     }
@@ -368,7 +368,8 @@ impl Partitions {
         let missing_segments = self.missing_segments(topic, index);
         let request =
             OpenRequest { topic, index, config, opening, trusted_end, must_exist, missing_segments };
-        let log = self.directories.open(image, request, self.clock.now()).inspect_err(|error| {
+        let opened = self.directories.open(image, request, self.clock.now());
+        let OpenedLog { log, lost_offsets } = opened.inspect_err(|error| {
             if matches!(opening, Opening::Replica { .. }) {
                 let topic = Arc::clone(&topic.name);
                 self.unopened.lock().insert(id, Unopened { topic, fault: error.fault(), log: known });
@@ -380,14 +381,7 @@ impl Partitions {
             Opening::New | Opening::Existing { .. } => log.end_offset(),
         };
         let partition = Arc::new(Partition::new(id, Arc::clone(&topic.name), log, high_watermark));
-        if missing_segments != MissingSegments::OnlyReplica
-            && self.directories.has_file(&topic.name, index, INCOMPLETE)
-        {
-            // The fault makes this replica copy the leader's log, so that all replicas have the same records.
-            let cause =
-                io::Error::other(format!("{}-{index} was opened without some of its records", topic.name));
-            partition.note_fault(Fault::new(FaultKind::Corrupt, &cause));
-        }
+        partition.set_lost_offsets(lost_offsets);
         self.assign(&partition, image, topic, flush_policy);
         self.by_id.write().insert(id, partition);
         self.unopened.lock().remove(&id);
@@ -396,7 +390,7 @@ impl Partitions {
 
     /// The operator's marker counts only when the partition has no leader, and this replica is not in the ELR.
     fn missing_segments(&self, topic: &TopicImage, index: i32) -> MissingSegments {
-        let Some(state) = topic.partition(index).filter(|state| state.replication_factor() > 1) else {
+        let Some(state) = topic.partition(index).filter(|state| !state.is_only_copy(self.node_id)) else {
             return MissingSegments::OnlyReplica;
         };
         let is_accepted = state.leader.is_none()

@@ -156,7 +156,7 @@ pub(crate) struct Heartbeat {
     pub(crate) unopened: Vec<PartitionKey>,
 }
 
-/// The end of an idle replica's log. Of two logs, the greater one has every committed record of the other.
+/// The end of an idle replica's log. Of two complete logs, the greater one has every committed record of the other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct LogEnd {
     /// The partition's leader epoch, in which it has no leader.
@@ -167,6 +167,9 @@ pub(crate) struct LogEnd {
     /// A corrupt log loses a tie.
     #[serde(default)]
     pub(crate) is_corrupt: Reverse<bool>,
+    /// The number of offsets whose loss the operator has accepted; 0 if the log is complete.
+    #[serde(default)]
+    pub(crate) lost_offsets: i64,
 }
 
 /// The metadata after a broker's offset.

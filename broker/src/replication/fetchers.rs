@@ -54,9 +54,11 @@ fn work_by_leader(
 ) -> BTreeMap<i32, Work> {
     let mut work = BTreeMap::new();
     let Some(own) = image.brokers().get(&broker.node_id) else { return work };
-    for partition in
-        broker.partitions.all().into_iter().filter(|partition| !withdrawn.contains(&partition.id()))
-    {
+    for partition in broker.partitions.all() {
+        // An incomplete replica may not be withdrawn yet, and one fetch could bring it into the ISR.
+        if withdrawn.contains(&partition.id()) || partition.lost_offsets() > 0 {
+            continue;
+        }
         let Role::Follower { epoch } = partition.role() else { continue };
         let id = partition.id();
         let leader = image

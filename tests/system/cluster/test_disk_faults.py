@@ -1,6 +1,5 @@
 """Each kind of storage failure on one node moves its partitions, is reported, and ends without a restart."""
 
-import contextlib
 import json
 import os
 import resource
@@ -12,10 +11,9 @@ from pathlib import Path
 import pytest
 
 from system.cluster.clients import BackgroundProducer, numbered
-from system.cluster.cluster_case import ClusterCase
 from system.cluster.disks import fill_disk
-from system.cluster.faults.replicas import require_identical_replicas
 from system.cluster.nodes import Node, Settings
+from system.cluster.repair_case import RepairCase
 from system.support.checks import eventually, require, require_equal
 from system.support.commands import output_of
 from system.support.files import TIDEMILL
@@ -37,7 +35,7 @@ def flip_byte(segment: Path, position: int) -> None:
         file.write(bytes([byte ^ 0xFF]))
 
 
-class DiskFaultTest(ClusterCase):
+class DiskFaultTest(RepairCase):
     def start_on_small_disks(self) -> None:
         for node in self.define(3):
             node.command = ["unshare", "--map-root-user", "--mount", "sh", "-c", ON_SMALL_DISK, TIDEMILL]
@@ -61,12 +59,6 @@ class DiskFaultTest(ClusterCase):
 
     def wait_until_replaced(self, node: Node, topic: str = "events") -> None:
         self.clients.wait_for_partitions(topic, lambda partition: partition.leader and node.id not in partition.isr)
-
-    def require_repaired(self, values: list[str]) -> None:
-        """Requires that the preferred leader returns and serves all records."""
-        self.cluster.wait_until_healthy()
-        self.clients.elect_preferred_leader("events")
-        self.clients.require_values("events", values)
 
     @pytest.mark.short
     def test_full_disk_of_the_active_controller(self) -> None:
@@ -246,14 +238,6 @@ class DiskFaultTest(ClusterCase):
         eventually(lambda: require_equal([other.metric(ACTIVE_CONTROLLER) for other in self.cluster].count(1), 1))
         self.assertEqual(node.metric(ACTIVE_CONTROLLER), 0)
 
-    def require_identical_logs(self) -> None:
-        directories = [node.data_directory for node in self.cluster]
-        with contextlib.suppress(FileNotFoundError):
-            require_identical_replicas(directories, ["events-0"])
-            require(not any(list(directory.glob("*-faulty")) for directory in directories), "a copy is still set aside")
-            return
-        require(False, "a segment has just been replaced")
-
     @pytest.mark.short
     def test_corruption_that_the_scrub_finds(self) -> None:
         cluster = self.define(3, {"log.scrub.interval.ms": 200}).start()
@@ -287,69 +271,6 @@ class DiskFaultTest(ClusterCase):
         node.stop()
         (node.data_directory / "events-0" / "tidemill-checkpoint").write_text("garbage")
         node.start()
-        eventually(self.require_identical_logs)
-        self.require_repaired(values)
-
-    def write_segments(self, count: int) -> list[str]:
-        self.clients.create_topic("events", [[1, 2, 3]], config={"segment.bytes": 1 << 20})
-        return [value for number in range(count) for value in self.clients.produce("events", [f"{number}" + "x" * 600_000])]
-
-    def test_removed_segments(self) -> None:
-        node = self.define(3).start()[1]
-        values = self.write_segments(3)
-        directory = node.data_directory / "events-0"
-        for offset, has_marker in [(0, False), (1, False), (2, False), (1, True)]:
-            node.stop()
-            (directory / f"{offset:020}.log").unlink()
-            if has_marker:
-                (directory / "accept-data-loss").touch()
-            node.start()
-            eventually(self.require_identical_logs)
-            self.require_repaired(values)
-
-    def test_oldest_segment_that_every_replica_has_lost(self) -> None:
-        cluster = self.define(3).start()
-        values = self.write_segments(3)
-        for node in cluster:
-            node.stop()
-            (node.data_directory / "events-0" / f"{0:020}.log").unlink()
-        for node in cluster:
-            node.launch()
-        for node in cluster:
-            node.wait_for_symptom("accept-data-loss")
-        self.wait_for_status("1 offline partition")
-        self.assertFalse(list(cluster.directory.glob("*/data/*-faulty")))
-        for node in cluster:
-            node.stop()
-            (node.data_directory / "events-0" / "accept-data-loss").touch()
-        for _ in range(2):
-            cluster.start()
-            self.clients.require_values("events", values[1:])
-            cluster.kill()
-
-    def test_marker_does_not_make_an_incomplete_replica_the_leader(self) -> None:
-        cluster = self.define(3).start()
-        values = self.write_segments(3)
-        for offset in (0, 1):
-            for node_id in (3, 2, 1):
-                cluster[node_id].stop()
-            directory = cluster[1].data_directory / "events-0"
-            (directory / f"{offset:020}.log").unlink()
-            (directory / "accept-data-loss").touch()
-            cluster[1].launch()
-            cluster[3].start()
-            cluster[1].wait_for_log("opening with accept-data-loss")
-            eventually(lambda marker=directory / "accept-data-loss": require(not marker.exists(), "the log is not open"))
-            cluster[1].kill()
-            cluster.start()
-            eventually(self.require_identical_logs)
-            self.require_repaired(values)
-
-    def test_directory_that_is_removed_while_it_is_open(self) -> None:
-        node = self.define(3).start()[1]
-        values = self.write_segments(1)
-        shutil.rmtree(node.data_directory / "events-0")
-        values += self.clients.produce("events", ["y" * 600_000])
         eventually(self.require_identical_logs)
         self.require_repaired(values)
 

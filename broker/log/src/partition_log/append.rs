@@ -187,6 +187,17 @@ impl PartitionLog {
         })
     }
 
+    /// Appends a batch that takes one offset and has no records, like one that compaction has emptied.
+    ///
+    /// # Errors
+    /// As [`PartitionLog::append`].
+    pub fn append_empty_batch(&mut self, leader_epoch: i32, now: Now) -> Result<AppendedInfo, AppendError> {
+        let options =
+            BatchOptions { base_offset: self.end_offset(), leader_epoch, ..BatchOptions::default() };
+        let batch = BatchBuilder::new(options).build().map_err(AppendError::Compression)?;
+        self.append(batch, AppendOptions { origin: AppendOrigin::Replica, leader_epoch }, now)
+    }
+
     /// Checks that the log would accept a coordinator's transactional batch for this producer: the producer
     /// is not fenced, and its transaction is either open here or covered by `admission`.
     ///

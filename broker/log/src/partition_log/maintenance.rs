@@ -81,6 +81,9 @@ impl PartitionLog {
         }
         let deletable = self.count_deletable(high_watermark, now)?;
         if deletable == 0 {
+            if self.checkpoint.is_start_deferred() {
+                self.store_deferred_start()?;
+            }
             return Ok(0);
         }
         let start_offset = self.segments[deletable].base_offset().max(self.log_start_offset);
@@ -94,13 +97,17 @@ impl PartitionLog {
         // The disk is too full to write the checkpoint. Delete first: the first remaining segment also
         // implies the log start.
         self.log_start_offset = start_offset;
+        self.checkpoint.defer_log_start(start_offset);
         let removed = self.remove_below_start()?;
         self.storage.sync_directory(&self.directory)?;
-        // Until this is stored, the log looks as if its oldest segments had been lost.
-        self.checkpoint.defer_log_start(start_offset);
-        self.checkpoint.store_deferred(&*self.storage)?;
-        self.epochs.truncate_start(&*self.storage, start_offset)?;
+        self.store_deferred_start()?;
         Ok(removed)
+    }
+
+    /// Until this succeeds, the log looks as if its oldest segments had been lost.
+    fn store_deferred_start(&mut self) -> Result<(), StorageError> {
+        self.checkpoint.store_deferred(&*self.storage)?;
+        self.epochs.truncate_start(&*self.storage, self.log_start_offset)
     }
 
     /// Returns how many of the oldest segments can be deleted, never counting the active one.

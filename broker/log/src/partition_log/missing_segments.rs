@@ -50,21 +50,42 @@ fn missing(path: &Path, problem: &str) -> StorageError {
 }
 
 impl PartitionLog {
-    /// Reports every range of offsets that the segments should hold and do not.
-    pub(super) fn check_for_missing_segments(
-        &mut self,
-        tolerated: ToleratedLoss,
-    ) -> Result<(), StorageError> {
+    /// Returns whether the checkpoint still counts on oldest segments that are missing.
+    #[must_use]
+    pub fn starts_with_gap(&self) -> bool {
+        self.checkpoint.written().log_start_offset < self.log_start_offset
+    }
+
+    /// Makes the loss of the oldest segments final, so that the log counts as complete. Until then they can be restored.
+    ///
+    /// # Errors
+    /// [`StorageError`] if the checkpoint cannot be written.
+    pub fn store_start_offset(&self) -> Result<(), StorageError> {
+        self.checkpoint.set_log_start(&*self.storage, self.log_start_offset)
+    }
+
+    /// Returns whether no batch covers the last offset, so that a reader cannot reach the end of the log.
+    #[must_use]
+    pub fn ends_with_gap(&self) -> bool {
+        let end_offset = self.end_offset();
+        self.active().is_empty()
+            && self.read(end_offset - 1, 1, end_offset, true).is_ok_and(|read| read.size_bytes == 0)
+    }
+
+    /// Reports every range of offsets that the segments should hold and do not. Returns the number of offsets.
+    pub(super) fn check_for_missing_segments(&self, tolerated: ToleratedLoss) -> Result<i64, StorageError> {
+        let mut lost_offsets = 0;
         let accepts_loss = tolerated == ToleratedLoss::Any;
         let checkpoint = self.checkpoint.written();
         if accepts_loss {
             tracing::warn!(directory = %self.directory.display(),
-                "opening with {ACCEPT_DATA_LOSS}; offsets from {} on may be assigned again", checkpoint.recovery_point);
+                "opening with {ACCEPT_DATA_LOSS}; offsets from {} on may be assigned again, and a transaction whose marker \
+                 is lost stays open until kafka-transactions.sh aborts it", checkpoint.recovery_point);
         }
         if let Some(first) = self.segments.first()
             && first.base_offset() > checkpoint.log_start_offset
         {
-            self.report_missing(
+            lost_offsets += self.report_missing(
                 checkpoint.log_start_offset..first.base_offset(),
                 tolerated != ToleratedLoss::None,
             )?;
@@ -73,19 +94,30 @@ impl PartitionLog {
         let is_uncertain = checkpoint.verified.is_none();
         if !(is_uncertain && self.config.cleanup.compact) {
             for gap in self.gaps()? {
-                self.report_missing(gap, accepts_loss || is_uncertain)?;
+                lost_offsets += self.report_missing(gap, accepts_loss || is_uncertain)?;
             }
         }
+        if let Some(tail) = self.lost_tail() {
+            lost_offsets += self.report_missing(tail, accepts_loss)?;
+        }
+        Ok(lost_offsets)
+    }
+
+    /// Returns the synced offsets after the last segment.
+    fn lost_tail(&self) -> Option<Range<i64>> {
+        let checkpoint = self.checkpoint.written();
         let end_offset = self.segments.last().map_or(0, Segment::end_offset).max(checkpoint.log_start_offset);
-        if end_offset < checkpoint.recovery_point {
-            self.report_missing(end_offset..checkpoint.recovery_point, accepts_loss)?;
-            // New records continue after the lost offsets.
-            if let Some(last) = self.segments.last_mut() {
-                last.set_end_offset(checkpoint.recovery_point);
-            }
-            self.segments.push(Segment::create(&*self.storage, &self.directory, checkpoint.recovery_point)?);
-            self.sync.note_directory_change();
+        (end_offset < checkpoint.recovery_point).then_some(end_offset..checkpoint.recovery_point)
+    }
+
+    /// Makes new records continue after the lost offsets.
+    pub(super) fn skip_lost_tail(&mut self) -> Result<(), StorageError> {
+        let Some(tail) = self.lost_tail() else { return Ok(()) };
+        if let Some(last) = self.segments.last_mut() {
+            last.set_end_offset(tail.end);
         }
+        self.segments.push(Segment::create(&*self.storage, &self.directory, tail.end)?);
+        self.sync.note_directory_change();
         Ok(())
     }
 
@@ -113,7 +145,8 @@ impl PartitionLog {
         Ok(gaps)
     }
 
-    fn report_missing(&self, offsets: Range<i64>, is_tolerated: bool) -> Result<(), StorageError> {
+    /// Returns the number of offsets if their loss is tolerated.
+    fn report_missing(&self, offsets: Range<i64>, is_tolerated: bool) -> Result<i64, StorageError> {
         let path = self.directory.join(offset_file_name(offsets.start, LOG));
         let problem =
             format!("at least the records at offsets {} to {} are missing", offsets.start, offsets.end - 1);
@@ -121,6 +154,6 @@ impl PartitionLog {
             return Err(missing(&path, &problem));
         }
         tracing::warn!(segment = %path.display(), "{problem}; the partition opens without them");
-        Ok(())
+        Ok(offsets.end - offsets.start)
     }
 }

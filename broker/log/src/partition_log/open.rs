@@ -31,12 +31,16 @@ pub struct OpenOptions {
 }
 
 /// The checks of an opening.
-#[derive(Debug, Clone, Copy)]
-struct Demands {
+#[derive(Clone, Copy)]
+struct Demands<'a> {
     clean: bool,
     /// Whether the log must have all its segments.
     is_complete: bool,
+    on_loss: LossListener<'a>,
 }
+
+/// Receives the number of missing offsets.
+type LossListener<'a> = &'a dyn Fn(i64) -> Result<(), StorageError>;
 
 /// An error opening a log. The open can be retried without loss.
 #[derive(Debug, thiserror::Error)]
@@ -75,7 +79,24 @@ impl PartitionLog {
         options: OpenOptions,
         now: Now,
     ) -> Result<(Self, RecoveryReport), OpenError> {
-        Self::open_with(storage, directory, config, Demands { clean: options.clean, is_complete: false }, now)
+        let demands = Demands { clean: options.clean, is_complete: false, on_loss: &|_| Ok(()) };
+        Self::open_with(storage, directory, config, demands, now)
+    }
+
+    /// As [`Self::open`] after an unclean shutdown. If the log opens without some offsets, `on_loss` gets their number
+    /// while a later open would still find them missing.
+    ///
+    /// # Errors
+    /// [`OpenError`], or the error of `on_loss`.
+    pub fn open_reporting_loss(
+        storage: Arc<dyn Storage>,
+        directory: &Path,
+        config: LogConfig,
+        on_loss: impl Fn(i64) -> Result<(), StorageError>,
+        now: Now,
+    ) -> Result<(Self, RecoveryReport), OpenError> {
+        let demands = Demands { clean: false, is_complete: false, on_loss: &on_loss };
+        Self::open_with(storage, directory, config, demands, now)
     }
 
     /// As [`Self::open`], but any missing segment is an error, even if the operator has accepted the loss.
@@ -89,14 +110,15 @@ impl PartitionLog {
         options: OpenOptions,
         now: Now,
     ) -> Result<(Self, RecoveryReport), OpenError> {
-        Self::open_with(storage, directory, config, Demands { clean: options.clean, is_complete: true }, now)
+        let demands = Demands { clean: options.clean, is_complete: true, on_loss: &|_| Ok(()) };
+        Self::open_with(storage, directory, config, demands, now)
     }
 
     fn open_with(
         storage: Arc<dyn Storage>,
         directory: &Path,
         config: LogConfig,
-        demands: Demands,
+        demands: Demands<'_>,
         now: Now,
     ) -> Result<(Self, RecoveryReport), OpenError> {
         let sizes = prepare_directory(&*storage, directory)?;
@@ -131,7 +153,11 @@ impl PartitionLog {
             clean: demands.clean && !accepts_loss,
         };
         let (report, rebuilt_from) = recover(&*log.storage, &mut log.segments, &sizes, bounds)?;
-        log.check_for_missing_segments(tolerated)?;
+        let lost_offsets = log.check_for_missing_segments(tolerated)?;
+        if lost_offsets > 0 {
+            (demands.on_loss)(lost_offsets)?;
+            log.skip_lost_tail()?;
+        }
         log.settle_bounds(now)?;
         log.load_epochs(has_epochs, rebuilt_from)?;
         log.load_producers(now, rebuilt_from)?;
@@ -139,7 +165,7 @@ impl PartitionLog {
         log.store_recovered(rebuilt_from)?;
         log.verify_timestamps(rebuilt_from)?;
         if accepts_loss {
-            log.checkpoint.set_log_start(&*log.storage, log.log_start_offset)?;
+            log.store_start_offset()?;
             log.allow_gaps_below(log.active_base_offset())?;
         }
         if sizes.contains_key(ACCEPT_DATA_LOSS) {

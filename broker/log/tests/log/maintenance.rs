@@ -210,6 +210,25 @@ fn retention_makes_room_on_a_full_disk() {
 }
 
 #[test]
+fn retention_stores_the_log_start_once_the_disk_has_room() {
+    let disk = Arc::new(SimulatedDisk::new(1, SimulatedFaults::default()));
+    let mut log = on_simulated(&disk);
+    log.set_config(LogConfig { segment_bytes: 150, retention_bytes: Some(1), ..LogConfig::default() });
+    for _ in 0..3 {
+        append(&mut log, batch(&[&[0; 50]])).unwrap();
+    }
+    sync(&mut log);
+    disk.set_faults(SimulatedFaults { capacity_bytes: Some(1), ..SimulatedFaults::default() });
+    log.apply_retention(3, now()).unwrap_err();
+    disk.set_faults(SimulatedFaults::default());
+    assert_eq!(log.apply_retention(3, now()).unwrap(), 0);
+    drop(log);
+    let log = on_simulated(&disk);
+    assert_eq!(log.start_offset(), 2);
+    assert!(!log.starts_with_gap());
+}
+
+#[test]
 fn a_log_that_was_deleted_leaves_another_of_its_name_alone() {
     let (folder, mut log) = a_segment_a_minute(LogConfig::default());
     log.delete_records_before(5).unwrap();

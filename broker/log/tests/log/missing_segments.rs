@@ -4,7 +4,7 @@ use crate::batches::{LogFolder, append, batch, bytes_of, now};
 use std::error::Error;
 use std::fs;
 use std::sync::Arc;
-use tidemill_log::{Disk, LogConfig, OpenOptions, PartitionLog};
+use tidemill_log::{Disk, LogConfig, OpenOptions, PartitionLog, Storage};
 use tidemill_protocol::records::RecordBatch;
 
 /// A closed log with one record in each of three segments.
@@ -64,6 +64,7 @@ fn an_accepted_loss_holds_for_later_starts_and_reuses_no_offset() {
         fs::write(&marker, "").unwrap();
         let mut log = open(&folder, true).unwrap();
         assert!(!marker.exists());
+        assert_eq!(log.ends_with_gap(), missing == [2]);
         assert_eq!(append(&mut log, batch(&[b"value"])).unwrap().base_offset, 3);
         log.close().unwrap();
         for clean in [true, false] {
@@ -71,6 +72,28 @@ fn an_accepted_loss_holds_for_later_starts_and_reuses_no_offset() {
             assert_eq!(offsets(&log), left);
             log.close().unwrap();
         }
+    }
+}
+
+#[test]
+fn a_loss_is_reported_until_the_listener_has_stored_it() {
+    let folder = three_segments();
+    for offset in [0, 2] {
+        fs::remove_file(folder.path().join(segment(offset))).unwrap();
+    }
+    fs::write(folder.path().join("accept-data-loss"), "").unwrap();
+    for (is_stored, expected) in [(false, 2), (true, 2), (true, 0)] {
+        let reported = std::cell::Cell::new(0);
+        let on_loss = |count| {
+            reported.set(count);
+            let directory = if is_stored { folder.path() } else { folder.path().join("absent") };
+            Disk::default().sync_directory(&directory)
+        };
+        let storage = Arc::new(Disk::default());
+        let opened =
+            PartitionLog::open_reporting_loss(storage, &folder.path(), folder.config.clone(), on_loss, now());
+        assert_eq!(opened.is_ok(), is_stored);
+        assert_eq!(reported.get(), expected);
     }
 }
 

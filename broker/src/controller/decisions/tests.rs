@@ -84,17 +84,25 @@ impl Cluster {
     }
 
     fn elect_among(&mut self, end_offsets: &[(i32, i64)], is_unclean: bool) {
+        self.elect_after_losses(end_offsets, &BTreeMap::new(), is_unclean);
+    }
+
+    fn elect_after_losses(
+        &mut self,
+        end_offsets: &[(i32, i64)],
+        lost: &BTreeMap<i32, i64>,
+        is_unclean: bool,
+    ) {
         let offline_epoch = self.state().leader_epoch;
         let ends = end_offsets.iter().map(|&(id, end_offset)| {
-            (
-                id,
-                Some(LogEnd {
-                    offline_epoch,
-                    last_epoch: Some(0),
-                    end_offset,
-                    is_corrupt: Default::default(),
-                }),
-            )
+            let end = LogEnd {
+                offline_epoch,
+                last_epoch: Some(0),
+                end_offset,
+                is_corrupt: Default::default(),
+                lost_offsets: lost.get(&id).copied().unwrap_or(0),
+            };
+            (id, Some(end))
         });
         let log_ends = LogEnds::from([(KEY, ends.collect())]);
         self.commit(|image| elect_longest_log(image, &log_ends, |_| is_unclean));
@@ -135,6 +143,17 @@ fn after_unclean_shutdowns_the_longest_log_is_elected_once_all_eligible_replicas
     assert_eq!(cluster.state().leader, None, "broker 3 has not reported");
     cluster.elect_among(&[(2, 10), (3, 11)], false);
     assert_eq!(cluster.state().leader, Some(3));
+}
+
+#[test]
+fn incomplete_logs_wait_for_every_replica() {
+    let mut cluster = Cluster::new();
+    cluster.fence(&[1, 2, 3]);
+    (2..=3).for_each(|id| cluster.restart(id, "disk", false));
+    for (is_unclean, leader) in [(false, None), (true, Some(2))] {
+        cluster.elect_after_losses(&[(2, 10), (3, 10)], &[(2, 1), (3, 1)].into(), is_unclean);
+        assert_eq!(cluster.state().leader, leader);
+    }
 }
 
 #[test]

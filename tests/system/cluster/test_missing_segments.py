@@ -1,0 +1,169 @@
+"""A replica with removed segments is copied again. If all replicas lack some, the operator can accept the smallest loss."""
+
+import shutil
+from collections.abc import Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from system.cluster.repair_case import RepairCase
+from system.support.checks import eventually, require, require_equal
+
+OFFLINE_REPLICAS = "kafka_server_replicamanager_offlinereplicacount"
+
+
+class MissingSegmentsTest(RepairCase):
+    def write_segments(self, count: int, replicas: Sequence[int] = (1, 2, 3)) -> list[str]:
+        self.clients.create_topic("events", [list(replicas)], config={"segment.bytes": 1 << 20})
+        return [value for number in range(count) for value in self.clients.produce("events", [f"{number}" + "x" * 600_000])]
+
+    def remove_segments(self, node_id: int, offsets: Sequence[int], *, accept: bool = True) -> None:
+        directory = self.cluster[node_id].data_directory / "events-0"
+        for offset in offsets:
+            (directory / f"{offset:020}.log").unlink()
+        if accept:
+            (directory / "accept-data-loss").touch()
+
+    def require_recovered(self, values: list[str]) -> None:
+        """Requires equal replicas without faults, which accept writes and keep `values` through a restart."""
+        self.cluster.wait_until_healthy()
+        values = values + self.clients.produce("events", ["later"])
+        for _ in range(2):
+            eventually(self.require_identical_logs)
+            eventually(lambda: require_equal([node.metric(OFFLINE_REPLICAS) for node in self.cluster], [0, 0, 0]))
+            self.clients.require_values("events", values)
+            self.cluster.kill()
+            self.cluster.start()
+
+    def accept_losses(self, losses: Mapping[int, Sequence[int]]) -> list[str]:
+        """Writes five segments, and restarts each replica without some. Returns all values."""
+        cluster = self.define(3).start()
+        values = self.write_segments(5, list(losses))
+        for node in cluster:
+            node.stop()
+        for node_id, offsets in losses.items():
+            self.remove_segments(node_id, offsets)
+        for node in cluster:
+            node.launch()
+        for node in cluster:
+            node.wait_until_ready()
+        return values
+
+    @pytest.mark.short
+    def test_newest_segment_that_every_replica_has_lost(self) -> None:
+        values = self.accept_losses({1: [4], 2: [4], 3: [4]})
+        self.require_recovered(values[:4])
+
+    def test_replica_with_the_smallest_loss_is_elected(self) -> None:
+        values = self.accept_losses({1: [0, 1, 2], 2: [1, 2], 3: [3]})
+        self.require_recovered(values[:3] + values[4:])
+
+    def test_replicas_keep_their_logs_while_the_leader_is_down(self) -> None:
+        cluster = self.define(3).start()
+        values = self.write_segments(5, [3, 1, 2])
+        for node in cluster:
+            node.pause()
+        cluster.kill()
+        for node_id, offsets in {1: [0], 2: [0, 1], 3: [0, 1, 2]}.items():
+            self.remove_segments(node_id, offsets)
+        cluster[1].launch()
+        cluster[2].start()
+        self.wait_for_status("1 offline partition")
+        cluster.start()
+        self.require_recovered(values[1:])
+
+    def test_two_replicas_become_healthy_after_an_accepted_loss(self) -> None:
+        values = self.accept_losses({2: [1], 3: [1]})
+        self.require_recovered(values[:1] + values[2:])
+
+    def test_loss_of_all_segments_needs_an_unclean_election(self) -> None:
+        self.accept_losses({1: range(5), 2: range(5), 3: range(5)})
+        self.wait_for_status("1 offline partition")
+        eventually(lambda: self.succeed("cluster", "elect-unclean", "events", "--yes"))
+        self.require_recovered([])
+
+    def test_marker_in_an_intact_replica_loses_nothing(self) -> None:
+        cluster = self.define(3).start()
+        values = self.write_segments(3)
+        cluster.kill()
+        for node_id, offsets in {1: [0], 2: [0], 3: []}.items():
+            self.remove_segments(node_id, offsets)
+        cluster.start()
+        self.require_recovered(values)
+
+    def test_single_replica_gets_followers_after_losses(self) -> None:
+        node = self.define(3).start()[1]
+        values = self.write_segments(4, [1])
+        for offset, accept in [(3, True), (0, False)]:
+            node.stop()
+            self.remove_segments(1, [offset], accept=accept)
+            node.start()
+        self.succeed("cluster", "rebalance", "--min-replicas", 3)
+        self.require_recovered(values[1:3])
+
+    def test_new_replica_that_loses_segments_is_copied_again(self) -> None:
+        cluster = self.define(3).start()
+        values = self.write_segments(12, [1])
+        with ThreadPoolExecutor() as executor:
+            executor.submit(cluster.command, "cluster", "rebalance", "--min-replicas", 3, "--throttle", 1_000_000)
+            second_segment = cluster[2].data_directory / "events-0" / f"{1:020}.log"
+            eventually(lambda: require(second_segment.exists(), "the copy has not begun"))
+            cluster[2].stop()
+            self.remove_segments(2, [0], accept=False)
+            cluster[2].start()
+        self.require_recovered(values)
+
+    def test_removed_segments(self) -> None:
+        node = self.define(3).start()[1]
+        values = self.write_segments(3)
+        for offset, has_marker in [(0, False), (1, False), (2, False), (1, True)]:
+            node.stop()
+            self.remove_segments(1, [offset], accept=has_marker)
+            node.start()
+            eventually(self.require_identical_logs)
+            self.require_repaired(values)
+
+    def test_oldest_segment_that_every_replica_has_lost(self) -> None:
+        cluster = self.define(3).start()
+        values = self.write_segments(3)
+        for node in cluster:
+            node.stop()
+            (node.data_directory / "events-0" / f"{0:020}.log").unlink()
+        for node in cluster:
+            node.launch()
+        for node in cluster:
+            node.wait_for_symptom("accept-data-loss")
+        self.wait_for_status("1 offline partition")
+        self.assertFalse(list(cluster.directory.glob("*/data/*-faulty")))
+        for node in cluster:
+            node.stop()
+            (node.data_directory / "events-0" / "accept-data-loss").touch()
+        for _ in range(2):
+            cluster.start()
+            self.clients.require_values("events", values[1:])
+            cluster.kill()
+
+    def test_marker_does_not_make_an_incomplete_replica_the_leader(self) -> None:
+        cluster = self.define(3).start()
+        values = self.write_segments(3)
+        for offset in (0, 1):
+            for node_id in (3, 2, 1):
+                cluster[node_id].stop()
+            directory = cluster[1].data_directory / "events-0"
+            self.remove_segments(1, [offset])
+            cluster[1].launch()
+            cluster[3].start()
+            cluster[1].wait_for_log("opening with accept-data-loss")
+            eventually(lambda marker=directory / "accept-data-loss": require(not marker.exists(), "the log is not open"))
+            cluster[1].kill()
+            cluster.start()
+            eventually(self.require_identical_logs)
+            self.require_repaired(values)
+
+    def test_directory_that_is_removed_while_it_is_open(self) -> None:
+        node = self.define(3).start()[1]
+        values = self.write_segments(1)
+        shutil.rmtree(node.data_directory / "events-0")
+        values += self.clients.produce("events", ["y" * 600_000])
+        eventually(self.require_identical_logs)
+        self.require_repaired(values)
