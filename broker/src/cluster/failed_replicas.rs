@@ -167,6 +167,13 @@ impl Repairs<'_> {
         let served = leader_check::served(self.cluster, &image, &replaced).await;
         for id in replaced.iter().filter(|id| !served.contains(id)) {
             due.remove(id);
+            self.paused_until.insert(*id, now + HOLD_TIME);
+        }
+        if served.len() < replaced.len() {
+            tracing::warn!(
+                partitions = replaced.len() - served.len(),
+                "repairs wait for their leaders to respond"
+            );
         }
         if !due.is_empty() {
             self.apply(&faults, &due).await;

@@ -15,6 +15,10 @@ impl Candidate {
         self.end.lost_offsets == 0
     }
 
+    fn kept_offsets(&self) -> i64 {
+        self.end.end_offset - self.end.lost_offsets
+    }
+
     /// Returns the position of the log's end, by which logs are compared for recency.
     fn position(&self) -> (Option<i32>, i64) {
         (self.end.last_epoch, self.end.end_offset)
@@ -28,18 +32,19 @@ pub(super) struct BestLog {
     pub(super) has_all_records: bool,
 }
 
-/// If enough eligible logs are complete, the longest complete log wins. Otherwise, among the logs that are as recent as
-/// an eligible one, the one of the latest leader epoch that has kept the most offsets wins. Of equal logs, the last wins.
+/// If enough eligible logs are complete, the longest complete log wins. A crash may have shortened it, so it yields to a log
+/// that ends later and has kept more offsets. Otherwise, among the logs that are as recent as an eligible one, the one of
+/// the latest leader epoch that has kept the most offsets wins. Of equal logs, the last wins.
 pub(super) fn choose(state: &PartitionImage, logs: &[Candidate]) -> Option<BestLog> {
     let eligible = || logs.iter().filter(|log| state.last_known_elr.contains(&log.replica));
     let best = if eligible().filter(|log| log.is_complete()).count() >= state.required_logs.max(1) {
-        logs.iter().filter(|log| log.is_complete()).max_by_key(|log| log.end)?
+        let longest = logs.iter().filter(|log| log.is_complete()).max_by_key(|log| log.end)?;
+        let later = logs.iter().filter(|log| log.position() > longest.position());
+        later.chain([longest]).max_by_key(|log| log.kept_offsets())?
     } else {
         let oldest = eligible().map(Candidate::position).min();
         let recent = logs.iter().filter(|log| Some(log.position()) >= oldest);
-        recent.max_by_key(|Candidate { end, .. }| {
-            (end.last_epoch, end.end_offset - end.lost_offsets, end.is_corrupt)
-        })?
+        recent.max_by_key(|log| (log.end.last_epoch, log.kept_offsets(), log.end.is_corrupt))?
     };
     let has_all_records = best.is_complete() && logs.iter().all(|log| log.position() <= best.position());
     Some(BestLog { replica: best.replica, has_all_records })
@@ -56,6 +61,7 @@ mod tests {
         for (logs, replica, has_all_records) in [
             ([(0, 50, 0), (0, 101, 5), (0, 100, 0)], 3, false),
             ([(0, 50, 0), (0, 100, 5), (0, 101, 90)], 2, false),
+            ([(0, 50, 0), (0, 100, 5), (0, 50, 0)], 2, false),
             ([(0, 99, 0), (0, 100, 5), (0, 100, 6)], 2, false),
             ([(0, 100, 0), (0, 100, 5), (0, 100, 5)], 1, true),
             ([(0, 110, 5), (1, 105, 5), (0, 110, 5)], 2, false),

@@ -1,6 +1,7 @@
 //! Checks that leaders serve their partitions. The metadata names a dead leader until its session has expired.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use tidemill_protocol::ErrorCode;
@@ -13,6 +14,8 @@ use crate::cluster::node::Cluster;
 use crate::partition::partition::PartitionId;
 
 const VERSION: i16 = 4;
+/// The limit for a connection, a login and the request.
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns the partitions whose leader confirms the leader epoch of `image`.
 pub(crate) async fn served(
@@ -55,5 +58,5 @@ async fn call(
     let peers = &cluster.broker.as_ref()?.peers;
     let address = &image.brokers().get(&leader)?.registration.inter_broker;
     let response = async { peers.connect(address).await?.call(request, VERSION).await };
-    tokio::time::timeout(cluster.config.election_timeout * 2, response).await.ok()?.ok()
+    tokio::time::timeout(TIMEOUT, response).await.ok()?.ok()
 }
