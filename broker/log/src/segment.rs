@@ -321,7 +321,8 @@ impl Segment {
         position: u64,
     ) -> Result<Option<RecordBatch>, ScanError> {
         let file = self.open_log(storage)?;
-        BatchScan::new(&file, position, self.size_bytes).next_batch()
+        // Recovery calls this for every transaction marker, so nothing is read ahead.
+        BatchScan::new(&file, position, self.size_bytes).with_batch_window(0).next_batch()
     }
 
     /// Rewrites the batches from `offset` on in place, which marks their pages dirty for the next sync.

@@ -163,3 +163,22 @@ fn the_last_stable_offset_is_never_below_the_log_start() {
     log.append(marker(4, 0, true), COORDINATOR, now()).unwrap();
     assert_eq!(log.last_stable_offset(5), 5);
 }
+
+#[cfg(target_os = "linux")]
+#[test]
+fn recovery_reads_a_log_of_markers_only_a_few_times() {
+    let bytes_read = || -> u64 {
+        let counters = std::fs::read_to_string("/proc/thread-self/io").unwrap();
+        counters.lines().find_map(|line| line.strip_prefix("rchar: ")).unwrap().parse().unwrap()
+    };
+    let folder = LogFolder::new(LogConfig::default());
+    let mut log = folder.open(true);
+    for _ in 0..1_000 {
+        log.append(marker(7, 0, true), COORDINATOR, now()).unwrap();
+    }
+    drop(log);
+    let before = bytes_read();
+    let log = folder.open(false);
+    let times = (bytes_read() - before) / log.size_bytes();
+    assert!((1..20).contains(&times), "the log was read {times} times");
+}
