@@ -15,7 +15,7 @@ use tidemill_http_server::ServerConfig;
 
 use super::TopicPlan;
 use super::alignment::AlignmentPlan;
-use super::assignor::{GroupView, StandbyRules};
+use super::assignor::{Deployment, GroupView, StandbyRules};
 use super::config::StreamsConfig;
 use super::errors::kinds::{StartError, ThreadError};
 use super::errors::undecodable::Undecodable;
@@ -142,7 +142,8 @@ impl Application {
             clock: Arc::new(SystemClock::new()),
             status: Arc::clone(&status),
         });
-        let group = Arc::new(GroupView::new(config.application_server.as_deref()));
+        let deployment = Deployment::new(topology, &plan, config);
+        let group = Arc::new(GroupView::new(config.application_server.as_deref(), deployment));
         let locations = Locations::new(topology, &plan, Arc::clone(&group));
         let finder = Arc::new(Finder::new(Arc::clone(&published), locations, http_config(config)?));
         let task_timeout = settings.millis("task.timeout.ms");

@@ -22,6 +22,7 @@ mod outage;
 mod patterns;
 mod processor_stores;
 mod queries;
+mod redeploys;
 mod registry;
 mod run_sizes;
 mod secured_queries;

@@ -4,10 +4,11 @@
 //! Integers are big-endian. A string is a u16 length and UTF-8 bytes; a list is a u16 count and its items.
 //!
 //! ```text
-//! header        u8 version = 2 | u8 oldest compatible reader version = 2 | u8 flags (1: all members must stop,
+//! header        u8 version = 3 | u8 oldest compatible reader version = 2 | u8 flags (1: all members must stop,
 //!               2: the member gets more tasks once their owners have revoked them)
-//! subscription  header | string process | string endpoint, may be empty | list of (task, i64 changelog offset sum)
-//! assignment    header | list of standby tasks | list of warm-up tasks | list of hosts
+//! subscription  header | string process | string endpoint, may be empty | list of (task, i64 changelog offset sum) | deployment
+//! assignment    header | list of standby tasks | list of warm-up tasks | list of hosts | deployment
+//! deployment    u64 hash of the task layout | u64 hash of the settings; optional, and absent in version 2
 //! host          string endpoint | list of active tasks | list of standby tasks
 //! task          u16 sub-topology | i32 partition
 //! ```
@@ -16,9 +17,11 @@ use std::collections::BTreeMap;
 
 use bytes::{Buf, BufMut, Bytes};
 
+use super::deployment::Deployment;
 use crate::task_id::TaskId;
 
-const VERSION: u8 = 2;
+const VERSION: u8 = 3;
+const OLDEST_READER: u8 = 2;
 const STOPS_ALL: u8 = 1;
 const AWAITS_TASKS: u8 = 2;
 const AWAITS_MEMBERS: u8 = 4;
@@ -35,6 +38,7 @@ pub(super) struct Report {
     pub(super) endpoint: String,
     /// The sum of changelog offsets of each task with local state.
     pub(super) positions: BTreeMap<TaskId, i64>,
+    pub(super) deployment: Option<Deployment>,
 }
 
 /// The assignment user data, sent by the leader to each member.
@@ -50,6 +54,8 @@ pub(super) struct Notice {
     /// Tasks that the member restores in order to take them over.
     pub(super) warm_ups: Vec<TaskId>,
     pub(super) hosts: Vec<StateHost>,
+    /// The leader's task layout, and the settings that the member had reported.
+    pub(super) deployment: Option<Deployment>,
 }
 
 /// An instance of the application that serves interactive queries, and the tasks whose state it holds.
@@ -64,7 +70,7 @@ pub struct StateHost {
 }
 
 fn begin(flags: u8) -> Vec<u8> {
-    vec![VERSION, VERSION, flags]
+    vec![VERSION, OLDEST_READER, flags]
 }
 
 fn flag(is_set: bool, flag: u8) -> u8 {
@@ -90,6 +96,17 @@ fn put_tasks(bytes: &mut Vec<u8>, tasks: &[TaskId]) {
     let listed = &tasks[..tasks.len().min(MAX_LISTED)];
     put_count(bytes, listed.len());
     listed.iter().for_each(|task| put_task(bytes, *task));
+}
+
+fn put_deployment(bytes: &mut Vec<u8>, deployment: Option<Deployment>) {
+    if let Some(Deployment { layout, settings }) = deployment {
+        bytes.put_u64(layout);
+        bytes.put_u64(settings);
+    }
+}
+
+fn read_deployment(bytes: &mut &[u8]) -> Option<Deployment> {
+    Some(Deployment { layout: bytes.try_get_u64().ok()?, settings: bytes.try_get_u64().ok()? })
 }
 
 /// Reads version and flags.
@@ -126,6 +143,7 @@ impl Report {
             put_task(&mut bytes, *task);
             bytes.put_i64(*position);
         }
+        put_deployment(&mut bytes, self.deployment);
         bytes.into()
     }
 
@@ -136,7 +154,13 @@ impl Report {
         let stops_all = read_flags(bytes)? & STOPS_ALL != 0;
         let (process, endpoint) = (read_text(bytes)?, read_text(bytes)?);
         let positions = read_list(bytes, |bytes| Some((read_task(bytes)?, bytes.try_get_i64().ok()?)))?;
-        Some(Self { stops_all, process, endpoint, positions: positions.into_iter().collect() })
+        Some(Self {
+            stops_all,
+            process,
+            endpoint,
+            positions: positions.into_iter().collect(),
+            deployment: read_deployment(bytes),
+        })
     }
 }
 
@@ -156,6 +180,7 @@ impl Notice {
             put_tasks(&mut bytes, &host.active);
             put_tasks(&mut bytes, &host.standby);
         }
+        put_deployment(&mut bytes, self.deployment);
         bytes.into()
     }
 
@@ -179,6 +204,7 @@ impl Notice {
             standbys,
             warm_ups,
             hosts: read_list(bytes, host)?,
+            deployment: read_deployment(bytes),
         })
     }
 }
@@ -196,13 +222,17 @@ mod tests {
             process: "p".to_owned(),
             endpoint: String::new(),
             positions: BTreeMap::from([(TASK, 258)]),
+            deployment: None,
         };
         let bytes = report.encode();
-        let expected = [2, 2, 1, 0, 1, b'p', 0, 0, 0, 1, 0, 1, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 1, 2];
-        assert_eq!(bytes, expected.as_slice());
-        assert_eq!(Report::decode(&bytes), Some(report));
+        let version_2 = [2, 2, 1, 0, 1, b'p', 0, 0, 0, 1, 0, 1, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 1, 2];
+        assert_eq!(Report::decode(&version_2).as_ref(), Some(&report));
+        let report = Report { deployment: Some(Deployment { layout: 7, settings: 9 }), ..report };
+        let version_3 = [&[3], &version_2[1..], &7_u64.to_be_bytes(), &9_u64.to_be_bytes()].concat();
+        assert_eq!(report.encode(), version_3);
+        assert_eq!(Report::decode(&version_3), Some(report));
         (0..bytes.len()).for_each(|length| assert_eq!(Report::decode(&bytes[..length]), None));
-        assert_eq!(Report::decode(&[3, 3, 0, 0, 0, 0, 0, 0, 0]), None, "of a later format");
+        assert_eq!(Report::decode(&[4, 4, 0, 0, 0, 0, 0, 0, 0]), None, "of a later format");
     }
 
     #[test]

@@ -4,7 +4,10 @@
 //! the assignment (`distribution`) from the members' subscription data (`messages`) and the changelog end
 //! offsets. Rebalancing is cooperative: a task that moves is revoked in one rebalance and assigned in the
 //! next (KIP-429).
+//!
+//! While a changed topology is rolled out, only the members with the leader's task layout (`deployment`) get tasks.
 
+mod deployment;
 mod distribution;
 mod messages;
 
@@ -20,6 +23,7 @@ use tidemill_client::{
     TopicPartition,
 };
 
+pub(crate) use deployment::Deployment;
 pub(crate) use distribution::StandbyRules;
 pub use messages::StateHost;
 
@@ -36,13 +40,14 @@ use messages::{Notice, Report};
 pub(crate) struct GroupView {
     /// `application.server`
     endpoint: String,
+    deployment: Deployment,
     hosts: RwLock<Vec<StateHost>>,
     stops_all: AtomicBool,
 }
 
 impl GroupView {
-    pub(super) fn new(endpoint: Option<&str>) -> Self {
-        Self { endpoint: endpoint.unwrap_or_default().to_owned(), ..Self::default() }
+    pub(super) fn new(endpoint: Option<&str>, deployment: Deployment) -> Self {
+        Self { endpoint: endpoint.unwrap_or_default().to_owned(), deployment, ..Self::default() }
     }
 
     /// Returns the instances that serve interactive queries.
@@ -59,15 +64,20 @@ impl GroupView {
 /// Passes the outcome of a rebalance from the assignor to its stream thread.
 #[derive(Debug, Default)]
 pub(super) struct Inbox {
-    notice: Mutex<Option<Notice>>,
+    instructions: Mutex<Option<Instructions>>,
     /// The error that prevented this thread, as group leader, from computing an assignment.
     failure: Mutex<Option<ThreadError>>,
 }
 
 /// The parts of the latest assignment that are not partitions.
+#[derive(Debug)]
 pub(super) struct Instructions {
     /// A member requested the shutdown of the whole application.
     pub(super) stops: bool,
+    /// The assignment was computed for an earlier deployment of this member, which must request a new one.
+    pub(super) is_outdated: bool,
+    /// The assignment was computed for another task layout.
+    pub(super) has_other_layout: bool,
     /// More tasks arrive with the next rebalance.
     pub(super) awaits_tasks: bool,
     /// Some members have yet to follow the shutdown request.
@@ -81,16 +91,7 @@ pub(super) struct Instructions {
 impl Inbox {
     /// Takes the instructions received since the last call.
     pub(super) fn take(&self) -> Option<Instructions> {
-        let notice = self.notice.lock().take()?;
-        let warm_ups: BTreeSet<TaskId> = notice.warm_ups.into_iter().collect();
-        let standbys = notice.standbys.into_iter().chain(warm_ups.iter().copied()).collect();
-        Some(Instructions {
-            stops: notice.stops_all,
-            awaits_tasks: notice.awaits_tasks,
-            awaits_members: notice.awaits_members,
-            standbys,
-            warm_ups,
-        })
+        self.instructions.lock().take()
     }
 
     /// Takes the error of a failed assignment, if any.
@@ -105,7 +106,7 @@ impl Inbox {
     }
 }
 
-/// The task assignor. All group members must run the same topology.
+/// The task assignor.
 pub(super) struct TaskAssignor {
     /// Weak, so that a consumer that is being closed does not keep the directory locked.
     pub(super) directory: Weak<StateDirectory>,
@@ -115,6 +116,8 @@ pub(super) struct TaskAssignor {
     pub(super) rules: StandbyRules,
     pub(super) view: Arc<GroupView>,
     pub(super) inbox: Arc<Inbox>,
+    /// Only the first assignment can be that of an earlier process.
+    pub(super) has_assignment: AtomicBool,
 }
 
 impl fmt::Debug for TaskAssignor {
@@ -124,6 +127,11 @@ impl fmt::Debug for TaskAssignor {
 }
 
 impl TaskAssignor {
+    /// Members of release 0.2 report no deployment.
+    fn has_other_layout(&self, deployment: Option<Deployment>) -> bool {
+        deployment.is_some_and(|deployment| deployment.layout != self.view.deployment.layout)
+    }
+
     /// Returns the sum of the changelog end offsets of each task; `None` for tasks without changelogs.
     fn ends(&self, tasks: &BTreeMap<TaskId, Vec<TopicPartition>>) -> BTreeMap<TaskId, Option<i64>> {
         let has_state = |task: &TaskId| self.changelogs.has_any(task.sub_topology);
@@ -199,6 +207,7 @@ impl Assignor for TaskAssignor {
             process: directory.process_id().to_owned(),
             endpoint: self.view.endpoint.clone(),
             positions: directory.positions(),
+            deployment: Some(self.view.deployment),
         };
         Some(report.encode())
     }
@@ -217,19 +226,23 @@ impl Assignor for TaskAssignor {
         let report = |member: &&MemberSubscription| {
             member.user_data.as_deref().and_then(Report::decode).unwrap_or_default()
         };
+        ordered.sort_by_cached_key(|member| self.has_other_layout(report(member).deployment));
         let reports: Vec<Report> = ordered.iter().map(report).collect();
         let subscribed = ordered.iter().zip(&reports);
         let mut given: Vec<Member> =
             subscribed.map(|(subscription, report)| member(&plan.readers, subscription, report)).collect();
         let ends = self.ends(&tasks);
-        distribute(&ends, &mut given, self.rules);
+        let with_own_layout = reports.partition_point(|report| !self.has_other_layout(report.deployment));
+        distribute(&ends, &mut given[..with_own_layout], self.rules);
         let stops_all = reports.iter().any(|report| report.stops_all);
         let awaits_members = stops_all && !reports.iter().all(|report| report.stops_all);
         let hosts = hosts(&given, &reports);
-        let assignment = |member: &Member| {
-            // A task is assigned only after its current owner has revoked it.
+        let layout = self.view.deployment.layout;
+        let assignment = |(member, report): (&Member, &Report)| {
+            // A task is assigned only after its current owner has revoked it. After a change of the layout, several
+            // members can own parts of it.
             let is_free = |task: &&TaskId| {
-                member.owned.contains(task) || given.iter().all(|other| !other.owned.contains(task))
+                given.iter().all(|other| std::ptr::eq(other, member) || !other.owned.contains(task))
             };
             let free = member.active.iter().filter(is_free).filter_map(|task| tasks.get(task));
             // Until then the next owner keeps it as a standby, so that it stays caught up.
@@ -237,20 +250,56 @@ impl Assignor for TaskAssignor {
             let standbys = member.standby.iter().chain(member.active.iter().filter(waits)).copied().collect();
             let warm_ups = member.warm_up.clone();
             let awaits_tasks = !member.active.iter().all(|task| is_free(&task));
-            let notice =
-                Notice { stops_all, awaits_tasks, awaits_members, standbys, warm_ups, hosts: hosts.clone() };
+            let notice = Notice {
+                stops_all,
+                awaits_tasks,
+                awaits_members,
+                standbys,
+                warm_ups,
+                hosts: hosts.clone(),
+                deployment: report.deployment.map(|reported| Deployment { layout, ..reported }),
+            };
             MemberAssignment {
                 partitions: free.flatten().cloned().collect(),
                 user_data: Some(notice.encode()),
             }
         };
         let ids = ordered.iter().map(|member| member.member_id.clone());
-        Ok(ids.zip(given.iter().map(assignment)).collect())
+        Ok(ids.zip(given.iter().zip(&reports).map(assignment)).collect())
     }
 
     fn on_assignment(&self, assignment: &MemberAssignment, _group: &ConsumerGroupMetadata) {
-        let notice = assignment.user_data.as_deref().and_then(Notice::decode).unwrap_or_default();
-        self.view.hosts.write().clone_from(&notice.hosts);
-        *self.inbox.notice.lock() = Some(notice);
+        let mut notice = assignment.user_data.as_deref().and_then(Notice::decode).unwrap_or_default();
+        let is_first = !self.has_assignment.swap(true, Ordering::AcqRel);
+        let is_outdated =
+            is_first && notice.deployment.is_none_or(|known| known.settings != self.view.deployment.settings);
+        let has_other_layout = self.has_other_layout(notice.deployment);
+        if has_other_layout {
+            if !is_outdated {
+                tidemill_config::warn(
+                    &"the group leader runs a topology with other input topics or stores; this instance gets no tasks \
+                      until both run the same version",
+                );
+            }
+            // The task ids are those of the other topology.
+            notice.hosts.clear();
+            notice.standbys.clear();
+            notice.warm_ups.clear();
+        }
+        // A leader of release 0.2 does not compare layouts.
+        let has_state = |task: &TaskId| self.changelogs.has_any(task.sub_topology);
+        let warm_ups: BTreeSet<TaskId> = notice.warm_ups.into_iter().filter(has_state).collect();
+        let standbys =
+            notice.standbys.into_iter().filter(has_state).chain(warm_ups.iter().copied()).collect();
+        *self.view.hosts.write() = notice.hosts;
+        *self.inbox.instructions.lock() = Some(Instructions {
+            stops: notice.stops_all,
+            is_outdated,
+            has_other_layout,
+            awaits_tasks: notice.awaits_tasks,
+            awaits_members: notice.awaits_members,
+            standbys,
+            warm_ups,
+        });
     }
 }

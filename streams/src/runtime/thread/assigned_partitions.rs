@@ -24,14 +24,16 @@ pub(super) struct AssignedPartitions {
     readers: BTreeMap<TopicPartition, Reader>,
     /// Partitions that are still paused, because their task is not running or has not added them yet.
     waiting: BTreeSet<TopicPartition>,
+    /// The tasks that do not start, because a join would take an input that is not assigned for an empty one.
+    incomplete: BTreeSet<TaskId>,
 }
 
 impl AssignedPartitions {
     pub(crate) fn new(sources: Arc<SourceTopics>) -> Self {
-        Self { sources, readers: BTreeMap::new(), waiting: BTreeSet::new() }
+        Self { sources, readers: BTreeMap::new(), waiting: BTreeSet::new(), incomplete: BTreeSet::new() }
     }
 
-    /// Adds assigned partitions and returns the tasks that are new.
+    /// Adds assigned partitions and returns the tasks that now have all their inputs.
     ///
     /// # Errors
     /// See [`SourceTopics::reader_of`].
@@ -43,7 +45,19 @@ impl AssignedPartitions {
                 self.waiting.insert(partition.clone());
             }
         }
-        Ok(self.tasks().difference(&known).copied().collect())
+        let mut unstarted = &(&self.tasks() - &known) | &self.incomplete;
+        let complete = unstarted.extract_if(.., |task| self.missing_input(*task).is_none()).collect();
+        self.incomplete = unstarted;
+        Ok(complete)
+    }
+
+    fn missing_input(&self, task: TaskId) -> Option<TopicPartition> {
+        self.sources.inputs_of(task).find(|partition| !self.contains(partition))
+    }
+
+    /// Returns a partition that keeps a task from starting, if there is one.
+    pub(super) fn first_missing_input(&self) -> Option<TopicPartition> {
+        self.missing_input(*self.incomplete.first()?)
     }
 
     /// Removes partitions and returns the tasks that have none left.
@@ -53,7 +67,9 @@ impl AssignedPartitions {
             self.readers.remove(partition);
             self.waiting.remove(partition);
         }
-        known.difference(&self.tasks()).copied().collect()
+        let left = self.tasks();
+        self.incomplete.retain(|task| left.contains(task));
+        known.difference(&left).copied().collect()
     }
 
     pub(super) fn tasks(&self) -> BTreeSet<TaskId> {

@@ -228,6 +228,7 @@ impl StreamThreads {
             rules: context.standby_rules,
             view: Arc::clone(&self.group),
             inbox: Arc::clone(&inbox),
+            has_assignment: false.into(),
         };
         let consumer_config = config.group_consumer(process_id, number)?;
         let consumer =

@@ -23,7 +23,7 @@ use super::tasks::ThreadTasks;
 use super::waiting::yield_now;
 use crate::operator::task_metrics::TaskMetrics;
 use crate::runtime::alignment::PEER_WAIT;
-use crate::runtime::assignor::Inbox;
+use crate::runtime::assignor::{Inbox, Instructions};
 use crate::runtime::config::StreamsConfig;
 use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::restore::progress::RestoreWatch;
@@ -65,6 +65,8 @@ pub(super) struct StreamThread {
     /// Whether there is more to process than there was time for.
     has_more: bool,
     sends_when_drained: bool,
+    /// Whether the assigned partitions are those of the previous topology, so that no task may start.
+    has_old_layout: bool,
     awaited: AwaitedTasks,
     restore_watch: RestoreWatch,
 }
@@ -139,6 +141,7 @@ impl StreamThread {
             owned: Arc::new(owned),
             commits,
             has_more: false,
+            has_old_layout: false,
             awaited: AwaitedTasks::default(),
             restore_watch: RestoreWatch::default(),
         }
@@ -243,16 +246,9 @@ impl StreamThread {
             assignment.received
         };
         if let Some(instructions) = self.options.inbox.take() {
-            if instructions.stops {
-                return Err(ThreadError::StoppedByGroup);
-            }
-            let now = self.options.clock.now().monotonic;
-            if self.awaited.note(instructions.awaits_tasks, &instructions.standbys, now) {
-                self.consumer.enforce_rebalance();
-            }
-            self.owned
-                .with_tasks(|tasks| tasks.set_standbys(instructions.standbys, instructions.warm_ups))?;
+            self.follow(instructions)?;
         }
+        let received = received && !self.has_old_layout;
         if self.awaited.take_timeout(self.options.clock.now().monotonic) {
             tracing::info!("tasks moving here were not revoked by their owner in time; forcing a rebalance");
             self.consumer.enforce_rebalance();
@@ -276,6 +272,28 @@ impl StreamThread {
             self.restore_watch.note(self.options.clock.now().monotonic, &mut restoring);
             self.options.status.report(self.options.number, phase, metrics, restoring);
             Ok(())
+        })
+    }
+
+    fn follow(&mut self, instructions: Instructions) -> Result<(), ThreadError> {
+        if instructions.stops {
+            return Err(ThreadError::StoppedByGroup);
+        }
+        self.has_old_layout = instructions.is_outdated && instructions.has_other_layout;
+        if instructions.is_outdated {
+            tracing::info!("the assignment was computed for an earlier deployment; forcing a rebalance");
+        }
+        let now = self.options.clock.now().monotonic;
+        if self.awaited.note(instructions.awaits_tasks, &instructions.standbys, now)
+            || instructions.is_outdated
+        {
+            self.consumer.enforce_rebalance();
+        }
+        self.owned.with_tasks(|tasks| {
+            if !instructions.is_outdated {
+                tasks.warn_of_missing_inputs();
+            }
+            tasks.set_standbys(instructions.standbys, instructions.warm_ups)
         })
     }
 
@@ -307,6 +325,9 @@ impl StreamThread {
 
     /// Restores briefly, resumes the partitions of restored tasks, and returns the timeout of the next poll.
     fn restore(&mut self) -> Result<Duration, ThreadError> {
+        if self.has_old_layout {
+            return Ok(self.options.config.poll);
+        }
         self.owned.with_tasks(|tasks| {
             let restored = tasks.open_and_restore(RESTORE_POLL, &self.consumer)?;
             if !restored.is_empty() {

@@ -25,6 +25,8 @@ pub(crate) struct SourceTopics {
     named: HashMap<String, i32>,
     /// The task count of each sub-topology whose internal topics depend on it.
     fixed_tasks: BTreeMap<usize, i32>,
+    /// The partition counts of all input topics at startup, including repartition topics.
+    planned: BTreeMap<String, i32>,
 }
 
 /// The task and source node that read a partition.
@@ -51,6 +53,7 @@ impl SourceTopics {
             application_id: application_id.to_owned(),
             named: internal::partitions_of_sources(admin, &names)?,
             fixed_tasks: BTreeMap::new(),
+            planned: BTreeMap::new(),
         };
         let all = if found.has_patterns() {
             admin.list_topics().map_err(StartError::admin("list topics"))?
@@ -59,6 +62,7 @@ impl SourceTopics {
         };
         let plan = found.plan(all.iter())?;
         found.fixed_tasks = fixed_tasks(topology, &plan);
+        found.planned.clone_from(&plan.source_partitions);
         // An internal topic cannot be sized if its sub-topology matches no topic.
         let idle = found.fixed_tasks.iter().filter(|(_, tasks)| **tasks == 0);
         let sources = idle.flat_map(|(number, _)| &topology.sub_topologies()[*number].sources);
@@ -108,6 +112,19 @@ impl SourceTopics {
     /// Returns the partitions that a topic had when the application started; 0 if no source names it.
     pub(crate) fn partitions_of(&self, topic: &str) -> i32 {
         self.named.get(topic).copied().unwrap_or(0)
+    }
+
+    /// Returns the partitions that a task must read: those that its joined topics had at startup.
+    pub(crate) fn inputs_of(&self, task: TaskId) -> impl Iterator<Item = TopicPartition> {
+        let sources = &self.topology.sub_topologies()[task.sub_topology].sources;
+        let is_joined =
+            |source: &&usize| self.topology.copartitioned().iter().any(|group| group.contains(source));
+        let topics =
+            sources.iter().filter(is_joined).flat_map(|source| self.topology.nodes()[*source].role.topics());
+        topics
+            .map(|topic| topic.resolve(&self.application_id))
+            .filter(move |topic| self.planned.get(topic).is_some_and(|count| task.partition < *count))
+            .map(move |topic| TopicPartition::new(topic.as_str(), task.partition))
     }
 
     /// Returns whether any source subscribes by pattern.

@@ -259,7 +259,16 @@ impl ThreadTasks {
 
     /// Returns whether every assigned task runs.
     pub(super) fn all_run(&self) -> bool {
-        self.pending.is_empty()
+        self.pending.is_empty() && self.assigned.first_missing_input().is_none()
+    }
+
+    pub(super) fn warn_of_missing_inputs(&self) {
+        if let Some(partition) = self.assigned.first_missing_input() {
+            tidemill_config::warn(&format_args!(
+                "a task waits for its input {partition}, which is not assigned; check that the topic exists and that all \
+                 instances run the same topology"
+            ));
+        }
     }
 
     /// Returns whether the thread has standby tasks.
