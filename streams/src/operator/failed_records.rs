@@ -72,7 +72,7 @@ impl FailedRecords {
 
     /// Returns whether raw records must be retained because one may be skipped. A sink can skip an
     /// unserializable record within a run, even if the production handler is deferred.
-    fn are_wanted(&self) -> bool {
+    pub(crate) fn are_wanted(&self) -> bool {
         self.is_one_by_one() || self.handlers.production.is_set()
     }
 
@@ -90,6 +90,11 @@ impl FailedRecords {
         if let Some(records) = self.kept.get_mut(topic) {
             while records.pop_front_if(|(offset, _)| *offset < next_offset - KEPT_OFFSETS).is_some() {}
         }
+    }
+
+    /// Returns the offset of the current source record.
+    pub(crate) fn source(&self) -> i64 {
+        self.offset
     }
 
     /// Clears the current source record.

@@ -70,6 +70,14 @@ pub(crate) struct OperatorContext<'a> {
 pub(crate) struct Forwarded {
     pub(crate) run: ErasedRun,
     pub(crate) child: Option<usize>,
+    /// For a delayed record, the position at which it arrived.
+    pub(crate) position: Option<InputPosition>,
+}
+
+/// The progress of a task as one record sees it.
+pub(crate) struct InputPosition {
+    pub(crate) topic: Option<Arc<str>>,
+    pub(crate) stream_ms: i64,
 }
 
 impl OperatorContext<'_> {
@@ -98,15 +106,33 @@ impl OperatorContext<'_> {
     /// Forwards a run to every child.
     pub(crate) fn forward<K: Data, V: Data>(&mut self, run: Vec<Record<K, V>>) {
         if !run.is_empty() {
-            self.forwarded.push(Forwarded { run: ErasedRun::new(run), child: None });
+            self.forwarded.push(Forwarded { run: ErasedRun::new(run), child: None, position: None });
         }
     }
 
     /// Forwards a run to one child, by its position in the order in which the children were added.
     pub(crate) fn forward_to<K: Data, V: Data>(&mut self, child: usize, run: Vec<Record<K, V>>) {
         if !run.is_empty() {
-            self.forwarded.push(Forwarded { run: ErasedRun::new(run), child: Some(child) });
+            self.forwarded.push(Forwarded { run: ErasedRun::new(run), child: Some(child), position: None });
         }
+    }
+
+    /// Returns the position of the record with this offset, for [`forward_delayed`](Self::forward_delayed).
+    pub(crate) fn position_of(&self, offset: i64) -> InputPosition {
+        InputPosition { topic: self.topic.cloned(), stream_ms: self.stream_time_at(offset) }
+    }
+
+    /// Forwards a record to every child, as if the task were still at `position`.
+    pub(crate) fn forward_delayed<K: Data, V: Data>(
+        &mut self,
+        record: Record<K, V>,
+        position: InputPosition,
+    ) {
+        self.forwarded.push(Forwarded {
+            run: ErasedRun::new(vec![record]),
+            child: None,
+            position: Some(position),
+        });
     }
 
     /// Returns the position of the child with this name.
@@ -119,9 +145,19 @@ impl OperatorContext<'_> {
     /// # Errors
     /// Returns `error` if the handler chooses to fail, or if the task must first restart in one-by-one mode.
     pub(crate) fn skip(&mut self, offset: i64, error: ProcessError) -> Result<(), ProcessError> {
+        self.skip_in(self.topic, offset, error)
+    }
+
+    /// As [`skip`](Self::skip), for a record of another topic than that of the current run.
+    pub(crate) fn skip_in(
+        &mut self,
+        topic: Option<&Arc<str>>,
+        offset: i64,
+        error: ProcessError,
+    ) -> Result<(), ProcessError> {
         let node = self.graph.node_name(self.node).to_owned();
         let error = TaskError::Process { task: self.task, node, source: error };
-        self.failed_records.skip(self.topic, offset, error).map_err(|error| match error {
+        self.failed_records.skip(topic, offset, error).map_err(|error| match error {
             TaskError::Process { source, .. } => source,
             other => ProcessError::user(other),
         })
@@ -166,6 +202,10 @@ pub(crate) trait Operator: Send + 'static {
     /// The input value type.
     type InValue: Data;
 
+    /// Whether it forwards records later than it receives them, with [`OperatorContext::forward_delayed`]. The task then
+    /// calls [`flush`](Self::flush) whenever the delay could change a result.
+    const DELAYS_RECORDS: bool = false;
+
     /// Called once before all other methods, after the task's state is restored.
     fn init(&mut self, _context: &mut OperatorContext<'_>) -> Result<(), ProcessError> {
         Ok(())
@@ -199,6 +239,8 @@ pub(crate) trait Operator: Send + 'static {
 
 /// The type-erased form of an [`Operator`].
 pub(crate) trait RunProcessor: Send {
+    /// See [`Operator::DELAYS_RECORDS`].
+    fn delays_records(&self) -> bool;
     /// See [`Operator::init`].
     fn init(&mut self, context: &mut OperatorContext<'_>) -> Result<(), ProcessError>;
     /// See [`Operator::process`].
@@ -221,6 +263,10 @@ struct Erased<O> {
 }
 
 impl<O: Operator> RunProcessor for Erased<O> {
+    fn delays_records(&self) -> bool {
+        O::DELAYS_RECORDS
+    }
+
     fn init(&mut self, context: &mut OperatorContext<'_>) -> Result<(), ProcessError> {
         self.operator.init(context)
     }

@@ -308,12 +308,16 @@ impl TopologyTestDriver {
 }
 
 impl Driven {
-    /// Queues records of `topic`, whose offsets are assigned here, and processes them.
-    pub(super) fn pipe(&mut self, topic: &str, records: Vec<OutgoingRecord>) -> Result<(), TestDriverError> {
+    /// Queues records of `topic`, whose offsets are assigned here.
+    pub(super) fn enqueue(&mut self, topic: &str, records: &[OutgoingRecord]) -> Result<(), TestDriverError> {
         if self.reader_of(topic)?.is_none() && !self.is_global(topic) {
             return Err(TestDriverError::UnknownTopic { topic: topic.to_owned() });
         }
-        self.feed(topic, &records)?;
+        self.feed(topic, records)
+    }
+
+    /// Processes all queued records, and commits if the options say so.
+    pub(super) fn process_queued(&mut self) -> Result<(), TestDriverError> {
         match self.options.commit {
             CommitRule::EveryPipe => self.commit_until_quiet(),
             CommitRule::Interval(_) => self.process_until_quiet(),
@@ -385,6 +389,7 @@ impl Driven {
         let wall_ms = self.clock.now().wall_ms;
         for task in 0..self.tasks.len() {
             self.tasks[task].advance_wall_clock(wall_ms)?;
+            self.tasks[task].release_delayed()?;
             self.route_output(task)?;
         }
         self.process_until_quiet()
@@ -405,6 +410,8 @@ impl Driven {
                     quiet = false;
                     self.route_output(task)?;
                 }
+                self.tasks[task].release_delayed()?;
+                self.route_output(task)?;
             }
             if quiet {
                 return Ok(());

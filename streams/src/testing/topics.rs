@@ -50,11 +50,21 @@ impl<K: Data, V: Data> TestInputTopic<K, V> {
     /// # Errors
     /// [`TestDriverError`] if a record cannot be serialized or a task fails.
     pub fn pipe_queued(&self, records: Vec<Record<K, V>>) -> Result<(), TestDriverError> {
+        self.enqueue(records)?;
+        self.driven.borrow_mut().process_queued()
+    }
+
+    /// Queues records without processing them, like the backlog of an application that is stopped. The next pipe or
+    /// [commit](super::TopologyTestDriver::commit) processes the backlogs of all topics in timestamp order.
+    ///
+    /// # Errors
+    /// [`TestDriverError`] if a record cannot be serialized, or the topology cannot read it.
+    pub fn enqueue(&self, records: Vec<Record<K, V>>) -> Result<(), TestDriverError> {
         let encoded: Result<Vec<OutgoingRecord>, SerdeError> =
             records.into_iter().map(|record| self.encode(record)).collect();
         let encoded =
             encoded.map_err(|source| TestDriverError::Serde { topic: self.topic.to_string(), source })?;
-        self.driven.borrow_mut().pipe(&self.topic, encoded)
+        self.driven.borrow_mut().enqueue(&self.topic, &encoded)
     }
 
     fn encode(&self, record: Record<K, V>) -> Result<OutgoingRecord, SerdeError> {

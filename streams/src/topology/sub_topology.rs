@@ -69,11 +69,23 @@ fn groups(nodes: &[Node]) -> Vec<usize> {
     groups
 }
 
+/// A store or an output topic, in which the order of records is visible.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-enum Resource<'a> {
+pub(crate) enum Resource<'a> {
     Store(usize),
     /// `None` represents all dynamically chosen topics.
     Topic(Option<&'a super::TopicName>),
+}
+
+impl Node {
+    /// Returns the stores that the node uses, and the topic that it writes.
+    pub(crate) fn resources(&self) -> impl Iterator<Item = Resource<'_>> {
+        let topic = match &self.role {
+            NodeRole::Sink { topic, .. } => Some(Resource::Topic(topic.as_ref())),
+            NodeRole::Source { .. } | NodeRole::Processor { .. } => None,
+        };
+        self.stores().iter().map(|store| Resource::Store(*store)).chain(topic)
+    }
 }
 
 fn one_by_one(nodes: &[Node], members: &[usize]) -> BTreeSet<usize> {
@@ -83,12 +95,7 @@ fn one_by_one(nodes: &[Node], members: &[usize]) -> BTreeSet<usize> {
     for position in members.iter().rev() {
         let node = &nodes[*position];
         let mut counts: HashMap<Resource<'_>, u8> = HashMap::new();
-        let own_stores = node.stores().iter().map(|store| Resource::Store(*store));
-        let own_topic = match &node.role {
-            NodeRole::Sink { topic, .. } => Some(Resource::Topic(topic.as_ref())),
-            NodeRole::Source { .. } | NodeRole::Processor { .. } => None,
-        };
-        for resource in own_stores.chain(own_topic) {
+        for resource in node.resources() {
             counts.insert(resource, 1);
         }
         for child in &node.children {

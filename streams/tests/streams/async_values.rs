@@ -122,3 +122,47 @@ async fn the_test_driver_runs_calls_inside_a_tokio_test() {
     let answers = driver.output_topic("answers", string(), string()).read_records().unwrap();
     assert_eq!(answers[0].value, "how!");
 }
+
+#[test]
+fn a_backlog_of_one_key_is_committed_in_small_transactions() {
+    let cluster = cluster();
+    cluster.produce_keyed("questions", (0..RECORDS).map(|_| (Some("key"), "slow-0", 1)));
+    let builder = StreamsBuilder::new();
+    builder
+        .stream("questions", Consumed::with(string(), string()))
+        .map_values_async(100, |_, question| {
+            // The timer is created outside the future.
+            let call = tokio::time::sleep(CALL);
+            async move {
+                call.await;
+                Ok(question)
+            }
+        })
+        .to("answers", Produced::with(string(), string()));
+    let application = start(&cluster, &builder.build().unwrap());
+    wait_for("all answers", || answers(&cluster).len(), |count| *count == RECORDS);
+    assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
+    // Each transaction adds a marker, and has at most the calls of one commit interval and the queue.
+    let end_offset: i64 = tidemill_testkit::end_offsets(&cluster.admin(), "answers").unwrap().values().sum();
+    assert!(end_offset as usize >= RECORDS + RECORDS / 15, "{end_offset}");
+}
+
+#[test]
+fn calls_of_keyless_records_overlap() {
+    let cluster = cluster();
+    cluster.produce("questions", (0..10).map(|_| ("how", 1)));
+    let all_started = Arc::new(tokio::sync::Barrier::new(10));
+    let builder = StreamsBuilder::new();
+    builder
+        .stream("questions", Consumed::keyless(string()))
+        .map_values_async(10, move |(), question| {
+            let all_started = Arc::clone(&all_started);
+            async move { Ok(tokio::time::timeout(TIMEOUT, all_started.wait()).await.map(|_| question)?) }
+        })
+        .select_key(|(), question| question.clone())
+        .to("answers", Produced::with(string(), string()));
+    let config =
+        StreamsConfig { commit_interval: TIMEOUT * 2, ..cluster.config("asking", &cluster.state_dir("one")) };
+    let _application = cluster.start_application(&builder.build().unwrap(), &config);
+    wait_for("all answers", || answers(&cluster).len(), |count| *count == 10);
+}

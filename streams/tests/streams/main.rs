@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a test must fail if its setup fails")]
 
 mod applications;
+mod async_topologies;
 mod async_values;
 mod bad_input;
 mod cases;

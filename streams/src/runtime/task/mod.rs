@@ -2,8 +2,10 @@
 //!
 //! `stream_task` picks the next records by timestamp, `nodes` passes them through the processors, and `state`
 //! owns the stores. A task does no network I/O; its thread sends the output. `global_tables` are shared by all
-//! tasks, and `partition_time` encodes the event time that is committed with each offset.
+//! tasks, and `partition_time` encodes the event time that is committed with each offset. `delays` keeps asynchronous
+//! operators from changing results.
 
+mod delays;
 pub(super) mod global_tables;
 pub(super) mod nodes;
 pub(super) mod partition_time;

@@ -9,11 +9,12 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::thread;
 
+use super::delays::Delay;
 use crate::operator::TaskStores;
 use crate::operator::drop_log::DropLog;
 use crate::operator::error::message_of;
 use crate::operator::failed_records::FailedRecords;
-use crate::operator::interface::{Forwarded, OperatorContext, RunProcessor, TaskTime};
+use crate::operator::interface::{Forwarded, InputPosition, OperatorContext, RunProcessor, TaskTime};
 use crate::operator::output::OutgoingRecord;
 use crate::operator::partition_queue::TakenRun;
 use crate::operator::punctuation::{PunctuationType, Punctuations};
@@ -46,6 +47,9 @@ pub(super) struct Nodes {
     current_node: usize,
     /// The topic that the current run comes from.
     topic: Option<Arc<str>>,
+    delays: Vec<Delay>,
+    /// See [`Delay::precedes`].
+    releasing: Option<usize>,
 }
 
 impl Nodes {
@@ -53,7 +57,8 @@ impl Nodes {
     pub(crate) fn new(topology: &Topology, id: TaskId, setup: &NodeSetup<'_>, stores: TaskStores) -> Self {
         let mut processors: Vec<Option<Box<dyn RunProcessor>>> =
             topology.nodes().iter().map(|_| None).collect();
-        for position in &topology.sub_topologies()[id.sub_topology].nodes {
+        let part = &topology.sub_topologies()[id.sub_topology];
+        for position in &part.nodes {
             processors[*position] = match &topology.nodes()[*position].role {
                 NodeRole::Source { .. } => None,
                 NodeRole::Processor { processor, .. } | NodeRole::Sink { processor, .. } => {
@@ -61,8 +66,13 @@ impl Nodes {
                 }
             };
         }
+        let mut delaying = part.nodes.clone();
+        delaying
+            .retain(|node| processors[*node].as_ref().is_some_and(|processor| processor.delays_records()));
         Self {
             id,
+            delays: Delay::plan(topology, part, &delaying),
+            releasing: None,
             processors,
             stores,
             output: Vec::new(),
@@ -146,6 +156,33 @@ impl Nodes {
         self.guarded(|nodes| nodes.each(|processor, context| processor.flush(context)))
     }
 
+    /// Returns whether any node delays records.
+    pub(super) fn has_delays(&self) -> bool {
+        !self.delays.is_empty()
+    }
+
+    /// Waits for all delayed records, and passes them on.
+    ///
+    /// # Errors
+    /// [`TaskError`] if a node fails or panics.
+    pub(super) fn release_all(&mut self) -> Result<(), TaskError> {
+        self.guarded(|nodes| nodes.release(|_| true))
+    }
+
+    fn release_before(&mut self, node: usize) -> Result<(), TaskError> {
+        let releasing = self.releasing;
+        self.release(|delay| delay.precedes(node, releasing))
+    }
+
+    fn release(&mut self, is_due: impl Fn(&Delay) -> bool) -> Result<(), TaskError> {
+        for index in 0..self.delays.len() {
+            if is_due(&self.delays[index]) {
+                self.call((self.delays[index].node, false), |processor, context| processor.flush(context))?;
+            }
+        }
+        Ok(())
+    }
+
     /// Fires the due punctuations of `kind`, and returns whether there were any.
     ///
     /// # Errors
@@ -157,11 +194,22 @@ impl Nodes {
             PunctuationType::StreamTime => self.time.stream_ms,
             PunctuationType::WallClockTime => self.time.wall_ms,
         };
+        // A delayed record may cancel the punctuation.
+        if kind == PunctuationType::StreamTime
+            && self.has_delays()
+            && self.next_punctuation_ms().is_some_and(|due_ms| due_ms <= now_ms)
+        {
+            self.release_all()?;
+        }
         let mut any = false;
         while let Some((node, id)) = self.punctuations.take_due(kind, now_ms) {
             any = true;
             self.metrics.punctuations += 1;
             self.guarded(|nodes| {
+                // A delaying node only polls for its results.
+                if nodes.delays.iter().all(|delay| delay.node != node) {
+                    nodes.release_before(node)?;
+                }
                 let is_isolated = nodes.failed_records.is_one_by_one();
                 nodes.call((node, is_isolated), |processor, context| processor.punctuate(id, now_ms, context))
             })?;
@@ -192,6 +240,7 @@ impl Nodes {
         nodes.iter().try_for_each(|node| {
             // This node's output is unrelated to the source record that the previous node flushed.
             self.failed_records.forget_source();
+            self.release_before(*node)?;
             self.call((*node, false), &call)
         })
     }
@@ -201,6 +250,7 @@ impl Nodes {
         if run.len() > 1 && (is_isolated || self.sub_topology().one_by_one.contains(&node)) {
             return run.split().into_iter().try_for_each(|record| self.drive(node, record));
         }
+        self.release_before(node)?;
         if is_isolated {
             self.failed_records.note_source(run.offset());
         }
@@ -243,16 +293,49 @@ impl Nodes {
             let topic = self.topic.as_ref();
             return if is_isolated { self.failed_records.skip_current(topic, error) } else { Err(error) };
         }
-        for Forwarded { run, child } in context.forwarded {
-            match child {
-                None => self.forward(node, run)?,
-                Some(child) => {
+        for Forwarded { run, child, position } in context.forwarded {
+            match (position, child) {
+                (Some(position), _) => self.forward_delayed(node, run, position)?,
+                (None, None) => self.forward(node, run)?,
+                (None, Some(child)) => {
                     let child = self.topology.nodes()[node].children[child];
                     self.drive(child, run)?;
                 }
             }
         }
         Ok(())
+    }
+
+    /// Forwards a record with the topic and the stream time of its arrival.
+    fn forward_delayed(
+        &mut self,
+        node: usize,
+        run: ErasedRun,
+        position: InputPosition,
+    ) -> Result<(), TaskError> {
+        let progress = std::mem::replace(&mut self.progress, Progress::since(position.stream_ms));
+        let current = self.move_to(position);
+        let releasing = self.releasing.replace(node);
+        let source = self.failed_records.source();
+        self.failed_records.forget_source();
+
+        self.forward(node, run)?;
+
+        self.failed_records.forget_source();
+        self.failed_records.note_source(source);
+        self.releasing = releasing;
+        self.move_to(current);
+        self.progress = progress;
+        Ok(())
+    }
+
+    /// Returns the previous position.
+    fn move_to(&mut self, position: InputPosition) -> InputPosition {
+        self.drops.topic.clone_from(&position.topic);
+        InputPosition {
+            topic: std::mem::replace(&mut self.topic, position.topic),
+            stream_ms: std::mem::replace(&mut self.time.stream_ms, position.stream_ms),
+        }
     }
 
     fn forward(&mut self, node: usize, run: ErasedRun) -> Result<(), TaskError> {

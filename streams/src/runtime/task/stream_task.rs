@@ -29,6 +29,9 @@ use crate::state::{Changes, Emission, PublishedState, StateBackend, StoreTimes, 
 use crate::task_id::TaskId;
 use crate::topology::{NodeRole, NodeSetup, Topology};
 
+/// A delayed record can still fail, so the input is kept for dead letters until the next release. This many records force one.
+const MAX_UNRELEASED_RECORDS: usize = 10_000;
+
 /// The input queues, processors and state of one task.
 pub(crate) struct Task {
     id: TaskId,
@@ -40,6 +43,8 @@ pub(crate) struct Task {
     needs_commit: bool,
     /// How many records were processed before the last commit.
     committed_records: u64,
+    /// The records processed since the delayed ones were last released.
+    unreleased_records: usize,
     /// Since when a queue has been empty with no consumer lag.
     idle_since: Option<Duration>,
 }
@@ -122,6 +127,7 @@ impl Task {
             undecodable: options.undecodable.clone(),
             needs_commit: false,
             committed_records: 0,
+            unreleased_records: 0,
             idle_since: None,
             topology: topology.clone(),
         };
@@ -273,15 +279,39 @@ impl Task {
         self.nodes.end_run(length);
         self.nodes.punctuate(PunctuationType::StreamTime)?;
         self.nodes.report_failed_records();
+        if self.has_delays() {
+            self.unreleased_records += length;
+        }
+        if self.unreleased_records >= MAX_UNRELEASED_RECORDS && self.nodes.failed_records.are_wanted() {
+            self.release_delayed()?;
+        }
         self.release_dead_letters();
         Ok(length)
+    }
+
+    /// Returns whether an operator delays records, so that the time of a run says little about the cost of its records.
+    pub(crate) fn has_delays(&self) -> bool {
+        self.nodes.has_delays()
+    }
+
+    /// Waits for the records that operators delay, and processes them.
+    ///
+    /// # Errors
+    /// [`TaskError`] if a node fails or panics.
+    pub(crate) fn release_delayed(&mut self) -> Result<(), TaskError> {
+        self.nodes.release_all()?;
+        self.nodes.report_failed_records();
+        self.unreleased_records = 0;
+        Ok(())
     }
 
     /// Outputs the dead-letter records that the next commit covers. Later input is read again after a crash.
     fn release_dead_letters(&mut self) {
         for SourceQueue { topic, queue, dead_letters, .. } in &mut self.queues {
             let next_offset = queue.next_offset().unwrap_or_default();
-            self.nodes.failed_records.forget(topic, next_offset);
+            if self.unreleased_records == 0 {
+                self.nodes.failed_records.forget(topic, next_offset);
+            }
             while let Some((_, letter)) = dead_letters.pop_front_if(|(offset, _)| *offset < next_offset) {
                 self.nodes.output.push(letter);
             }
@@ -320,6 +350,7 @@ impl Task {
     /// [`TaskError`] if a node fails or panics, or a value cannot be serialized.
     pub(crate) fn prepare_commit(&mut self) -> Result<PreparedCommit, TaskError> {
         let _span = self.span();
+        self.release_delayed()?;
         self.release_dead_letters();
         self.nodes.flush()?;
         self.nodes.report_failed_records();

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tidemill_client::{BlockingConsumer, TopicPartition};
 
 use super::record_sender::RecordSender;
-use super::run_size::Pace;
+use super::run_size::{MAX_PROCESSING, Pace};
 use super::shared_context::SharedTaskContext;
 use crate::operator::output::OutgoingRecord;
 use crate::runtime::alignment::{Alignment, merge};
@@ -62,7 +62,15 @@ impl Scheduler {
         for id in turns {
             self.last_served = Some(id);
             let pace = self.paces.entry(id.sub_topology).or_default();
-            let portion = pace.records_within(self.context.commit_interval, self.context.max_run_records);
+            let first_task =
+                tasks.range(id..).next().filter(|(first, _)| first.sub_topology == id.sub_topology);
+            let portion = match first_task.is_some_and(|(_, task)| task.has_delays()) {
+                false => pace.records_within(self.context.commit_interval, self.context.max_run_records),
+                // A round waits for its calls, and must be long enough for them to overlap.
+                true if is_aligned(&id) => pace.records_within(MAX_PROCESSING, self.context.max_run_records),
+                // Any record may have to wait for a call, after which a commit may be due.
+                true => 1,
+            };
             let served = if is_aligned(&id) {
                 self.serve_round(id.sub_topology, tasks, consumer, portion)?
             } else {
@@ -128,6 +136,7 @@ impl Scheduler {
                     processed => records += processed,
                 }
             }
+            task.release_delayed().map_err(ThreadError::Task)?;
             outputs.push(task.take_output());
         }
         Ok(Served { records, output: merge(outputs) })
