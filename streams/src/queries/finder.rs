@@ -3,7 +3,7 @@
 //! ```text
 //! GET /stores/STORE/hex/KEY?partition=1&from=0&to=60000&limit=10
 //!     200 {"partition": 1, "entries": [{"start": 0, "end": 60000, "timestamp": 17, "value": "<hexadecimal>"}]}
-//!     404 unknown key or store    503 the partition is not active in this instance
+//!     404 "no such key", or an unknown store    503 the partition is not active in this instance
 //! ```
 //!
 //! Only entries of windows and sessions have a start and an end.
@@ -23,6 +23,8 @@ use crate::windows::Window;
 /// The timeout of a request to another instance.
 const TIMEOUT: Duration = Duration::from_secs(10);
 const NOT_FOUND: u16 = 404;
+/// The body that tells an absent key from a missing store or route.
+pub(super) const NO_SUCH_KEY: &str = "no such key\n";
 /// The response size limit, which fits the largest record in hexadecimal.
 const MAX_RESPONSE_BYTES: u64 = 256 * 1024 * 1024;
 /// Represents the empty key, because a URL path segment cannot be empty.
@@ -178,7 +180,11 @@ fn ask(
     let text = text.map_err(|error| failed(error.to_string()))?;
     match answer.status.as_u16() {
         200 => read_response(&text).ok_or_else(|| failed(format!("malformed response: {text}"))),
-        NOT_FOUND => Ok(Found { partition, entries: Vec::new() }),
+        NOT_FOUND if text == NO_SUCH_KEY => Ok(Found { partition, entries: Vec::new() }),
+        NOT_FOUND => Err(failed(format!(
+            "404 {}; check that a QueryServer of an instance with this store listens on its application.server",
+            text.trim_end()
+        ))),
         status => Err(failed(format!("{status} {}", text.trim_end()))),
     }
 }

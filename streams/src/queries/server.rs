@@ -15,7 +15,7 @@ use tidemill_access::{Operation, Resource};
 use tidemill_http_server::{Caller, RunningServer, without_delay};
 use tidemill_recovery::{Recoverable, Recovery};
 
-use super::finder::{EMPTY_KEY, Finder, QueryError, write_response};
+use super::finder::{EMPTY_KEY, Finder, NO_SUCH_KEY, QueryError, write_response};
 use crate::async_runtime::async_runtime;
 use crate::runtime::{Application, MetricsCollector};
 use crate::state::{KeySpan, StateError};
@@ -174,7 +174,7 @@ async fn value(
     };
     // The lookup blocks on RocksDB or on another instance.
     match tokio::task::spawn_blocking(find).await {
-        Ok(Ok(found)) if found.entries.is_empty() => (StatusCode::NOT_FOUND, "no such key\n".to_owned()),
+        Ok(Ok(found)) if found.entries.is_empty() => (StatusCode::NOT_FOUND, NO_SUCH_KEY.to_owned()),
         Ok(Ok(found)) => (StatusCode::OK, write_response(&found)),
         Ok(Err(error)) => (status_of(&error), format!("{error}\n")),
         Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")),

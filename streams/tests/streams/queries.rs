@@ -7,7 +7,7 @@ use tidemill_streams::{
     Application, Consumed, Grouped, Materialized, QueryError, QueryServer, SessionWindows, StateError,
     StreamsBuilder, StreamsConfig, TimeWindows, Topology,
 };
-use tidemill_testkit::{HttpClient, free_address, wait_for};
+use tidemill_testkit::{HttpClient, eventually, free_address, wait_for};
 
 use crate::cluster::Cluster;
 
@@ -152,5 +152,14 @@ fn error_names_the_unreachable_instance() {
         store.get(&far).err().map(|error| matches!(error, QueryError::Remote { host, .. } if host == address))
     };
     wait_for("the error that names it", refused, |refused| *refused == Some(true));
+
+    // Another server on that address responds with 404, which does not mean that the key is absent.
+    let builder = StreamsBuilder::new();
+    builder.stream("visits", Consumed::with(string(), string())).for_each(|_, _| {});
+    let other = cluster
+        .start_application(&builder.build().unwrap(), &cluster.config("other", &cluster.state_dir("other")));
+    let _server = eventually(|| QueryServer::start(&other, &address).map_err(|error| error.to_string()));
+    let error = || store.get(&far).unwrap_err().to_string();
+    wait_for("the advice", error, |error| error.contains("404") && error.contains("QueryServer"));
     drop(two);
 }
