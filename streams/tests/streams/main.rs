@@ -16,6 +16,7 @@ mod expired_changelogs;
 mod expired_offsets;
 mod failed_records;
 mod flipped_bits;
+mod foreign_key_model;
 mod globals;
 mod golden_descriptions;
 mod large_restore;

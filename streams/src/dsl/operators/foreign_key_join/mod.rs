@@ -16,7 +16,7 @@ mod messages;
 mod referrer;
 mod subscribers;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::marker::PhantomData;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -149,14 +149,22 @@ impl<K: Data, V: Data> KTable<K, V> {
         let mut sources: BTreeSet<usize> = self.sources.as_ref().clone();
         sources.insert(responses);
         graph.copartition(sources.clone());
-        let resolve = Resolve {
-            table: lookup,
-            values: serdes.value,
-            joiner,
-            extractor,
-            foreign_keys: serdes.foreign_key,
-        };
-        let role = operator_role(stores, move |_| resolve.clone());
+        let topic = TopicName::Repartition { name: names.subscription_topic, partitions: None };
+        let role = operator_role(stores, move |setup| Resolve {
+            table: Arc::clone(&lookup),
+            values: Arc::clone(&serdes.value),
+            joiner: Arc::clone(&joiner),
+            extractor: Arc::clone(&extractor),
+            foreign_keys: Arc::clone(&serdes.foreign_key),
+            keys: Arc::clone(&serdes.key),
+            is_left,
+            subscriptions: Sink::new(
+                topic.resolve(setup.application_id),
+                Arc::new(nullable(Arc::clone(&serdes.foreign_key))),
+                Arc::new(SubscriptionSerde(Arc::clone(&serdes.key))),
+            ),
+            dropped_deletions: BTreeMap::new(),
+        });
         let resolve = graph.add_node(names.resolve, role, &[responses]);
         drop(graph);
         let serdes = (self.key.clone(), materialized.value.clone());

@@ -1,11 +1,15 @@
 //! The left side of a foreign-key join: sends subscriptions, and resolves the responses into join results.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
+
+use bytes::Bytes;
 
 use super::key_header::{key_bytes, take_foreign_key};
 use super::messages::{Instruction, Response, Subscription, ValueHash, hash_of};
 use super::{Extractor, Joiner};
 use crate::drop_reason::DropReason;
+use crate::dsl::operators::to::Sink;
 use crate::dsl::table_view::Lookup;
 use crate::operator::ProcessError;
 use crate::operator::{Operator, OperatorContext};
@@ -120,24 +124,21 @@ impl<K: Data, V: Data, KO: Data> Operator for Subscribe<K, V, KO> {
 
 /// Joins responses with the left rows, dropping those whose row has since been deleted or changed its foreign
 /// key.
+///
+/// A dropped response that would have deleted the result may have no successor, because a row without a match gets no
+/// response. Such rows are checked again at the next commit, when the subscriptions have caught up with the table.
 pub(super) struct Resolve<K, V, KO, VO, R> {
     pub(super) table: Arc<dyn Lookup<K, V>>,
     pub(super) values: Arc<dyn Serde<V>>,
     pub(super) joiner: Joiner<V, VO, R>,
     pub(super) extractor: Extractor<K, V, KO>,
     pub(super) foreign_keys: Arc<dyn Serde<KO>>,
-}
-
-impl<K, V, KO, VO, R> Clone for Resolve<K, V, KO, VO, R> {
-    fn clone(&self) -> Self {
-        Self {
-            table: Arc::clone(&self.table),
-            values: Arc::clone(&self.values),
-            joiner: Arc::clone(&self.joiner),
-            extractor: Arc::clone(&self.extractor),
-            foreign_keys: Arc::clone(&self.foreign_keys),
-        }
-    }
+    pub(super) keys: Arc<dyn Serde<K>>,
+    pub(super) is_left: bool,
+    /// Writes to the topic of subscriptions.
+    pub(super) subscriptions: Sink<Option<KO>, Subscription<K>>,
+    /// The dropped deletions, by serialized key.
+    pub(super) dropped_deletions: BTreeMap<Option<Bytes>, Record<K, ()>>,
 }
 
 impl<K: Data, V: Data, KO: Data, VO: Data, R: Data> Operator for Resolve<K, V, KO, VO, R> {
@@ -163,14 +164,59 @@ impl<K: Data, V: Data, KO: Data, VO: Data, R: Data> Operator for Resolve<K, V, K
             };
             if !is_for_current_key && hash_value(self.values.as_ref(), current.as_ref())? != record.value.hash
             {
-                // Nothing is lost, so there is no warning: the response to the newer subscription follows.
+                // Nothing is lost, so there is no warning: a newer response follows.
                 context.metrics.dropped_records += 1;
+                let is_deletion =
+                    if self.is_left { record.value.hash.is_none() } else { record.value.value.is_none() };
+                if is_deletion {
+                    self.dropped_deletions
+                        .insert(key_bytes(&*self.keys, Some(&record.key))?, record.with_value(()));
+                }
                 continue;
+            }
+            if !self.dropped_deletions.is_empty() {
+                self.dropped_deletions.remove(&key_bytes(&*self.keys, Some(&record.key))?);
             }
             let result = current.and_then(|value| (self.joiner)(&value, record.value.value.as_ref()));
             results.push(record.with_value(result));
         }
         context.forward(results);
         Ok(())
+    }
+
+    fn flush(&mut self, context: &mut OperatorContext<'_>) -> Result<(), ProcessError> {
+        for dropped in std::mem::take(&mut self.dropped_deletions).into_values() {
+            context.attempt(dropped.offset(), |context| self.check_again(dropped, context).map(Some))?;
+        }
+        Ok(())
+    }
+}
+
+impl<K: Data, V: Data, KO: Data, VO: Data, R: Data> Resolve<K, V, KO, VO, R> {
+    /// Deletes the result of a row that cannot have one. Otherwise requests a response whether or not there is a match.
+    fn check_again(
+        &mut self,
+        dropped: Record<K, ()>,
+        context: &mut OperatorContext<'_>,
+    ) -> Result<(), ProcessError> {
+        let current = self.table.get(context.stores, &dropped.key)?.map(|(value, _)| value);
+        if self.is_left && current.is_some() {
+            // Every row of a left join gets a response.
+            return Ok(());
+        }
+        let Some(foreign_key) = current.as_ref().and_then(|value| (self.extractor)(&dropped.key, value))
+        else {
+            context.forward(vec![dropped.with_value(None::<R>)]);
+            return Ok(());
+        };
+        let (key, (), timestamp, origin) = dropped.into_parts();
+        let subscription = Subscription {
+            hash: hash_value(self.values.as_ref(), current.as_ref())?,
+            instruction: Instruction::PropagateAlways,
+            key,
+            partition: context.task.partition,
+        };
+        self.subscriptions
+            .process(vec![Record::caused_by(origin, Some(foreign_key), subscription, timestamp)], context)
     }
 }
