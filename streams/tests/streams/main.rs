@@ -33,5 +33,6 @@ mod shared_runtime;
 mod slow_purge;
 mod source_changelogs;
 mod sources;
+mod suppression_limits;
 mod threads;
 mod unstable_serdes;

@@ -16,7 +16,7 @@ use crate::dsl::roles::operator_role;
 use crate::dsl::table_view::{Lookup, TableValues, TableView};
 use crate::operator::{Operator, OperatorContext};
 use crate::operator::{ProcessError, TaskStores};
-use crate::record::{Change, Data, Origin, Record};
+use crate::record::{Change, Data, Record};
 use crate::serde::{Presence, Serde};
 use crate::state::{Changes, KeyValueStore, StateError, StateStore, StoreKind, StoreSerdes, StoreSetup};
 use crate::topology::{StoreSpec, TopologyError};
@@ -53,8 +53,8 @@ impl BufferConfig {
         Self { max_records: records, ..self }
     }
 
-    /// Limits the buffer's estimated size. The estimate counts serialized keys and the inline size of values,
-    /// but not their heap data.
+    /// Limits the serialized size of the buffered keys, values and headers. As in Kafka Streams, an update includes the
+    /// value that it replaces.
     #[must_use]
     pub fn max_bytes(self, bytes: usize) -> Self {
         Self { max_bytes: bytes, ..self }
@@ -180,7 +180,9 @@ impl<K: Data, V: Data> Operator for Suppress<K, V> {
     type InValue = Change<V>;
 
     fn init(&mut self, context: &mut OperatorContext<'_>) -> Result<(), ProcessError> {
-        Ok(context.stores.get::<SuppressBuffer<K, V>>(self.store).find_waiting()?)
+        let buffer = context.stores.get::<SuppressBuffer<K, V>>(self.store);
+        buffer.counts_values = self.rule.buffer.max_bytes != usize::MAX;
+        Ok(buffer.find_waiting()?)
     }
 
     fn process(
@@ -225,66 +227,77 @@ impl<K: Data, V: Data> Operator for Suppress<K, V> {
 /// The buffered updates, one per key.
 struct SuppressBuffer<K, V> {
     records: KeyValueStore<K, Buffered<V>>,
-    keys: Arc<dyn Serde<K>>,
+    serdes: StoreSerdes<K, Buffered<V>>,
+    /// Whether sizes include the values, which must be serialized for that.
+    counts_values: bool,
     /// In emission order: buffer time, then serialized key.
     waiting: BTreeSet<(i64, Bytes)>,
-    /// The buffer time and estimated size of each serialized key.
-    times: HashMap<Bytes, (i64, usize)>,
+    /// The size of the update of each serialized key.
+    sizes: HashMap<Bytes, usize>,
     bytes: usize,
 }
 
 impl<K: Data, V: Data> SuppressBuffer<K, V> {
     fn new(setup: StoreSetup, serdes: StoreSerdes<K, Buffered<V>>) -> Self {
-        let keys = Arc::clone(&serdes.key);
-        let records = KeyValueStore::new(setup, serdes);
-        Self { records, keys, waiting: BTreeSet::new(), times: HashMap::new(), bytes: 0 }
+        let records = KeyValueStore::new(setup, serdes.clone());
+        Self {
+            records,
+            serdes,
+            counts_values: false,
+            waiting: BTreeSet::new(),
+            sizes: HashMap::new(),
+            bytes: 0,
+        }
     }
 
     /// Rebuilds the index from the store after a restart.
     fn find_waiting(&mut self) -> Result<(), StateError> {
-        let mut found = Vec::new();
-        for entry in self.records.all() {
-            let entry = entry?;
-            found.push((entry.key, entry.value.time_ms));
+        let keys = self.records.all().map(|entry| Ok(entry?.key)).collect::<Result<Vec<K>, StateError>>()?;
+        for key in keys {
+            if let Some(buffered) = self.records.get(&key)? {
+                self.wait(self.serialized(&key)?, &buffered)?;
+            }
         }
-        found.into_iter().try_for_each(|(key, time_ms)| {
-            let key = self.serialized(&key)?;
-            self.wait(key, time_ms);
-            Ok(())
-        })
+        Ok(())
     }
 
     fn serialized(&self, key: &K) -> Result<Bytes, StateError> {
         let mut bytes = Vec::new();
-        match self.keys.serialize(key, &mut bytes) {
+        match self.serdes.key.serialize(key, &mut bytes) {
             Ok(Presence::Present) => Ok(bytes.into()),
             Ok(Presence::Null) => Err(StateError::NullKey { store: self.records.name().to_owned() }),
             Err(source) => Err(StateError::Serde { store: self.records.name().to_owned(), source }),
         }
     }
 
-    fn wait(&mut self, key: Bytes, time_ms: i64) {
-        let size = key.len() + size_of::<V>() + size_of::<i64>();
+    /// Adds an update to the index, in place of an earlier one with the same key and buffer time.
+    fn wait(&mut self, key: Bytes, buffered: &Buffered<V>) -> Result<(), StateError> {
+        let mut value = Vec::new();
+        if self.counts_values {
+            let serialized = self.serdes.value.serialize(buffered, &mut value);
+            serialized
+                .map_err(|source| StateError::Serde { store: self.records.name().to_owned(), source })?;
+        }
+        let size = key.len() + value.len();
         self.bytes += size;
-        self.times.insert(key.clone(), (time_ms, size));
-        self.waiting.insert((time_ms, key));
+        match self.sizes.insert(key.clone(), size) {
+            Some(replaced_size) => self.bytes -= replaced_size,
+            None => drop(self.waiting.insert((buffered.time_ms, key))),
+        }
+        Ok(())
     }
 
     /// Buffers an update. It replaces an earlier update of the same key, but keeps that one's buffer time.
-    fn put(&mut self, key: &K, buffered: Buffered<V>) -> Result<(), StateError> {
+    fn put(&mut self, key: &K, mut buffered: Buffered<V>) -> Result<(), StateError> {
         let bytes = self.serialized(key)?;
         let timestamp = buffered.timestamp;
-        if self.times.contains_key(&bytes) {
-            if let Some(place) = self.records.place(key)? {
-                self.records.update(place, &Origin::default(), |held, _| {
-                    let held = held.map(|held| (held.prior, held.time_ms));
-                    let (prior, time_ms) = held.unwrap_or((buffered.prior.clone(), buffered.time_ms));
-                    (Some(Buffered { prior, time_ms, ..buffered }), timestamp)
-                });
-            }
-            return Ok(());
+        if self.sizes.contains_key(&bytes)
+            && let Some(held) = self.records.get(key)?
+        {
+            buffered.prior = held.prior;
+            buffered.time_ms = held.time_ms;
         }
-        self.wait(bytes, buffered.time_ms);
+        self.wait(bytes, &buffered)?;
         self.records.put(key, buffered, timestamp)
     }
 
@@ -297,11 +310,12 @@ impl<K: Data, V: Data> SuppressBuffer<K, V> {
         let Some((time_ms, bytes)) = self.waiting.pop_first() else {
             return Ok(None);
         };
-        if let Some((_, size)) = self.times.remove(&bytes) {
+        if let Some(size) = self.sizes.remove(&bytes) {
             self.bytes -= size;
         }
         let key = self
-            .keys
+            .serdes
+            .key
             .deserialize(Some(&bytes))
             .map_err(|source| StateError::Serde { store: self.records.name().to_owned(), source })?;
         let buffered = self.records.delete(&key, time_ms)?;
