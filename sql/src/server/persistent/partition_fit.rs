@@ -78,7 +78,7 @@ pub(super) fn state_mismatch(error: &QueryError) -> Option<String> {
     match error {
         // A wrong cleanup policy has the same variant, which programs depend on.
         QueryError::Start(StartError::InternalTopic { topic, mismatch })
-            if mismatch.contains("partitions") =>
+            if mismatch.contains(" partitions,") =>
         {
             Some(format!("the partition count of a source does not match topic {topic}: {mismatch}"))
         }

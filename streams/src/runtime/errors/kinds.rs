@@ -51,10 +51,7 @@ pub enum StartError {
         names: Vec<String>,
     },
     /// An existing internal topic has the wrong partition count or cleanup policy.
-    #[error(
-        "internal topic {topic} does not match this topology: {mismatch}; reset the application or change \
-         its application.id"
-    )]
+    #[error("internal topic {topic} does not match this topology: {mismatch}{}", advice_for(mismatch))]
     InternalTopic {
         /// The topic.
         topic: String,
@@ -94,6 +91,15 @@ pub enum StartError {
         /// The cause.
         source: io::Error,
     },
+}
+
+/// Only a wrong partition count needs a reset. The description of another mismatch has its own advice.
+fn advice_for(mismatch: &str) -> &'static str {
+    if mismatch.contains(" partitions,") {
+        "; reset the application or change its application.id"
+    } else {
+        ""
+    }
 }
 
 impl StartError {

@@ -24,7 +24,9 @@ pub(super) fn check(
     let names = topics.iter().map(|topic| topic.name.clone());
     for (name, found) in describe(admin, names)? {
         if let Some(topic) = topics.iter().find(|topic| topic.name == name) {
-            check_cleanup_policy(topic, found.value(CLEANUP_POLICY))?;
+            if let Some(warning) = check_cleanup_policy(topic, found.value(CLEANUP_POLICY))? {
+                tidemill_config::warn(&warning);
+            }
             check_retention(topic, found.value(RETENTION_MS))?;
             if topic.is_purged && Retention::read(|key| found.value(key)).expires {
                 tidemill_config::warn(&format_args!(
@@ -113,14 +115,31 @@ fn describe(
     Ok(described)
 }
 
-fn check_cleanup_policy(topic: &InternalTopic, found: Option<&str>) -> Result<(), StartError> {
+/// A compacted changelog may gain or lose `delete`, with the returned warning. Any other difference can lose current records.
+fn check_cleanup_policy(topic: &InternalTopic, found: Option<&str>) -> Result<Option<String>, StartError> {
     let wanted = topic.overrides.get(CLEANUP_POLICY).map(String::as_str).or(topic.config(CLEANUP_POLICY));
-    if sorted_policies(wanted) == sorted_policies(found) {
-        return Ok(());
+    let found_policies = sorted_policies(found);
+    let wanted_policies = sorted_policies(wanted);
+    if found_policies == wanted_policies {
+        return Ok(None);
     }
-    let (found, wanted) = (found.unwrap_or("unset"), wanted.unwrap_or("unset"));
-    let mismatch = format!("its cleanup.policy is {found}, expected {wanted}");
-    Err(StartError::InternalTopic { topic: topic.name.clone(), mismatch })
+    let name = &topic.name;
+    let found = found.unwrap_or("unset");
+    let wanted = wanted.unwrap_or("unset");
+    if !(found_policies.contains(&"compact") && wanted_policies.contains(&"compact")) {
+        let mismatch = format!(
+            "its cleanup.policy is {found}, expected {wanted}; run `tidemill topic alter {name} --config cleanup.policy={wanted}`, \
+             or choose the policy of a store's changelog with logging_enabled"
+        );
+        return Err(StartError::InternalTopic { topic: name.clone(), mismatch });
+    }
+    let effect = match found_policies.contains(&"delete") {
+        true => "a restored store lacks the keys that were last written before the topic's retention",
+        false => "expired records stay in the topic",
+    };
+    Ok(Some(format!(
+        "topic {name} has cleanup.policy={found}, so {effect}; if that is intended, set the policy with logging_enabled"
+    )))
 }
 
 fn sorted_policies(list: Option<&str>) -> Vec<&str> {
@@ -180,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn the_order_of_cleanup_policies_does_not_matter() {
+    fn only_a_difference_in_compaction_is_rejected() {
         let configs = vec![(CLEANUP_POLICY, "compact,delete".to_owned())];
         let topic = InternalTopic {
             name: "app-counts-changelog".to_owned(),
@@ -192,5 +211,13 @@ mod tests {
         assert!(check_cleanup_policy(&topic, Some("delete, compact")).is_ok());
         let refused = check_cleanup_policy(&topic, Some("delete")).unwrap_err().to_string();
         assert!(refused.contains("its cleanup.policy is delete, expected compact,delete"), "{refused}");
+        assert!(refused.contains("topic alter") && !refused.contains("reset"), "{refused}");
+
+        let table = InternalTopic { configs: vec![(CLEANUP_POLICY, "compact".to_owned())], ..topic.clone() };
+        assert!(
+            check_cleanup_policy(&table, Some("compact,delete")).unwrap().unwrap().contains("lacks the keys")
+        );
+        let repartition = InternalTopic { configs: vec![(CLEANUP_POLICY, "delete".to_owned())], ..topic };
+        assert!(check_cleanup_policy(&repartition, Some("compact,delete")).is_err());
     }
 }
