@@ -67,9 +67,9 @@ pub use runtime::THREAD_STACK_BYTES;
 pub use runtime::{
     Application, ApplicationState, BackupMismatch, CHANGELOG_PURGE_KEY, CONFIG_KEYS,
     DeserializationExceptionHandler, ExpiredChangelog, OFFSET_BACKUP_KEY, PositionResponse,
-    ProcessingGuarantee, RestoreProgress, SharedRuntime, SourcePosition, StartError, StateHost,
-    StreamsConfig, ThreadError, ThreadFailureHandler, ThreadFailureResponse, TopicGuard, TopicRecords,
-    check_offset_backup, offset_backup_topic,
+    ProcessingGuarantee, RestoreProgress, RestoringStore, SharedRuntime, SourcePosition, StartError,
+    StateHost, StreamsConfig, ThreadError, ThreadFailureHandler, ThreadFailureResponse, TopicGuard,
+    TopicRecords, check_offset_backup, offset_backup_topic,
 };
 pub use state::{
     CustomChange, CustomStore, Emission, KeyValueStore, ReadOnlyKeyValueStore, ReadOnlySessionStore,

@@ -21,7 +21,7 @@ use super::errors::kinds::{StartError, ThreadError};
 use super::errors::undecodable::Undecodable;
 use super::metrics::collector::MetricsCollector;
 use super::metrics::node_counts::TopicRecords;
-use super::restore::progress::RestoreProgress;
+use super::restore::progress::{RestoreProgress, RestoringStore};
 use super::status::{ApplicationState, Status};
 use super::task::global_tables::GlobalTables;
 use super::thread::global_thread::GlobalThread;
@@ -356,6 +356,12 @@ impl Application {
     #[must_use]
     pub fn restore_progress(&self) -> RestoreProgress {
         self.status.restore_progress()
+    }
+
+    /// Returns the position of each store partition that an active task is restoring.
+    #[must_use]
+    pub fn restoring_stores(&self) -> Vec<RestoringStore> {
+        self.status.restoring_stores()
     }
 
     /// Returns the metrics in the Prometheus text format. A [`QueryServer`](crate::QueryServer) serves the

@@ -27,7 +27,7 @@ pub use errors::kinds::{StartError, ThreadError};
 pub use errors::uncaught::{ThreadFailureHandler, ThreadFailureResponse};
 pub use metrics::node_counts::TopicRecords;
 pub use restore::expired_changelogs::ExpiredChangelog;
-pub use restore::progress::RestoreProgress;
+pub use restore::progress::{RestoreProgress, RestoringStore};
 pub use shared_runtime::SharedRuntime;
 pub use status::ApplicationState;
 pub use thread::stack::THREAD_STACK_BYTES;

@@ -11,7 +11,7 @@ use tidemill_client::Consumer;
 use tokio::sync::Notify;
 
 use super::errors::kinds::ThreadError;
-use super::restore::progress::RestoreProgress;
+use super::restore::progress::{RestoreProgress, RestoringStore};
 use crate::operator::task_metrics::TaskMetrics;
 
 /// How long the cluster may be unreachable before an application no longer counts as running.
@@ -71,6 +71,7 @@ struct Thread {
     is_recovering: bool,
     metrics: TaskMetrics,
     restoring: RestoreProgress,
+    restoring_stores: Vec<RestoringStore>,
     /// Queried directly, because a thread that is blocked by an outage reports nothing.
     consumer: Option<Consumer>,
 }
@@ -103,6 +104,7 @@ impl Status {
             is_recovering: false,
             metrics: TaskMetrics::default(),
             restoring: RestoreProgress::default(),
+            restoring_stores: Vec::new(),
             consumer: None,
         };
         let mut threads = self.threads.lock();
@@ -241,6 +243,16 @@ impl Status {
             drop(threads);
             self.notify_changed();
         }
+    }
+
+    pub(super) fn report_restoring_stores(&self, thread: usize, stores: Vec<RestoringStore>) {
+        self.threads.lock().all[thread].restoring_stores = stores;
+    }
+
+    pub(super) fn restoring_stores(&self) -> Vec<RestoringStore> {
+        let threads = self.threads.lock();
+        let restoring = threads.all.iter().filter(|thread| thread.restoring.tasks > 0);
+        restoring.flat_map(|thread| thread.restoring_stores.clone()).collect()
     }
 
     /// Records that a thread has stopped.

@@ -9,7 +9,7 @@ use tidemill_streams::serde::i64;
 use tidemill_streams::{
     Application, ApplicationState, Consumed, Grouped, Materialized, RestoreProgress, StreamsBuilder,
 };
-use tidemill_testkit::{TIMEOUT, setting};
+use tidemill_testkit::{TIMEOUT, setting, wait_for};
 
 use crate::cluster::Cluster;
 
@@ -91,4 +91,36 @@ fn a_long_changelog_is_restored_whole() {
     }
     assert_eq!(store.range(&next, &i64::MAX, 1).unwrap(), []);
     println!("restored: {records} records, all equal");
+}
+
+#[test]
+fn each_partition_reports_its_own_position() {
+    let cluster = Cluster::start();
+    cluster.create_topic("numbers", 2);
+    let builder = StreamsBuilder::new();
+    drop(builder.table("numbers", Consumed::with(i64(), i64()), Materialized::named("latest")));
+    let topology = builder.build().unwrap();
+    let mut config = cluster.config("restored", &cluster.state_dir("one"));
+    cluster.start_application(&topology, &config).close(TIMEOUT);
+    let records = [0, 0, 0, 1].map(|partition| {
+        ProducerRecord::new("restored-latest-changelog")
+            .partition(partition)
+            .key(vec![0; 8])
+            .value(vec![0; 8])
+    });
+    cluster.produce_all(records);
+    // The fetch waits for more records, which holds the restore at its start.
+    for (key, value) in [("fetch.min.bytes", "100000"), ("fetch.max.wait.ms", "20000")] {
+        config.client_properties.insert(format!("restore.consumer.{key}"), value.to_owned());
+    }
+    let application = Application::start(&topology, &config).unwrap();
+    let positions = || {
+        Vec::from_iter(
+            application
+                .restoring_stores()
+                .iter()
+                .map(|store| (store.partition, store.offset, store.end_offset)),
+        )
+    };
+    wait_for("both positions", positions, |positions| *positions == [(0, 0, 3), (1, 0, 1)]);
 }

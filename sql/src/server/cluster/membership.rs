@@ -85,22 +85,24 @@ impl Cluster {
         described.collect()
     }
 
-    /// Returns the lag of this server's stores, in records. Only a store that is being restored lags; each of
-    /// its partitions reports the total of the store.
+    /// Returns the lag of this server's stores, in records. Only a partition that is being restored has positions,
+    /// which are the sums over the query's stores.
     pub(crate) fn store_lags(&self) -> Json {
         let own = self.context.advertised_address();
         let mut stores = Map::new();
         for (id, query) in self.persistent.running() {
             let Ok(Some((_, application))) = query.kept() else { continue };
-            let progress = application.restore_progress();
-            let (restored, left) = (progress.restored_records, progress.remaining_records);
-            let lag = json!({
-                "currentOffsetPosition": restored, "endOffsetPosition": restored + left, "offsetLag": left,
-            });
+            let restoring = application.restoring_stores();
+            let lag_of = |partition: i32| {
+                let stores = || restoring.iter().filter(|store| store.partition == partition);
+                let offset: i64 = stores().map(|store| store.offset).sum();
+                let end_offset: i64 = stores().map(|store| store.end_offset).sum();
+                json!({ "currentOffsetPosition": offset, "endOffsetPosition": end_offset, "offsetLag": end_offset - offset })
+            };
             let hosts = application.hosts();
             let tasks = hosts.iter().filter(|host| host.endpoint == own).flat_map(|host| &host.active);
             let partitions: Map<String, Json> =
-                tasks.map(|task| (task.partition.to_string(), lag.clone())).collect();
+                tasks.map(|task| (task.partition.to_string(), lag_of(task.partition))).collect();
             stores.insert(format!("{id}#rows"), json!({ "lagByPartition": partitions }));
         }
         json!({ "stateStoreLags": stores, "updateTimeMs": SystemClock::new().now().wall_ms })

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::progress::RestoreProgress;
+use super::progress::{RestoreProgress, RestoringStore};
 use super::restorer::{Accepted, Purpose, Restorer, state_error};
 use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::task::state::{StateLocation, TaskState};
@@ -134,6 +134,11 @@ impl PendingTasks {
     /// See [`Restorer::progress`].
     pub(crate) fn progress(&self) -> RestoreProgress {
         self.restorer.progress()
+    }
+
+    /// See [`Restorer::restoring_stores`].
+    pub(crate) fn restoring_stores(&self) -> Vec<RestoringStore> {
+        self.restorer.restoring_stores()
     }
 
     /// Opens the tasks whose directories are free, restores for at most `timeout`, and returns the tasks that

@@ -1,5 +1,6 @@
 //! Measures and logs the progress and rate of state restoration.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How often the progress of a long restore is logged.
@@ -42,6 +43,20 @@ impl RestoreProgress {
         self.records_per_second = rate.unwrap_or_default();
         self.time_left = self.remaining_records.checked_div(self.records_per_second).map(Duration::from_secs);
     }
+}
+
+/// The position of one partition of a store that an active task is restoring.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RestoringStore {
+    /// The store's name.
+    pub store: Arc<str>,
+    /// The partition.
+    pub partition: i32,
+    /// The next changelog offset to restore.
+    pub offset: i64,
+    /// The changelog offset at which the restore ends.
+    pub end_offset: i64,
 }
 
 /// Times the restore of a thread and periodically logs its progress.

@@ -15,7 +15,7 @@ use tidemill_client::{BlockingConsumer, ConsumedBatch, TopicPartition};
 
 use super::changelogs::Changelogs;
 use super::expired_changelogs::ExpiryWatch;
-use super::progress::RestoreProgress;
+use super::progress::{RestoreProgress, RestoringStore};
 use super::restored_rows::{RestoredRows, SourceTable};
 use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::task::state::TaskState;
@@ -313,6 +313,18 @@ impl Restorer {
             progress.restored_bytes = self.restored.restored_bytes;
         }
         progress
+    }
+
+    /// Returns the stores of active tasks that have records left to restore.
+    pub(crate) fn restoring_stores(&self) -> Vec<RestoringStore> {
+        let active = self.tasks.values().filter(|task| task.purpose == Purpose::Active);
+        let stores = active.flat_map(|task| &task.changelogs).map(|(partition, changelog)| RestoringStore {
+            store: Arc::clone(&self.context.topology.stores()[changelog.store].name),
+            partition: partition.partition,
+            offset: changelog.end_offset - self.lag(partition, changelog).unwrap_or(changelog.end_offset),
+            end_offset: changelog.end_offset,
+        });
+        stores.collect()
     }
 
     /// Polls the changelogs and returns the fully restored active tasks. Waits at most `timeout`, and only

@@ -270,6 +270,9 @@ impl StreamThread {
             let (metrics, mut restoring) = (tasks.metrics(), tasks.restore_progress());
             tasks.save_positions(received)?;
             self.restore_watch.note(self.options.clock.now().monotonic, &mut restoring);
+            if restoring.tasks > 0 {
+                self.options.status.report_restoring_stores(self.options.number, tasks.restoring_stores());
+            }
             self.options.status.report(self.options.number, phase, metrics, restoring);
             Ok(())
         })

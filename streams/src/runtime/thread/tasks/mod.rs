@@ -24,7 +24,7 @@ use crate::runtime::config::StreamsConfig;
 use crate::runtime::errors::failed_tasks::FailedTasks;
 use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::restore::pending_tasks::PendingTasks;
-use crate::runtime::restore::progress::RestoreProgress;
+use crate::runtime::restore::progress::{RestoreProgress, RestoringStore};
 use crate::runtime::restore::restorer::{Purpose, Restorer, consumer_error};
 use crate::runtime::task::stream_task::Task;
 use crate::runtime::topics::offset_backup::OffsetBackup;
@@ -139,6 +139,11 @@ impl ThreadTasks {
     /// See [`Restorer::progress`].
     pub(crate) fn restore_progress(&self) -> RestoreProgress {
         self.pending.progress()
+    }
+
+    /// See [`Restorer::restoring_stores`].
+    pub(crate) fn restoring_stores(&self) -> Vec<RestoringStore> {
+        self.pending.restoring_stores()
     }
 
     /// Commits, then removes these source partitions and closes the tasks that have no others.
