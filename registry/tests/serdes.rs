@@ -88,3 +88,24 @@ fn an_outage_is_distinguished_from_a_bad_record() {
         assert!(serde.read(b"\0\0\0\0\x08\0").unwrap_err().is_unavailable());
     });
 }
+
+#[test]
+fn nan_is_not_written_as_null_or_zero() {
+    #[derive(Serialize, Deserialize)]
+    struct Stats {
+        ratio: f64,
+    }
+    with_registry(|_registry, config| {
+        for (schema_type, text) in [
+            (SchemaType::Json, "{}"),
+            (SchemaType::Protobuf, "syntax = 'proto3'; message Stats { double ratio = 1; }"),
+        ] {
+            let serde =
+                SchemaSerde::new(config.clone(), Side::Value, SchemaDefinition::new(schema_type, text))
+                    .unwrap();
+            let error =
+                serde.write(schema_type.name(), &Stats { ratio: f64::NAN }, &mut Vec::new()).unwrap_err();
+            assert!(error.to_string().contains("field ratio"), "{error}");
+        }
+    });
+}

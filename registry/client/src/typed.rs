@@ -79,7 +79,15 @@ impl<T: Serialize + DeserializeOwned> SchemaSerde<T> {
         if let ParsedSchema::Avro(writer) = writer {
             return encode_avro(writer, apache_avro::to_value(value).map_err(InvalidData::new)?, output);
         }
-        let json = serde_json::to_vec(value).and_then(|text| Json::parse(&text)).map_err(InvalidData::new)?;
+        let mut text = Vec::new();
+        let written = match writer {
+            // A reader gets a default for each omitted field.
+            ParsedSchema::Protobuf(_) => {
+                tidemill_json::check_numbers(value).and_then(|()| serde_json::to_writer(&mut text, value))
+            }
+            _ => tidemill_json::write(value, &mut text),
+        };
+        let json = written.and_then(|()| Json::parse(&text)).map_err(InvalidData::new)?;
         writer.json_to_payload(&json, self.message.as_deref(), output)
     }
 

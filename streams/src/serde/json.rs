@@ -19,6 +19,8 @@ pub struct Json<T> {
 ///
 /// Keys are compared by their bytes, so a key type must not contain a `HashMap` or `HashSet`.
 ///
+/// Writing fails for a value that JSON would not give back: NaN, an infinity, `Some(None)`, or a skipped field that has no default.
+///
 /// ```
 /// use tidemill_streams::serde::{Serde, json};
 ///
@@ -29,6 +31,7 @@ pub struct Json<T> {
 ///
 /// assert_eq!(json().deserialize(Some(br#"{"item":"tea"}"#)), Ok(Order { item: "tea".to_owned() }));
 /// assert!(json::<Order>().deserialize(Some(b"{oops")).is_err());
+/// assert!(json().serialize(&f64::NAN, &mut Vec::new()).is_err());
 /// ```
 #[must_use]
 pub fn json<T>() -> Json<T> {
@@ -51,7 +54,7 @@ impl<T> fmt::Debug for Json<T> {
 
 impl<T: Serialize + DeserializeOwned + 'static> Serde<T> for Json<T> {
     fn serialize(&self, value: &T, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
-        serde_json::to_writer(output, value).map(|()| Presence::Present).map_err(invalid::<T>)
+        tidemill_json::write(value, output).map(|()| Presence::Present).map_err(invalid::<T>)
     }
 
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<T, SerdeError> {

@@ -5,13 +5,20 @@ use std::collections::BTreeMap;
 use super::tree;
 
 /// Packages that any other package may depend on.
-const SHARED: [&str; 5] =
-    ["tidemill-environment", "tidemill-config", "tidemill-access", "tidemill-recovery", "tidemill-text"];
+const SHARED: [&str; 6] = [
+    "tidemill-environment",
+    "tidemill-config",
+    "tidemill-access",
+    "tidemill-json",
+    "tidemill-recovery",
+    "tidemill-text",
+];
 /// All other permitted dependencies.
-const ALLOWED: [(&str, &[&str]); 31] = [
+const ALLOWED: [(&str, &[&str]); 32] = [
     ("tidemill-access", &[]),
     ("tidemill-recovery", &[]),
     ("tidemill-text", &[]),
+    ("tidemill-json", &[]),
     ("tidemill-environment", &[]),
     ("tidemill-config", &[]),
     ("tidemill-http", &["tidemill-credentials"]),
