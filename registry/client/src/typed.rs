@@ -8,10 +8,6 @@ use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tidemill_client::{Deserializer, SerializationError, Serializer};
-use tidemill_schemas::avro::apache_avro::reader::datum::GenericDatumReader;
-use tidemill_schemas::avro::apache_avro::types::Value as AvroValue;
-use tidemill_schemas::avro::apache_avro::writer::datum::GenericDatumWriter;
-use tidemill_schemas::avro::{AvroSchema, apache_avro};
 use tidemill_schemas::protobuf::{ProtobufSchema, message_indexes};
 use tidemill_schemas::{InvalidData, Json, ParsedSchema, SchemaDefinition};
 
@@ -77,7 +73,7 @@ impl<T: Serialize + DeserializeOwned> SchemaSerde<T> {
         output: &mut Vec<u8>,
     ) -> Result<(), InvalidData> {
         if let ParsedSchema::Avro(writer) = writer {
-            return encode_avro(writer, apache_avro::to_value(value).map_err(InvalidData::new)?, output);
+            return writer.serialize(value, output);
         }
         let mut text = Vec::new();
         let written = match writer {
@@ -93,9 +89,7 @@ impl<T: Serialize + DeserializeOwned> SchemaSerde<T> {
 
     fn decode_serde(&self, writer: &ParsedSchema, payload: &[u8]) -> Result<T, InvalidData> {
         match (writer, &self.schema) {
-            (ParsedSchema::Avro(writer), ParsedSchema::Avro(reader)) => {
-                apache_avro::from_value(&decode_avro(writer, reader, payload)?).map_err(InvalidData::new)
-            }
+            (ParsedSchema::Avro(writer), ParsedSchema::Avro(reader)) => reader.deserialize(writer, payload),
             (ParsedSchema::Protobuf(writer), ParsedSchema::Protobuf(reader)) => {
                 let own = reader.message(self.message.as_deref()).map_err(InvalidData::new)?;
                 let payload = [&message_indexes(&own), self.message_bytes(writer, payload)?].concat();
@@ -216,48 +210,6 @@ impl<T> SchemaSerde<T> {
         }
         Err(InvalidData::new(format!("the record has the message {}, not {expected}", message.full_name())))
     }
-}
-
-/// Turns each `u64`, which `apache-avro` serializes as eight bytes, into a `long`.
-fn unsigned_to_long(value: &mut AvroValue) -> Result<(), InvalidData> {
-    match value {
-        AvroValue::Fixed(_, bytes) => {
-            let Ok(number) = bytes[..].try_into().map(u64::from_le_bytes) else { return Ok(()) };
-            let too_large = |_| InvalidData::new(format!("{number} is too large for a long"));
-            *value = AvroValue::Long(i64::try_from(number).map_err(too_large)?);
-            Ok(())
-        }
-        AvroValue::Union(_, member) => unsigned_to_long(member),
-        AvroValue::Array(values) => values.iter_mut().try_for_each(unsigned_to_long),
-        AvroValue::Map(values) => values.values_mut().try_for_each(unsigned_to_long),
-        AvroValue::Record(fields) => fields
-            .iter_mut()
-            .try_for_each(|(name, value)| unsigned_to_long(value).map_err(|error| error.in_field(name))),
-        _ => Ok(()),
-    }
-}
-
-fn encode_avro(schema: &AvroSchema, mut value: AvroValue, output: &mut Vec<u8>) -> Result<(), InvalidData> {
-    if !schema.has_fixed(size_of::<u64>()) {
-        unsigned_to_long(&mut value)?;
-    }
-    match value.resolve(schema.native()).map_err(InvalidData::new)? {
-        AvroValue::Bytes(bytes) => output.extend(bytes),
-        value => {
-            let writer = GenericDatumWriter::builder(schema.native()).build();
-            writer.and_then(|writer| writer.write_value_ref(output, &value)).map_err(InvalidData::new)?;
-        }
-    }
-    Ok(())
-}
-
-fn decode_avro(writer: &AvroSchema, reader: &AvroSchema, payload: &[u8]) -> Result<AvroValue, InvalidData> {
-    if writer.is_raw_bytes() {
-        return Ok(AvroValue::Bytes(payload.to_vec()));
-    }
-    let resolved = reader.resolve_payload(writer, payload)?;
-    let decoder = GenericDatumReader::builder(reader.native()).build();
-    decoder.and_then(|decoder| decoder.read_value(&mut &resolved[..])).map_err(InvalidData::new)
 }
 
 fn client_error(topic: &str, reason: impl fmt::Display) -> SerializationError {

@@ -51,3 +51,9 @@ impl Display for InvalidData {
         formatter.write_str(&self.0.reason)
     }
 }
+
+impl serde::de::Error for InvalidData {
+    fn custom<T: Display>(reason: T) -> Self {
+        Self::new(reason)
+    }
+}

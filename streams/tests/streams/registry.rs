@@ -13,7 +13,7 @@ use crate::cluster::Cluster;
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct Order {
     item: String,
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     note: String,
 }
 
@@ -46,7 +46,7 @@ fn a_record_with_a_new_schema_waits_for_the_end_of_a_registry_outage() {
     let application = cluster.start_application(&builder.build().unwrap(), &config);
 
     let record = |more_fields: &str, item: &str| {
-        let (order, mut bytes) = (Order { item: item.to_owned(), note: "gift".to_owned() }, Vec::new());
+        let (order, mut bytes) = (Order { item: item.to_owned(), note: String::new() }, Vec::new());
         serde(&url, more_fields).write("orders", &order, &mut bytes).unwrap();
         ProducerRecord::new("orders").key("k").value(bytes)
     };

@@ -83,12 +83,16 @@ fn read(schema: &AvroSchema, id: NodeId, reader: &mut Reader<'_>) -> Result<Json
 
 fn bytes_to_json(node: &Node, bytes: &[u8]) -> Result<Json, InvalidData> {
     match node.decimal_scale() {
-        Some(_) if bytes.len() > MAX_DECIMAL_DIGITS => Err(InvalidData::new("a decimal has too many digits")),
-        Some(scale) => Ok(Json::Number(
-            BigDecimal::new(BigInt::from_signed_bytes_be(bytes), scale.into()).to_plain_string(),
-        )),
+        Some(scale) => decimal_text(bytes, scale).map(Json::Number),
         None => Ok(Json::String(bytes.iter().copied().map(char::from).collect())),
     }
+}
+
+pub(super) fn decimal_text(unscaled: &[u8], scale: i16) -> Result<String, InvalidData> {
+    if unscaled.len() > MAX_DECIMAL_DIGITS {
+        return Err(InvalidData::new("a decimal has too many digits"));
+    }
+    Ok(BigDecimal::new(BigInt::from_signed_bytes_be(unscaled), scale.into()).to_plain_string())
 }
 
 fn json_to_bytes(node: &Node, value: &Json) -> Result<Vec<u8>, InvalidData> {
@@ -102,7 +106,7 @@ fn json_to_bytes(node: &Node, value: &Json) -> Result<Vec<u8>, InvalidData> {
 }
 
 /// Returns `None` if the number needs rounding or has too many digits.
-fn decimal_bytes(node: &Node, text: &str, scale: i16) -> Option<Vec<u8>> {
+pub(super) fn decimal_bytes(node: &Node, text: &str, scale: i16) -> Option<Vec<u8>> {
     let number: BigDecimal = Some(text).filter(|text| text.len() <= MAX_DECIMAL_DIGITS)?.parse().ok()?;
     let is_moderate = number.fractional_digit_count().unsigned_abs() <= MAX_DECIMAL_DIGITS as u64;
     let scaled = is_moderate.then(|| number.with_scale(scale.into())).filter(|scaled| *scaled == number)?;

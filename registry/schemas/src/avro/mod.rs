@@ -1,9 +1,9 @@
 //! Avro schemas and Avro's binary encoding.
 //!
-//! `apache-avro` validates a schema and serializes Rust types. `graph` also keeps the attributes that it discards,
+//! `apache-avro` validates a schema. `graph` also keeps the attributes that it discards,
 //! which carry Connect's metadata; `parser` builds the graph and `printer` prints it. `resolution` checks
 //! compatibility, and `transcoding` resolves a payload.
-//! `binary` reads and writes primitive values, and `json_values` converts whole payloads.
+//! `binary` reads and writes primitive values, and `json_values` converts whole payloads. `typed` converts Rust types.
 
 mod binary;
 mod graph;
@@ -12,6 +12,7 @@ mod parser;
 mod printer;
 mod resolution;
 mod transcoding;
+mod typed;
 
 pub use apache_avro;
 pub use binary::{Reader, write_bytes, write_long};
