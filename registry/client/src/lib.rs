@@ -21,6 +21,7 @@
 mod cache;
 mod client;
 mod config;
+mod derived;
 mod error;
 mod serde_config;
 mod token;
@@ -31,6 +32,7 @@ pub mod wire;
 pub use cache::SchemaCache;
 pub use client::{RegisteredSchema, RegistryClient, SubjectVersion, Version};
 pub use config::{CLIENT_KEYS, SERDE_KEYS};
+pub use derived::Destination;
 pub use error::{RecordError, RegistryError, found};
 pub use serde_config::{SerdeConfig, Side, SubjectNameStrategy};
 pub use tidemill_schemas::{CompatibilityLevel, ParsedSchema, Reference, SchemaDefinition, SchemaType};

@@ -11,7 +11,9 @@ use tidemill_client::{Deserializer, SerializationError, Serializer};
 use tidemill_schemas::protobuf::{ProtobufSchema, message_indexes};
 use tidemill_schemas::{InvalidData, Json, ParsedSchema, SchemaDefinition};
 
-use crate::{RecordError, RegisteredSchema, RegistryError, SchemaCache, SerdeConfig, Side, wire};
+use crate::{
+    Destination, RecordError, RegisteredSchema, RegistryError, SchemaCache, SerdeConfig, Side, wire,
+};
 
 /// The number of topics whose schema ids a serializer remembers.
 const MAX_TOPICS: usize = 1_000;
@@ -33,6 +35,8 @@ pub struct SchemaSerde<T> {
     schema: ParsedSchema,
     /// The full name of the Protobuf message, if it is not the first.
     message: Option<String>,
+    /// Set for the serde of a stream processor.
+    destination: Option<Destination>,
     writers: Arc<Mutex<SchemaCache<String, RegisteredSchema>>>,
     encode: Encode<T>,
     decode: Decode<T>,
@@ -151,6 +155,7 @@ impl<T> SchemaSerde<T> {
             definition: Arc::new(definition),
             schema,
             message: None,
+            destination: None,
             writers,
             encode,
             decode,
@@ -169,6 +174,14 @@ impl<T> SchemaSerde<T> {
         Ok(Self { message, writers: Arc::new(Mutex::new(SchemaCache::new(MAX_TOPICS))), ..self })
     }
 
+    /// Returns the serde for a stream processor, which serializes again what it has read. An Avro key then takes the id of a
+    /// registered version that differs only in attributes.
+    #[must_use]
+    pub fn for_processor(&self, destination: Destination) -> Self {
+        let writers = Arc::new(Mutex::new(SchemaCache::new(MAX_TOPICS)));
+        Self { destination: Some(destination), writers, ..self.clone() }
+    }
+
     /// Appends the key or value of a record of `topic`.
     ///
     /// # Errors
@@ -182,7 +195,12 @@ impl<T> SchemaSerde<T> {
 
     fn writer_for(&self, topic: &str) -> Result<RegisteredSchema, RegistryError> {
         let subject = self.config.subject(topic, self.side, self.record_name().as_deref())?;
-        let writer = self.config.writer_schema(&subject, &self.definition)?;
+        let writer = match self.destination {
+            Some(destination) => {
+                self.config.processor_schema(&subject, &self.definition, self.side, destination)?
+            }
+            None => self.config.writer_schema(&subject, &self.definition)?,
+        };
         self.writers.lock().insert(topic.to_owned(), writer.clone(), writer.text_bytes);
         Ok(writer)
     }

@@ -10,7 +10,7 @@ use super::run::ErasedRun;
 use super::stream_time::Progress;
 use crate::drop_reason::DropReason;
 use crate::record::{Data, Headers, Origin, Record};
-use crate::serde::{Serde, SerdeError};
+use crate::serde::{Presence, Serde, SerdeError};
 
 /// A fetched record, borrowed from its batch.
 pub(crate) struct SourceRecord<'a> {
@@ -76,6 +76,9 @@ pub(crate) trait PartitionQueue: Send {
         end_offset: i64,
         dropped: &mut dyn FnMut(DropReason, i64),
     ) -> Result<(), QueueError>;
+
+    /// Returns whether a key has other bytes after it has been read and serialized again.
+    fn alters_key(&self, key: &[u8]) -> bool;
 
     /// Returns the number of queued records.
     fn len(&self) -> usize;
@@ -186,6 +189,13 @@ impl<K: Data, V: Data> PartitionQueue for TypedQueue<K, V> {
         }
         self.end_offset = Some(end_offset);
         Ok(())
+    }
+
+    fn alters_key(&self, key: &[u8]) -> bool {
+        let serde = &self.serdes.key;
+        let mut bytes = Vec::new();
+        let written = serde.deserialize(Some(key)).and_then(|key| serde.serialize(&key, &mut bytes));
+        written == Ok(Presence::Present) && bytes != key
     }
 
     fn len(&self) -> usize {

@@ -44,6 +44,15 @@ pub trait Serde<T>: Send + Sync + 'static {
     /// [`SerdeError::Invalid`] if the value has no representation.
     fn serialize(&self, value: &T, output: &mut Vec<u8>) -> Result<Presence, SerdeError>;
 
+    /// As [`serialize`](Self::serialize), for a record that a sink writes to a topic. The bytes must be the same. A serde
+    /// that wraps another passes this call on.
+    ///
+    /// # Errors
+    /// As [`serialize`](Self::serialize).
+    fn serialize_for(&self, _topic: &str, value: &T, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
+        self.serialize(value, output)
+    }
+
     /// Reads a value; `None` is Kafka's null.
     ///
     /// # Errors
@@ -72,6 +81,10 @@ pub trait Serde<T>: Send + Sync + 'static {
 impl<T: 'static> Serde<T> for Arc<dyn Serde<T>> {
     fn serialize(&self, value: &T, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
         self.as_ref().serialize(value, output)
+    }
+
+    fn serialize_for(&self, topic: &str, value: &T, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
+        self.as_ref().serialize_for(topic, value, output)
     }
 
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<T, SerdeError> {

@@ -3,7 +3,7 @@
 use std::any::type_name;
 use std::sync::Arc;
 
-use tidemill_registry_client::{RecordError, SchemaSerde};
+use tidemill_registry_client::{Destination, RecordError, SchemaSerde};
 
 use super::{Presence, Serde, SerdeError, present};
 
@@ -11,12 +11,14 @@ use super::{Presence, Serde, SerdeError, present};
 #[derive(Debug)]
 pub struct Registered<T> {
     serde: SchemaSerde<T>,
+    /// Writes the records of `topic`.
+    sink: SchemaSerde<T>,
     topic: Arc<str>,
 }
 
 /// Reads and writes values in Confluent's wire format. Wrap it in [`nullable`](super::nullable) to receive tombstones.
 ///
-/// `topic` determines the subject, also if the serde is used for a store or a repartition topic.
+/// `topic` determines the subject. Only a sink that writes to `topic` adds a version to an existing subject.
 ///
 /// ```no_run
 /// use tidemill_registry_client::{SchemaDefinition, SchemaSerde, SchemaType, SerdeConfig, Side};
@@ -36,18 +38,27 @@ pub struct Registered<T> {
 /// ```
 #[must_use]
 pub fn registered<T>(serde: SchemaSerde<T>, topic: &str) -> Registered<T> {
-    Registered { serde, topic: topic.into() }
+    Registered {
+        serde: serde.for_processor(Destination::Elsewhere),
+        sink: serde.for_processor(Destination::Topic),
+        topic: topic.into(),
+    }
 }
 
 impl<T> Clone for Registered<T> {
     fn clone(&self) -> Self {
-        Self { serde: self.serde.clone(), topic: Arc::clone(&self.topic) }
+        Self { serde: self.serde.clone(), sink: self.sink.clone(), topic: Arc::clone(&self.topic) }
     }
 }
 
 impl<T: 'static> Serde<T> for Registered<T> {
     fn serialize(&self, value: &T, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
         self.serde.write(&self.topic, value, output).map(|()| Presence::Present).map_err(failed::<T>)
+    }
+
+    fn serialize_for(&self, topic: &str, value: &T, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
+        let serde = if *topic == *self.topic { &self.sink } else { &self.serde };
+        serde.write(&self.topic, value, output).map(|()| Presence::Present).map_err(failed::<T>)
     }
 
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<T, SerdeError> {

@@ -14,6 +14,14 @@ use crate::windows::{Window, Windowed, saturating_ms};
 
 const START_BYTES: usize = size_of::<i64>();
 
+/// Appends the times of a window to a key that is not null.
+fn append_times(key: Presence, times_ms: &[i64], output: &mut Vec<u8>) -> Presence {
+    if key == Presence::Present {
+        times_ms.iter().for_each(|time_ms| output.extend_from_slice(&time_ms.to_be_bytes()));
+    }
+    key
+}
+
 /// The serde of [`Windowed`] keys; see [`time_windowed`].
 #[derive(Debug, Clone, Copy)]
 pub struct TimeWindowed<S> {
@@ -37,11 +45,16 @@ pub fn time_windowed<S>(serde: S, size: Duration) -> TimeWindowed<S> {
 
 impl<K, S: Serde<K>> Serde<Windowed<K>> for TimeWindowed<S> {
     fn serialize(&self, value: &Windowed<K>, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
-        let presence = self.key.serialize(&value.key, output)?;
-        if presence == Presence::Present {
-            output.extend_from_slice(&value.window.start_ms.to_be_bytes());
-        }
-        Ok(presence)
+        Ok(append_times(self.key.serialize(&value.key, output)?, &[value.window.start_ms], output))
+    }
+
+    fn serialize_for(
+        &self,
+        topic: &str,
+        value: &Windowed<K>,
+        output: &mut Vec<u8>,
+    ) -> Result<Presence, SerdeError> {
+        Ok(append_times(self.key.serialize_for(topic, &value.key, output)?, &[value.window.start_ms], output))
     }
 
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<Windowed<K>, SerdeError> {
@@ -89,12 +102,24 @@ pub fn session_windowed<S>(serde: S) -> SessionWindowed<S> {
 
 impl<K, S: Serde<K>> Serde<Windowed<K>> for SessionWindowed<S> {
     fn serialize(&self, value: &Windowed<K>, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
-        let presence = self.key.serialize(&value.key, output)?;
-        if presence == Presence::Present {
-            output.extend_from_slice(&value.window.end_ms.to_be_bytes());
-            output.extend_from_slice(&value.window.start_ms.to_be_bytes());
-        }
-        Ok(presence)
+        Ok(append_times(
+            self.key.serialize(&value.key, output)?,
+            &[value.window.end_ms, value.window.start_ms],
+            output,
+        ))
+    }
+
+    fn serialize_for(
+        &self,
+        topic: &str,
+        value: &Windowed<K>,
+        output: &mut Vec<u8>,
+    ) -> Result<Presence, SerdeError> {
+        Ok(append_times(
+            self.key.serialize_for(topic, &value.key, output)?,
+            &[value.window.end_ms, value.window.start_ms],
+            output,
+        ))
     }
 
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<Windowed<K>, SerdeError> {

@@ -107,6 +107,14 @@ impl Topology {
         &self.plan.copartitioned
     }
 
+    /// Returns whether a source of user topics is joined with records that the application partitions itself.
+    pub(crate) fn is_joined_with_repartitioned(&self, source: usize) -> bool {
+        let is_repartitioned =
+            |source: &usize| matches!(self.nodes()[*source].role.topics(), [TopicName::Repartition { .. }]);
+        let mut groups = self.copartitioned().iter().filter(|group| group.contains(&source));
+        !is_repartitioned(&source) && groups.any(|group| group.iter().any(is_repartitioned))
+    }
+
     /// Returns the generated names of stores and repartition topics.
     pub(crate) fn generated_names(&self) -> &[String] {
         &self.plan.generated_names

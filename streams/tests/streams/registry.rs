@@ -1,11 +1,13 @@
 //! Topologies over topics with registered schemas.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
-use tidemill_client::{Producer, ProducerConfig, ProducerRecord};
+use tidemill_client::{Producer, ProducerConfig, ProducerRecord, Serializer};
 use tidemill_registry::{Registry, RegistryConfig};
 use tidemill_registry_client::{SchemaDefinition, SchemaSerde, SchemaType, SerdeConfig, Side};
-use tidemill_streams::serde::{registered, string};
-use tidemill_streams::{ApplicationState, Consumed, Produced, StreamsBuilder};
+use tidemill_streams::serde::{nullable, registered, string};
+use tidemill_streams::{ApplicationState, Consumed, Materialized, Produced, StreamsBuilder};
 use tidemill_testkit::{TIMEOUT, wait_for};
 
 use crate::cluster::Cluster;
@@ -63,4 +65,58 @@ fn a_record_with_a_new_schema_waits_for_the_end_of_a_registry_outage() {
     let _registry = start(&address);
     wait_for("both records are copied once", items, |items| *items == [&b"tea"[..], b"rice"]);
     assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
+}
+
+#[test]
+fn readers_keep_the_producers_key_ids_and_subjects() {
+    const ROWS: usize = 30;
+    let cluster = Cluster::start();
+    ["orders", "items", "joined"].iter().for_each(|topic| cluster.create_topic(topic, 3));
+    let registry =
+        Registry::start(RegistryConfig::new(&cluster.bootstrap_servers(), "127.0.0.1:0").unwrap()).unwrap();
+    let config = SerdeConfig::for_url(registry.url()).unwrap();
+    let keys = |attributes: &str| {
+        let schema = format!(
+            r#"{{"type":"record","name":"Key","fields":[{{"name":"item","type":"string"}}]{attributes}}}"#
+        );
+        SchemaSerde::<Order>::new(config.clone(), Side::Key, SchemaDefinition::new(SchemaType::Avro, schema))
+            .unwrap()
+    };
+    let order = |item: &str| Order { item: item.to_owned(), note: String::new() };
+    let producer_serdes = [
+        keys(r#","connect.name":"Key""#),
+        serde(registry.url(), r#",{"name":"note","type":"string","default":""}"#),
+    ];
+    let names: Vec<String> = (0..ROWS).map(|number| number.to_string()).collect();
+    cluster.produce_all(names.iter().map(|name| {
+        let [key, value] =
+            producer_serdes.each_ref().map(|serde| serde.serialize("items", &order(name)).unwrap().unwrap());
+        ProducerRecord::new("items").key(key).value(value)
+    }));
+    cluster.produce_keyed("orders", names.iter().map(|name| (Some(name.as_str()), name.as_str(), 1)));
+    producer_serdes[1].serialize("joined", &order("earlier")).unwrap();
+
+    let builder = StreamsBuilder::new();
+    let values = |topic| registered(serde(registry.url(), ""), topic);
+    let items = builder.table(
+        "items",
+        Consumed::with(registered(keys(""), "items"), values("items")),
+        Materialized::named("items"),
+    );
+    builder
+        .table("orders", Consumed::with(string(), string()), Materialized::named("orders"))
+        .join_by_foreign_key(
+            &items,
+            move |_, item| Some(order(item)),
+            |_, item| item.clone(),
+            Materialized::with(values("items")),
+        )
+        .to_stream()
+        .to("joined", Produced::with(string(), nullable(values("joined"))));
+    let _application = cluster
+        .start_application(&builder.build().unwrap(), &cluster.config("shop", &cluster.state_dir("a")));
+    let joined = || BTreeSet::from_iter(cluster.read_all("joined").into_iter().map(|row| row.0)).len();
+    wait_for("every order is joined", joined, |count| *count == ROWS);
+    let versions = |subject| config.client.versions(subject, false).unwrap().len();
+    assert_eq!(["items-key", "items-value", "joined-value"].map(versions), [1, 1, 2]);
 }

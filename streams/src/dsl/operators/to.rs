@@ -114,8 +114,9 @@ pub(in crate::dsl) struct Sink<K, V> {
     partitioner: Option<Partitioner<K, V>>,
 }
 
-/// The byte ranges of a record's key and value in the run's buffer; `None` is null.
+/// The topic of a record, and the byte ranges of its key and value in the run's buffer; `None` is null.
 struct Ranges {
+    topic: Arc<str>,
     key: Option<(usize, usize)>,
     value: Option<(usize, usize)>,
 }
@@ -140,21 +141,25 @@ impl<K: Data, V: Data> Sink<K, V> {
 
     /// Appends the record to the bytes of its run.
     fn serialize(&self, record: &Record<K, V>, bytes: &mut Vec<u8>) -> Result<Ranges, ProcessError> {
+        let topic = self.topic_of(record);
         Ok(Ranges {
-            key: Self::append("key", &record.key, self.key.as_ref(), bytes)?,
-            value: Self::append("value", &record.value, self.value.as_ref(), bytes)?,
+            key: Self::append(&topic, "key", &record.key, self.key.as_ref(), bytes)?,
+            value: Self::append(&topic, "value", &record.value, self.value.as_ref(), bytes)?,
+            topic,
         })
     }
 
     fn append<T: 'static>(
+        topic: &str,
         part: &'static str,
         value: &T,
         serde: &dyn Serde<T>,
         bytes: &mut Vec<u8>,
     ) -> Result<Option<(usize, usize)>, ProcessError> {
         let start = bytes.len();
-        let presence =
-            serde.serialize(value, bytes).map_err(|source| ProcessError::Serialize { part, source })?;
+        let presence = serde
+            .serialize_for(topic, value, bytes)
+            .map_err(|source| ProcessError::Serialize { part, source })?;
         Ok((presence == Presence::Present).then_some((start, bytes.len())))
     }
 
@@ -199,7 +204,7 @@ impl<K: Data, V: Data> Operator for Sink<K, V> {
             let Some(ranges) = ranges else { continue };
             let key = ranges.key.map(slice);
             context.output.push(OutgoingRecord {
-                topic: self.topic_of(&record),
+                topic: ranges.topic,
                 placement: self.placement(key.as_ref(), &record),
                 key,
                 value: ranges.value.map(slice),

@@ -14,6 +14,7 @@ use std::time::Duration;
 use tidemill_client::RunRecord;
 
 use super::nodes::Nodes;
+use super::source_queue::SourceQueue;
 use super::state::TaskState;
 use crate::drop_reason::DropReason;
 use crate::operator::TaskError;
@@ -47,14 +48,6 @@ pub(crate) struct Task {
     unreleased_records: usize,
     /// Since when a queue has been empty with no consumer lag.
     idle_since: Option<Duration>,
-}
-
-struct SourceQueue {
-    topic: Arc<str>,
-    node: usize,
-    queue: Box<dyn PartitionQueue>,
-    /// Dead-letter records of undecodable input, sent once processing has passed their offset.
-    dead_letters: VecDeque<(i64, OutgoingRecord)>,
 }
 
 /// The result of the first commit phase.
@@ -150,6 +143,8 @@ impl Task {
                 node: source,
                 queue: queue(),
                 dead_letters: VecDeque::new(),
+                // Partition 0 may be the only one.
+                checks_keys: self.id.partition > 0 && self.topology.is_joined_with_repartitioned(source),
             };
             // Equal timestamps go in the order of the sources.
             let place = self.queues.partition_point(|queue| queue.node <= source);
@@ -182,6 +177,7 @@ impl Task {
         let source = self.queues.iter_mut().find(|source| *source.topic == *topic);
         let source = source.expect("only the task's own topics are fetched for it");
         self.needs_commit = true;
+        source.check_key(records);
         self.nodes.failed_records.keep(&source.topic, records);
         let (queue, mut rest) = (&mut source.queue, records);
         loop {
