@@ -62,6 +62,10 @@ impl Punctuations {
         self.schedules.retain(|schedule| schedule.id != id);
     }
 
+    pub(crate) fn is_scheduled(&self, id: PunctuationId) -> bool {
+        self.schedules.iter().any(|schedule| schedule.id == id)
+    }
+
     /// Returns when the next punctuation of `kind` is due, in milliseconds.
     pub(crate) fn next_due_ms(&self, kind: PunctuationType) -> Option<i64> {
         self.schedules.iter().filter(|schedule| schedule.kind == kind).map(|schedule| schedule.due_ms).min()

@@ -144,7 +144,7 @@ fn a_backlog_of_one_key_is_committed_in_small_transactions() {
     assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
     // Each transaction adds a marker, and has at most the calls of one commit interval and the queue.
     let end_offset: i64 = tidemill_testkit::end_offsets(&cluster.admin(), "answers").unwrap().values().sum();
-    assert!(end_offset as usize >= RECORDS + RECORDS / 15, "{end_offset}");
+    assert!(end_offset as usize >= RECORDS + RECORDS / 50, "{end_offset}");
 }
 
 #[test]

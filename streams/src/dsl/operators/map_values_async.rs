@@ -4,15 +4,15 @@
 //! waits for all pending calls, so that committed offsets never cover unfinished records. The queue is therefore
 //! limited to the calls that can finish in about a second.
 
-use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::collections::{HashMap, VecDeque};
 use std::hash::Hash;
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::runtime::Runtime;
+use tokio::sync::{Semaphore, oneshot};
+use tokio::task::JoinHandle;
 use tokio::task::coop::unconstrained;
-use tokio::task::{Id, JoinError, JoinSet};
 use tokio::time::Instant;
 
 use crate::async_runtime::async_runtime;
@@ -27,10 +27,14 @@ use crate::serde::Serde;
 /// Why a call failed.
 type CallError = Box<dyn std::error::Error + Send + Sync>;
 
-/// The upper limit of [`MapValuesAsync::depth`].
-const MAX_DEPTH: usize = 4;
-/// The time in which that many consecutive calls should finish.
+/// The time in which the queued calls should finish.
 const DRAIN_TIME: Duration = Duration::from_secs(1);
+/// The most records that are queued for each concurrent call.
+const MAX_QUEUED_PER_CALL: usize = 4;
+/// The most records that are queued for one key.
+const MAX_QUEUED_PER_KEY: usize = 32;
+/// The factor by which each call lowers the estimate of a slow call's duration.
+const DECAY: f32 = 0.99;
 /// How often results are polled while no records arrive.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
@@ -72,17 +76,16 @@ impl<K: Data + Eq + Hash, V: Data> KStream<K, V> {
     {
         let mapper = Arc::new(mapper);
         let keys = self.key.clone();
+        let concurrency = concurrency.clamp(1, Semaphore::MAX_PERMITS);
         let role = operator_role(Vec::new(), move |_| MapValuesAsync {
             mapper: Arc::clone(&mapper),
             keys: keys.clone(),
-            concurrency: concurrency.max(1),
-            depth: 1,
+            concurrency,
+            permits: Arc::new(Semaphore::new(concurrency)),
+            slow_call: None,
             calls: VecDeque::new(),
-            first_number: 0,
-            by_key: HashMap::new(),
-            ready: BTreeSet::new(),
-            numbers: HashMap::new(),
-            running: JoinSet::new(),
+            sequences: HashMap::new(),
+            input: PhantomData,
             punctuation: None,
         });
         let mut graph = self.graph.borrow_mut();
@@ -97,31 +100,38 @@ struct MapValuesAsync<K, V, V2, F> {
     mapper: Arc<F>,
     keys: Option<Arc<dyn Serde<K>>>,
     concurrency: usize,
-    /// The queue capacity for each key, and for each concurrent call.
-    depth: usize,
+    permits: Arc<Semaphore>,
+    /// The duration of the slowest recent call.
+    slow_call: Option<Duration>,
     /// In the order of the records.
-    calls: VecDeque<Call<K, V, V2>>,
-    /// Calls are numbered; this is the number of the first one.
-    first_number: u64,
-    /// The unfinished calls of each key that is not null.
-    by_key: HashMap<K, VecDeque<u64>>,
-    /// The calls that wait only for the concurrency limit.
-    ready: BTreeSet<u64>,
-    /// The number of each running call.
-    numbers: HashMap<Id, u64>,
-    /// Dropping it aborts the running calls.
-    running: JoinSet<Outcome<V2>>,
+    calls: VecDeque<Call<K, V2>>,
+    /// By key, except for null.
+    sequences: HashMap<K, Sequence>,
     punctuation: Option<PunctuationId>,
+    input: PhantomData<fn(V)>,
 }
 
-struct Call<K, V, V2> {
+struct Call<K, V2> {
     key: K,
     origin: Origin,
     timestamp: i64,
     position: InputPosition,
-    /// `None` once the call has started.
-    argument: Option<V>,
-    result: Option<Result<V2, ProcessError>>,
+    task: JoinHandle<Outcome<V2>>,
+}
+
+/// The queued calls of one key.
+#[derive(Default)]
+struct Sequence {
+    length: usize,
+    /// Closes when the last of them has ended.
+    last_ended: Option<oneshot::Receiver<()>>,
+}
+
+impl<K, V, V2, F> Drop for MapValuesAsync<K, V, V2, F> {
+    fn drop(&mut self) {
+        // The newest first, because the end of a call starts its successor.
+        self.calls.iter().rev().for_each(|call| call.task.abort());
+    }
 }
 
 struct Outcome<V2> {
@@ -138,89 +148,75 @@ where
     R: Future<Output = Result<V2, CallError>> + Send + 'static,
 {
     fn has_room_for(&self, key: &K) -> bool {
-        self.calls.len() < self.concurrency.saturating_mul(self.depth)
-            && self.by_key.get(key).is_none_or(|unfinished| unfinished.len() < self.depth)
+        // With a concurrency of one, calls start in the order of the records, which the runtime would not keep.
+        let slow_call = self.slow_call.filter(|_| self.concurrency > 1).unwrap_or(DRAIN_TIME);
+        let consecutive_calls = DRAIN_TIME.div_duration_f32(slow_call) as usize;
+        let of_key = self.sequences.get(key).map_or(0, |sequence| sequence.length);
+        self.calls.len() < self.concurrency * consecutive_calls.clamp(1, MAX_QUEUED_PER_CALL)
+            && of_key < consecutive_calls.clamp(1, MAX_QUEUED_PER_KEY)
     }
 
-    fn enqueue(&mut self, record: Record<K, V>, context: &OperatorContext<'_>) {
+    /// Spawns a call. It waits for its turn on the runtime, so it advances while the stream thread serves other tasks.
+    fn enqueue(&mut self, record: Record<K, V>, context: &OperatorContext<'_>) -> Result<(), ProcessError> {
+        let runtime = async_runtime().map_err(ProcessError::user)?;
         let (key, value, timestamp, origin) = record.into_parts();
-        let number = self.first_number + self.calls.len() as u64;
-        if !self.by_key.contains_key(&key) {
-            self.ready.insert(number);
-        }
+        let (running, ended) = oneshot::channel();
+        let mut predecessor = None;
         let is_null = self.keys.as_ref().map_or(size_of::<K>() == 0, |keys| keys.is_null(&key));
         if !is_null {
-            self.by_key.entry(key.clone()).or_default().push_back(number);
+            let sequence = self.sequences.entry(key.clone()).or_default();
+            sequence.length += 1;
+            predecessor = sequence.last_ended.replace(ended);
         }
+        let mapper = Arc::clone(&self.mapper);
+        let permits = Arc::clone(&self.permits);
+        let argument = key.clone();
+        let task = runtime.spawn(async move {
+            let _running = running;
+            if let Some(ended) = predecessor {
+                drop(ended.await);
+            }
+            let _permit = permits.acquire().await;
+            let started = Instant::now();
+            let result = mapper(argument, value).await;
+            Outcome { result, duration: started.elapsed() }
+        });
         let position = context.position_of(origin.offset);
-        self.calls.push_back(Call { key, origin, timestamp, position, argument: Some(value), result: None });
+        self.calls.push_back(Call { key, origin, timestamp, position, task });
+        Ok(())
     }
 
-    /// Starts queued calls up to the concurrency limit.
-    fn begin(&mut self, runtime: &Runtime) {
-        while self.running.len() < self.concurrency
-            && let Some(number) = self.ready.pop_first()
-        {
-            let call = &mut self.calls[(number - self.first_number) as usize];
-            let value = call.argument.take().expect("a call is ready once");
-            // The mapper may create timers before it returns its future.
-            let _entered = runtime.enter();
-            // Treat a panic while creating the future like a panic inside it.
-            let created = catch_unwind(AssertUnwindSafe(|| (self.mapper)(call.key.clone(), value)));
-            let handle = self.running.spawn(async move {
-                let started = Instant::now();
-                let result = created.unwrap_or_else(|panic| resume_unwind(panic)).await;
-                Outcome { result, duration: started.elapsed() }
-            });
-            self.numbers.insert(handle.id(), number);
-        }
-    }
-
-    /// Records the result of a finished call, and makes the next call of its key ready.
-    fn note(&mut self, ended: Result<(Id, Outcome<V2>), JoinError>) {
-        let id = ended.as_ref().map_or_else(JoinError::id, |(id, _)| *id);
-        let number = self.numbers.remove(&id).expect("every running call has a number");
-        let call = &mut self.calls[(number - self.first_number) as usize];
-        call.result = Some(match ended {
-            Ok((_, Outcome { result, duration })) => {
-                self.depth = (DRAIN_TIME.div_duration_f32(duration) as usize).clamp(1, MAX_DEPTH);
+    /// Waits for the oldest call, and forwards its result.
+    fn forward_oldest(&mut self, context: &mut OperatorContext<'_>) -> Result<(), ProcessError> {
+        let Some(Call { key, origin, timestamp, position, task }) = self.calls.pop_front() else {
+            return Ok(());
+        };
+        // The test driver may run inside the caller's runtime, where `block_on` panics and the task budget runs out.
+        let result = match tidemill_client::park_until(unconstrained(task)) {
+            Ok(Outcome { result, duration }) => {
+                self.slow_call = self.slow_call.map(|slow| slow.mul_f32(DECAY)).max(Some(duration));
                 result.map_err(ProcessError::User)
             }
             Err(error) => Err(ProcessError::user(format!("an asynchronous call failed: {error}"))),
-        });
-        if let Some(unfinished) = self.by_key.get_mut(&call.key) {
-            unfinished.pop_front();
-            if let Some(next) = unfinished.front() {
-                self.ready.insert(*next);
-            } else {
-                self.by_key.remove(&call.key);
+        };
+        if let Some(sequence) = self.sequences.get_mut(&key) {
+            sequence.length -= 1;
+            if sequence.length == 0 {
+                self.sequences.remove(&key);
             }
         }
-    }
-
-    /// Forwards results up to the first call that is not done.
-    fn forward(&mut self, context: &mut OperatorContext<'_>) -> Result<(), ProcessError> {
-        while let Some(Call { key, origin, timestamp, position, result: Some(result), .. }) =
-            self.calls.pop_front_if(|call| call.result.is_some())
-        {
-            self.first_number += 1;
-            match result {
-                Ok(value) => {
-                    context.forward_delayed(Record::caused_by(origin, key, value, timestamp), position)
-                }
-                Err(error) => context.skip_in(position.topic.as_ref(), origin.offset, error)?,
-            }
+        match result {
+            Ok(value) => context.forward_delayed(Record::caused_by(origin, key, value, timestamp), position),
+            Err(error) => context.skip_in(position.topic.as_ref(), origin.offset, error)?,
         }
         Ok(())
     }
 
-    /// Forwards the finished results and starts further calls, without blocking.
+    /// Forwards the finished results, without blocking.
     fn poll_results(&mut self, context: &mut OperatorContext<'_>) -> Result<(), ProcessError> {
-        while let Some(ended) = self.running.try_join_next_with_id() {
-            self.note(ended);
+        while self.calls.front().is_some_and(|call| call.task.is_finished()) {
+            self.forward_oldest(context)?;
         }
-        self.forward(context)?;
-        self.begin(async_runtime().map_err(ProcessError::user)?);
         match (self.calls.is_empty(), self.punctuation) {
             (false, None) => {
                 self.punctuation = Some(context.schedule(POLL_INTERVAL, PunctuationType::WallClockTime))
@@ -232,16 +228,6 @@ where
             _ => {}
         }
         Ok(())
-    }
-
-    /// Waits until one call has finished.
-    fn wait_for_a_call(&mut self, context: &mut OperatorContext<'_>) -> Result<(), ProcessError> {
-        self.begin(async_runtime().map_err(ProcessError::user)?);
-        // The test driver may run inside the caller's runtime, where `block_on` panics and the task budget runs out.
-        if let Some(ended) = tidemill_client::park_until(unconstrained(self.running.join_next_with_id())) {
-            self.note(ended);
-        }
-        self.forward(context)
     }
 }
 
@@ -265,16 +251,16 @@ where
     ) -> Result<(), ProcessError> {
         for record in run {
             while !self.has_room_for(&record.key) {
-                self.wait_for_a_call(context)?;
+                self.forward_oldest(context)?;
             }
-            self.enqueue(record, context);
+            self.enqueue(record, context)?;
         }
         self.poll_results(context)
     }
 
     fn flush(&mut self, context: &mut OperatorContext<'_>) -> Result<(), ProcessError> {
         while !self.calls.is_empty() {
-            self.wait_for_a_call(context)?;
+            self.forward_oldest(context)?;
         }
         Ok(())
     }

@@ -194,13 +194,6 @@ impl Nodes {
             PunctuationType::StreamTime => self.time.stream_ms,
             PunctuationType::WallClockTime => self.time.wall_ms,
         };
-        // A delayed record may cancel the punctuation.
-        if kind == PunctuationType::StreamTime
-            && self.has_delays()
-            && self.next_punctuation_ms().is_some_and(|due_ms| due_ms <= now_ms)
-        {
-            self.release_all()?;
-        }
         let mut any = false;
         while let Some((node, id)) = self.punctuations.take_due(kind, now_ms) {
             any = true;
@@ -209,6 +202,10 @@ impl Nodes {
                 // A delaying node only polls for its results.
                 if nodes.delays.iter().all(|delay| delay.node != node) {
                     nodes.release_before(node)?;
+                }
+                // A released record may have cancelled it.
+                if nodes.has_delays() && !nodes.punctuations.is_scheduled(id) {
+                    return Ok(());
                 }
                 let is_isolated = nodes.failed_records.is_one_by_one();
                 nodes.call((node, is_isolated), |processor, context| processor.punctuate(id, now_ms, context))

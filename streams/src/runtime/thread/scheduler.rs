@@ -15,6 +15,9 @@ use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::task::stream_task::Task;
 use crate::task_id::TaskId;
 
+/// The turn of a task that delays records. Any record may have to wait for a call, so the clock is read after each.
+const DELAYING_TURN: Duration = Duration::from_millis(10);
+
 type Tasks = BTreeMap<TaskId, Task>;
 
 /// The round-robin position and processing rates of one thread.
@@ -68,8 +71,7 @@ impl Scheduler {
                 false => pace.records_within(self.context.commit_interval, self.context.max_run_records),
                 // A round waits for its calls, and must be long enough for them to overlap.
                 true if is_aligned(&id) => pace.records_within(MAX_PROCESSING, self.context.max_run_records),
-                // Any record may have to wait for a call, after which a commit may be due.
-                true => 1,
+                true => self.context.max_run_records,
             };
             let served = if is_aligned(&id) {
                 self.serve_round(id.sub_topology, tasks, consumer, portion)?
@@ -106,9 +108,12 @@ impl Scheduler {
         // Runs are short if the timestamps of several queues interleave.
         let mut records = 0;
         while records < portion {
-            let processed = task.process(portion - records).map_err(ThreadError::Task)?;
+            let processed = task
+                .process(if task.has_delays() { 1 } else { portion - records })
+                .map_err(ThreadError::Task)?;
             records += processed;
-            if processed == 0 || (max_idle.is_some() && task.has_empty_queue()) {
+            let is_turn_over = task.has_delays() && self.context.clock.now().monotonic >= now + DELAYING_TURN;
+            if processed == 0 || is_turn_over || (max_idle.is_some() && task.has_empty_queue()) {
                 break;
             }
         }
