@@ -32,12 +32,13 @@ pub fn write<T: Serialize + DeserializeOwned>(value: &T, output: &mut Vec<u8>) -
     Ok(())
 }
 
-/// Checks that `value` has no NaN and no infinity.
+/// Appends the JSON of a value that another type will read, so that `T` need not accept it.
 ///
 /// # Errors
-/// Names the field that has one.
-pub fn check_numbers<T: Serialize>(value: &T) -> Result<(), Error> {
-    Survey::of(value).map(drop)
+/// If JSON has no form for the value.
+pub fn write_for_others<T: Serialize>(value: &T, output: &mut Vec<u8>) -> Result<(), Error> {
+    Survey::of(value)?;
+    serde_json::to_writer(output, value)
 }
 
 #[cfg(test)]
@@ -62,6 +63,18 @@ mod tests {
         let mut output = Vec::new();
         write(&stats, &mut output)
             .map_or_else(|error| error.to_string(), |()| String::from_utf8(output).unwrap())
+    }
+
+    #[test]
+    fn numeric_keys_in_a_tagged_enum_are_rejected() {
+        #[derive(Serialize, Deserialize)]
+        #[serde(tag = "type")]
+        enum Tagged {
+            Counts { by_id: std::collections::BTreeMap<u32, u32> },
+        }
+        let value = Tagged::Counts { by_id: [(1, 2)].into() };
+        assert!(write(&value, &mut Vec::new()).is_err());
+        assert!(write_for_others(&value, &mut Vec::new()).is_ok());
     }
 
     #[test]

@@ -11,7 +11,7 @@ const SAFE_DEPTH: usize = 60;
 /// The findings in one value.
 #[derive(Default)]
 pub(crate) struct Survey {
-    /// Whether it omits a field or is deeply nested.
+    /// Whether it may omit a field, is deeply nested, or has a part that serde cannot buffer for a tagged enum.
     pub(crate) may_be_unreadable: bool,
     pub(crate) nulls_in_some: usize,
     depth: usize,
@@ -21,6 +21,7 @@ pub(crate) struct Survey {
 #[derive(PartialEq)]
 pub(crate) enum Form {
     Null,
+    Text,
     Other,
 }
 
@@ -126,6 +127,7 @@ impl Serializer for &mut Survey {
     }
 
     fn serialize_i128(self, _: i128) -> Visited {
+        self.may_be_unreadable = true;
         Ok(Form::Other)
     }
 
@@ -146,6 +148,7 @@ impl Serializer for &mut Survey {
     }
 
     fn serialize_u128(self, _: u128) -> Visited {
+        self.may_be_unreadable = true;
         Ok(Form::Other)
     }
 
@@ -154,7 +157,7 @@ impl Serializer for &mut Survey {
     }
 
     fn serialize_str(self, _: &str) -> Visited {
-        Ok(Form::Other)
+        Ok(Form::Text)
     }
 
     fn serialize_bytes(self, _: &[u8]) -> Visited {
@@ -183,7 +186,9 @@ impl Serializer for &mut Survey {
         Ok(self)
     }
 
-    fn serialize_map(self, _: Option<usize>) -> Result<Self, Error> {
+    fn serialize_map(self, length: Option<usize>) -> Result<Self, Error> {
+        // A struct with `flatten` has no length, and does not report its skipped fields.
+        self.may_be_unreadable |= length.is_none();
         Ok(self)
     }
 
@@ -199,6 +204,24 @@ impl Serializer for &mut Survey {
         _: usize,
     ) -> Result<Self, Error> {
         Ok(self)
+    }
+}
+
+impl ser::SerializeMap for &mut Survey {
+    type Ok = Form;
+    type Error = Error;
+
+    fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<(), Error> {
+        self.may_be_unreadable |= key.serialize(&mut **self)? != Form::Text;
+        Ok(())
+    }
+
+    fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), Error> {
+        self.visit_child(value)
+    }
+
+    fn end(self) -> Visited {
+        Ok(Form::Other)
     }
 }
 
@@ -233,6 +256,5 @@ container!(SerializeSeq: serialize_element);
 container!(SerializeTuple: serialize_element);
 container!(SerializeTupleStruct: serialize_field);
 container!(SerializeTupleVariant: serialize_field);
-container!(SerializeMap: serialize_key, serialize_value);
 container!(SerializeStruct: ; serialize_field);
 container!(SerializeStructVariant: ; serialize_field);

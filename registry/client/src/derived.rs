@@ -6,7 +6,9 @@
 use tidemill_client::murmur2_partition;
 use tidemill_schemas::{ParsedSchema, SchemaDefinition};
 
-use crate::{RegisteredSchema, RegistryError, SerdeConfig, Side, Version, found};
+use crate::{
+    RegisteredSchema, RegistryError, SerdeConfig, Side, SubjectNameStrategy, SubjectVersion, Version, found,
+};
 
 /// The destination of serialized data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -14,8 +16,10 @@ use crate::{RegisteredSchema, RegistryError, SerdeConfig, Side, Version, found};
 pub enum Destination {
     /// The topic of the subject, so a new schema becomes a version of that subject.
     Topic,
-    /// A store or another topic. A new schema gets a subject of its own, unless the topic's subject does not exist.
-    Elsewhere,
+    /// Another topic of the user. It counts as `Topic` under `RecordNameStrategy`, and otherwise as `State`.
+    OtherTopic,
+    /// A store or an internal topic. A new schema gets a subject of its own, unless the topic's subject does not exist.
+    State,
 }
 
 impl SerdeConfig {
@@ -26,51 +30,65 @@ impl SerdeConfig {
         side: Side,
         destination: Destination,
     ) -> Result<RegisteredSchema, RegistryError> {
-        if !self.auto_register || (side == Side::Value && destination == Destination::Topic) {
+        let strategy = if side == Side::Key { self.key_strategy } else { self.value_strategy };
+        let adds_version = destination == Destination::Topic
+            || (destination == Destination::OtherTopic && strategy == SubjectNameStrategy::RecordName);
+        if !self.auto_register || (side == Side::Value && adds_version) {
             return self.writer_schema(subject, own);
         }
-        if let Some(version) = found(self.client.lookup(subject, own, self.normalize))? {
-            return self.client.schema(version.id)?.for_writing();
+        let parsed = self.client.parse(own)?;
+        // The schemas of different readers need not be compatible with each other.
+        let hash = murmur2_partition(parsed.canonical_text(true).as_bytes(), i32::MAX);
+        let reader_subject = format!("{subject}-reader-{hash:08x}");
+        // An earlier choice comes first, because stored keys have its id.
+        if let Some(chosen) =
+            permitted(found(self.client.version(&reader_subject, Version::Latest, false)))?.flatten()
+        {
+            return self
+                .writer_schema(if adds_version { subject } else { &reader_subject }, &chosen.definition);
+        }
+        if let Some(exact) = found(self.client.lookup(subject, own, self.normalize))? {
+            return self.client.schema(exact.id)?.for_writing();
         }
         let versions = found(self.client.versions(subject, false))?.unwrap_or_default();
-        if side == Side::Key
-            && let Some(equivalent) = self.oldest_equivalent(subject, &versions, own)?
-        {
-            return equivalent.for_writing();
+        let equivalent =
+            if side == Side::Key { self.latest_equivalent(subject, &versions, &parsed)? } else { None };
+        let chosen = match &equivalent {
+            Some(version) => &version.definition,
+            None if versions.is_empty() || adds_version => return self.writer_schema(subject, own),
+            None => own,
+        };
+        if let Some(registered) = permitted(self.writer_schema(&reader_subject, chosen))? {
+            return Ok(registered);
         }
-        if versions.is_empty() || destination == Destination::Topic {
-            return self.writer_schema(subject, own);
-        }
-        // The schemas of different readers need not be compatible with each other.
-        let hash = murmur2_partition(own.schema.as_bytes(), i32::MAX);
-        match self.writer_schema(&format!("{subject}-reader-{hash:08x}"), own) {
-            Err(error @ RegistryError::Rejected { status: 403, .. }) => {
-                tidemill_config::warn(&format_args!(
-                    "{error}; the reader's schema becomes a version of {subject} instead"
-                ));
-                self.writer_schema(subject, own)
-            }
-            registered => registered,
-        }
+        tidemill_config::warn(&format_args!(
+            "no permission to register subject {reader_subject}; the reader's schema becomes a version of {subject} instead"
+        ));
+        self.writer_schema(subject, own)
     }
 
-    /// Finds an Avro schema with the encoding of `own`. The oldest one stays the same, and so do the keys of stored state.
-    fn oldest_equivalent(
+    fn latest_equivalent(
         &self,
         subject: &str,
         versions: &[i32],
-        own: &SchemaDefinition,
-    ) -> Result<Option<RegisteredSchema>, RegistryError> {
-        let ParsedSchema::Avro(own) = self.client.parse(own)? else { return Ok(None) };
-        let own_form = own.native().canonical_form();
-        for number in versions {
-            let candidate =
-                self.client.schema(self.client.version(subject, Version::Number(*number), false)?.id)?;
-            if matches!(&candidate.schema, ParsedSchema::Avro(schema) if schema.native().canonical_form() == own_form)
+        own: &ParsedSchema,
+    ) -> Result<Option<SubjectVersion>, RegistryError> {
+        let ParsedSchema::Avro(own) = own else { return Ok(None) };
+        for number in versions.iter().rev() {
+            let version = self.client.version(subject, Version::Number(*number), false)?;
+            if matches!(self.client.schema(version.id)?.schema, ParsedSchema::Avro(schema) if schema.is_equivalent_to(own))
             {
-                return Ok(Some(candidate));
+                return Ok(Some(version));
             }
         }
         Ok(None)
+    }
+}
+
+/// Turns a missing permission into `None`.
+fn permitted<T>(result: Result<T, RegistryError>) -> Result<Option<T>, RegistryError> {
+    match result {
+        Err(RegistryError::Rejected { status: 403, .. }) => Ok(None),
+        other => other.map(Some),
     }
 }

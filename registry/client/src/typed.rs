@@ -81,11 +81,10 @@ impl<T: Serialize + DeserializeOwned> SchemaSerde<T> {
         }
         let mut text = Vec::new();
         let written = match writer {
-            // A reader gets a default for each omitted field.
-            ParsedSchema::Protobuf(_) => {
-                tidemill_json::check_numbers(value).and_then(|()| serde_json::to_writer(&mut text, value))
+            ParsedSchema::Json(_) if self.destination == Some(Destination::State) => {
+                tidemill_json::write(value, &mut text)
             }
-            _ => tidemill_json::write(value, &mut text),
+            _ => tidemill_json::write_for_others(value, &mut text),
         };
         let json = written.and_then(|()| Json::parse(&text)).map_err(InvalidData::new)?;
         writer.json_to_payload(&json, self.message.as_deref(), output)

@@ -20,6 +20,7 @@ pub struct Json<T> {
 /// Keys are compared by their bytes, so a key type must not contain a `HashMap` or `HashSet`.
 ///
 /// Writing fails for a value that JSON would not give back: NaN, an infinity, `Some(None)`, or a skipped field that has no default.
+/// An output topic accepts the last two, because another type may read it.
 ///
 /// ```
 /// use tidemill_streams::serde::{Serde, json};
@@ -55,6 +56,10 @@ impl<T> fmt::Debug for Json<T> {
 impl<T: Serialize + DeserializeOwned + 'static> Serde<T> for Json<T> {
     fn serialize(&self, value: &T, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
         tidemill_json::write(value, output).map(|()| Presence::Present).map_err(invalid::<T>)
+    }
+
+    fn serialize_for(&self, _topic: &str, value: &T, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
+        tidemill_json::write_for_others(value, output).map(|()| Presence::Present).map_err(invalid::<T>)
     }
 
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<T, SerdeError> {

@@ -44,7 +44,7 @@ pub trait Serde<T>: Send + Sync + 'static {
     /// [`SerdeError::Invalid`] if the value has no representation.
     fn serialize(&self, value: &T, output: &mut Vec<u8>) -> Result<Presence, SerdeError>;
 
-    /// As [`serialize`](Self::serialize), for a record that a sink writes to a topic. The bytes must be the same. A serde
+    /// As [`serialize`](Self::serialize), for a record that goes to a user's topic. The bytes must be the same. A serde
     /// that wraps another passes this call on.
     ///
     /// # Errors

@@ -13,6 +13,7 @@ pub struct Registered<T> {
     serde: SchemaSerde<T>,
     /// Writes the records of `topic`.
     sink: SchemaSerde<T>,
+    other_sinks: SchemaSerde<T>,
     topic: Arc<str>,
 }
 
@@ -39,7 +40,8 @@ pub struct Registered<T> {
 #[must_use]
 pub fn registered<T>(serde: SchemaSerde<T>, topic: &str) -> Registered<T> {
     Registered {
-        serde: serde.for_processor(Destination::Elsewhere),
+        serde: serde.for_processor(Destination::State),
+        other_sinks: serde.for_processor(Destination::OtherTopic),
         sink: serde.for_processor(Destination::Topic),
         topic: topic.into(),
     }
@@ -47,7 +49,12 @@ pub fn registered<T>(serde: SchemaSerde<T>, topic: &str) -> Registered<T> {
 
 impl<T> Clone for Registered<T> {
     fn clone(&self) -> Self {
-        Self { serde: self.serde.clone(), sink: self.sink.clone(), topic: Arc::clone(&self.topic) }
+        Self {
+            serde: self.serde.clone(),
+            sink: self.sink.clone(),
+            other_sinks: self.other_sinks.clone(),
+            topic: Arc::clone(&self.topic),
+        }
     }
 }
 
@@ -57,7 +64,7 @@ impl<T: 'static> Serde<T> for Registered<T> {
     }
 
     fn serialize_for(&self, topic: &str, value: &T, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
-        let serde = if *topic == *self.topic { &self.sink } else { &self.serde };
+        let serde = if *topic == *self.topic { &self.sink } else { &self.other_sinks };
         serde.write(&self.topic, value, output).map(|()| Presence::Present).map_err(failed::<T>)
     }
 

@@ -109,10 +109,12 @@ impl Topology {
 
     /// Returns whether a source of user topics is joined with records that the application partitions itself.
     pub(crate) fn is_joined_with_repartitioned(&self, source: usize) -> bool {
-        let is_repartitioned =
-            |source: &usize| matches!(self.nodes()[*source].role.topics(), [TopicName::Repartition { .. }]);
+        let topics = |source: usize| self.nodes()[source].role.topics();
+        // The responses of a foreign-key join go to the partition that asked for them.
+        let is_hashed = |source: &usize| matches!(topics(*source), [TopicName::Repartition { name, .. }] if !name.to_lowercase().contains("subscription-response"));
         let mut groups = self.copartitioned().iter().filter(|group| group.contains(&source));
-        !is_repartitioned(&source) && groups.any(|group| group.iter().any(is_repartitioned))
+        !matches!(topics(source), [TopicName::Repartition { .. }])
+            && groups.any(|group| group.iter().any(is_hashed))
     }
 
     /// Returns the generated names of stores and repartition topics.

@@ -15,7 +15,7 @@ use crate::cluster::Cluster;
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct Order {
     item: String,
-    #[serde(default, skip_serializing_if = "String::is_empty")]
+    #[serde(default)]
     note: String,
 }
 

@@ -160,6 +160,16 @@ impl AvroSchema {
         self.graph.nodes.iter().any(|node| matches!(node.kind, Kind::Fixed(known) if known == size))
     }
 
+    /// Returns whether both schemas give the same meaning to each payload, so that they differ only in other attributes.
+    #[must_use]
+    pub fn is_equivalent_to(&self, other: &Self) -> bool {
+        let has_same_meaning = |(own, other): (&Node, &Node)| {
+            own.logical_type() == other.logical_type() && own.decimal_scale() == other.decimal_scale()
+        };
+        self.native.canonical_form() == other.native.canonical_form()
+            && self.graph.nodes.iter().zip(&other.graph.nodes).all(has_same_meaning)
+    }
+
     /// Returns the schema for `apache-avro`, with the referenced types inlined.
     #[must_use]
     pub fn native(&self) -> &apache_avro::Schema {

@@ -102,6 +102,7 @@ impl<K: Data, V: Data> KStream<K, V> {
 type TopicChooser<K, V> = Arc<dyn Fn(&K, &V) -> String + Send + Sync>;
 
 enum Destination<K, V> {
+    Internal(Arc<str>),
     Topic(Arc<str>),
     Chosen(TopicChooser<K, V>),
 }
@@ -122,9 +123,9 @@ struct Ranges {
 }
 
 impl<K: Data, V: Data> Sink<K, V> {
-    /// Creates a sink for `topic`, by its name on the cluster.
+    /// Creates a sink for an internal topic, by its name on the cluster.
     pub(in crate::dsl) fn new(topic: String, key: Arc<dyn Serde<K>>, value: Arc<dyn Serde<V>>) -> Self {
-        Self { destination: Destination::Topic(topic.into()), key, value, partitioner: None }
+        Self { destination: Destination::Internal(topic.into()), key, value, partitioner: None }
     }
 
     /// Sets a custom partitioner.
@@ -134,7 +135,7 @@ impl<K: Data, V: Data> Sink<K, V> {
 
     fn topic_of(&self, record: &Record<K, V>) -> Arc<str> {
         match &self.destination {
-            Destination::Topic(topic) => Arc::clone(topic),
+            Destination::Internal(topic) | Destination::Topic(topic) => Arc::clone(topic),
             Destination::Chosen(chooser) => chooser(&record.key, &record.value).into(),
         }
     }
@@ -142,24 +143,28 @@ impl<K: Data, V: Data> Sink<K, V> {
     /// Appends the record to the bytes of its run.
     fn serialize(&self, record: &Record<K, V>, bytes: &mut Vec<u8>) -> Result<Ranges, ProcessError> {
         let topic = self.topic_of(record);
+        let user_topic =
+            if matches!(self.destination, Destination::Internal(_)) { None } else { Some(&*topic) };
         Ok(Ranges {
-            key: Self::append(&topic, "key", &record.key, self.key.as_ref(), bytes)?,
-            value: Self::append(&topic, "value", &record.value, self.value.as_ref(), bytes)?,
+            key: Self::append(user_topic, "key", &record.key, self.key.as_ref(), bytes)?,
+            value: Self::append(user_topic, "value", &record.value, self.value.as_ref(), bytes)?,
             topic,
         })
     }
 
     fn append<T: 'static>(
-        topic: &str,
+        user_topic: Option<&str>,
         part: &'static str,
         value: &T,
         serde: &dyn Serde<T>,
         bytes: &mut Vec<u8>,
     ) -> Result<Option<(usize, usize)>, ProcessError> {
         let start = bytes.len();
-        let presence = serde
-            .serialize_for(topic, value, bytes)
-            .map_err(|source| ProcessError::Serialize { part, source })?;
+        let written = match user_topic {
+            Some(topic) => serde.serialize_for(topic, value, bytes),
+            None => serde.serialize(value, bytes),
+        };
+        let presence = written.map_err(|source| ProcessError::Serialize { part, source })?;
         Ok((presence == Presence::Present).then_some((start, bytes.len())))
     }
 

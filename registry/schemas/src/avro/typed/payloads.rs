@@ -1,12 +1,13 @@
 //! Writes and reads whole payloads.
 
+use std::cell::Cell;
 use std::collections::HashMap;
 
 use apache_avro::types::Value;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::reader::Decoder;
+use super::reader::{DecimalForm, Decoder};
 use super::writer::Encoder;
 use crate::InvalidData;
 use crate::avro::{AvroSchema, Reader, write_bytes};
@@ -22,12 +23,20 @@ impl AvroSchema {
         output: &mut Vec<u8>,
     ) -> Result<(), InvalidData> {
         let written = apache_avro::to_value(value).map_err(InvalidData::new)?;
-        let mut encoded = Vec::new();
-        Encoder { schema: self, output: &mut encoded }.write(self.root(), &written)?;
-        let read = Reader::new(&encoded).skip(self, self.root()).and_then(|()| self.decode::<T>(&encoded));
-        let read =
-            read.map_err(|error| InvalidData::new(format!("the value cannot be read back: {error}")))?;
-        require_same_shape(&written, &apache_avro::to_value(read).map_err(InvalidData::new)?)?;
+        let encode = |is_lenient| {
+            let mut encoded = Vec::new();
+            Encoder { schema: self, output: &mut encoded, is_lenient }.write(self.root(), &written)?;
+            let read =
+                Reader::new(&encoded).skip(self, self.root()).and_then(|()| self.decode::<T>(&encoded));
+            let read =
+                read.map_err(|error| InvalidData::new(format!("the value cannot be read back: {error}")))?;
+            let read = apache_avro::to_value(read).map_err(InvalidData::new)?;
+            if is_lenient && read != written {
+                return Err(changed());
+            }
+            require_same_shape(&written, &read).map(|()| encoded)
+        };
+        let encoded = encode(false).or_else(|error| encode(true).map_err(|_| error))?;
         output.extend(if self.is_raw_bytes() { Reader::new(&encoded).bytes()? } else { &encoded });
         Ok(())
     }
@@ -45,15 +54,36 @@ impl AvroSchema {
         self.decode(&self.resolve_payload(writer, payload)?)
     }
 
-    /// A type that takes any value does not say whether it knows bytes. `serde_json::Value` does not, so it gets a second
-    /// attempt with lists.
+    /// A type that takes any value, such as `serde_json::Value` or a struct with `flatten`, does not say which form of bytes
+    /// and decimals it expects, so several are tried. Byte buffers and strings accept each other's form, but only a buffer
+    /// accepts both bytes and a list.
     fn decode<T: DeserializeOwned>(&self, encoded: &[u8]) -> Result<T, InvalidData> {
-        let attempt = |bytes_as_lists| {
-            let mut decoder = Decoder { schema: self, input: Reader::new(encoded), bytes_as_lists };
-            T::deserialize(decoder.value(self.root())?)
+        let has_decimals = Cell::new(false);
+        let attempt = |decimal_form, bytes_as_lists| {
+            let input = Reader::new(encoded);
+            let mut decoder =
+                Decoder { schema: self, input, bytes_as_lists, decimal_form, has_used_decimal_form: false };
+            let value = T::deserialize(decoder.value(self.root())?);
+            has_decimals.set(decoder.has_used_decimal_form);
+            value
         };
-        attempt(false).or_else(|error| attempt(true).map_err(|_| error))
+        if let Ok(value) = attempt(DecimalForm::Bytes, false)
+            && (!has_decimals.get() || attempt(DecimalForm::List, false).is_ok())
+        {
+            return Ok(value);
+        }
+        attempt(DecimalForm::Text, false).or_else(|error| {
+            attempt(DecimalForm::Text, true)
+                .or_else(|_| attempt(DecimalForm::Float, false))
+                .map_err(|_| error)
+        })
     }
+}
+
+fn changed() -> InvalidData {
+    InvalidData::new(
+        "the value would be read back as another one, such as another variant of its enum or Option",
+    )
 }
 
 /// The encoder keeps every scalar. A value can still change if the reader chooses another variant, or fills in a default.
@@ -83,9 +113,8 @@ fn require_same_shape(written: &Value, read: &Value) -> Result<(), InvalidData> 
         (Value::Union(branch, written), Value::Union(other, read)) if branch == other => {
             require_same_shape(written, read)
         }
-        _ if written != read && (is_choice(written) || is_choice(read)) => {
-            Err(InvalidData::new("the value would be read back as another variant of its enum or Option"))
-        }
+        (Value::Fixed(..), Value::Fixed(..)) if written != read => Err(changed()),
+        _ if written != read && (must_be_equal(written) || must_be_equal(read)) => Err(changed()),
         _ => Ok(()),
     }
 }
@@ -102,6 +131,7 @@ fn require_same_entries(
     })
 }
 
-fn is_choice(value: &Value) -> bool {
-    matches!(value, Value::Record(_) | Value::Union(..) | Value::Enum(..))
+/// Numbers and strings may come back in another notation, such as a decimal with more zeros.
+fn must_be_equal(value: &Value) -> bool {
+    matches!(value, Value::Record(_) | Value::Union(..) | Value::Enum(..) | Value::Bytes(_))
 }

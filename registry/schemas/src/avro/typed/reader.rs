@@ -9,11 +9,22 @@ use crate::InvalidData;
 use crate::avro::json_values::decimal_text;
 use crate::avro::{AvroSchema, Kind, Node, NodeId, Reader};
 
+/// The form of a decimal for a type that takes any value.
+#[derive(Clone, Copy)]
+pub(super) enum DecimalForm {
+    Bytes,
+    List,
+    Text,
+    Float,
+}
+
 pub(super) struct Decoder<'a> {
     pub(super) schema: &'a AvroSchema,
     pub(super) input: Reader<'a>,
     /// Whether a type that takes any value gets bytes as a list of numbers.
     pub(super) bytes_as_lists: bool,
+    pub(super) decimal_form: DecimalForm,
+    pub(super) has_used_decimal_form: bool,
 }
 
 /// The next value of a payload. If its type is a union, the branch has been read.
@@ -135,6 +146,15 @@ impl<'de> Deserializer<'de> for Datum<'_, 'de> {
             Kind::Map(values) => Items::visit(self.decoder, *values, |entries| visitor.visit_map(entries)),
             Kind::Record(fields) => Fields::visit(self.decoder, fields, visitor),
             Kind::Union(_) => Err(InvalidData::new("a union contains a union")),
+            _ if self.node.decimal_scale().is_some() => {
+                self.decoder.has_used_decimal_form = true;
+                match self.decoder.decimal_form {
+                    DecimalForm::Bytes => self.deserialize_bytes(visitor),
+                    DecimalForm::List => self.deserialize_seq(visitor),
+                    DecimalForm::Text => self.deserialize_str(visitor),
+                    DecimalForm::Float => self.deserialize_f64(visitor),
+                }
+            }
             _ if self.is_decimal() => visitor.visit_string(self.decimal()?),
             _ if self.is_uuid() => {
                 visitor.visit_string(Uuid::from_slice(self.bytes()?).map_err(InvalidData::new)?.to_string())
@@ -191,7 +211,10 @@ impl<'de> Deserializer<'de> for Datum<'_, 'de> {
     }
 
     fn deserialize_str<V: Visitor<'de>>(mut self, visitor: V) -> Result<V::Value, InvalidData> {
-        match self.is_binary() && !self.is_decimal() && !self.is_uuid() {
+        if self.is_decimal() {
+            return visitor.visit_string(self.decimal()?);
+        }
+        match self.is_binary() && !self.is_uuid() {
             true => visitor.visit_borrowed_str(std::str::from_utf8(self.bytes()?).map_err(InvalidData::new)?),
             false => self.deserialize_any(visitor),
         }

@@ -81,6 +81,33 @@ fn decimals_are_numbers() {
 }
 
 #[test]
+fn a_buffered_decimal_has_the_form_that_its_field_expects() {
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    #[serde(untagged)]
+    enum Buffered<T> {
+        Only(T),
+    }
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    struct Unscaled(#[serde(with = "apache_avro::serde::bytes")] Vec<u8>);
+    // The bytes of this number are valid UTF-8.
+    assert_eq!(written(DECIMAL, Buffered::Only(Unscaled(vec![65]))).unwrap(), "0.65");
+    assert_eq!(written(DECIMAL, Buffered::Only("0.65".to_owned())).unwrap(), "0.65");
+    assert_eq!(written(DECIMAL, Buffered::Only(0.65)).unwrap(), "0.65");
+}
+
+#[test]
+fn a_field_that_the_schema_lacks_may_have_its_default() {
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    struct Noted {
+        id: i64,
+        #[serde(default)]
+        note: String,
+    }
+    assert_eq!(written(OPENED, Noted { id: 1, note: String::new() }).unwrap(), r#"{"id":1}"#);
+    assert!(written(OPENED, Noted { id: 1, note: "gift".to_owned() }).unwrap_err().contains("no such field"));
+}
+
+#[test]
 fn enums_match_branches_by_name_or_position() {
     let closed = || Event::Closed { id: 1, why: "fraud".to_owned() };
     for union in [format!("[{OPENED},{CLOSED}]"), format!(r#"["null",{CLOSED},{OPENED}]"#)] {

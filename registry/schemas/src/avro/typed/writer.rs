@@ -10,7 +10,7 @@ use apache_avro::types::Value;
 use bigdecimal::BigDecimal;
 
 use crate::InvalidData;
-use crate::avro::json_values::decimal_bytes;
+use crate::avro::json_values::{decimal_bytes, decimal_text};
 use crate::avro::{AvroSchema, Field, Kind, Node, NodeId, write_bytes, write_long};
 
 type Members<'a> = BTreeMap<&'a str, &'a Value>;
@@ -18,6 +18,8 @@ type Members<'a> = BTreeMap<&'a str, &'a Value>;
 pub(super) struct Encoder<'a> {
     pub(super) schema: &'a AvroSchema,
     pub(super) output: &'a mut Vec<u8>,
+    /// Drops the fields that the schema lacks, and takes no fixed bytes for a `u64`. The caller must check the result.
+    pub(super) is_lenient: bool,
 }
 
 /// A variant of a Rust enum that has data.
@@ -48,6 +50,12 @@ impl Encoder<'_> {
             (Kind::Long, _) => write_long(integer(value).ok_or_else(invalid)?, self.output),
             (Kind::Float, _) => self.output.extend(float(value).ok_or_else(invalid)?.to_le_bytes()),
             (Kind::Double, _) => self.output.extend(double(value).ok_or_else(invalid)?.to_le_bytes()),
+            (Kind::String, Value::String(text)) if node.logical_type() == Some("uuid") => {
+                write_bytes(
+                    Uuid::parse_str(text).map_err(|_| invalid())?.to_string().as_bytes(),
+                    self.output,
+                );
+            }
             (Kind::String, Value::String(text) | Value::Enum(_, text)) => {
                 write_bytes(text.as_bytes(), self.output)
             }
@@ -55,6 +63,9 @@ impl Encoder<'_> {
                 write_bytes(text_of(node, bytes).ok_or_else(invalid)?.as_bytes(), self.output);
             }
             (Kind::Bytes, _) => write_bytes(&bytes_of(node, value).ok_or_else(invalid)?, self.output),
+            (Kind::Fixed(size), Value::Fixed(length, bytes)) if self.is_lenient && size == length => {
+                self.output.extend(bytes)
+            }
             (Kind::Fixed(size), _) => {
                 self.output
                     .extend(bytes_of(node, value).filter(|bytes| bytes.len() == *size).ok_or_else(invalid)?);
@@ -95,7 +106,9 @@ impl Encoder<'_> {
 
     fn record(&mut self, fields: &[Field], mut members: Members<'_>) -> Result<(), InvalidData> {
         let values: Vec<_> = fields.iter().map(|field| members.remove(field.name.as_str())).collect();
-        if let Some((name, _)) = members.iter().find(|(_, value)| *unwrapped(value) != Value::Null) {
+        if let Some((name, _)) =
+            members.iter().find(|(_, value)| !self.is_lenient && *unwrapped(value) != Value::Null)
+        {
             return Err(InvalidData::new("the schema has no such field").in_field(name));
         }
         for (field, value) in fields.iter().zip(values) {
@@ -117,7 +130,10 @@ impl Encoder<'_> {
         let node_at = |index: &usize| schema.node(branches[*index]);
         let is_null = |index: &usize| matches!(node_at(index).kind, Kind::Null);
         let mut attempts: Vec<(usize, &Value)> = (0..branches.len()).map(|index| (index, value)).collect();
-        attempts.sort_by_key(|(index, _)| (!has_type(node_at(index), value), is_null(index)));
+        let is_fixed =
+            |index: &usize| matches!((&node_at(index).kind, value), (Kind::Fixed(_), Value::Fixed(..)));
+        attempts
+            .sort_by_key(|(index, _)| (!is_fixed(index), !has_type(node_at(index), value), is_null(index)));
         if let Some(Variant { position, name, content }) = Variant::of(value) {
             let is_optional = matches!(wrapped, Value::Union(..));
             let mut counted = (0..branches.len()).filter(|index| !(is_optional && is_null(index)));
@@ -154,10 +170,9 @@ fn has_type(node: &Node, value: &Value) -> bool {
             | (Kind::Double, Value::Double(_))
             | (Kind::String, Value::String(_))
             | (Kind::Bytes, Value::Bytes(_))
-            | (Kind::Fixed(_), Value::Fixed(..))
             | (Kind::Array(_), Value::Array(_))
             | (Kind::Map(_), Value::Map(_))
-            | (Kind::Record(_), Value::Record(_))
+            | (Kind::Record(_), Value::Record(_) | Value::Map(_))
     )
 }
 
@@ -215,8 +230,10 @@ fn text_of(node: &Node, bytes: &[u8]) -> Option<String> {
 
 fn bytes_of(node: &Node, value: &Value) -> Option<Vec<u8>> {
     match (value, node.decimal_scale(), node.logical_type()) {
-        (Value::Bytes(bytes), ..) => Some(bytes.clone()),
-        (Value::Array(elements), ..) => elements.iter().map(integer::<u8>).collect(),
+        (Value::Bytes(bytes), ..) => within_precision(node, bytes.clone()),
+        (Value::Array(elements), ..) => {
+            within_precision(node, elements.iter().map(integer::<u8>).collect::<Option<_>>()?)
+        }
         (_, Some(scale), _) => decimal_bytes(node, &scalar_text(value)?, scale),
         (_, _, Some("big-decimal")) => {
             let (unscaled, scale) = scalar_text(value)?.parse::<BigDecimal>().ok()?.into_bigint_and_scale();
@@ -230,6 +247,14 @@ fn bytes_of(node: &Node, value: &Value) -> Option<Vec<u8>> {
         (Value::Fixed(_, bytes), ..) => Some(bytes.clone()),
         _ => None,
     }
+}
+
+/// Returns the bytes, unless they are a decimal with too many digits.
+fn within_precision(node: &Node, bytes: Vec<u8>) -> Option<Vec<u8>> {
+    if let Some(scale) = node.decimal_scale() {
+        decimal_bytes(node, &decimal_text(&bytes, scale).ok()?, scale)?;
+    }
+    Some(bytes)
 }
 
 fn mismatch(node: &Node, value: &Value) -> InvalidData {
