@@ -282,8 +282,11 @@ int main(int argc, char **argv) {
         set(conf, "socket.nagle.disable", at_once ? "true" : "false");
         if (strcmp(work, "transact") == 0)
             set(conf, "transactional.id", argv[3]);
-        if (is_steady)
+        if (is_steady) {
             set(conf, "enable.idempotence", "true");
+            /* Pipelined requests that meet a leader change can end with a fatal sequence error in librdkafka. */
+            set(conf, "max.in.flight", "1");
+        }
         if (is_impatient)
             shorten_timeouts(conf);
         rd_kafka_conf_set_dr_msg_cb(conf, is_steady || is_single ? delivered_steadily : delivered);

@@ -12,6 +12,7 @@ use crate::peers::{Durability, Side};
 
 const IDLE_TOPICS: usize = 20;
 const PARTITIONS_PER_TOPIC: u32 = 100;
+const WRITES: u64 = 10_000;
 const ALONE: &str = "idle/single writes to the only partition";
 const AMONG_IDLE: &str = "idle/single writes among 2,000 idle partitions";
 const STALLS: [(&str, Victim, Failure); 4] = [
@@ -29,10 +30,14 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
     let start = |side: Side| Cluster::start(side, Durability::PageCache, dir.path().join(side.name()));
     let mut clusters = [start(Side::Tidemill)?, start(Side::Peer)?];
     let of = |side| usize::from(side == Side::Peer);
-    bench
-        .compare(Plan::new(ALONE, KAFKA).warm_ups(WARM_UPS), |side| write_singly(bench, &clusters[of(side)]));
+    bench.compare(Plan::new(ALONE, KAFKA).warm_ups(WARM_UPS), |side| {
+        write_singly(bench, &clusters[of(side)], WRITES)
+    });
     clusters.iter().try_for_each(|cluster| add_idle_partitions(bench, cluster))?;
-    bench.compare(Plan::new(AMONG_IDLE, KAFKA).warm_ups(1), |side| write_singly(bench, &clusters[of(side)]));
+    bench.compare(Plan::new(AMONG_IDLE, KAFKA).warm_ups(1), |side| {
+        // Kafka would take minutes for as many writes.
+        write_singly(bench, &clusters[of(side)], if side == Side::Peer { WRITES / 10 } else { WRITES })
+    });
     for (name, victim, failure) in STALLS {
         bench.compare(Plan::new(name, KAFKA), |side| {
             Ok(vec![(SECONDS, stall(bench, &mut clusters[of(side)], victim, failure)?)])
@@ -61,10 +66,10 @@ fn add_idle_partitions(bench: &Bench, cluster: &Cluster) -> anyhow::Result<()> {
 }
 
 /// Returns the CPU time of all three nodes for one record with `acks=all`, including their periodic work.
-fn write_singly(bench: &Bench, cluster: &Cluster) -> anyhow::Result<Sample> {
+fn write_singly(bench: &Bench, cluster: &Cluster, writes: u64) -> anyhow::Result<Sample> {
     cluster.create_topic(TOPIC, &[1])?;
     let address = cluster.bootstrap();
-    let records = bench.settings.records(10_000);
+    let records = bench.settings.records(writes);
     let load = Load { record_bytes: 100, records, ..Load::new(&address, TOPIC) };
     let cpu_seconds =
         || cluster.nodes.iter().map(|node| Ok(node.usage()?.cpu_seconds)).sum::<anyhow::Result<f64>>();
