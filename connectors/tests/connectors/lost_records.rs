@@ -217,6 +217,8 @@ fn a_restored_target_is_reported_once_deletes_can_have_expired() {
     assert_eq!(connect.warnings("copy"), [""; 0]);
 
     connect.broker.alter_topic(TOPIC, &[("delete.retention.ms", "1")]);
+    // A check that is under way has read the topic's earlier configuration.
+    connect.verify("copy", false);
     server.psql_in("copy", restore).unwrap();
     connect.wait_for_status("copy", "RUNNING", "does not have, because its target was replaced");
 }
