@@ -64,7 +64,9 @@ fn run(seed: u64) {
         ..TestDriverOptions::default()
     };
     let driver = TopologyTestDriver::with_options(&topology(is_left, emission), options).unwrap();
-    let [mut orders, mut customers, mut result] = [Table::new(), Table::new(), Table::new()];
+    let mut orders = Table::new();
+    let mut customers = Table::new();
+    let mut result = Table::new();
     for timestamp in 0..100 {
         let is_order = random.below(4) > 0;
         let key = (1 + random.below(2)).to_string();

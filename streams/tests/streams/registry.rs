@@ -48,7 +48,8 @@ fn a_record_with_a_new_schema_waits_for_the_end_of_a_registry_outage() {
     let application = cluster.start_application(&builder.build().unwrap(), &config);
 
     let record = |more_fields: &str, item: &str| {
-        let (order, mut bytes) = (Order { item: item.to_owned(), note: String::new() }, Vec::new());
+        let order = Order { item: item.to_owned(), note: String::new() };
+        let mut bytes = Vec::new();
         serde(&url, more_fields).write("orders", &order, &mut bytes).unwrap();
         ProducerRecord::new("orders").key("k").value(bytes)
     };
