@@ -4,11 +4,12 @@
 //! are reused only after a truncation. After a failed sync, or a failed write that could not be undone, the
 //! state on disk is unknown, so the log rejects writes until it is reopened.
 //!
-//! Reading order: `open` (with `missing_segments` and `timestamp_repair`), `append`, `sync`, `read`,
+//! Reading order: `open` (with `missing_segments`, `lost_markers` and `timestamp_repair`), `append`, `sync`, `read`,
 //! `lookup`, `maintenance`.
 
 mod append;
 mod lookup;
+mod lost_markers;
 mod maintenance;
 mod missing_segments;
 mod open;

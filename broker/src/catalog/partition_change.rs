@@ -119,6 +119,11 @@ impl<'a> PartitionChange<'a> {
         self.state.leader = Some(leader);
     }
 
+    /// Handles the election of a log with an accepted loss, which the other replicas copy from its start.
+    pub(crate) fn note_followers_start_empty(&mut self) {
+        self.state.last_known_elr.clear();
+    }
+
     /// Starts moving the partition to `target`, in place of any running reassignment.
     pub(crate) fn reassign(&mut self, target: &[i32]) {
         let state = &mut self.state;

@@ -30,11 +30,13 @@ pub(super) struct BestLog {
     pub(super) replica: i32,
     /// Whether it is complete, and no other log ends later.
     pub(super) has_all_records: bool,
+    pub(super) is_complete: bool,
 }
 
 /// If enough eligible logs are complete, the longest complete log wins. A crash may have shortened it, so it yields to a log
-/// that ends later and has kept more offsets. Otherwise, among the logs that are as recent as an eligible one, the one of
-/// the latest leader epoch that has kept the most offsets wins. Of equal logs, the last wins.
+/// that ends later and has kept more offsets. Otherwise, among the logs that are as recent as an eligible one, the one that
+/// has kept the most offsets wins; those beyond the end of the most recent log are not committed, and do not count. Of equal
+/// logs, the one of the latest leader epoch wins, and then the last.
 pub(super) fn choose(state: &PartitionImage, logs: &[Candidate]) -> Option<BestLog> {
     let eligible = || logs.iter().filter(|log| state.last_known_elr.contains(&log.replica));
     let best = if eligible().filter(|log| log.is_complete()).count() >= state.required_logs.max(1) {
@@ -44,10 +46,12 @@ pub(super) fn choose(state: &PartitionImage, logs: &[Candidate]) -> Option<BestL
     } else {
         let oldest = eligible().map(Candidate::position).min();
         let recent = logs.iter().filter(|log| Some(log.position()) >= oldest);
-        recent.max_by_key(|log| (log.end.last_epoch, log.kept_offsets(), log.end.is_corrupt))?
+        let latest_end = logs.iter().max_by_key(|log| log.position())?.end.end_offset;
+        let kept = |log: &Candidate| log.end.end_offset.min(latest_end) - log.end.lost_offsets;
+        recent.max_by_key(|log| (kept(log), log.end.last_epoch, log.end.is_corrupt))?
     };
     let has_all_records = best.is_complete() && logs.iter().all(|log| log.position() <= best.position());
-    Some(BestLog { replica: best.replica, has_all_records })
+    Some(BestLog { replica: best.replica, has_all_records, is_complete: best.is_complete() })
 }
 
 #[cfg(test)]
@@ -65,6 +69,7 @@ mod tests {
             ([(0, 99, 0), (0, 100, 5), (0, 100, 6)], 2, false),
             ([(0, 100, 0), (0, 100, 5), (0, 100, 5)], 1, true),
             ([(0, 110, 5), (1, 105, 5), (0, 110, 5)], 2, false),
+            ([(0, 100, 0), (0, 100, 10), (1, 101, 90)], 1, false),
         ] {
             let candidates = (1..).zip(logs).map(|(replica, (epoch, end_offset, lost_offsets))| {
                 let is_corrupt = std::cmp::Reverse(lost_offsets > 0);

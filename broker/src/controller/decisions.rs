@@ -201,7 +201,7 @@ pub(super) fn elect_longest_log(
             Some(Candidate { replica, end })
         };
         let logs = available.map(candidate).collect::<Option<Vec<_>>>()?;
-        let BestLog { replica: leader, has_all_records } = best_log::choose(state, &logs)?;
+        let BestLog { replica: leader, has_all_records, is_complete } = best_log::choose(state, &logs)?;
         // A replica that is not available may have the records that the others have lost.
         if !(has_all_records || state.replicas.iter().all(is_available) || is_unclean(&change)) {
             return None;
@@ -211,6 +211,9 @@ pub(super) fn elect_longest_log(
                 "unclean leader election; committed records may be lost");
         }
         change.elect_outside_isr(leader);
+        if !is_complete {
+            change.note_followers_start_empty();
+        }
         change.finish()
     };
     log_ends.iter().filter_map(elect).collect()

@@ -1,9 +1,10 @@
 //! Replicas that the operator has opened without some of their records.
 //!
-//! Such a replica has the file `incomplete` with the number of lost offsets, which elections compare. It takes no part in
+//! Such a replica has the file `incomplete` with its lost offsets, whose number elections compare. It takes no part in
 //! replication. As a follower it is copied again, and as the leader it makes its log the partition's.
 
 use std::io;
+use std::ops::Range;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
@@ -19,22 +20,55 @@ const FILE: &str = "incomplete";
 /// Stands for a loss that has not been counted, and ranks below all others.
 const UNKNOWN_LOSS: i64 = i64::MAX;
 
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 struct Content {
-    lost_offsets: i64,
+    /// In order, and without overlaps.
+    lost_ranges: Vec<Range<i64>>,
+}
+
+impl Content {
+    fn read(storage: &dyn Storage, directory: &Path) -> Result<Self, JsonFileError> {
+        match json_file::load::<Self>(storage, &directory.join(FILE)) {
+            Err(JsonFileError::Corrupt { .. }) => {
+                Ok(Self { lost_ranges: vec![Range { start: 0, end: UNKNOWN_LOSS }] })
+            }
+            loaded => Ok(loaded?.unwrap_or_default()),
+        }
+    }
+
+    /// An interrupted open reports some offsets again, and they must count once.
+    fn including(&self, ranges: &[Range<i64>]) -> Self {
+        let mut all = [self.lost_ranges.as_slice(), ranges].concat();
+        all.sort_by_key(|range| range.start);
+        let mut lost_ranges: Vec<Range<i64>> = Vec::new();
+        for range in all {
+            match lost_ranges.last_mut() {
+                Some(last) if range.start <= last.end => last.end = last.end.max(range.end),
+                _ => lost_ranges.push(range),
+            }
+        }
+        Self { lost_ranges }
+    }
+
+    fn count(&self) -> i64 {
+        self.lost_ranges.iter().map(|range| range.end - range.start).sum()
+    }
 }
 
 /// Returns the number of offsets that the replica in `directory` has lost.
 pub(super) fn load(storage: &dyn Storage, directory: &Path) -> Result<i64, JsonFileError> {
-    match json_file::load::<Content>(storage, &directory.join(FILE)) {
-        Err(JsonFileError::Corrupt { .. }) => Ok(UNKNOWN_LOSS),
-        loaded => Ok(loaded?.map_or(0, |content| content.lost_offsets)),
-    }
+    Ok(Content::read(storage, directory)?.count())
 }
 
-/// Stores the number of lost offsets; durable on return.
-pub(super) fn store(storage: &dyn Storage, directory: &Path, lost_offsets: i64) -> Result<(), StorageError> {
-    replace_file(storage, &directory.join(FILE), &json_file::encode(&Content { lost_offsets }))
+/// Returns a function that adds offsets to the stored loss; durable when it returns.
+pub(super) fn recorder(
+    storage: &dyn Storage,
+    directory: &Path,
+) -> Result<impl Fn(&[Range<i64>]) -> Result<(), StorageError>, JsonFileError> {
+    let known = Content::read(storage, directory)?;
+    Ok(move |ranges: &[Range<i64>]| {
+        replace_file(storage, &directory.join(FILE), &json_file::encode(&known.including(ranges)))
+    })
 }
 
 fn remove(storage: &dyn Storage, directory: &Path) -> Result<(), StorageError> {
@@ -75,4 +109,16 @@ pub(crate) fn settle(leader: &Leader, storage: &dyn Storage, now: Now) -> Result
         }
         Ok(())
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_lost_offset_counts_once() {
+        let first = Content::default().including(&[0..10, 50..150]);
+        assert_eq!(first.including(&[50..150, 200..290]).count(), 200);
+        assert_eq!(first.including(&[0..160, 160..161]).count(), 161);
+    }
 }

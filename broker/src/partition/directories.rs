@@ -159,9 +159,7 @@ impl Directories {
                 PartitionLog::open_complete(storage, &path, config, OpenOptions { clean }, now)
             }
             Opening::Replica { .. } if missing_segments == MissingSegments::Accepted => {
-                // An interrupted open may have left only a part of the loss to find.
-                let known = accepted_loss::load(&*self.storage, &path)?;
-                let on_loss = |count: i64| accepted_loss::store(&*self.storage, &path, count.max(known));
+                let on_loss = accepted_loss::recorder(&*self.storage, &path)?;
                 PartitionLog::open_reporting_loss(storage, &path, config, on_loss, now)
             }
             Opening::Replica { clean, .. } => {

@@ -5,7 +5,9 @@ from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from confluent_kafka import TopicPartition
 
+from system.cluster.clients import WAIT, results_of
 from system.cluster.repair_case import RepairCase
 from system.support.checks import eventually, require, require_equal
 
@@ -81,6 +83,29 @@ class MissingSegmentsTest(RepairCase):
         self.wait_for_status("1 offline partition")
         eventually(lambda: self.succeed("cluster", "elect-unclean", "events", "--yes"))
         self.require_recovered([])
+
+    def test_transaction_that_loses_its_marker_is_named(self) -> None:
+        node = self.define(3).start()[1]
+        self.write_segments(0, [1])
+        producer = self.clients.producer({"transactional.id": "writer"})
+        producer.init_transactions(WAIT)
+        # Offsets 0 and 1 are a committed transaction, 2 to 4 an aborted one. Segments begin at 0, 2, 3 and 5.
+        for records, end in [(1, producer.commit_transaction), (2, producer.abort_transaction)]:
+            producer.begin_transaction()
+            for _ in range(records):
+                producer.produce("events", "x" * 600_000)
+                producer.flush(WAIT)
+            end(WAIT)
+        eventually(lambda: require_equal(self.clients.values("events"), ["x" * 600_000]))
+        later = self.clients.produce("events", ["y" * 600_000])
+        node.stop()
+        self.remove_segments(1, [3])
+        node.start().wait_for_log("that begins at offset 2 may have lost its marker")
+        self.assertEqual(node.current_log().count("may have lost its marker"), 1)
+        self.assertIn("delete the records before offset 5", node.current_log())
+        admin = self.clients.admin()
+        eventually(lambda: results_of(admin.delete_records([TopicPartition("events", 0, 5)])))
+        self.clients.require_values("events", later)
 
     def test_marker_in_an_intact_replica_loses_nothing(self) -> None:
         cluster = self.define(3).start()

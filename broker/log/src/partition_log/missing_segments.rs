@@ -72,35 +72,35 @@ impl PartitionLog {
             && self.read(end_offset - 1, 1, end_offset, true).is_ok_and(|read| read.size_bytes == 0)
     }
 
-    /// Reports every range of offsets that the segments should hold and do not. Returns the number of offsets.
-    pub(super) fn check_for_missing_segments(&self, tolerated: ToleratedLoss) -> Result<i64, StorageError> {
-        let mut lost_offsets = 0;
+    /// Reports every range of offsets that the segments should hold and do not. Returns them in order.
+    pub(super) fn check_for_missing_segments(
+        &self,
+        tolerated: ToleratedLoss,
+    ) -> Result<Vec<Range<i64>>, StorageError> {
+        let mut lost_ranges = Vec::new();
         let accepts_loss = tolerated == ToleratedLoss::Any;
         let checkpoint = self.checkpoint.written();
         if accepts_loss {
             tracing::warn!(directory = %self.directory.display(),
-                "opening with {ACCEPT_DATA_LOSS}; offsets from {} on may be assigned again, and a transaction whose marker \
-                 is lost stays open until kafka-transactions.sh aborts it", checkpoint.recovery_point);
+                "opening with {ACCEPT_DATA_LOSS}; offsets from {} on may be assigned again", checkpoint.recovery_point);
         }
         if let Some(first) = self.segments.first()
             && first.base_offset() > checkpoint.log_start_offset
         {
-            lost_offsets += self.report_missing(
-                checkpoint.log_start_offset..first.base_offset(),
-                tolerated != ToleratedLoss::None,
-            )?;
+            let oldest = checkpoint.log_start_offset..first.base_offset();
+            lost_ranges.push(self.report_missing(oldest, tolerated != ToleratedLoss::None)?);
         }
         // Without the verified offsets, a gap may come from a compaction under an earlier cleanup policy.
         let is_uncertain = checkpoint.verified.is_none();
         if !(is_uncertain && self.config.cleanup.compact) {
             for gap in self.gaps()? {
-                lost_offsets += self.report_missing(gap, accepts_loss || is_uncertain)?;
+                lost_ranges.push(self.report_missing(gap, accepts_loss || is_uncertain)?);
             }
         }
         if let Some(tail) = self.lost_tail() {
-            lost_offsets += self.report_missing(tail, accepts_loss)?;
+            lost_ranges.push(self.report_missing(tail, accepts_loss)?);
         }
-        Ok(lost_offsets)
+        Ok(lost_ranges)
     }
 
     /// Returns the synced offsets after the last segment.
@@ -145,8 +145,8 @@ impl PartitionLog {
         Ok(gaps)
     }
 
-    /// Returns the number of offsets if their loss is tolerated.
-    fn report_missing(&self, offsets: Range<i64>, is_tolerated: bool) -> Result<i64, StorageError> {
+    /// Returns the offsets if their loss is tolerated.
+    fn report_missing(&self, offsets: Range<i64>, is_tolerated: bool) -> Result<Range<i64>, StorageError> {
         let path = self.directory.join(offset_file_name(offsets.start, LOG));
         let problem =
             format!("at least the records at offsets {} to {} are missing", offsets.start, offsets.end - 1);
@@ -154,6 +154,6 @@ impl PartitionLog {
             return Err(missing(&path, &problem));
         }
         tracing::warn!(segment = %path.display(), "{problem}; the partition opens without them");
-        Ok(offsets.end - offsets.start)
+        Ok(offsets)
     }
 }

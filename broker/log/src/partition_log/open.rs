@@ -19,6 +19,7 @@ use crate::recovery::{RecoveryBounds, RecoveryError, RecoveryReport, recover};
 use crate::segment::{FileSizes, Segment};
 use crate::storage::{Storage, StorageError, read_file};
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use tidemill_environment::Now;
@@ -39,8 +40,8 @@ struct Demands<'a> {
     on_loss: LossListener<'a>,
 }
 
-/// Receives the number of missing offsets.
-type LossListener<'a> = &'a dyn Fn(i64) -> Result<(), StorageError>;
+/// Receives the missing offsets.
+type LossListener<'a> = &'a dyn Fn(&[Range<i64>]) -> Result<(), StorageError>;
 
 /// An error opening a log. The open can be retried without loss.
 #[derive(Debug, thiserror::Error)]
@@ -83,7 +84,7 @@ impl PartitionLog {
         Self::open_with(storage, directory, config, demands, now)
     }
 
-    /// As [`Self::open`] after an unclean shutdown. If the log opens without some offsets, `on_loss` gets their number
+    /// As [`Self::open`] after an unclean shutdown. If the log opens without some offsets, `on_loss` gets their ranges
     /// while a later open would still find them missing.
     ///
     /// # Errors
@@ -92,7 +93,7 @@ impl PartitionLog {
         storage: Arc<dyn Storage>,
         directory: &Path,
         config: LogConfig,
-        on_loss: impl Fn(i64) -> Result<(), StorageError>,
+        on_loss: impl Fn(&[Range<i64>]) -> Result<(), StorageError>,
         now: Now,
     ) -> Result<(Self, RecoveryReport), OpenError> {
         let demands = Demands { clean: false, is_complete: false, on_loss: &on_loss };
@@ -153,9 +154,9 @@ impl PartitionLog {
             clean: demands.clean && !accepts_loss,
         };
         let (report, rebuilt_from) = recover(&*log.storage, &mut log.segments, &sizes, bounds)?;
-        let lost_offsets = log.check_for_missing_segments(tolerated)?;
-        if lost_offsets > 0 {
-            (demands.on_loss)(lost_offsets)?;
+        let lost_ranges = log.check_for_missing_segments(tolerated)?;
+        if !lost_ranges.is_empty() {
+            (demands.on_loss)(&lost_ranges)?;
             log.skip_lost_tail()?;
         }
         log.settle_bounds(now)?;
@@ -164,9 +165,10 @@ impl PartitionLog {
         log.remove_stray_snapshots()?;
         log.store_recovered(rebuilt_from)?;
         log.verify_timestamps(rebuilt_from)?;
-        if accepts_loss {
+        if accepts_loss && let Some(last_lost) = lost_ranges.last() {
+            log.warn_of_lost_markers(&lost_ranges);
             log.store_start_offset()?;
-            log.allow_gaps_below(log.active_base_offset())?;
+            log.allow_gaps_below(last_lost.end)?;
         }
         if sizes.contains_key(ACCEPT_DATA_LOSS) {
             log.storage.remove_file(&directory.join(ACCEPT_DATA_LOSS))?;

@@ -82,10 +82,10 @@ fn a_loss_is_reported_until_the_listener_has_stored_it() {
         fs::remove_file(folder.path().join(segment(offset))).unwrap();
     }
     fs::write(folder.path().join("accept-data-loss"), "").unwrap();
-    for (is_stored, expected) in [(false, 2), (true, 2), (true, 0)] {
-        let reported = std::cell::Cell::new(0);
-        let on_loss = |count| {
-            reported.set(count);
+    for (is_stored, expected) in [(false, vec![0..1, 2..3]), (true, vec![0..1, 2..3]), (true, vec![])] {
+        let reported = std::cell::Cell::new(Vec::new());
+        let on_loss = |ranges: &[std::ops::Range<i64>]| {
+            reported.set(ranges.to_vec());
             let directory = if is_stored { folder.path() } else { folder.path().join("absent") };
             Disk::default().sync_directory(&directory)
         };
@@ -93,7 +93,24 @@ fn a_loss_is_reported_until_the_listener_has_stored_it() {
         let opened =
             PartitionLog::open_reporting_loss(storage, &folder.path(), folder.config.clone(), on_loss, now());
         assert_eq!(opened.is_ok(), is_stored);
-        assert_eq!(reported.get(), expected);
+        assert_eq!(reported.take(), expected);
+    }
+}
+
+#[test]
+fn a_marker_does_not_hide_a_later_loss() {
+    for first_loss in [None, Some(0)] {
+        let folder = three_segments();
+        let mut log = open(&folder, true).unwrap();
+        append(&mut log, batch(&[b"value"])).unwrap();
+        log.close().unwrap();
+        if let Some(offset) = first_loss {
+            fs::remove_file(folder.path().join(segment(offset))).unwrap();
+        }
+        fs::write(folder.path().join("accept-data-loss"), "").unwrap();
+        open(&folder, true).unwrap().close().unwrap();
+        fs::remove_file(folder.path().join(segment(2))).unwrap();
+        assert!(open(&folder, true).unwrap_err().contains(&segment(2)));
     }
 }
 

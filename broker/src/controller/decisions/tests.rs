@@ -157,6 +157,19 @@ fn incomplete_logs_wait_for_every_replica() {
 }
 
 #[test]
+fn a_follower_of_an_incomplete_log_is_not_elected_cleanly() {
+    let mut cluster = Cluster::new();
+    cluster.fence(&[1, 2, 3]);
+    (1..=3).for_each(|id| cluster.restart(id, "disk", false));
+    cluster.elect_after_losses(&[(1, 5), (2, 100), (3, 10)], &[(2, 1)].into(), false);
+    assert_eq!(cluster.state().leader, Some(2));
+    cluster.fence(&[2]);
+    cluster.restart(2, "new disk", false);
+    cluster.elect_among(&[(1, 0), (2, 0), (3, 3)], false);
+    assert_eq!(cluster.state().leader, None);
+}
+
+#[test]
 fn replicas_with_new_disks_lead_only_after_an_unclean_election() {
     let mut cluster = Cluster::new();
     cluster.fence(&[1, 2, 3]);
