@@ -20,6 +20,8 @@ const FILE: &str = "incomplete";
 /// Stands for a loss that has not been counted, and ranks below all others.
 const UNKNOWN_LOSS: i64 = i64::MAX;
 
+type OffsetRanges = [Range<i64>];
+
 #[derive(Default, Serialize, Deserialize)]
 struct Content {
     /// In order, and without overlaps.
@@ -37,7 +39,7 @@ impl Content {
     }
 
     /// An interrupted open reports some offsets again, and they must count once.
-    fn including(&self, ranges: &[Range<i64>]) -> Self {
+    fn including(&self, ranges: &OffsetRanges) -> Self {
         let mut all = [self.lost_ranges.as_slice(), ranges].concat();
         all.sort_by_key(|range| range.start);
         let mut lost_ranges: Vec<Range<i64>> = Vec::new();
@@ -64,9 +66,9 @@ pub(super) fn load(storage: &dyn Storage, directory: &Path) -> Result<i64, JsonF
 pub(super) fn recorder(
     storage: &dyn Storage,
     directory: &Path,
-) -> Result<impl Fn(&[Range<i64>]) -> Result<(), StorageError>, JsonFileError> {
+) -> Result<impl Fn(&OffsetRanges) -> Result<(), StorageError>, JsonFileError> {
     let known = Content::read(storage, directory)?;
-    Ok(move |ranges: &[Range<i64>]| {
+    Ok(move |ranges: &OffsetRanges| {
         replace_file(storage, &directory.join(FILE), &json_file::encode(&known.including(ranges)))
     })
 }
