@@ -33,8 +33,8 @@ fn a_view_and_its_reader_follow_a_table_that_gains_partitions() {
     write_rows(&cluster, 20, 2);
     server.expect("SELECT * FROM w;", &json!([[20]]));
     server.wait_for_views();
-    assert_eq!(server.rows("SELECT * FROM v;"), [json!([2, 20])]);
-    assert_eq!(server.rows("SELECT n FROM v WHERE x = 2;"), [json!([20])]);
+    assert_eq!(server.rows_when_available("SELECT * FROM v;"), [json!([2, 20])]);
+    assert_eq!(server.rows_when_available("SELECT n FROM v WHERE x = 2;"), [json!([20])]);
 }
 
 #[test]

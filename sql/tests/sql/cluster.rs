@@ -162,6 +162,11 @@ impl Server {
         self.rows_if_available(query).unwrap()
     }
 
+    /// Returns the first result of a query that is not a request to retry.
+    pub(crate) fn rows_when_available(&self, query: &str) -> Vec<Json> {
+        wait_for(&format!("a result of {query}"), || self.rows_if_available(query), Result::is_ok).unwrap()
+    }
+
     /// Returns the rows of a query, or the error that asks for a retry.
     fn rows_if_available(&self, query: &str) -> Result<Vec<Json>, String> {
         let (status, body) = self.post("/query", &json!({ "ksql": query }));
