@@ -47,8 +47,8 @@ impl TruncateOrder {
     pub(crate) fn header(self) -> Option<&'static str> {
         match self {
             Self::Keyless => Some("tidemill.keyless"),
-            Self::KeyGained => Some("tidemill.key.gained"),
-            Self::DeletesFollow => Some("tidemill.deletes.follow"),
+            Self::KeyGained => Some(tidemill_connect_api::KEY_GAINED_HEADER),
+            Self::DeletesFollow => Some(tidemill_connect_api::DELETES_FOLLOW_HEADER),
             Self::Unknown => None,
         }
     }

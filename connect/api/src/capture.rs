@@ -50,6 +50,12 @@ pub const CHANGE_POSITION_HEADER: &str = "tidemill.position";
 /// The header of the records that empty the topic of a dropped or renamed table. Its value is empty.
 pub const DROPPED_TABLE_HEADER: &str = "tidemill.dropped";
 
+/// The header of a truncate event after which each key of the table gets a delete event. Its value is empty.
+pub const DELETES_FOLLOW_HEADER: &str = "tidemill.deletes.follow";
+
+/// The header of a truncate event that concerns only the rows from before the table had a key. Its value is empty.
+pub const KEY_GAINED_HEADER: &str = "tidemill.key.gained";
+
 /// The schema parameter that names the exact type of a column in its database. A source that sets it sends all rows
 /// again whenever their records become wrong.
 pub const TYPE_PARAMETER: &str = "tidemill.type";

@@ -4,7 +4,7 @@
 //! `config` declares and validates configuration keys, and [`nearest`] suggests corrections for misspelt
 //! names. `connector`, `source` and `sink` have the traits that a connector implements; `capture`, `target`
 //! and `verify` add those for connectors that copy tables. `data` has the traits for transforms, predicates and converters.
-//! `json` helps to write values as JSON. `logical`, `decimal`,
+//! `json` helps to read and write values as JSON. `logical`, `decimal`,
 //! `calendar` and `placeholder` implement the logical types of Kafka Connect and Debezium.
 
 mod calendar;
@@ -27,8 +27,9 @@ mod verify;
 
 pub use calendar::{CalendarTime, Moment, date_of_days, days_of_date};
 pub use capture::{
-    AS_TEXT_PARAMETER, CHANGE_POSITION_HEADER, COLUMN_NUMBER_PARAMETER, DROPPED_TABLE_HEADER, DeleteRecords,
-    GENERATED_PARAMETER, RepairEvent, RepairStep, TYPE_PARAMETER, TableSource, TableTopic, UNIQUE_PARAMETER,
+    AS_TEXT_PARAMETER, CHANGE_POSITION_HEADER, COLUMN_NUMBER_PARAMETER, DELETES_FOLLOW_HEADER,
+    DROPPED_TABLE_HEADER, DeleteRecords, GENERATED_PARAMETER, KEY_GAINED_HEADER, RepairEvent, RepairStep,
+    TYPE_PARAMETER, TableSource, TableTopic, UNIQUE_PARAMETER,
 };
 pub use config::{Config, ConfigKey, ConfigProblem, ConfigType, DefaultValue, Importance, Settings};
 pub use connector::{BoxFuture, Connector, ConnectorError, Gauges, Task, TaskContext};

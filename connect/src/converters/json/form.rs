@@ -5,10 +5,8 @@
 
 use std::sync::Arc;
 
-use tidemill_connect_api::json::{write_bytes, write_list, write_text};
+use tidemill_connect_api::json::{Payload, write_bytes, write_list, write_text};
 use tidemill_connect_api::{DECIMAL, Field, Schema, SchemaKind, Value, decimal_scale, decimal_text};
-
-use super::payload::Payload;
 
 /// The precomputed serialization plan for one schema.
 pub(super) struct Form {
@@ -189,7 +187,7 @@ mod tests {
     #[test]
     fn a_large_struct_is_not_cached() {
         let schema = Schema::of_fields([("text", Schema::new(SchemaKind::String))]);
-        let payload = Payload { has_numeric_decimals: false, replaces_null: true };
+        let payload = Payload::new(false, true);
         let mut form = Form::new(&schema, &payload);
         for (length, is_kept) in [(10, true), (1_000_000, false)] {
             let value = Value::Struct(vec![Value::from("x".repeat(length))]);

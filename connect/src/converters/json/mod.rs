@@ -6,10 +6,9 @@
 //! ```
 //!
 //! The schema is usually longer than the payload, so each schema is serialized and parsed only once. `schema`
-//! reads and writes schemas, `payload` reads payloads, `form` writes them, and `plain` reads schemaless JSON.
+//! writes schemas, `form` writes payloads, and `plain` reads schemaless JSON.
 
 mod form;
-mod payload;
 mod plain;
 mod schema;
 
@@ -20,11 +19,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::value::RawValue;
+use tidemill_connect_api::json::{Payload, read_schema, shortened};
 use tidemill_connect_api::{ConfigKey, ConfigType, Converter, DataError, Datum, Schema, Settings};
 
 use super::kind::ConverterKind;
 use form::Form;
-use payload::Payload;
 use plain::Plain;
 
 const KEYS: &[ConfigKey] = &[
@@ -87,10 +86,10 @@ impl JsonConverter {
     fn new(settings: &Settings) -> Self {
         Self {
             has_schemas: settings.is_set("schemas.enable"),
-            payload: Payload {
-                has_numeric_decimals: settings.text("decimal.format").trim().eq_ignore_ascii_case("NUMERIC"),
-                replaces_null: settings.is_set("replace.null.with.default"),
-            },
+            payload: Payload::new(
+                settings.text("decimal.format").trim().eq_ignore_ascii_case("NUMERIC"),
+                settings.is_set("replace.null.with.default"),
+            ),
             max_schemas: settings.count("schemas.cache.size"),
             written: HashMap::new(),
             read: HashMap::new(),
@@ -118,7 +117,7 @@ impl JsonConverter {
         if let Some(schema) = self.read.get(text) {
             return Ok(Arc::clone(schema));
         }
-        let schema = Arc::new(schema::read(&parsed(text)?, &self.payload)?);
+        let schema = Arc::new(read_schema(&parsed(text)?, &self.payload)?);
         if self.read.len() >= self.max_schemas {
             self.read.clear();
         }
@@ -198,16 +197,6 @@ fn parsed<'a, T: Deserialize<'a>>(text: &'a str) -> Result<T, DataError> {
 
 fn invalid_json(text: &str, error: &dyn std::error::Error) -> DataError {
     DataError::Unreadable { value: shortened(text), expected: format!("valid JSON ({error})") }
-}
-
-/// Truncates a value for an error message.
-fn shortened(text: &str) -> String {
-    const MAX_CHARS: usize = 100;
-    let mut short: String = text.chars().take(MAX_CHARS).collect();
-    if short.len() < text.len() {
-        short.push('…');
-    }
-    short
 }
 
 #[cfg(test)]

@@ -1,8 +1,14 @@
-//! Low-level helpers for writing JSON, shared by converters and sink connectors.
+//! Low-level helpers for writing JSON, and the reader of the `schema` and the `payload` of `JsonConverter`'s envelope.
+
+mod payload;
+mod schema;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use tidemill_text::plain_json_length;
+
+pub use payload::Payload;
+pub use schema::read_schema;
 
 /// Writes a JSON string, with a fast path for strings that need no escaping.
 #[inline]
@@ -42,4 +48,15 @@ pub fn write_list<T>(
         write(json, item);
     }
     json.push(*close);
+}
+
+/// Truncates a value for an error message.
+#[must_use]
+pub fn shortened(text: &str) -> String {
+    const MAX_CHARS: usize = 100;
+    let mut short: String = text.chars().take(MAX_CHARS).collect();
+    if short.len() < text.len() {
+        short.push('…');
+    }
+    short
 }

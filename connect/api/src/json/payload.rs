@@ -1,24 +1,36 @@
-//! Parses a JSON payload according to its schema; the inverse of `form`.
+//! Parses a JSON payload according to its schema.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value as Json;
-use tidemill_connect_api::{DECIMAL, DataError, Schema, SchemaKind, Value, decimal_from_text, decimal_scale};
+
+use crate::{DECIMAL, DataError, Schema, SchemaKind, Value, decimal_from_text, decimal_scale};
 
 /// The number of decimal digits that an `f64` preserves exactly.
 const EXACT_DIGITS: usize = 15;
 
 /// The converter options that affect payloads.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Payload {
-    pub(super) has_numeric_decimals: bool,
+#[derive(Debug, Clone, Copy, Default)]
+#[non_exhaustive]
+pub struct Payload {
+    /// Whether decimals are written as numbers. Both forms are read.
+    pub has_numeric_decimals: bool,
     /// Whether null is replaced with the schema's default.
-    pub(super) replaces_null: bool,
+    pub replaces_null: bool,
 }
 
 impl Payload {
+    /// Creates the options.
+    #[must_use]
+    pub fn new(has_numeric_decimals: bool, replaces_null: bool) -> Self {
+        Self { has_numeric_decimals, replaces_null }
+    }
+
     /// Reads a value of `schema`.
-    pub(super) fn read(&self, json: &Json, schema: &Schema) -> Result<Value, DataError> {
+    ///
+    /// # Errors
+    /// [`DataError::Unreadable`] if the JSON does not fit the schema.
+    pub fn read(&self, json: &Json, schema: &Schema) -> Result<Value, DataError> {
         let unreadable = || DataError::Unreadable {
             value: super::shortened(&json.to_string()),
             expected: format!("a valid {}", schema.kind.name()),
