@@ -38,7 +38,7 @@ impl SerdeConfig {
         }
         let parsed = self.client.parse(own)?;
         // The schemas of different readers need not be compatible with each other.
-        let hash = murmur2_partition(parsed.canonical_text(true).as_bytes(), i32::MAX);
+        let hash = schema_hash(&parsed);
         let reader_subject = format!("{subject}-reader-{hash:08x}");
         // An earlier choice comes first, because stored keys have its id.
         if let Some(chosen) =
@@ -83,6 +83,10 @@ impl SerdeConfig {
         }
         Ok(None)
     }
+}
+
+pub(crate) fn schema_hash(schema: &ParsedSchema) -> i32 {
+    murmur2_partition(schema.canonical_text(true).as_bytes(), i32::MAX)
 }
 
 /// Turns a missing permission into `None`.

@@ -17,12 +17,15 @@
 //! ```
 //!
 //! Calls block the current thread. A serializer calls the registry once for each subject and schema id.
+//!
+//! For tests, the URL `mock://SCOPE` names a registry in memory, which the clients of a process share.
 
 mod cache;
 mod client;
 mod config;
 mod derived;
 mod error;
+mod mock;
 mod serde_config;
 mod token;
 mod transport;

@@ -10,8 +10,8 @@ use tidemill_config::{InvalidSetting, Properties, Settings};
 use tidemill_credentials::TlsKeys;
 use tidemill_http::{Client, Timeouts, basic_authorization};
 
-use crate::RegistryError;
 use crate::token::TokenSource;
+use crate::{RegistryError, mock};
 
 const URL: &str = "schema.registry.url";
 const CONTENT_TYPE: &str = "application/vnd.schemaregistry.v1+json";
@@ -40,7 +40,8 @@ fn split_url(url: &str) -> Result<(String, Option<String>), InvalidSetting> {
     let (scheme, rest) = url.split_once("://").unwrap_or(("", url));
     let (credentials, address) =
         rest.rsplit_once('@').map_or((None, rest), |(user, address)| (Some(user), address));
-    if !["http", "https"].contains(&scheme.to_ascii_lowercase().as_str()) || address.is_empty() {
+    if !["http", "https", mock::SCHEME].contains(&scheme.to_ascii_lowercase().as_str()) || address.is_empty()
+    {
         return Err(InvalidSetting::new(URL, address, "http://host:port or https://host:port"));
     }
     let credentials = credentials.map(|text| percent_decode_str(text).decode_utf8_lossy().into_owned());
@@ -137,6 +138,10 @@ impl Transport {
         body: Option<&str>,
     ) -> Result<T, RegistryError> {
         let unavailable = |reason: String| RegistryError::Unavailable { url: url.to_owned(), reason };
+        if url.split_once("://").is_some_and(|(scheme, _)| scheme.eq_ignore_ascii_case(mock::SCHEME)) {
+            let response = mock::respond(url, method, path, body)?;
+            return serde_json::from_value(response).map_err(|error| unavailable(error.to_string()));
+        }
         let mut request =
             self.http.request(method.clone(), &format!("{url}{path}")).header("Accept", CONTENT_TYPE);
         request = self.headers.iter().fold(request, |request, (name, value)| request.header(name, value));

@@ -12,7 +12,7 @@ use tidemill_schemas::protobuf::{ProtobufSchema, message_indexes};
 use tidemill_schemas::{InvalidData, Json, ParsedSchema, SchemaDefinition};
 
 use crate::{
-    Destination, RecordError, RegisteredSchema, RegistryError, SchemaCache, SerdeConfig, Side, wire,
+    Destination, RecordError, RegisteredSchema, RegistryError, SchemaCache, SerdeConfig, Side, Version, wire,
 };
 
 /// The number of topics whose schema ids a serializer remembers.
@@ -68,6 +68,16 @@ impl<T: Serialize + DeserializeOwned> SchemaSerde<T> {
     /// [`RegistryError`] if the schema is invalid, or its references cannot be fetched.
     pub fn new(config: SerdeConfig, side: Side, schema: SchemaDefinition) -> Result<Self, RegistryError> {
         Self::with_codec(config, side, schema, Self::encode_serde, Self::decode_serde)
+    }
+
+    /// Creates a serde with the latest schema of the subject of `topic`, which it fetches once.
+    ///
+    /// # Errors
+    /// [`RegistryError`] if the subject does not exist, or the subject name strategy needs a record's name.
+    pub fn latest(config: SerdeConfig, side: Side, topic: &str) -> Result<Self, RegistryError> {
+        let subject = config.subject(topic, side, None)?;
+        let latest = config.client.version(&subject, Version::Latest, false)?;
+        Self::new(config, side, latest.definition)
     }
 
     fn encode_serde(
@@ -159,6 +169,18 @@ impl<T> SchemaSerde<T> {
             encode,
             decode,
         })
+    }
+
+    /// Returns its schema.
+    #[must_use]
+    pub fn definition(&self) -> &SchemaDefinition {
+        &self.definition
+    }
+
+    /// Returns a hash of its schema that does not depend on the layout of the text.
+    #[must_use]
+    pub fn schema_hash(&self) -> i32 {
+        crate::derived::schema_hash(&self.schema)
     }
 
     /// Selects a Protobuf message other than the first, by its full or simple name.
