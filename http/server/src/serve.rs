@@ -1,12 +1,14 @@
 //! Assembles the layers around a role's router, and serves it.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::DefaultBodyLimit;
-use axum::middleware::from_fn_with_state;
+use axum::extract::{ConnectInfo, DefaultBodyLimit, Request, State};
+use axum::http::StatusCode;
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::{IntoResponse, Response};
 use axum::serve::Listener;
 use tidemill_client::{Admin, AdminConfig, AdminError, ConfigError};
 use tidemill_credentials::{TlsKeys, UnusableKey, VERIFY_CERTIFICATE, random_secret};
@@ -82,6 +84,27 @@ impl ServerConfig {
         Ok(RunningServer { local_client, authenticator, _stop: stop })
     }
 
+    /// Puts the guard and authentication in front of `router`, for an application's own server at `address`.
+    ///
+    /// # Errors
+    /// [`ServeError`] if the cluster's ACLs cannot be read.
+    pub async fn protect(&self, router: Router, address: SocketAddr) -> Result<Router, ServeError> {
+        let authenticator = self.authenticator().await?;
+        if self.tls.is_some() {
+            tidemill_config::warn(
+                &"listeners.https.* applies only to requests to other instances; the application's own server must terminate TLS",
+            );
+        }
+        if authenticator.is_none() {
+            warn_if_exposed("the REST API", address, "without authentication; set authentication.method");
+        }
+        let needs_address = authenticator.is_some();
+        let router = router
+            .layer(from_fn_with_state(authenticator, identify))
+            .layer(from_fn_with_state(needs_address, add_peer));
+        Ok(self.guard.clone().protect(router, address))
+    }
+
     async fn authenticator(&self) -> Result<Option<Arc<Authenticator>>, ServeError> {
         let Some(config) = self.authentication.clone() else { return Ok(None) };
         let admin = AdminConfig::from_properties(&config.kafka)
@@ -110,6 +133,21 @@ impl ServerConfig {
             (false, _) => Some("without authentication; set authentication.method and use an https listener"),
         }
     }
+}
+
+/// Takes the caller's address from a server that is not ours. ACLs can name hosts, so authentication needs it.
+async fn add_peer(State(needs_address): State<bool>, mut request: Request, next: Next) -> Response {
+    let host = match request.extensions().get::<ConnectInfo<SocketAddr>>() {
+        Some(ConnectInfo(address)) => address.ip().to_canonical(),
+        None if needs_address => {
+            let advice =
+                "authentication needs a server with into_make_service_with_connect_info::<SocketAddr>()\n";
+            return (StatusCode::INTERNAL_SERVER_ERROR, advice).into_response();
+        }
+        None => Ipv4Addr::UNSPECIFIED.into(),
+    };
+    request.extensions_mut().insert(ConnectInfo(Peer(host)));
+    next.run(request).await
 }
 
 impl RunningServer {
