@@ -1,4 +1,4 @@
-//! The process-wide Tokio runtime for `map_values_async` calls and query servers. Stream threads do not run
+//! The process-wide Tokio runtime for `map_values_async` calls, query servers and async methods. Stream threads do not run
 //! on it.
 
 use std::io;
@@ -23,4 +23,11 @@ pub(crate) fn async_runtime() -> io::Result<&'static Runtime> {
         .enable_all()
         .build()?;
     Ok(RUNTIME.get_or_init(|| runtime))
+}
+
+/// Runs blocking work on another thread, or on the caller's if the runtime cannot start. A panic reaches the caller.
+pub(crate) async fn unblock<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    let Ok(runtime) = async_runtime() else { return work() };
+    // The runtime never shuts down, so the work is not cancelled.
+    runtime.spawn_blocking(work).await.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))
 }

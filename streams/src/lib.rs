@@ -31,14 +31,16 @@
 //!
 //! Source layout, in reading order: `record` and [`serde`] define the data, `dsl` builds a `topology` from
 //! `operator` implementations, `runtime` runs it, `state` holds its stores, `queries` reads them across
-//! instances, and `testing` runs a topology without a broker.
+//! instances, `cdc` reads change events, and `testing` runs a topology without a broker.
 
 mod async_runtime;
+mod cdc;
 mod drop_reason;
 mod dsl;
 #[doc = include_str!("guide.md")]
 pub mod guide {}
 mod operator;
+pub mod prelude;
 mod queries;
 mod record;
 mod runtime;
@@ -49,6 +51,7 @@ mod testing;
 mod topology;
 mod windows;
 
+pub use cdc::CdcFormat;
 pub use dsl::{
     BranchedKStream, BufferConfig, CogroupedKStream, Consumed, EmitStrategy, GlobalKTable, Grouped, Joined,
     KGroupedStream, KGroupedTable, KStream, KTable, Materialized, Processor, ProcessorContext, Produced,
@@ -65,11 +68,12 @@ pub use queries::{
 pub use record::{Data, Header, Headers, Record};
 pub use runtime::THREAD_STACK_BYTES;
 pub use runtime::{
-    Application, ApplicationState, BackupMismatch, CHANGELOG_PURGE_KEY, CONFIG_KEYS,
-    DeserializationExceptionHandler, ExpiredChangelog, OFFSET_BACKUP_KEY, PositionResponse,
-    ProcessingGuarantee, RestoreProgress, RestoringStore, SharedRuntime, SourcePosition, StartError,
-    StateHost, StreamsConfig, ThreadError, ThreadFailureHandler, ThreadFailureResponse, TopicGuard,
-    TopicRecords, check_offset_backup, offset_backup_topic,
+    Application, ApplicationState, BackupMismatch, CHANGELOG_PURGE_KEY, CONFIG_KEYS, DeployedApplication,
+    DeployedState, DeployedTopology, DeploymentReadError, DeserializationExceptionHandler, ExpiredChangelog,
+    OFFSET_BACKUP_KEY, PositionResponse, ProcessingGuarantee, RestoreProgress, RestoringStore, RunError,
+    SharedRuntime, SourcePosition, StartError, StateHost, StateStorage, StreamsConfig, TOPOLOGY_CHECK_KEY,
+    ThreadError, ThreadFailureHandler, ThreadFailureResponse, TopicGuard, TopicRecords, check_offset_backup,
+    offset_backup_topic, topology_topic,
 };
 pub use state::{
     CustomChange, CustomStore, Emission, KeyValueStore, ReadOnlyKeyValueStore, ReadOnlySessionStore,
@@ -78,7 +82,7 @@ pub use state::{
 };
 pub use task_id::TaskId;
 pub use testing::{
-    CommitRule, RunSize, TestDriverError, TestDriverOptions, TestInputTopic, TestOutputTopic,
+    CommitRule, RunSize, TestDriverError, TestDriverOptions, TestInputTopic, TestOutputTopic, TestState,
     TopologyTestDriver,
 };
 pub use topology::{Optimization, Topology, TopologyError};

@@ -14,7 +14,7 @@ use bytes::Bytes;
 
 use crate::operator::OperatorContext;
 use crate::record::{Data, Header, Headers, Origin, Record};
-use crate::serde::{Presence, Serde, SerdeError};
+use crate::serde::{Presence, Serde, SerdeError, StoredFormat};
 
 const NULL: i32 = -1;
 const SAME_AS_PRIOR: i32 = -2;
@@ -140,6 +140,10 @@ impl<V: Data> Serde<Buffered<V>> for BufferedSerde<V> {
             new: self.read_value(reader.bytes()?)?,
             time_ms: reader.i64()?,
         })
+    }
+
+    fn stored_format(&self) -> Option<StoredFormat> {
+        self.0.stored_format()
     }
 }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::operator::ProcessError;
 use crate::operator::{Operator, OperatorContext, SourceSerdes, TypedQueue, erased};
 use crate::record::{Data, Record};
-use crate::topology::{NodeRole, NodeSetup, TopicName, TopicPattern};
+use crate::topology::{NodeRole, NodeSetup, RecordFormats, TopicName, TopicPattern};
 
 /// Creates the role of a source that names its topics.
 pub(super) fn source_role<K: Data, V: Data>(topics: Vec<TopicName>, serdes: SourceSerdes<K, V>) -> NodeRole {
@@ -19,10 +19,11 @@ pub(super) fn named_or_matching_role<K: Data, V: Data>(
     (topics, pattern): (Vec<TopicName>, Option<TopicPattern>),
     serdes: SourceSerdes<K, V>,
 ) -> NodeRole {
+    let formats = RecordFormats { key: serdes.key.stored_format(), value: serdes.value.stored_format() };
     let queue = Arc::new(move || -> Box<dyn crate::operator::PartitionQueue> {
         Box::new(TypedQueue::new(serdes.clone()))
     });
-    NodeRole::Source { topics, pattern, queue, types: TypeId::of::<(K, V)>() }
+    NodeRole::Source { topics, pattern, queue, types: TypeId::of::<(K, V)>(), formats: Box::new(formats) }
 }
 
 /// Creates the role of a processor that uses `stores`; `make` instantiates it for each task.

@@ -226,6 +226,7 @@ impl<K: Data, V: Data> StoreBuilder<K, V> {
             changelog_configs: self.changelog_configs,
             window_size_ms,
             factory,
+            is_for_processors: true,
             ..spec
         }
     }

@@ -27,6 +27,8 @@ pub(super) struct WindowStoreSetup<'a, K, A> {
     pub(super) kind: StoreKind,
     /// The window size in milliseconds; `None` for sessions.
     pub(super) size_ms: Option<i64>,
+    /// The time between window starts in milliseconds; `None` for sessions and sliding windows.
+    pub(super) advance_ms: Option<i64>,
     pub(super) grace_ms: i64,
     pub(super) materialized: &'a Materialized<A>,
     pub(super) key: Option<Arc<dyn Serde<K>>>,
@@ -40,7 +42,8 @@ impl WindowStorage {
         graph: &mut TopologyGraph,
         setup: WindowStoreSetup<'_, K, A>,
     ) -> Rc<Self> {
-        let WindowStoreSetup { name, kind, size_ms, grace_ms, materialized, key, emits_on_close } = setup;
+        let WindowStoreSetup { name, kind, size_ms, advance_ms, grace_ms, materialized, key, emits_on_close } =
+            setup;
         let old_values = OldValues::default();
         let is_session = matches!(kind, StoreKind::Session { .. });
         let serdes = key.zip(materialized.value.clone()).map(|(key, value)| StoreSerdes { key, value });
@@ -58,6 +61,7 @@ impl WindowStorage {
             emission: if emits_on_close { Some(Emission::EveryUpdate) } else { materialized.emission },
             old_values: old_values.clone(),
             window_size_ms: size_ms,
+            window_advance_ms: advance_ms,
             ..StoreSpec::new(name, kind, serdes, SeriesStore::new)
         });
         Rc::new(Self { store, old_values, is_session, grace_ms })

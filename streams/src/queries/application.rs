@@ -1,8 +1,11 @@
 //! The interactive query methods of [`Application`]: store handles and store metadata.
 
 use std::collections::BTreeMap;
+use std::io;
+use std::net::SocketAddr;
 
 use super::location::KeyLocation;
+use super::server::routes;
 use super::shared_store::{SharedKeyValueStore, SharedSessionStore, SharedStore, SharedWindowStore};
 use crate::record::Data;
 use crate::runtime::{Application, StateHost};
@@ -11,6 +14,26 @@ use crate::state::{
 };
 
 impl Application {
+    /// Returns the routes of a [`QueryServer`](crate::QueryServer) for an axum server that listens on `address`. Nest them
+    /// under a path, and append that path to `application.server`, as in `10.0.0.1:8080/streams`.
+    ///
+    /// They have the same origin checks and authentication. Authentication needs the caller's address, so serve them with
+    /// `into_make_service_with_connect_info::<SocketAddr>()`. TLS is left to the server.
+    ///
+    /// ```no_run
+    /// # async fn serve(application: &tidemill_streams::Application) -> std::io::Result<()> {
+    /// let listener = tokio::net::TcpListener::bind("127.0.0.1:8080").await?;
+    /// let routes = axum::Router::new().nest("/streams", application.query_router(listener.local_addr()?).await?);
+    /// axum::serve(listener, routes).await
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// If authentication is enabled and the cluster's ACLs cannot be read.
+    pub async fn query_router(&self, address: SocketAddr) -> io::Result<axum::Router> {
+        self.finder().http.protect(routes(self), address).await.map_err(io::Error::other)
+    }
+
     /// Returns a read-only handle on the committed state of the local partitions of a key-value store.
     ///
     /// # Errors

@@ -12,21 +12,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value;
-use tidemill_http::{Client, Method, Timeouts, path_segment};
+use tidemill_http::{Client, Timeouts, path_segment};
 use tidemill_http_server::{Caller, ServerConfig};
 use tidemill_recovery::{Recoverable, Recovery};
 
 use super::location::{KeyLocation, Locations};
+use super::peer::Peer;
 use crate::state::{KeySpan, PublishedState, RowFormat, RowTime, StateError};
 use crate::windows::Window;
 
 /// The timeout of a request to another instance.
 const TIMEOUT: Duration = Duration::from_secs(10);
-const NOT_FOUND: u16 = 404;
-/// The body that tells an absent key from a missing store or route.
-pub(super) const NO_SUCH_KEY: &str = "no such key\n";
-/// The response size limit, which fits the largest record in hexadecimal.
-const MAX_RESPONSE_BYTES: u64 = 256 * 1024 * 1024;
 /// Represents the empty key, because a URL path segment cannot be empty.
 pub(super) const EMPTY_KEY: &str = "-";
 
@@ -86,7 +82,7 @@ pub(super) struct FoundEntry {
 }
 
 impl FoundEntry {
-    fn read(window: Option<Window>, stored: &[u8]) -> Option<Self> {
+    pub(super) fn read(window: Option<Window>, stored: &[u8]) -> Option<Self> {
         let (timestamp, value) = stored.split_first_chunk()?;
         Some(Self { window, timestamp: i64::from_be_bytes(*timestamp), value: value.to_vec() })
     }
@@ -94,7 +90,7 @@ impl FoundEntry {
 
 /// Routes key lookups to the local stores or to other instances.
 pub(crate) struct Finder {
-    published: Arc<PublishedState>,
+    pub(super) published: Arc<PublishedState>,
     locations: Locations,
     pub(super) http: ServerConfig,
     client: Client,
@@ -118,16 +114,26 @@ impl Finder {
         partitioning_part: &[u8],
         caller: Option<&Caller>,
     ) -> Result<Found, QueryError> {
-        let KeyLocation { partition, host, .. } = self.locations.of_key(store, partitioning_part)?;
-        match self.find_here(store, span, partition) {
+        let location = self.locations.of_key(store, partitioning_part)?;
+        match self.find_here(store, span, location.partition) {
             Err(QueryError::State(StateError::NotOpen { .. })) => {
-                let no_host = || QueryError::NoHost { store: store.to_owned(), partition };
-                let client =
-                    caller.map_or_else(|| self.client.clone(), |caller| caller.client(self.client.clone()));
-                ask(&client, &self.http.url(&host.ok_or_else(no_host)?), store, span, partition)
+                ask(&self.peer(store, &location, caller)?, span, location.partition)
             }
             found => found,
         }
+    }
+
+    /// Returns the instance in which a partition is active.
+    pub(super) fn peer<'a>(
+        &self,
+        store: &'a str,
+        location: &KeyLocation,
+        caller: Option<&Caller>,
+    ) -> Result<Peer<'a>, QueryError> {
+        let no_host = || QueryError::NoHost { store: store.to_owned(), partition: location.partition };
+        let host = location.host.clone().ok_or_else(no_host)?;
+        let client = caller.map_or_else(|| self.client.clone(), |caller| caller.client(self.client.clone()));
+        Ok(Peer { client, url: self.http.url(host.trim_end_matches('/')), host, store })
     }
 
     /// Looks up a serialized key in a local partition.
@@ -159,33 +165,15 @@ impl Finder {
     }
 }
 
-/// Queries the instance at the URL `origin`.
-fn ask(
-    client: &Client,
-    origin: &str,
-    store: &str,
-    span: &KeySpan<'_>,
-    partition: i32,
-) -> Result<Found, QueryError> {
-    let (host, segment) = (origin.split_once("://").map_or(origin, |(_, host)| host), path_segment(store));
-    let failed =
-        |reason: String| QueryError::Remote { host: host.to_owned(), store: store.to_owned(), reason };
+fn ask(peer: &Peer<'_>, span: &KeySpan<'_>, partition: i32) -> Result<Found, QueryError> {
+    let store = path_segment(peer.store);
     let key = if span.key.is_empty() { EMPTY_KEY.to_owned() } else { hex::encode(span.key) };
     let KeySpan { min_ms, last_ms, limit, .. } = span;
-    let url = format!(
-        "{origin}/stores/{segment}/hex/{key}?partition={partition}&from={min_ms}&to={last_ms}&limit={limit}"
-    );
-    let mut answer = client.request(Method::GET, &url).send().map_err(|error| failed(error.to_string()))?;
-    let text = answer.text_up_to(MAX_RESPONSE_BYTES);
-    let text = text.map_err(|error| failed(error.to_string()))?;
-    match answer.status.as_u16() {
-        200 => read_response(&text).ok_or_else(|| failed(format!("malformed response: {text}"))),
-        NOT_FOUND if text == NO_SUCH_KEY => Ok(Found { partition, entries: Vec::new() }),
-        NOT_FOUND => Err(failed(format!(
-            "404 {}; check that a QueryServer of an instance with this store listens on its application.server",
-            text.trim_end()
-        ))),
-        status => Err(failed(format!("{status} {}", text.trim_end()))),
+    let path =
+        format!("/stores/{store}/hex/{key}?partition={partition}&from={min_ms}&to={last_ms}&limit={limit}");
+    match peer.get(&path)? {
+        Some(text) => read_response(&text).ok_or_else(|| peer.malformed(&text)),
+        None => Ok(Found { partition, entries: Vec::new() }),
     }
 }
 

@@ -52,7 +52,8 @@ impl Locations {
     pub(crate) fn new(topology: &Topology, plan: &TopicPlan, group: Arc<GroupView>) -> Self {
         let sub_topologies = topology.sub_topologies().iter().enumerate();
         let stores = sub_topologies.flat_map(|(number, sub_topology)| {
-            let partitions = plan.tasks_of(number);
+            // A global store is one partition, which every instance has.
+            let partitions = plan.tasks_of(number).max(i32::from(sub_topology.is_global));
             sub_topology.stores.iter().map(move |store| {
                 let spec = &topology.stores()[*store];
                 let window_size_ms = spec.window_size_ms.unwrap_or_default();

@@ -15,8 +15,10 @@ use tidemill_access::{Operation, Resource};
 use tidemill_http_server::{Caller, RunningServer, without_delay};
 use tidemill_recovery::{Recoverable, Recovery};
 
-use super::finder::{EMPTY_KEY, Finder, NO_SUCH_KEY, QueryError, write_response};
-use crate::async_runtime::async_runtime;
+use super::finder::{EMPTY_KEY, Finder, QueryError, write_response};
+use super::peer::NO_SUCH_KEY;
+use super::ranges::read_page_query;
+use crate::async_runtime::{async_runtime, unblock};
 use crate::runtime::{Application, MetricsCollector};
 use crate::state::{KeySpan, StateError};
 
@@ -26,7 +28,8 @@ const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset
 /// The maximum number of windows or sessions in one response.
 pub(super) const MAX_ENTRIES: usize = 1_000;
 
-/// Serves interactive queries over HTTP until it is dropped. Set `application.server` to its address.
+/// Serves interactive queries over HTTP until it is dropped. Set `application.server` to its address. To use your own server
+/// instead, mount [`Application::query_router`].
 ///
 /// ```text
 /// GET /stores/counts/text/tide                   the value of a string key, from any instance
@@ -61,15 +64,8 @@ impl QueryServer {
         let entered = runtime.enter();
         let listener = tokio::net::TcpListener::from_std(listener)?;
         drop(entered);
-        let (finder, collector) = (application.finder(), application.metrics_collector());
-        let http = finder.http.clone().allowing_host(listen);
-        let id: Arc<str> = collector.application_id.as_str().into();
-        let router = Router::new()
-            .route("/stores/{store}/{form}/{key}", get(value))
-            .route("/hosts", get(hosts))
-            .with_state(finder)
-            .merge(Router::new().route("/metrics", get(metrics)).with_state(collector))
-            .layer(from_fn_with_state(id, authorize));
+        let http = application.finder().http.clone().allowing_host(listen);
+        let router = routes(application);
         // The caller may itself be on a runtime's thread, where `block_on` would panic.
         let (started, result) = sync_channel(1);
         runtime
@@ -83,6 +79,19 @@ impl QueryServer {
     pub fn address(&self) -> SocketAddr {
         self.address
     }
+}
+
+/// Returns the routes, which expect a [`Caller`] in each request.
+pub(super) fn routes(application: &Application) -> Router {
+    let collector = application.metrics_collector();
+    let id: Arc<str> = collector.application_id.as_str().into();
+    Router::new()
+        .route("/stores/{store}/{form}/{key}", get(value))
+        .route("/stores/{store}/range", get(page))
+        .route("/hosts", get(hosts))
+        .with_state(application.finder())
+        .merge(Router::new().route("/metrics", get(metrics)).with_state(collector))
+        .layer(from_fn_with_state(id, authorize))
 }
 
 /// The query string parameters.
@@ -178,6 +187,21 @@ async fn value(
         Ok(Ok(found)) => (StatusCode::OK, write_response(&found)),
         Ok(Err(error)) => (status_of(&error), format!("{error}\n")),
         Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")),
+    }
+}
+
+async fn page(
+    State(finder): State<Arc<Finder>>,
+    Path(store): Path<String>,
+    RawQuery(query): RawQuery,
+) -> impl IntoResponse {
+    let Some((partition, range)) = read_page_query(query.as_deref().unwrap_or_default()) else {
+        let expected = "expected partition=N, and optionally min and end in hexadecimal and limit=N";
+        return (StatusCode::BAD_REQUEST, format!("invalid parameters: {expected}\n"));
+    };
+    match unblock(move || finder.page_here(&store, partition, &range)).await.map_err(QueryError::from) {
+        Ok(page) => (StatusCode::OK, serde_json::json!(page).to_string()),
+        Err(error) => (status_of(&error), format!("{error}\n")),
     }
 }
 

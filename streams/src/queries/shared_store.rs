@@ -2,15 +2,17 @@
 
 use std::sync::Arc;
 
-use super::finder::{Finder, QueryError};
+use super::finder::{Finder, FoundEntry, QueryError};
 use super::location::KeyLocation;
 use super::server::MAX_ENTRIES;
+use crate::async_runtime::unblock;
 use crate::record::Data;
 use crate::serde::{Presence, SerdeError};
-use crate::state::{KeySpan, StateError, StoreEntry, StoreSerdes};
+use crate::state::{KeyRange, KeySpan, StateError, StoreEntry, StoreSerdes};
 use crate::windows::{Window, Windowed};
 
 /// The common part of the key-value, window and session handles.
+#[derive(Clone)]
 pub(super) struct SharedStore<K, V> {
     name: String,
     serdes: StoreSerdes<K, V>,
@@ -50,11 +52,27 @@ impl<K: Data, V: Data> SharedStore<K, V> {
         let key = self.serialize(key)?;
         let span = KeySpan { key: &key, min_ms, last_ms, limit: limit.min(MAX_ENTRIES) };
         let found = self.finder.find(&self.name, &span, self.serdes.key.partitioning_part(&key), None)?;
-        let entry = |entry: super::finder::FoundEntry| {
+        let entry = |entry: FoundEntry| {
             let value = self.serdes.value.deserialize(Some(&entry.value)).map_err(self.serde_error())?;
             Ok((entry.window, value, entry.timestamp))
         };
         found.entries.into_iter().map(entry).collect()
+    }
+
+    fn range(&self, range: KeyRange) -> Result<Vec<StoreEntry<K, V>>, QueryError> {
+        let mut entries = Vec::new();
+        for row in self.finder.range(&self.name, range)? {
+            let corrupt = || StateError::Corrupt {
+                store: self.name.clone(),
+                reason: "a value has no timestamp".to_owned(),
+            };
+            let FoundEntry { value, timestamp, .. } =
+                FoundEntry::read(None, &row.stored).ok_or_else(corrupt)?;
+            let key = self.serdes.key.deserialize(Some(&row.key)).map_err(self.serde_error())?;
+            let value = self.serdes.value.deserialize(Some(&value)).map_err(self.serde_error())?;
+            entries.push(StoreEntry { key, value, timestamp });
+        }
+        Ok(entries)
     }
 
     fn windows(
@@ -73,6 +91,7 @@ impl<K: Data, V: Data> SharedStore<K, V> {
 
 /// A key-value store across all instances. Remote keys are fetched from the owner's
 /// [`QueryServer`](crate::QueryServer).
+#[derive(Clone)]
 pub struct SharedKeyValueStore<K, V>(pub(super) SharedStore<K, V>);
 
 impl<K: Data, V: Data> SharedKeyValueStore<K, V> {
@@ -92,10 +111,65 @@ impl<K: Data, V: Data> SharedKeyValueStore<K, V> {
         let found = self.0.entries(key, (0, i64::MAX), 1)?.pop();
         Ok(found.map(|(_, value, timestamp)| StoreEntry { key: key.clone(), value, timestamp }))
     }
+
+    /// Returns the first `limit` committed entries of all partitions, in the order of their serialized keys. Each partition
+    /// is read at another time.
+    ///
+    /// # Errors
+    /// [`QueryError`] unless every partition can be read.
+    pub fn all(&self, limit: usize) -> Result<Vec<StoreEntry<K, V>>, QueryError> {
+        self.0.range(KeyRange { min: Vec::new(), end: None, limit })
+    }
+
+    /// Like [`all`](Self::all), for the entries with `min <= key <= last`. Keys are compared in their serialized form, which
+    /// is the natural order of [`string`](crate::serde::string) keys and of non-negative [`i64`](crate::serde::i64) keys, but
+    /// not of JSON numbers.
+    ///
+    /// # Errors
+    /// As [`all`](Self::all).
+    pub fn range(&self, min: &K, last: &K, limit: usize) -> Result<Vec<StoreEntry<K, V>>, QueryError> {
+        let mut end = self.0.serialize(last)?;
+        // The smallest byte string after the last key.
+        end.push(0);
+        self.0.range(KeyRange { min: self.0.serialize(min)?, end: Some(end), limit })
+    }
+
+    /// Like [`get`](Self::get), but without blocking the caller's thread. Any executor can poll it.
+    pub fn get_async(
+        &self,
+        key: &K,
+    ) -> impl Future<Output = Result<Option<StoreEntry<K, V>>, QueryError>> + Send + use<K, V> {
+        let store = self.clone();
+        let key = key.clone();
+        unblock(move || store.get(&key))
+    }
+
+    /// Like [`all`](Self::all), but without blocking the caller's thread.
+    pub fn all_async(
+        &self,
+        limit: usize,
+    ) -> impl Future<Output = Result<Vec<StoreEntry<K, V>>, QueryError>> + Send + use<K, V> {
+        let store = self.clone();
+        unblock(move || store.all(limit))
+    }
+
+    /// Like [`range`](Self::range), but without blocking the caller's thread.
+    pub fn range_async(
+        &self,
+        min: &K,
+        last: &K,
+        limit: usize,
+    ) -> impl Future<Output = Result<Vec<StoreEntry<K, V>>, QueryError>> + Send + use<K, V> {
+        let store = self.clone();
+        let min = min.clone();
+        let last = last.clone();
+        unblock(move || store.range(&min, &last, limit))
+    }
 }
 
 /// A window store across all instances. Remote keys are fetched from the owner's
 /// [`QueryServer`](crate::QueryServer).
+#[derive(Clone)]
 pub struct SharedWindowStore<K, V>(pub(super) SharedStore<K, V>);
 
 impl<K: Data, V: Data> SharedWindowStore<K, V> {
@@ -121,10 +195,24 @@ impl<K: Data, V: Data> SharedWindowStore<K, V> {
     ) -> Result<Vec<StoreEntry<Windowed<K>, V>>, QueryError> {
         self.0.windows(key, (min_start_ms, last_start_ms), limit)
     }
+
+    /// Like [`fetch`](Self::fetch), but without blocking the caller's thread.
+    pub fn fetch_async(
+        &self,
+        key: &K,
+        min_start_ms: i64,
+        last_start_ms: i64,
+        limit: usize,
+    ) -> impl Future<Output = Result<Vec<StoreEntry<Windowed<K>, V>>, QueryError>> + Send + use<K, V> {
+        let store = self.clone();
+        let key = key.clone();
+        unblock(move || store.fetch(&key, min_start_ms, last_start_ms, limit))
+    }
 }
 
 /// A session store across all instances. Remote keys are fetched from the owner's
 /// [`QueryServer`](crate::QueryServer).
+#[derive(Clone)]
 pub struct SharedSessionStore<K, V>(pub(super) SharedStore<K, V>);
 
 impl<K: Data, V: Data> SharedSessionStore<K, V> {
@@ -149,5 +237,18 @@ impl<K: Data, V: Data> SharedSessionStore<K, V> {
         limit: usize,
     ) -> Result<Vec<StoreEntry<Windowed<K>, V>>, QueryError> {
         self.0.windows(key, (min_end_ms, last_end_ms), limit)
+    }
+
+    /// Like [`fetch`](Self::fetch), but without blocking the caller's thread.
+    pub fn fetch_async(
+        &self,
+        key: &K,
+        min_end_ms: i64,
+        last_end_ms: i64,
+        limit: usize,
+    ) -> impl Future<Output = Result<Vec<StoreEntry<Windowed<K>, V>>, QueryError>> + Send + use<K, V> {
+        let store = self.clone();
+        let key = key.clone();
+        unblock(move || store.fetch(&key, min_end_ms, last_end_ms, limit))
     }
 }

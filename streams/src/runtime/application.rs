@@ -7,34 +7,31 @@ use std::thread;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidemill_client::keys::CONNECTION;
 use tidemill_client::{Admin, BlockingAdmin, Consumer};
-use tidemill_config::{Settings, warn};
 use tidemill_environment::SystemClock;
-use tidemill_http_server::ServerConfig;
 
-use super::TopicPlan;
 use super::alignment::AlignmentPlan;
 use super::assignor::{Deployment, GroupView, StandbyRules};
 use super::config::StreamsConfig;
-use super::errors::kinds::{StartError, ThreadError};
+use super::errors::kinds::{RunError, StartError, ThreadError};
 use super::errors::undecodable::Undecodable;
 use super::metrics::collector::MetricsCollector;
+use super::metrics::latencies::Latencies;
 use super::metrics::node_counts::TopicRecords;
 use super::restore::progress::{RestoreProgress, RestoringStore};
+use super::startup::{
+    PreparedTopics, check_definition, http_config, open_directory, open_globals, prepare_topics,
+};
 use super::status::{ApplicationState, Status};
 use super::task::global_tables::GlobalTables;
 use super::thread::global_thread::GlobalThread;
 use super::thread::pool::{RunningThread, StreamThreads};
 use super::thread::shared_context::SharedTaskContext;
 use super::topics::guard::TopicGuard;
-use super::topics::sources::SourceTopics;
-use super::topics::{internal, lost_offsets, offset_backup, purge, validation};
+use crate::async_runtime::unblock;
 use crate::operator::task_metrics::TaskMetrics;
 use crate::queries::{Finder, Locations};
-use crate::state::{
-    PublishedState, RocksDbBackend, StateBackend, StateDirectory, StateError, StateMemory, StoreLayout,
-};
+use crate::state::{PublishedState, StateDirectory, StateError};
 use crate::task_id::TaskId;
 use crate::topology::Topology;
 
@@ -69,10 +66,11 @@ pub struct Application {
     /// `None` after `close`, which releases the lock on the state directory.
     threads: Mutex<Option<Arc<StreamThreads>>>,
     running: Mutex<Vec<RunningThread>>,
+    topology_warnings: Vec<String>,
 }
 
-/// How long a drop waits for threads to commit and close.
-const DROP_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a drop or a shutdown waits for threads to commit and close.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Application {
     /// Starts `topology`: creates or checks its internal topics, locks its state directory and starts its threads.
@@ -80,10 +78,46 @@ impl Application {
     /// Returns before the tasks run; see [`wait_until_running`](Self::wait_until_running).
     ///
     /// # Errors
-    /// [`StartError`] if the configuration is invalid, topics are missing or incompatible, or the state
-    /// directory cannot be used.
+    /// [`StartError`] if the configuration is invalid, topics are missing or incompatible, the topology would
+    /// misread the deployed state, or the state directory cannot be used.
     pub fn start(topology: &Topology, config: &StreamsConfig) -> Result<Self, StartError> {
         Self::open(topology, config, None)
+    }
+
+    /// Like [`start`](Self::start), but without blocking the caller's thread. Any executor can poll it.
+    ///
+    /// # Errors
+    /// As [`start`](Self::start).
+    pub async fn start_async(topology: &Topology, config: &StreamsConfig) -> Result<Self, StartError> {
+        let topology = topology.clone();
+        let config = config.clone();
+        unblock(move || Self::start(&topology, &config)).await
+    }
+
+    /// Runs until `shutdown` completes or the application stops, then commits and closes. Any executor can poll it.
+    ///
+    /// ```no_run
+    /// # use tidemill_streams::prelude::*;
+    /// # async fn serve(topology: Topology, config: StreamsConfig) -> Result<(), Box<dyn std::error::Error>> {
+    /// let application = Application::start_async(&topology, &config).await?;
+    /// application.run(tokio::signal::ctrl_c()).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// [`RunError`] if a thread has failed, or the threads do not close within 30 seconds.
+    pub async fn run(&self, shutdown: impl Future) -> Result<(), RunError> {
+        tokio::select! {
+            _ = shutdown => {}
+            _ = self.stopped() => {}
+        }
+        let state = self.close_async(CLOSE_TIMEOUT).await;
+        match self.failure() {
+            Some(failure) => Err(RunError::Failed(failure)),
+            None if state == ApplicationState::Stopped => Ok(()),
+            None => Err(RunError::CloseTimeout(CLOSE_TIMEOUT)),
+        }
     }
 
     /// Starts `topology` with a guard, which takes the place of `auto.offset.reset` for positions that are out of
@@ -104,13 +138,14 @@ impl Application {
         config: &StreamsConfig,
         guard: Option<TopicGuard>,
     ) -> Result<Self, StartError> {
-        check_names(topology, config)?;
-        config.warnings().map_err(StartError::Config)?.iter().for_each(|warning| warn(warning));
+        check_definition(topology, config)?;
         let settings = config.extra_settings().map_err(StartError::Config)?;
         let admin = config.admin().and_then(Admin::connect).map_err(StartError::Config)?;
-        let PreparedTopics { sources, plan, purged_stores, backup_topic_ids } =
+        let PreparedTopics { sources, plan, purged_stores, backup_topic_ids, mut checked } =
             prepare_topics(topology, config, &admin.blocking(), &settings, guard.as_ref())?;
         let directory = open_directory(topology, config).map_err(StartError::State)?;
+        let has_topology_topic =
+            checked.as_mut().is_some_and(|checked| checked.deploy(config, &admin.blocking(), &settings));
         let memory = config.databases();
         let globals = open_globals(topology, config, &directory, &memory).map_err(StartError::State)?;
         let published = Arc::<PublishedState>::default();
@@ -128,6 +163,8 @@ impl Application {
             memory,
             published: Arc::clone(&published),
             node_counts: Arc::default(),
+            latencies: Latencies::default(),
+            has_topology_topic,
             sources: Arc::clone(&sources),
             repartition_topics: plan.repartition_topics(),
             purged_stores,
@@ -157,6 +194,7 @@ impl Application {
             collector: Arc::new(collector),
             threads: Mutex::new(Some(Arc::new(threads))),
             running: Mutex::default(),
+            topology_warnings: checked.map(|checked| checked.warnings).unwrap_or_default(),
         };
         if globals.topics().next().is_some() {
             let partitions_of = |topic: &str| sources.partitions_of(topic);
@@ -219,6 +257,12 @@ impl Application {
         Ok(())
     }
 
+    /// Returns the logged warnings about state that this topology loses, compared with the deployed one.
+    #[must_use]
+    pub fn topology_warnings(&self) -> &[String] {
+        &self.topology_warnings
+    }
+
     /// Returns the lifecycle state.
     #[must_use]
     pub fn state(&self) -> ApplicationState {
@@ -249,6 +293,18 @@ impl Application {
     pub fn wait_until_stopped(&self, timeout: Duration) -> ApplicationState {
         self.status
             .wait_for(timeout, |state| matches!(state, ApplicationState::Stopped | ApplicationState::Failed))
+    }
+
+    /// Completes when every task runs or the application has ended, and returns that state. Any executor can poll it.
+    pub async fn running(&self) -> ApplicationState {
+        // The end of an outage is not notified.
+        while self.state() == ApplicationState::Starting {
+            tokio::select! {
+                () = self.status.until(|| self.state() != ApplicationState::Starting) => {}
+                () = tidemill_client::sleep(Duration::from_secs(1)) => {}
+            }
+        }
+        self.state()
     }
 
     /// Completes when the application has stopped or failed, and returns that state. Any executor can poll it.
@@ -394,7 +450,7 @@ impl Application {
 
 impl Drop for Application {
     fn drop(&mut self) {
-        self.close(DROP_TIMEOUT);
+        self.close(CLOSE_TIMEOUT);
     }
 }
 
@@ -403,96 +459,8 @@ fn collector_of(context: &SharedTaskContext) -> MetricsCollector {
         application_id: context.application_id.clone(),
         topology: context.topology.clone(),
         node_counts: Arc::clone(&context.node_counts),
+        latencies: context.latencies.clone(),
         status: Arc::clone(&context.status),
         published: Arc::clone(&context.published),
     }
-}
-
-/// Reads the settings of the query server, which requests to other instances also use.
-fn http_config(config: &StreamsConfig) -> Result<ServerConfig, StartError> {
-    let properties = &config.client_properties;
-    let kafka = CONNECTION.select(properties, &["", "admin."]);
-    let http = ServerConfig::read(properties, kafka, ServerConfig::has_key_store(properties))
-        .map_err(StartError::Config)?;
-    http.warnings().iter().for_each(|warning| tidemill_config::warn(warning));
-    Ok(http.allowing_host(config.application_server.as_deref().unwrap_or_default()))
-}
-
-/// The topics of an application that is starting.
-struct PreparedTopics {
-    sources: Arc<SourceTopics>,
-    plan: TopicPlan,
-    purged_stores: BTreeMap<usize, i64>,
-    backup_topic_ids: Option<Arc<offset_backup::TopicIds>>,
-}
-
-/// Finds the source topics, and creates or checks the internal ones.
-fn prepare_topics(
-    topology: &Topology,
-    config: &StreamsConfig,
-    admin: &BlockingAdmin,
-    settings: &Settings<'_>,
-    guard: Option<&TopicGuard>,
-) -> Result<PreparedTopics, StartError> {
-    let (sources, mut plan) = SourceTopics::look_up(topology, &config.application_id, admin)?;
-    let purged_stores = purge::purged_stores(topology, settings);
-    for store in purged_stores.keys() {
-        plan.mark_purged(&topology.stores()[*store].changelog_topic(&config.application_id));
-    }
-    let created_topics = internal::ensure(admin, &plan.internal, config.replication_factor, settings)?;
-    validation::check_source_changelogs(admin, topology)?;
-    let has_offset_backup = offset_backup::prepare(admin, config, settings)?;
-    let internal_topics = topology.internal_topics(&config.application_id);
-    // The owner of a guard makes these checks itself.
-    if guard.is_none() {
-        lost_offsets::check(admin, config, &internal_topics, &created_topics, has_offset_backup);
-    }
-    let mut backup_topic_ids = None;
-    if has_offset_backup {
-        let ids = offset_backup::topic_ids(admin, internal_topics.iter().map(String::as_str));
-        backup_topic_ids = Some(Arc::new(ids.map_err(StartError::admin("describe topics"))?));
-    }
-    Ok(PreparedTopics { sources: Arc::new(sources), plan, purged_stores, backup_topic_ids })
-}
-
-/// Opens the state directory and checks that the existing stores have the kinds that the topology expects.
-fn open_directory(topology: &Topology, config: &StreamsConfig) -> Result<Arc<StateDirectory>, StateError> {
-    let directory = StateDirectory::open(&config.state_dir, &config.application_id)?;
-    let own = topology.stores().iter().filter(|store| !store.is_global);
-    directory.check_stores(own.map(|store| (&*store.name, store.kind_name())))?;
-    Ok(Arc::new(directory))
-}
-
-fn open_globals(
-    topology: &Topology,
-    config: &StreamsConfig,
-    directory: &StateDirectory,
-    memory: &StateMemory,
-) -> Result<Arc<GlobalTables>, StateError> {
-    let open = |layouts: Vec<StoreLayout>| {
-        let database = RocksDbBackend::open(&directory.new_global_path()?, &layouts, memory)?;
-        Ok(Arc::new(database) as Arc<dyn StateBackend>)
-    };
-    let undecodable = Undecodable::from(&config.deserialization_exceptions);
-    GlobalTables::new(topology, &config.application_id, undecodable, open).map(Arc::new)
-}
-
-fn check_names(topology: &Topology, config: &StreamsConfig) -> Result<(), StartError> {
-    let names = topology.generated_names();
-    if names.is_empty() {
-        return Ok(());
-    }
-    // The host of a shared runtime, such as the SQL server, generates its topologies: its users cannot name anything.
-    if !config.explicit_names && config.runtime.is_some() {
-        return Ok(());
-    }
-    if !config.explicit_names {
-        warn(&format_args!(
-            "these stores and internal topics have generated names, so changing the topology can lose their state: {}; name \
-             them with Materialized::named, Grouped::named and the like",
-            names.join(", ")
-        ));
-        return Ok(());
-    }
-    Err(StartError::GeneratedNames { names: names.to_vec() })
 }

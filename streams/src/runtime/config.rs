@@ -135,8 +135,8 @@ pub struct StreamsConfig {
     /// `acceptable.recovery.lag`: the changelog lag, in records, up to which state counts as caught up.
     /// Default 10,000.
     pub acceptable_recovery_lag: i64,
-    /// `application.server`: the `host:port` advertised to other instances for interactive queries. Default
-    /// none.
+    /// `application.server`: the `host:port` advertised to other instances for interactive queries, followed by the
+    /// path of a mounted [`query_router`](crate::Application::query_router). Default none.
     pub application_server: Option<String>,
     /// `poll.ms`: how long a thread without work waits for records. Default 100 ms.
     pub poll: Duration,
@@ -404,6 +404,11 @@ impl StreamsConfig {
         Ok(config)
     }
 
+    /// Returns the configuration of a producer for single records, outside of any transaction.
+    pub(super) fn plain_producer(&self) -> Result<ProducerConfig, ConfigError> {
+        ProducerConfig::from_properties(&self.properties_of(&keys::PRODUCER, &["", "producer."]))
+    }
+
     /// Returns the admin's configuration.
     pub(crate) fn admin(&self) -> Result<AdminConfig, ConfigError> {
         let mut config = AdminConfig::from_properties(&self.properties_of(&keys::ADMIN, &["", "admin."]))?;
@@ -425,6 +430,10 @@ impl StreamsConfig {
         let poll_records = if is_shared { SHARED_POLL_RECORDS } else { POLL_RECORDS };
         let mut config = self.consumer("main.consumer.", poll_records)?;
         config.group_id = Some(self.application_id.clone());
+        // Shared connections have one client id.
+        if !is_shared && !self.client_properties.keys().any(|key| key.ends_with("client.id")) {
+            config.connection.client_id = format!("{}-StreamThread-{}", self.application_id, number + 1);
+        }
         let instance =
             config.group_instance_id.or_else(|| self.static_membership.then(|| process_id.to_owned()));
         config.group_instance_id = instance.map(|instance| format!("{instance}-{}", number + 1));

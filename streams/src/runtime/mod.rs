@@ -1,6 +1,7 @@
 //! Runs a topology against a Kafka cluster.
 //!
 //! * `application` is the entry point; `config` holds its settings and `status` its observable state.
+//! * `startup` prepares it, and `deployed` checks its topology against the previous one.
 //! * `topics` resolves and creates the topics, and `assignor` distributes the tasks over the consumer group.
 //! * Each `thread` runs its share of the tasks (`task`) after `restore` has rebuilt their state.
 //! * `alignment` keeps the tasks at similar event times.
@@ -11,10 +12,12 @@ mod alignment;
 mod application;
 mod assignor;
 mod config;
+mod deployed;
 mod errors;
 mod metrics;
 mod restore;
 mod shared_runtime;
+mod startup;
 mod status;
 mod task;
 mod thread;
@@ -23,7 +26,11 @@ mod topics;
 pub use application::Application;
 pub use assignor::StateHost;
 pub use config::{DeserializationExceptionHandler, KEYS as CONFIG_KEYS, ProcessingGuarantee, StreamsConfig};
-pub use errors::kinds::{StartError, ThreadError};
+pub use deployed::{
+    DeployedApplication, DeployedState, DeployedTopology, DeploymentReadError, StateStorage,
+    TOPOLOGY_CHECK_KEY, topology_topic,
+};
+pub use errors::kinds::{RunError, StartError, ThreadError};
 pub use errors::uncaught::{ThreadFailureHandler, ThreadFailureResponse};
 pub use metrics::node_counts::TopicRecords;
 pub use restore::expired_changelogs::ExpiredChangelog;

@@ -59,6 +59,8 @@ struct Threads {
     all: Vec<Thread>,
     /// Counts of threads that were replaced.
     replaced: TaskMetrics,
+    /// The number of failures of stream threads, whether or not they were replaced.
+    failed: u64,
     failure: Option<Arc<ThreadError>>,
 }
 
@@ -259,6 +261,18 @@ impl Status {
     pub(super) fn note_stopped(&self, thread: usize, metrics: TaskMetrics) {
         self.threads.lock().all[thread].consumer = None;
         self.report(thread, ThreadPhase::Stopped, metrics, RestoreProgress::default());
+    }
+
+    pub(super) fn count_failed_thread(&self) {
+        self.threads.lock().failed += 1;
+    }
+
+    pub(super) fn failed_threads(&self) -> u64 {
+        self.threads.lock().failed
+    }
+
+    pub(super) fn alive_threads(&self) -> usize {
+        self.threads.lock().all.iter().filter(|thread| thread.phase != ThreadPhase::Stopped).count()
     }
 
     /// Records that a failed thread is being replaced.

@@ -8,7 +8,7 @@ use ::serde::Serialize;
 use ::serde::de::DeserializeOwned;
 use tidemill_registry_client::wire::apparent_id;
 
-use super::{Presence, Serde, SerdeError, present};
+use super::{Presence, Serde, SerdeError, StoredFormat, present};
 
 /// The JSON serde of `T`; see [`json`].
 pub struct Json<T> {
@@ -70,6 +70,10 @@ impl<T: Serialize + DeserializeOwned + 'static> Serde<T> for Json<T> {
             )),
             None => invalid::<T>(error),
         })
+    }
+
+    fn stored_format(&self) -> Option<StoredFormat> {
+        Some(StoredFormat::of_type::<T>("JSON"))
     }
 }
 

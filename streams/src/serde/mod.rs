@@ -2,13 +2,14 @@
 //!
 //! `numbers` and `text_and_bytes` implement Kafka's own formats (big-endian numbers, UTF-8). `nullable` maps
 //! null to `None`, `json` handles any serde type, `parsed` any type with `Display` and `FromStr`, `registry`
-//! Avro, Protobuf and JSON Schema, and `windowed` the keys of windowed tables.
+//! Avro, Protobuf and JSON Schema, and `windowed` the keys of windowed tables. `stored_format` names a format.
 
 mod json;
 mod nullable;
 mod numbers;
 mod parsed;
 mod registry;
+mod stored_format;
 mod text_and_bytes;
 mod windowed;
 
@@ -19,7 +20,9 @@ pub(crate) use nullable::NoKey;
 pub use nullable::{Nullable, nullable};
 pub use numbers::{Double, Integer, Long, f64, i32, i64};
 pub use parsed::{Parsed, parsed};
-pub use registry::{Registered, registered};
+pub(crate) use registry::failed as registry_error;
+pub use registry::{Registered, from_registry, registered};
+pub use stored_format::StoredFormat;
 pub use text_and_bytes::{RawBytes, Text, bytes, string};
 pub use windowed::{SessionWindowed, TimeWindowed, session_windowed, time_windowed};
 
@@ -76,6 +79,12 @@ pub trait Serde<T>: Send + Sync + 'static {
     fn partitioning_part<'a>(&self, serialized: &'a [u8]) -> &'a [u8] {
         serialized
     }
+
+    /// Returns the format of the bytes. A start is rejected if that of a store has changed since the last deployment. The
+    /// default, `None`, is compatible with every format.
+    fn stored_format(&self) -> Option<StoredFormat> {
+        None
+    }
 }
 
 impl<T: 'static> Serde<T> for Arc<dyn Serde<T>> {
@@ -101,6 +110,10 @@ impl<T: 'static> Serde<T> for Arc<dyn Serde<T>> {
 
     fn partitioning_part<'a>(&self, serialized: &'a [u8]) -> &'a [u8] {
         self.as_ref().partitioning_part(serialized)
+    }
+
+    fn stored_format(&self) -> Option<StoredFormat> {
+        self.as_ref().stored_format()
     }
 }
 

@@ -1,6 +1,6 @@
 //! Serdes for Kafka's null: `Option<T>` maps it to `None`, and the keyless serde ignores keys.
 
-use super::{Presence, Serde, SerdeError};
+use super::{Presence, Serde, SerdeError, StoredFormat};
 
 /// The serde of `Option<T>`; see [`nullable`].
 #[derive(Debug, Clone, Copy)]
@@ -47,6 +47,10 @@ impl<T, S: Serde<T>> Serde<Option<T>> for Nullable<S> {
 
     fn partitioning_part<'a>(&self, serialized: &'a [u8]) -> &'a [u8] {
         self.0.partitioning_part(serialized)
+    }
+
+    fn stored_format(&self) -> Option<StoredFormat> {
+        self.0.stored_format()
     }
 }
 

@@ -4,7 +4,7 @@
 //! Integer: 4 bytes, two's complement    Long: 8 bytes, two's complement    Double: 8 bytes, IEEE 754
 //! ```
 
-use super::{Presence, Serde, SerdeError, present};
+use super::{Presence, Serde, SerdeError, StoredFormat, present};
 
 macro_rules! big_endian {
     ($(#[$doc:meta])* $serde:ident, $constructor:ident, $number:ident, $width:literal) => {
@@ -32,6 +32,10 @@ macro_rules! big_endian {
                     reason: format!("{} bytes instead of {}", bytes.len(), $width),
                 })?;
                 Ok($number::from_be_bytes(number))
+            }
+
+            fn stored_format(&self) -> Option<StoredFormat> {
+                Some(StoredFormat::new(stringify!($number)))
             }
         }
     };

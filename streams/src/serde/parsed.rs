@@ -5,7 +5,7 @@ use std::io::Write;
 use std::marker::PhantomData;
 use std::str::FromStr;
 
-use super::{Presence, Serde, SerdeError, present};
+use super::{Presence, Serde, SerdeError, StoredFormat, present};
 
 /// The serde of a type with `Display` and `FromStr`; see [`parsed`].
 pub struct Parsed<T> {
@@ -57,5 +57,9 @@ where
         let text = std::str::from_utf8(present(bytes, type_name)?)
             .map_err(|error| SerdeError::Invalid { type_name, reason: error.to_string() })?;
         text.parse::<T>().map_err(|error| SerdeError::Invalid { type_name, reason: error.to_string() })
+    }
+
+    fn stored_format(&self) -> Option<StoredFormat> {
+        super::string().stored_format()
     }
 }

@@ -3,9 +3,13 @@
 use std::any::type_name;
 use std::sync::Arc;
 
-use tidemill_registry_client::{Destination, RecordError, SchemaSerde};
+use ::serde::Serialize;
+use ::serde::de::DeserializeOwned;
+use tidemill_registry_client::{
+    Destination, RecordError, RegistryError, SchemaDefinition, SchemaSerde, SchemaType, SerdeConfig, Side,
+};
 
-use super::{Presence, Serde, SerdeError, present};
+use super::{Presence, Serde, SerdeError, StoredFormat, present};
 
 /// A serde with a registered schema; see [`registered`].
 #[derive(Debug)]
@@ -47,6 +51,32 @@ pub fn registered<T>(serde: SchemaSerde<T>, topic: &str) -> Registered<T> {
     }
 }
 
+/// Like [`registered`], with the latest schema that the registry has for the keys or values of `topic`. The call blocks while
+/// it fetches that schema.
+///
+/// `T` may omit fields if it is only read. To be stored or written, it needs every field that has no default.
+///
+/// ```
+/// use tidemill_registry_client::{SchemaDefinition, SchemaType, SerdeConfig, Side};
+/// use tidemill_streams::serde::{Serde, from_registry};
+///
+/// let config = SerdeConfig::for_url("mock://shop")?;
+/// config.client.register("prices-value", &SchemaDefinition::new(SchemaType::Avro, r#""long""#), false)?;
+/// let prices = from_registry::<i64>(&config, Side::Value, "prices")?;
+/// assert_eq!(prices.deserialize(Some(&[0, 0, 0, 0, 1, 14])), Ok(7));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+///
+/// # Errors
+/// [`RegistryError`] if the subject does not exist or the registry does not respond.
+pub fn from_registry<T: Serialize + DeserializeOwned>(
+    config: &SerdeConfig,
+    side: Side,
+    topic: &str,
+) -> Result<Registered<T>, RegistryError> {
+    Ok(registered(SchemaSerde::latest(config.clone(), side, topic)?, topic))
+}
+
 impl<T> Clone for Registered<T> {
     fn clone(&self) -> Self {
         Self {
@@ -71,9 +101,27 @@ impl<T: 'static> Serde<T> for Registered<T> {
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<T, SerdeError> {
         self.serde.read(present(bytes, type_name::<T>())?).map_err(failed::<T>)
     }
+
+    fn stored_format(&self) -> Option<StoredFormat> {
+        let shape = Some(format!("schema {:08x}", self.serde.schema_hash()));
+        Some(StoredFormat { shape, ..format_of(self.serde.definition()) })
+    }
 }
 
-fn failed<T>(error: RecordError) -> SerdeError {
+/// Protobuf matches fields by number and JSON Schema leaves them to the type, so only Avro's are listed.
+fn format_of(definition: &SchemaDefinition) -> StoredFormat {
+    let mut format = StoredFormat::new(format!("registered {}", definition.schema_type));
+    if definition.schema_type == SchemaType::Avro {
+        let schema: serde_json::Value = serde_json::from_str(&definition.schema).unwrap_or_default();
+        for field in schema["fields"].as_array().into_iter().flatten() {
+            let names = [&field["name"]].into_iter().chain(field["aliases"].as_array().into_iter().flatten());
+            format.fields.extend(names.filter_map(|name| name.as_str()).map(str::to_owned));
+        }
+    }
+    format
+}
+
+pub(crate) fn failed<T>(error: RecordError) -> SerdeError {
     match error.is_unavailable() {
         true => SerdeError::unavailable(error),
         false => SerdeError::Invalid { type_name: type_name::<T>(), reason: error.to_string() },

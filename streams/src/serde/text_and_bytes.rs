@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::{Presence, Serde, SerdeError, present};
+use super::{Presence, Serde, SerdeError, StoredFormat, present};
 
 /// The serde of `String`; see [`string`].
 #[derive(Debug, Clone, Copy, Default)]
@@ -25,6 +25,10 @@ impl Serde<String> for Text {
         std::str::from_utf8(present(bytes, TYPE_NAME)?)
             .map(str::to_owned)
             .map_err(|error| SerdeError::Invalid { type_name: TYPE_NAME, reason: error.to_string() })
+    }
+
+    fn stored_format(&self) -> Option<StoredFormat> {
+        Some(StoredFormat::new("string"))
     }
 }
 

@@ -9,7 +9,7 @@
 
 use std::time::Duration;
 
-use super::{Presence, Serde, SerdeError, present};
+use super::{Presence, Serde, SerdeError, StoredFormat, present};
 use crate::windows::{Window, Windowed, saturating_ms};
 
 const START_BYTES: usize = size_of::<i64>();
@@ -79,6 +79,10 @@ impl<K, S: Serde<K>> Serde<Windowed<K>> for TimeWindowed<S> {
         let key = serialized.get(..serialized.len().saturating_sub(START_BYTES)).unwrap_or_default();
         self.key.partitioning_part(key)
     }
+
+    fn stored_format(&self) -> Option<StoredFormat> {
+        Some(self.key.stored_format()?.in_windows(&format!("windows of {} ms", self.size_ms)))
+    }
 }
 
 /// The serde of [`Windowed`] keys of sessions; see [`session_windowed`].
@@ -143,6 +147,10 @@ impl<K, S: Serde<K>> Serde<Windowed<K>> for SessionWindowed<S> {
     fn partitioning_part<'a>(&self, serialized: &'a [u8]) -> &'a [u8] {
         let key = serialized.get(..serialized.len().saturating_sub(2 * START_BYTES)).unwrap_or_default();
         self.key.partitioning_part(key)
+    }
+
+    fn stored_format(&self) -> Option<StoredFormat> {
+        Some(self.key.stored_format()?.in_windows("sessions"))
     }
 }
 

@@ -56,7 +56,9 @@ pub(crate) use custom_store::CustomStateStore;
 pub(crate) use directory::{StateDirectory, TaskDirectory};
 pub(crate) use lazy_database::LazyDatabase;
 pub(crate) use memory_store::MemoryBackend;
-pub(crate) use query::{KeySpan, PublishedStaleStores, PublishedState, PublishedStore, StoreReader, Views};
+pub(crate) use query::{
+    KeyRange, KeySpan, PublishedStaleStores, PublishedState, PublishedStore, StoreReader, Views,
+};
 pub(crate) use rocksdb_store::RocksDbBackend;
 pub(crate) use row::{RowFormat, RowTime};
 pub(crate) use series_store::{DueRow, SeriesStore, WindowUpdates};

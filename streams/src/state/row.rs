@@ -40,7 +40,7 @@ impl RowFormat {
     }
 
     /// Appends the bytes of `row`, which follow those of the key.
-    pub(super) fn write(self, row: RowTime, output: &mut Vec<u8>) {
+    pub(crate) fn write(self, row: RowTime, output: &mut Vec<u8>) {
         output.extend_from_slice(&row.0.to_be_bytes());
         match self {
             // Sequence numbers wrap before they would be negative.

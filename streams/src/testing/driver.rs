@@ -13,6 +13,7 @@ use bytes::Bytes;
 use tidemill_client::TopicPartition;
 use tidemill_environment::{Clock, ManualClock, Now, Random, SeededRandom};
 
+use super::initial_state::TestState;
 use super::topics::{TestInputTopic, TestOutputTopic};
 use crate::operator::TaskError;
 use crate::operator::{
@@ -154,10 +155,22 @@ impl TopologyTestDriver {
     /// # Errors
     /// [`TestDriverError::State`] if a store cannot be opened.
     pub fn with_options(topology: &Topology, options: TestDriverOptions) -> Result<Self, TestDriverError> {
+        Self::with_state(TestState::new(topology), options)
+    }
+
+    /// Creates a driver whose stores start with entries.
+    ///
+    /// # Errors
+    /// [`TestDriverError::State`] if a store cannot be opened.
+    pub fn with_state(initial: TestState, options: TestDriverOptions) -> Result<Self, TestDriverError> {
+        let topology = &initial.topology;
         let published = Arc::new(PublishedState::default());
         let in_memory = |layouts| Ok(Arc::new(MemoryBackend::new(layouts)) as Arc<dyn StateBackend>);
         let undecodable = Undecodable::default();
         let globals = GlobalTables::new(topology, &options.application_id, undecodable, in_memory)?;
+        for (_, store) in topology.stores().iter().zip(&initial.stores).filter(|(spec, _)| spec.is_global) {
+            globals.backend().apply(&store.changes, &[])?;
+        }
         globals.publish(&published);
         let failure_handlers = FailureHandlers {
             processing: options.processing_exceptions.clone(),
@@ -168,7 +181,11 @@ impl TopologyTestDriver {
         let with_tasks = topology.sub_topologies().iter().enumerate().filter(|(_, part)| !part.is_global);
         for (number, sub_topology) in with_tasks {
             let id = TaskId { sub_topology: number, partition: 0 };
-            let state = TaskState::open(topology, id, StateLocation::Memory)?;
+            let mut state = TaskState::open(topology, id, StateLocation::Memory)?;
+            for index in &sub_topology.stores {
+                let store = &initial.stores[*index];
+                state.restore(*index, &store.changes, 0, store.times)?;
+            }
             let task_options = TaskOptions {
                 application_id: &options.application_id,
                 emission: options.emission,

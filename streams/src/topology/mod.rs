@@ -3,12 +3,13 @@
 //! The DSL adds `node`s to the mutable `graph`. Building it yields the immutable `plan`, split by
 //! `sub_topology`, or an `error`. `describe` prints it like Kafka Streams (with `java_order`), and `mermaid`
 //! draws it. `optimization` selects the topology optimizations, and `topic_pattern` resolves pattern
-//! subscriptions.
+//! subscriptions. `lineage` follows records through repartition topics.
 
 mod describe;
 mod error;
 mod graph;
 mod java_order;
+mod lineage;
 mod mermaid;
 mod node;
 mod optimization;
@@ -21,6 +22,8 @@ pub use optimization::Optimization;
 pub use plan::Topology;
 
 pub(crate) use graph::TopologyGraph;
-pub(crate) use node::{NodeRole, NodeSetup, SourceChangelog, SourceRow, StoreFactory, StoreSpec, TopicName};
+pub(crate) use node::{
+    NodeRole, NodeSetup, RecordFormats, SourceChangelog, SourceRow, StoreFactory, StoreSpec, TopicName,
+};
 pub(crate) use sub_topology::SubTopology;
 pub(crate) use topic_pattern::TopicPattern;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use super::TopicPattern;
 use crate::operator::{PartitionQueue, QueueError, RunProcessor, SourceRecord};
+use crate::serde::StoredFormat;
 use crate::state::{Emission, OldValues, StateStore, StoreKind, StoreSerdes, StoreSetup};
 
 /// A topic name, before the `application.id` prefix is applied.
@@ -53,6 +54,13 @@ pub(crate) type ProcessorFactory = Arc<dyn Fn(&NodeSetup<'_>) -> Box<dyn RunProc
 /// Makes one task's store.
 pub(crate) type StoreFactory = Arc<dyn Fn(StoreSetup) -> Box<dyn StateStore> + Send + Sync>;
 
+/// The formats of the keys and values of a store or source.
+#[derive(Clone)]
+pub(crate) struct RecordFormats {
+    pub(crate) key: Option<StoredFormat>,
+    pub(crate) value: Option<StoredFormat>,
+}
+
 /// The kind of a node: source, processor or sink.
 #[derive(Clone)]
 pub(crate) enum NodeRole {
@@ -66,6 +74,8 @@ pub(crate) enum NodeRole {
         queue: QueueFactory,
         /// The types of its records.
         types: TypeId,
+        /// The formats of its records.
+        formats: Box<RecordFormats>,
     },
     /// Transforms runs of records.
     Processor {
@@ -185,6 +195,12 @@ pub(crate) struct StoreSpec {
     pub(crate) serdes: Arc<dyn Any + Send + Sync>,
     /// For window stores, the size of the windows in milliseconds.
     pub(crate) window_size_ms: Option<i64>,
+    /// For tumbling and hopping windows, the time between their starts in milliseconds.
+    pub(crate) window_advance_ms: Option<i64>,
+    /// Whether the user's processors use it, any of which may write it.
+    pub(crate) is_for_processors: bool,
+    /// The formats of its serdes.
+    pub(crate) formats: RecordFormats,
 }
 
 impl StoreSpec {
@@ -208,7 +224,10 @@ impl StoreSpec {
             is_global: false,
             is_processed: false,
             factory: Arc::new(move |setup| Box::new(make(setup, factory_serdes.clone()))),
+            formats: RecordFormats { key: serdes.key.stored_format(), value: serdes.value.stored_format() },
             serdes: Arc::new(serdes),
+            window_advance_ms: None,
+            is_for_processors: false,
             window_size_ms: None,
         }
     }

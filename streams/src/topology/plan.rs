@@ -222,7 +222,8 @@ impl Topology {
         Ok(ReadOnlyVersionedStore(StoreReader::new(name, state, serdes)))
     }
 
-    fn store_serdes<K: Data, V: Data>(
+    /// Returns the serdes and the definition of a store. `kind` describes the kinds that `of_kind` accepts.
+    pub(crate) fn store_serdes<K: Data, V: Data>(
         &self,
         name: &str,
         kind: &'static str,

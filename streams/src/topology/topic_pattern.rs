@@ -89,8 +89,11 @@ impl Topology {
         }
         let matches_it = |node: &Node| node.role.pattern().is_some_and(|pattern| pattern.matches(topic));
         let mut matching = (0..self.nodes().len()).filter(|source| matches_it(&self.nodes()[*source]));
+        // The topology's record and the backup of the offsets have such names too.
+        let is_own =
+            topic.starts_with(&format!("{application_id}-tidemill-")) && topic.ends_with("-changelog");
         let is_changelog =
-            || self.stores().iter().any(|store| store.changelog_topic(application_id) == topic);
+            || is_own || self.stores().iter().any(|store| store.changelog_topic(application_id) == topic);
         match (matching.next(), matching.next()) {
             (Some(_), _) if is_changelog() => Ok(None),
             (_, Some(_)) => Err(TopologyError::TopicReadTwice { topic: topic.to_owned() }),

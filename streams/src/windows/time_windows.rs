@@ -38,6 +38,10 @@ impl TimeWindows {
         Self { grace_ms: saturating_ms(grace), ..self }
     }
 
+    pub(crate) fn advance_ms(&self) -> i64 {
+        self.advance_ms
+    }
+
     /// Starts a window every `advance`, which is clamped to between one millisecond and the size.
     #[must_use]
     pub fn advance_by(self, advance: Duration) -> Self {

@@ -47,3 +47,22 @@ fn every_method_of_kafka_streams_is_in_the_guide() {
     }
     assert_eq!(missing(&sections), [] as [&str; 0], "not in src/guide.md");
 }
+
+#[test]
+fn the_guide_names_only_items_that_exist() {
+    fn sources(directory: &std::path::Path) -> String {
+        let paths = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+        let code = paths.filter(|path| path.extension().is_none_or(|extension| extension == "rs"));
+        code.map(|path| if path.is_dir() { sources(&path) } else { std::fs::read_to_string(path).unwrap() })
+            .collect()
+    }
+    let code = sources(&std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("src"));
+    let guide = read("src/guide.md");
+    assert!(!guide.contains("](crate::"), "such a link works only in rustdoc");
+    for path in regex::Regex::new(r"`(?:[A-Z]\w+|serde)::(\w+)`").unwrap().captures_iter(&guide) {
+        let item = &path[1];
+        let declarations =
+            [format!("fn {item}("), format!("fn {item}<"), format!("pub {item}:"), format!("trait {item}<")];
+        assert!(declarations.iter().any(|declaration| code.contains(declaration)), "{}", &path[0]);
+    }
+}

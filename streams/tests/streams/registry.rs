@@ -6,8 +6,10 @@ use serde::{Deserialize, Serialize};
 use tidemill_client::{Producer, ProducerConfig, ProducerRecord, Serializer};
 use tidemill_registry::{Registry, RegistryConfig};
 use tidemill_registry_client::{SchemaDefinition, SchemaSerde, SchemaType, SerdeConfig, Side};
-use tidemill_streams::serde::{nullable, registered, string};
-use tidemill_streams::{ApplicationState, Consumed, Materialized, Produced, StreamsBuilder};
+use tidemill_streams::serde::{bytes, from_registry, nullable, registered, string};
+use tidemill_streams::{
+    ApplicationState, Consumed, Materialized, Produced, StreamsBuilder, TopologyTestDriver,
+};
 use tidemill_testkit::{TIMEOUT, wait_for};
 
 use crate::cluster::Cluster;
@@ -120,4 +122,24 @@ fn readers_keep_the_producers_key_ids_and_subjects() {
     wait_for("every order is joined", joined, |count| *count == ROWS);
     let versions = |subject| config.client.versions(subject, false).unwrap().len();
     assert_eq!(["items-key", "items-value", "joined-value"].map(versions), [1, 1, 2]);
+}
+
+#[test]
+fn an_avro_topology_runs_on_the_driver_with_a_mock_registry() {
+    let config = SerdeConfig::for_url("mock://orders").unwrap();
+    assert!(from_registry::<Order>(&config, Side::Value, "orders").unwrap_err().is_not_found());
+    let producer = serde("mock://orders", r#",{"name":"note","type":"string","default":""}"#);
+    let order = Order { item: "tea".to_owned(), note: "green".to_owned() };
+    let written = producer.serialize("orders", &order).unwrap().unwrap();
+
+    let builder = StreamsBuilder::new();
+    let orders = from_registry::<Order>(&config, Side::Value, "orders").unwrap();
+    drop(builder.table("orders", Consumed::with(string(), orders), Materialized::named("latest")));
+    let driver = TopologyTestDriver::new(&builder.build().unwrap()).unwrap();
+    driver.input_topic("orders", string(), bytes()).pipe("k".to_owned(), written, 1).unwrap();
+    let stored = driver.key_value_store::<String, Order>("latest").unwrap().get(&"k".to_owned()).unwrap();
+    assert_eq!(stored.unwrap().value.note, "green");
+    assert_eq!(config.client.subjects(false).unwrap(), ["orders-value"]);
+    assert_eq!(config.client.versions("orders-value", false).unwrap(), [1]);
+    assert!(SerdeConfig::for_url("mock://other").unwrap().client.subjects(false).unwrap().is_empty());
 }

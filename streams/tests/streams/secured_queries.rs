@@ -43,6 +43,20 @@ fn start_instance(kafka: &Properties, store: &str, state_dir: &str) -> (Applicat
     (application, server)
 }
 
+/// Serves the query router in a server of the application, and returns its URL.
+async fn mount(application: &Application, has_addresses: bool) -> String {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let routes = axum::Router::new().nest("/streams", application.query_router(address).await.unwrap());
+    if has_addresses {
+        let service = routes.into_make_service_with_connect_info::<std::net::SocketAddr>();
+        tokio::spawn(axum::serve(listener, service).into_future());
+    } else {
+        tokio::spawn(axum::serve(listener, routes).into_future());
+    }
+    format!("http://{address}/streams")
+}
+
 /// Creates the input, and lets `ann` read the store.
 fn prepare(kafka: &Properties) {
     let admin = Admin::connect(AdminConfig::from_properties(kafka).unwrap()).unwrap().blocking();
@@ -89,6 +103,10 @@ fn each_route_is_authorized_as_its_caller_on_any_instance() {
     let counts = application.shared_key_value_store::<String, i64>("counts").unwrap();
     let found = || KEYS.iter().filter(|key| matches!(counts.get(&(**key).to_owned()), Ok(Some(_)))).count();
     wait_for("the application finds every key", found, |found| *found == KEYS.len());
+    assert_eq!(wait_for("a range", || counts.all(99).ok(), Option::is_some).unwrap().len(), KEYS.len());
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let [mounted, without_addresses] =
+        [true, false].map(|has_addresses| runtime.block_on(mount(application, has_addresses)));
     let trust = with(&Properties::new(), &[("ssl.ca.location", &store)]);
     let client = Client::new(Timeouts::default()).with_tls(TlsKeys(&trust)).unwrap();
     for (credentials, of_store, of_others) in [
@@ -111,6 +129,12 @@ fn each_route_is_authorized_as_its_caller_on_any_instance() {
             [of_store; KEYS.len()],
             "{credentials:?}"
         );
+        let range = format!("/stores/counts/range?partition={}", application.open_partitions("counts")[0]);
+        assert_eq!(status(&range), of_store, "{credentials:?}");
+        let of_router = |url: &str| client.request(Method::GET, url).send().unwrap().status.as_u16();
+        assert_eq!(of_router(&format!("{mounted}{range}")), of_store, "{credentials:?}");
+        assert_eq!(of_router(&format!("{mounted}/hosts")), of_others, "{credentials:?}");
+        assert_eq!(of_router(&format!("{without_addresses}/hosts")), 500);
         assert_eq!(["/hosts", "/metrics"].map(status), [of_others; 2], "{credentials:?}");
     }
 }

@@ -66,7 +66,10 @@ fn a_table_is_restored_from_its_topic_as_far_as_that_was_processed() {
     wait_for("the level that came meanwhile", || kept(&application), |kept| *kept == latest);
     assert_eq!(application.metrics().processed_records, 1, "the others were restored");
     let topics = cluster.admin().list_topics().unwrap();
-    assert!(topics.iter().all(|topic| !topic.name.ends_with("-changelog")), "{topics:?}");
+    assert!(
+        topics.iter().all(|topic| !topic.name.ends_with("-changelog") || topic.name.contains("-topology-")),
+        "{topics:?}"
+    );
 }
 
 #[test]

@@ -79,6 +79,8 @@ pub(crate) fn streams_config(
             .inspect(|expected| tracing::warn!(application_id, "{name} is ignored: expected {expected}"))
             .is_none()
     });
+    // The server checks a replaced query itself.
+    all.entry(tidemill_streams::TOPOLOGY_CHECK_KEY.to_owned()).or_insert_with(|| "off".to_owned());
     // Inserted last so that it cannot be overridden: cleanup deletes topics and groups by this name.
     all.insert("application.id".to_owned(), application_id);
     let mut config = StreamsConfig::from_properties(&all)?;

@@ -139,7 +139,16 @@ pub(super) fn session_store_setup<K, A>(
     let kind = StoreKind::Session { retention_ms };
     // A session closes only after both the gap and the grace period.
     let grace_ms = windows.closes_after_ms();
-    WindowStoreSetup { name, kind, size_ms: None, grace_ms, materialized, key, emits_on_close }
+    WindowStoreSetup {
+        name,
+        kind,
+        size_ms: None,
+        advance_ms: None,
+        grace_ms,
+        materialized,
+        key,
+        emits_on_close,
+    }
 }
 
 /// Returns the serde of the table's keys.

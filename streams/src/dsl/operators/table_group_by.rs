@@ -19,7 +19,7 @@ use crate::dsl::{Grouped, KTable, Materialized};
 use crate::operator::ProcessError;
 use crate::operator::{Operator, OperatorContext};
 use crate::record::{Change, Data, MapTypes, Record};
-use crate::serde::{self, Presence, Serde, SerdeError};
+use crate::serde::{self, Presence, Serde, SerdeError, StoredFormat};
 use crate::state::{Row, StoreSerdes, TableStore};
 use crate::topology::{TopicName, TopologyError};
 
@@ -406,6 +406,10 @@ impl<V: Data> Serde<Change<V>> for ChangeSerde<V> {
             }
         };
         Ok(Change::new(new, old))
+    }
+
+    fn stored_format(&self) -> Option<StoredFormat> {
+        self.0.stored_format()
     }
 }
 

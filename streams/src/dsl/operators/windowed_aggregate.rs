@@ -135,7 +135,20 @@ pub(super) fn time_store_setup<K, A>(
     };
     let retention_ms = materialized.retention_ms.unwrap_or(0).max(least_ms);
     let kind = StoreKind::Window { retention_ms };
-    WindowStoreSetup { name, kind, size_ms: Some(size_ms), grace_ms, materialized, key, emits_on_close }
+    let advance_ms = match windows {
+        TimeOrSliding::Time(windows) => Some(windows.advance_ms()),
+        TimeOrSliding::Sliding(_) => None,
+    };
+    WindowStoreSetup {
+        name,
+        kind,
+        size_ms: Some(size_ms),
+        advance_ms,
+        grace_ms,
+        materialized,
+        key,
+        emits_on_close,
+    }
 }
 
 /// Creates the role of a node that aggregates records into the windows of `storage`.

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tidemill_client::{
     AdminError, BatchError, CommitError, ConfigError, DeliveryError, OffsetError, PollError, SendError,
@@ -50,7 +51,7 @@ pub enum StartError {
         /// The names.
         names: Vec<String>,
     },
-    /// An existing internal topic has the wrong partition count or cleanup policy.
+    /// An existing internal topic has the wrong partition count or cleanup policy, or its data would be misread.
     #[error("internal topic {topic} does not match this topology: {mismatch}{}", advice_for(mismatch))]
     InternalTopic {
         /// The topic.
@@ -126,6 +127,18 @@ impl Recoverable for StartError {
             | Self::Global(_) => Recovery::Fatal,
         }
     }
+}
+
+/// Why [`Application::run`](crate::Application::run) did not end with a clean close.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum RunError {
+    /// A thread failed, and with it the application.
+    #[error(transparent)]
+    Failed(Arc<ThreadError>),
+    /// The threads were still closing after this time.
+    #[error("the application did not close within {0:?}; its next start repeats the uncommitted work")]
+    CloseTimeout(Duration),
 }
 
 /// The error that stopped a stream thread.

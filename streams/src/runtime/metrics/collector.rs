@@ -5,23 +5,30 @@ use std::fmt;
 use std::sync::Arc;
 
 use prometheus_client::encoding::{EncodeLabelSet, text};
-use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::counter::{ConstCounter, Counter};
 use prometheus_client::metrics::family::Family;
-use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
 use prometheus_client::registry::Registry;
 
+use super::latencies::Latencies;
 use super::node_counts::AllNodeCounts;
-use crate::runtime::status::Status;
+use crate::runtime::status::{ApplicationState, Status};
 use crate::state::PublishedState;
 use crate::topology::Topology;
 
-/// Collects the thread, processor node and store metrics of one application.
+/// Collects the client, thread, processor node and store metrics of one application.
 pub(crate) struct MetricsCollector {
     pub(crate) application_id: String,
     pub(crate) topology: Topology,
     pub(crate) node_counts: Arc<AllNodeCounts>,
+    pub(crate) latencies: Latencies,
     pub(crate) status: Arc<Status>,
     pub(crate) published: Arc<PublishedState>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct StateLabels {
+    state: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -52,12 +59,42 @@ impl MetricsCollector {
     /// Never fails, because writing to a string cannot fail.
     pub(crate) fn render(&self) -> Result<String, fmt::Error> {
         let mut registry = Registry::with_prefix("kafka_streams");
+        let application_id = ("application_id".into(), self.application_id.clone().into());
+        self.client(registry.sub_registry_with_label(application_id));
         self.threads(&mut registry);
         self.nodes(&mut registry);
         self.stores(&mut registry);
         let mut text = String::new();
         text::encode(&mut text, &registry)?;
         Ok(text)
+    }
+
+    fn client(&self, registry: &mut Registry) {
+        use ApplicationState::{Failed, Running, Starting, Stopped, Stopping};
+        let current = self.status.state();
+        let states = Family::<StateLabels, Gauge>::default();
+        for state in [Starting, Running, Stopping, Stopped, Failed] {
+            let labels = StateLabels { state: format!("{state:?}").to_lowercase() };
+            states.get_or_create(&labels).set(i64::from(state == current));
+        }
+        registry.register("client_state", "1 for the current state of the application", states);
+        let is_failing = ConstGauge::new(i64::from(self.status.is_failing()));
+        registry.register(
+            "client_failing",
+            "1 during an outage, and until a replaced thread commits",
+            is_failing,
+        );
+        let alive = ConstGauge::new(i64::try_from(self.status.alive_threads()).unwrap_or(i64::MAX));
+        registry.register("alive_stream_threads", "Stream threads that have not stopped", alive);
+        let failed = ConstCounter::new(self.status.failed_threads());
+        registry.register(
+            "failed_stream_threads",
+            "Failures of stream threads, also of replaced ones",
+            failed,
+        );
+        let Latencies { process, commit } = self.latencies.clone();
+        registry.register("process_latency_seconds", "Time of a task for one batch of records", process);
+        registry.register("commit_latency_seconds", "Time of a thread for one commit", commit);
     }
 
     fn threads(&self, registry: &mut Registry) {

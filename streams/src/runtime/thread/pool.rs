@@ -18,6 +18,7 @@ use super::tasks::ThreadTasks;
 use super::waiting::caught;
 use crate::runtime::assignor::{GroupView, Inbox, TaskAssignor};
 use crate::runtime::config::StreamsConfig;
+use crate::runtime::deployed::note_closed_member;
 use crate::runtime::errors::kinds::{StartError, ThreadError};
 use crate::runtime::errors::uncaught::ThreadFailureResponse;
 use crate::runtime::restore::changelogs::Changelogs;
@@ -103,11 +104,16 @@ impl StreamThreads {
         loop {
             let started = self.context.clock.now().monotonic;
             let failure = match caught(thread.run().instrument(span.clone())).await {
-                Ok(Ok(())) => break,
+                Ok(Ok(Some(member))) if self.context.has_topology_topic => {
+                    note_closed_member(&self.config, &member.member_id);
+                    break;
+                }
+                Ok(Ok(_)) => break,
                 Ok(Err(error)) => error,
                 Err(_) => ThreadError::Panicked,
             };
             tracing::error!(thread = number, error = %failure, "stream thread failed");
+            status.count_failed_thread();
             let after_refusal = failure.is_refused_record();
             if thread.has_committed() {
                 timing_out_since = None;

@@ -84,7 +84,11 @@ impl Scheduler {
                 self.alignment.note_processed(id.sub_topology);
             }
             let before = std::mem::replace(&mut now, self.context.clock.now().monotonic);
-            self.paces.entry(id.sub_topology).or_default().note(served.records, now.saturating_sub(before));
+            let took = now.saturating_sub(before);
+            self.paces.entry(id.sub_topology).or_default().note(served.records, took);
+            if served.records > 0 {
+                self.context.latencies.process.observe(took.as_secs_f64());
+            }
             if now.saturating_sub(began) >= time_left {
                 break;
             }

@@ -11,6 +11,7 @@ use crate::operator::failure_handlers::FailureHandlers;
 use crate::runtime::alignment::AlignmentPlan;
 use crate::runtime::assignor::StandbyRules;
 use crate::runtime::errors::undecodable::Undecodable;
+use crate::runtime::metrics::latencies::Latencies;
 use crate::runtime::metrics::node_counts::AllNodeCounts;
 use crate::runtime::status::Status;
 use crate::runtime::task::global_tables::GlobalTables;
@@ -34,6 +35,9 @@ pub(crate) struct SharedTaskContext {
     pub(crate) memory: StateMemory,
     pub(crate) published: Arc<PublishedState>,
     pub(crate) node_counts: Arc<AllNodeCounts>,
+    pub(crate) latencies: Latencies,
+    /// Whether the topology is recorded on the cluster.
+    pub(crate) has_topology_topic: bool,
     pub(crate) sources: Arc<SourceTopics>,
     /// The source topics that the application writes itself.
     pub(crate) repartition_topics: BTreeSet<String>,

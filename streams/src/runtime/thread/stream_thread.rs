@@ -147,11 +147,11 @@ impl StreamThread {
         }
     }
 
-    /// Runs until the application stops, then commits, closes and leaves the group.
+    /// Runs until the application stops, then commits and closes. Returns the static member that remains in the group.
     ///
     /// # Errors
     /// [`ThreadError`] on any failure; uncommitted work is then discarded.
-    pub(crate) async fn run(&mut self) -> Result<(), ThreadError> {
+    pub(crate) async fn run(&mut self) -> Result<Option<ConsumerGroupMetadata>, ThreadError> {
         self.options.status.watch(self.options.number, Consumer::clone(&self.consumer));
         self.owned.with_tasks(ThreadTasks::register)?;
         let listener: Arc<dyn RebalanceListener> = Arc::clone(&self.owned) as _;
@@ -170,8 +170,10 @@ impl StreamThread {
             }
         }
         self.owned.with_tasks(|tasks| tasks.close(&self.consumer))?;
-        self.leave(status.leaves_group(number));
-        Ok(())
+        let leaves_group = status.leaves_group(number);
+        let remaining = self.static_member().filter(|_| !leaves_group);
+        self.leave(leaves_group);
+        Ok(remaining)
     }
 
     /// Returns the identity with which the thread has last joined its group, if it is a static member.

@@ -25,7 +25,7 @@ const MAX_METADATA_POLLS: u32 = 100;
 const MAX_SOURCE_METADATA_POLLS: u32 = 20;
 const METADATA_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The segment size of repartition topics in Kafka Streams. Some services allow no smaller one.
-pub(super) const SMALL_SEGMENT_BYTES: &str = "52428800";
+pub(crate) const SMALL_SEGMENT_BYTES: &str = "52428800";
 
 /// A planned repartition or changelog topic.
 #[derive(Debug, Clone, PartialEq, Eq)]

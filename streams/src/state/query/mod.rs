@@ -59,6 +59,14 @@ pub(crate) struct KeySpan<'a> {
     pub(crate) limit: usize,
 }
 
+/// The rows with `min <= serialized key < end`, at most `limit`.
+#[derive(Debug, Clone)]
+pub(crate) struct KeyRange {
+    pub(crate) min: Vec<u8>,
+    pub(crate) end: Option<Vec<u8>>,
+    pub(crate) limit: usize,
+}
+
 /// One partition of a store that is open in this process.
 pub(crate) struct PublishedStore {
     /// The store's position in the topology's list.
@@ -181,6 +189,40 @@ impl PublishedState {
             ControlFlow::Continue(())
         })?;
         Ok(rows)
+    }
+
+    /// Passes the first keys of a range in one partition to `accept`, with their stored values. Returns the next key, if the
+    /// limit or the size of a response ends the page before the range.
+    ///
+    /// # Errors
+    /// As [`get`](Self::get).
+    pub(crate) fn page(
+        &self,
+        name: &str,
+        partition: i32,
+        range: &KeyRange,
+        mut accept: impl FnMut(&[u8], &[u8]),
+    ) -> Result<Option<Vec<u8>>, StateError> {
+        let mut next = None;
+        let mut count = 0;
+        let mut size_bytes = 0;
+        self.each(name, Some(partition), false, |_, store| {
+            if range.end.as_ref().is_some_and(|end| *end <= range.min) {
+                return Ok(ControlFlow::Break(()));
+            }
+            store.backend.scan(store.index, &range.min, range.end.as_deref(), &mut |key, stored| {
+                if count >= range.limit || size_bytes >= MAX_RESPONSE_BYTES {
+                    next = Some(key.to_vec());
+                    return ControlFlow::Break(());
+                }
+                count += 1;
+                size_bytes += key.len() + stored.len();
+                accept(key, stored);
+                ControlFlow::Continue(())
+            })?;
+            Ok(ControlFlow::Break(()))
+        })?;
+        Ok(next)
     }
 
     /// Calls `read` for each open partition of a store, or only for `partition`, until it breaks. Stale

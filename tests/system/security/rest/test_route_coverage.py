@@ -7,7 +7,7 @@ from system.security.rest import connect_cases, sql_cases
 from system.support.files import ROOT
 
 # Only an application can start a query server, so streams/tests/streams/secured_queries.rs covers these.
-STREAMS_ROUTES = {"GET /stores/{store}/{form}/{key}", "GET /hosts", "GET /metrics"}
+STREAMS_ROUTES = {"GET /stores/{store}/{form}/{key}", "GET /stores/{store}/range", "GET /hosts", "GET /metrics"}
 METHOD = re.compile(r"\b(get|post|put|patch|delete|head|options|trace|connect|any)\(")
 
 

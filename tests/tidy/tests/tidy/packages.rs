@@ -38,7 +38,14 @@ const ALLOWED: [(&str, &[&str]); 32] = [
     ("tidemill-converters", &["tidemill-schemas", "tidemill-connect-api"]),
     (
         "tidemill-streams",
-        &["tidemill-client", "tidemill-http", "tidemill-http-server", "tidemill-registry-client"],
+        &[
+            "tidemill-client",
+            "tidemill-http",
+            "tidemill-http-server",
+            "tidemill-registry-client",
+            "tidemill-connect-api",
+            "tidemill-converters",
+        ],
     ),
     ("tidemill-connect-api", &[]),
     ("tidemill-date-format", &[]),

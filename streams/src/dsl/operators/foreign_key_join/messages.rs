@@ -11,7 +11,7 @@
 use std::sync::Arc;
 
 use crate::record::Data;
-use crate::serde::{Presence, Serde, SerdeError};
+use crate::serde::{Presence, Serde, SerdeError, StoredFormat};
 
 const SUBSCRIPTION_VERSION: u8 = 1;
 const RESPONSE_VERSION: u8 = 0;
@@ -106,6 +106,10 @@ impl<K: Data> Serde<Subscription<K>> for SubscriptionSerde<K> {
         let (hash, instruction, key, partition) = read().ok_or_else(|| unknown(TYPE_NAME))?;
         Ok(Subscription { hash, instruction, key: self.0.deserialize(Some(key))?, partition })
     }
+
+    fn stored_format(&self) -> Option<StoredFormat> {
+        self.0.stored_format()
+    }
 }
 
 /// The serde of responses.
@@ -131,6 +135,10 @@ impl<VO: Data> Serde<Response<VO>> for ResponseSerde<VO> {
         let (hash, value) = read().ok_or_else(|| unknown(TYPE_NAME))?;
         let value = if value.is_empty() { None } else { Some(self.0.deserialize(Some(value))?) };
         Ok(Response { hash, value, partition: 0 })
+    }
+
+    fn stored_format(&self) -> Option<StoredFormat> {
+        self.0.stored_format()
     }
 }
 

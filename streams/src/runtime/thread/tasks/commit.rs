@@ -44,6 +44,7 @@ impl ThreadTasks {
         start_offsets: Offsets,
         consumer: &BlockingConsumer,
     ) -> Result<bool, ThreadError> {
+        let began = self.context.clock.now().monotonic;
         let mut prepared: Vec<SentTask> = Vec::new();
         let mut offsets = BTreeMap::new();
         for (id, task) in self.running.iter_mut().filter(|(_, task)| task.needs_commit()) {
@@ -75,6 +76,8 @@ impl ThreadTasks {
             self.committed.extend(next);
         }
         self.undone = 0;
+        let took = self.context.clock.now().monotonic.saturating_sub(began);
+        self.context.latencies.commit.observe(took.as_secs_f64());
         let overlay_limit_bytes = self.overlay_limit_bytes(prepared.iter().map(|task| &task.commit));
         for SentTask { id, commit, last_changes } in prepared {
             let mut end_offsets = Vec::with_capacity(last_changes.len());

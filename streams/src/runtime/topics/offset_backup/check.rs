@@ -7,10 +7,11 @@ use std::sync::Arc;
 
 use tidemill_client::{BlockingAdmin, ConsumerConfig, IsolationLevel, OffsetSpec};
 
-use super::saved::{SavedOffsets, read_to_end};
+use super::saved::SavedOffsets;
 use super::{OFFSET_BACKUP_KEY, offset_backup_topic, topic_ids};
 use crate::runtime::config::StreamsConfig;
 use crate::runtime::errors::kinds::ThreadError;
+use crate::runtime::topics::reading::read_to_end;
 
 /// Why the state of an application does not fit the backup of its offsets.
 #[derive(Debug, Clone, PartialEq, Eq)]

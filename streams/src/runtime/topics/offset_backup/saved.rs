@@ -8,22 +8,16 @@
 //! The offset of a changelog follows its last record at the time of the commit.
 
 use std::collections::HashMap;
-use std::error::Error;
 use std::ops::ControlFlow;
 use std::sync::Arc;
-use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use tidemill_client::{
-    BlockingAdmin, Consumer, ConsumerConfig, OffsetAndMetadata, OffsetSpec, ProducerRecord, RecordRef,
-    TopicPartition,
-};
+use tidemill_client::{BlockingAdmin, ConsumerConfig, OffsetAndMetadata, ProducerRecord, TopicPartition};
 
 use crate::runtime::errors::kinds::ThreadError;
+use crate::runtime::topics::reading::read_to_end;
 
 const VERSION: u8 = 1;
-/// A read waits for the open transaction of a crashed instance to time out. It fails after this time without records.
-const MAX_IDLE: Duration = Duration::from_secs(60);
 
 /// The value of a backup record.
 #[derive(Serialize, Deserialize)]
@@ -111,24 +105,6 @@ impl SavedOffsets {
         }
         progress
     }
-}
-
-/// Passes the records that a partition has from `offset` on to `visit`, until it breaks.
-pub(super) fn read_to_end(
-    admin: &BlockingAdmin,
-    reader: &ConsumerConfig,
-    partition: &TopicPartition,
-    offset: i64,
-    mut visit: impl FnMut(RecordRef<'_>) -> ControlFlow<()>,
-) -> Result<(), Box<dyn Error>> {
-    let look_up = |spec| admin.partition_offsets([partition.clone()], spec).map(|found| found[partition]);
-    let end = look_up(OffsetSpec::Latest)?;
-    if end <= offset {
-        return Ok(());
-    }
-    let start = offset.max(look_up(OffsetSpec::Earliest)?);
-    let consumer = Consumer::connect(reader.clone())?.blocking();
-    consumer.read_range(partition, start..end, |idle| idle >= MAX_IDLE, |record| Ok(visit(record)))
 }
 
 fn read_error(topic: &str, reason: &str) -> ThreadError {

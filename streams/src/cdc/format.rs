@@ -1,0 +1,149 @@
+//! Decodes the keys and values of a captured topic, as its converter has written them.
+
+use std::any::type_name;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use serde::Deserialize;
+use serde_json::Value as Json;
+use serde_json::value::RawValue;
+use tidemill_connect_api::json::{Payload, read_schema};
+use tidemill_connect_api::{Datum, Schema, Value};
+use tidemill_converters::{Decoder, Options};
+use tidemill_registry_client::{ParsedSchema, RecordError, RegistryClient, SchemaCache, wire};
+
+use crate::serde::{SerdeError, registry_error};
+
+/// The number of schemas whose parsed form a format keeps.
+const MAX_SCHEMAS: usize = 100;
+
+/// The converter with which a connector writes change events; see [`cdc_table`](crate::StreamsBuilder::cdc_table).
+#[derive(Clone)]
+pub struct CdcFormat(Arc<Converter>);
+
+enum Converter {
+    /// The schemas are cached by their text.
+    Json(Mutex<SchemaCache<String, Arc<Schema>>>),
+    SchemalessJson,
+    /// The decoders are cached by the header of a record.
+    Registered(RegistryClient, Mutex<SchemaCache<Vec<u8>, Arc<Decoder>>>),
+}
+
+#[derive(Deserialize)]
+struct Envelope<'a> {
+    #[serde(borrow)]
+    schema: &'a RawValue,
+    payload: Json,
+}
+
+impl CdcFormat {
+    /// `JsonConverter` with schemas, the default of Tidemill's presets.
+    #[must_use]
+    pub fn json() -> Self {
+        Self(Arc::new(Converter::Json(Mutex::new(SchemaCache::new(MAX_SCHEMAS)))))
+    }
+
+    /// `JsonConverter` with `schemas.enable=false`. Columns keep their JSON form: dates and times are numbers, and a decimal
+    /// is base64 unless the connector has `decimal.handling.mode=string`.
+    #[must_use]
+    pub fn schemaless_json() -> Self {
+        Self(Arc::new(Converter::SchemalessJson))
+    }
+
+    /// `AvroConverter`, `ProtobufConverter` or `JsonSchemaConverter`. Each record is read with its own schema.
+    #[must_use]
+    pub fn registered(registry: RegistryClient) -> Self {
+        Self(Arc::new(Converter::Registered(registry, Mutex::new(SchemaCache::new(MAX_SCHEMAS)))))
+    }
+
+    /// Decodes a key or value; an error names `T`.
+    pub(super) fn decode<T>(&self, bytes: &[u8]) -> Result<Datum, SerdeError> {
+        match &*self.0 {
+            Converter::Registered(registry, decoders) => {
+                decode_registered(registry, decoders, bytes).map_err(registry_error::<T>)
+            }
+            _ if wire::apparent_id(bytes).is_some() => {
+                Err(invalid::<T>("the record starts with a schema id; read it with CdcFormat::registered"))
+            }
+            Converter::Json(schemas) => decode_json(schemas, bytes).map_err(invalid::<T>),
+            Converter::SchemalessJson => {
+                Ok(Datum::schemaless(plain_value(serde_json::from_slice(bytes).map_err(invalid::<T>)?)))
+            }
+        }
+    }
+}
+
+pub(super) fn invalid<T>(reason: impl ToString) -> SerdeError {
+    SerdeError::Invalid { type_name: type_name::<T>(), reason: reason.to_string() }
+}
+
+fn decode_json(schemas: &Mutex<SchemaCache<String, Arc<Schema>>>, bytes: &[u8]) -> Result<Datum, String> {
+    let Envelope { schema: text, payload } = serde_json::from_slice(bytes).map_err(|error| {
+        format!("{error}; if the converter has schemas.enable=false, read the topic with CdcFormat::schemaless_json")
+    })?;
+    let reader = Payload::default();
+    let cached = schemas.lock().get(text.get());
+    let schema = match cached {
+        Some(schema) => schema,
+        None => {
+            let json = serde_json::from_str(text.get()).map_err(|error| error.to_string())?;
+            let schema = Arc::new(read_schema(&json, &reader).map_err(|error| error.to_string())?);
+            schemas.lock().insert(text.get().to_owned(), Arc::clone(&schema), text.get().len());
+            schema
+        }
+    };
+    let value = reader.read(&payload, &schema).map_err(|error| error.to_string())?;
+    Ok(Datum::new(schema, value))
+}
+
+fn decode_registered(
+    registry: &RegistryClient,
+    decoders: &Mutex<SchemaCache<Vec<u8>, Arc<Decoder>>>,
+    bytes: &[u8],
+) -> Result<Datum, RecordError> {
+    let (writer, mut payload) = registry.writer_of(bytes, None)?;
+    let mut message = None;
+    if let ParsedSchema::Protobuf(schema) = &writer.schema {
+        let (descriptor, rest) = schema.split(payload)?;
+        message = Some(descriptor.full_name().to_owned());
+        payload = rest;
+    }
+    let header = &bytes[..bytes.len() - payload.len()];
+    let cached = decoders.lock().get(header);
+    let decoder = match cached {
+        Some(decoder) => decoder,
+        None => {
+            let decoder = Arc::new(Decoder::new(&writer.schema, message.as_deref(), exact_options())?);
+            decoders.lock().insert(header.to_vec(), Arc::clone(&decoder), writer.text_bytes);
+            decoder
+        }
+    };
+    Ok(Datum::new(Arc::clone(decoder.schema()), decoder.decode(payload)?))
+}
+
+fn exact_options() -> Options {
+    let mut options = Options::default();
+    options.ignores_defaults = true;
+    options.wrapper_for_nullables = true;
+    options.decimals_as_text = true;
+    options.names_time_units = true;
+    options
+}
+
+/// An integer beyond `i64` becomes a string, which keeps its digits.
+fn plain_value(json: Json) -> Value {
+    match json {
+        Json::Null => Value::Null,
+        Json::Bool(value) => Value::Boolean(value),
+        Json::Number(number) => match (number.as_i64(), number.as_f64()) {
+            (Some(integer), _) => Value::Int64(integer),
+            (None, Some(float)) if number.is_f64() => Value::Float64(float),
+            _ => number.to_string().as_str().into(),
+        },
+        Json::String(text) => text.as_str().into(),
+        Json::Array(elements) => Value::Array(elements.into_iter().map(plain_value).collect()),
+        Json::Object(fields) => Value::Map(
+            fields.into_iter().map(|(name, value)| (name.as_str().into(), plain_value(value))).collect(),
+        ),
+    }
+}

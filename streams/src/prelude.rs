@@ -1,0 +1,12 @@
+//! The names that most applications need: `use tidemill_streams::prelude::*;`.
+//!
+//! It omits the module [`serde`](crate::serde), which would hide the crate of that name, and the serdes `i32`, `i64`, `f64`
+//! and `bytes`. Import those from the module.
+
+pub use crate::serde::{Serde, json, nullable, string};
+pub use crate::{
+    Application, ApplicationState, BufferConfig, CdcFormat, Consumed, EmitStrategy, GlobalKTable, Grouped,
+    JoinWindows, Joined, KStream, KTable, Materialized, ProcessError, Processor, ProcessorContext, Produced,
+    Record, Repartitioned, SessionWindows, SharedKeyValueStore, SlidingWindows, StoreBuilder, StreamJoined,
+    StreamsBuilder, StreamsConfig, TimeWindows, Topology, TopologyError, TopologyTestDriver, Windowed,
+};

@@ -1,0 +1,110 @@
+//! Compares the state of a topology with that of the deployed one. Whether any data exists is left to `check`.
+
+use std::collections::BTreeSet;
+
+use super::description::{DeployedState, DeployedTopology, StateStorage};
+use crate::serde::StoredFormat;
+
+/// How the new topology treats the data of a deployed store or repartition topic.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Change {
+    /// The data would get another meaning. The text states the difference.
+    Misread(String),
+    /// These fields of its values are no longer read.
+    DroppedFields(Vec<String>),
+    /// Its tasks get other ids, and so other directories.
+    Renumbered,
+    /// Nothing reads the data.
+    Orphaned,
+}
+
+/// Returns the change of `old`, which is part of `deployed`.
+pub(super) fn change_of(
+    old: &DeployedState,
+    deployed: &DeployedTopology,
+    topology: &DeployedTopology,
+) -> Option<Change> {
+    let Some(new) = topology.state.iter().find(|new| new.shares_data_with(old)) else {
+        return Some(Change::Orphaned);
+    };
+    let difference = format_difference(old, new)
+        .or_else(|| input_difference(old, new))
+        .or_else(|| shifted_name(old, new, deployed, topology));
+    if let Some(difference) = difference {
+        return Some(Change::Misread(difference));
+    }
+    if old.storage == StateStorage::LocalDisk && old.sub_topology != new.sub_topology {
+        return Some(Change::Renumbered);
+    }
+    let dropped = dropped_fields(old.value.as_ref()?, new.value.as_ref()?);
+    (!dropped.is_empty()).then_some(Change::DroppedFields(dropped))
+}
+
+fn format_difference(old: &DeployedState, new: &DeployedState) -> Option<String> {
+    let differs = |what: &str, old: &str, new: &str| {
+        (old != new).then(|| format!("its {what} changed from {old} to {new}"))
+    };
+    // Both kinds log each key's latest value.
+    let is_table = |state: &DeployedState| matches!(state.kind.as_str(), "key-value" | "versioned");
+    if old.kind != new.kind && !(is_table(old) && is_table(new)) {
+        return differs("kind", &old.kind, &new.kind);
+    }
+    let windows = || differs("windows", old.windows.as_ref()?, new.windows.as_ref()?);
+    // Keys are compared by their bytes, which every field affects.
+    let keys = || differs("keys", &key_text(old.key.as_ref()?), &key_text(new.key.as_ref()?));
+    let values = || differs("values", &old.value.as_ref()?.name, &new.value.as_ref()?.name);
+    windows().or_else(keys).or_else(values)
+}
+
+fn key_text(format: &StoredFormat) -> String {
+    let details = Vec::from_iter(format.shape.iter().chain(&format.fields).map(String::as_str));
+    if details.is_empty() {
+        return format.name.clone();
+    }
+    format!("{} ({})", format.name, details.join(", "))
+}
+
+fn dropped_fields(old: &StoredFormat, new: &StoredFormat) -> Vec<String> {
+    let is_dropped = |field: &&String| !new.fields.is_empty() && !new.fields.contains(field);
+    old.fields.iter().filter(is_dropped).cloned().collect()
+}
+
+/// State that keeps none of its inputs would mix unrelated records. A pattern may match any topic.
+fn input_difference(old: &DeployedState, new: &DeployedState) -> Option<String> {
+    let has_pattern = old.inputs.iter().chain(&new.inputs).any(|input| input.starts_with('/'));
+    (!has_pattern && old.inputs.is_disjoint(&new.inputs))
+        .then(|| format!("it has data from {}, but now reads {}", listed(&old.inputs), listed(&new.inputs)))
+}
+
+/// A generated name has moved to another operator if it feeds none of its outputs, and either another name has taken those
+/// over, or it has taken over those of another name.
+fn shifted_name(
+    old: &DeployedState,
+    new: &DeployedState,
+    deployed: &DeployedTopology,
+    topology: &DeployedTopology,
+) -> Option<String> {
+    if !old.has_generated_name || !old.outputs.is_disjoint(&new.outputs) || old.outputs == new.outputs {
+        return None;
+    }
+    let has_moved = |outputs: &BTreeSet<String>| {
+        let before = names_feeding(deployed, &old.kind, outputs);
+        let after = names_feeding(topology, &old.kind, outputs);
+        !outputs.is_empty() && !before.is_subset(&after) && !after.is_subset(&before)
+    };
+    let outputs = [&old.outputs, &new.outputs].into_iter().find(|outputs| has_moved(outputs))?;
+    Some(format!(
+        "its generated name has moved to another operator: the one that writes {} had the name {}",
+        listed(outputs),
+        listed(&names_feeding(deployed, &old.kind, outputs))
+    ))
+}
+
+fn names_feeding(topology: &DeployedTopology, kind: &str, outputs: &BTreeSet<String>) -> BTreeSet<String> {
+    let feeding = topology.state.iter().filter(|state| state.kind == kind && state.outputs == *outputs);
+    feeding.map(|state| state.name.clone()).collect()
+}
+
+pub(super) fn listed(topics: &BTreeSet<String>) -> String {
+    Vec::from_iter(topics.iter().map(String::as_str)).join(", ")
+}

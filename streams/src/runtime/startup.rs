@@ -1,0 +1,150 @@
+//! The checks and preparations of an application before its threads start.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tidemill_client::BlockingAdmin;
+use tidemill_client::keys::CONNECTION;
+use tidemill_config::{Settings, warn};
+use tidemill_http_server::ServerConfig;
+
+use super::TopicPlan;
+use super::config::StreamsConfig;
+use super::deployed::CheckedTopology;
+use super::errors::kinds::StartError;
+use super::errors::undecodable::Undecodable;
+use super::task::global_tables::GlobalTables;
+use super::topics::guard::TopicGuard;
+use super::topics::sources::SourceTopics;
+use super::topics::{internal, lost_offsets, offset_backup, purge, validation};
+use crate::state::{RocksDbBackend, StateBackend, StateDirectory, StateError, StateMemory, StoreLayout};
+use crate::topology::{NodeRole, Topology};
+
+/// Reads the settings of the query server, which requests to other instances also use.
+pub(super) fn http_config(config: &StreamsConfig) -> Result<ServerConfig, StartError> {
+    let properties = &config.client_properties;
+    let kafka = CONNECTION.select(properties, &["", "admin."]);
+    let http = ServerConfig::read(properties, kafka, ServerConfig::has_key_store(properties))
+        .map_err(StartError::Config)?;
+    http.warnings().iter().for_each(|warning| tidemill_config::warn(warning));
+    let endpoint = config.application_server.as_deref().unwrap_or_default();
+    Ok(http.allowing_host(endpoint.split_once('/').map_or(endpoint, |(address, _)| address)))
+}
+
+/// The topics of an application that is starting.
+pub(super) struct PreparedTopics {
+    pub(super) sources: Arc<SourceTopics>,
+    pub(super) plan: TopicPlan,
+    pub(super) purged_stores: BTreeMap<usize, i64>,
+    pub(super) backup_topic_ids: Option<Arc<offset_backup::TopicIds>>,
+    pub(super) checked: Option<CheckedTopology>,
+}
+
+/// Finds the source topics, and creates or checks the internal ones.
+pub(super) fn prepare_topics(
+    topology: &Topology,
+    config: &StreamsConfig,
+    admin: &BlockingAdmin,
+    settings: &Settings<'_>,
+    guard: Option<&TopicGuard>,
+) -> Result<PreparedTopics, StartError> {
+    let (sources, mut plan) = SourceTopics::look_up(topology, &config.application_id, admin)?;
+    let purged_stores = purge::purged_stores(topology, settings);
+    for store in purged_stores.keys() {
+        plan.mark_purged(&topology.stores()[*store].changelog_topic(&config.application_id));
+    }
+    let checked = CheckedTopology::check(topology, config, admin, settings)?;
+    let mut created_topics = internal::ensure(admin, &plan.internal, config.replication_factor, settings)?;
+    if let Some(checked) = &checked {
+        created_topics.retain(|topic| !checked.adds_topic(topic));
+    }
+    validation::check_source_changelogs(admin, topology)?;
+    let has_offset_backup = offset_backup::prepare(admin, config, settings)?;
+    let internal_topics = topology.internal_topics(&config.application_id);
+    // The owner of a guard makes these checks itself.
+    if guard.is_none() {
+        lost_offsets::check(admin, config, &internal_topics, &created_topics, has_offset_backup);
+    }
+    let mut backup_topic_ids = None;
+    if has_offset_backup {
+        let ids = offset_backup::topic_ids(admin, internal_topics.iter().map(String::as_str));
+        backup_topic_ids = Some(Arc::new(ids.map_err(StartError::admin("describe topics"))?));
+    }
+    Ok(PreparedTopics { sources: Arc::new(sources), plan, purged_stores, backup_topic_ids, checked })
+}
+
+/// Opens the state directory and checks that the existing stores have the kinds that the topology expects.
+pub(super) fn open_directory(
+    topology: &Topology,
+    config: &StreamsConfig,
+) -> Result<Arc<StateDirectory>, StateError> {
+    let directory = StateDirectory::open(&config.state_dir, &config.application_id)?;
+    let own = topology.stores().iter().filter(|store| !store.is_global);
+    directory.check_stores(own.map(|store| (&*store.name, store.kind_name())))?;
+    Ok(Arc::new(directory))
+}
+
+pub(super) fn open_globals(
+    topology: &Topology,
+    config: &StreamsConfig,
+    directory: &StateDirectory,
+    memory: &StateMemory,
+) -> Result<Arc<GlobalTables>, StateError> {
+    let open = |layouts: Vec<StoreLayout>| {
+        let database = RocksDbBackend::open(&directory.new_global_path()?, &layouts, memory)?;
+        Ok(Arc::new(database) as Arc<dyn StateBackend>)
+    };
+    let undecodable = Undecodable::from(&config.deserialization_exceptions);
+    GlobalTables::new(topology, &config.application_id, undecodable, open).map(Arc::new)
+}
+
+/// Makes the checks that need no cluster.
+pub(super) fn check_definition(topology: &Topology, config: &StreamsConfig) -> Result<(), StartError> {
+    check_names(topology, config)?;
+    check_join_keys(topology);
+    config.warnings().map_err(StartError::Config)?.iter().for_each(|warning| warn(warning));
+    Ok(())
+}
+
+/// Warns about joined topics whose keys have different formats, because equal keys then have different partitions.
+fn check_join_keys(topology: &Topology) {
+    for sources in topology.copartitioned() {
+        let mut formats = BTreeMap::new();
+        for source in sources {
+            if let NodeRole::Source { topics, formats: source_formats, .. } = &topology.nodes()[*source].role
+                && let Some(key) = &source_formats.key
+                && let Some(topic) = topics.first()
+            {
+                formats.insert(key.without_window(), topic);
+            }
+        }
+        if formats.len() > 1 {
+            let topics =
+                Vec::from_iter(formats.iter().map(|(format, topic)| format!("{topic} has {format} keys")));
+            warn(&format_args!(
+                "a join misses the matches that are in different partitions: {}; give both sides the same key serde",
+                topics.join(", ")
+            ));
+        }
+    }
+}
+
+fn check_names(topology: &Topology, config: &StreamsConfig) -> Result<(), StartError> {
+    let names = topology.generated_names();
+    if names.is_empty() {
+        return Ok(());
+    }
+    // The host of a shared runtime, such as the SQL server, generates its topologies: its users cannot name anything.
+    if !config.explicit_names && config.runtime.is_some() {
+        return Ok(());
+    }
+    if !config.explicit_names {
+        warn(&format_args!(
+            "these stores and internal topics have generated names, so changing the topology can lose their state: {}; name \
+             them with Materialized::named, Grouped::named and the like",
+            names.join(", ")
+        ));
+        return Ok(());
+    }
+    Err(StartError::GeneratedNames { names: names.to_vec() })
+}

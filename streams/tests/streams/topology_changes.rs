@@ -1,0 +1,312 @@
+//! A start compares its topology with the deployed one, also in an instance without local state.
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use tidemill_client::{ConsumerConfig, ProducerRecord};
+use tidemill_streams::prelude::*;
+use tidemill_streams::{
+    Data, DeployedApplication, KGroupedStream, StartError, TOPOLOGY_CHECK_KEY, serde::i64, topology_topic,
+};
+use tidemill_testkit::{TIMEOUT, wait_for};
+
+use crate::cluster::Cluster;
+
+const MINUTE: Duration = Duration::from_secs(60);
+
+type Define = fn(&StreamsBuilder);
+
+fn grouped(builder: &StreamsBuilder, topic: &str) -> KGroupedStream<String, String> {
+    builder.stream(topic, Consumed::with(string(), string())).group_by_key(Grouped::inherited())
+}
+
+fn count(builder: &StreamsBuilder) {
+    grouped(builder, "orders").count(Materialized::named("state"));
+}
+
+fn windows(builder: &StreamsBuilder, windows: TimeWindows) {
+    grouped(builder, "orders").windowed_by(windows).count(Materialized::named("state"));
+}
+
+fn aggregate<A: Data + Default + Serialize + DeserializeOwned>(builder: &StreamsBuilder) {
+    grouped(builder, "orders").aggregate(
+        A::default,
+        |_, _, old| old,
+        Materialized::named("state").value_serde(json()),
+    );
+}
+
+fn count_by<K: Data + Default + Serialize + DeserializeOwned>(builder: &StreamsBuilder) {
+    let orders = builder.stream("orders", Consumed::with(string(), string()));
+    orders
+        .group_by(|_, _| K::default(), Grouped::with(json(), string()).named("by"))
+        .count(Materialized::named("state"));
+}
+
+fn joined_counts(builder: &StreamsBuilder, topics: [&str; 2]) {
+    let [left, right] = topics.map(|topic| grouped(builder, topic).count(Materialized::default()));
+    left.join(&right, |left, right| left - right).to_stream().for_each(|_, _| {});
+}
+
+fn unnamed_counts(builder: &StreamsBuilder, outputs: &[&str]) {
+    let orders = grouped(builder, "orders");
+    for output in outputs {
+        orders.count(Materialized::default()).to_stream().to(output, Produced::inherited());
+    }
+}
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct Total {
+    total: Option<i64>,
+}
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct Renamed {
+    sum: Option<i64>,
+}
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct Aliased {
+    #[serde(alias = "total")]
+    sum: Option<i64>,
+    added: Option<i64>,
+}
+
+/// One application per case, on a shared broker.
+struct Deployments {
+    cluster: Cluster,
+    starts: Cell<usize>,
+}
+
+impl Deployments {
+    fn new() -> Self {
+        let cluster = Cluster::start();
+        for topic in ["orders", "returns", "first", "second"] {
+            cluster.create_topic(topic, 2);
+        }
+        cluster.produce_keyed("orders", [(Some("a"), "tea", 1), (Some("b"), "rice", 2)]);
+        Self { cluster, starts: Cell::new(0) }
+    }
+
+    fn start(&self, id: &str, define: Define, check: &str) -> Result<Application, StartError> {
+        let builder = StreamsBuilder::new();
+        define(&builder);
+        let instance = self.starts.replace(self.starts.get() + 1).to_string();
+        let mut config = self.cluster.config(id, &self.cluster.state_dir(&instance));
+        config.static_membership = false;
+        config.client_properties.insert(TOPOLOGY_CHECK_KEY.to_owned(), check.to_owned());
+        Application::start(&builder.build().unwrap(), &config)
+    }
+
+    /// Runs a topology until it has committed all its input.
+    fn deploy(&self, id: &str, define: Define) {
+        let application = self.start(id, define, "fail").unwrap();
+        assert_eq!(application.topology_warnings(), [""; 0]);
+        let expected = if self.repartitions(id) { 4 } else { 2 };
+        wait_for("the input", || application.metrics().processed_records, |count| *count >= expected);
+        assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
+    }
+
+    fn repartitions(&self, id: &str) -> bool {
+        self.cluster.admin().has_had_records(&format!("{id}-by-repartition")).unwrap().is_some()
+    }
+
+    fn delete_changelog(&self) {
+        let admin = self.cluster.admin();
+        admin.delete_topics(&["shop-state-changelog"]).unwrap();
+        wait_for(
+            "the deletion",
+            || admin.has_had_records("shop-state-changelog").ok(),
+            |found| *found == Some(None),
+        );
+    }
+
+    fn warnings(&self, id: &str, define: Define) -> String {
+        self.start(id, define, "fail").unwrap().topology_warnings().join("\n")
+    }
+}
+
+#[test]
+fn a_change_that_would_misread_state_is_rejected() {
+    let minutes: Define = |builder| windows(builder, TimeWindows::of_size(MINUTE));
+    let cases: [(Define, Define, &str); 10] = [
+        (count, minutes, "kind changed from key-value to window"),
+        (
+            minutes,
+            |builder| windows(builder, TimeWindows::of_size(2 * MINUTE)),
+            "windows changed from 60000 ms every",
+        ),
+        (
+            minutes,
+            |builder| windows(builder, TimeWindows::of_size(MINUTE).advance_by(MINUTE / 2)),
+            "every 30000 ms",
+        ),
+        (count_by::<i32>, count_by::<String>, "keys changed from JSON (integer) to JSON (string)"),
+        (
+            |builder| joined_counts(builder, ["orders", "returns"]),
+            |builder| joined_counts(builder, ["returns", "orders"]),
+            "has data from orders",
+        ),
+        (
+            |builder| unnamed_counts(builder, &["first", "second"]),
+            |builder| unnamed_counts(builder, &["second"]),
+            "the one that writes second",
+        ),
+        (count, aggregate::<i64>, "values changed from i64 to JSON"),
+        (count_by::<Total>, count_by::<Renamed>, "keys changed from JSON (total) to JSON (sum)"),
+        (
+            count,
+            |builder| drop(grouped(builder, "returns").count(Materialized::named("state"))),
+            "has data from orders, but now reads returns",
+        ),
+        (
+            |builder| unnamed_counts(builder, &["first"]),
+            |builder| unnamed_counts(builder, &["second", "first"]),
+            "generated name has moved to another operator",
+        ),
+    ];
+    let deployments = Deployments::new();
+    for (number, (old, new, expected)) in cases.into_iter().enumerate() {
+        let id = format!("app{number}");
+        deployments.deploy(&id, old);
+        for _ in 0..2 {
+            let error = deployments.start(&id, new, "fail").err().unwrap().to_string();
+            assert!(
+                error.contains(expected) && error.contains("store ") && error.contains("streams reset"),
+                "{error}"
+            );
+        }
+        assert_eq!(deployments.warnings(&id, old), "", "a rejected topology is not recorded");
+    }
+}
+
+#[test]
+fn safe_changes_start_without_a_warning() {
+    let cases: [(Define, Define); 5] = [
+        (count, |builder| {
+            grouped(builder, "returns").count(Materialized::named("returned"));
+            let orders =
+                builder.stream("orders", Consumed::with(string(), string())).filter(|_, item| item != "tea");
+            orders.group_by_key(Grouped::inherited()).count(Materialized::named("state").in_memory());
+        }),
+        (count, |builder| {
+            let both = builder.stream_of(&["orders", "returns"], Consumed::with(string(), string()));
+            both.group_by_key(Grouped::inherited()).count(Materialized::named("state"));
+        }),
+        (
+            |builder| windows(builder, TimeWindows::of_size(MINUTE)),
+            |builder| windows(builder, TimeWindows::of_size(MINUTE).grace(MINUTE)),
+        ),
+        (aggregate::<Total>, aggregate::<Aliased>),
+        (|builder| unnamed_counts(builder, &["first"]), |builder| unnamed_counts(builder, &["second"])),
+    ];
+    let deployments = Deployments::new();
+    for (number, (old, new)) in cases.into_iter().enumerate() {
+        let id = format!("app{number}");
+        deployments.deploy(&id, old);
+        assert_eq!(deployments.warnings(&id, new), "", "{id}");
+    }
+}
+
+#[test]
+fn orphaned_state_is_reported_until_its_changelog_is_deleted() {
+    let renamed: Define = |builder| drop(grouped(builder, "orders").count(Materialized::named("counts")));
+    let deployments = Deployments::new();
+    deployments.deploy("shop", count);
+    let warnings = deployments.warnings("shop", renamed);
+    assert!(warnings.contains("store counts lacks the records of orders"), "{warnings}");
+    let warnings = deployments.warnings("shop", renamed);
+    assert!(warnings.ends_with("tidemill topic delete shop-state-changelog"), "{warnings}");
+    assert!(deployments.start("shop", aggregate::<i64>, "fail").is_err(), "an orphan keeps its format");
+    assert!(deployments.warnings("shop", count).contains("store state lacks the records of orders"));
+
+    assert!(deployments.warnings("shop", renamed).contains("changelog of store state"));
+    deployments.delete_changelog();
+    assert_eq!(deployments.warnings("shop", renamed), "");
+}
+
+#[test]
+fn a_store_that_returns_is_complete_only_with_its_changelog() {
+    let other: Define = |builder| drop(grouped(builder, "returns").count(Materialized::named("returned")));
+    let deployments = Deployments::new();
+    deployments.deploy("shop", count);
+    deployments.warnings("shop", other);
+    assert_eq!(deployments.warnings("shop", count), "");
+    deployments.warnings("shop", other);
+    deployments.delete_changelog();
+    assert!(deployments.warnings("shop", count).contains("store state lacks the records of orders"));
+}
+
+#[test]
+fn a_change_that_loses_data_gets_a_warning() {
+    fn unlogged(builder: &StreamsBuilder) {
+        grouped(builder, "orders").count(Materialized::named("state").logging_disabled());
+    }
+    let renumbered: Define = |builder| {
+        builder.stream("returns", Consumed::with(string(), i64())).for_each(|_, _| {});
+        unlogged(builder);
+    };
+    let cases: [(Define, Define, &str); 3] = [
+        (aggregate::<Total>, aggregate::<Renamed>, "store state have fields that are no longer read: total"),
+        (unlogged, renumbered, "store state starts empty"),
+        (count, unlogged, "no longer reads the changelog of store state"),
+    ];
+    let deployments = Deployments::new();
+    for (number, (old, new, expected)) in cases.into_iter().enumerate() {
+        let id = format!("app{number}");
+        deployments.deploy(&id, old);
+        let warnings = deployments.warnings(&id, new);
+        assert!(warnings.contains(expected), "{warnings}");
+    }
+}
+
+#[test]
+fn a_removed_repartition_topic_is_reported_only_with_unprocessed_records() {
+    let stateless: Define =
+        |builder| builder.stream("orders", Consumed::with(string(), string())).for_each(|_, _| {});
+    let deployments = Deployments::new();
+    for (id, has_backlog) in [("drained", false), ("behind", true)] {
+        deployments.deploy(id, count_by::<Total>);
+        if has_backlog {
+            deployments.cluster.produce_keyed(&format!("{id}-by-repartition"), [(Some("{}"), "tea", 3)]);
+        }
+        let warnings = deployments.warnings(id, stateless);
+        assert_eq!(warnings.contains("by-repartition has unprocessed records"), has_backlog, "{warnings}");
+    }
+}
+
+#[test]
+fn a_rejected_change_can_be_accepted_once() {
+    let deployments = Deployments::new();
+    deployments.deploy("shop", count);
+    assert!(deployments.start("shop", aggregate::<i64>, "off").unwrap().topology_warnings().is_empty());
+    let accepted = deployments.start("shop", aggregate::<i64>, "warn").unwrap();
+    assert!(accepted.topology_warnings()[0].contains("store state would be misread"));
+    drop(accepted);
+    assert_eq!(deployments.warnings("shop", aggregate::<i64>), "");
+}
+
+#[test]
+fn the_record_of_version_1_is_read_and_written_unchanged() {
+    const STORED: &str = include_str!("../fixtures/topology-1.json");
+    let deployments = Deployments::new();
+    deployments.deploy("shop", count_by::<Total>);
+    let written = deployments.cluster.read_all(&topology_topic("shop")).remove(0).1.unwrap();
+    assert_eq!(String::from_utf8(written).unwrap(), STORED.trim_end());
+
+    let cluster = &deployments.cluster;
+    let read = || {
+        DeployedApplication::read(
+            &cluster.admin(),
+            &ConsumerConfig::new(&cluster.bootstrap_servers()),
+            "shop",
+        )
+    };
+    assert_eq!(read().unwrap().topology.unwrap().state[1].name, "state");
+    cluster
+        .produce_all([ProducerRecord::new(topology_topic("shop")).key("topology").value(r#"{"version":2}"#)]);
+    assert!(read().unwrap_err().to_string().contains("has version 2"));
+    assert!(deployments.warnings("shop", count_by::<Total>).contains("are not checked"));
+}
