@@ -1,7 +1,8 @@
-//! `tidemill streams`: lists and resets the Tidemill Streams and Kafka Streams applications on a cluster.
+//! `tidemill streams`: lists, describes and resets the Tidemill Streams and Kafka Streams applications on a cluster.
 //!
 //! An application consists of a consumer group and the internal topics prefixed with its `application.id`.
 
+mod describe;
 mod reset;
 
 use std::collections::BTreeMap;
@@ -9,7 +10,8 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
-use tidemill_client::{BlockingAdmin, OffsetSpec, TopicPartition};
+use tidemill_client::{BlockingAdmin, ConsumerConfig, OffsetSpec, TopicPartition, keys};
+use tidemill_streams::DeployedApplication;
 
 use crate::arguments::Output;
 use crate::connection::Connection;
@@ -31,6 +33,8 @@ pub(crate) struct StreamsArguments {
 enum StreamsCommand {
     /// List applications with their lag
     List(List),
+    /// Show the stores and repartition topics with which an application was last started
+    Describe(describe::Describe),
     /// Reset the input offsets of a stopped application and delete its internal topics; a dry run unless
     /// --execute is given
     Reset(reset::Reset),
@@ -47,6 +51,7 @@ struct List {
 pub(crate) fn run(arguments: &StreamsArguments) -> anyhow::Result<ExitCode> {
     match &arguments.command {
         StreamsCommand::List(arguments) => list(arguments),
+        StreamsCommand::Describe(arguments) => describe::run(arguments),
         StreamsCommand::Reset(arguments) => reset::run(arguments),
     }?;
     Ok(ExitCode::SUCCESS)
@@ -109,6 +114,22 @@ fn lag(admin: &BlockingAdmin, group: &str) -> anyhow::Result<i64> {
         ends.get(partition).map_or(0, |end| (end - committed.offset).max(0))
     };
     Ok(committed.iter().map(lag).sum())
+}
+
+/// Reads the application's record of its topology and of its closed threads.
+fn deployed(
+    admin: &BlockingAdmin,
+    connection: &Connection,
+    application: &str,
+) -> anyhow::Result<DeployedApplication> {
+    let reader = ConsumerConfig::from_properties(
+        &connection.properties(&keys::CONSUMER, &[("allow.auto.create.topics", "false")])?,
+    )?;
+    Ok(DeployedApplication::read(
+        admin,
+        &ConsumerConfig { group_id: None, group_instance_id: None, ..reader },
+        application,
+    )?)
 }
 
 /// The internal topics of each group.

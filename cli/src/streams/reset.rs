@@ -1,14 +1,19 @@
 //! `tidemill streams reset`: the equivalent of Kafka's `kafka-streams-application-reset`.
 
+use std::time::Duration;
+
 use anyhow::{Context, ensure};
 use clap::Args;
 use serde::Serialize;
+use tidemill_client::{AdminError, BlockingAdmin, ConsumerGroupMetadata, ErrorCode};
 
-use super::internal_topics;
+use super::{deployed, internal_topics};
 use crate::arguments::Output;
 use crate::connection::Connection;
 use crate::group::reset::{TargetArguments, chosen, execute, moves};
 use crate::output::{self, Row};
+
+const REMOVAL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Arguments of `tidemill streams reset`.
 #[derive(Debug, Args)]
@@ -26,6 +31,9 @@ pub(super) struct Reset {
     /// Only show what would change (the default)
     #[arg(long, conflicts_with = "execute")]
     dry_run: bool,
+    /// Remove the members of crashed instances from the group, instead of waiting for their sessions to expire
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     output: Output,
     #[command(flatten)]
@@ -53,14 +61,7 @@ impl Row for ChangeRow {
 pub(super) fn run(arguments: &Reset) -> anyhow::Result<()> {
     let (admin, application) = (arguments.connection.admin()?, &arguments.application);
     let target = arguments.target.target()?;
-    // The group of a long-stopped application has expired, but its topics remain.
-    let (described, _) = output::split_results(admin.describe_groups(&[application])?);
-    let threads = described.first().map_or(0, |(_, group)| group.members.len());
-    ensure!(
-        threads == 0,
-        "application {application} is still running: NON_EMPTY_GROUP ({})",
-        output::counted(threads as u64, "thread")
-    );
+    let members = members_to_remove(&admin, arguments)?;
     let mut groups: Vec<String> = admin.list_groups()?.into_iter().map(|group| group.group_id).collect();
     groups.push(application.clone());
     let internal = internal_topics(&admin, &groups)?.remove(application).unwrap_or_default();
@@ -75,6 +76,10 @@ pub(super) fn run(arguments: &Reset) -> anyhow::Result<()> {
     );
     let moves = moves(&admin, target, &partitions, &committed)?;
     if arguments.execute {
+        for member in &members {
+            remove_member(&admin, member)
+                .context("cannot remove a member of the group; nothing was reset")?;
+        }
         execute(&admin, application, &moves).context("cannot reset the offsets; no topic was deleted")?;
         let names: Vec<&str> = internal.iter().map(String::as_str).collect();
         output::ensure_no_failures(&output::split_results(admin.delete_topics(&names)?).1)?;
@@ -94,4 +99,36 @@ pub(super) fn run(arguments: &Reset) -> anyhow::Result<()> {
         eprintln!("dry run: nothing was changed; add --execute to apply the changes");
     }
     Ok(())
+}
+
+/// Returns the members of the group, if none is running. A static member stays after its close, and records that close.
+fn members_to_remove(admin: &BlockingAdmin, arguments: &Reset) -> anyhow::Result<Vec<ConsumerGroupMetadata>> {
+    let application = &arguments.application;
+    // The group of a long-stopped application has expired, but its topics remain.
+    let (described, _) = output::split_results(admin.describe_groups(&[application])?);
+    let members = Vec::from_iter(described.into_iter().flat_map(|(_, group)| group.members));
+    if !members.is_empty() && !arguments.force {
+        let closed = deployed(admin, &arguments.connection, application).unwrap_or_default().closed_members;
+        let running = members.iter().filter(|member| !closed.contains(&member.member_id)).count();
+        ensure!(
+            running == 0,
+            "application {application} is still running: NON_EMPTY_GROUP ({}); if it has crashed, add --force",
+            output::counted(running as u64, "thread")
+        );
+    }
+    let identities = members.into_iter().map(|member| ConsumerGroupMetadata {
+        group_id: application.as_str().into(),
+        generation_id: -1,
+        member_id: member.member_id,
+        group_instance_id: member.group_instance_id,
+    });
+    Ok(identities.collect())
+}
+
+fn remove_member(admin: &BlockingAdmin, member: &ConsumerGroupMetadata) -> Result<(), AdminError> {
+    match admin.remove_static_member(member, REMOVAL_TIMEOUT) {
+        // Its session has expired meanwhile.
+        Err(error) if error.code() == Some(ErrorCode::UnknownMemberId) => Ok(()),
+        removed => removed,
+    }
 }

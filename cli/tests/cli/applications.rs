@@ -25,7 +25,6 @@ fn start(broker: &Broker, state_dir: &Path) -> Application {
     let mut config = StreamsConfig::new("counting", broker.address());
     config.state_dir = state_dir.to_owned();
     config.commit_interval = Duration::from_millis(50);
-    config.static_membership = false;
     let application = Application::start(&builder.build().unwrap(), &config).unwrap();
     assert_eq!(application.wait_until_running(PATIENCE), ApplicationState::Running);
     application
@@ -49,18 +48,28 @@ fn an_application_is_listed_with_its_lag_and_reprocesses_after_a_reset() {
     wait_for_count("2");
     let running = &broker.rows(&["streams", "list"])[0];
     assert_eq!((&running["application"], &running["threads"]), (&"counting".into(), &1.into()));
+    let state_rows = broker.rows(&["streams", "describe", "counting"]);
+    let names = Vec::from_iter(state_rows.iter().map(|row| &row["name"]));
+    assert_eq!(names, ["by-word-repartition", "counts"]);
+    assert_eq!(state_rows[1]["value"], "i64");
+    assert!(
+        broker
+            .run(&["streams", "describe", "counting", "--topology"])
+            .succeeded()
+            .contains("Sub-topology: 1")
+    );
     let reset = ["streams", "reset", "counting", "--to-earliest", "--execute"];
     broker.run(&reset).failed(1, &["counting is still running", "hint: stop the members of the group first"]);
     application.close(PATIENCE);
     drop(application);
     produce();
     let stopped = &broker.rows(&["streams", "list"])[0];
-    assert_eq!((&stopped["lag"], &stopped["internal_topics"]), (&3.into(), &2.into()), "{stopped}");
+    assert_eq!((&stopped["lag"], &stopped["internal_topics"]), (&3.into(), &3.into()), "{stopped}");
 
     broker.run(&reset[..4]).succeeded();
-    assert_eq!(broker.rows(&["streams", "list"])[0]["internal_topics"], 2, "that was a dry run");
+    assert_eq!(broker.rows(&["streams", "list"])[0]["internal_topics"], 3, "that was a dry run");
     let changes = broker.rows(&reset);
-    assert_eq!(changes.len(), 3, "{changes:?}");
+    assert_eq!(changes.len(), 4, "{changes:?}");
     assert_eq!((&changes[0]["topic"], &changes[0]["to"]), (&"words".into(), &0.into()));
     let mut config = StreamsConfig::new("counting", broker.address());
     config.state_dir = state.path().to_owned();
@@ -68,7 +77,14 @@ fn an_application_is_listed_with_its_lag_and_reprocesses_after_a_reset() {
     let application = start(&broker, state.path());
     // Counted from zero: on the old state it would be six.
     wait_for_count("4");
+    broker.run(&reset).failed(1, &["counting is still running", "--force"]);
     application.close(PATIENCE);
+
+    // Without the record of its close, the member looks like that of a crashed instance.
+    broker.run(&["topic", "delete", "counting-tidemill-topology-changelog"]).succeeded();
+    broker.run(&["streams", "describe", "counting"]).failed(1, &["has recorded no topology"]);
+    broker.run(&reset).failed(1, &["--force"]);
+    broker.run(&[&reset[..], &["--force"]].concat()).succeeded();
 }
 
 #[test]
