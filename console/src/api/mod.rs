@@ -1,12 +1,14 @@
 //! The routes that the pages call. They are not a stable API. Offsets and other 64-bit integers are JSON strings.
 //!
-//! `cluster`, `topics`, `produce`, `groups` and `security` handle the requests about Kafka, and `offsets` lists offsets for them.
+//! `cluster`, `topics`, `produce`, `groups`, `streams` and `security` handle the requests about Kafka, and
+//! `offsets` lists offsets for them.
 
 mod cluster;
 mod groups;
 pub(crate) mod offsets;
 mod produce;
 mod security;
+mod streams;
 mod topics;
 
 use std::sync::Arc;
@@ -37,6 +39,7 @@ pub(crate) fn router(service: Arc<Service>) -> Router {
         .route("/groups", get(groups::list))
         .route("/groups/{group}", get(groups::describe).delete(groups::delete))
         .route("/groups/{group}/offsets", put(groups::commit))
+        .route("/groups/{group}/topology", get(streams::topology))
         .route("/users", get(security::users))
         .route("/users/{user}", put(security::set_password).delete(security::delete_user))
         .route("/acls", get(security::acls).post(security::add_acl).delete(security::delete_acl))

@@ -14,6 +14,7 @@
   import State from "../ui/State.svelte";
   import Table, { type Column } from "../ui/Table.svelte";
   import Reset from "./Reset.svelte";
+  import Topology from "./Topology.svelte";
 
   interface Member {
     id: string;
@@ -106,6 +107,7 @@
         {/snippet}
         {#snippet empty()}<Empty title="No members">No consumer of this group is running.</Empty>{/snippet}
       </Table>
+      <Topology group={name} />
       {#if isResetting}
         <Reset
           group={name}
