@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { audit, button, call, expect, submit, test } from "./fixtures";
 import { cli } from "./servers";
 
@@ -39,4 +40,15 @@ test("a reset includes the partitions without a committed offset", async ({ page
   await expect(page.getByRole("row", { name: "letters-1" })).toContainText("First commit");
   await submit(page, "Reset");
   await expect(page.getByRole("heading", { name: "Lag: 5" })).toBeVisible();
+});
+
+test("a Streams application shows its stores and its topology", async ({ page, dev }) => {
+  const record = readFileSync("../../streams/tests/fixtures/topology-1.json", "utf8");
+  cli(dev, ["topic", "create", "purchases", "shop-tidemill-topology-changelog", "--partitions=1"]);
+  cli(dev, ["produce", "shop-tidemill-topology-changelog", "--key=topology"], record);
+  cli(dev, ["group", "reset-offsets", "shop", "--topic=purchases", "--to-earliest", "--execute"]);
+  await page.goto("/#/groups/shop");
+  await expect(page.getByRole("row", { name: "key-value" })).toContainText("shop-state-changelog");
+  await expect(page.getByRole("region", { name: "Processor nodes" })).toContainText("Sub-topology: 1");
+  await audit(page, "streams-group");
 });
