@@ -11,6 +11,12 @@ use tidemill_client::{AutoOffsetReset, Consumer, ConsumerConfig, IsolationLevel,
 use tidemill_streams::{Application, ApplicationState, StreamsConfig, Topology};
 use tidemill_testkit::{TIMEOUT, TestBroker, end_offsets, eventually};
 
+/// Keeps a stopped member in its group for the rest of a test, however slow the machine is.
+pub(crate) fn with_long_session(mut config: StreamsConfig) -> StreamsConfig {
+    config.client_properties.insert("consumer.session.timeout.ms".to_owned(), "900000".to_owned());
+    config
+}
+
 /// A record as a test sees it: key, value, timestamp.
 pub(crate) type Row = (Option<Vec<u8>>, Option<Vec<u8>>, i64);
 

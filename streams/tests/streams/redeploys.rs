@@ -7,7 +7,7 @@ use tidemill_streams::{
 };
 use tidemill_testkit::{TIMEOUT, wait_for};
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, with_long_session};
 
 const KEYS: usize = 20;
 
@@ -46,7 +46,7 @@ impl Deployment {
         }
         let configs = ["one", "two"].map(|name| StreamsConfig {
             application_server: Some(format!("{name}:1")),
-            ..cluster.config("shop", &cluster.state_dir(name))
+            ..with_long_session(cluster.config("shop", &cluster.state_dir(name)))
         });
         let instances =
             configs.iter().map(|config| cluster.start_application(&topology(has_join), config)).collect();

@@ -38,9 +38,12 @@ fn wait_for_matches(cluster: &Cluster, count: usize) {
     wait_for("all matches", || cluster.read_all("matches").len(), |found| *found == count);
 }
 
+/// Keeps the default intervals. All tests of this process share one network thread, which the short heartbeat interval of
+/// `Cluster::config` would saturate on a busy machine.
 fn start(cluster: &Cluster, runtime: &SharedRuntime, name: &str, topology: &Topology) -> Application {
-    let config = cluster.config(name, &cluster.state_dir("one"));
-    let config = StreamsConfig { runtime: Some(runtime.clone()), ..config };
+    let mut config = StreamsConfig::new(name, &cluster.bootstrap_servers());
+    config.state_dir = cluster.state_dir("one");
+    config.runtime = Some(runtime.clone());
     Application::start(topology, &config).unwrap()
 }
 

@@ -13,7 +13,7 @@ use tidemill_streams::{
 };
 use tidemill_testkit::{TIMEOUT, wait_for};
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, with_long_session};
 
 const PARTITIONS: i32 = 4;
 const KEYS: usize = 40;
@@ -97,7 +97,8 @@ fn failed_threads_leave_the_group_on_request() {
             counter.fetch_add(1, Ordering::Relaxed);
             response
         });
-        let config = StreamsConfig { thread_failures, ..cluster.config("visits", &cluster.state_dir("one")) };
+        let config = with_long_session(cluster.config("visits", &cluster.state_dir("one")));
+        let config = StreamsConfig { thread_failures, ..config };
         let application = cluster.start_application(&counting(|| panic!("a bad day")), &config);
         produce(&cluster);
         if response == ThreadFailureResponse::ReplaceThread {
