@@ -25,8 +25,8 @@ pub(crate) struct Behaviour {
     pub(crate) has_faults: bool,
     /// Delay after which some requests take effect, long after the client has timed out.
     pub(crate) lateness: Option<Duration>,
-    /// How long a mapping update takes.
-    pub(crate) mapping_delay: Duration,
+    /// How long a mapping update or a refresh takes.
+    pub(crate) index_delay: Duration,
 }
 
 /// The running mock. It stops on drop.
@@ -110,10 +110,18 @@ async fn answer(
         "/" => json!({ "version": { "number": index.behaviour.version } }).to_string().into_response(),
         "/_bulk" => index.bulk(&body).await,
         path if path.ends_with("/_mget") => index.versions(&body).to_string().into_response(),
+        path if path.ends_with("/_refresh") => {
+            tokio::time::sleep(index.behaviour.index_delay).await;
+            json!({ "_shards": { "failed": 0 } }).to_string().into_response()
+        }
+        // A search finds nothing.
+        path if path.contains("/_search") => {
+            json!({ "_shards": { "failed": 0 }, "hits": { "hits": [] } }).to_string().into_response()
+        }
         // Every index exists and has a mapping.
         _ => {
             if method == Method::PUT {
-                tokio::time::sleep(index.behaviour.mapping_delay).await;
+                tokio::time::sleep(index.behaviour.index_delay).await;
             }
             index.mapping(&body).to_string().into_response()
         }

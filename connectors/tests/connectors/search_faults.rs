@@ -17,7 +17,7 @@ pub(crate) const SOUND: Behaviour = Behaviour {
     authorization: None,
     has_faults: false,
     lateness: None,
-    mapping_delay: Duration::ZERO,
+    index_delay: Duration::ZERO,
 };
 const READ_TIMEOUT_MS: u64 = 300;
 
@@ -130,10 +130,19 @@ fn a_crash_in_a_partly_applied_write_keeps_the_number_of_equal_keyless_rows() {
 #[test]
 fn the_preset_waits_for_a_slow_mapping_update() {
     // Confluent's class waits for three seconds.
-    let server = FaultySearchServer::start(Behaviour { mapping_delay: Duration::from_secs(4), ..SOUND }, 1);
+    let server = FaultySearchServer::start(Behaviour { index_delay: Duration::from_secs(4), ..SOUND }, 1);
     let connect = start_preset(&server.url(), json!({}));
     change_row(&connect, "t", 1, "+");
     wait_until("the row is indexed", || server.documents() != json!({}));
+}
+
+#[test]
+fn a_verification_waits_for_a_slow_refresh() {
+    let server = FaultySearchServer::start(Behaviour { index_delay: Duration::from_secs(4), ..SOUND }, 1);
+    let connect = Connect::start();
+    connect.create("search", &with(sink(&server.url(), "t"), json!({ "read.timeout.ms": "3000" })));
+    produce(&connect, "t", &[("a", json!({ "n": 1 }))]);
+    assert_eq!(connect.verify("search", false)["t"]["keys"][0]["key"], "a");
 }
 
 #[test]

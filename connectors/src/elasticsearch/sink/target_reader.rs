@@ -2,6 +2,7 @@
 //! apart from null fields and the order of fields.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use reqwest::Method;
 use serde_json::{Value as Json, json};
@@ -18,6 +19,9 @@ use super::scroll::{Hit, Scroll};
 use super::{keyless, mapping};
 use crate::change_event::{View, is_truncate};
 use crate::elasticsearch::client::{RequestError, SearchClient};
+
+/// The refresh of an index and its first page can take much longer than a write, and a comparison is not retried.
+const MIN_READ_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A client that compares one index at a time.
 pub(super) struct IndexComparer {
@@ -36,7 +40,8 @@ struct OpenIndex {
 }
 
 impl IndexComparer {
-    pub(super) fn new(config: SinkConfig) -> Result<Self, ConfigProblem> {
+    pub(super) fn new(mut config: SinkConfig) -> Result<Self, ConfigProblem> {
+        config.connection.read_timeout = config.connection.read_timeout.max(MIN_READ_TIMEOUT);
         let client = Arc::new(SearchClient::new(&config.connection)?);
         let config = Arc::new(config);
         let indexes = Indexes::new(Arc::clone(&client), Arc::clone(&config));

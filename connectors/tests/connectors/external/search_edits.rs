@@ -17,7 +17,7 @@ fn start_sink(class: &str, topic: &str) -> Connect {
         "connector.class": class, "connection.url": SearchServer::shared().url(), "topics": topic,
         "key.converter": "org.apache.kafka.connect.storage.StringConverter",
         "value.converter": "org.apache.kafka.connect.json.JsonConverter", "value.converter.schemas.enable": "false",
-        "behavior.on.null.values": "delete",
+        "behavior.on.null.values": "delete", "read.timeout.ms": "60000",
     });
     connect.create("search", &config);
     connect
