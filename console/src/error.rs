@@ -6,7 +6,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::de::DeserializeOwned;
 use serde_json::{Value as Json, json};
-use tidemill_client::{AdminError, ItemResults};
+use tidemill_client::{AdminError, ItemResults, Recoverable, Recovery};
 
 /// A failed request.
 #[derive(Debug)]
@@ -43,6 +43,10 @@ impl From<AdminError> for ApiError {
             }
             AdminError::Refused { code, .. } if code.name().starts_with("UNKNOWN_TOPIC") => {
                 StatusCode::NOT_FOUND
+            }
+            // A live tail reconnects after any status but 400.
+            AdminError::Refused { .. } if error.recovery() == Recovery::Retry => {
+                StatusCode::SERVICE_UNAVAILABLE
             }
             AdminError::Refused { .. } => StatusCode::BAD_REQUEST,
             _ => return Self::upstream(format_args!("the Kafka cluster does not respond: {error}")),

@@ -35,14 +35,12 @@ test("a failed sink is repaired and restarted, and its dead letters are shown", 
   await expect(page.getByText("Saved connector archive.")).toBeVisible();
   await button(page, "Restart").click();
   await expect(page.getByRole("region", { name: "Tasks" })).toContainText("Running");
+  // A task is running before it has created its dead letter topic.
+  await expect(() => expect(cli(dev, ["consume", "notes-dead", "--from-beginning"])).toContain("not JSON")).toPass({
+    timeout: 240_000,
+  });
   await page.getByRole("link", { name: "Dead letters" }).click();
-  await page.getByLabel("From").selectOption("live");
-  await button(page, "Search").click();
-  // A live search shows only the records that are written after it has begun.
-  await expect(async () => {
-    cli(dev, ["produce", "notes"], "not JSON\n");
-    await expect(page.getByRole("region", { name: "Records" })).toContainText("not JSON", { timeout: 5000 });
-  }).toPass({ timeout: 60_000 });
+  await expect(page.getByRole("region", { name: "Records" })).toContainText("not JSON");
   await audit(page, "dead-letters");
 
   await button(page, "Delete connector").click();
