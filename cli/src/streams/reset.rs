@@ -108,7 +108,13 @@ fn members_to_remove(admin: &BlockingAdmin, arguments: &Reset) -> anyhow::Result
     let (described, _) = output::split_results(admin.describe_groups(&[application])?);
     let members = Vec::from_iter(described.into_iter().flat_map(|(_, group)| group.members));
     if !members.is_empty() && !arguments.force {
-        let closed = deployed(admin, &arguments.connection, application).unwrap_or_default().closed_members;
+        let unknown = || {
+            format!(
+                "application {application} may still be running: NON_EMPTY_GROUP; if it has stopped, add --force"
+            )
+        };
+        let closed =
+            deployed(admin, &arguments.connection, application).with_context(unknown)?.closed_members;
         let running = members.iter().filter(|member| !closed.contains(&member.member_id)).count();
         ensure!(
             running == 0,

@@ -144,8 +144,9 @@ impl Application {
         let PreparedTopics { sources, plan, purged_stores, backup_topic_ids, mut checked } =
             prepare_topics(topology, config, &admin.blocking(), &settings, guard.as_ref())?;
         let directory = open_directory(topology, config).map_err(StartError::State)?;
-        let has_topology_topic =
-            checked.as_mut().is_some_and(|checked| checked.deploy(config, &admin.blocking(), &settings));
+        let has_topology_topic = checked
+            .as_mut()
+            .map_or(Ok(false), |checked| checked.deploy(config, &admin.blocking(), &settings))?;
         let memory = config.databases();
         let globals = open_globals(topology, config, &directory, &memory).map_err(StartError::State)?;
         let published = Arc::<PublishedState>::default();

@@ -15,7 +15,9 @@ use tidemill_config::{Settings, warn};
 
 use super::changes::{Change, change_of, listed};
 use super::description::{DeployedState, DeployedTopology, StateStorage};
-use super::topic::{DeployedApplication, is_lasting, planned_topic, topology_topic, write_topology};
+use super::topic::{
+    DeployedApplication, is_lasting, is_outage, planned_topic, topology_topic, write_topology,
+};
 use crate::runtime::config::StreamsConfig;
 use crate::runtime::errors::kinds::StartError;
 use crate::runtime::topics::internal;
@@ -137,27 +139,33 @@ impl CheckedTopology {
     }
 
     /// Records the topology as the deployed one, and logs the warnings. Returns whether it is recorded.
+    ///
+    /// # Errors
+    /// [`StartError::InternalTopic`] during an outage, because the next start would compare with an outdated record.
     pub(crate) fn deploy(
         &mut self,
         config: &StreamsConfig,
         admin: &BlockingAdmin,
         settings: &Settings<'_>,
-    ) -> bool {
+    ) -> Result<bool, StartError> {
         let application_id = &config.application_id;
         if self.is_compared && self.deployed.as_ref() != Some(&self.topology) {
             let topic = planned_topic(application_id);
             let ensured =
                 internal::ensure(admin, slice::from_ref(&topic), config.replication_factor, settings);
-            if let Err(error) =
-                ensured.map_err(Box::from).and_then(|_| write_topology(config, &self.topology))
-            {
-                self.note_unchecked(application_id, &*error);
+            match ensured.map_err(Box::from).and_then(|_| write_topology(config, &self.topology)) {
+                Ok(()) => {}
+                Err(error) if is_outage(&*error) => {
+                    let mismatch = format!("the topology cannot be recorded, so retry the start: {error}");
+                    return Err(StartError::InternalTopic { topic: topic.name, mismatch });
+                }
+                Err(error) => self.note_unchecked(application_id, &*error),
             }
         }
         for warning in &self.warnings {
             warn(&format_args!("application {application_id}: {warning}"));
         }
-        self.is_compared
+        Ok(self.is_compared)
     }
 
     /// An application that has run without the record may lack the permissions for its topic.

@@ -14,13 +14,14 @@ use std::time::Duration;
 
 use serde::Deserialize;
 use tidemill_client::{
-    AdminError, BlockingAdmin, ConsumerConfig, PollError, Producer, ProducerRecord, Properties,
-    TopicPartition,
+    AdminError, BlockingAdmin, ConsumerConfig, DeliveryError, OffsetError, PollError, Producer,
+    ProducerRecord, Properties, SendError, TopicPartition,
 };
 use tidemill_recovery::{Recoverable, Recovery};
 
 use super::description::{DeployedTopology, VERSION};
 use crate::runtime::config::StreamsConfig;
+use crate::runtime::errors::kinds::StartError;
 use crate::runtime::topics::internal::{InternalTopic, SMALL_SEGMENT_BYTES};
 use crate::runtime::topics::reading::read_to_end;
 
@@ -117,10 +118,26 @@ impl DeployedApplication {
 
 /// Returns whether an error is a missing permission or an unreadable record, as opposed to an outage.
 pub(super) fn is_lasting(error: &(dyn Error + 'static)) -> bool {
-    let recovery = error.downcast_ref::<AdminError>().map(Recoverable::recovery);
-    let recovery = recovery.or_else(|| error.downcast_ref::<PollError>().map(Recoverable::recovery));
-    error.is::<serde_json::Error>()
-        || recovery.is_some_and(|recovery| !matches!(recovery, Recovery::Retry | Recovery::Refresh))
+    error.is::<serde_json::Error>() || (recovery_of(error).is_some() && !is_outage(error))
+}
+
+/// Returns whether an error is known to end by itself.
+pub(super) fn is_outage(error: &(dyn Error + 'static)) -> bool {
+    // `write` closes its producer at its timeout.
+    let is_write_timeout = matches!(error.downcast_ref(), Some(DeliveryError::Closed { .. }));
+    is_write_timeout || matches!(recovery_of(error), Some(Recovery::Retry | Recovery::Refresh))
+}
+
+fn recovery_of(error: &(dyn Error + 'static)) -> Option<Recovery> {
+    if let Some(StartError::Admin { source, .. }) = error.downcast_ref() {
+        return Some(source.recovery());
+    }
+    let admin = error.downcast_ref::<AdminError>().map(Recoverable::recovery);
+    admin
+        .or_else(|| error.downcast_ref::<PollError>().map(Recoverable::recovery))
+        .or_else(|| error.downcast_ref::<OffsetError>().map(Recoverable::recovery))
+        .or_else(|| error.downcast_ref::<SendError>().map(Recoverable::recovery))
+        .or_else(|| error.downcast_ref::<DeliveryError>().map(Recoverable::recovery))
 }
 
 fn parse(json: &[u8]) -> serde_json::Result<DeployedTopology> {
