@@ -23,13 +23,14 @@ SEEDS ?= 10000
 STAGE := scripts/stage
 SYSTEM_TESTS := tests/system/run
 # The suites of `make test-slow`. Each is also a target, by default test-SUITE.
-SLOW_SUITES := cluster conformance debezium faults fuzz kafka registry security servers simulate views
+SLOW_SUITES := cluster conformance debezium faults fuzz kafka libraries registry security servers simulate views
 SLOW_TARGET_conformance := conformance
 SLOW_TARGET_debezium := compare-debezium
 SLOW_TARGET_faults := faults
 SLOW_TARGET_fuzz := fuzz
 SLOW_TARGET_simulate := simulate
-UNPUBLISHED := benches fuzz history protocol-generator testkit tidy
+STREAMS_FEATURES := avro aws-lc-rs cdc cdc,avro json-schema key-stores oauth protobuf query-server rocksdb scram tls
+UNPUBLISHED := $(addprefix tidemill-,benches fuzz history protocol-generator testkit tidy) cdc-enrichment order-service
 # The last release of Kafka Streams whose tests have StreamsEosTest.
 EOS_TEST := 4.2.0
 
@@ -99,7 +100,7 @@ package: setup-build ## Packages every published crate and checks that each pack
 	@# Cargo counts the console's built pages as uncommitted changes, so git checks for real ones.
 	@[ '$(VERIFY)' = 0 ] || [ -z "$$(git status --porcelain)" ] || { echo "Commit or stash the changes in the working tree first." >&2; exit 1; }
 	@CARGO_PROFILE_DEV_DEBUG=false cargo package --workspace --locked --allow-dirty \
-	  $(addprefix --exclude tidemill-,$(UNPUBLISHED)) $(if $(filter 0,$(VERIFY)),--no-verify --quiet)
+	  $(addprefix --exclude ,$(UNPUBLISHED)) $(if $(filter 0,$(VERIFY)),--no-verify --quiet)
 
 # Selecting `tidemill` as well keeps the dependency features of the whole workspace, so nothing is compiled twice.
 .PHONY: check
@@ -120,7 +121,7 @@ test-system: $(if $(STAGES),setup-test,setup-system) ## Kill loops, other projec
 	@scripts/test system $(if $(wildcard $(CASES)),--cases '$(CASES)') $(if $(STAGES),--only '$(STAGES)') $(if $(JOBS),--jobs $(JOBS))
 
 .PHONY: test-slow
-test-slow: ## Long runs: SUITE= one or more of cluster, conformance, debezium, faults, fuzz, kafka, registry, security, servers, simulate, views
+test-slow: ## Long runs: SUITE= one or more of cluster, conformance, debezium, faults, fuzz, kafka, libraries, registry, security, servers, simulate, views
 	@$(if $(and $(SUITE),$(if $(filter-out $(SLOW_SUITES),$(SUITE)),,known)),,$(error set SUITE to one or more of: $(SLOW_SUITES)))
 	@$(MAKE) --no-print-directory $(foreach suite,$(SUITE),$(or $(SLOW_TARGET_$(suite)),test-$(suite)))
 
@@ -135,6 +136,7 @@ lint: setup-lint ## Formatting, shellcheck, ruff, mypy, ESLint, svelte-check, cl
 	@scripts/console-pages lint
 	@scripts/console-pages check
 	@cargo clippy --workspace --all-targets --quiet -- -D warnings
+	@cargo clippy -p tidemill-streams --no-default-features --quiet -- -D warnings
 	@cargo test --quiet -p tidemill-tidy --test tidy
 
 .PHONY: lint-release
@@ -188,6 +190,13 @@ test-cluster: build ## Clusters of real processes: scaling, recovery, security a
 	@cargo build --workspace --example word_count
 	@$(SYSTEM_TESTS) --slow kafka -- --brokers tidemill
 	@$(SYSTEM_TESTS) deploy/slow_rollout.py
+
+.PHONY: test-libraries
+test-libraries: build setup-test ## Each Cargo feature alone, and the example crates built outside the clone from its last commit
+	@for feature in $(STREAMS_FEATURES); do \
+	  $(STAGE) "feature $$feature" cargo clippy -p tidemill-streams --no-default-features --features $$feature --quiet -- -D warnings; \
+	done
+	@$(SYSTEM_TESTS) streams/slow_outside.py
 
 .PHONY: test-views
 test-views: build setup-test ## Materialized views against Postgres: 2,000 generated queries, TPC-H and Nexmark; the JDBC driver

@@ -40,6 +40,9 @@ pub enum HttpError {
     /// The body could not be read, is too large, or is not UTF-8.
     #[error("cannot read the response: {0}")]
     Body(io::Error),
+    /// The program was built without TLS, or has no cryptography provider.
+    #[error("{0}")]
+    Tls(String),
 }
 
 /// Time limits of each request; `None` waits indefinitely.
@@ -72,7 +75,7 @@ pub struct Client {
 #[derive(Debug)]
 #[must_use]
 pub struct Request {
-    builder: reqwest::Result<reqwest::RequestBuilder>,
+    builder: Result<reqwest::RequestBuilder, HttpError>,
     response_timeout: Option<Duration>,
 }
 
@@ -143,18 +146,13 @@ impl Client {
         Request { builder, response_timeout: self.timeouts.response }
     }
 
-    fn pool(&self, url: &str) -> reqwest::Result<&reqwest::Client> {
+    fn pool(&self, url: &str) -> Result<&reqwest::Client, HttpError> {
         let is_tls = url.get(..6).is_some_and(|scheme| scheme.eq_ignore_ascii_case("https:"));
         let cell = if is_tls { &self.tls } else { &self.plain };
         if let Some(pool) = cell.get() {
             return Ok(pool);
         }
-        let mut builder = reqwest::Client::builder().no_gzip();
-        if !is_tls {
-            builder = builder.tls_certs_only([]);
-        } else if let Some(config) = &self.tls_config {
-            builder = builder.tls_backend_preconfigured(rustls::ClientConfig::clone(config));
-        }
+        let mut builder = self.pool_builder(is_tls)?.no_gzip();
         if let Some(total) = self.timeouts.total {
             builder = builder.timeout(total);
         }
@@ -164,8 +162,30 @@ impl Client {
         if let Some(read) = self.timeouts.read {
             builder = builder.read_timeout(read);
         }
-        let pool = builder.build()?;
+        let pool = builder.build().map_err(HttpError::Transport)?;
         Ok(cell.get_or_init(|| pool))
+    }
+
+    /// Always passes a TLS configuration, because `reqwest` panics if it finds no provider for its own.
+    #[cfg(feature = "https")]
+    fn pool_builder(&self, is_tls: bool) -> Result<reqwest::ClientBuilder, HttpError> {
+        use tidemill_credentials::client_config_trusting;
+
+        let config = match &self.tls_config {
+            _ if !is_tls => client_config_trusting(Vec::new()),
+            Some(config) => Ok(rustls::ClientConfig::clone(config)),
+            None => TlsKeys(&Default::default()).trusted_or_system().and_then(client_config_trusting),
+        };
+        let config = config.map_err(|error| HttpError::Tls(error.reason))?;
+        Ok(reqwest::Client::builder().tls_backend_preconfigured(config))
+    }
+
+    #[cfg(not(feature = "https"))]
+    fn pool_builder(&self, is_tls: bool) -> Result<reqwest::ClientBuilder, HttpError> {
+        if is_tls {
+            return Err(HttpError::Tls("https needs the Cargo feature `tls`".to_owned()));
+        }
+        Ok(reqwest::Client::builder())
     }
 }
 
@@ -186,7 +206,7 @@ impl Request {
     /// # Errors
     /// As [`send`](Self::send), which alone applies [`Timeouts::response`].
     pub async fn stream(self) -> Result<reqwest::Response, HttpError> {
-        self.builder.map_err(HttpError::Transport)?.send().await.map_err(HttpError::Transport)
+        self.builder?.send().await.map_err(HttpError::Transport)
     }
 
     /// Sends the request and waits for the response headers.
@@ -194,7 +214,7 @@ impl Request {
     /// # Errors
     /// [`HttpError`] if the request is invalid, the server is unreachable, or a time limit passes.
     pub fn send(self) -> Result<Response, HttpError> {
-        let builder = self.builder.map_err(HttpError::Transport)?;
+        let builder = self.builder?;
         let limit = self.response_timeout.unwrap_or(Duration::MAX);
         let sent = block_on(async move { tokio::time::timeout(limit, builder.send()).await });
         let mut response =

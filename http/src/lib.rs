@@ -2,13 +2,20 @@
 //! `jwt`, which validates tokens with keys that it downloads.
 
 mod client;
+#[cfg(feature = "server")]
 mod exposure;
+#[cfg(feature = "server")]
 mod guard;
+#[cfg(feature = "server")]
 mod jwt;
+#[cfg(feature = "server")]
 pub mod metrics;
 
 pub use client::{Client, HttpError, Request, Response, Timeouts, basic_authorization, path_segment};
+#[cfg(feature = "server")]
 pub use exposure::warn_if_exposed;
+#[cfg(feature = "server")]
 pub use guard::{KEYS, RequestGuard};
+#[cfg(feature = "server")]
 pub use jwt::{TokenError, TokenValidator, ValidToken};
 pub use reqwest::{Method, StatusCode};

@@ -64,7 +64,7 @@ SYSTEM_RUST_TESTS = [
     ),
 ]
 # The suites of tests/system, longest first.
-SYSTEM_SUITES = ["views", "cluster", "kafka", "security/rest", "cdc", "registry", "security/broker", "deploy"]
+SYSTEM_SUITES = ["views", "cluster", "kafka", "security/rest", "cdc", "streams", "registry", "security/broker", "deploy"]
 # These test targets run longest, so they are compiled first.
 LONG_TARGETS = ["cli", "connectors", "sql", "streams"]
 
@@ -90,7 +90,7 @@ def skip_options(executable: TestExecutable) -> list[str]:
 def system_level() -> list[Stage]:
     """Compiles everything that `make test-system` needs, and returns its stages, roughly the longest first."""
     executables = {executable.name: executable for executable in compile_tests(["--tests"])}
-    build(["--bin=tidemill", "--examples"])
+    build(["--bin=tidemill", "--bin=cdc-enrichment", "--bin=order-service", "--examples"])
     tidemill = str(BINARIES / "tidemill")
     binary = {"TIDEMILL": tidemill}
     return [

@@ -33,7 +33,13 @@
 //! `operator` implementations, `runtime` runs it, `state` holds its stores, `queries` reads them across
 //! instances, `cdc` reads change events, and `testing` runs a topology without a broker.
 
+#![cfg_attr(
+    not(all(feature = "query-server", feature = "rocksdb", feature = "cdc")),
+    allow(unused, reason = "the optional parts use helpers of the core")
+)]
+
 mod async_runtime;
+#[cfg(feature = "cdc")]
 mod cdc;
 mod drop_reason;
 mod dsl;
@@ -51,6 +57,7 @@ mod testing;
 mod topology;
 mod windows;
 
+#[cfg(feature = "cdc")]
 pub use cdc::CdcFormat;
 pub use dsl::{
     BranchedKStream, BufferConfig, CogroupedKStream, Consumed, EmitStrategy, GlobalKTable, Grouped, Joined,
@@ -62,9 +69,9 @@ pub use operator::{
     DroppedRecord, ProcessError, PunctuationId, PunctuationType, RecordFailureHandler, RecordFailureResponse,
     TaskError, TaskMetrics,
 };
-pub use queries::{
-    KeyLocation, QueryError, QueryServer, SharedKeyValueStore, SharedSessionStore, SharedWindowStore,
-};
+pub use queries::KeyLocation;
+#[cfg(feature = "query-server")]
+pub use queries::{QueryError, QueryServer, SharedKeyValueStore, SharedSessionStore, SharedWindowStore};
 pub use record::{Data, Header, Headers, Record};
 pub use runtime::THREAD_STACK_BYTES;
 pub use runtime::{

@@ -28,13 +28,15 @@ pub mod acl {
     };
 }
 
+#[cfg(feature = "scram")]
+pub use admin::ScramCredentialListing;
 pub use admin::{
     Admin, AdminError, AlterOperation, BlockingAdmin, ClusterDescription, ConfigAlteration,
     ConfigDescription, ConfigEntry, ConfigResource, ConfigSource, CreateTopicsOptions, CreatedTopic,
     ElectionType, GroupDescription, GroupListing, GroupMember, HangingTransaction, ItemResults,
     LogDirDescription, NewPartitions, NewTopic, OffsetSpec, ProducerDescription, QuorumDescription,
     QuorumReplica, QuotaEntity, Reassignment, RegisteredBroker, ReplicaSize, ResourceType,
-    ScramCredentialListing, TransactionDescription, TransactionFilter, TransactionListing,
+    TransactionDescription, TransactionFilter, TransactionListing,
 };
 pub use cluster::{BrokerMetadata, Metadata, PartitionMetadata, SharedConnections, TopicMetadata};
 pub use config::{
@@ -58,10 +60,12 @@ pub use record::{
     ConsumerGroupMetadata, Header, OffsetAndMetadata, OffsetAndTimestamp, ProducerRecord, RecordMetadata,
     TopicPartition,
 };
+#[cfg(feature = "oauth")]
 pub use security::{OAuthToken, register_token_callback};
 pub use serializer::{
     BytesSerializer, Deserializer, LongSerializer, Nullable, SerializationError, Serializer, StringSerializer,
 };
+#[cfg(feature = "scram")]
 pub use tidemill_credentials::{SaltedPassword, ScramHash};
 pub use tidemill_protocol::ErrorCode;
 pub use tidemill_protocol::records::{BatchError, Compression, HeaderRef, RecordIter, RecordRef};

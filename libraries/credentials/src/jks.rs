@@ -15,9 +15,8 @@
 use aws_lc_rs::digest::{Digest, SHA1_FOR_LEGACY_USE_ONLY, digest};
 use x509_parser::der_parser::parse_der;
 
-use crate::store::StoreError;
+use crate::store::{JKS_MAGIC, StoreError};
 
-pub(crate) const MAGIC: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];
 const DIGEST_PHRASE: &[u8] = b"Mighty Aphrodite";
 const SHA1_BYTES: usize = 20;
 const KEY_ENTRY: u32 = 1;
@@ -36,7 +35,7 @@ pub(crate) struct StoreEntry<'a> {
 /// Returns the entries of a store. Like Java, it skips the integrity check without a password.
 pub(crate) fn read<'a>(bytes: &'a [u8], password: Option<&str>) -> Result<Vec<StoreEntry<'a>>, StoreError> {
     let mut reader = FieldReader { rest: bytes };
-    reader.bytes(MAGIC.len())?;
+    reader.bytes(JKS_MAGIC.len())?;
     let has_certificate_types = match reader.integer()? {
         1 => false,
         2 => true,

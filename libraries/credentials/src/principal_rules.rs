@@ -12,7 +12,7 @@ use regex::Regex;
 use x509_parser::asn1_rs::ToDer;
 use x509_parser::x509::{AttributeTypeAndValue, RelativeDistinguishedName};
 
-use crate::tls_keys::UnusableKey;
+use crate::UnusableKey;
 
 const KEY: &str = "ssl.principal.mapping.rules";
 /// The attributes that RFC 2253 writes by name.

@@ -5,14 +5,19 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use p12_keystore::{KeyStore, Pkcs12Archive, Pkcs12ImportPolicy};
-use pkcs8::EncryptedPrivateKeyInfoRef;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 
-use crate::jks;
+#[cfg(feature = "key-stores")]
+use crate::java_stores;
 
-/// The first byte of an ASN.1 sequence, and so of a PKCS12 file.
-const SEQUENCE: u8 = 0x30;
+/// The first bytes of a JKS file.
+pub(crate) const JKS_MAGIC: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];
+
+/// A private key and its certificate chain, in DER.
+pub(crate) struct StoredKey {
+    pub(crate) key: Vec<u8>,
+    pub(crate) chain: Vec<Vec<u8>>,
+}
 
 /// Why a store cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -41,6 +46,9 @@ pub enum StoreError {
     /// The private key uses a cipher that is not implemented.
     #[error("the private key uses a legacy encryption; convert it with `openssl pkcs8 -topk8 -v2 aes256`")]
     LegacyEncryption,
+    /// The program was built without the code for this format.
+    #[error("it is not unencrypted PEM; convert it, or enable the Cargo feature `key-stores`")]
+    NeedsFeature,
 }
 
 /// Returns all certificates of a store, or of a single DER certificate.
@@ -51,16 +59,10 @@ pub fn read_certificates(
     bytes: &[u8],
     password: Option<&str>,
 ) -> Result<Vec<CertificateDer<'static>>, StoreError> {
-    let certificates: Vec<Vec<u8>> = if bytes.starts_with(&jks::MAGIC) {
-        let entries = jks::read(bytes, password)?;
-        entries.iter().filter_map(|entry| entry.certificates.first()).map(|der| der.to_vec()).collect()
-    } else if is_pem(bytes) {
+    let certificates = if is_pem(bytes) {
         pem_sections(bytes, |label| label == "CERTIFICATE")?
-    } else if p12_keystore::Certificate::from_der(bytes).is_ok() {
-        vec![bytes.to_vec()]
     } else {
-        let archive = Pkcs12Archive::from_pkcs12(pkcs12(bytes)?, password.unwrap_or_default());
-        archive.map_err(pkcs12_error)?.certs.iter().map(|bag| bag.cert.as_der().to_vec()).collect()
+        java_stores::certificates(bytes, password)?
     };
     if certificates.is_empty() {
         return Err(StoreError::NoCertificate);
@@ -80,37 +82,21 @@ pub fn read_private_key(
     key_password: Option<&str>,
 ) -> Result<(PrivateKeyDer<'static>, Vec<CertificateDer<'static>>), StoreError> {
     let key_password = key_password.or(store_password).unwrap_or_default();
-    let (key, chain): (Vec<u8>, Vec<Vec<u8>>) = if bytes.starts_with(&jks::MAGIC) {
-        let entries = jks::read(bytes, store_password)?;
-        let with_keys = entries.iter().filter_map(|entry| Some((entry, entry.encrypted_key?)));
-        let (entry, encrypted_key) =
-            with_keys.min_by_key(|(entry, _)| entry.alias).ok_or(StoreError::NoKey)?;
-        let key = jks::decrypt_key(encrypted_key, key_password).ok_or(StoreError::KeyPassword)?;
-        (key, entry.certificates.iter().map(|der| der.to_vec()).collect())
-    } else if is_pem(bytes) {
-        (pem_key(bytes, key_password)?, pem_sections(bytes, |label| label == "CERTIFICATE")?)
+    let StoredKey { key, chain } = if is_pem(bytes) {
+        StoredKey {
+            key: pem_key(bytes, key_password)?,
+            chain: pem_sections(bytes, |label| label == "CERTIFICATE")?,
+        }
     } else {
-        let password = store_password.unwrap_or(key_password);
-        let store = KeyStore::from_pkcs12(pkcs12(bytes)?, password, Pkcs12ImportPolicy::Strict)
-            .map_err(pkcs12_error)?;
-        let (_, entry) = store.private_key_chain().ok_or(StoreError::NoKey)?;
-        (entry.key().as_der().to_vec(), entry.certs().iter().map(|link| link.as_der().to_vec()).collect())
+        java_stores::private_key(bytes, store_password, key_password)?
     };
     // PKCS8, PKCS1 and SEC1 are told apart by their structure.
     let key = PrivateKeyDer::try_from(key.clone()).unwrap_or_else(|_| PrivatePkcs8KeyDer::from(key).into());
     Ok((key, chain.into_iter().map(CertificateDer::from).collect()))
 }
 
-fn pkcs12(bytes: &[u8]) -> Result<&[u8], StoreError> {
-    if bytes.first() == Some(&SEQUENCE) { Ok(bytes) } else { Err(StoreError::Format) }
-}
-
-fn pkcs12_error(error: p12_keystore::error::Error) -> StoreError {
-    StoreError::Open { format: "PKCS12", reason: error.to_string() }
-}
-
 fn is_pem(bytes: &[u8]) -> bool {
-    String::from_utf8_lossy(bytes).contains("-----BEGIN ")
+    !bytes.starts_with(&JKS_MAGIC) && String::from_utf8_lossy(bytes).contains("-----BEGIN ")
 }
 
 fn pem_key(bytes: &[u8], password: &str) -> Result<Vec<u8>, StoreError> {
@@ -118,12 +104,7 @@ fn pem_key(bytes: &[u8], password: &str) -> Result<Vec<u8>, StoreError> {
         return Err(StoreError::LegacyEncryption);
     }
     if let Some(encrypted) = pem_sections(bytes, |label| label == "ENCRYPTED PRIVATE KEY")?.first() {
-        let encrypted =
-            EncryptedPrivateKeyInfoRef::try_from(&encrypted[..]).map_err(|_| StoreError::LegacyEncryption)?;
-        if encrypted.encryption_algorithm.pbes2().is_none() {
-            return Err(StoreError::LegacyEncryption);
-        }
-        return Ok(encrypted.decrypt(password).map_err(|_| StoreError::KeyPassword)?.as_bytes().to_vec());
+        return java_stores::decrypt_key(encrypted, password);
     }
     pem_sections(bytes, |label| label.ends_with("PRIVATE KEY"))?.into_iter().next().ok_or(StoreError::NoKey)
 }
@@ -138,4 +119,21 @@ fn pem_sections(bytes: &[u8], is_wanted: impl Fn(&str) -> bool) -> Result<Vec<Ve
         STANDARD.decode(body.split_whitespace().collect::<String>()).map_err(|_| StoreError::Format)
     };
     sections.filter(|(label, _)| is_wanted(label)).map(decode).collect()
+}
+
+#[cfg(not(feature = "key-stores"))]
+mod java_stores {
+    use super::{StoreError, StoredKey};
+
+    pub(super) fn certificates(_: &[u8], _: Option<&str>) -> Result<Vec<Vec<u8>>, StoreError> {
+        Err(StoreError::NeedsFeature)
+    }
+
+    pub(super) fn private_key(_: &[u8], _: Option<&str>, _: &str) -> Result<StoredKey, StoreError> {
+        Err(StoreError::NeedsFeature)
+    }
+
+    pub(super) fn decrypt_key(_: &[u8], _: &str) -> Result<Vec<u8>, StoreError> {
+        Err(StoreError::NeedsFeature)
+    }
 }

@@ -12,10 +12,8 @@ use rustls::{
     SignatureScheme,
 };
 
-use crate::tls_keys::{TlsKeys, UnusableKey};
-
-/// The key that turns off certificate verification if it is `false`.
-pub const VERIFY_CERTIFICATE: &str = "enable.ssl.certificate.verification";
+use crate::provider::process_provider;
+use crate::{TlsKeys, UnusableKey, VERIFY_CERTIFICATE};
 
 /// Reads a client's trust store, key store and verification settings.
 ///
@@ -32,6 +30,22 @@ pub fn client_config(keys: TlsKeys<'_>) -> Result<ClientConfig, UnusableKey> {
         Some(identity) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity))),
         None => builder.with_no_client_auth(),
     })
+}
+
+/// Returns the configuration of a client that trusts only `certificates`, and has none of its own.
+///
+/// # Errors
+/// [`UnusableKey`] if the process has no cryptography provider.
+pub fn client_config_trusting(
+    certificates: Vec<CertificateDer<'static>>,
+) -> Result<ClientConfig, UnusableKey> {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(certificates);
+    let builder = ClientConfig::builder_with_provider(Arc::new(process_provider()?));
+    let builder = builder
+        .with_safe_default_protocol_versions()
+        .map_err(|error| UnusableKey::new("ssl.provider", error))?;
+    Ok(builder.with_root_certificates(roots).with_no_client_auth())
 }
 
 /// Standard certificate verification, except for the checks that the user has disabled.

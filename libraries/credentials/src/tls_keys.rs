@@ -2,13 +2,15 @@
 
 use std::fmt;
 
-use rustls::crypto::{CryptoProvider, aws_lc_rs};
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::CertificateDer;
 use rustls::sign::CertifiedKey;
 use rustls::version::{TLS12, TLS13};
 use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
 use tidemill_config::{Properties, list_elements};
 
+use crate::UnusableKey;
+use crate::provider::process_provider;
 use crate::store::{read_certificates, read_private_key};
 
 /// The alternative keys for each input. A `.location` is a path, and the others are PEM text.
@@ -18,24 +20,6 @@ const KEY: [&str; 4] = ["ssl.keystore.location", "ssl.keystore.key", "ssl.key.lo
 const CHAIN: [&str; 3] =
     ["ssl.keystore.certificate.chain", "ssl.certificate.location", "ssl.certificate.pem"];
 
-/// A security key that cannot be used. It never shows the value, which may be a secret.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{key}: {reason}")]
-#[non_exhaustive]
-pub struct UnusableKey {
-    /// The key, without a prefix.
-    pub key: &'static str,
-    /// The fault and its remedy.
-    pub reason: String,
-}
-
-impl UnusableKey {
-    /// Creates the error.
-    pub fn new(key: &'static str, reason: impl fmt::Display) -> Self {
-        Self { key, reason: reason.to_string() }
-    }
-}
-
 /// The `ssl.` keys of a configuration. An empty value is the same as none.
 #[derive(Clone, Copy)]
 pub struct TlsKeys<'a>(pub &'a Properties);
@@ -44,9 +28,9 @@ impl<'a> TlsKeys<'a> {
     /// Returns the cryptography provider with the permitted cipher suites.
     ///
     /// # Errors
-    /// [`UnusableKey`] if no permitted suite is supported.
+    /// [`UnusableKey`] if the process has no provider, or no permitted suite is supported.
     pub fn provider(self) -> Result<CryptoProvider, UnusableKey> {
-        let mut provider = aws_lc_rs::default_provider();
+        let mut provider = process_provider()?;
         let Some(allowed) = self.get("ssl.cipher.suites").map(list_elements) else { return Ok(provider) };
         let iana_name =
             |suite: &SupportedCipherSuite| format!("{:?}", suite.suite()).replace("TLS13_", "TLS_");

@@ -8,7 +8,7 @@ use rustls::{AlertDescription, CertificateError, Error, RootCertStore, ServerCon
 use x509_parser::x509::X509Version;
 
 use crate::tls_client::{VERSION_1, is_version_1};
-use crate::tls_keys::{TlsKeys, UnusableKey};
+use crate::{TlsKeys, UnusableKey};
 
 const TRUST: &str = "ssl.truststore.location";
 

@@ -3,12 +3,11 @@
 use std::fmt;
 use std::sync::Arc;
 
-use axum::http::Method;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tidemill_config::{InvalidSetting, Properties, Settings, warn};
-use tidemill_http::{Client, path_segment};
+use tidemill_http::{Client, Method, path_segment};
 use tidemill_schemas::{CompatibilityLevel, ParsedSchema, Reference, SchemaDefinition, SchemaType};
 
 use crate::transport::Transport;

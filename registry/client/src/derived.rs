@@ -67,6 +67,7 @@ impl SerdeConfig {
         self.writer_schema(subject, own)
     }
 
+    #[cfg(feature = "avro")]
     fn latest_equivalent(
         &self,
         subject: &str,
@@ -81,6 +82,17 @@ impl SerdeConfig {
                 return Ok(Some(version));
             }
         }
+        Ok(None)
+    }
+
+    /// Only Avro has attributes that leave a key's payload unchanged.
+    #[cfg(not(feature = "avro"))]
+    fn latest_equivalent(
+        &self,
+        _: &str,
+        _: &[i32],
+        _: &ParsedSchema,
+    ) -> Result<Option<SubjectVersion>, RegistryError> {
         Ok(None)
     }
 }

@@ -20,7 +20,11 @@
 //!
 //! For tests, the URL `mock://SCOPE` names a registry in memory, which the clients of a process share.
 
-mod cache;
+#![cfg_attr(
+    not(all(feature = "avro", feature = "json-schema", feature = "protobuf")),
+    allow(unused, irrefutable_let_patterns, unreachable_patterns, reason = "the formats share code")
+)]
+
 mod client;
 mod config;
 mod derived;
@@ -32,11 +36,12 @@ mod transport;
 mod typed;
 pub mod wire;
 
-pub use cache::SchemaCache;
 pub use client::{RegisteredSchema, RegistryClient, SubjectVersion, Version};
 pub use config::{CLIENT_KEYS, SERDE_KEYS};
 pub use derived::Destination;
 pub use error::{RecordError, RegistryError, found};
 pub use serde_config::{SerdeConfig, Side, SubjectNameStrategy};
-pub use tidemill_schemas::{CompatibilityLevel, ParsedSchema, Reference, SchemaDefinition, SchemaType};
+pub use tidemill_schemas::{
+    CompatibilityLevel, ParsedSchema, Reference, SchemaCache, SchemaDefinition, SchemaType,
+};
 pub use typed::SchemaSerde;

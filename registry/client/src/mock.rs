@@ -4,10 +4,10 @@
 
 use std::collections::BTreeMap;
 
-use axum::http::Method;
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
 use serde_json::{Value as Json, json};
+use tidemill_http::Method;
 use tidemill_schemas::SchemaDefinition;
 
 use crate::{RegistryError, SubjectVersion};

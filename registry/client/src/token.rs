@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use axum::http::Method;
 use parking_lot::Mutex;
 use tidemill_config::{InvalidSetting, Settings};
 use tidemill_environment::{Clock, SystemClock};
-use tidemill_http::{Client, basic_authorization};
+use tidemill_http::{Client, Method, basic_authorization};
 
 /// A token is replaced after this share of its lifetime.
 const REFRESH_FACTOR: f64 = 0.8;

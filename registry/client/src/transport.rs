@@ -3,12 +3,11 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use axum::http::Method;
 use percent_encoding::percent_decode_str;
 use serde::de::DeserializeOwned;
 use tidemill_config::{InvalidSetting, Properties, Settings};
 use tidemill_credentials::TlsKeys;
-use tidemill_http::{Client, Timeouts, basic_authorization};
+use tidemill_http::{Client, Method, Timeouts, basic_authorization};
 
 use crate::token::TokenSource;
 use crate::{RegistryError, mock};

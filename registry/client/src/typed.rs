@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tidemill_client::{Deserializer, SerializationError, Serializer};
+#[cfg(feature = "protobuf")]
 use tidemill_schemas::protobuf::{ProtobufSchema, message_indexes};
 use tidemill_schemas::{InvalidData, Json, ParsedSchema, SchemaDefinition};
 
@@ -86,11 +87,13 @@ impl<T: Serialize + DeserializeOwned> SchemaSerde<T> {
         value: &T,
         output: &mut Vec<u8>,
     ) -> Result<(), InvalidData> {
+        #[cfg(feature = "avro")]
         if let ParsedSchema::Avro(writer) = writer {
             return writer.serialize(value, output);
         }
         let mut text = Vec::new();
         let written = match writer {
+            #[cfg(feature = "json-schema")]
             ParsedSchema::Json(_) if self.destination == Some(Destination::State) => {
                 tidemill_json::write(value, &mut text)
             }
@@ -102,13 +105,16 @@ impl<T: Serialize + DeserializeOwned> SchemaSerde<T> {
 
     fn decode_serde(&self, writer: &ParsedSchema, payload: &[u8]) -> Result<T, InvalidData> {
         match (writer, &self.schema) {
+            #[cfg(feature = "avro")]
             (ParsedSchema::Avro(writer), ParsedSchema::Avro(reader)) => reader.deserialize(writer, payload),
+            #[cfg(feature = "protobuf")]
             (ParsedSchema::Protobuf(writer), ParsedSchema::Protobuf(reader)) => {
                 let own = reader.message(self.message.as_deref()).map_err(InvalidData::new)?;
                 let payload = [&message_indexes(&own), self.message_bytes(writer, payload)?].concat();
                 serde_json::from_str(&self.schema.payload_to_json(&payload)?.to_string())
                     .map_err(InvalidData::new)
             }
+            #[cfg(feature = "json-schema")]
             (ParsedSchema::Json(writer), _) if self.config.validates_json_input => {
                 let value = serde_json::from_slice(payload).map_err(InvalidData::new)?;
                 writer
@@ -120,6 +126,7 @@ impl<T: Serialize + DeserializeOwned> SchemaSerde<T> {
     }
 }
 
+#[cfg(feature = "protobuf")]
 impl<T: prost::Message + Default> SchemaSerde<T> {
     /// Creates the serde of a type that `prost` has generated from this Protobuf schema.
     ///
@@ -187,6 +194,7 @@ impl<T> SchemaSerde<T> {
     ///
     /// # Errors
     /// [`RegistryError::InvalidSchema`] if the schema has no such message.
+    #[cfg(feature = "protobuf")]
     pub fn with_message(self, name: &str) -> Result<Self, RegistryError> {
         let ParsedSchema::Protobuf(schema) = &self.schema else {
             return Err(tidemill_schemas::InvalidSchema::new("only a Protobuf schema has messages").into());
@@ -240,6 +248,7 @@ impl<T> SchemaSerde<T> {
     }
 
     /// Returns the message in a payload, if it has the expected type.
+    #[cfg(feature = "protobuf")]
     fn message_bytes<'a>(&self, writer: &ProtobufSchema, payload: &'a [u8]) -> Result<&'a [u8], InvalidData> {
         let ((message, bytes), expected) = (writer.split(payload)?, self.record_name().unwrap_or_default());
         // In a file with one message, another name is a renaming and not another type.

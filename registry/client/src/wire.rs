@@ -4,6 +4,8 @@
 //! 0 | schema id, 32 bits, big-endian | payload
 //! ```
 
+pub use tidemill_schemas::apparent_id;
+
 use crate::RecordError;
 
 /// The length of the magic byte and the schema id.
@@ -35,11 +37,4 @@ pub fn split(bytes: &[u8]) -> Result<(i32, &[u8]), RecordError> {
         }
     };
     Err(RecordError::NoHeader { reason })
-}
-
-/// Returns the schema id if the bytes appear to have the wire format. Text never starts with a zero byte.
-#[must_use]
-pub fn apparent_id(bytes: &[u8]) -> Option<i32> {
-    let [0, a, b, c, d, ..] = *bytes else { return None };
-    Some(i32::from_be_bytes([a, b, c, d])).filter(|id| *id > 0)
 }

@@ -3,12 +3,20 @@
 use std::sync::Arc;
 
 use tidemill_connect_api::{Schema, Value};
+#[cfg(feature = "avro")]
 use tidemill_schemas::avro::{AvroSchema, Kind, Reader};
+#[cfg(feature = "protobuf")]
 use tidemill_schemas::protobuf::prost_reflect::MessageDescriptor;
+#[cfg(feature = "protobuf")]
 use tidemill_schemas::protobuf::{decode_message, message_indexes};
 use tidemill_schemas::{InvalidData, InvalidSchema, Json, ParsedSchema, SchemaDefinition, SchemaType};
 
-use crate::{avro, json_schema, protobuf};
+#[cfg(feature = "avro")]
+use crate::avro;
+#[cfg(feature = "json-schema")]
+use crate::json_schema;
+#[cfg(feature = "protobuf")]
+use crate::protobuf;
 
 /// Variations of the mapping. Most are the converter keys that they name.
 #[derive(Debug, Clone, Copy, Default)]
@@ -48,9 +56,13 @@ pub fn export(
     options: Options,
 ) -> Result<SchemaDefinition, InvalidSchema> {
     let text = match schema_type {
+        #[cfg(feature = "protobuf")]
         SchemaType::Protobuf => protobuf::export(schema, options)?,
+        #[cfg(feature = "json-schema")]
         SchemaType::Json => json_schema::export(schema, options).to_string(),
-        _ => avro::export(schema, options)?.to_string(),
+        #[cfg(feature = "avro")]
+        SchemaType::Avro => avro::export(schema, options)?.to_string(),
+        _ => return Err(schema_type.missing_feature()),
     };
     Ok(SchemaDefinition::new(schema_type, text))
 }
@@ -58,16 +70,22 @@ pub fn export(
 /// A registry schema, with the message selected if it is Protobuf.
 #[derive(Debug, Clone)]
 enum Format {
+    #[cfg(feature = "avro")]
     Avro(Arc<AvroSchema>),
+    #[cfg(feature = "json-schema")]
     Json(Arc<tidemill_schemas::json_schema::JsonSchema>),
+    #[cfg(feature = "protobuf")]
     Protobuf(MessageDescriptor),
 }
 
 impl Format {
     fn of(schema: &ParsedSchema, message: Option<&str>) -> Result<Self, InvalidSchema> {
         match schema {
+            #[cfg(feature = "avro")]
             ParsedSchema::Avro(schema) => Ok(Self::Avro(Arc::clone(schema))),
+            #[cfg(feature = "json-schema")]
             ParsedSchema::Json(schema) => Ok(Self::Json(Arc::clone(schema))),
+            #[cfg(feature = "protobuf")]
             ParsedSchema::Protobuf(schema) => schema.message(message).map(Self::Protobuf),
             other => Err(InvalidSchema::new(format!("{} has no Connect mapping", other.schema_type()))),
         }
@@ -94,8 +112,11 @@ impl Decoder {
     ) -> Result<Self, InvalidSchema> {
         let format = Format::of(schema, message)?;
         let schema = match &format {
+            #[cfg(feature = "avro")]
             Format::Avro(schema) => avro::import(schema, options)?,
+            #[cfg(feature = "json-schema")]
             Format::Json(schema) => json_schema::import(schema.root(), options)?,
+            #[cfg(feature = "protobuf")]
             Format::Protobuf(message) => protobuf::import(message, options)?,
         };
         Ok(Self { format, schema: Arc::new(schema), options })
@@ -113,17 +134,21 @@ impl Decoder {
     /// [`InvalidData`] if the payload is malformed or does not match the schema.
     pub fn decode(&self, payload: &[u8]) -> Result<Value, InvalidData> {
         match &self.format {
+            #[cfg(feature = "avro")]
             Format::Avro(schema) if schema.is_raw_bytes() => Ok(Value::Bytes(payload.to_vec().into())),
+            #[cfg(feature = "avro")]
             Format::Avro(schema) => {
                 let mut reader = Reader::new(payload);
                 let value = avro::decode(schema, schema.root(), &self.schema, &mut reader)?;
                 reader.finish().map(|()| value)
             }
+            #[cfg(feature = "json-schema")]
             Format::Json(_) => {
                 let json = Json::parse(payload)
                     .map_err(|error| InvalidData::new(format!("invalid JSON: {error}")))?;
                 json_schema::decode(&json, &self.schema, &self.options)
             }
+            #[cfg(feature = "protobuf")]
             Format::Protobuf(message) => {
                 protobuf::decode(&decode_message(message.clone(), payload)?, &self.schema, &self.options)
             }
@@ -142,6 +167,7 @@ impl Decoder {
         wanted: &[Option<T>],
         mut accept: impl FnMut(&T, Value) -> Result<(), E>,
     ) -> Result<bool, E> {
+        #[cfg(feature = "avro")]
         if let Format::Avro(avro) = &self.format
             && let Kind::Record(fields) = &avro.node(avro.root()).kind
         {
@@ -190,14 +216,22 @@ impl Encoder {
         options: Options,
     ) -> Result<Self, InvalidSchema> {
         let format = Format::of(target, message)?;
-        let is_derived = matches!(&format, Format::Json(target) if *target.document() == json_schema::export(&schema, options));
+        let is_derived = match &format {
+            #[cfg(feature = "json-schema")]
+            Format::Json(target) => *target.document() == json_schema::export(&schema, options),
+            _ => false,
+        };
         Ok(Self { format, schema, options, is_derived })
     }
 
     /// Returns the bytes between the schema id and an encoded value: Protobuf's message indexes.
     #[must_use]
     pub fn prefix(&self) -> Vec<u8> {
-        if let Format::Protobuf(message) = &self.format { message_indexes(message) } else { Vec::new() }
+        match &self.format {
+            #[cfg(feature = "protobuf")]
+            Format::Protobuf(message) => message_indexes(message),
+            _ => Vec::new(),
+        }
     }
 
     /// Appends a value.
@@ -206,9 +240,11 @@ impl Encoder {
     /// [`InvalidData`] names the field that the registry schema lacks or cannot represent.
     pub fn encode(&self, value: &Value, output: &mut Vec<u8>) -> Result<(), InvalidData> {
         match (&self.format, value) {
+            #[cfg(feature = "avro")]
             (Format::Avro(target), Value::Bytes(bytes)) if target.is_raw_bytes() => {
                 output.extend_from_slice(bytes)
             }
+            #[cfg(feature = "avro")]
             (Format::Avro(target), _) => {
                 avro::Writer { target, options: &self.options, output }.write(
                     target.root(),
@@ -216,9 +252,11 @@ impl Encoder {
                     value,
                 )?;
             }
+            #[cfg(feature = "protobuf")]
             (Format::Protobuf(message), _) => {
                 protobuf::encode(message, &self.schema, value, &self.options, output)?
             }
+            #[cfg(feature = "json-schema")]
             (Format::Json(target), _) => {
                 let json = json_schema::encode(value, &self.schema, &self.options)?;
                 if !self.is_derived {

@@ -5,10 +5,18 @@
 //!
 //! A Connect schema cannot be recursive. A field whose type contains itself becomes a string with the value as JSON.
 
+#![cfg_attr(
+    not(all(feature = "avro", feature = "json-schema", feature = "protobuf")),
+    allow(unused, irrefutable_let_patterns, unreachable_patterns, reason = "the formats share code")
+)]
+
+#[cfg(feature = "avro")]
 mod avro;
 mod codec;
+#[cfg(feature = "json-schema")]
 mod json_schema;
 mod mapping;
+#[cfg(feature = "protobuf")]
 mod protobuf;
 
 pub use codec::{Decoder, Encoder, Options, export};

@@ -35,6 +35,17 @@ impl SchemaType {
         }
     }
 
+    /// Returns the error for a program that was built without this format.
+    #[must_use]
+    pub fn missing_feature(self) -> InvalidSchema {
+        let feature = match self {
+            Self::Avro => "avro",
+            Self::Json => "json-schema",
+            Self::Protobuf => "protobuf",
+        };
+        InvalidSchema::new(format!("a schema of type {self} needs the Cargo feature `{feature}`"))
+    }
+
     /// Returns whether this is the type that an absent `schemaType` implies.
     #[must_use]
     pub fn is_default(&self) -> bool {
@@ -57,6 +68,13 @@ impl FromStr for SchemaType {
             InvalidSchema::new(format!("unknown schema type {text}; use AVRO, JSON or PROTOBUF"))
         })
     }
+}
+
+/// Returns the schema id if the bytes appear to have Confluent's wire format. Text never starts with a zero byte.
+#[must_use]
+pub fn apparent_id(bytes: &[u8]) -> Option<i32> {
+    let [0, a, b, c, d, ..] = *bytes else { return None };
+    Some(i32::from_be_bytes([a, b, c, d])).filter(|id| *id > 0)
 }
 
 /// Points to a registered schema that another schema uses.

@@ -2,9 +2,12 @@
 
 use std::sync::Arc;
 
+#[cfg(feature = "avro")]
 use crate::avro::AvroSchema;
+#[cfg(feature = "json-schema")]
 use crate::json_schema::JsonSchema;
 use crate::limits::MAX_SCHEMA_BYTES;
+#[cfg(feature = "protobuf")]
 use crate::protobuf::ProtobufSchema;
 use crate::{Dependency, Incompatibility, InvalidData, InvalidSchema, Json, SchemaType};
 
@@ -13,10 +16,13 @@ use crate::{Dependency, Incompatibility, InvalidData, InvalidSchema, Json, Schem
 #[non_exhaustive]
 pub enum ParsedSchema {
     /// An Avro schema.
+    #[cfg(feature = "avro")]
     Avro(Arc<AvroSchema>),
     /// A JSON schema.
+    #[cfg(feature = "json-schema")]
     Json(Arc<JsonSchema>),
     /// A Protobuf file.
+    #[cfg(feature = "protobuf")]
     Protobuf(Arc<ProtobufSchema>),
 }
 
@@ -39,9 +45,14 @@ impl ParsedSchema {
             return Err(InvalidSchema::new("the schema is empty"));
         }
         Ok(match schema_type {
+            #[cfg(feature = "avro")]
             SchemaType::Avro => Self::Avro(Arc::new(AvroSchema::parse(text, dependencies)?)),
+            #[cfg(feature = "json-schema")]
             SchemaType::Json => Self::Json(Arc::new(JsonSchema::parse(text, dependencies)?)),
+            #[cfg(feature = "protobuf")]
             SchemaType::Protobuf => Self::Protobuf(Arc::new(ProtobufSchema::parse(text, dependencies)?)),
+            #[cfg(not(all(feature = "avro", feature = "json-schema", feature = "protobuf")))]
+            _ => return Err(schema_type.missing_feature()),
         })
     }
 
@@ -49,8 +60,11 @@ impl ParsedSchema {
     #[must_use]
     pub fn schema_type(&self) -> SchemaType {
         match self {
+            #[cfg(feature = "avro")]
             Self::Avro(_) => SchemaType::Avro,
+            #[cfg(feature = "json-schema")]
             Self::Json(_) => SchemaType::Json,
+            #[cfg(feature = "protobuf")]
             Self::Protobuf(_) => SchemaType::Protobuf,
         }
     }
@@ -61,9 +75,13 @@ impl ParsedSchema {
     #[must_use]
     pub fn canonical_text(&self, is_normalized: bool) -> String {
         match self {
+            #[cfg(feature = "avro")]
             Self::Avro(schema) => schema.canonical(is_normalized).to_string(),
+            #[cfg(feature = "json-schema")]
             Self::Json(schema) if is_normalized => schema.document().sorted().to_string(),
+            #[cfg(feature = "json-schema")]
             Self::Json(schema) => schema.document().to_string(),
+            #[cfg(feature = "protobuf")]
             Self::Protobuf(schema) => schema.canonical_text(is_normalized),
         }
     }
@@ -73,8 +91,11 @@ impl ParsedSchema {
     #[must_use]
     pub fn record_name(&self) -> Option<String> {
         match self {
+            #[cfg(feature = "avro")]
             Self::Avro(schema) => schema.node(schema.root()).name.clone(),
+            #[cfg(feature = "json-schema")]
             Self::Json(schema) => schema.document().text("title").map(str::to_owned),
+            #[cfg(feature = "protobuf")]
             Self::Protobuf(schema) => schema.message(None).ok().map(|message| message.full_name().to_owned()),
         }
     }
@@ -83,8 +104,11 @@ impl ParsedSchema {
     #[must_use]
     pub fn incompatibilities(&self, writer: &Self) -> Vec<Incompatibility> {
         match (self, writer) {
+            #[cfg(feature = "avro")]
             (Self::Avro(reader), Self::Avro(writer)) => reader.incompatibilities(writer),
+            #[cfg(feature = "json-schema")]
             (Self::Json(reader), Self::Json(writer)) => reader.incompatibilities(writer),
+            #[cfg(feature = "protobuf")]
             (Self::Protobuf(reader), Self::Protobuf(writer)) => reader.incompatibilities(writer),
             _ => {
                 let (reader, writer) = (self.schema_type(), writer.schema_type());
@@ -100,10 +124,13 @@ impl ParsedSchema {
     /// [`InvalidData`] if the payload is malformed.
     pub fn payload_to_json(&self, payload: &[u8]) -> Result<Json, InvalidData> {
         match self {
+            #[cfg(feature = "avro")]
             Self::Avro(schema) => schema.payload_to_json(payload),
+            #[cfg(feature = "json-schema")]
             Self::Json(_) => {
                 Json::parse(payload).map_err(|error| InvalidData::new(format!("invalid JSON: {error}")))
             }
+            #[cfg(feature = "protobuf")]
             Self::Protobuf(schema) => crate::protobuf::to_json(&schema.decode(payload)?),
         }
     }
@@ -119,10 +146,13 @@ impl ParsedSchema {
         output: &mut Vec<u8>,
     ) -> Result<(), InvalidData> {
         match self {
+            #[cfg(feature = "avro")]
             Self::Avro(schema) => schema.json_to_payload(value, output),
+            #[cfg(feature = "json-schema")]
             Self::Json(schema) => {
                 schema.validate(&value.to_serde()).map(|()| output.extend(value.to_string().bytes()))
             }
+            #[cfg(feature = "protobuf")]
             Self::Protobuf(schema) => {
                 let descriptor = schema.message(message).map_err(InvalidData::new)?;
                 crate::protobuf::encode(&crate::protobuf::from_json(descriptor, value)?, output);

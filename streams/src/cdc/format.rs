@@ -9,13 +9,14 @@ use serde_json::Value as Json;
 use serde_json::value::RawValue;
 use tidemill_connect_api::json::{Payload, read_schema};
 use tidemill_connect_api::{Datum, Schema, Value};
-use tidemill_converters::{Decoder, Options};
-use tidemill_registry_client::{ParsedSchema, RecordError, RegistryClient, SchemaCache, wire};
+use tidemill_schemas::{SchemaCache, apparent_id};
 
-use crate::serde::{SerdeError, registry_error};
+#[cfg(feature = "registry")]
+use super::registered::RegisteredDecoders;
+use crate::serde::SerdeError;
 
 /// The number of schemas whose parsed form a format keeps.
-const MAX_SCHEMAS: usize = 100;
+pub(super) const MAX_SCHEMAS: usize = 100;
 
 /// The converter with which a connector writes change events; see [`cdc_table`](crate::StreamsBuilder::cdc_table).
 #[derive(Clone)]
@@ -25,8 +26,8 @@ enum Converter {
     /// The schemas are cached by their text.
     Json(Mutex<SchemaCache<String, Arc<Schema>>>),
     SchemalessJson,
-    /// The decoders are cached by the header of a record.
-    Registered(RegistryClient, Mutex<SchemaCache<Vec<u8>, Arc<Decoder>>>),
+    #[cfg(feature = "registry")]
+    Registered(RegisteredDecoders),
 }
 
 #[derive(Deserialize)]
@@ -52,17 +53,19 @@ impl CdcFormat {
 
     /// `AvroConverter`, `ProtobufConverter` or `JsonSchemaConverter`. Each record is read with its own schema.
     #[must_use]
-    pub fn registered(registry: RegistryClient) -> Self {
-        Self(Arc::new(Converter::Registered(registry, Mutex::new(SchemaCache::new(MAX_SCHEMAS)))))
+    #[cfg(feature = "registry")]
+    pub fn registered(registry: tidemill_registry_client::RegistryClient) -> Self {
+        Self(Arc::new(Converter::Registered(RegisteredDecoders::new(registry))))
     }
 
     /// Decodes a key or value; an error names `T`.
     pub(super) fn decode<T>(&self, bytes: &[u8]) -> Result<Datum, SerdeError> {
         match &*self.0 {
-            Converter::Registered(registry, decoders) => {
-                decode_registered(registry, decoders, bytes).map_err(registry_error::<T>)
+            #[cfg(feature = "registry")]
+            Converter::Registered(decoders) => {
+                decoders.decode(bytes).map_err(crate::serde::registry_error::<T>)
             }
-            _ if wire::apparent_id(bytes).is_some() => {
+            _ if apparent_id(bytes).is_some() => {
                 Err(invalid::<T>("the record starts with a schema id; read it with CdcFormat::registered"))
             }
             Converter::Json(schemas) => decode_json(schemas, bytes).map_err(invalid::<T>),
@@ -94,40 +97,6 @@ fn decode_json(schemas: &Mutex<SchemaCache<String, Arc<Schema>>>, bytes: &[u8]) 
     };
     let value = reader.read(&payload, &schema).map_err(|error| error.to_string())?;
     Ok(Datum::new(schema, value))
-}
-
-fn decode_registered(
-    registry: &RegistryClient,
-    decoders: &Mutex<SchemaCache<Vec<u8>, Arc<Decoder>>>,
-    bytes: &[u8],
-) -> Result<Datum, RecordError> {
-    let (writer, mut payload) = registry.writer_of(bytes, None)?;
-    let mut message = None;
-    if let ParsedSchema::Protobuf(schema) = &writer.schema {
-        let (descriptor, rest) = schema.split(payload)?;
-        message = Some(descriptor.full_name().to_owned());
-        payload = rest;
-    }
-    let header = &bytes[..bytes.len() - payload.len()];
-    let cached = decoders.lock().get(header);
-    let decoder = match cached {
-        Some(decoder) => decoder,
-        None => {
-            let decoder = Arc::new(Decoder::new(&writer.schema, message.as_deref(), exact_options())?);
-            decoders.lock().insert(header.to_vec(), Arc::clone(&decoder), writer.text_bytes);
-            decoder
-        }
-    };
-    Ok(Datum::new(Arc::clone(decoder.schema()), decoder.decode(payload)?))
-}
-
-fn exact_options() -> Options {
-    let mut options = Options::default();
-    options.ignores_defaults = true;
-    options.wrapper_for_nullables = true;
-    options.decimals_as_text = true;
-    options.names_time_units = true;
-    options
 }
 
 /// An integer beyond `i64` becomes a string, which keeps its digits.

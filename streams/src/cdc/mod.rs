@@ -5,6 +5,8 @@
 
 mod columns;
 mod format;
+#[cfg(feature = "registry")]
+mod registered;
 mod table;
 
 pub use format::CdcFormat;

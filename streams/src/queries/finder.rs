@@ -12,12 +12,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value;
+use tidemill_client::keys::CONNECTION;
 use tidemill_http::{Client, Timeouts, path_segment};
 use tidemill_http_server::{Caller, ServerConfig};
 use tidemill_recovery::{Recoverable, Recovery};
 
 use super::location::{KeyLocation, Locations};
 use super::peer::Peer;
+use crate::runtime::{StartError, StreamsConfig};
 use crate::state::{KeySpan, PublishedState, RowFormat, RowTime, StateError};
 use crate::windows::Window;
 
@@ -88,17 +90,33 @@ impl FoundEntry {
     }
 }
 
+/// Reads the settings of the query server, which requests to other instances also use.
+fn http_config(config: &StreamsConfig) -> Result<ServerConfig, StartError> {
+    let properties = &config.client_properties;
+    let kafka = CONNECTION.select(properties, &["", "admin."]);
+    let http = ServerConfig::read(properties, kafka, ServerConfig::has_key_store(properties))
+        .map_err(StartError::Config)?;
+    http.warnings().iter().for_each(|warning| tidemill_config::warn(warning));
+    let endpoint = config.application_server.as_deref().unwrap_or_default();
+    Ok(http.allowing_host(endpoint.split_once('/').map_or(endpoint, |(address, _)| address)))
+}
+
 /// Routes key lookups to the local stores or to other instances.
 pub(crate) struct Finder {
     pub(super) published: Arc<PublishedState>,
-    locations: Locations,
+    locations: Arc<Locations>,
     pub(super) http: ServerConfig,
     client: Client,
 }
 
 impl Finder {
-    pub(crate) fn new(published: Arc<PublishedState>, locations: Locations, http: ServerConfig) -> Self {
-        Self { published, locations, client: http.peer_client(Timeouts::total(TIMEOUT)), http }
+    pub(crate) fn new(
+        published: Arc<PublishedState>,
+        locations: Arc<Locations>,
+        config: &StreamsConfig,
+    ) -> Result<Self, StartError> {
+        let http = http_config(config)?;
+        Ok(Self { published, locations, client: http.peer_client(Timeouts::total(TIMEOUT)), http })
     }
 
     pub(crate) fn locations(&self) -> &Locations {

@@ -19,9 +19,7 @@ use super::metrics::collector::MetricsCollector;
 use super::metrics::latencies::Latencies;
 use super::metrics::node_counts::TopicRecords;
 use super::restore::progress::{RestoreProgress, RestoringStore};
-use super::startup::{
-    PreparedTopics, check_definition, http_config, open_directory, open_globals, prepare_topics,
-};
+use super::startup::{PreparedTopics, check_definition, open_directory, open_globals, prepare_topics};
 use super::status::{ApplicationState, Status};
 use super::task::global_tables::GlobalTables;
 use super::thread::global_thread::GlobalThread;
@@ -30,7 +28,9 @@ use super::thread::shared_context::SharedTaskContext;
 use super::topics::guard::TopicGuard;
 use crate::async_runtime::unblock;
 use crate::operator::task_metrics::TaskMetrics;
-use crate::queries::{Finder, Locations};
+#[cfg(feature = "query-server")]
+use crate::queries::Finder;
+use crate::queries::Locations;
 use crate::state::{PublishedState, StateDirectory, StateError};
 use crate::task_id::TaskId;
 use crate::topology::Topology;
@@ -61,6 +61,8 @@ pub struct Application {
     topology: Topology,
     status: Arc<Status>,
     published: Arc<PublishedState>,
+    locations: Arc<Locations>,
+    #[cfg(feature = "query-server")]
     finder: Arc<Finder>,
     collector: Arc<MetricsCollector>,
     /// `None` after `close`, which releases the lock on the state directory.
@@ -182,16 +184,17 @@ impl Application {
         });
         let deployment = Deployment::new(topology, &plan, config);
         let group = Arc::new(GroupView::new(config.application_server.as_deref(), deployment));
-        let locations = Locations::new(topology, &plan, Arc::clone(&group));
-        let finder = Arc::new(Finder::new(Arc::clone(&published), locations, http_config(config)?));
+        let locations = Arc::new(Locations::new(topology, &plan, Arc::clone(&group)));
         let task_timeout = settings.millis("task.timeout.ms");
         let collector = collector_of(&context);
         let threads = StreamThreads::new(config.clone(), context, admin.clone(), group, task_timeout);
         let application = Self {
             topology: topology.clone(),
             status,
+            #[cfg(feature = "query-server")]
+            finder: Arc::new(Finder::new(Arc::clone(&published), Arc::clone(&locations), config)?),
             published,
-            finder,
+            locations,
             collector: Arc::new(collector),
             threads: Mutex::new(Some(Arc::new(threads))),
             running: Mutex::default(),
@@ -430,13 +433,19 @@ impl Application {
         self.collector.render()
     }
 
+    #[cfg(feature = "query-server")]
     pub(crate) fn metrics_collector(&self) -> Arc<MetricsCollector> {
         Arc::clone(&self.collector)
     }
 
     /// Returns the store lookup for interactive queries.
+    #[cfg(feature = "query-server")]
     pub(crate) fn finder(&self) -> Arc<Finder> {
         Arc::clone(&self.finder)
+    }
+
+    pub(crate) fn locations(&self) -> &Locations {
+        &self.locations
     }
 
     pub(crate) fn topology(&self) -> &Topology {

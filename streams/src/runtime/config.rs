@@ -21,9 +21,10 @@ use crate::state::{Emission, StateMemory};
 
 /// The declarations of the keys of an application, including those of its clients.
 pub static KEYS: LazyLock<Catalog> = LazyLock::new(|| {
-    Catalog::new(include_str!("config/keys.txt"))
-        .including("", &tidemill_http_server::KEYS)
-        .including("", &keys::ANY_CLIENT)
+    let own = Catalog::new(include_str!("config/keys.txt"));
+    #[cfg(feature = "query-server")]
+    let own = own.including("", &tidemill_http_server::KEYS);
+    own.including("", &keys::ANY_CLIENT)
         .including("producer.", &keys::PRODUCER)
         .including("admin.", &keys::ADMIN)
         .including("consumer.", &keys::CONSUMER)
@@ -404,8 +405,12 @@ impl StreamsConfig {
         Ok(config)
     }
 
-    /// Returns the configuration of a producer for single records, outside of any transaction.
-    pub(super) fn plain_producer(&self) -> Result<ProducerConfig, ConfigError> {
+    /// Returns the configuration of a producer without transactions, with the connection and `producer.` settings of this
+    /// application. A service can write its own input with it.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if one of those settings is invalid.
+    pub fn plain_producer(&self) -> Result<ProducerConfig, ConfigError> {
         ProducerConfig::from_properties(&self.properties_of(&keys::PRODUCER, &["", "producer."]))
     }
 

@@ -3,10 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tidemill_client::BlockingAdmin;
-use tidemill_client::keys::CONNECTION;
+use tidemill_client::{BlockingAdmin, ConfigError};
 use tidemill_config::{Settings, warn};
-use tidemill_http_server::ServerConfig;
 
 use super::TopicPlan;
 use super::config::StreamsConfig;
@@ -17,19 +15,8 @@ use super::task::global_tables::GlobalTables;
 use super::topics::guard::TopicGuard;
 use super::topics::sources::SourceTopics;
 use super::topics::{internal, lost_offsets, offset_backup, purge, validation};
-use crate::state::{RocksDbBackend, StateBackend, StateDirectory, StateError, StateMemory, StoreLayout};
+use crate::state::{StateBackend, StateDirectory, StateError, StateMemory, StoreLayout};
 use crate::topology::{NodeRole, Topology};
-
-/// Reads the settings of the query server, which requests to other instances also use.
-pub(super) fn http_config(config: &StreamsConfig) -> Result<ServerConfig, StartError> {
-    let properties = &config.client_properties;
-    let kafka = CONNECTION.select(properties, &["", "admin."]);
-    let http = ServerConfig::read(properties, kafka, ServerConfig::has_key_store(properties))
-        .map_err(StartError::Config)?;
-    http.warnings().iter().for_each(|warning| tidemill_config::warn(warning));
-    let endpoint = config.application_server.as_deref().unwrap_or_default();
-    Ok(http.allowing_host(endpoint.split_once('/').map_or(endpoint, |(address, _)| address)))
-}
 
 /// The topics of an application that is starting.
 pub(super) struct PreparedTopics {
@@ -91,7 +78,10 @@ pub(super) fn open_globals(
     memory: &StateMemory,
 ) -> Result<Arc<GlobalTables>, StateError> {
     let open = |layouts: Vec<StoreLayout>| {
-        let database = RocksDbBackend::open(&directory.new_global_path()?, &layouts, memory)?;
+        #[cfg(feature = "rocksdb")]
+        let database = crate::state::RocksDbBackend::open(&directory.new_global_path()?, &layouts, memory)?;
+        #[cfg(not(feature = "rocksdb"))]
+        let database = crate::state::MemoryBackend::new(layouts);
         Ok(Arc::new(database) as Arc<dyn StateBackend>)
     };
     let undecodable = Undecodable::from(&config.deserialization_exceptions);
@@ -102,7 +92,31 @@ pub(super) fn open_globals(
 pub(super) fn check_definition(topology: &Topology, config: &StreamsConfig) -> Result<(), StartError> {
     check_names(topology, config)?;
     check_join_keys(topology);
+    if cfg!(not(feature = "rocksdb")) {
+        check_stores_without_database(topology)?;
+    }
     config.warnings().map_err(StartError::Config)?.iter().for_each(|warning| warn(warning));
+    Ok(())
+}
+
+/// Without RocksDB, a persistent store is kept in memory. That is safe only if a topic can restore it.
+fn check_stores_without_database(topology: &Topology) -> Result<(), StartError> {
+    let persistent = Vec::from_iter(topology.stores().iter().filter(|store| store.persistent));
+    if let Some(store) = persistent.iter().find(|store| !store.is_global && !store.has_changelog()) {
+        let conflict = format!(
+            "store {} has no changelog, and keeping it on disk needs the Cargo feature `rocksdb`; enable that feature or \
+             its logging, or declare it `in_memory` to start it empty each time",
+            store.name
+        );
+        return Err(StartError::Config(ConfigError::Conflict { key: "state.dir", conflict }));
+    }
+    if !persistent.is_empty() {
+        warn(&format_args!(
+            "without the Cargo feature `rocksdb`, these stores are kept in memory and restored at each start: {}; declare \
+             them `in_memory`, or enable the feature",
+            Vec::from_iter(persistent.iter().map(|store| &*store.name)).join(", ")
+        ));
+    }
     Ok(())
 }
 

@@ -6,7 +6,7 @@ use std::marker::PhantomData;
 
 use ::serde::Serialize;
 use ::serde::de::DeserializeOwned;
-use tidemill_registry_client::wire::apparent_id;
+use tidemill_schemas::apparent_id;
 
 use super::{Presence, Serde, SerdeError, StoredFormat, present};
 

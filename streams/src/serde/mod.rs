@@ -8,6 +8,7 @@ mod json;
 mod nullable;
 mod numbers;
 mod parsed;
+#[cfg(feature = "registry")]
 mod registry;
 mod stored_format;
 mod text_and_bytes;
@@ -20,7 +21,9 @@ pub(crate) use nullable::NoKey;
 pub use nullable::{Nullable, nullable};
 pub use numbers::{Double, Integer, Long, f64, i32, i64};
 pub use parsed::{Parsed, parsed};
+#[cfg(all(feature = "cdc", feature = "registry"))]
 pub(crate) use registry::failed as registry_error;
+#[cfg(feature = "registry")]
 pub use registry::{Registered, from_registry, registered};
 pub use stored_format::StoredFormat;
 pub use text_and_bytes::{RawBytes, Text, bytes, string};

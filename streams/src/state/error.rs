@@ -55,6 +55,7 @@ pub enum StateError {
     },
     /// A RocksDB operation failed.
     #[error("cannot {action} store {store}: {source}")]
+    #[cfg(feature = "rocksdb")]
     RocksDb {
         /// The attempted operation.
         action: &'static str,
@@ -115,6 +116,7 @@ pub enum StateError {
     },
 }
 
+#[cfg(feature = "rocksdb")]
 impl StateError {
     /// Wraps a RocksDB error.
     pub(super) fn rocksdb(action: &'static str, store: String, source: rocksdb::Error) -> Self {
@@ -143,12 +145,13 @@ impl Recoverable for StateError {
         match self {
             Self::NotOpen { .. } => Recovery::Retry,
             Self::Corrupt { .. } | Self::Serde { .. } => Recovery::Corrupt,
+            #[cfg(feature = "rocksdb")]
+            Self::RocksDb { .. } => Recovery::Fatal,
             Self::Locked { .. }
             | Self::Directory { .. }
             | Self::Format { .. }
             | Self::ChangedStore { .. }
             | Self::DiskFull { .. }
-            | Self::RocksDb { .. }
             | Self::NullKey { .. }
             | Self::ReadOnly { .. }
             | Self::UnknownStore { .. }

@@ -20,11 +20,13 @@ mod directory;
 mod entries;
 mod error;
 mod key_value_store;
+#[cfg(feature = "rocksdb")]
 mod lazy_database;
 mod memory_store;
 mod merged_range;
 mod overlay;
 mod query;
+#[cfg(feature = "rocksdb")]
 mod rocksdb_store;
 mod row;
 mod series;
@@ -35,6 +37,8 @@ mod table_store;
 mod versioned_key_value_store;
 mod versioned_store;
 mod window_store;
+#[cfg(not(feature = "rocksdb"))]
+mod without_rocksdb;
 
 pub use custom_store::{CustomChange, CustomStore};
 pub use error::StateError;
@@ -43,22 +47,27 @@ pub use query::{
     ReadOnlyKeyValueStore, ReadOnlySessionStore, ReadOnlyVersionedStore, ReadOnlyWindowStore, StoreEntry,
     StoreScan,
 };
+#[cfg(feature = "rocksdb")]
 pub use rocksdb_store::StateMemory;
 pub use session_store::SessionStore;
 pub use store::Emission;
 pub use versioned_key_value_store::VersionedKeyValueStore;
 pub use window_store::WindowStore;
+#[cfg(not(feature = "rocksdb"))]
+pub use without_rocksdb::StateMemory;
 
 pub(crate) use backend::{Expiry, StateBackend, StoreCheckpoint, StoreLayout};
 pub(crate) use changelog::{logged_change, restore_change};
 pub(crate) use changes::Changes;
 pub(crate) use custom_store::CustomStateStore;
 pub(crate) use directory::{StateDirectory, TaskDirectory};
+#[cfg(feature = "rocksdb")]
 pub(crate) use lazy_database::LazyDatabase;
 pub(crate) use memory_store::MemoryBackend;
 pub(crate) use query::{
     KeyRange, KeySpan, PublishedStaleStores, PublishedState, PublishedStore, StoreReader, Views,
 };
+#[cfg(feature = "rocksdb")]
 pub(crate) use rocksdb_store::RocksDbBackend;
 pub(crate) use row::{RowFormat, RowTime};
 pub(crate) use series_store::{DueRow, SeriesStore, WindowUpdates};

@@ -47,6 +47,8 @@ TOOLS: dict[str, list[Callable[[], object]]] = {
     "registry/test_security.py": programs("openssl"),
     "security/broker": [tools.kafka_classpath, tools.node_modules, *programs("openssl")],
     "security/rest": programs("curl", "openssl"),
+    "streams": [tools.psql],
+    "streams/slow_outside.py": [tools.streams_and_debezium_classpath],
     "views": [tools.psql],
     "views/slow_jdbc.py": [tools.jdbc_classpath],
 }
@@ -55,6 +57,10 @@ RUST_EXAMPLES = {
     "registry/test_node_client.py": ["orders"],
     "registry/test_python_client.py": ["orders"],
     "views/slow_tpch.py": ["tpch"],
+}
+RUST_PROGRAMS = {
+    "streams/test_cdc_enrichment.py": ["cdc-enrichment"],
+    "streams/test_order_service.py": ["order-service"],
 }
 # The modules of these suites run concurrently, each with its own servers.
 CONCURRENT_SUITES = ["registry", "security/rest", "views"]
@@ -176,7 +182,7 @@ def main(words: list[str]) -> int:
         if arguments.install:
             install(modules)
             return 0
-        tools.require_built(entries_for(modules, RUST_EXAMPLES))
+        tools.require_built(entries_for(modules, RUST_EXAMPLES), entries_for(modules, RUST_PROGRAMS))
         install(modules)
         return 0 if test(modules, arguments) else 1
     except CheckFailed as failure:

@@ -162,6 +162,10 @@ def avro_classpath() -> str:
     return _maven_classpath(*AVRO_ARTIFACTS)
 
 
+def streams_and_debezium_classpath() -> str:
+    return f"{kafka_classpath()}:{_maven_classpath('io.debezium:debezium-connector-common:3.7.1.Final')}"
+
+
 def jdbc_classpath() -> str:
     program("javac")
     return _maven_classpath("org.postgresql:postgresql:42.7.15")
@@ -183,9 +187,11 @@ def elasticsearch() -> None:
         _install("Elasticsearch", SCRIPTS / "elasticsearch", "fetch")
 
 
-def require_built(example_names: list[str]) -> None:
-    """Requires the binary, and these Rust examples next to it."""
-    targets = {TIDEMILL: "--bin tidemill"} | {EXAMPLES / name: f"--example {name}" for name in example_names}
+def require_built(example_names: list[str], program_names: list[str]) -> None:
+    """Requires the binary, and these Rust examples and programs next to it."""
+    targets = {TIDEMILL: "--bin tidemill"}
+    targets |= {EXAMPLES / name: f"--example {name}" for name in example_names}
+    targets |= {TIDEMILL.parent / name: f"--bin {name}" for name in program_names}
     missing = [path for path in targets if not os.access(path, os.X_OK)]
     if missing:
         options = " ".join(targets[path] for path in missing)

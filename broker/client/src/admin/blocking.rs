@@ -4,14 +4,17 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tidemill_access::{AclBinding, AclFilter};
+#[cfg(feature = "scram")]
 use tidemill_credentials::{SaltedPassword, ScramHash};
 
+#[cfg(feature = "scram")]
+use super::ScramCredentialListing;
 use super::{
     Admin, AdminError, ClusterDescription, ConfigAlteration, ConfigDescription, ConfigResource,
     CreateTopicsOptions, CreatedTopic, ElectionType, GroupDescription, GroupListing, HangingTransaction,
     ItemResults, LogDirDescription, NewPartitions, NewTopic, OffsetSpec, ProducerDescription,
-    QuorumDescription, QuotaEntity, Reassignment, RegisteredBroker, ScramCredentialListing,
-    TransactionDescription, TransactionFilter, TransactionListing,
+    QuorumDescription, QuotaEntity, Reassignment, RegisteredBroker, TransactionDescription,
+    TransactionFilter, TransactionListing,
 };
 use crate::cluster::TopicMetadata;
 use crate::network::block_on;
@@ -387,6 +390,7 @@ impl BlockingAdmin {
     ///
     /// # Errors
     /// The same as for the async method.
+    #[cfg(feature = "scram")]
     pub fn list_scram_credentials(&self) -> Result<Vec<ScramCredentialListing>, AdminError> {
         block_on(self.admin.list_scram_credentials())
     }
@@ -395,6 +399,7 @@ impl BlockingAdmin {
     ///
     /// # Errors
     /// The same as for the async method.
+    #[cfg(feature = "scram")]
     pub fn set_scram_credential(&self, user: &str, password: &SaltedPassword) -> Result<(), AdminError> {
         block_on(self.admin.set_scram_credential(user, password))
     }
@@ -403,6 +408,7 @@ impl BlockingAdmin {
     ///
     /// # Errors
     /// The same as for the async method.
+    #[cfg(feature = "scram")]
     pub fn delete_scram_credential(&self, user: &str, mechanism: ScramHash) -> Result<(), AdminError> {
         block_on(self.admin.delete_scram_credential(user, mechanism))
     }

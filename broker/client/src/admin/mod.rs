@@ -20,6 +20,7 @@ mod replicas;
 mod retry;
 mod topics;
 mod transactions;
+#[cfg(feature = "scram")]
 mod users;
 
 pub use blocking::BlockingAdmin;
@@ -39,4 +40,5 @@ pub use topics::{CreateTopicsOptions, CreatedTopic, NewPartitions, NewTopic};
 pub use transactions::{
     HangingTransaction, ProducerDescription, TransactionDescription, TransactionFilter, TransactionListing,
 };
+#[cfg(feature = "scram")]
 pub use users::ScramCredentialListing;

@@ -21,7 +21,6 @@ use super::transport::{ReadHalf, Transport, WriteHalf};
 use super::unsent::Unsent;
 use super::{CallError, SupportedVersions};
 use crate::network;
-use crate::security::explain_tls_error;
 
 /// Maximum number of in-flight requests per connection.
 const MAX_PIPELINED: usize = 256;
@@ -365,10 +364,12 @@ async fn read_frames(socket: ReadHalf, shared: Arc<Shared>, max_bytes: usize, ad
             Err(reason) => {
                 tracing::debug!(%address, %reason, "connection closed");
                 // With TLS 1.3, a broker rejects a client certificate after the client has finished its handshake.
-                let unexpected_tls =
-                    reason.get_ref().filter(|cause| cause.is::<UnexpectedTls>()).map(ToString::to_string);
-                if let Some(cause) = explain_tls_error(&reason).or(unexpected_tls) {
+                #[cfg(feature = "tls")]
+                if let Some(cause) = tidemill_credentials::explain_tls_error(&reason) {
                     shared.rejection.get_or_init(|| cause);
+                }
+                if let Some(cause) = reason.get_ref().filter(|cause| cause.is::<UnexpectedTls>()) {
+                    shared.rejection.get_or_init(|| cause.to_string());
                 }
                 break;
             }

@@ -8,13 +8,11 @@ use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 use tidemill_protocol::messages::sasl_handshake::SaslHandshakeRequest;
 use tidemill_protocol::{ApiKey, Message};
-use tokio_rustls::TlsConnector;
 
 use super::session::Session;
 use super::transport::{Transport, connect_tcp};
 use super::{BrokerAddress, CallError, Channel, SupportedVersions};
 use crate::config::ConnectionConfig;
-use crate::security::explain_tls_error;
 
 /// Connects to `address` and fetches the API versions that the broker supports.
 pub(crate) async fn open(address: &BrokerAddress, config: &ConnectionConfig) -> Result<Channel, CallError> {
@@ -41,19 +39,31 @@ async fn connect_and_authenticate(
 }
 
 async fn connect(address: &BrokerAddress, config: &ConnectionConfig) -> Result<Channel, CallError> {
-    let refused = |error: std::io::Error| CallError::Connect {
-        address: address.to_string(),
-        reason: error.to_string(),
-    };
+    #[cfg(feature = "tls")]
+    if let Some(tls) = config.security().and_then(|security| security.tls.clone()) {
+        return connect_tls(address, config, &tls.into()).await;
+    }
+    let stream = connect_tcp(address).await.map_err(|error| refused(address, &error))?;
+    start(Transport::plaintext(stream), address, config).await
+}
+
+fn refused(address: &BrokerAddress, error: &std::io::Error) -> CallError {
+    CallError::Connect { address: address.to_string(), reason: error.to_string() }
+}
+
+#[cfg(feature = "tls")]
+async fn connect_tls(
+    address: &BrokerAddress,
+    config: &ConnectionConfig,
+    connector: &tokio_rustls::TlsConnector,
+) -> Result<Channel, CallError> {
+    let refused = |error| refused(address, &error);
     let stream = connect_tcp(address).await.map_err(refused)?;
-    let Some(tls) = config.security().and_then(|security| security.tls.clone()) else {
-        return start(Transport::plaintext(stream), address, config).await;
-    };
-    let error = match Transport::tls(stream, &address.host, &TlsConnector::from(tls)).await {
+    let error = match Transport::tls(stream, &address.host, connector).await {
         Ok(transport) => return start(transport, address, config).await,
         Err(error) => error,
     };
-    if let Some(cause) = explain_tls_error(&error) {
+    if let Some(cause) = tidemill_credentials::explain_tls_error(&error) {
         return Err(CallError::authentication(&address.to_string(), &cause));
     }
     // A plaintext listener closes the connection at a TLS hello, as does a broker that is shutting down. An anonymous

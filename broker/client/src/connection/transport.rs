@@ -2,9 +2,11 @@
 
 use std::io;
 
+#[cfg(feature = "tls")]
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
+#[cfg(feature = "tls")]
 use tokio_rustls::TlsConnector;
 
 use super::BrokerAddress;
@@ -31,6 +33,7 @@ impl Transport {
     }
 
     /// Performs the TLS handshake. `host` is sent as SNI and compared with the broker's certificate.
+    #[cfg(feature = "tls")]
     pub(super) async fn tls(stream: TcpStream, host: &str, connector: &TlsConnector) -> io::Result<Self> {
         let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
         let (reader, writer) = tokio::io::split(connector.connect(name, stream).await?);

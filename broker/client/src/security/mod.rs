@@ -3,11 +3,12 @@
 //! `settings` validates the keys and caches the result. `sasl` runs the authentication
 //! exchange, and `oauth` obtains the tokens for OAUTHBEARER.
 
+#[cfg(feature = "oauth")]
 mod oauth;
 mod sasl;
 mod settings;
 
+#[cfg(feature = "oauth")]
 pub use oauth::{OAuthToken, register_token_callback};
 pub(crate) use sasl::Sasl;
 pub(crate) use settings::{PROTOCOLS, Security};
-pub(crate) use tidemill_credentials::explain_tls_error;

@@ -10,10 +10,10 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use parking_lot::Mutex;
-use reqwest::{Certificate, StatusCode, Url};
+use reqwest::{StatusCode, Url};
 use serde_json::Value as Json;
 use tidemill_config::Settings;
-use tidemill_credentials::TlsKeys;
+use tidemill_credentials::{TlsKeys, client_config_trusting};
 
 use super::settings::unusable;
 use crate::config::ConfigError;
@@ -240,10 +240,9 @@ impl Endpoint {
         } else if url.scheme() == "https" {
             roots.extend(TlsKeys(settings.values()).trusted_or_system()?);
         }
-        let roots = roots.iter().filter_map(|root| Certificate::from_der(root).ok());
         // A redirect would send the client secret elsewhere.
         let http = reqwest::Client::builder()
-            .tls_certs_only(roots)
+            .tls_backend_preconfigured(client_config_trusting(roots)?)
             .redirect(reqwest::redirect::Policy::none())
             .build();
         Ok(Self {

@@ -5,11 +5,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tidemill_config::Settings;
-use tidemill_credentials::{JaasEntry, ScramClient, ScramHash};
+use tidemill_credentials::JaasEntry;
+#[cfg(feature = "scram")]
+use tidemill_credentials::{ScramClient, ScramHash};
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use tidemill_protocol::messages::sasl_handshake::SaslHandshakeRequest;
 
+#[cfg(feature = "oauth")]
 use super::oauth::OAuth;
 use super::settings::unusable;
 use crate::config::ConfigError;
@@ -22,13 +25,16 @@ const NO_SASL: &str = "the listener does not use SASL; check the port and securi
 /// A mechanism and its credentials.
 pub(crate) enum Sasl {
     Plain(Login),
+    #[cfg(feature = "scram")]
     Scram(ScramHash, Login),
+    #[cfg(feature = "oauth")]
     OAuthBearer(Box<OAuth>),
 }
 
 pub(crate) struct Login {
     username: String,
     password: String,
+    #[cfg(feature = "scram")]
     is_delegation_token: bool,
 }
 
@@ -40,11 +46,21 @@ impl Sasl {
             .transpose()
             .map_err(|error| unusable(JAAS, error))?;
         let options = entry.map(|entry| entry.options).unwrap_or_default();
-        match settings.optional(MECHANISM).unwrap_or_default().to_ascii_uppercase().as_str() {
+        let mechanism = settings.optional(MECHANISM).unwrap_or_default().to_ascii_uppercase();
+        match mechanism.as_str() {
             "PLAIN" => Ok(Self::Plain(Login::read(settings, &options)?)),
+            #[cfg(feature = "scram")]
             "SCRAM-SHA-256" => Ok(Self::Scram(ScramHash::Sha256, Login::read(settings, &options)?)),
+            #[cfg(feature = "scram")]
             "SCRAM-SHA-512" => Ok(Self::Scram(ScramHash::Sha512, Login::read(settings, &options)?)),
+            #[cfg(feature = "oauth")]
             "OAUTHBEARER" => Ok(Self::OAuthBearer(Box::new(OAuth::read(settings, &options)?))),
+            #[cfg(not(feature = "scram"))]
+            "SCRAM-SHA-256" | "SCRAM-SHA-512" => {
+                Err(super::settings::needs_feature(MECHANISM, &mechanism, "scram"))
+            }
+            #[cfg(not(feature = "oauth"))]
+            "OAUTHBEARER" => Err(super::settings::needs_feature(MECHANISM, &mechanism, "oauth")),
             _ => Err(unusable(
                 MECHANISM,
                 "expected PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER; Kafka's default, GSSAPI, is not supported",
@@ -55,19 +71,23 @@ impl Sasl {
     fn mechanism(&self) -> &'static str {
         match self {
             Self::Plain(_) => "PLAIN",
+            #[cfg(feature = "scram")]
             Self::Scram(hash, _) => hash.mechanism(),
+            #[cfg(feature = "oauth")]
             Self::OAuthBearer(_) => "OAUTHBEARER",
         }
     }
 
     /// Authenticates a new connection, or re-authenticates one. Returns the session lifetime, if the broker limits it.
     pub(crate) async fn authenticate(&self, channel: &Channel) -> Result<Option<Duration>, CallError> {
+        #[cfg(any(feature = "scram", feature = "oauth"))]
         let failed = |reason: &dyn std::fmt::Display| CallError::authentication(channel.address(), reason);
         let response = match self {
             Self::Plain(login) => {
                 self.select_mechanism(channel).await?;
                 exchange(channel, format!("\0{}\0{}", login.username, login.password)).await?
             }
+            #[cfg(feature = "scram")]
             Self::Scram(hash, login) => {
                 self.select_mechanism(channel).await?;
                 let mut client = ScramClient::new(*hash, &login.username, login.is_delegation_token);
@@ -78,6 +98,7 @@ impl Sasl {
                 client.verify(&response.auth_bytes).map_err(|error| failed(&error))?;
                 response
             }
+            #[cfg(feature = "oauth")]
             Self::OAuthBearer(oauth) => {
                 let message = oauth.initial_response().await.map_err(|error| error.at(channel.address()))?;
                 self.select_mechanism(channel).await?;
@@ -140,8 +161,13 @@ impl Login {
                 _ => Err(unusable(JAAS, format!("expected a non-empty {option} option, or the key {key}"))),
             }
         };
-        let is_delegation_token =
-            jaas.get("tokenauth").is_some_and(|value| value.eq_ignore_ascii_case("true"));
-        Ok(Self { username: read("username")?, password: read("password")?, is_delegation_token })
+        Ok(Self {
+            username: read("username")?,
+            password: read("password")?,
+            #[cfg(feature = "scram")]
+            is_delegation_token: jaas
+                .get("tokenauth")
+                .is_some_and(|value| value.eq_ignore_ascii_case("true")),
+        })
     }
 }

@@ -10,7 +10,9 @@ use std::time::SystemTime;
 
 use parking_lot::Mutex;
 use tidemill_config::{Properties, Settings, Warning};
-use tidemill_credentials::{TlsKeys, UnusableKey, VERIFY_CERTIFICATE, client_config};
+#[cfg(feature = "tls")]
+use tidemill_credentials::{TlsKeys, client_config};
+use tidemill_credentials::{UnusableKey, VERIFY_CERTIFICATE};
 
 use super::Sasl;
 use crate::config::ConfigError;
@@ -24,6 +26,7 @@ static WARNED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 /// The TLS configuration and SASL credentials of a client.
 pub(crate) struct Security {
     pub(crate) protocol: &'static str,
+    #[cfg(feature = "tls")]
     pub(crate) tls: Option<Arc<rustls::ClientConfig>>,
     pub(crate) sasl: Option<Sasl>,
     source: Source,
@@ -62,9 +65,19 @@ impl Security {
         if has("SSL") && !settings.boolean(VERIFY_CERTIFICATE) {
             warn_once(&format!("{VERIFY_CERTIFICATE}=false lets any server impersonate the brokers"));
         }
+        #[cfg(feature = "tls")]
         let tls = has("SSL").then(|| client_config(TlsKeys(settings.values())).map(Arc::new)).transpose()?;
+        if has("SSL") && cfg!(not(feature = "tls")) {
+            return Err(needs_feature("security.protocol", protocol, "tls"));
+        }
         let sasl = has("SASL").then(|| Sasl::read(settings)).transpose()?;
-        let security = Arc::new(Self { protocol, tls, sasl, source });
+        let security = Arc::new(Self {
+            protocol,
+            #[cfg(feature = "tls")]
+            tls,
+            sasl,
+            source,
+        });
         in_use.push(Arc::downgrade(&security));
         Ok(Some(security))
     }
@@ -95,6 +108,11 @@ pub(super) fn warn_once(message: &str) {
 /// Creates an error that names a key without showing its value.
 pub(super) fn unusable(key: &'static str, reason: impl fmt::Display) -> ConfigError {
     ConfigError::Conflict { key, conflict: reason.to_string() }
+}
+
+/// Creates the error for a value whose code this program was built without.
+pub(super) fn needs_feature(key: &'static str, value: &str, feature: &str) -> ConfigError {
+    unusable(key, format!("{value} needs the Cargo feature `{feature}`"))
 }
 
 impl From<UnusableKey> for ConfigError {

@@ -9,6 +9,7 @@
 use super::{AvroSchema, Kind, NodeId};
 use crate::InvalidData;
 use crate::limits::Budget;
+use crate::varint::{self, write_long};
 
 /// A cursor over a payload. Its methods fail with [`InvalidData`] if the payload is malformed or exceeds a limit.
 #[derive(Debug)]
@@ -20,17 +21,6 @@ pub struct Reader<'a> {
 #[cold]
 fn truncated() -> InvalidData {
     InvalidData::new("the Avro payload is truncated")
-}
-
-/// Appends an `int` or a `long`.
-#[inline]
-pub fn write_long(value: i64, output: &mut Vec<u8>) {
-    let mut bits = ((value << 1) ^ (value >> 63)).cast_unsigned();
-    while bits >= 0x80 {
-        output.push(bits as u8 | 0x80);
-        bits >>= 7;
-    }
-    output.push(bits as u8);
 }
 
 /// Appends `bytes` or a `string`.
@@ -51,15 +41,10 @@ impl<'a> Reader<'a> {
     /// Reads a `long`.
     #[inline]
     pub fn long(&mut self) -> Result<i64, InvalidData> {
-        let mut bits = 0_u64;
-        for (index, byte) in self.rest.iter().take(10).enumerate() {
-            bits |= u64::from(byte & 0x7F) << (7 * index);
-            if *byte < 0x80 {
-                self.rest = &self.rest[index + 1..];
-                return Ok((bits >> 1).cast_signed() ^ -(bits & 1).cast_signed());
-            }
+        if let Some(value) = varint::take_long(&mut self.rest) {
+            return Ok(value);
         }
-        Err(if self.rest.len() < 10 {
+        Err(if self.rest.len() < varint::MAX_BYTES {
             truncated()
         } else {
             InvalidData::new("a number has more than 64 bits")

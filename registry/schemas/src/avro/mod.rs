@@ -15,8 +15,10 @@ mod transcoding;
 mod typed;
 
 pub use apache_avro;
-pub use binary::{Reader, write_bytes, write_long};
+pub use binary::{Reader, write_bytes};
 pub use graph::{AvroSchema, Field, Kind, Node, NodeId};
+
+pub use crate::varint::write_long;
 
 #[cfg(test)]
 mod tests;

@@ -9,8 +9,8 @@ use prost::encoding::{DecodeContext, WireType, decode_key, skip_field};
 use prost_reflect::{DynamicMessage, Kind, MessageDescriptor, ReflectMessage as _, SerializeOptions};
 
 use super::ProtobufSchema;
-use crate::avro::{Reader, write_long};
 use crate::limits::MAX_DEPTH;
+use crate::varint::{take_long, write_long};
 use crate::{InvalidData, Json};
 
 /// Returns the bytes that precede a message of this type.
@@ -85,8 +85,8 @@ impl ProtobufSchema {
     /// # Errors
     /// [`InvalidData`] if the indexes are malformed or denote no message.
     pub fn split<'a>(&self, payload: &'a [u8]) -> Result<(MessageDescriptor, &'a [u8]), InvalidData> {
-        let mut reader = Reader::new(payload);
-        let mut next = || usize::try_from(reader.long().ok()?).ok();
+        let mut rest = payload;
+        let mut next = || usize::try_from(take_long(&mut rest)?).ok();
         let mut find = || {
             let count = next().filter(|count| *count <= MAX_DEPTH)?;
             let outermost = self.file().messages().nth(if count == 0 { 0 } else { next()? })?;
@@ -94,7 +94,7 @@ impl ProtobufSchema {
         };
         let message =
             find().ok_or_else(|| InvalidData::new("the message indexes denote no message of the schema"))?;
-        Ok((message, reader.rest()))
+        Ok((message, rest))
     }
 
     /// Decodes a payload.

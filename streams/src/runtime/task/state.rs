@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicI64, Ordering};
 
 use crate::operator::TaskStores;
 use crate::state::{
-    Changes, Emission, Expiry, LazyDatabase, MemoryBackend, PublishedStaleStores, PublishedState,
-    PublishedStore, StateBackend, StateError, StateMemory, StoreCheckpoint, StoreLayout, StoreSetup,
-    StoreTimes, TaskDirectory, Views,
+    Changes, Emission, Expiry, MemoryBackend, PublishedStaleStores, PublishedState, PublishedStore,
+    StateBackend, StateError, StateMemory, StoreCheckpoint, StoreLayout, StoreSetup, StoreTimes,
+    TaskDirectory, Views,
 };
 use crate::task_id::TaskId;
 use crate::topology::Topology;
@@ -60,7 +60,7 @@ impl TaskState {
             .iter()
             .map(|index| (*index, &topology.stores()[*index]))
             .collect();
-        let on_disk = matches!(location, StateLocation::Disk { .. });
+        let on_disk = cfg!(feature = "rocksdb") && matches!(location, StateLocation::Disk { .. });
         let (persistent, volatile): (Vec<_>, Vec<_>) = specs
             .iter()
             .map(|(index, _)| *index)
@@ -71,6 +71,7 @@ impl TaskState {
         let mut state = Self { task, stores: Vec::new(), backends: Vec::new(), directory: None };
         state.add_backend(topology, &volatile, Arc::new(MemoryBackend::new(volatile.clone())))?;
         if let StateLocation::Disk { directory, memory } = location {
+            #[cfg(feature = "rocksdb")]
             if !persistent.is_empty() {
                 let database = open_database(topology, &directory, &persistent, memory)?;
                 state.add_backend(topology, &persistent, Arc::new(database))?;
@@ -327,15 +328,16 @@ impl TaskState {
 }
 
 /// Opens the database of a task. A corrupt one is deleted, to be restored, if all its stores have a changelog.
+#[cfg(feature = "rocksdb")]
 fn open_database(
     topology: &Topology,
     directory: &TaskDirectory,
     layouts: &[StoreLayout],
     memory: &StateMemory,
-) -> Result<LazyDatabase, StateError> {
+) -> Result<crate::state::LazyDatabase, StateError> {
     let path = directory.database_path()?;
     let open = || {
-        let database = LazyDatabase::open(path.clone(), layouts.to_vec(), memory)?;
+        let database = crate::state::LazyDatabase::open(path.clone(), layouts.to_vec(), memory)?;
         layouts.iter().try_for_each(|layout| database.checkpoint(layout.index).map(drop))?;
         Ok::<_, StateError>(database)
     };

@@ -1,0 +1,62 @@
+//! Decodes keys and values whose schemas are in a registry.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tidemill_connect_api::Datum;
+use tidemill_converters::{Decoder, Options};
+use tidemill_registry_client::{ParsedSchema, RecordError, RegistryClient, SchemaCache};
+
+use super::format::MAX_SCHEMAS;
+
+pub(super) struct RegisteredDecoders {
+    registry: RegistryClient,
+    /// By the header of a record.
+    decoders: Mutex<SchemaCache<Vec<u8>, Arc<Decoder>>>,
+}
+
+impl RegisteredDecoders {
+    pub(super) fn new(registry: RegistryClient) -> Self {
+        Self { registry, decoders: Mutex::new(SchemaCache::new(MAX_SCHEMAS)) }
+    }
+
+    pub(super) fn decode(&self, bytes: &[u8]) -> Result<Datum, RecordError> {
+        let (writer, payload) = self.registry.writer_of(bytes, None)?;
+        let (message, payload) = split_message(&writer.schema, payload)?;
+        let header = &bytes[..bytes.len() - payload.len()];
+        let cached = self.decoders.lock().get(header);
+        let decoder = match cached {
+            Some(decoder) => decoder,
+            None => {
+                let decoder = Arc::new(Decoder::new(&writer.schema, message.as_deref(), exact_options())?);
+                self.decoders.lock().insert(header.to_vec(), Arc::clone(&decoder), writer.text_bytes);
+                decoder
+            }
+        };
+        Ok(Datum::new(Arc::clone(decoder.schema()), decoder.decode(payload)?))
+    }
+}
+
+/// Returns the name of the Protobuf message that a payload selects, and the rest of the payload.
+fn split_message<'a>(
+    schema: &ParsedSchema,
+    payload: &'a [u8],
+) -> Result<(Option<String>, &'a [u8]), RecordError> {
+    match schema {
+        #[cfg(feature = "protobuf")]
+        ParsedSchema::Protobuf(schema) => {
+            let (descriptor, rest) = schema.split(payload)?;
+            Ok((Some(descriptor.full_name().to_owned()), rest))
+        }
+        _ => Ok((None, payload)),
+    }
+}
+
+fn exact_options() -> Options {
+    let mut options = Options::default();
+    options.ignores_defaults = true;
+    options.wrapper_for_nullables = true;
+    options.decimals_as_text = true;
+    options.names_time_units = true;
+    options
+}

@@ -1,0 +1,1 @@
+"""The example crates of tidemill-streams, on two instances."""
