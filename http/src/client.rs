@@ -18,6 +18,9 @@ use tidemill_credentials::{TlsKeys, UnusableKey, client_config};
 use tidemill_text::root_cause;
 use tokio::runtime::{Builder, Runtime};
 
+/// Whether this program was built with support for `https` URLs.
+pub const HAS_HTTPS: bool = cfg!(feature = "https");
+
 /// The default size limit of a body that is read into memory.
 const MAX_BODY_BYTES: u64 = 10 << 20;
 

@@ -11,7 +11,9 @@ mod jwt;
 #[cfg(feature = "server")]
 pub mod metrics;
 
-pub use client::{Client, HttpError, Request, Response, Timeouts, basic_authorization, path_segment};
+pub use client::{
+    Client, HAS_HTTPS, HttpError, Request, Response, Timeouts, basic_authorization, path_segment,
+};
 #[cfg(feature = "server")]
 pub use exposure::warn_if_exposed;
 #[cfg(feature = "server")]

@@ -36,13 +36,14 @@ impl RegistryError {
         matches!(self, Self::Rejected { code: 40_401..=40_403, .. })
     }
 
-    /// Returns whether the failure is independent of the request: an outage, missing permissions or read-only mode.
+    /// Returns whether the failure is independent of the request: an outage, missing permissions, read-only mode or a
+    /// missing Cargo feature.
     #[must_use]
     pub fn is_unavailable(&self) -> bool {
         match self {
             Self::Unavailable { .. } | Self::Rejected { code: 42_205, .. } => true,
             Self::Rejected { status, .. } => !self.is_not_found() && ![409, 422].contains(status),
-            Self::InvalidSchema(_) => false,
+            Self::InvalidSchema(error) => error.is_unsupported(),
         }
     }
 }

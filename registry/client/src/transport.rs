@@ -43,6 +43,13 @@ fn split_url(url: &str) -> Result<(String, Option<String>), InvalidSetting> {
     {
         return Err(InvalidSetting::new(URL, address, "http://host:port or https://host:port"));
     }
+    if scheme.eq_ignore_ascii_case("https") && !tidemill_http::HAS_HTTPS {
+        return Err(InvalidSetting::new(
+            URL,
+            address,
+            "http://host:port, because https needs the Cargo feature `tls`",
+        ));
+    }
     let credentials = credentials.map(|text| percent_decode_str(text).decode_utf8_lossy().into_owned());
     Ok((format!("{scheme}://{}", address.trim_end_matches('/')), credentials))
 }

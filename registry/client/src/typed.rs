@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 use tidemill_client::{Deserializer, SerializationError, Serializer};
 #[cfg(feature = "protobuf")]
 use tidemill_schemas::protobuf::{ProtobufSchema, message_indexes};
-use tidemill_schemas::{InvalidData, Json, ParsedSchema, SchemaDefinition};
+use tidemill_schemas::{InvalidData, Json, ParsedSchema, SchemaDefinition, SchemaType};
 
 use crate::{
     Destination, RecordError, RegisteredSchema, RegistryError, SchemaCache, SerdeConfig, Side, Version, wire,
@@ -163,6 +163,15 @@ impl<T> SchemaSerde<T> {
         encode: Encode<T>,
         decode: Decode<T>,
     ) -> Result<Self, RegistryError> {
+        // Another crate may have enabled more formats in the parser.
+        let is_enabled = match definition.schema_type {
+            SchemaType::Json => cfg!(feature = "json-schema"),
+            SchemaType::Protobuf => cfg!(feature = "protobuf"),
+            _ => cfg!(feature = "avro"),
+        };
+        if !is_enabled {
+            return Err(definition.schema_type.missing_feature().into());
+        }
         let (schema, writers) =
             (config.client.parse(&definition)?, Arc::new(Mutex::new(SchemaCache::new(MAX_TOPICS))));
         Ok(Self {

@@ -87,7 +87,7 @@ impl Format {
             ParsedSchema::Json(schema) => Ok(Self::Json(Arc::clone(schema))),
             #[cfg(feature = "protobuf")]
             ParsedSchema::Protobuf(schema) => schema.message(message).map(Self::Protobuf),
-            other => Err(InvalidSchema::new(format!("{} has no Connect mapping", other.schema_type()))),
+            other => Err(other.schema_type().missing_feature()),
         }
     }
 }

@@ -43,7 +43,10 @@ impl SchemaType {
             Self::Json => "json-schema",
             Self::Protobuf => "protobuf",
         };
-        InvalidSchema::new(format!("a schema of type {self} needs the Cargo feature `{feature}`"))
+        let mut error =
+            InvalidSchema::new(format!("a schema of type {self} needs the Cargo feature `{feature}`"));
+        error.is_unsupported = true;
+        error
     }
 
     /// Returns whether this is the type that an absent `schemaType` implies.

@@ -7,12 +7,19 @@ use std::fmt::{self, Display};
 #[error("{reason}")]
 pub struct InvalidSchema {
     reason: String,
+    pub(crate) is_unsupported: bool,
 }
 
 impl InvalidSchema {
     /// Creates the error.
     pub fn new(reason: impl Display) -> Self {
-        Self { reason: reason.to_string() }
+        Self { reason: reason.to_string(), is_unsupported: false }
+    }
+
+    /// Returns whether the program was built without the schema's format, so that the schema may be valid.
+    #[must_use]
+    pub fn is_unsupported(&self) -> bool {
+        self.is_unsupported
     }
 }
 

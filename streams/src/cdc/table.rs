@@ -57,10 +57,12 @@ impl StreamsBuilder {
         let fields = StoredFormat::of_type::<K>("").fields;
         let keys = KeyReader { format: format.clone(), fields, key: PhantomData };
         let events = EventReader { format: format.clone(), row: PhantomData };
+        let store = Materialized::named(name).value_serde(json());
+        let store = if cfg!(feature = "rocksdb") { store } else { store.in_memory() };
         self.stream(topic, Consumed::with(nullable(keys), events))
             .process(|| ApplyEvents, &[])
             .repartition(Repartitioned::with(key, nullable(json())).named(name))
-            .to_table(Materialized::named(name).value_serde(json()))
+            .to_table(store)
     }
 }
 

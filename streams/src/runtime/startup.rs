@@ -105,7 +105,7 @@ fn check_stores_without_database(topology: &Topology) -> Result<(), StartError> 
     if let Some(store) = persistent.iter().find(|store| !store.is_global && !store.has_changelog()) {
         let conflict = format!(
             "store {} has no changelog, and keeping it on disk needs the Cargo feature `rocksdb`; enable that feature or \
-             its logging, or declare it `in_memory` to start it empty each time",
+             the store's logging",
             store.name
         );
         return Err(StartError::Config(ConfigError::Conflict { key: "state.dir", conflict }));

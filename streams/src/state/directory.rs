@@ -8,6 +8,7 @@
 //! <state.dir>/<application.id>/<task>/rocksdb   the database of a task
 //! <state.dir>/<application.id>/<task>/position  a lower bound of its changelog offset sum; rewritten while in use
 //! <state.dir>/<application.id>/<task>/gap-<n>   while store n is restored past missing records: the next one's timestamp
+//! <state.dir>/<application.id>/<task>/outdated-<store>  empty; the store has run in memory since the database had it
 //! <state.dir>/<application.id>/global/rocksdb   the database of the global tables
 //! ```
 
@@ -239,6 +240,27 @@ impl TaskDirectory {
 
     fn gap_path(&self, store: usize) -> PathBuf {
         self.directory.position_path(self.task).with_file_name(format!("gap-{store}"))
+    }
+
+    /// Records that the database, if there is one, no longer follows the changelog of `store`.
+    pub(crate) fn mark_outdated(&self, store: &str) -> Result<(), StateError> {
+        let has_database = self.directory.position_path(self.task).with_file_name("rocksdb").exists();
+        if has_database && !self.is_outdated(store) {
+            write_atomically(&self.outdated_path(store), "")?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn is_outdated(&self, store: &str) -> bool {
+        self.outdated_path(store).exists()
+    }
+
+    pub(crate) fn unmark_outdated(&self, store: &str) -> Result<(), StateError> {
+        remove_file(&self.outdated_path(store))
+    }
+
+    fn outdated_path(&self, store: &str) -> PathBuf {
+        self.directory.position_path(self.task).with_file_name(format!("outdated-{store}"))
     }
 
     /// Deletes the task's database, which must be closed.

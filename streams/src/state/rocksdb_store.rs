@@ -193,6 +193,16 @@ impl RocksDbBackend {
         })
     }
 
+    /// Deletes the entries and the checkpoint of a store, and closes the database.
+    pub(crate) fn delete_store(mut self, store: usize) -> Result<(), StateError> {
+        let name = Arc::clone(self.name(store));
+        let database = Arc::get_mut(&mut self.database).expect("the caller has opened no view");
+        let failed = |source| StateError::rocksdb("delete", name.to_string(), source);
+        database.drop_cf(family_name(&name)).map_err(failed)?;
+        database.delete(name.as_bytes()).map_err(failed)?;
+        database.flush().map_err(failed)
+    }
+
     fn name(&self, store: usize) -> &Arc<str> {
         self.stores.get(&store).expect("the topology gives a task the stores of its own sub-topology only")
     }

@@ -204,7 +204,7 @@ pub(crate) struct StoreSpec {
 }
 
 impl StoreSpec {
-    /// Defines a store that `make` creates. By default it is logged, persistent and forwards every update.
+    /// Defines a store that `make` creates. By default it is logged, on disk if possible, and forwards every update.
     pub(crate) fn new<K: 'static, V: 'static, S: StateStore>(
         name: impl Into<Arc<str>>,
         kind: StoreKind,
@@ -215,7 +215,7 @@ impl StoreSpec {
         Self {
             name: name.into(),
             kind,
-            persistent: true,
+            persistent: cfg!(feature = "rocksdb"),
             logged: true,
             changelog_configs: tidemill_client::Properties::new(),
             source: None,

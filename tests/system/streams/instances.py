@@ -19,6 +19,8 @@ class Instance(Server):
             "application.id": program.name,
             "bootstrap.servers": dev.addresses["kafka"],
             "processing.guarantee": "exactly_once_v2",
+            # The tasks of a killed instance move after this time.
+            "session.timeout.ms": 10_000,
             "state.dir": self.directory / "state",
         }
         self.command = [program, self.directory / "streams.properties", *arguments]

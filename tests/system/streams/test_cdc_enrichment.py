@@ -17,7 +17,7 @@ from system.support.files import ROOT, TIDEMILL
 from system.support.rest import RestClient
 from system.support.servers import DevServer, start_postgres
 
-ROUNDS = int(os.environ.get("ROUNDS", "2"))
+ROUNDS = int(os.environ.get("ROUNDS", "3"))
 EXAMPLE = ROOT / "examples/cdc-enrichment"
 AVRO_CONVERTER = "io.confluent.connect.avro.AvroConverter"
 JOIN = """
@@ -104,6 +104,9 @@ class CdcEnrichment(unittest.TestCase):
             self.change_tables()
             instances[kill % 2].kill()
             self.change_tables()
+            # Each instance takes over once. Later restarts are within the session timeout.
+            if kill < 2:
+                self.wait_until_equal([instances[1 - kill % 2]])
             instances[kill % 2].start()
         self.wait_until_equal(instances)
 

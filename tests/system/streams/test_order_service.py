@@ -6,6 +6,7 @@ ROUNDS is the number of kills, and SEED selects the requests.
 import os
 import random
 import unittest
+from functools import partial
 
 from system.streams.instances import Instance, differences, read_table, tidemill
 from system.support.checks import eventually, require_equal, require_none
@@ -51,9 +52,10 @@ class OrderService(unittest.TestCase):
             total["cents"] += order["cents"]
         return totals
 
-    def check_queries(self):
+    def check_queries(self, clients=None):
+        clients = clients or self.clients
         expected = self.expected_totals()
-        for client in self.clients:
+        for client in clients:
             totals = client.call("GET", "/customers/a/z").json()
             # A customer whose orders were all cancelled keeps a total of zero.
             totals = {name: total for name, total in totals.items() if total != {"orders": 0, "cents": 0}}
@@ -61,7 +63,7 @@ class OrderService(unittest.TestCase):
             for name in list(expected)[:5]:
                 require_equal(client.call("GET", f"/customers/{name}").json(), expected[name])
         for number in range(ORDERS):
-            response = self.clients[number % 2].send("GET", f"/orders/{number}").expect(200, 404)
+            response = clients[number % len(clients)].send("GET", f"/orders/{number}").expect(200, 404)
             require_equal(response.json() if response.status == 200 else None, self.orders.get(number))
 
     def test_queries_and_output_survive_kills_and_an_added_join(self):
@@ -70,7 +72,11 @@ class OrderService(unittest.TestCase):
         for kill in range(ROUNDS):
             self.change_orders(self.clients)
             self.instances[kill % 2].kill()
-            self.change_orders([self.clients[1 - kill % 2]])
+            survivors = [self.clients[1 - kill % 2]]
+            self.change_orders(survivors)
+            # Each instance takes over once. Later restarts are within the session timeout.
+            if kill < 2:
+                eventually(partial(self.check_queries, survivors))
             self.instances[kill % 2].start()
         eventually(self.check_queries)
 

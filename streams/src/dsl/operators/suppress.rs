@@ -101,6 +101,8 @@ impl<K: Data, V: Data> KTable<K, V> {
         let serdes = StoreSerdes { key, value };
         let store = graph.add_store(StoreSpec {
             logged: rule.buffer.logged,
+            // Without a changelog, only a disk keeps the waiting records.
+            persistent: cfg!(feature = "rocksdb") || !rule.buffer.logged,
             ..StoreSpec::new(store_name, StoreKind::Buffer, serdes, SuppressBuffer::new)
         });
         let role = operator_role(vec![store], move |_| Suppress {

@@ -71,6 +71,9 @@ impl TaskState {
         let mut state = Self { task, stores: Vec::new(), backends: Vec::new(), directory: None };
         state.add_backend(topology, &volatile, Arc::new(MemoryBackend::new(volatile.clone())))?;
         if let StateLocation::Disk { directory, memory } = location {
+            for layout in volatile.iter().filter(|layout| topology.stores()[layout.index].has_changelog()) {
+                directory.mark_outdated(&layout.name)?;
+            }
             #[cfg(feature = "rocksdb")]
             if !persistent.is_empty() {
                 let database = open_database(topology, &directory, &persistent, memory)?;
@@ -337,6 +340,11 @@ fn open_database(
 ) -> Result<crate::state::LazyDatabase, StateError> {
     let path = directory.database_path()?;
     let open = || {
+        // The age of the task says nothing about such a store, whose changelog may have lost tombstones since.
+        for layout in layouts.iter().filter(|layout| directory.is_outdated(&layout.name)) {
+            crate::state::RocksDbBackend::open(&path, layouts, memory)?.delete_store(layout.index)?;
+            directory.unmark_outdated(&layout.name)?;
+        }
         let database = crate::state::LazyDatabase::open(path.clone(), layouts.to_vec(), memory)?;
         layouts.iter().try_for_each(|layout| database.checkpoint(layout.index).map(drop))?;
         Ok::<_, StateError>(database)
@@ -373,6 +381,39 @@ mod tests {
     use crate::serde::string;
     use crate::state::StateDirectory;
     use crate::{Consumed, Grouped, Materialized, StreamsBuilder};
+
+    #[test]
+    fn a_store_that_returns_from_memory_is_restored_from_the_start() {
+        let folder = tempfile::tempdir().unwrap();
+        let open = |first: Materialized<i64>| {
+            let builder = StreamsBuilder::new();
+            let words = builder.stream("words", Consumed::with(string(), string()));
+            words.group_by_key(Grouped::inherited()).count(first);
+            words.group_by_key(Grouped::inherited()).count(Materialized::named("second"));
+            let task = TaskId { sub_topology: 0, partition: 0 };
+            let directory = Arc::new(StateDirectory::open(folder.path(), "counting").unwrap());
+            let memory = StateMemory::new(1024 * 1024);
+            let location = StateLocation::Disk { directory: directory.claim(task).unwrap(), memory: &memory };
+            TaskState::open(&builder.build().unwrap(), task, location).unwrap()
+        };
+        let restore = |state: &mut TaskState, store| {
+            let changes = Changes::of(store, [(b"ebb", Some(b"1"))]);
+            state.restore(store, &changes, 7, StoreTimes::default()).unwrap();
+            state.save_position().unwrap();
+        };
+        let mut state = open(Materialized::named("first"));
+        restore(&mut state, 0);
+        restore(&mut state, 1);
+        drop(state);
+        drop(open(Materialized::named("first").in_memory()));
+
+        let mut state = open(Materialized::named("first"));
+        assert_eq!(state.changelog_positions(), [(0, -1), (1, 7)]);
+        assert_eq!(state.backends[1].get(0, b"ebb").unwrap(), None);
+        restore(&mut state, 0);
+        drop(state);
+        assert_eq!(open(Materialized::named("first")).changelog_positions(), [(0, 7), (1, 7)]);
+    }
 
     #[test]
     fn saved_checkpoint_survives_a_crash() {
