@@ -12,6 +12,9 @@ use crate::drop_reason::DropReason;
 use crate::record::{Data, Headers, Origin, Record};
 use crate::serde::{Presence, Serde, SerdeError};
 
+/// The records for which an empty queue keeps room. A poll can fill any queue of a thread with ten thousand.
+const IDLE_CAPACITY: usize = 256;
+
 /// A fetched record, borrowed from its batch.
 pub(crate) struct SourceRecord<'a> {
     /// The offset.
@@ -178,6 +181,7 @@ impl<K: Data, V: Data> PartitionQueue for TypedQueue<K, V> {
         end_offset: i64,
         dropped: &mut dyn FnMut(DropReason, i64),
     ) -> Result<(), QueueError> {
+        self.records.reserve(records.len());
         for record in records {
             match self.serdes.decode(record, self.partition_time)? {
                 Ok(decoded) => {
@@ -222,7 +226,11 @@ impl<K: Data, V: Data> PartitionQueue for TypedQueue<K, V> {
             self.taken_time_ms = self.taken_time_ms.max(record.timestamp);
             length += 1;
         }
-        TakenRun { run: ErasedRun::new(self.records.drain(..length).collect()), progress }
+        let run = ErasedRun::new(self.records.drain(..length).collect());
+        if self.records.is_empty() {
+            self.records.shrink_to(IDLE_CAPACITY);
+        }
+        TakenRun { run, progress }
     }
 
     fn next_offset(&self) -> Option<i64> {

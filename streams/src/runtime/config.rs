@@ -53,6 +53,8 @@ const POLL_RECORDS: &str = "10000";
 /// `max.poll.records` with shared threads: turns are shorter, and the decoded records fit the CPU caches
 /// better.
 const SHARED_POLL_RECORDS: &str = "1000";
+/// `fetch.max.bytes` and `tidemill.fetch.buffer.bytes` of a thread, so that its memory does not grow with its partitions.
+const FETCH_BYTES: u32 = 4 * 1024 * 1024;
 /// `batch.size`: each batch of a partition needs its own request, which costs as much as processing tens of
 /// records.
 const BATCH_BYTES: &str = "65536";
@@ -434,6 +436,16 @@ impl StreamsConfig {
         let is_shared = self.runtime.is_some();
         let poll_records = if is_shared { SHARED_POLL_RECORDS } else { POLL_RECORDS };
         let mut config = self.consumer("main.consumer.", poll_records)?;
+        // Applications that share a runtime also share their fetched records.
+        if !is_shared {
+            let given = self.properties_of(&keys::CONSUMER, &["", "consumer.", "main.consumer."]);
+            if !given.contains_key("fetch.max.bytes") {
+                config.fetch_max_bytes = FETCH_BYTES.max(config.max_partition_fetch_bytes);
+            }
+            if !given.contains_key("tidemill.fetch.buffer.bytes") {
+                config.fetch_buffer_bytes = config.fetch_max_bytes.into();
+            }
+        }
         config.group_id = Some(self.application_id.clone());
         // Shared connections have one client id.
         if !is_shared && !self.client_properties.keys().any(|key| key.ends_with("client.id")) {

@@ -69,8 +69,8 @@ pub struct ConsumerConfig {
     pub fetch_max_wait: Duration,
     /// `max.partition.fetch.bytes`: maximum bytes per partition in a fetch response. Default 1 MiB.
     pub max_partition_fetch_bytes: u32,
-    /// `tidemill.fetch.buffer.bytes`: limit on fetched bytes that have not been polled. Above it, only
-    /// partitions with an empty buffer are fetched. Default 64 MiB.
+    /// `tidemill.fetch.buffer.bytes`: limit on fetched bytes that have not been polled. If paused
+    /// partitions fill it, those with an empty buffer are still fetched. Default 64 MiB.
     pub fetch_buffer_bytes: u64,
     /// `max.poll.records`: maximum number of records per poll. Default 500.
     pub max_poll_records: u32,

@@ -195,13 +195,16 @@ impl Fetcher {
         }
         let max_wait = self.settings.max_wait;
         let mut plan = Plan { now_ms: now.wall_ms, max_wait, ..Plan::default() };
-        let buffered: usize = self.partitions.values().map(|state| state.buffered.size_bytes()).sum();
-        let has_room = buffered < self.settings.buffer_bytes;
+        let is_below_limit = |is_counted: fn(&&Partition) -> bool| {
+            let counted = self.partitions.values().filter(is_counted);
+            counted.map(|state| state.buffered.size_bytes()).sum::<usize>() < self.settings.buffer_bytes
+        };
+        let has_room = is_below_limit(|_| true);
+        let has_room_without_paused = has_room || is_below_limit(|state| !state.paused && !state.held);
         for (partition, state) in &mut self.partitions {
-            // Buffered records of other partitions, which may be paused, must not starve a partition with an
-            // empty buffer.
-            let may_fetch =
-                (has_room || state.buffered.is_empty()) && state.has_room(self.settings.partition_bytes);
+            // The records of paused partitions, which no poll takes, must not starve one with an empty buffer.
+            let fits = has_room || (has_room_without_paused && state.buffered.is_empty());
+            let may_fetch = fits && state.has_room(self.settings.partition_bytes);
             if !state.may_ask(may_fetch) {
                 if !state.asking && !state.buffered.is_empty() {
                     plan.max_wait = max_wait.min(MAX_WAIT_WITH_FULL_BUFFERS);

@@ -138,11 +138,13 @@ fn one_fetch_per_broker_prefetches_up_to_the_buffer_limit() {
 }
 
 #[test]
-fn a_full_buffer_does_not_starve_an_empty_partition() {
+fn a_full_buffer_stops_fetches_unless_its_partitions_are_paused() {
     let (mut fetcher, targets) = fetching();
     answered(&mut fetcher, targets, answer(ErrorCode::None, batch(10, 50)));
     fetcher.add(only(1), false, false);
     fetcher.seek(&only(1), Position { offset: 0, epoch: -1 });
+    assert_eq!(fetches(&fetcher.drain(at(0), &cluster(&[("t", 2)])).0), []);
+    fetcher.set_paused(&only(0), true);
     let targets = fetches(&fetcher.drain(at(0), &cluster(&[("t", 2)])).0);
     assert_eq!(targets.iter().map(|target| &target.partition).collect::<Vec<_>>(), [&only(1)]);
 }
@@ -150,7 +152,7 @@ fn a_full_buffer_does_not_starve_an_empty_partition() {
 #[test]
 fn max_wait_is_short_while_a_full_partition_is_omitted() {
     let (mut fetcher, targets) = fetching();
-    answered(&mut fetcher, targets, answer(ErrorCode::None, batch(10, 50)));
+    answered(&mut fetcher, targets, answer(ErrorCode::None, batch(10, 20)));
     fetcher.add(only(1), false, false);
     fetcher.seek(&only(1), Position { offset: 0, epoch: -1 });
     let max_wait = |fetcher: &mut Fetcher| match fetcher.drain(at(0), &cluster(&[("t", 2)])).0.as_slice() {

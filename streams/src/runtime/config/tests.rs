@@ -181,3 +181,17 @@ fn configured_waits_replace_the_low_latency_defaults() {
     assert_eq!(config.restore_consumer().unwrap().fetch_max_wait, Duration::from_millis(700));
     assert!(!config.sends_when_drained());
 }
+
+#[test]
+fn a_thread_fetches_little_ahead_unless_configured() {
+    let limits = |key: &str, value: &str| {
+        let mut config = StreamsConfig::new("counting", "localhost:9092");
+        config.client_properties.insert(key.to_owned(), value.to_owned());
+        let consumer = config.group_consumer("p", 0).unwrap();
+        [u64::from(consumer.fetch_max_bytes), consumer.fetch_buffer_bytes]
+    };
+    assert_eq!(limits("linger.ms", "1"), [4 << 20; 2]);
+    assert_eq!(limits("max.partition.fetch.bytes", "9000000"), [9_000_000; 2]);
+    assert_eq!(limits("main.consumer.fetch.max.bytes", "1000"), [1_000; 2]);
+    assert_eq!(limits("consumer.tidemill.fetch.buffer.bytes", "1000"), [4 << 20, 1_000]);
+}
