@@ -89,6 +89,8 @@ pub(super) struct Fetcher {
     pub(super) random: SeededRandom,
     /// See [`Consumer::report_lost_positions`](crate::Consumer::report_lost_positions).
     pub(super) reports_lost_positions: bool,
+    /// Set when `take` removes bytes from a buffer, even those of an aborted transaction. More may then be fetched.
+    pub(super) has_freed_room: bool,
 }
 
 impl Fetcher {
@@ -103,6 +105,7 @@ impl Fetcher {
             errors: VecDeque::new(),
             random,
             reports_lost_positions: false,
+            has_freed_room: false,
         }
     }
 
@@ -279,6 +282,7 @@ impl Fetcher {
             return Ok(());
         }
         while *left > 0 && !state.buffered.is_empty() {
+            self.has_freed_room = true;
             match state.buffered.take(partition, state.position.offset, *left, read) {
                 Ok(None) => break,
                 Ok(Some(batch)) => {

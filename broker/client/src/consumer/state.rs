@@ -200,6 +200,7 @@ impl Shared {
             });
         }
         let batches = state.fetcher.take(self.config.max_poll_records as usize)?;
+        let has_freed_room = std::mem::take(&mut state.fetcher.has_freed_room);
         drop(state);
         // The metadata task has logged the cause.
         if batches.is_empty() && self.cluster.rejection().is_some() {
@@ -209,7 +210,7 @@ impl Shared {
                 code: tidemill_protocol::ErrorCode::SaslAuthenticationFailed,
             });
         }
-        if !batches.is_empty() {
+        if has_freed_room {
             self.wake.notify_one();
         }
         Ok(Polled { batches })
