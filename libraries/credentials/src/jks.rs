@@ -175,7 +175,7 @@ mod tests {
 
     #[test]
     fn truncated_and_corrupt_stores_are_rejected() {
-        for position in super::MAGIC.len()..STORE.len() {
+        for position in super::JKS_MAGIC.len()..STORE.len() {
             assert!(read_certificates(&STORE[..position], None).is_err(), "truncated at {position}");
             let mut corrupt = STORE.to_vec();
             corrupt[position] ^= 0x80;

@@ -26,6 +26,7 @@ use super::thread::global_thread::GlobalThread;
 use super::thread::pool::{RunningThread, StreamThreads};
 use super::thread::shared_context::SharedTaskContext;
 use super::topics::guard::TopicGuard;
+use super::topics::sources::SourceTopics;
 use crate::async_runtime::unblock;
 use crate::operator::task_metrics::TaskMetrics;
 #[cfg(feature = "query-server")]
@@ -200,10 +201,7 @@ impl Application {
             running: Mutex::default(),
             topology_warnings: checked.map(|checked| checked.warnings).unwrap_or_default(),
         };
-        if globals.topics().next().is_some() {
-            let partitions_of = |topic: &str| sources.partitions_of(topic);
-            application.start_global_thread(config, globals, &admin.blocking(), partitions_of)?;
-        }
+        application.start_global_thread(config, globals, &admin.blocking(), &sources)?;
         application.with_stream_threads(config.threads.max(1))
     }
 
@@ -234,14 +232,18 @@ impl Application {
         self.status.remove_thread().is_some()
     }
 
-    /// Reads the global tables to their end offsets, then starts the thread that keeps them up to date.
+    /// Reads any global tables to their end offsets, then starts the thread that keeps them up to date.
     fn start_global_thread(
         &self,
         config: &StreamsConfig,
         globals: Arc<GlobalTables>,
         admin: &BlockingAdmin,
-        partitions_of: impl Fn(&str) -> i32,
+        sources: &SourceTopics,
     ) -> Result<(), StartError> {
+        if globals.topics().next().is_none() {
+            return Ok(());
+        }
+        let partitions_of = |topic: &str| sources.partitions_of(topic);
         let consumer =
             config.global_consumer().and_then(Consumer::connect).map_err(StartError::Config)?.blocking();
         let failed = |error| StartError::Global(Arc::new(error));

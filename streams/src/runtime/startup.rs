@@ -91,7 +91,7 @@ pub(super) fn open_globals(
 /// Makes the checks that need no cluster.
 pub(super) fn check_definition(topology: &Topology, config: &StreamsConfig) -> Result<(), StartError> {
     check_names(topology, config)?;
-    check_join_keys(topology);
+    join_key_warnings(topology).iter().for_each(|warning| warn(warning));
     if cfg!(not(feature = "rocksdb")) {
         check_stores_without_database(topology)?;
     }
@@ -120,8 +120,9 @@ fn check_stores_without_database(topology: &Topology) -> Result<(), StartError> 
     Ok(())
 }
 
-/// Warns about joined topics whose keys have different formats, because equal keys then have different partitions.
-fn check_join_keys(topology: &Topology) {
+/// Describes joined topics whose keys have different formats, because equal keys then have different partitions.
+fn join_key_warnings(topology: &Topology) -> Vec<String> {
+    let mut warnings = Vec::new();
     for sources in topology.copartitioned() {
         let mut formats = BTreeMap::new();
         for source in sources {
@@ -135,12 +136,13 @@ fn check_join_keys(topology: &Topology) {
         if formats.len() > 1 {
             let topics =
                 Vec::from_iter(formats.iter().map(|(format, topic)| format!("{topic} has {format} keys")));
-            warn(&format_args!(
+            warnings.push(format!(
                 "a join misses the matches that are in different partitions: {}; give both sides the same key serde",
                 topics.join(", ")
             ));
         }
     }
+    warnings
 }
 
 fn check_names(topology: &Topology, config: &StreamsConfig) -> Result<(), StartError> {
@@ -161,4 +163,27 @@ fn check_names(topology: &Topology, config: &StreamsConfig) -> Result<(), StartE
         return Ok(());
     }
     Err(StartError::GeneratedNames { names: names.to_vec() })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::serde::{Serde, json, string};
+    use crate::{Consumed, Joined, Materialized, StreamsBuilder};
+
+    fn warnings_of_join(table_keys: impl Serde<String>) -> Vec<String> {
+        let builder = StreamsBuilder::new();
+        let names =
+            builder.table("names", Consumed::with(table_keys, string()), Materialized::named("names"));
+        let orders = builder.stream("orders", Consumed::with(string(), string()));
+        orders.join_table(&names, |_, name| name.clone(), Joined::inherited()).for_each(|_, _| {});
+        join_key_warnings(&builder.build().unwrap())
+    }
+
+    #[test]
+    fn a_join_of_different_key_formats_gets_a_warning() {
+        assert_eq!(warnings_of_join(string()), [""; 0]);
+        let warnings = warnings_of_join(json());
+        assert!(matches!(&warnings[..], [only] if only.contains("names has JSON")), "{warnings:?}");
+    }
 }

@@ -6,7 +6,9 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tidemill_client::{ConsumerConfig, ProducerRecord};
+use tidemill_registry_client::{SchemaDefinition, SchemaSerde, SchemaType, SerdeConfig, Side};
 use tidemill_streams::prelude::*;
+use tidemill_streams::serde::registered;
 use tidemill_streams::{
     Data, DeployedApplication, KGroupedStream, StartError, TOPOLOGY_CHECK_KEY, serde::i64, topology_topic,
 };
@@ -42,6 +44,18 @@ fn count_by<K: Data + Default + Serialize + DeserializeOwned>(builder: &StreamsB
     let orders = builder.stream("orders", Consumed::with(string(), string()));
     orders
         .group_by(|_, _| K::default(), Grouped::with(json(), string()).named("by"))
+        .count(Materialized::named("state"));
+}
+
+fn count_by_registered_key(builder: &StreamsBuilder, field_type: &str) {
+    let schema = format!(
+        r#"{{"type": "record", "name": "Key", "fields": [{{"name": "total", "type": ["null", "{field_type}"]}}]}}"#
+    );
+    let config = SerdeConfig::for_url("mock://topology-changes").unwrap();
+    let serde = SchemaSerde::new(config, Side::Key, SchemaDefinition::new(SchemaType::Avro, schema)).unwrap();
+    let orders = builder.stream("orders", Consumed::with(string(), string()));
+    orders
+        .group_by(|_, _| Total::default(), Grouped::with(registered(serde, "totals"), string()).named("by"))
         .count(Materialized::named("state"));
 }
 
@@ -131,7 +145,12 @@ impl Deployments {
 #[test]
 fn a_change_that_would_misread_state_is_rejected() {
     let minutes: Define = |builder| windows(builder, TimeWindows::of_size(MINUTE));
-    let cases: [(Define, Define, &str); 10] = [
+    let cases: [(Define, Define, &str); 11] = [
+        (
+            |builder| count_by_registered_key(builder, "int"),
+            |builder| count_by_registered_key(builder, "long"),
+            "keys changed from registered AVRO",
+        ),
         (count, minutes, "kind changed from key-value to window"),
         (
             minutes,
@@ -309,4 +328,21 @@ fn the_record_of_version_1_is_read_and_written_unchanged() {
         .produce_all([ProducerRecord::new(topology_topic("shop")).key("topology").value(r#"{"version":2}"#)]);
     assert!(read().unwrap_err().to_string().contains("has version 2"));
     assert!(deployments.warnings("shop", count_by::<Total>).contains("are not checked"));
+}
+
+#[test]
+fn a_start_fails_while_its_topology_cannot_be_recorded() {
+    let deployments = Deployments::new();
+    deployments.deploy("shop", count);
+    let cluster = &deployments.cluster;
+    let builder = StreamsBuilder::new();
+    count(&builder);
+    grouped(&builder, "returns").count(Materialized::named("returned"));
+    let mut config = cluster.config("shop", &cluster.state_dir("outage"));
+    let silent_broker = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = silent_broker.local_addr().unwrap().to_string();
+    let producer = [("producer.bootstrap.servers", &*address), ("producer.max.block.ms", "200")];
+    config.client_properties.extend(tidemill_testkit::properties(&producer));
+    let error = Application::start(&builder.build().unwrap(), &config).err().unwrap().to_string();
+    assert!(error.contains("cannot be recorded, so retry the start"), "{error}");
 }

@@ -175,7 +175,7 @@ fn write(
     timeout: Duration,
 ) -> Result<(), Box<dyn Error>> {
     let mut producer_config = config.plain_producer()?;
-    producer_config.max_block = timeout;
+    producer_config.max_block = producer_config.max_block.min(timeout);
     let producer = Producer::connect_without_topic_creation(producer_config)?.blocking();
     let record =
         ProducerRecord::new(topology_topic(&config.application_id)).partition(0).key(key).value(value);
