@@ -101,14 +101,15 @@ fn failed_threads_leave_the_group_on_request() {
         let config = StreamsConfig { thread_failures, ..config };
         let application = cluster.start_application(&counting(|| panic!("a bad day")), &config);
         produce(&cluster);
+        wait_for("a failure", || failures.load(Ordering::Relaxed), |count| *count > 0);
+        let members = || cluster.admin().describe_groups(&["visits"]).unwrap().remove(0).1.unwrap().members;
+        assert_eq!(members().len(), 1, "{response:?}");
         if response == ThreadFailureResponse::ReplaceThread {
             // The sixth backoff is long enough for the request to arrive within it.
             wait_for("six failures", || failures.load(Ordering::Relaxed), |count| *count >= 6);
         } else {
             assert_eq!(application.wait_until_stopped(TIMEOUT), ApplicationState::Failed);
         }
-        let members = || cluster.admin().describe_groups(&["visits"]).unwrap().remove(0).1.unwrap().members;
-        assert_eq!(members().len(), 1, "{response:?}");
         application.close_and_leave(TIMEOUT);
         assert_eq!(members(), [], "{response:?}");
     }

@@ -204,7 +204,7 @@ impl Consumer {
                 }
             }
             self.give_up(&owned, true).await;
-            membership_calls::leave_group(&self.shared).await;
+            membership_calls::leave_group(&self.shared, timeout).await;
         };
         let closed = network::within(async { tokio::time::timeout(timeout, closing).await }).await;
         if closed.is_err() {

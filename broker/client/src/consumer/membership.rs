@@ -351,6 +351,13 @@ impl Membership {
         self.settings.instance_id = None;
     }
 
+    /// Whether it must leave, but the coordinator may have registered it under an id that it has not received yet.
+    pub(super) fn awaits_id_to_leave(&self) -> bool {
+        self.settings.instance_id.is_none()
+            && self.phase == Phase::Joining
+            && self.identity.member_id.is_empty()
+    }
+
     /// Leaves the group. A static member sends no LeaveGroup and remains registered.
     pub(super) fn leave(&mut self) -> Option<MemberEffect> {
         let member_id = std::mem::take(&mut self.identity.member_id);

@@ -21,6 +21,8 @@ use crate::network;
 
 /// Time that the coordinator gets to respond, in addition to the rebalance timeout.
 const JOIN_GRACE: Duration = Duration::from_secs(5);
+/// Time after which a JoinGroup without a response is assumed to have reached the coordinator.
+const JOIN_WAIT: Duration = Duration::from_secs(2);
 
 /// Executes one effect of the membership state machine.
 pub(super) async fn execute(shared: Arc<Shared>, effect: MemberEffect) {
@@ -200,8 +202,23 @@ fn millis(duration: Duration) -> i32 {
 }
 
 /// Leaves the group directly, without waiting for the driver.
-pub(super) async fn leave_group(shared: &Shared) {
+///
+/// A static member is registered by its first JoinGroup, whose response has its id. If the coordinator still holds that
+/// request after [`JOIN_WAIT`], the member leaves by its instance id alone.
+pub(super) async fn leave_group(shared: &Shared, close_timeout: Duration) {
+    let awaits_id = || {
+        shared.config.group_instance_id.is_some()
+            && shared.state.lock().membership.as_ref().is_some_and(|member| member.awaits_id_to_leave())
+    };
+    let joined = async {
+        while awaits_id() {
+            shared.ready.notified().await;
+        }
+    };
+    let is_held =
+        tokio::time::timeout(JOIN_WAIT.min(close_timeout / 2), joined).await.is_err() && awaits_id();
     let leave_effect = shared.state.lock().membership.as_mut().and_then(|member| member.leave());
+    let leave_effect = leave_effect.or(is_held.then(|| MemberEffect::Leave { member_id: String::new() }));
     if let (Some(MemberEffect::Leave { member_id }), Some(group)) = (leave_effect, &shared.group) {
         let timeout = shared.cluster.request_timeout();
         let leaving = leave(shared, group, member_id);

@@ -110,7 +110,7 @@ impl Consumer {
                     .unwrap_or_default()
             };
             self.give_up(&owned, true).await;
-            membership_calls::leave_group(&self.shared).await;
+            membership_calls::leave_group(&self.shared, self.shared.cluster.request_timeout()).await;
             self.shared.change(|state| {
                 let left: Vec<TopicPartition> = state.fetcher.assignment().cloned().collect();
                 left.iter().for_each(|partition| state.fetcher.remove(partition));

@@ -71,6 +71,35 @@ fn with_every_assignor_members_join_and_leave_and_share_everything() {
 }
 
 #[test]
+fn a_static_member_leaves_during_its_first_join() {
+    let name = topic("joining", 1);
+    let group = fresh("group");
+    let subscribed = |instance: &str| {
+        let member = consumer(|config| {
+            config.group_id = Some(group.clone());
+            config.group_instance_id = Some(instance.to_owned());
+        });
+        member.subscribe(&[&name]).unwrap();
+        member
+    };
+    let instances = || {
+        let members = admin().describe_groups(&[&group]).unwrap().remove(0).1.unwrap().members;
+        Vec::from_iter(members.into_iter().filter_map(|member| member.group_instance_id))
+    };
+    // The first member stays registered but does not rejoin, so the coordinator holds the JoinGroup of the second.
+    let first = subscribed("first");
+    settle(&[&first], &partitions(&name, 1), 1);
+    first.close(TIMEOUT);
+    let second = subscribed("second");
+    wait_until("the second member is registered", || {
+        drop(second.poll(POLL).unwrap());
+        instances().len() == 2
+    });
+    second.close_and_leave(TIMEOUT);
+    assert!(!instances().contains(&"second".to_owned()));
+}
+
+#[test]
 fn a_surplus_member_is_idle() {
     let (name, group) = (topic("surplus", 2), fresh("group"));
     let members: Vec<BlockingConsumer> = (0..3).map(|_| member(&group, AssignorChoice::Range)).collect();
