@@ -18,6 +18,15 @@ use crate::{
 
 /// The number of topics whose schema ids a serializer remembers.
 const MAX_TOPICS: usize = 1_000;
+/// The formats of this crate's features. Another crate may have enabled more of them in the parser.
+const FORMATS: &[SchemaType] = &[
+    #[cfg(feature = "avro")]
+    SchemaType::Avro,
+    #[cfg(feature = "json-schema")]
+    SchemaType::Json,
+    #[cfg(feature = "protobuf")]
+    SchemaType::Protobuf,
+];
 
 type Encode<T> = fn(&SchemaSerde<T>, &ParsedSchema, &T, &mut Vec<u8>) -> Result<(), InvalidData>;
 type Decode<T> = fn(&SchemaSerde<T>, &ParsedSchema, &[u8]) -> Result<T, InvalidData>;
@@ -163,13 +172,7 @@ impl<T> SchemaSerde<T> {
         encode: Encode<T>,
         decode: Decode<T>,
     ) -> Result<Self, RegistryError> {
-        // Another crate may have enabled more formats in the parser.
-        let is_enabled = match definition.schema_type {
-            SchemaType::Json => cfg!(feature = "json-schema"),
-            SchemaType::Protobuf => cfg!(feature = "protobuf"),
-            _ => cfg!(feature = "avro"),
-        };
-        if !is_enabled {
+        if !FORMATS.contains(&definition.schema_type) {
             return Err(definition.schema_type.missing_feature().into());
         }
         let (schema, writers) =
