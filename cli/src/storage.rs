@@ -47,6 +47,9 @@ pub(crate) fn run(arguments: &StorageArguments) -> anyhow::Result<ExitCode> {
             );
             let node_id = tidemill_broker::storage::recover_quorum(data_dir)?;
             eprintln!(
+                "warning: release 0.2 cannot follow a recovery; upgrade any such node before you start it"
+            );
+            eprintln!(
                 "node {node_id} is now the only voter; start the nodes, and add the others with `tidemill cluster add-voter`"
             );
         }

@@ -111,7 +111,15 @@ async fn register(broker: &BrokerState, cluster: &Cluster, request: &mut Registe
 /// Returns the rejection that ends the registration.
 async fn send_heartbeats(broker: &BrokerState, cluster: &Cluster, epoch: i64) -> Rejection {
     let mut applied = cluster.applied_epoch.subscribe();
+    let mut has_warned = false;
     loop {
+        if !has_warned && was_activated_by_old_controller(broker, epoch) {
+            has_warned = true;
+            tracing::warn!(
+                "the active controller runs release 0.2; until all nodes are upgraded, a directory from a backup is not \
+                 detected, and a partition with an accepted data loss stays offline"
+            );
+        }
         let heartbeat = ControllerRequest::Heartbeat(heartbeat(broker, cluster, epoch));
         let pause = match cluster.control.call::<i64>(heartbeat, cluster.config.session_timeout / 3).await {
             Ok(_) => {
@@ -131,13 +139,29 @@ async fn send_heartbeats(broker: &BrokerState, cluster: &Cluster, epoch: i64) ->
     }
 }
 
+fn was_activated_by_old_controller(broker: &BrokerState, epoch: i64) -> bool {
+    let image = broker.metadata.image();
+    image.is_active_in(broker.node_id, epoch)
+        && image.brokers().get(&broker.node_id).is_some_and(|own| own.active_epoch.is_none())
+}
+
 fn heartbeat(broker: &BrokerState, cluster: &Cluster, epoch: i64) -> Heartbeat {
     let wants_fence = broker.disk.state().is_hanging;
     let is_ready = !wants_fence && *cluster.applied_epoch.borrow() == Some(epoch);
     let is_shutting_down = cluster.is_shutting_down.load(Ordering::Acquire);
-    let log_ends = if is_ready { offline_log_ends(broker) } else { Vec::new() };
+    let mut log_ends = if is_ready { offline_log_ends(broker) } else { Vec::new() };
+    let incomplete_log_ends = log_ends.extract_if(.., |(_, end)| end.lost_offsets != Some(0)).collect();
     let unopened = unopened_candidates(broker);
-    Heartbeat { broker: broker.node_id, epoch, is_ready, is_shutting_down, wants_fence, log_ends, unopened }
+    Heartbeat {
+        broker: broker.node_id,
+        epoch,
+        is_ready,
+        is_shutting_down,
+        wants_fence,
+        log_ends,
+        incomplete_log_ends,
+        unopened,
+    }
 }
 
 fn unopened_candidates(broker: &BrokerState) -> Vec<PartitionKey> {
@@ -165,7 +189,7 @@ fn offline_log_ends(broker: &BrokerState) -> Vec<(PartitionKey, LogEnd)> {
             last_epoch: log.latest_epoch(),
             end_offset: log.end_offset(),
             is_corrupt,
-            lost_offsets: partition.lost_offsets(),
+            lost_offsets: Some(partition.lost_offsets()),
         });
         Some((id.into(), end))
     })

@@ -11,12 +11,16 @@ pub(super) struct Candidate {
 }
 
 impl Candidate {
+    fn lost_offsets(&self) -> i64 {
+        self.end.lost_offsets.unwrap_or(0)
+    }
+
     fn is_complete(&self) -> bool {
-        self.end.lost_offsets == 0
+        self.lost_offsets() == 0
     }
 
     fn kept_offsets(&self) -> i64 {
-        self.end.end_offset - self.end.lost_offsets
+        self.end.end_offset - self.lost_offsets()
     }
 
     /// Returns the position of the log's end, by which logs are compared for recency.
@@ -31,6 +35,44 @@ pub(super) struct BestLog {
     /// Whether it is complete, and no other log ends later.
     pub(super) has_all_records: bool,
     pub(super) is_complete: bool,
+    pub(super) obstacle: Option<Obstacle>,
+}
+
+/// The reason why electing the best log could delete records whose loss the operator has not accepted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Obstacle {
+    #[error(
+        "the complete log on broker {complete} may have records that broker {incomplete} has lost, but it ends at offset \
+         {complete_end} instead of {incomplete_end}; give one of them up: stop its broker, move the partition's directory \
+         out of the data directory, and start the broker"
+    )]
+    CompleteLog { complete: i32, complete_end: i64, incomplete: i32, incomplete_end: i64 },
+    #[error(
+        "a replica has an accepted data loss, and broker {0} runs release 0.2, which does not report missing segments; \
+         upgrade that broker"
+    )]
+    UnreportedLoss(i32),
+}
+
+impl Obstacle {
+    fn to_electing(best: &Candidate, logs: &[Candidate]) -> Option<Self> {
+        if logs.iter().all(Candidate::is_complete) {
+            return None;
+        }
+        if let Some(unreported) = logs.iter().find(|log| log.end.lost_offsets.is_none()) {
+            return Some(Self::UnreportedLoss(unreported.replica));
+        }
+        if best.is_complete() {
+            return None;
+        }
+        let complete = logs.iter().find(|log| log.is_complete() && log.end.end_offset > 0)?;
+        Some(Self::CompleteLog {
+            complete: complete.replica,
+            complete_end: complete.end.end_offset,
+            incomplete: best.replica,
+            incomplete_end: best.end.end_offset,
+        })
+    }
 }
 
 /// If enough eligible logs are complete, the longest complete log wins. A crash may have shortened it, so it yields to a log
@@ -47,11 +89,12 @@ pub(super) fn choose(state: &PartitionImage, logs: &[Candidate]) -> Option<BestL
         let oldest = eligible().map(Candidate::position).min();
         let recent = logs.iter().filter(|log| Some(log.position()) >= oldest);
         let latest_end = logs.iter().max_by_key(|log| log.position())?.end.end_offset;
-        let kept = |log: &Candidate| log.end.end_offset.min(latest_end) - log.end.lost_offsets;
+        let kept = |log: &Candidate| log.end.end_offset.min(latest_end) - log.lost_offsets();
         recent.max_by_key(|log| (kept(log), log.end.last_epoch, log.end.is_corrupt))?
     };
     let has_all_records = best.is_complete() && logs.iter().all(|log| log.position() <= best.position());
-    Some(BestLog { replica: best.replica, has_all_records, is_complete: best.is_complete() })
+    let obstacle = Obstacle::to_electing(best, logs);
+    Some(BestLog { replica: best.replica, has_all_records, is_complete: best.is_complete(), obstacle })
 }
 
 #[cfg(test)]
@@ -78,7 +121,7 @@ mod tests {
                     last_epoch: Some(epoch),
                     end_offset,
                     is_corrupt,
-                    lost_offsets,
+                    lost_offsets: Some(lost_offsets),
                 };
                 Candidate { replica, end }
             });

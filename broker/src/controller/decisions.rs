@@ -1,17 +1,14 @@
 //! The controller's decisions. Each function returns the changes of one atomic record; none does I/O.
 
-use std::collections::BTreeMap;
-
 use tidemill_protocol::ErrorCode;
 
-use super::best_log::{self, BestLog, Candidate};
 use crate::catalog::change::{Change, Resource};
 use crate::catalog::cluster::{BrokerImage, BrokerStatus, PartitionImage};
 use crate::catalog::image::{MIN_ISR, MetadataImage};
 use crate::catalog::partition_change::{PartitionChange, with_partitions};
 use crate::catalog::topics;
 use crate::partition::leadership::IsrProposal;
-use crate::peer::messages::{LogEnd, PartitionKey, Register, Rejection};
+use crate::peer::messages::{PartitionKey, Register, Rejection};
 use crate::placement;
 
 #[cfg(test)]
@@ -19,9 +16,6 @@ mod tests;
 
 /// The most partitions that an automatic rebalance moves at a time.
 const MAX_AUTOMATIC_MOVES: usize = 16;
-
-/// The log ends that brokers have reported, by partition and broker. `None` stands for a log that cannot be opened.
-pub(super) type LogEnds = BTreeMap<PartitionKey, BTreeMap<i32, Option<LogEnd>>>;
 
 /// The settings that a new cluster stores.
 pub(crate) struct Founding {
@@ -175,50 +169,6 @@ pub(super) fn is_current(image: &MetadataImage, base: i64, changes: &[Change]) -
         })
 }
 
-/// Elects the replica with the longest log for offline partitions.
-///
-/// Without `is_unclean`, a partition qualifies only if its last eligible replicas all shut down uncleanly and are all back.
-/// One of them has every committed record, unless all of them lost unsynced data (KIP-966).
-pub(super) fn elect_longest_log(
-    image: &MetadataImage,
-    log_ends: &LogEnds,
-    is_unclean: impl Fn(&PartitionChange<'_>) -> bool,
-) -> Vec<Change> {
-    let elect = |(key, reported): (&PartitionKey, &BTreeMap<i32, Option<LogEnd>>)| {
-        let mut change = change_of(image, *key)?;
-        let state = change.state();
-        let is_available = |replica: &i32| image.is_active(*replica) && reported.get(replica) != Some(&None);
-        let is_safe = state.elr.is_empty()
-            && state.last_known_elr.len() >= state.required_logs.max(1)
-            && state.last_known_elr.iter().all(is_available);
-        if state.leader.is_some() || !(is_safe || is_unclean(&change)) {
-            return None;
-        }
-        // Every available replica must have reported since the partition went offline. The preferred one wins a tie.
-        let available = state.replicas.iter().rev().filter(|replica| is_available(replica));
-        let candidate = |&replica: &i32| {
-            let end = reported.get(&replica)?.filter(|end| end.offline_epoch == state.leader_epoch)?;
-            Some(Candidate { replica, end })
-        };
-        let logs = available.map(candidate).collect::<Option<Vec<_>>>()?;
-        let BestLog { replica: leader, has_all_records, is_complete } = best_log::choose(state, &logs)?;
-        // A replica that is not available may have the records that the others have lost.
-        if !(has_all_records || state.replicas.iter().all(is_available) || is_unclean(&change)) {
-            return None;
-        }
-        if !(is_safe && has_all_records) {
-            tracing::warn!(topic = %change.topic().name, partition = key.index, leader,
-                "unclean leader election; committed records may be lost");
-        }
-        change.elect_outside_isr(leader);
-        if !is_complete {
-            change.note_followers_start_empty();
-        }
-        change.finish()
-    };
-    log_ends.iter().filter_map(elect).collect()
-}
-
 /// Hands partitions back to their preferred leaders.
 pub(super) fn elect_preferred(image: &MetadataImage) -> Vec<Change> {
     let changes = PartitionChange::each(image, |state| {
@@ -259,7 +209,7 @@ pub(super) fn spread_to_new_brokers(image: &MetadataImage) -> Vec<Change> {
     changes
 }
 
-fn change_of(image: &MetadataImage, key: PartitionKey) -> Option<PartitionChange<'_>> {
+pub(super) fn change_of(image: &MetadataImage, key: PartitionKey) -> Option<PartitionChange<'_>> {
     PartitionChange::new(image, image.topic_by_id(key.topic.0)?, key.index)
 }
 

@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
+use super::offline_election::LogEnds;
 use super::service::Controller;
-use super::{decisions, voters};
+use super::{decisions, offline_election, voters};
 use crate::catalog::cluster::{Address, BrokerStatus};
 use crate::catalog::image::{MetadataImage, TopicImage};
 use crate::config::layers::BrokerLayers;
@@ -62,11 +63,25 @@ async fn keep_partitions_online(controller: &Controller, fixed: &Properties) -> 
     join_all(checks).await.into_iter().collect::<Result<(), _>>()?;
     let elected = controller.write(|image| {
         let log_ends = controller.sessions.lock().log_ends(image);
-        Ok(decisions::elect_longest_log(image, &log_ends, |change| {
+        note_obstacles(controller, image, &log_ends);
+        Ok(offline_election::elect_longest_log(image, &log_ends, |change| {
             allows_unclean(image, change.topic(), fixed)
         }))
     });
     elected.await.map(drop)
+}
+
+/// Stores the obstacles to elections, and logs the new ones.
+fn note_obstacles(controller: &Controller, image: &MetadataImage, log_ends: &LogEnds) {
+    let obstacles = offline_election::obstacles(image, log_ends);
+    let known = std::mem::replace(&mut controller.sessions.lock().obstacles, obstacles.clone());
+    for (key, obstacle) in obstacles {
+        if known.get(&key) != Some(&obstacle)
+            && let Some(topic) = image.topic_by_id(key.topic.0)
+        {
+            tracing::warn!(topic = %topic.name, partition = key.index, "the partition stays offline: {obstacle}");
+        }
+    }
 }
 
 /// Fences a broker whose session has expired. If it has missed two heartbeats and its port refuses connections, its process

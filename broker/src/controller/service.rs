@@ -10,6 +10,7 @@ use tidemill_environment::Clock;
 use tidemill_protocol::ErrorCode;
 
 use super::decisions::{self, Founding};
+use super::offline_election;
 use super::sessions::Sessions;
 use super::voters;
 use crate::catalog::change::Change;
@@ -142,11 +143,16 @@ impl Controller {
             Request::ElectUnclean { partitions } => {
                 let elected = self.write(|image| {
                     let log_ends = self.sessions.lock().log_ends(image);
-                    Ok(decisions::elect_longest_log(image, &log_ends, |change| {
+                    Ok(offline_election::elect_longest_log(image, &log_ends, |change| {
                         partitions.contains(&decisions::key_of(change))
                     }))
                 });
                 encode(elected.await.map(end_offset))
+            }
+            Request::DescribeObstacles => {
+                let sessions = self.sessions.lock();
+                let reasons = sessions.obstacles.iter().map(|(key, obstacle)| (*key, obstacle.to_string()));
+                encode(Ok(Vec::from_iter(reasons)))
             }
         }
     }

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::decisions::LogEnds;
+use super::best_log::Obstacle;
+use super::offline_election::LogEnds;
 use crate::catalog::cluster::Address;
 use crate::catalog::image::MetadataImage;
 use crate::peer::messages::{Heartbeat, LogEnd, PartitionKey};
@@ -20,6 +21,8 @@ pub(super) struct Sessions {
     pub(super) superseded: BTreeMap<VoterId, Duration>,
     /// The last metadata fetch of each broker: its time and offset.
     pub(super) fetches: BTreeMap<i32, (Duration, i64)>,
+    /// The offline partitions that wait for the operator, as of the last check.
+    pub(super) obstacles: BTreeMap<PartitionKey, Obstacle>,
 }
 
 #[derive(Debug)]
@@ -54,7 +57,11 @@ impl Sessions {
 
     pub(super) fn note_heartbeat(&mut self, heartbeat: &Heartbeat, now: Duration) {
         let unopened = heartbeat.unopened.iter().map(|key| (*key, None));
-        let opened = heartbeat.log_ends.iter().map(|(key, end)| (*key, Some(*end)));
+        let opened = heartbeat
+            .log_ends
+            .iter()
+            .chain(&heartbeat.incomplete_log_ends)
+            .map(|(key, end)| (*key, Some(*end)));
         let session =
             Session { heard_at: now, epoch: heartbeat.epoch, log_ends: unopened.chain(opened).collect() };
         self.brokers.insert(heartbeat.broker, session);

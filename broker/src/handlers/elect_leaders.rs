@@ -90,14 +90,34 @@ async fn elect_unclean(broker: &BrokerState, partitions: &[(&str, i32)]) -> Vec<
     let offline = offline.await;
     let asked = ask_controller(broker, offline.iter().flatten().copied().collect()).await;
     let image = broker.metadata.image();
+    let has_leader = |key: &PartitionKey| {
+        image.partition(key.topic.0, key.index).is_some_and(|state| state.leader.is_some())
+    };
+    let needs_reasons = asked.is_ok() && !offline.iter().flatten().all(has_leader);
+    let obstacles = if needs_reasons { describe_obstacles(broker).await } else { None };
     let outcome = |key: PartitionKey| {
         asked.clone()?;
-        let leader = image.partition(key.topic.0, key.index).and_then(|state| state.leader);
-        leader
-            .map(drop)
-            .ok_or_else(|| Refusal::new(ErrorCode::EligibleLeadersNotAvailable, "no replica is running"))
+        if has_leader(&key) {
+            return Ok(());
+        }
+        let reason = match &obstacles {
+            Some(obstacles) => obstacles.get(&key).map_or("no replica is running", String::as_str),
+            None => {
+                "no replica is running, or one has an accepted data loss and the active controller runs release 0.2; in \
+                 that case, upgrade the controllers"
+            }
+        };
+        Err(Refusal::new(ErrorCode::EligibleLeadersNotAvailable, reason))
     };
     offline.into_iter().map(|key| key.and_then(outcome)).collect()
+}
+
+/// Returns the reasons why partitions wait for the operator, or `None` if the controller does not give them.
+async fn describe_obstacles(broker: &BrokerState) -> Option<BTreeMap<PartitionKey, String>> {
+    let cluster = broker.cluster.as_ref()?;
+    let call = cluster.client.call(ControllerRequest::DescribeObstacles, cluster.config.session_timeout);
+    let reasons: Vec<(PartitionKey, String)> = call.await.ok()?;
+    Some(reasons.into_iter().collect())
 }
 
 /// A replica reports its log with a heartbeat, so the request is repeated for a few heartbeat intervals.

@@ -104,6 +104,8 @@ pub(crate) enum ControllerRequest {
     ElectUnclean {
         partitions: Vec<PartitionKey>,
     },
+    /// Returns each offline partition that waits for the operator, with the reason. Release 0.2 lacks this request.
+    DescribeObstacles,
 }
 
 /// A partition in a request.
@@ -149,8 +151,11 @@ pub(crate) struct Heartbeat {
     /// Whether its disk hangs, so that it must be fenced.
     #[serde(default)]
     pub(crate) wants_fence: bool,
-    /// Its replicas of offline partitions.
+    /// Its complete replicas of offline partitions.
     pub(crate) log_ends: Vec<(PartitionKey, LogEnd)>,
+    /// Those with an accepted loss. A controller of release 0.2 cannot rank them; it ignores this field, and elects no leader.
+    #[serde(default)]
+    pub(crate) incomplete_log_ends: Vec<(PartitionKey, LogEnd)>,
     /// Its replicas whose logs it cannot open, if their partition is offline or they are eligible leaders.
     #[serde(default)]
     pub(crate) unopened: Vec<PartitionKey>,
@@ -167,9 +172,9 @@ pub(crate) struct LogEnd {
     /// A corrupt log loses a tie.
     #[serde(default)]
     pub(crate) is_corrupt: Reverse<bool>,
-    /// The number of offsets whose loss the operator has accepted; 0 if the log is complete.
+    /// The number of offsets whose loss the operator has accepted; 0 if the log is complete. Release 0.2 omits it.
     #[serde(default)]
-    pub(crate) lost_offsets: i64,
+    pub(crate) lost_offsets: Option<i64>,
 }
 
 /// The metadata after a broker's offset.

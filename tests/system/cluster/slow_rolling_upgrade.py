@@ -15,8 +15,9 @@ from system.cluster.faults.history import TOPICS, History
 from system.cluster.faults.load import Load
 from system.cluster.faults.replicas import require_identical_replicas
 from system.cluster.nodes import Node
+from system.cluster.repair_case import RepairCase
 from system.kafka.admin import create_topics
-from system.support.checks import eventually
+from system.support.checks import eventually, require_equal
 from system.support.commands import output_of
 from system.support.files import CACHE, ROOT, TIDEMILL
 
@@ -79,3 +80,43 @@ class RollingUpgradeTest(ClusterCase):
         eventually(lambda: require_identical_replicas([node.data_directory for node in cluster], partitions))
         for node in cluster:
             self.assertNotRegex(node.log(), "panicked|voter has stopped|counts as a lost disk")
+
+
+class LossDuringUpgradeTest(RepairCase):
+    def lose_segments(self, released: int, losses: dict[int, list[int]]) -> list[str]:
+        """Restarts brokers 1 to 3 without some segments. Node 9 is the controller, and one node runs release 0.2."""
+        cluster = self.define(0)
+        cluster.add(9, "controller")
+        for node_id in losses:
+            cluster.add(node_id, "broker")
+        cluster[released].command = [released_binary(), "broker"]
+        cluster.start()
+        values = self.write_segments(5)
+        eventually(self.require_identical_logs)
+        for node_id, offsets in losses.items():
+            cluster[node_id].kill()
+            self.remove_segments(node_id, offsets, accept=node_id != released)
+        eventually(lambda: require_equal(cluster[9].log().count("fencing a broker"), 3))
+        for node_id in losses:
+            cluster[node_id].start()
+        return values
+
+    def upgrade(self, node: Node) -> None:
+        node.stop()
+        node.command = [TIDEMILL, "broker"]
+        node.start()
+
+    def test_released_controller_does_not_elect_an_incomplete_log(self) -> None:
+        values = self.lose_segments(9, {1: [1, 2], 2: [1], 3: []})
+        self.cluster[1].wait_for_log("the active controller runs release 0.2")
+        eventually(lambda: self.fail_with("upgrade the controllers", "cluster", "elect-unclean", "events", "--yes"))
+        self.upgrade(self.cluster[9])
+        self.require_recovered(values)
+
+    def test_log_of_a_released_broker_does_not_count_as_complete(self) -> None:
+        values = self.lose_segments(3, {1: [3], 2: [3], 3: [0, 1, 2]})
+        eventually(lambda: self.fail_with("broker 3 runs release 0.2", "cluster", "elect-unclean", "events", "--yes"))
+        self.cluster[3].stop()
+        self.remove_segments(3, [])
+        self.upgrade(self.cluster[3])
+        self.require_recovered(values[:3] + values[4:])

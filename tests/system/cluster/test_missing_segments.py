@@ -11,32 +11,8 @@ from system.cluster.clients import WAIT, results_of
 from system.cluster.repair_case import RepairCase
 from system.support.checks import eventually, require, require_equal
 
-OFFLINE_REPLICAS = "kafka_server_replicamanager_offlinereplicacount"
-
 
 class MissingSegmentsTest(RepairCase):
-    def write_segments(self, count: int, replicas: Sequence[int] = (1, 2, 3)) -> list[str]:
-        self.clients.create_topic("events", [list(replicas)], config={"segment.bytes": 1 << 20})
-        return [value for number in range(count) for value in self.clients.produce("events", [f"{number}" + "x" * 600_000])]
-
-    def remove_segments(self, node_id: int, offsets: Sequence[int], *, accept: bool = True) -> None:
-        directory = self.cluster[node_id].data_directory / "events-0"
-        for offset in offsets:
-            (directory / f"{offset:020}.log").unlink()
-        if accept:
-            (directory / "accept-data-loss").touch()
-
-    def require_recovered(self, values: list[str]) -> None:
-        """Requires equal replicas without faults, which accept writes and keep `values` through a restart."""
-        self.cluster.wait_until_healthy()
-        values = values + self.clients.produce("events", ["later"])
-        for _ in range(2):
-            eventually(self.require_identical_logs)
-            eventually(lambda: require_equal([node.metric(OFFLINE_REPLICAS) for node in self.cluster], [0, 0, 0]))
-            self.clients.require_values("events", values)
-            self.cluster.kill()
-            self.cluster.start()
-
     def accept_losses(self, losses: Mapping[int, Sequence[int]]) -> list[str]:
         """Writes five segments, and restarts each replica without some. Returns all values."""
         cluster = self.define(3).start()
@@ -73,6 +49,42 @@ class MissingSegmentsTest(RepairCase):
         self.wait_for_status("1 offline partition")
         cluster.start()
         self.require_recovered(values[1:])
+
+    def make_conflicting_logs(self) -> list[str]:
+        """Leaves broker 3 with the first two of five segments, and the others without the second. Returns all values."""
+        cluster = self.define(3).start()
+        values = self.write_segments(2)
+        eventually(self.require_identical_logs)
+        cluster[3].stop()
+        for number in range(2, 5):
+            values += self.clients.produce("events", [f"{number}" + "x" * 600_000])
+        cluster.kill()
+        for node_id in (1, 2):
+            self.remove_segments(node_id, [1])
+        for node in cluster:
+            node.launch()
+        reason = "the complete log on broker 3 may have records that broker 1 has lost"
+        eventually(lambda: require(any(reason in node.current_log() for node in cluster), "no controller has warned"))
+        eventually(lambda: self.fail_with(reason, "cluster", "elect-unclean", "events", "--yes"))
+        return values
+
+    def give_up_logs(self, *node_ids: int) -> None:
+        for node_id in node_ids:
+            node = self.cluster[node_id]
+            node.stop()
+            shutil.rmtree(node.data_directory / "events-0")
+            node.start()
+
+    def test_complete_log_is_kept_until_the_operator_gives_it_up(self) -> None:
+        values = self.make_conflicting_logs()
+        self.give_up_logs(3)
+        self.require_recovered(values[:1] + values[2:])
+
+    def test_complete_log_is_elected_when_the_longer_ones_are_given_up(self) -> None:
+        values = self.make_conflicting_logs()
+        self.give_up_logs(1, 2)
+        eventually(lambda: self.succeed("cluster", "elect-unclean", "events", "--yes"))
+        self.require_recovered(values[:2])
 
     def test_two_replicas_become_healthy_after_an_accepted_loss(self) -> None:
         values = self.accept_losses({2: [1], 3: [1]})

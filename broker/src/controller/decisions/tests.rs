@@ -1,11 +1,15 @@
 //! Tests of the controller's decisions, and of the partition rules behind them.
 
+use std::collections::BTreeMap;
+
 use tidemill_protocol::Uuid;
 
 use super::*;
 use crate::catalog::change::TopicId;
 use crate::catalog::cluster::{Address, Registration};
 use crate::catalog::recovery;
+use crate::controller::offline_election::{LogEnds, elect_longest_log};
+use crate::peer::messages::LogEnd;
 
 const KEY: PartitionKey = PartitionKey { topic: TopicId(Uuid::ZERO), index: 0 };
 
@@ -100,7 +104,7 @@ impl Cluster {
                 last_epoch: Some(0),
                 end_offset,
                 is_corrupt: Default::default(),
-                lost_offsets: lost.get(&id).copied().unwrap_or(0),
+                lost_offsets: Some(lost.get(&id).copied().unwrap_or(0)),
             };
             (id, Some(end))
         });
@@ -157,11 +161,23 @@ fn incomplete_logs_wait_for_every_replica() {
 }
 
 #[test]
+fn an_incomplete_log_never_replaces_a_complete_one_that_has_records() {
+    let mut cluster = Cluster::new();
+    cluster.fence(&[1, 2, 3]);
+    (1..=3).for_each(|id| cluster.restart(id, "disk", false));
+    for (complete_end, is_unclean, leader) in [(5, false, None), (5, true, None), (0, false, Some(2))] {
+        let end_offsets = [(1, complete_end), (2, 100), (3, 100)];
+        cluster.elect_after_losses(&end_offsets, &[(2, 1), (3, 1)].into(), is_unclean);
+        assert_eq!(cluster.state().leader, leader);
+    }
+}
+
+#[test]
 fn a_follower_of_an_incomplete_log_is_not_elected_cleanly() {
     let mut cluster = Cluster::new();
     cluster.fence(&[1, 2, 3]);
     (1..=3).for_each(|id| cluster.restart(id, "disk", false));
-    cluster.elect_after_losses(&[(1, 5), (2, 100), (3, 10)], &[(2, 1)].into(), false);
+    cluster.elect_after_losses(&[(1, 5), (2, 100), (3, 10)], &[(1, 1), (2, 1), (3, 1)].into(), false);
     assert_eq!(cluster.state().leader, Some(2));
     cluster.fence(&[2]);
     cluster.restart(2, "new disk", false);
