@@ -117,7 +117,7 @@ async fn send_heartbeats(broker: &BrokerState, cluster: &Cluster, epoch: i64) ->
             has_warned = true;
             tracing::warn!(
                 "the active controller runs release 0.2; until all nodes are upgraded, a directory from a backup is not \
-                 detected, and a partition with an accepted data loss stays offline"
+                 detected, and a partition whose data loss this broker has accepted stays offline"
             );
         }
         let heartbeat = ControllerRequest::Heartbeat(heartbeat(broker, cluster, epoch));

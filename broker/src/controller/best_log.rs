@@ -43,8 +43,8 @@ pub(super) struct BestLog {
 pub(super) enum Obstacle {
     #[error(
         "the complete log on broker {complete} may have records that broker {incomplete} has lost, but it ends at offset \
-         {complete_end} instead of {incomplete_end}; give one of them up: stop its broker, move the partition's directory \
-         out of the data directory, and start the broker"
+         {complete_end} instead of {incomplete_end}; give up either all complete logs or all incomplete ones: for each, \
+         stop its broker, move the partition's directory out of the data directory, and start the broker"
     )]
     CompleteLog { complete: i32, complete_end: i64, incomplete: i32, incomplete_end: i64 },
     #[error(
@@ -65,7 +65,7 @@ impl Obstacle {
         if best.is_complete() {
             return None;
         }
-        let complete = logs.iter().find(|log| log.is_complete() && log.end.end_offset > 0)?;
+        let complete = longest_complete(logs).filter(|log| log.end.end_offset > 0)?;
         Some(Self::CompleteLog {
             complete: complete.replica,
             complete_end: complete.end.end_offset,
@@ -78,11 +78,11 @@ impl Obstacle {
 /// If enough eligible logs are complete, the longest complete log wins. A crash may have shortened it, so it yields to a log
 /// that ends later and has kept more offsets. Otherwise, among the logs that are as recent as an eligible one, the one that
 /// has kept the most offsets wins; those beyond the end of the most recent log are not committed, and do not count. Of equal
-/// logs, the one of the latest leader epoch wins, and then the last.
+/// logs, the one of the latest leader epoch wins, and then the last. A complete log never wins against a later complete one.
 pub(super) fn choose(state: &PartitionImage, logs: &[Candidate]) -> Option<BestLog> {
     let eligible = || logs.iter().filter(|log| state.last_known_elr.contains(&log.replica));
     let best = if eligible().filter(|log| log.is_complete()).count() >= state.required_logs.max(1) {
-        let longest = logs.iter().filter(|log| log.is_complete()).max_by_key(|log| log.end)?;
+        let longest = longest_complete(logs)?;
         let later = logs.iter().filter(|log| log.position() > longest.position());
         later.chain([longest]).max_by_key(|log| log.kept_offsets())?
     } else {
@@ -90,21 +90,54 @@ pub(super) fn choose(state: &PartitionImage, logs: &[Candidate]) -> Option<BestL
         let recent = logs.iter().filter(|log| Some(log.position()) >= oldest);
         let latest_end = logs.iter().max_by_key(|log| log.position())?.end.end_offset;
         let kept = |log: &Candidate| log.end.end_offset.min(latest_end) - log.lost_offsets();
-        recent.max_by_key(|log| (kept(log), log.end.last_epoch, log.end.is_corrupt))?
+        let fullest = recent.max_by_key(|log| (kept(log), log.end.last_epoch, log.end.is_corrupt))?;
+        if fullest.is_complete() { longest_complete(logs)? } else { fullest }
     };
     let has_all_records = best.is_complete() && logs.iter().all(|log| log.position() <= best.position());
     let obstacle = Obstacle::to_electing(best, logs);
     Some(BestLog { replica: best.replica, has_all_records, is_complete: best.is_complete(), obstacle })
 }
 
+fn longest_complete(logs: &[Candidate]) -> Option<&Candidate> {
+    logs.iter().filter(|log| log.is_complete()).max_by_key(|log| log.end)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    /// Takes the last epoch, the end offset and the lost offsets of the replicas 1 to 3.
+    fn candidates(logs: [(i32, i64, i64); 3]) -> Vec<Candidate> {
+        let candidates = (1..).zip(logs).map(|(replica, (epoch, end_offset, lost_offsets))| {
+            let is_corrupt = std::cmp::Reverse(lost_offsets > 0);
+            let end = LogEnd {
+                offline_epoch: 2,
+                last_epoch: Some(epoch),
+                end_offset,
+                is_corrupt,
+                lost_offsets: Some(lost_offsets),
+            };
+            Candidate { replica, end }
+        });
+        candidates.collect()
+    }
+
+    #[test]
+    fn complete_logs_are_ranked_by_their_epoch_first() {
+        let logs = candidates([(0, 110, 0), (1, 105, 0), (1, 120, 50)]);
+        assert_eq!(choose(&PartitionImage::new(vec![1, 2, 3], 0), &logs).unwrap().replica, 2);
+    }
+
+    #[test]
+    fn a_log_with_an_unreported_loss_loses_a_tie() {
+        let mut logs = candidates([(0, 100, 0); 3]);
+        logs[2].end.lost_offsets = None;
+        assert_eq!(choose(&PartitionImage::new(vec![1, 2, 3], 0), &logs).unwrap().replica, 2);
+    }
+
     #[test]
     fn an_incomplete_log_wins_only_if_no_recent_log_has_more_records() {
         let state = PartitionImage { last_known_elr: vec![2, 3], ..PartitionImage::new(vec![1, 2, 3], 0) };
-        // The last epoch, the end offset and the lost offsets of the replicas 1 to 3.
         for (logs, replica, has_all_records) in [
             ([(0, 50, 0), (0, 101, 5), (0, 100, 0)], 3, false),
             ([(0, 50, 0), (0, 100, 5), (0, 101, 90)], 2, false),
@@ -114,18 +147,7 @@ mod tests {
             ([(0, 110, 5), (1, 105, 5), (0, 110, 5)], 2, false),
             ([(0, 100, 0), (0, 100, 10), (1, 101, 90)], 1, false),
         ] {
-            let candidates = (1..).zip(logs).map(|(replica, (epoch, end_offset, lost_offsets))| {
-                let is_corrupt = std::cmp::Reverse(lost_offsets > 0);
-                let end = LogEnd {
-                    offline_epoch: 2,
-                    last_epoch: Some(epoch),
-                    end_offset,
-                    is_corrupt,
-                    lost_offsets: Some(lost_offsets),
-                };
-                Candidate { replica, end }
-            });
-            let best = choose(&state, &candidates.collect::<Vec<_>>()).unwrap();
+            let best = choose(&state, &candidates(logs)).unwrap();
             assert_eq!((best.replica, best.has_all_records), (replica, has_all_records), "{logs:?}");
         }
     }

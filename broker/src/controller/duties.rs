@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use super::offline_election::LogEnds;
+use super::offline_election::{LogEnds, UncleanElection};
 use super::service::Controller;
 use super::{decisions, offline_election, voters};
 use crate::catalog::cluster::{Address, BrokerStatus};
@@ -65,7 +65,11 @@ async fn keep_partitions_online(controller: &Controller, fixed: &Properties) -> 
         let log_ends = controller.sessions.lock().log_ends(image);
         note_obstacles(controller, image, &log_ends);
         Ok(offline_election::elect_longest_log(image, &log_ends, |change| {
-            allows_unclean(image, change.topic(), fixed)
+            if allows_unclean(image, change.topic(), fixed) {
+                UncleanElection::Enabled
+            } else {
+                UncleanElection::Forbidden
+            }
         }))
     });
     elected.await.map(drop)

@@ -16,14 +16,24 @@ type ReplicaEnds = BTreeMap<i32, Option<LogEnd>>;
 /// The log ends that brokers have reported.
 pub(super) type LogEnds = BTreeMap<PartitionKey, ReplicaEnds>;
 
+/// Whether the election of one partition may lose committed records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum UncleanElection {
+    Forbidden,
+    /// By `unclean.leader.election.enable`, which gives up only the newest records of an absent replica.
+    Enabled,
+    /// By the operator, who may also give up its whole log.
+    Requested,
+}
+
 /// Elects the replica with the longest log for offline partitions that have no [`Obstacle`].
 ///
-/// Without `is_unclean`, a partition qualifies only if its last eligible replicas all shut down uncleanly and are all back.
+/// A partition qualifies for a clean election only if its last eligible replicas all shut down uncleanly and are all back.
 /// One of them has every committed record, unless all of them lost unsynced data (KIP-966).
 pub(super) fn elect_longest_log(
     image: &MetadataImage,
     log_ends: &LogEnds,
-    is_unclean: impl Fn(&PartitionChange<'_>) -> bool,
+    unclean_election: impl Fn(&PartitionChange<'_>) -> UncleanElection,
 ) -> Vec<Change> {
     let elect = |key: PartitionKey, reported: &ReplicaEnds| {
         let mut change = change_of(image, key)?;
@@ -33,7 +43,8 @@ pub(super) fn elect_longest_log(
         let is_safe = state.elr.is_empty()
             && state.last_known_elr.len() >= state.required_logs.max(1)
             && state.last_known_elr.iter().all(is_available);
-        if !(is_safe || is_unclean(&change)) {
+        let unclean = unclean_election(&change);
+        if !is_safe && unclean == UncleanElection::Forbidden {
             return None;
         }
         let BestLog { replica: leader, has_all_records, is_complete, obstacle } =
@@ -42,7 +53,12 @@ pub(super) fn elect_longest_log(
             return None;
         }
         // A replica that is not available may have the records that the others have lost.
-        if !(has_all_records || state.replicas.iter().all(is_available) || is_unclean(&change)) {
+        let ignores_absent_replicas = match unclean {
+            UncleanElection::Forbidden => has_all_records,
+            UncleanElection::Enabled => is_complete,
+            UncleanElection::Requested => true,
+        };
+        if !(ignores_absent_replicas || state.replicas.iter().all(is_available)) {
             return None;
         }
         if !(is_safe && has_all_records) {

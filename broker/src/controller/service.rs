@@ -10,7 +10,7 @@ use tidemill_environment::Clock;
 use tidemill_protocol::ErrorCode;
 
 use super::decisions::{self, Founding};
-use super::offline_election;
+use super::offline_election::{self, UncleanElection};
 use super::sessions::Sessions;
 use super::voters;
 use crate::catalog::change::Change;
@@ -144,7 +144,8 @@ impl Controller {
                 let elected = self.write(|image| {
                     let log_ends = self.sessions.lock().log_ends(image);
                     Ok(offline_election::elect_longest_log(image, &log_ends, |change| {
-                        partitions.contains(&decisions::key_of(change))
+                        let is_requested = partitions.contains(&decisions::key_of(change));
+                        if is_requested { UncleanElection::Requested } else { UncleanElection::Forbidden }
                     }))
                 });
                 encode(elected.await.map(end_offset))

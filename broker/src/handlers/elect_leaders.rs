@@ -101,9 +101,11 @@ async fn elect_unclean(broker: &BrokerState, partitions: &[(&str, i32)]) -> Vec<
             return Ok(());
         }
         let reason = match &obstacles {
-            Some(obstacles) => obstacles.get(&key).map_or("no replica is running", String::as_str),
+            Some(obstacles) => {
+                obstacles.get(&key).map_or("no running replica has an open log", String::as_str)
+            }
             None => {
-                "no replica is running, or one has an accepted data loss and the active controller runs release 0.2; in \
+                "no running replica has an open log, or one has an accepted data loss and the active controller runs release 0.2; in \
                  that case, upgrade the controllers"
             }
         };

@@ -172,7 +172,8 @@ pub(crate) struct LogEnd {
     /// A corrupt log loses a tie.
     #[serde(default)]
     pub(crate) is_corrupt: Reverse<bool>,
-    /// The number of offsets whose loss the operator has accepted; 0 if the log is complete. Release 0.2 omits it.
+    /// The number of offsets whose loss the operator has accepted; 0 if the log is complete. Release 0.2 omits it,
+    /// and so loses a tie.
     #[serde(default)]
     pub(crate) lost_offsets: Option<i64>,
 }

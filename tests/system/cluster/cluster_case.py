@@ -39,10 +39,14 @@ class ClusterCase(unittest.TestCase):
 
     def wait_for_status(self, message: str) -> None:
         """Waits until `tidemill cluster status` fails with output that matches the regular expression."""
+        self.wait_for_failure(message, "cluster", "status")
 
-        def require_status() -> None:
-            result = self.cluster.command("cluster", "status")
+    def wait_for_failure(self, message: str, *arguments: object) -> None:
+        """Repeats a client command until it fails with output that matches the regular expression."""
+
+        def require_failure() -> None:
+            result = self.cluster.command(*arguments)
             output = result.stdout + result.stderr
             require(result.returncode != 0 and re.search(message, output), f"exit code {result.returncode}\n{output}")
 
-        eventually(require_status)
+        eventually(require_failure)

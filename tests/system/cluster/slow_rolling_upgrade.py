@@ -17,7 +17,7 @@ from system.cluster.faults.replicas import require_identical_replicas
 from system.cluster.nodes import Node
 from system.cluster.repair_case import RepairCase
 from system.kafka.admin import create_topics
-from system.support.checks import eventually, require_equal
+from system.support.checks import eventually, require
 from system.support.commands import output_of
 from system.support.files import CACHE, ROOT, TIDEMILL
 
@@ -93,10 +93,11 @@ class LossDuringUpgradeTest(RepairCase):
         cluster.start()
         values = self.write_segments(5)
         eventually(self.require_identical_logs)
+        fenced_before = cluster[9].log().count("fencing a broker")
         for node_id, offsets in losses.items():
             cluster[node_id].kill()
             self.remove_segments(node_id, offsets, accept=node_id != released)
-        eventually(lambda: require_equal(cluster[9].log().count("fencing a broker"), 3))
+        eventually(lambda: require(cluster[9].log().count("fencing a broker") >= fenced_before + 3, "a broker is active"))
         for node_id in losses:
             cluster[node_id].start()
         return values
@@ -109,13 +110,13 @@ class LossDuringUpgradeTest(RepairCase):
     def test_released_controller_does_not_elect_an_incomplete_log(self) -> None:
         values = self.lose_segments(9, {1: [1, 2], 2: [1], 3: []})
         self.cluster[1].wait_for_log("the active controller runs release 0.2")
-        eventually(lambda: self.fail_with("upgrade the controllers", "cluster", "elect-unclean", "events", "--yes"))
+        self.wait_for_failure("upgrade the controllers", "cluster", "elect-unclean", "events", "--yes")
         self.upgrade(self.cluster[9])
         self.require_recovered(values)
 
     def test_log_of_a_released_broker_does_not_count_as_complete(self) -> None:
         values = self.lose_segments(3, {1: [3], 2: [3], 3: [0, 1, 2]})
-        eventually(lambda: self.fail_with("broker 3 runs release 0.2", "cluster", "elect-unclean", "events", "--yes"))
+        self.wait_for_failure("broker 3 runs release 0.2", "cluster", "elect-unclean", "events", "--yes")
         self.cluster[3].stop()
         self.remove_segments(3, [])
         self.upgrade(self.cluster[3])

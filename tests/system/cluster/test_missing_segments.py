@@ -65,7 +65,7 @@ class MissingSegmentsTest(RepairCase):
             node.launch()
         reason = "the complete log on broker 3 may have records that broker 1 has lost"
         eventually(lambda: require(any(reason in node.current_log() for node in cluster), "no controller has warned"))
-        eventually(lambda: self.fail_with(reason, "cluster", "elect-unclean", "events", "--yes"))
+        self.wait_for_failure(reason, "cluster", "elect-unclean", "events", "--yes")
         return values
 
     def give_up_logs(self, *node_ids: int) -> None:
@@ -83,7 +83,13 @@ class MissingSegmentsTest(RepairCase):
     def test_complete_log_is_elected_when_the_longer_ones_are_given_up(self) -> None:
         values = self.make_conflicting_logs()
         self.give_up_logs(1, 2)
-        eventually(lambda: self.succeed("cluster", "elect-unclean", "events", "--yes"))
+
+        def elect() -> None:
+            # The election is automatic if the emptied replicas had not stored a high watermark.
+            result = self.cluster.command("cluster", "elect-unclean", "events", "--yes")
+            require(result.returncode == 0 or "no offline partition" in result.stderr, result.stderr)
+
+        eventually(elect)
         self.require_recovered(values[:2])
 
     def test_two_replicas_become_healthy_after_an_accepted_loss(self) -> None:

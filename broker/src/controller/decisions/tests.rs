@@ -8,6 +8,7 @@ use super::*;
 use crate::catalog::change::TopicId;
 use crate::catalog::cluster::{Address, Registration};
 use crate::catalog::recovery;
+use crate::controller::offline_election::UncleanElection::{self, Enabled, Forbidden, Requested};
 use crate::controller::offline_election::{LogEnds, elect_longest_log};
 use crate::peer::messages::LogEnd;
 
@@ -88,14 +89,14 @@ impl Cluster {
     }
 
     fn elect_among(&mut self, end_offsets: &[(i32, i64)], is_unclean: bool) {
-        self.elect_after_losses(end_offsets, &BTreeMap::new(), is_unclean);
+        self.elect_after_losses(end_offsets, &BTreeMap::new(), if is_unclean { Enabled } else { Forbidden });
     }
 
     fn elect_after_losses(
         &mut self,
         end_offsets: &[(i32, i64)],
         lost: &BTreeMap<i32, i64>,
-        is_unclean: bool,
+        unclean: UncleanElection,
     ) {
         let offline_epoch = self.state().leader_epoch;
         let ends = end_offsets.iter().map(|&(id, end_offset)| {
@@ -109,7 +110,7 @@ impl Cluster {
             (id, Some(end))
         });
         let log_ends = LogEnds::from([(KEY, ends.collect())]);
-        self.commit(|image| elect_longest_log(image, &log_ends, |_| is_unclean));
+        self.commit(|image| elect_longest_log(image, &log_ends, |_| unclean));
     }
 }
 
@@ -154,8 +155,8 @@ fn incomplete_logs_wait_for_every_replica() {
     let mut cluster = Cluster::new();
     cluster.fence(&[1, 2, 3]);
     (2..=3).for_each(|id| cluster.restart(id, "disk", false));
-    for (is_unclean, leader) in [(false, None), (true, Some(2))] {
-        cluster.elect_after_losses(&[(2, 10), (3, 10)], &[(2, 1), (3, 1)].into(), is_unclean);
+    for (unclean, leader) in [(Forbidden, None), (Enabled, None), (Requested, Some(2))] {
+        cluster.elect_after_losses(&[(2, 10), (3, 10)], &[(2, 1), (3, 1)].into(), unclean);
         assert_eq!(cluster.state().leader, leader);
     }
 }
@@ -165,9 +166,11 @@ fn an_incomplete_log_never_replaces_a_complete_one_that_has_records() {
     let mut cluster = Cluster::new();
     cluster.fence(&[1, 2, 3]);
     (1..=3).for_each(|id| cluster.restart(id, "disk", false));
-    for (complete_end, is_unclean, leader) in [(5, false, None), (5, true, None), (0, false, Some(2))] {
+    for (complete_end, unclean, leader) in
+        [(5, Forbidden, None), (5, Requested, None), (0, Forbidden, Some(2))]
+    {
         let end_offsets = [(1, complete_end), (2, 100), (3, 100)];
-        cluster.elect_after_losses(&end_offsets, &[(2, 1), (3, 1)].into(), is_unclean);
+        cluster.elect_after_losses(&end_offsets, &[(2, 1), (3, 1)].into(), unclean);
         assert_eq!(cluster.state().leader, leader);
     }
 }
@@ -177,7 +180,7 @@ fn a_follower_of_an_incomplete_log_is_not_elected_cleanly() {
     let mut cluster = Cluster::new();
     cluster.fence(&[1, 2, 3]);
     (1..=3).for_each(|id| cluster.restart(id, "disk", false));
-    cluster.elect_after_losses(&[(1, 5), (2, 100), (3, 10)], &[(1, 1), (2, 1), (3, 1)].into(), false);
+    cluster.elect_after_losses(&[(1, 5), (2, 100), (3, 10)], &[(1, 1), (2, 1), (3, 1)].into(), Forbidden);
     assert_eq!(cluster.state().leader, Some(2));
     cluster.fence(&[2]);
     cluster.restart(2, "new disk", false);
