@@ -42,7 +42,7 @@ class RepairCase(ClusterCase):
         values = values + self.clients.produce("events", ["later"])
         for _ in range(2):
             eventually(self.require_identical_logs)
-            eventually(lambda: require_equal([node.metric(OFFLINE_REPLICAS) for node in self.cluster], [0, 0, 0]))
+            eventually(lambda: require_equal({node.metric(OFFLINE_REPLICAS) for node in self.cluster}, {0}))
             self.clients.require_values("events", values)
             self.cluster.kill()
             self.cluster.start()

@@ -117,7 +117,6 @@ class LossDuringUpgradeTest(RepairCase):
     def test_log_of_a_released_broker_does_not_count_as_complete(self) -> None:
         values = self.lose_segments(3, {1: [3], 2: [3], 3: [0, 1, 2]})
         self.wait_for_failure("broker 3 runs release 0.2", "cluster", "elect-unclean", "events", "--yes")
-        self.cluster[3].stop()
         self.remove_segments(3, [])
         self.upgrade(self.cluster[3])
         self.require_recovered(values[:3] + values[4:])
