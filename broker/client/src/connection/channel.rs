@@ -357,6 +357,8 @@ async fn read_frames(socket: ReadHalf, shared: Arc<Shared>, max_bytes: usize, ad
         };
         match frame {
             Ok(frame) if deliver(&shared, &frame) => {}
+            // A close discards the requests that await their responses.
+            Ok(_) if shared.closed.load(Ordering::Acquire) => break,
             Ok(_) => {
                 tracing::warn!(%address, "the response has an unexpected correlation id; closing the connection");
                 break;
