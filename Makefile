@@ -172,7 +172,8 @@ test-kafka: build ## Client, console and Streams tests against Apache Kafka; Str
 	@scripts/setup test
 	@TIDEMILL=$(TIDEMILL) scripts/console-pages test --project=apache-kafka
 	@TIDEMILL_TEST_KAFKA=$(CURDIR)/scripts/kafka cargo test --workspace --test streams -- --test-threads=2 \
-	  applications:: async_values:: bad_input:: exactly_once:: expired_changelogs:: globals:: queries:: redeploys:: sources:: threads::
+	  applications:: async_values:: bad_input:: cdc_joins:: exactly_once:: expired_changelogs:: globals:: queries:: redeploys:: \
+	  outdated_state:: sources:: threads:: topology_changes::
 	@libs=$$(scripts/kafka libs); classes=$$(mktemp -d); trap 'rm -r $$classes' EXIT; \
 	  javac -d $$classes -cp "$$libs/*" streams/tests/takeover/Visits.java streams/tests/smoke/Relations.java; \
 	  mvn -q -B dependency:copy -Dartifact=org.apache.kafka:kafka-streams:$(EOS_TEST):jar:test -DoutputDirectory=$$classes; \

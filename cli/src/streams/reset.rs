@@ -1,11 +1,13 @@
 //! `tidemill streams reset`: the equivalent of Kafka's `kafka-streams-application-reset`.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use clap::Args;
 use serde::Serialize;
 use tidemill_client::{AdminError, BlockingAdmin, ConsumerGroupMetadata, ErrorCode};
+use tidemill_streams::topology_topic;
 
 use super::{deployed, internal_topics};
 use crate::arguments::Output;
@@ -74,6 +76,15 @@ pub(super) fn run(arguments: &Reset) -> anyhow::Result<()> {
         "application {application} has neither committed offsets nor internal topics; specify its input \
          topics with --input-topic"
     );
+    let kept = committed.keys().filter(|partition| !partitions.contains(partition));
+    let kept_topics = BTreeSet::from_iter(kept.map(|partition| &*partition.topic));
+    if !kept_topics.is_empty() && internal.iter().any(|topic| *topic != topology_topic(application)) {
+        eprintln!(
+            "warning: all state is deleted, but some offsets of {} are kept, so the new state will lack those records; omit \
+             --input-topic to reset every input",
+            Vec::from_iter(kept_topics).join(", ")
+        );
+    }
     let moves = moves(&admin, target, &partitions, &committed)?;
     if arguments.execute {
         for member in &members {

@@ -67,6 +67,8 @@ fn an_application_is_listed_with_its_lag_and_reprocesses_after_a_reset() {
     assert_eq!((&stopped["lag"], &stopped["internal_topics"]), (&3.into(), &3.into()), "{stopped}");
 
     broker.run(&reset[..4]).succeeded();
+    let partial = broker.run(&[&reset[..4], &["--input-topic", "counted"]].concat());
+    assert!(partial.stderr.contains("some offsets of words are kept"), "{}", partial.stderr);
     assert_eq!(broker.rows(&["streams", "list"])[0]["internal_topics"], 3, "that was a dry run");
     let changes = broker.rows(&reset);
     assert_eq!(changes.len(), 4, "{changes:?}");

@@ -1,7 +1,7 @@
 //! Writes a value as JSON only if it can be read back.
 //!
-//! `serde_json` writes NaN, the infinities and `Some(None)` as `null`, and writes values that it then rejects. Reading every
-//! value back would double the cost, so `survey` first looks for the features that make it necessary.
+//! `serde_json` writes NaN, the infinities and `Some(None)` as `null`, and writes values that it then rejects. A value
+//! need not implement `PartialEq`, so it is compared with the one that is read back by their `survey`.
 
 mod survey;
 
@@ -20,14 +20,18 @@ pub fn write<T: Serialize + DeserializeOwned>(value: &T, output: &mut Vec<u8>) -
     let written = Survey::of(value)?;
     let start = output.len();
     serde_json::to_writer(&mut *output, value)?;
-    if written.may_be_unreadable || written.nulls_in_some > 0 {
-        let read: T = serde_json::from_slice(&output[start..])
-            .map_err(|error| Error::custom(format_args!("its JSON cannot be read back: {error}")))?;
-        if Survey::of(&read)?.nulls_in_some != written.nulls_in_some {
-            return Err(Error::custom(
-                "it has a null inside Some, which would be read back as None; use an enum instead",
-            ));
-        }
+    let read: T = serde_json::from_slice(&output[start..])
+        .map_err(|error| Error::custom(format_args!("its JSON cannot be read back: {error}")))?;
+    let read = Survey::of(&read)?;
+    if read.nulls_in_some != written.nulls_in_some {
+        return Err(Error::custom(
+            "it has a null inside Some, which would be read back as None; use an enum instead",
+        ));
+    }
+    if read.names_hash != written.names_hash {
+        return Err(Error::custom(
+            "it would be read back with other fields; give an untagged enum a tag, or read every field that is written",
+        ));
     }
     Ok(())
 }

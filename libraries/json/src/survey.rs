@@ -1,27 +1,23 @@
 //! A serializer that writes nothing, and finds the parts of a value that JSON may not keep.
 
 use std::fmt::Display;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use serde::ser::{self, Error as _, Serialize, Serializer};
 use serde_json::Error;
 
-/// `serde_json` reads 127 levels, and an enum variant can take two.
-const SAFE_DEPTH: usize = 60;
-
 /// The findings in one value.
 #[derive(Default)]
 pub(crate) struct Survey {
-    /// Whether it may omit a field, is deeply nested, or has a part that serde cannot buffer for a tagged enum.
-    pub(crate) may_be_unreadable: bool,
+    /// The sum of the hashes of all struct and field names. A sum ignores the order of a `HashMap`.
+    pub(crate) names_hash: u64,
     pub(crate) nulls_in_some: usize,
-    depth: usize,
 }
 
 /// The JSON form of a value.
 #[derive(PartialEq)]
 pub(crate) enum Form {
     Null,
-    Text,
     Other,
 }
 
@@ -36,11 +32,12 @@ impl Survey {
     }
 
     fn visit_child<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), Error> {
-        self.depth += 1;
-        self.may_be_unreadable |= self.depth > SAFE_DEPTH;
-        value.serialize(&mut *self)?;
-        self.depth -= 1;
-        Ok(())
+        value.serialize(self).map(drop)
+    }
+
+    fn note_name(&mut self, name: &str) {
+        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(name);
+        self.names_hash = self.names_hash.wrapping_add(hash);
     }
 }
 
@@ -127,7 +124,6 @@ impl Serializer for &mut Survey {
     }
 
     fn serialize_i128(self, _: i128) -> Visited {
-        self.may_be_unreadable = true;
         Ok(Form::Other)
     }
 
@@ -148,7 +144,6 @@ impl Serializer for &mut Survey {
     }
 
     fn serialize_u128(self, _: u128) -> Visited {
-        self.may_be_unreadable = true;
         Ok(Form::Other)
     }
 
@@ -157,7 +152,7 @@ impl Serializer for &mut Survey {
     }
 
     fn serialize_str(self, _: &str) -> Visited {
-        Ok(Form::Text)
+        Ok(Form::Other)
     }
 
     fn serialize_bytes(self, _: &[u8]) -> Visited {
@@ -186,13 +181,12 @@ impl Serializer for &mut Survey {
         Ok(self)
     }
 
-    fn serialize_map(self, length: Option<usize>) -> Result<Self, Error> {
-        // A struct with `flatten` has no length, and does not report its skipped fields.
-        self.may_be_unreadable |= length.is_none();
+    fn serialize_map(self, _: Option<usize>) -> Result<Self, Error> {
         Ok(self)
     }
 
-    fn serialize_struct(self, _: &'static str, _: usize) -> Result<Self, Error> {
+    fn serialize_struct(self, name: &'static str, _: usize) -> Result<Self, Error> {
+        self.note_name(name);
         Ok(self)
     }
 
@@ -212,8 +206,7 @@ impl ser::SerializeMap for &mut Survey {
     type Error = Error;
 
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<(), Error> {
-        self.may_be_unreadable |= key.serialize(&mut **self)? != Form::Text;
-        Ok(())
+        self.visit_child(key)
     }
 
     fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), Error> {
@@ -237,12 +230,8 @@ macro_rules! container {
             })*
 
             $(fn $field_method<T: Serialize + ?Sized>(&mut self, name: &'static str, value: &T) -> Result<(), Error> {
+                self.note_name(name);
                 self.visit_child(value).map_err(|error| Error::custom(format_args!("field {name}: {error}")))
-            }
-
-            fn skip_field(&mut self, _: &'static str) -> Result<(), Error> {
-                self.may_be_unreadable = true;
-                Ok(())
             })?
 
             fn end(self) -> Visited {

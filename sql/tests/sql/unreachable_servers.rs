@@ -100,3 +100,19 @@ fn standby_replicas_serve_an_unreachable_servers_partitions_if_enabled() {
         assert!(answer(server, query, &json!({})).is_err());
     }
 }
+
+#[test]
+fn a_server_that_restarts_with_another_address_is_reached_there() {
+    let cluster = Cluster::start();
+    let session = ("ksql.streams.consumer.session.timeout.ms", "900000");
+    let one = cluster.server_with("one", &[session]);
+    let moved = cluster.server_with("moved", &[session, NOWHERE]);
+    share_tables(&[&one, &moved]);
+    drop(moved);
+    let moved = cluster.server_with("moved", &[session]);
+    wait_until("both servers serve their partitions", || {
+        let has_all_rows =
+            answer(&one, "SELECT * FROM TOTALS;", &json!({})).is_ok_and(|rows| rows.len() == KEYS);
+        has_all_rows && !own_rows(&moved, "TOTALS").is_empty()
+    });
+}

@@ -117,18 +117,20 @@ impl<'a> Column<'a> {
 
     fn visit_text<'de, V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         self.check_available()?;
-        match self.value.as_text() {
-            Some(text) => visitor.visit_str(text),
-            None => self.deserialize_any(visitor),
+        match self.value {
+            Value::String(text) => visitor.visit_str(text),
+            Value::Bytes(bytes) if self.logical_type() != Some(LogicalType::Decimal) => {
+                visitor.visit_bytes(bytes)
+            }
+            Value::Float32(float) => visitor.visit_string(float.to_string()),
+            Value::Float64(float) => visitor.visit_string(float.to_string()),
+            _ => self.deserialize_any(visitor),
         }
     }
 
     fn visit_elements<'de, V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         self.check_available()?;
         match self.value {
-            Value::Bytes(bytes) if self.logical_type() != Some(LogicalType::Decimal) => {
-                SeqDeserializer::new(bytes.iter().copied()).deserialize_any(visitor)
-            }
             Value::Struct(_) => SeqDeserializer::new(self.entries().into_iter().map(|entry| entry.column))
                 .deserialize_any(visitor),
             _ => self.deserialize_any(visitor),
@@ -172,7 +174,8 @@ impl<'de> Deserializer<'de> for Column<'_> {
             Value::Float32(value) => visitor.visit_f32(*value),
             Value::Float64(value) => visitor.visit_f64(*value),
             Value::String(text) => visitor.visit_str(text),
-            Value::Bytes(bytes) => visitor.visit_bytes(bytes),
+            // `serde_json::Value` has no bytes.
+            Value::Bytes(bytes) => SeqDeserializer::new(bytes.iter().copied()).deserialize_any(visitor),
             Value::Array(elements) => {
                 let kind = self.schema.map(|schema| &schema.kind);
                 let schema =
@@ -187,7 +190,10 @@ impl<'de> Deserializer<'de> for Column<'_> {
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        if self.value.is_null() { visitor.visit_none() } else { visitor.visit_some(self) }
+        // The table stores rows as JSON, which has only one null.
+        let is_null_document = self.value.as_text().map(str::trim) == Some("null")
+            && self.logical_type() == Some(LogicalType::Json);
+        if self.value.is_null() || is_null_document { visitor.visit_none() } else { visitor.visit_some(self) }
     }
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(
@@ -222,9 +228,9 @@ impl<'de> Deserializer<'de> for Column<'_> {
     forward_to!(visit_integer: deserialize_i8 deserialize_i16 deserialize_i32 deserialize_i64 deserialize_i128);
     forward_to!(visit_integer: deserialize_u8 deserialize_u16 deserialize_u32 deserialize_u64 deserialize_u128);
     forward_to!(visit_float: deserialize_f32 deserialize_f64);
-    forward_to!(visit_text: deserialize_str deserialize_string);
+    forward_to!(visit_text: deserialize_str deserialize_string deserialize_bytes deserialize_byte_buf);
     forward_to!(visit_elements: deserialize_seq);
-    forward_to_deserialize_any! { bool char bytes byte_buf unit unit_struct tuple_struct map struct identifier }
+    forward_to_deserialize_any! { bool char unit unit_struct tuple_struct map struct identifier }
 }
 
 impl IntoDeserializer<'_> for Column<'_> {

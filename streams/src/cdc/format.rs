@@ -1,6 +1,5 @@
 //! Decodes the keys and values of a captured topic, as its converter has written them.
 
-use std::any::type_name;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -13,7 +12,7 @@ use tidemill_schemas::{SchemaCache, apparent_id};
 
 #[cfg(feature = "registry")]
 use super::registered::RegisteredDecoders;
-use crate::serde::SerdeError;
+use crate::serde::{SerdeError, invalid};
 
 /// The number of schemas whose parsed form a format keeps.
 pub(super) const MAX_SCHEMAS: usize = 100;
@@ -74,10 +73,6 @@ impl CdcFormat {
             }
         }
     }
-}
-
-pub(super) fn invalid<T>(reason: impl ToString) -> SerdeError {
-    SerdeError::Invalid { type_name: type_name::<T>(), reason: reason.to_string() }
 }
 
 fn decode_json(schemas: &Mutex<SchemaCache<String, Arc<Schema>>>, bytes: &[u8]) -> Result<Datum, String> {

@@ -5,6 +5,7 @@
 
 mod columns;
 mod format;
+mod key_schemas;
 #[cfg(feature = "registry")]
 mod registered;
 mod table;

@@ -10,8 +10,9 @@ use serde::de::DeserializeOwned;
 use tidemill_connect_api::{DELETES_FOLLOW_HEADER, KEY_GAINED_HEADER};
 
 use super::columns::Column;
-use super::format::{CdcFormat, invalid};
-use crate::serde::{Presence, Serde, SerdeError, StoredFormat, json, nullable};
+use super::format::CdcFormat;
+use super::key_schemas::KeySchemas;
+use crate::serde::{Presence, Serde, SerdeError, StoredFormat, invalid, json, nullable};
 use crate::{
     Consumed, Data, KTable, Materialized, ProcessError, Processor, ProcessorContext, Record, Repartitioned,
     StreamsBuilder,
@@ -54,8 +55,10 @@ impl StreamsBuilder {
         K: Data + DeserializeOwned,
         V: Data + Serialize + DeserializeOwned,
     {
+        self.graph.borrow_mut().note_captured_table();
         let fields = StoredFormat::of_type::<K>("").fields;
-        let keys = KeyReader { format: format.clone(), fields, key: PhantomData };
+        let keys =
+            KeyReader { format: format.clone(), fields, schemas: KeySchemas::new(topic), key: PhantomData };
         let events = EventReader { format: format.clone(), row: PhantomData };
         let store = Materialized::named(name).value_serde(json());
         let store = if cfg!(feature = "rocksdb") { store } else { store.in_memory() };
@@ -82,6 +85,7 @@ struct KeyReader<K> {
     format: CdcFormat,
     /// The fields of `K`, if it is a struct.
     fields: Vec<String>,
+    schemas: KeySchemas,
     key: PhantomData<fn() -> K>,
 }
 
@@ -92,6 +96,9 @@ impl<K: Data + DeserializeOwned> Serde<K> for KeyReader<K> {
 
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<K, SerdeError> {
         let datum = self.format.decode::<K>(bytes.unwrap_or_default())?;
+        if let Some(warning) = self.schemas.check(&datum) {
+            tidemill_config::warn(&warning);
+        }
         let key = Column::of(&datum);
         let columns = key.entries();
         let is_ignored =

@@ -42,7 +42,7 @@ pub(super) type GraphHandle = Rc<RefCell<TopologyGraph>>;
 /// ```
 #[derive(Default)]
 pub struct StreamsBuilder {
-    graph: GraphHandle,
+    pub(crate) graph: GraphHandle,
 }
 
 impl StreamsBuilder {

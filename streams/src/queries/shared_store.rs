@@ -122,12 +122,15 @@ impl<K: Data, V: Data> SharedKeyValueStore<K, V> {
     }
 
     /// Like [`all`](Self::all), for the entries with `min <= key <= last`. Keys are compared in their serialized form, which
-    /// is the natural order of [`string`](crate::serde::string) keys and of non-negative [`i64`](crate::serde::i64) keys, but
-    /// not of JSON numbers.
+    /// is the natural order of [`string`](crate::serde::string) keys and of non-negative [`i64`](crate::serde::i64) keys.
     ///
     /// # Errors
-    /// As [`all`](Self::all).
+    /// As [`all`](Self::all), and [`QueryError::State`] for JSON numbers, which would sort as text.
     pub fn range(&self, min: &K, last: &K, limit: usize) -> Result<Vec<StoreEntry<K, V>>, QueryError> {
+        if let Some(problem) = self.0.serdes.key.stored_format().and_then(|format| format.range_problem()) {
+            let source = SerdeError::Invalid { type_name: "an ordered key", reason: problem.to_owned() };
+            return Err(self.0.serde_error()(source).into());
+        }
         let mut end = self.0.serialize(last)?;
         // The smallest byte string after the last key.
         end.push(0);

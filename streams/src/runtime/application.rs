@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
@@ -15,11 +16,12 @@ use super::assignor::{Deployment, GroupView, StandbyRules};
 use super::config::StreamsConfig;
 use super::errors::kinds::{RunError, StartError, ThreadError};
 use super::errors::undecodable::Undecodable;
+use super::local_state::{changelog_ids, open_directory};
 use super::metrics::collector::MetricsCollector;
 use super::metrics::latencies::Latencies;
 use super::metrics::node_counts::TopicRecords;
 use super::restore::progress::{RestoreProgress, RestoringStore};
-use super::startup::{PreparedTopics, check_definition, open_directory, open_globals, prepare_topics};
+use super::startup::{PreparedTopics, check_definition, open_globals, prepare_topics};
 use super::status::{ApplicationState, Status};
 use super::task::global_tables::GlobalTables;
 use super::thread::global_thread::GlobalThread;
@@ -144,12 +146,11 @@ impl Application {
         check_definition(topology, config)?;
         let settings = config.extra_settings().map_err(StartError::Config)?;
         let admin = config.admin().and_then(Admin::connect).map_err(StartError::Config)?;
-        let PreparedTopics { sources, plan, purged_stores, backup_topic_ids, mut checked } =
+        let PreparedTopics { sources, plan, purged_stores, backup_topic_ids, checked } =
             prepare_topics(topology, config, &admin.blocking(), &settings, guard.as_ref())?;
-        let directory = open_directory(topology, config).map_err(StartError::State)?;
-        let has_topology_topic = checked
-            .as_mut()
-            .map_or(Ok(false), |checked| checked.deploy(config, &admin.blocking(), &settings))?;
+        let changelog_ids = changelog_ids(topology, &config.application_id, &admin.blocking())
+            .map_err(StartError::admin("describe topics"))?;
+        let directory = open_directory(topology, config, &changelog_ids).map_err(StartError::State)?;
         let memory = config.databases();
         let globals = open_globals(topology, config, &directory, &memory).map_err(StartError::State)?;
         let published = Arc::<PublishedState>::default();
@@ -168,7 +169,7 @@ impl Application {
             published: Arc::clone(&published),
             node_counts: Arc::default(),
             latencies: Latencies::default(),
-            has_topology_topic,
+            has_topology_topic: AtomicBool::new(false),
             sources: Arc::clone(&sources),
             repartition_topics: plan.repartition_topics(),
             purged_stores,
@@ -188,8 +189,9 @@ impl Application {
         let locations = Arc::new(Locations::new(topology, &plan, Arc::clone(&group)));
         let task_timeout = settings.millis("task.timeout.ms");
         let collector = collector_of(&context);
-        let threads = StreamThreads::new(config.clone(), context, admin.clone(), group, task_timeout);
-        let application = Self {
+        let threads =
+            StreamThreads::new(config.clone(), Arc::clone(&context), admin.clone(), group, task_timeout);
+        let mut application = Self {
             topology: topology.clone(),
             status,
             #[cfg(feature = "query-server")]
@@ -199,9 +201,14 @@ impl Application {
             collector: Arc::new(collector),
             threads: Mutex::new(Some(Arc::new(threads))),
             running: Mutex::default(),
-            topology_warnings: checked.map(|checked| checked.warnings).unwrap_or_default(),
+            topology_warnings: Vec::new(),
         };
         application.start_global_thread(config, globals, &admin.blocking(), &sources)?;
+        if let Some(mut checked) = checked {
+            let is_recorded = checked.deploy(config, &admin.blocking(), &settings)?;
+            context.has_topology_topic.store(is_recorded, Ordering::Relaxed);
+            application.topology_warnings = checked.warnings;
+        }
         application.with_stream_threads(config.threads.max(1))
     }
 

@@ -1,7 +1,7 @@
 //! Runs a topology against a Kafka cluster.
 //!
 //! * `application` is the entry point; `config` holds its settings and `status` its observable state.
-//! * `startup` prepares it, and `deployed` checks its topology against the previous one.
+//! * `startup` prepares it, `deployed` checks its topology against the previous one, and `local_state` its stores on disk.
 //! * `topics` resolves and creates the topics, and `assignor` distributes the tasks over the consumer group.
 //! * Each `thread` runs its share of the tasks (`task`) after `restore` has rebuilt their state.
 //! * `alignment` keeps the tasks at similar event times.
@@ -14,6 +14,7 @@ mod assignor;
 mod config;
 mod deployed;
 mod errors;
+mod local_state;
 mod metrics;
 mod restore;
 mod shared_runtime;

@@ -60,17 +60,6 @@ pub(super) fn prepare_topics(
     Ok(PreparedTopics { sources: Arc::new(sources), plan, purged_stores, backup_topic_ids, checked })
 }
 
-/// Opens the state directory and checks that the existing stores have the kinds that the topology expects.
-pub(super) fn open_directory(
-    topology: &Topology,
-    config: &StreamsConfig,
-) -> Result<Arc<StateDirectory>, StateError> {
-    let directory = StateDirectory::open(&config.state_dir, &config.application_id)?;
-    let own = topology.stores().iter().filter(|store| !store.is_global);
-    directory.check_stores(own.map(|store| (&*store.name, store.kind_name())))?;
-    Ok(Arc::new(directory))
-}
-
 pub(super) fn open_globals(
     topology: &Topology,
     config: &StreamsConfig,
@@ -157,7 +146,8 @@ fn check_names(topology: &Topology, config: &StreamsConfig) -> Result<(), StartE
     if !config.explicit_names {
         warn(&format_args!(
             "these stores and internal topics have generated names, so changing the topology can lose their state: {}; name \
-             them with Materialized::named, Grouped::named and the like",
+             them with Materialized::named, Grouped::named, or KTable::named before a foreign-key join. A deployed application \
+             then needs a reset",
             names.join(", ")
         ));
         return Ok(());

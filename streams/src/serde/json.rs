@@ -8,7 +8,7 @@ use ::serde::Serialize;
 use ::serde::de::DeserializeOwned;
 use tidemill_schemas::apparent_id;
 
-use super::{Presence, Serde, SerdeError, StoredFormat, present};
+use super::{Presence, Serde, SerdeError, StoredFormat, invalid, present};
 
 /// The JSON serde of `T`; see [`json`].
 pub struct Json<T> {
@@ -19,8 +19,9 @@ pub struct Json<T> {
 ///
 /// Keys are compared by their bytes, so a key type must not contain a `HashMap` or `HashSet`.
 ///
-/// Writing fails for a value that JSON would not give back: NaN, an infinity, `Some(None)`, or a skipped field that has no default.
-/// An output topic accepts the last two, because another type may read it.
+/// Writing fails for NaN and the infinities. A value for a store or an internal topic is also read back, so writing fails for
+/// `Some(None)`, a skipped field without a default, or an untagged variant that is read with other fields. Untagged variants with
+/// the same JSON cannot be told apart.
 ///
 /// ```
 /// use tidemill_streams::serde::{Serde, json};
@@ -73,10 +74,6 @@ impl<T: Serialize + DeserializeOwned + 'static> Serde<T> for Json<T> {
     }
 
     fn stored_format(&self) -> Option<StoredFormat> {
-        Some(StoredFormat::of_type::<T>("JSON"))
+        Some(StoredFormat::of_type::<T>(super::stored_format::JSON))
     }
-}
-
-fn invalid<T>(error: impl ToString) -> SerdeError {
-    SerdeError::Invalid { type_name: type_name::<T>(), reason: error.to_string() }
 }

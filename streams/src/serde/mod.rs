@@ -167,3 +167,8 @@ impl SerdeError {
 fn present<'a>(bytes: Option<&'a [u8]>, type_name: &'static str) -> Result<&'a [u8], SerdeError> {
     bytes.ok_or(SerdeError::Null { type_name })
 }
+
+/// Returns the error for a value of `T` that cannot be written or read.
+pub(crate) fn invalid<T>(error: impl ToString) -> SerdeError {
+    SerdeError::Invalid { type_name: std::any::type_name::<T>(), reason: error.to_string() }
+}

@@ -5,14 +5,15 @@ use std::io::Write;
 use std::marker::PhantomData;
 use std::str::FromStr;
 
-use super::{Presence, Serde, SerdeError, StoredFormat, present};
+use super::{Presence, Serde, SerdeError, StoredFormat, invalid, present};
 
 /// The serde of a type with `Display` and `FromStr`; see [`parsed`].
 pub struct Parsed<T> {
     value: PhantomData<fn() -> T>,
 }
 
-/// Serializes with `Display` and deserializes with `FromStr`, which must accept the `Display` output.
+/// Serializes with `Display` and deserializes with `FromStr`. Writing to a store or an internal topic fails if `FromStr`
+/// rejects the text.
 ///
 /// ```
 /// use std::net::Ipv4Addr;
@@ -45,18 +46,20 @@ where
     T: Display + FromStr<Err: Display> + 'static,
 {
     fn serialize(&self, value: &T, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
-        write!(output, "{value}").map_err(|error| SerdeError::Invalid {
-            type_name: std::any::type_name::<T>(),
-            reason: error.to_string(),
-        })?;
+        let start = output.len();
+        write!(output, "{value}").map_err(invalid::<T>)?;
+        let text = std::str::from_utf8(&output[start..]).map_err(invalid::<T>)?;
+        text.parse::<T>().map_err(|error| invalid::<T>(format!("its text cannot be read back: {error}")))?;
         Ok(Presence::Present)
     }
 
+    fn serialize_for(&self, _topic: &str, value: &T, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
+        write!(output, "{value}").map(|()| Presence::Present).map_err(invalid::<T>)
+    }
+
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<T, SerdeError> {
-        let type_name = std::any::type_name::<T>();
-        let text = std::str::from_utf8(present(bytes, type_name)?)
-            .map_err(|error| SerdeError::Invalid { type_name, reason: error.to_string() })?;
-        text.parse::<T>().map_err(|error| SerdeError::Invalid { type_name, reason: error.to_string() })
+        let text = std::str::from_utf8(present(bytes, std::any::type_name::<T>())?).map_err(invalid::<T>)?;
+        text.parse::<T>().map_err(invalid::<T>)
     }
 
     fn stored_format(&self) -> Option<StoredFormat> {

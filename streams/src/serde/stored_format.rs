@@ -6,6 +6,7 @@ use ::serde::de::value::Error;
 use ::serde::de::{DeserializeOwned, Deserializer, Error as _, Visitor};
 use ::serde::{Deserialize, Serialize, forward_to_deserialize_any};
 
+pub(super) const JSON: &str = "JSON";
 const WINDOW_SEPARATOR: &str = " in ";
 
 /// The format of serialized keys or values; see [`Serde::stored_format`](super::Serde::stored_format).
@@ -17,7 +18,7 @@ pub struct StoredFormat {
     /// The top-level fields that the serde reads, with their aliases. Empty if they are unknown.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub fields: Vec<String>,
-    /// Anything else that changes the bytes of equal data, such as a schema. It is compared only for keys.
+    /// Anything else that changes the bytes of equal data, such as a schema. It is compared for keys, and for JSON values.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shape: Option<String>,
 }
@@ -35,6 +36,20 @@ impl StoredFormat {
         // The probe always fails after it has seen the request, and a hand-written implementation may unwrap that error.
         drop(catch_unwind(AssertUnwindSafe(|| drop(T::deserialize(Probe(&mut format))))));
         format
+    }
+
+    /// Returns the kind of value that a JSON serde reads, if it is known.
+    pub(crate) fn json_type(&self) -> Option<&str> {
+        let kind = if self.fields.is_empty() { self.shape.as_deref() } else { Some("struct") };
+        kind.filter(|_| self.name == JSON)
+    }
+
+    /// Returns why a range of keys in this format would have other keys than its bounds suggest.
+    pub(crate) fn range_problem(&self) -> Option<&'static str> {
+        matches!(self.json_type(), Some("integer" | "float")).then_some(
+            "JSON numbers sort as text, so a range has the wrong keys; use the key serde i64(), as with cdc_table_with_key, \
+             or filter the result of `all`",
+        )
     }
 
     /// Returns the format of a key with a window.

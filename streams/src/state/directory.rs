@@ -5,10 +5,11 @@
 //! <state.dir>/<application.id>/format           "tidemill-streams-state 1\n": the version of this layout
 //! <state.dir>/<application.id>/process-id       32 hexadecimal digits that identify the process across restarts
 //! <state.dir>/<application.id>/stores           "<store> <kind>\n" for each store
+//! <state.dir>/<application.id>/changelog-ids    "<store> <topic id>\n" for each store that a topic restores; optional
 //! <state.dir>/<application.id>/<task>/rocksdb   the database of a task
 //! <state.dir>/<application.id>/<task>/position  a lower bound of its changelog offset sum; rewritten while in use
 //! <state.dir>/<application.id>/<task>/gap-<n>   while store n is restored past missing records: the next one's timestamp
-//! <state.dir>/<application.id>/<task>/outdated-<store>  empty; the store has run in memory since the database had it
+//! <state.dir>/<application.id>/<task>/outdated-<store>  empty; the store's checkpoint in the database is void
 //! <state.dir>/<application.id>/global/rocksdb   the database of the global tables
 //! ```
 
@@ -27,6 +28,8 @@ use crate::task_id::TaskId;
 
 const FORMAT_NAME: &str = "tidemill-streams-state";
 const FORMAT_VERSION: u32 = 1;
+const CHANGELOG_IDS: &str = "changelog-ids";
+const DATABASE: &str = "rocksdb";
 
 /// The state directory of one application in this process; locked until dropped.
 #[derive(Debug)]
@@ -79,8 +82,16 @@ impl StateDirectory {
         Ok(directory)
     }
 
+    fn task_path(&self, task: TaskId) -> PathBuf {
+        self.path.join(task.to_string())
+    }
+
     fn position_path(&self, task: TaskId) -> PathBuf {
-        self.path.join(task.to_string()).join("position")
+        self.task_path(task).join("position")
+    }
+
+    fn has_database(&self, task: TaskId) -> bool {
+        self.task_path(task).join(DATABASE).exists()
     }
 
     /// Returns the changelog offset sum of each task with local state, or `i64::MAX` for a task that is kept
@@ -125,12 +136,25 @@ impl StateDirectory {
         }
         for store in unused.keys() {
             tidemill_config::warn(&format_args!(
-                "{} holds the state of store {store}, which the topology no longer has; a renamed store starts empty",
+                "{} holds the state of store {store}, which the topology no longer has; a renamed store starts empty. \
+                 Application::clean_up deletes all local state",
                 self.path.display()
             ));
         }
         let lines: String = kinds.iter().map(|(store, kind)| format!("{store} {kind}\n")).collect();
         if lines == written { Ok(()) } else { write_atomically(&path, &lines) }
+    }
+
+    /// Returns the id of the topic that each store's checkpoints refer to, by store. Release 0.2 has saved none.
+    pub(crate) fn changelog_ids(&self) -> Result<BTreeMap<String, String>, StateError> {
+        let written = read_if_present(&self.path.join(CHANGELOG_IDS))?.unwrap_or_default();
+        let ids = written.lines().filter_map(|line| line.split_once(' '));
+        Ok(ids.map(|(store, id)| (store.to_owned(), id.to_owned())).collect())
+    }
+
+    pub(crate) fn save_changelog_ids(&self, ids: &BTreeMap<String, String>) -> Result<(), StateError> {
+        let lines: String = ids.iter().map(|(store, id)| format!("{store} {id}\n")).collect();
+        write_atomically(&self.path.join(CHANGELOG_IDS), &lines)
     }
 
     /// Locks the directory of `task`; `None` while another thread holds it.
@@ -144,13 +168,13 @@ impl StateDirectory {
         let path = self.path.join("global");
         remove_folder(&path)?;
         fs::create_dir_all(&path).map_err(failed("create", &path))?;
-        Ok(path.join("rocksdb"))
+        Ok(path.join(DATABASE))
     }
 
     /// Deletes the state of every task, but keeps the process id.
     pub(crate) fn delete_state(&self) -> Result<(), StateError> {
         for task in self.tasks()? {
-            remove_folder(&self.path.join(task.to_string()))?;
+            remove_folder(&self.task_path(task))?;
         }
         remove_folder(&self.path.join("global"))?;
         remove_file(&self.path.join("stores"))
@@ -170,7 +194,7 @@ impl StateDirectory {
     /// Returns the tasks that have state in this directory, in order.
     pub(crate) fn tasks_with_state(&self) -> Result<Vec<TaskId>, StateError> {
         let mut tasks = self.tasks()?;
-        tasks.retain(|task| self.path.join(task.to_string()).join("rocksdb").exists());
+        tasks.retain(|task| self.has_database(*task));
         Ok(tasks)
     }
 
@@ -189,9 +213,9 @@ impl StateDirectory {
 impl TaskDirectory {
     /// Returns the path of the task's database; its parent exists.
     pub(crate) fn database_path(&self) -> Result<PathBuf, StateError> {
-        let folder = self.directory.path.join(self.task.to_string());
+        let folder = self.directory.task_path(self.task);
         fs::create_dir_all(&folder).map_err(failed("create", &folder))?;
-        Ok(folder.join("rocksdb"))
+        Ok(folder.join(DATABASE))
     }
 
     /// Records the changelog offset sum of the task's state.
@@ -208,7 +232,7 @@ impl TaskDirectory {
     pub(crate) fn is_old(&self, max_age: Duration) -> bool {
         let position = self.directory.position_path(self.task);
         // A crash before the first position was written still leaves a database.
-        let last_used = fs::metadata(&position).or_else(|_| fs::metadata(position.with_file_name("rocksdb")));
+        let last_used = fs::metadata(&position).or_else(|_| fs::metadata(position.with_file_name(DATABASE)));
         let written = last_used.and_then(|file| file.modified());
         written.is_ok_and(|written| written.elapsed().is_ok_and(|age| age > max_age))
     }
@@ -217,7 +241,7 @@ impl TaskDirectory {
     pub(crate) fn save_position(&self) -> Result<(), StateError> {
         let position = self.directory.positions.lock().get(&self.task).copied();
         let path = self.directory.position_path(self.task);
-        match position.filter(|_| path.with_file_name("rocksdb").exists()) {
+        match position.filter(|_| self.directory.has_database(self.task)) {
             Some(position) => write_atomically(&path, &format!("{position}\n")),
             None => Ok(()),
         }
@@ -239,13 +263,12 @@ impl TaskDirectory {
     }
 
     fn gap_path(&self, store: usize) -> PathBuf {
-        self.directory.position_path(self.task).with_file_name(format!("gap-{store}"))
+        self.directory.task_path(self.task).join(format!("gap-{store}"))
     }
 
-    /// Records that the database, if there is one, no longer follows the changelog of `store`.
+    /// Records that the database no longer follows the changelog of `store`.
     pub(crate) fn mark_outdated(&self, store: &str) -> Result<(), StateError> {
-        let has_database = self.directory.position_path(self.task).with_file_name("rocksdb").exists();
-        if has_database && !self.is_outdated(store) {
+        if !self.is_outdated(store) {
             write_atomically(&self.outdated_path(store), "")?;
         }
         Ok(())
@@ -260,7 +283,7 @@ impl TaskDirectory {
     }
 
     fn outdated_path(&self, store: &str) -> PathBuf {
-        self.directory.position_path(self.task).with_file_name(format!("outdated-{store}"))
+        self.directory.task_path(self.task).join(format!("outdated-{store}"))
     }
 
     /// Deletes the task's database, which must be closed.
@@ -288,7 +311,7 @@ impl Drop for TaskDirectory {
     fn drop(&mut self) {
         self.directory.current.lock().remove(&self.task);
         // State that was only in memory is lost on close.
-        if !self.directory.position_path(self.task).with_file_name("rocksdb").exists() {
+        if !self.directory.has_database(self.task) {
             self.directory.positions.lock().remove(&self.task);
         }
         self.directory.open_tasks.lock().remove(&self.task);

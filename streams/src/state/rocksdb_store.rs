@@ -85,10 +85,12 @@ const PROPERTIES: &[&str] = &[
     "total-sst-files-size",
 ];
 
+const DEFAULT_STORE_FAMILY: &str = "store:default";
+
 /// Returns the column family of a store. A store named `default` must not share the family of the
 /// checkpoints.
 fn family_name(store: &str) -> &str {
-    if store == "default" { "store:default" } else { store }
+    if store == "default" { DEFAULT_STORE_FAMILY } else { store }
 }
 
 /// The default of RocksDB.
@@ -191,6 +193,17 @@ impl RocksDbBackend {
             flushing: Mutex::new(()),
             file_options,
         })
+    }
+
+    /// Returns the stores of the closed database at `path`, or `None` if it cannot be read.
+    pub(crate) fn list_stores(path: &Path) -> Option<Vec<String>> {
+        let families = DB::list_cf(&Options::default(), path).ok()?;
+        let store_of = |family: String| match family.as_str() {
+            "default" => None,
+            DEFAULT_STORE_FAMILY => Some("default".to_owned()),
+            _ => Some(family),
+        };
+        Some(families.into_iter().filter_map(store_of).collect())
     }
 
     /// Deletes the entries and the checkpoint of a store, and closes the database.

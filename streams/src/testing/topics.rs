@@ -70,9 +70,9 @@ impl<K: Data, V: Data> TestInputTopic<K, V> {
     fn encode(&self, record: Record<K, V>) -> Result<OutgoingRecord, SerdeError> {
         Ok(OutgoingRecord {
             topic: Arc::clone(&self.topic),
-            key: encode(self.key.as_ref(), &record.key)?,
+            key: encode(self.key.as_ref(), &self.topic, &record.key)?,
             placement: Placement::Any,
-            value: encode(self.value.as_ref(), &record.value)?,
+            value: encode(self.value.as_ref(), &self.topic, &record.value)?,
             timestamp: record.timestamp,
             headers: record.headers,
         })
@@ -121,8 +121,8 @@ impl<K: Data, V: Data> TestOutputTopic<K, V> {
     }
 }
 
-fn encode<T: 'static>(serde: &dyn Serde<T>, value: &T) -> Result<Option<Bytes>, SerdeError> {
+fn encode<T: 'static>(serde: &dyn Serde<T>, topic: &str, value: &T) -> Result<Option<Bytes>, SerdeError> {
     let mut bytes = Vec::new();
-    let presence = serde.serialize(value, &mut bytes)?;
+    let presence = serde.serialize_for(topic, value, &mut bytes)?;
     Ok((presence == Presence::Present).then(|| bytes.into()))
 }

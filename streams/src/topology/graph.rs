@@ -13,6 +13,7 @@ use super::plan::Plan;
 use super::sub_topology::cut;
 use super::topic_pattern::read_by_both;
 use super::{TopicPattern, Topology, TopologyError};
+use crate::state::StoreKind;
 
 /// Kafka's limit on the length of a topic's name.
 const MAX_NAME_BYTES: usize = 249;
@@ -32,6 +33,9 @@ pub(crate) struct TopologyGraph {
     shared_repartitions: Option<BTreeMap<usize, usize>>,
     /// Key-changing nodes.
     key_changers: BTreeSet<usize>,
+    has_captured_table: bool,
+    /// Whether a stream-table join or a processor reads a store, whose content depends on the order of the inputs.
+    has_store_lookup: bool,
     next_number: u32,
     /// The generated node and store names.
     generated: BTreeSet<String>,
@@ -93,6 +97,22 @@ impl TopologyGraph {
     /// Requires the topics of these sources to be co-partitioned, because their records are joined.
     pub(crate) fn copartition(&mut self, sources: BTreeSet<usize>) {
         self.copartitioned.push(sources);
+    }
+
+    /// Notes a `cdc_table`, whose rows arrive through a repartition topic.
+    pub(crate) fn note_captured_table(&mut self) {
+        self.has_captured_table = true;
+    }
+
+    /// Notes an operator whose result depends on the content of a store at the time of each record.
+    pub(crate) fn note_store_lookup(&mut self) {
+        self.has_store_lookup = true;
+    }
+
+    /// Tables converge in any order of their inputs, but lookups and windows do not.
+    fn needs_alignment(&self) -> bool {
+        let has_timed_store = self.stores.iter().any(|store| store.kind != StoreKind::KeyValue);
+        self.has_captured_table && (self.has_store_lookup || has_timed_store)
     }
 
     /// Registers a null-key filter. `build` sets `passes` if a node downstream of `node` processes null keys.
@@ -199,6 +219,7 @@ impl TopologyGraph {
             rank: position,
             lent_store: None,
             label: None,
+            table_join: None,
         });
         for parent in parents {
             self.nodes[*parent].children.push(position);
@@ -223,6 +244,11 @@ impl TopologyGraph {
     /// Labels a node for `Application::node_records`.
     pub(crate) fn label_node(&mut self, node: usize, label: &'static str) {
         self.nodes[node].label = Some(label);
+    }
+
+    /// Sets [`Node::table_join`].
+    pub(crate) fn note_table_join(&mut self, node: usize, join_type: &'static str) {
+        self.nodes[node].table_join = Some(join_type);
     }
 
     /// Returns the name of a node.
@@ -271,6 +297,7 @@ impl TopologyGraph {
             sub_topologies,
             copartitioned: self.copartitioned.clone(),
             generated_names: self.generated_names(),
+            needs_alignment: self.needs_alignment(),
         }))
     }
 

@@ -18,6 +18,15 @@ impl Topology {
         inputs
     }
 
+    /// Returns the types of the table joins whose results can reach one of `nodes`, sorted.
+    pub(crate) fn table_joins_before(&self, nodes: &[usize]) -> Vec<String> {
+        let reached = self.reachable(nodes.to_vec(), Self::upstream).into_iter();
+        let mut joins =
+            Vec::from_iter(reached.filter_map(|node| self.nodes()[node].table_join).map(str::to_owned));
+        joins.sort();
+        joins
+    }
+
     /// Returns the topics that the records of a node can reach.
     pub(crate) fn outputs_of(&self, node: usize) -> BTreeSet<String> {
         let reached = self.reachable(vec![node], Self::downstream).into_iter();

@@ -130,6 +130,8 @@ pub(crate) struct Node {
     pub(crate) lent_store: Option<usize>,
     /// The label for `Application::node_records`.
     pub(crate) label: Option<&'static str>,
+    /// The type of the join of two tables that it belongs to: `inner`, `left` or `outer`. One node of each join has it.
+    pub(crate) table_join: Option<&'static str>,
 }
 
 impl Node {

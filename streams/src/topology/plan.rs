@@ -30,6 +30,7 @@ pub(super) struct Plan {
     pub(super) sub_topologies: Vec<SubTopology>,
     pub(super) copartitioned: Vec<BTreeSet<usize>>,
     pub(super) generated_names: Vec<String>,
+    pub(super) needs_alignment: bool,
 }
 
 impl NodeGraph for Topology {
@@ -111,7 +112,10 @@ impl Topology {
     pub(crate) fn is_joined_with_repartitioned(&self, source: usize) -> bool {
         let topics = |source: usize| self.nodes()[source].role.topics();
         // The responses of a foreign-key join go to the partition that asked for them.
-        let is_hashed = |source: &usize| matches!(topics(*source), [TopicName::Repartition { name, .. }] if !name.to_lowercase().contains("subscription-response"));
+        let is_hashed = |source: &usize| match topics(*source) {
+            [TopicName::Repartition { name, .. }] => !name.to_lowercase().contains("subscription-response"),
+            _ => false,
+        };
         let mut groups = self.copartitioned().iter().filter(|group| group.contains(&source));
         !matches!(topics(source), [TopicName::Repartition { .. }])
             && groups.any(|group| group.iter().any(is_hashed))
@@ -120,6 +124,11 @@ impl Topology {
     /// Returns the generated names of stores and repartition topics.
     pub(crate) fn generated_names(&self) -> &[String] {
         &self.plan.generated_names
+    }
+
+    /// Returns whether its results depend on the time order of a captured table, which a repartition topic would lose.
+    pub(crate) fn needs_alignment(&self) -> bool {
+        self.plan.needs_alignment
     }
 
     /// Returns the sub-topologies; a task's number is the position here.

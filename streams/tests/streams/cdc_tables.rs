@@ -233,3 +233,53 @@ fn schemaless_events_keep_their_json_form() {
     let stored = driver.key_value_store::<i32, Price>("orders").unwrap().get(&4).unwrap().unwrap();
     assert_eq!(stored.value, Price { price: 12.34, due: 19_676 });
 }
+
+#[test]
+fn a_null_document_is_none() {
+    #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+    struct Row {
+        details: Option<Json>,
+    }
+    let topic = Captured::start::<i64, Row>(None);
+    let mut row = row();
+    row["details"] = "null".into();
+    topic.pipe(Record::new(topic.key(1, "int32"), topic.event("c", &row), 1)).unwrap();
+    assert_eq!(topic.rows::<i64, Row>(), [(1, Row { details: None })]);
+}
+
+#[test]
+fn a_float_that_json_lacks_is_read_as_a_string() {
+    #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+    struct Row {
+        ratio: String,
+    }
+    let after = structure("after", &[column("ratio", "double", None)]);
+    let schema = structure("Envelope", &[after, column("op", "string", None)]);
+    let topic = Captured::start::<i64, Row>(None);
+    let event = topic.encode(&schema, &json!({ "op": "c", "after": { "ratio": "NaN" } }));
+    topic.pipe(Record::new(topic.key(1, "int32"), Some(event), 1)).unwrap();
+    assert_eq!(topic.rows::<i64, Row>(), [(1, Row { ratio: "NaN".to_owned() })]);
+}
+
+#[test]
+fn a_json_value_reads_every_column() {
+    let topic = Captured::start::<i64, Json>(None);
+    let mut row = row();
+    row["unread"] = Json::Null;
+    topic.pipe(Record::new(topic.key(1, "int32"), topic.event("c", &row), 1)).unwrap();
+    let (_, stored) = topic.rows::<i64, Json>().remove(0);
+    assert_eq!([&stored["photo"], &stored["price"]], [&json!([1, 2]), &json!("12.34")]);
+}
+
+#[test]
+fn a_range_of_json_numbers_is_rejected() {
+    let cluster = crate::cluster::Cluster::start();
+    cluster.create_topic("shop.orders", 1);
+    let builder = StreamsBuilder::new();
+    let _orders: KTable<i64, Json> = builder.cdc_table("shop.orders", &CdcFormat::json(), "orders");
+    let application = cluster
+        .start_application(&builder.build().unwrap(), &cluster.config("shop", &cluster.state_dir("one")));
+    let error =
+        application.shared_key_value_store::<i64, Json>("orders").unwrap().range(&5, &20, 9).unwrap_err();
+    assert!(error.to_string().contains("JSON numbers sort as text"), "{error}");
+}

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tidemill_client::{ConsumerConfig, ProducerRecord};
+use tidemill_recovery::{Recoverable, Recovery};
 use tidemill_registry_client::{SchemaDefinition, SchemaSerde, SchemaType, SerdeConfig, Side};
 use tidemill_streams::prelude::*;
 use tidemill_streams::serde::registered;
@@ -26,6 +27,10 @@ fn grouped(builder: &StreamsBuilder, topic: &str) -> KGroupedStream<String, Stri
 
 fn count(builder: &StreamsBuilder) {
     grouped(builder, "orders").count(Materialized::named("state"));
+}
+
+fn unlogged(builder: &StreamsBuilder) {
+    grouped(builder, "orders").count(Materialized::named("state").logging_disabled());
 }
 
 fn windows(builder: &StreamsBuilder, windows: TimeWindows) {
@@ -124,7 +129,9 @@ impl Deployments {
     }
 
     fn repartitions(&self, id: &str) -> bool {
-        self.cluster.admin().has_had_records(&format!("{id}-by-repartition")).unwrap().is_some()
+        let exists =
+            |name| self.cluster.admin().has_had_records(&format!("{id}-by-{name}")).unwrap().is_some();
+        exists("repartition") || exists("subscription-registration-topic")
     }
 
     fn delete_changelog(&self) {
@@ -186,8 +193,119 @@ fn a_change_that_would_misread_state_is_rejected() {
             "generated name has moved to another operator",
         ),
     ];
+    assert_rejected(&cases);
+}
+
+#[test]
+fn another_json_type_is_rejected() {
+    assert_rejected(&[
+        (aggregate::<i64>, aggregate::<Total>, "values changed from JSON (integer) to JSON (struct)"),
+        (aggregate::<Total>, aggregate::<Vec<i64>>, "values changed from JSON (struct) to JSON (list)"),
+        (aggregate::<f64>, aggregate::<i64>, "values changed from JSON (float) to JSON (integer)"),
+    ]);
+}
+
+#[test]
+fn a_change_of_logging_does_not_hide_a_misreading() {
+    assert_rejected(&[
+        (aggregate::<i64>, unlogged, "values changed from JSON to i64"),
+        (unlogged, aggregate::<i64>, "values changed from i64 to JSON"),
+        (unlogged, count, "its new changelog lacks the rows on disk"),
+    ]);
+}
+
+#[test]
+fn a_repartition_topic_changes_its_serde_only_while_no_instance_runs() {
+    fn repartition(builder: &StreamsBuilder, values: impl tidemill_streams::serde::Serde<String>) {
+        let orders = builder.stream("returns", Consumed::with(string(), string()));
+        orders.repartition(Repartitioned::with(string(), values).named("by")).for_each(|_, _| {});
+    }
+    let as_json: Define = |builder| repartition(builder, json());
     let deployments = Deployments::new();
-    for (number, (old, new, expected)) in cases.into_iter().enumerate() {
+    let old = deployments.start("shop", |builder| repartition(builder, string()), "fail").unwrap();
+    assert_eq!(old.wait_until_running(TIMEOUT), ApplicationState::Running);
+    let error = deployments.start("shop", as_json, "fail").err().unwrap().to_string();
+    assert!(error.contains("by-repartition would be misread") && error.contains("stop them"), "{error}");
+    assert_eq!(old.close(TIMEOUT), ApplicationState::Stopped);
+    assert_eq!(deployments.warnings("shop", as_json), "");
+}
+
+#[test]
+fn a_start_that_fails_is_not_recorded() {
+    let deployments = Deployments::new();
+    deployments.deploy("shop", count);
+    // A file is in the way of the global tables' directory.
+    let directory = deployments.cluster.state_dir("1").join("shop");
+    std::fs::create_dir_all(&directory).unwrap();
+    std::fs::write(directory.join("global"), "").unwrap();
+    let with_global: Define = |builder| {
+        aggregate::<i64>(builder);
+        drop(builder.global_table("first", Consumed::with(string(), i64()), Materialized::named("numbers")));
+    };
+    assert!(matches!(deployments.start("shop", with_global, "warn"), Err(StartError::State(_))));
+    assert_eq!(deployments.warnings("shop", count), "");
+}
+
+fn tables(builder: &StreamsBuilder) -> [KTable<String, String>; 2] {
+    ["orders", "returns"]
+        .map(|topic| builder.table(topic, Consumed::with(string(), string()), Materialized::named(topic)))
+}
+
+fn join_result() -> Materialized<i64> {
+    Materialized::named("state").value_serde(i64())
+}
+
+fn left_join(builder: &StreamsBuilder) {
+    let [orders, returns] = tables(builder);
+    orders.left_join_materialized(&returns, |_, _| 1, join_result());
+}
+
+fn foreign_key_join(builder: &StreamsBuilder, name: &str) {
+    let [orders, returns] = tables(builder);
+    orders.named(name).join_by_foreign_key(&returns, |_, item| Some(item.clone()), |_, _| 1, join_result());
+}
+
+#[test]
+fn a_join_keeps_its_type_and_its_subscriptions() {
+    let outer_join: Define = |builder| {
+        let [orders, returns] = tables(builder);
+        orders.outer_join_materialized(&returns, |_, _| 1, join_result());
+    };
+    let left_by_item: Define = |builder| {
+        let [orders, returns] = tables(builder);
+        orders.named("by").left_join_by_foreign_key(
+            &returns,
+            |_, item| Some(item.clone()),
+            |_, _| 1,
+            join_result(),
+        );
+    };
+    let inner_by_item: Define = |builder| foreign_key_join(builder, "by");
+    assert_rejected(&[
+        (left_join, outer_join, "changed from left to outer"),
+        (inner_by_item, left_by_item, "changed from inner to left"),
+        (
+            inner_by_item,
+            |builder| foreign_key_join(builder, "item"),
+            "the empty store item-subscription-store",
+        ),
+    ]);
+}
+
+#[test]
+fn the_record_of_a_join_is_written_unchanged() {
+    let deployments = Deployments::new();
+    deployments.deploy("shop", left_join);
+    let written = deployments.cluster.read_all(&topology_topic("shop")).remove(0).1.unwrap();
+    assert_eq!(
+        String::from_utf8(written).unwrap(),
+        include_str!("../fixtures/topology-1-join.json").trim_end()
+    );
+}
+
+fn assert_rejected(cases: &[(Define, Define, &str)]) {
+    let deployments = Deployments::new();
+    for (number, &(old, new, expected)) in cases.iter().enumerate() {
         let id = format!("app{number}");
         deployments.deploy(&id, old);
         for _ in 0..2 {
@@ -203,7 +321,8 @@ fn a_change_that_would_misread_state_is_rejected() {
 
 #[test]
 fn safe_changes_start_without_a_warning() {
-    let cases: [(Define, Define); 5] = [
+    let cases: [(Define, Define); 6] = [
+        (aggregate::<i64>, aggregate::<f64>),
         (count, |builder| {
             grouped(builder, "returns").count(Materialized::named("returned"));
             let orders =
@@ -260,14 +379,18 @@ fn a_store_that_returns_is_complete_only_with_its_changelog() {
 
 #[test]
 fn a_change_that_loses_data_gets_a_warning() {
-    fn unlogged(builder: &StreamsBuilder) {
-        grouped(builder, "orders").count(Materialized::named("state").logging_disabled());
-    }
     let renumbered: Define = |builder| {
         builder.stream("returns", Consumed::with(string(), i64())).for_each(|_, _| {});
         unlogged(builder);
     };
-    let cases: [(Define, Define, &str); 3] = [
+    let regrouped: Define = |builder| {
+        let orders = builder.stream("orders", Consumed::with(string(), string()));
+        orders
+            .group_by(|_, item| item.clone(), Grouped::with(string(), string()).named("by"))
+            .count(Materialized::named("state"));
+    };
+    let cases: [(Define, Define, &str); 4] = [
+        (count, regrouped, "mixes old and new keys"),
         (aggregate::<Total>, aggregate::<Renamed>, "store state have fields that are no longer read: total"),
         (unlogged, renumbered, "store state starts empty"),
         (count, unlogged, "no longer reads the changelog of store state"),
@@ -343,6 +466,7 @@ fn a_start_fails_while_its_topology_cannot_be_recorded() {
     let address = silent_broker.local_addr().unwrap().to_string();
     let producer = [("producer.bootstrap.servers", &*address), ("producer.max.block.ms", "200")];
     config.client_properties.extend(tidemill_testkit::properties(&producer));
-    let error = Application::start(&builder.build().unwrap(), &config).err().unwrap().to_string();
-    assert!(error.contains("cannot be recorded, so retry the start"), "{error}");
+    let error = Application::start(&builder.build().unwrap(), &config).err().unwrap();
+    assert!(error.to_string().starts_with("cannot record the topology"), "{error}");
+    assert_eq!(error.recovery(), Recovery::Retry);
 }

@@ -43,8 +43,7 @@ impl<K: Data + Eq + Hash, V: Data> KStream<K, V> {
     /// flight.
     ///
     /// The results are those of [`map_values`](Self::map_values) in any topology. To that end, a record that reaches a
-    /// downstream node, store or topic by another path, such as the other side of a join, waits for the running calls. A
-    /// [`repartition`](Self::repartition) after this operator avoids that wait.
+    /// downstream node, store or topic by another path, such as the other side of a join, waits for the running calls.
     ///
     /// Calls for the same key run sequentially, unless the key is null. An error or panic fails the
     /// task, unless [`processing_exceptions`](crate::StreamsConfig::processing_exceptions) skips the record.

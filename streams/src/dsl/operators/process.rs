@@ -87,6 +87,9 @@ impl<K: Data, V: Data> KStream<K, V> {
         // Kafka Streams consumes no name index for a named processor.
         let name = self.next_name.clone().unwrap_or_else(|| graph.generate_name(prefix));
         let role = processor_role(&mut graph, &name, supplier, store_names);
+        if !store_names.is_empty() {
+            graph.note_store_lookup();
+        }
         graph.add_node(name, role, &[self.node])
     }
 }

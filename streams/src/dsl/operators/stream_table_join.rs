@@ -197,6 +197,7 @@ impl<K: Data, V: Data> KStream<K, V> {
         };
         let role = operator_role(stores, move |_| operator.clone());
         let mut graph = self.graph.borrow_mut();
+        graph.note_store_lookup();
         let node = graph.add_node(name, role, &[stream.node]);
         if is_left {
             graph.use_null_keys(node);

@@ -196,6 +196,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         let left_node = graph.add_node(left_name, left_role, &[self.node]);
         let right_node = graph.add_node(right_name, right_role, &[other.node]);
         let merge = graph.add_node(merge_name, merge_role, &[left_node, right_node]);
+        graph.note_table_join(merge, needed.join_type());
         let sources: std::collections::BTreeSet<usize> =
             self.sources.union(&other.sources).copied().collect();
         graph.copartition(sources.clone());
@@ -219,6 +220,16 @@ impl<K: Data, V: Data> KTable<K, V> {
             None => Rc::new(parents),
         };
         KTable::new(Rc::clone(&self.graph), merge, (self.key.clone(), value), Rc::new(sources), view)
+    }
+}
+
+impl Needed {
+    fn join_type(&self) -> &'static str {
+        match self {
+            Self { left: true, right: true } => "inner",
+            Self { left: true, right: false } => "left",
+            Self { left: false, .. } => "outer",
+        }
     }
 }
 

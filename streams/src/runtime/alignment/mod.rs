@@ -34,6 +34,8 @@ use crate::operator::output::OutgoingRecord;
 use crate::task_id::TaskId;
 use crate::topology::Topology;
 
+const ALIGNMENT_KEY: &str = "tidemill.task.alignment";
+const DRIFT_KEY: &str = "tidemill.task.alignment.drift.ms";
 /// The frontier of a partition without a backlog.
 const CAUGHT_UP: i64 = i64::MAX;
 /// Records younger than this are live traffic, which waits for neither idle partitions nor other instances.
@@ -52,25 +54,31 @@ type Tasks = BTreeMap<TaskId, Task>;
 pub(super) struct AlignmentPlan {
     stages: BTreeMap<usize, Stage>,
     drift: peers::Drift,
+    /// Whether the user has chosen neither the alignment nor its drift, and so may not know of the drift.
+    warns_of_drift: bool,
 }
 
 impl AlignmentPlan {
-    /// Plans no stage unless `tidemill.task.alignment` is on and `max_task_idle` lets tasks wait.
+    /// Plans no stage unless the settings or the topology ask for alignment, and `max_task_idle` lets tasks wait.
     pub(super) fn new(
         topology: &Topology,
         topics: &TopicPlan,
         config: &StreamsConfig,
         settings: &Settings<'_>,
     ) -> Self {
-        let Some(max_idle) = config.max_task_idle.filter(|_| settings.boolean("tidemill.task.alignment"))
-        else {
-            return Self::default();
-        };
+        let is_chosen = settings.is_set(ALIGNMENT_KEY);
+        let is_on = if is_chosen { settings.boolean(ALIGNMENT_KEY) } else { topology.needs_alignment() };
+        let Some(max_idle) = config.max_task_idle.filter(|_| is_on) else { return Self::default() };
         let drift = peers::Drift {
-            ahead_ms: settings.integer("tidemill.task.alignment.drift.ms"),
+            ahead_ms: settings.integer(DRIFT_KEY),
             step_ms: settings.integer("tidemill.task.alignment.step.ms"),
         };
-        Self { stages: stage::plan(topology, topics, &config.application_id, max_idle), drift }
+        let warns_of_drift = !is_chosen && !settings.is_set(DRIFT_KEY);
+        Self {
+            stages: stage::plan(topology, topics, &config.application_id, max_idle),
+            drift,
+            warns_of_drift,
+        }
     }
 }
 
@@ -84,13 +92,22 @@ pub(super) struct Alignment {
     /// Whether a local task may have written to a repartition topic since then.
     has_written: bool,
     last_checkpoint: Duration,
+    /// See [`AlignmentPlan::warns_of_drift`]; cleared by the warning.
+    warns_of_drift: bool,
 }
 
 impl Alignment {
     pub(super) fn new(plan: AlignmentPlan, admin: BlockingAdmin) -> Self {
-        let AlignmentPlan { stages, drift } = plan;
-        let (peers, ends) = (Peers::new(drift), BTreeMap::new());
-        Self { stages, peers, admin, ends, has_written: true, last_checkpoint: Duration::ZERO }
+        let AlignmentPlan { stages, drift, warns_of_drift } = plan;
+        Self {
+            stages,
+            peers: Peers::new(drift),
+            admin,
+            ends: BTreeMap::new(),
+            has_written: true,
+            last_checkpoint: Duration::ZERO,
+            warns_of_drift,
+        }
     }
 
     /// Returns the sub-topologies whose tasks advance in rounds.
@@ -130,7 +147,16 @@ impl Alignment {
         }
         let is_complete = |input: &Input<'_>| self.is_read_to_checkpoint(input, consumer);
         let complete: Vec<bool> = inputs.iter().map(is_complete).collect();
-        self.stages.get_mut(&sub_topology)?.horizon((&inputs, &complete), &self.peers, portion, now)
+        let stage = self.stages.get_mut(&sub_topology)?;
+        let horizon = stage.horizon((&inputs, &complete), &self.peers, portion, now)?;
+        if self.warns_of_drift && stage.is_replaying && stage.remote(&inputs).next().is_some() {
+            self.warns_of_drift = false;
+            tidemill_config::warn(&format_args!(
+                "several threads replay a backlog, so a join or window can see the changes of a captured table up to \
+                 {DRIFT_KEY} late; for the exact order, replay on one thread, or set that key to 0, which is slow"
+            ));
+        }
+        Some(horizon)
     }
 
     /// Returns whether the thread must commit now and call [`checkpoint`](Self::checkpoint). Tasks whose

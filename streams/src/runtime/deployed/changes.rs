@@ -14,6 +14,8 @@ pub(super) enum Change {
     DroppedFields(Vec<String>),
     /// Its tasks get other ids, and so other directories.
     Renumbered,
+    /// A repartition topic before it was added or removed, which suggests other keys.
+    Regrouped,
     /// Nothing reads the data.
     Orphaned,
 }
@@ -25,10 +27,12 @@ pub(super) fn change_of(
     topology: &DeployedTopology,
 ) -> Option<Change> {
     let Some(new) = topology.state.iter().find(|new| new.shares_data_with(old)) else {
-        return Some(Change::Orphaned);
+        let difference = local_difference(old, topology).or_else(|| renamed_join(old, deployed, topology));
+        return Some(difference.map_or(Change::Orphaned, Change::Misread));
     };
     let difference = format_difference(old, new)
         .or_else(|| input_difference(old, new))
+        .or_else(|| join_difference(old, new))
         .or_else(|| shifted_name(old, new, deployed, topology));
     if let Some(difference) = difference {
         return Some(Change::Misread(difference));
@@ -36,8 +40,62 @@ pub(super) fn change_of(
     if old.storage == StateStorage::LocalDisk && old.sub_topology != new.sub_topology {
         return Some(Change::Renumbered);
     }
+    if deployed.state.contains(old) && is_repartitioned(old, deployed) != is_repartitioned(new, topology) {
+        return Some(Change::Regrouped);
+    }
     let dropped = dropped_fields(old.value.as_ref()?, new.value.as_ref()?);
     (!dropped.is_empty()).then_some(Change::DroppedFields(dropped))
+}
+
+/// A store that changes its logging keeps its name, and so reopens its rows on disk.
+fn local_difference(old: &DeployedState, topology: &DeployedTopology) -> Option<String> {
+    let may_be_on_disk =
+        |state: &DeployedState| !matches!(state.storage, StateStorage::Repartition | StateStorage::None);
+    let new = topology
+        .state
+        .iter()
+        .find(|new| new.name == old.name && may_be_on_disk(new) && may_be_on_disk(old))?;
+    let gains_changelog = old.storage != StateStorage::Changelog && new.storage == StateStorage::Changelog;
+    let unlogged_rows = || "its new changelog lacks the rows on disk, which a restore would lose".to_owned();
+    format_difference(old, new)
+        .or_else(|| input_difference(old, new))
+        .or_else(|| gains_changelog.then(unlogged_rows))
+}
+
+/// A foreign-key join under a new name has no subscriptions, so its existing results would never follow the right table.
+fn renamed_join(
+    old: &DeployedState,
+    deployed: &DeployedTopology,
+    topology: &DeployedTopology,
+) -> Option<String> {
+    if !old.is_subscription_store() || !deployed.state.contains(old) {
+        return None;
+    }
+    let is_added = |new: &DeployedState| deployed.state.iter().all(|known| known.name != new.name);
+    let new = topology
+        .state
+        .iter()
+        .find(|new| new.is_subscription_store() && new.inputs == old.inputs && is_added(new))?;
+    Some(format!(
+        "its join now uses the empty store {}, and would ignore updates of the right table",
+        new.name
+    ))
+}
+
+/// A join emits only the rows that change, so the others would keep the result of the old type.
+fn join_difference(old: &DeployedState, new: &DeployedState) -> Option<String> {
+    (old.table_joins.len() == new.table_joins.len() && old.table_joins != new.table_joins).then(|| {
+        format!(
+            "the join before it changed from {} to {}",
+            old.table_joins.join(", "),
+            new.table_joins.join(", ")
+        )
+    })
+}
+
+fn is_repartitioned(state: &DeployedState, topology: &DeployedTopology) -> bool {
+    let mut topics = topology.state.iter().filter(|other| other.storage == StateStorage::Repartition);
+    topics.any(|topic| topic.sub_topology == state.sub_topology && topic.inputs.is_subset(&state.inputs))
 }
 
 fn format_difference(old: &DeployedState, new: &DeployedState) -> Option<String> {
@@ -53,7 +111,19 @@ fn format_difference(old: &DeployedState, new: &DeployedState) -> Option<String>
     // Keys are compared by their bytes, which every field affects.
     let keys = || differs("keys", &key_text(old.key.as_ref()?), &key_text(new.key.as_ref()?));
     let values = || differs("values", &old.value.as_ref()?.name, &new.value.as_ref()?.name);
-    windows().or_else(keys).or_else(values)
+    windows()
+        .or_else(keys)
+        .or_else(values)
+        .or_else(|| json_type_difference(old.value.as_ref()?, new.value.as_ref()?))
+}
+
+/// A float reads an integer, and a list or struct reads a tuple. No other JSON type reads a different one.
+fn json_type_difference(old: &StoredFormat, new: &StoredFormat) -> Option<String> {
+    let old = old.json_type()?;
+    let new = new.json_type()?;
+    let is_widened = (old == "integer" && new == "float")
+        || (old.starts_with("tuple") && matches!(new, "list" | "struct"));
+    (old != new && !is_widened).then(|| format!("its values changed from JSON ({old}) to JSON ({new})"))
 }
 
 fn key_text(format: &StoredFormat) -> String {

@@ -1,15 +1,16 @@
 //! Checks a topology against the deployed one before any topic is created, and records it once it can start.
 //!
 //! A change matters only if data exists: records in a changelog, or unprocessed records in a repartition topic. Local
-//! state is assumed to exist, because another instance may have it.
+//! state is assumed to exist, because another instance may have it. A running instance can write data at any time.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::ops::ControlFlow;
 use std::slice;
 
 use tidemill_client::{
-    BlockingAdmin, ConsumerConfig, IsolationLevel, OffsetAndMetadata, OffsetSpec, TopicPartition,
+    AdminError, BlockingAdmin, ConsumerConfig, ErrorCode, IsolationLevel, OffsetAndMetadata, OffsetSpec,
+    TopicPartition,
 };
 use tidemill_config::{Settings, warn};
 
@@ -31,6 +32,7 @@ pub const TOPOLOGY_CHECK_KEY: &str = "tidemill.topology.check";
 /// A topology that may start.
 pub(crate) struct CheckedTopology {
     deployed: Option<DeployedTopology>,
+    closed_members: BTreeSet<String>,
     topology: DeployedTopology,
     /// Whether the record on the cluster could be read, and so may be replaced.
     is_compared: bool,
@@ -48,7 +50,7 @@ impl CheckedTopology {
     /// Returns `None` if the check is off.
     ///
     /// # Errors
-    /// [`StartError::InternalTopic`] if a change would misread data, or an outage prevents the comparison.
+    /// [`StartError::InternalTopic`] if a change would misread data, and [`StartError::Admin`] during an outage.
     pub(crate) fn check(
         topology: &Topology,
         config: &StreamsConfig,
@@ -63,13 +65,20 @@ impl CheckedTopology {
         // The open transaction of a crashed instance must not delay the start.
         let reader = ConsumerConfig { isolation_level: IsolationLevel::ReadUncommitted, ..reader };
         let topology = DeployedTopology::new(topology, application_id);
-        let mut checked = Self { deployed: None, topology, is_compared: true, warnings: Vec::new() };
-        let outage = |error: &dyn Error| StartError::InternalTopic {
-            topic: topology_topic(application_id),
-            mismatch: format!("the comparison has failed, so retry the start: {error}"),
+        let mut checked = Self {
+            deployed: None,
+            closed_members: BTreeSet::new(),
+            topology,
+            is_compared: true,
+            warnings: Vec::new(),
         };
+        let outage =
+            |error: &dyn Error| outage("compare the topology with the deployed one", application_id, error);
         match DeployedApplication::read(admin, &reader, application_id) {
-            Ok(application) => checked.deployed = application.topology,
+            Ok(application) => {
+                checked.deployed = application.topology;
+                checked.closed_members = application.closed_members;
+            }
             Err(error) if error.is_lasting => checked.note_unchecked(application_id, &error),
             Err(error) => return Err(outage(&error)),
         }
@@ -83,7 +92,7 @@ impl CheckedTopology {
         Err(StartError::InternalTopic {
             topic: first.topic.clone().unwrap_or_else(|| topology_topic(application_id)),
             mismatch: format!(
-                "{}. Under a new name, it starts empty. If the existing data is still valid, start once with \
+                "{}. Under a new name, a store starts empty. If the existing data is still valid, start once with \
                  {TOPOLOGY_CHECK_KEY}=warn. {}",
                 Vec::from_iter(messages).join("; "),
                 reset_advice(application_id)
@@ -105,6 +114,16 @@ impl CheckedTopology {
         for old in deployed.state.iter().chain(&deployed.orphaned) {
             let Some(change) = change_of(old, deployed, &self.topology) else { continue };
             if !data.exists_in(old)? {
+                if old.topic.is_some()
+                    && matches!(change, Change::Misread(_))
+                    && has_running_members(admin, application_id, &self.closed_members)?
+                {
+                    let message = format!(
+                        "{}, and other instances still write it; stop them first",
+                        explain(&change, old)
+                    );
+                    misreadings.push(Misreading { topic: old.topic.clone(), message });
+                }
                 continue;
             }
             if change == Change::Orphaned && old.topic.is_some() {
@@ -141,7 +160,7 @@ impl CheckedTopology {
     /// Records the topology as the deployed one, and logs the warnings. Returns whether it is recorded.
     ///
     /// # Errors
-    /// [`StartError::InternalTopic`] during an outage, because the next start would compare with an outdated record.
+    /// [`StartError::Admin`] during an outage, because the next start would compare with an outdated record.
     pub(crate) fn deploy(
         &mut self,
         config: &StreamsConfig,
@@ -156,8 +175,7 @@ impl CheckedTopology {
             match ensured.map_err(Box::from).and_then(|_| write_topology(config, &self.topology)) {
                 Ok(()) => {}
                 Err(error) if is_outage(&*error) => {
-                    let mismatch = format!("the topology cannot be recorded, so retry the start: {error}");
-                    return Err(StartError::InternalTopic { topic: topic.name, mismatch });
+                    return Err(outage("record the topology", application_id, &*error));
                 }
                 Err(error) => self.note_unchecked(application_id, &*error),
             }
@@ -183,6 +201,30 @@ impl CheckedTopology {
     }
 }
 
+/// Returns an error that callers retry. `StartError` is exhaustive, so it cannot gain a variant for this.
+fn outage(action: &'static str, application_id: &str, cause: &dyn Error) -> StartError {
+    StartError::admin(action)(AdminError::Refused {
+        subject: format!("topic {}", topology_topic(application_id)),
+        code: ErrorCode::RequestTimedOut,
+        message: Some(format!("{cause}; retry the start")),
+    })
+}
+
+/// A crashed member counts as running until its session expires.
+fn has_running_members(
+    admin: &BlockingAdmin,
+    application_id: &str,
+    closed_members: &BTreeSet<String>,
+) -> Result<bool, AdminError> {
+    match admin.describe_groups(&[application_id])?.into_iter().next() {
+        Some((_, Ok(group))) => {
+            Ok(group.members.iter().any(|member| !closed_members.contains(&member.member_id)))
+        }
+        Some((_, Err(error))) if error.code() != Some(ErrorCode::GroupIdNotFound) => Err(error),
+        _ => Ok(false),
+    }
+}
+
 fn explain(change: &Change, old: &DeployedState) -> String {
     let title = old.title();
     match (change, old.storage, &old.topic) {
@@ -191,6 +233,10 @@ fn explain(change: &Change, old: &DeployedState) -> String {
             "the values in {title} have fields that are no longer read: {}. If one was renamed, stop the application and \
              add its old name as an alias",
             fields.join(", ")
+        ),
+        (Change::Regrouped, ..) => format!(
+            "a repartition topic before {title} was added or removed. If its key has changed, it now mixes old and new keys; \
+             give it a new name, or reset the application"
         ),
         (Change::Renumbered, ..) => format!(
             "{title} starts empty, because it has no changelog and its sub-topology has a new number. To keep it, add new \

@@ -52,6 +52,9 @@ pub struct DeployedState {
     /// The topics that it feeds.
     pub outputs: BTreeSet<String>,
     pub(super) has_generated_name: bool,
+    /// The types of the table joins that feed it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) table_joins: Vec<String>,
 }
 
 /// Where the data of a store or repartition topic outlives a process.
@@ -96,6 +99,11 @@ impl DeployedState {
             (StateStorage::Repartition, Some(topic)) => format!("repartition topic {topic}"),
             _ => format!("store {}", self.name),
         }
+    }
+
+    /// Returns whether it holds the subscriptions of a foreign-key join, by the names that Kafka Streams defines.
+    pub(super) fn is_subscription_store(&self) -> bool {
+        self.name.ends_with("-subscription-store") || self.name.contains("-SUBSCRIPTION-STATE-STORE-")
     }
 
     /// Returns whether both keep their data in the same place.
@@ -154,6 +162,7 @@ impl Describer<'_> {
             sub_topology: self.sub_topology,
             inputs: self.topology.inputs_of(writers.iter().copied()),
             outputs: writers.iter().flat_map(|node| self.topology.outputs_of(*node)).collect(),
+            table_joins: self.topology.table_joins_before(writers),
             has_generated_name: self.topology.generated_names().iter().any(|generated| generated == name),
         }
     }

@@ -96,7 +96,7 @@ pub enum StartError {
 
 /// Only a wrong partition count needs a reset. The description of another mismatch has its own advice.
 fn advice_for(mismatch: &str) -> &'static str {
-    if mismatch.contains(" partitions,") {
+    if mismatch.contains(" partitions, expected ") {
         "; reset the application or change its application.id"
     } else {
         ""

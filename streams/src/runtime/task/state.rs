@@ -71,9 +71,6 @@ impl TaskState {
         let mut state = Self { task, stores: Vec::new(), backends: Vec::new(), directory: None };
         state.add_backend(topology, &volatile, Arc::new(MemoryBackend::new(volatile.clone())))?;
         if let StateLocation::Disk { directory, memory } = location {
-            for layout in volatile.iter().filter(|layout| topology.stores()[layout.index].has_changelog()) {
-                directory.mark_outdated(&layout.name)?;
-            }
             #[cfg(feature = "rocksdb")]
             if !persistent.is_empty() {
                 let database = open_database(topology, &directory, &persistent, memory)?;
@@ -342,7 +339,9 @@ fn open_database(
     let open = || {
         // The age of the task says nothing about such a store, whose changelog may have lost tombstones since.
         for layout in layouts.iter().filter(|layout| directory.is_outdated(&layout.name)) {
-            crate::state::RocksDbBackend::open(&path, layouts, memory)?.delete_store(layout.index)?;
+            if topology.stores()[layout.index].has_changelog() {
+                crate::state::RocksDbBackend::open(&path, layouts, memory)?.delete_store(layout.index)?;
+            }
             directory.unmark_outdated(&layout.name)?;
         }
         let database = crate::state::LazyDatabase::open(path.clone(), layouts.to_vec(), memory)?;
@@ -378,9 +377,10 @@ mod tests {
     use std::path::Path;
 
     use super::*;
+    use crate::runtime::local_state::open_directory;
     use crate::serde::string;
     use crate::state::StateDirectory;
-    use crate::{Consumed, Grouped, Materialized, StreamsBuilder};
+    use crate::{Consumed, Grouped, Materialized, StreamsBuilder, StreamsConfig};
 
     #[test]
     fn a_store_that_returns_from_memory_is_restored_from_the_start() {
@@ -391,7 +391,9 @@ mod tests {
             words.group_by_key(Grouped::inherited()).count(first);
             words.group_by_key(Grouped::inherited()).count(Materialized::named("second"));
             let task = TaskId { sub_topology: 0, partition: 0 };
-            let directory = Arc::new(StateDirectory::open(folder.path(), "counting").unwrap());
+            let config =
+                StreamsConfig { state_dir: folder.path().into(), ..StreamsConfig::new("counting", "") };
+            let directory = open_directory(&builder.build().unwrap(), &config, &[].into()).unwrap();
             let memory = StateMemory::new(1024 * 1024);
             let location = StateLocation::Disk { directory: directory.claim(task).unwrap(), memory: &memory };
             TaskState::open(&builder.build().unwrap(), task, location).unwrap()

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::sync::mpsc::Receiver;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
@@ -104,7 +105,7 @@ impl StreamThreads {
         loop {
             let started = self.context.clock.now().monotonic;
             let failure = match caught(thread.run().instrument(span.clone())).await {
-                Ok(Ok(Some(member))) if self.context.has_topology_topic => {
+                Ok(Ok(Some(member))) if self.context.has_topology_topic.load(Ordering::Relaxed) => {
                     note_closed_member(&self.config, &member.member_id);
                     break;
                 }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use tidemill_environment::Clock;
@@ -37,7 +38,7 @@ pub(crate) struct SharedTaskContext {
     pub(crate) node_counts: Arc<AllNodeCounts>,
     pub(crate) latencies: Latencies,
     /// Whether the topology is recorded on the cluster.
-    pub(crate) has_topology_topic: bool,
+    pub(crate) has_topology_topic: AtomicBool,
     pub(crate) sources: Arc<SourceTopics>,
     /// The source topics that the application writes itself.
     pub(crate) repartition_topics: BTreeSet<String>,

@@ -39,7 +39,7 @@ pub(crate) fn check(
 pub(crate) fn reset_advice(application_id: &str) -> String {
     format!(
         "To compute the state again, stop the application, delete its local state and run: tidemill streams reset \
-         {application_id} --input-topic TOPIC --to-earliest --execute"
+         {application_id} --to-earliest --execute"
     )
 }
 

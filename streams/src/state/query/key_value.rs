@@ -1,6 +1,7 @@
 //! Read-only access to the committed state of a key-value store.
 
 use std::ops::ControlFlow;
+use std::sync::Once;
 
 use super::{StateError, StoreEntry, StoreReader, StoreScan};
 use crate::record::Data;
@@ -63,7 +64,12 @@ impl<K: Data, V: Data> ReadOnlyKeyValueStore<K, V> {
     /// # Errors
     /// As [`get`](Self::get).
     pub fn range(&self, min: &K, last: &K, limit: usize) -> Result<Vec<StoreEntry<K, V>>, StateError> {
-        let (min, last) = (self.0.key_bytes(min)?, self.0.key_bytes(last)?);
+        static WARNING: Once = Once::new();
+        if let Some(problem) = self.0.serdes.key.stored_format().and_then(|format| format.range_problem()) {
+            WARNING.call_once(|| tidemill_config::warn(&format_args!("store {}: {problem}", self.0.name)));
+        }
+        let min = self.0.key_bytes(min)?;
+        let last = self.0.key_bytes(last)?;
         let mut end = last.unwrap_or_default();
         // The smallest byte string after the last key.
         end.push(0);

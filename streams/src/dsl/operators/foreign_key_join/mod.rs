@@ -74,7 +74,6 @@ impl<K: Data, V: Data> KTable<K, V> {
     /// assert_eq!(places, expected.map(|(city, country)| (city.to_owned(), country.to_owned())));
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
-    #[must_use]
     pub fn join_by_foreign_key<KO, VO, R, E, J>(
         &self,
         other: &KTable<KO, VO>,
@@ -99,7 +98,6 @@ impl<K: Data, V: Data> KTable<K, V> {
 
     /// Left-joins each row with the row of `other` that it references. Rows without a match are joined with
     /// `None`.
-    #[must_use]
     pub fn left_join_by_foreign_key<KO, VO, R, E, J>(
         &self,
         other: &KTable<KO, VO>,
@@ -190,6 +188,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         let mut graph = self.graph.borrow_mut();
         let role = operator_role(Vec::new(), move |_| send.clone());
         let send = graph.add_node(names.send.clone(), role, &[self.node]);
+        graph.note_table_join(send, if is_left { "left" } else { "inner" });
         add_subscription_topic(&mut graph, names, send, serdes)
     }
 
