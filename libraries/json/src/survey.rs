@@ -9,9 +9,10 @@ use serde_json::Error;
 /// The findings in one value.
 #[derive(Default)]
 pub(crate) struct Survey {
-    /// The sum of the hashes of all struct and field names. A sum ignores the order of a `HashMap`.
+    /// The sum of the hashes of all struct names, field names and map keys. A sum ignores the order of a `HashMap`.
     pub(crate) names_hash: u64,
     pub(crate) nulls_in_some: usize,
+    is_in_key: bool,
 }
 
 /// The JSON form of a value.
@@ -151,7 +152,10 @@ impl Serializer for &mut Survey {
         Ok(Form::Other)
     }
 
-    fn serialize_str(self, _: &str) -> Visited {
+    fn serialize_str(self, text: &str) -> Visited {
+        if self.is_in_key {
+            self.note_name(text);
+        }
         Ok(Form::Other)
     }
 
@@ -206,7 +210,10 @@ impl ser::SerializeMap for &mut Survey {
     type Error = Error;
 
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<(), Error> {
-        self.visit_child(key)
+        self.is_in_key = true;
+        self.visit_child(key)?;
+        self.is_in_key = false;
+        Ok(())
     }
 
     fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), Error> {

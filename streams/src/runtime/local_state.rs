@@ -1,7 +1,7 @@
 //! Opens the state directory, and marks the stores in it that cannot continue from their checkpoints.
 //!
-//! A checkpoint is an offset in one changelog. It is void if that topic was replaced, as by a reset. It is also void once the
-//! store has been in memory, in another task or absent, because the changelog may have lost tombstones in that time.
+//! A checkpoint is an offset in one changelog. It is void if that topic was replaced, as by a reset. It is in doubt once the
+//! store has been in memory, in another task or not in the topology, because the age of the task then says nothing about it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use tidemill_client::{AdminError, BlockingAdmin};
 
 use super::config::StreamsConfig;
 use super::topics::offset_backup::topic_ids;
-use crate::state::{StateDirectory, StateError, TaskDirectory};
+use crate::state::{StateDirectory, StateError, StoreMark, TaskDirectory};
 use crate::task_id::TaskId;
 use crate::topology::{StoreSpec, Topology};
 
@@ -39,18 +39,28 @@ pub(super) fn open_directory(
     let directory = Arc::new(StateDirectory::open(&config.state_dir, &config.application_id)?);
     directory.check_stores(task_stores(topology).map(|store| (&*store.name, store.kind_name())))?;
     let saved_ids = directory.changelog_ids()?;
+    let is_replaced = |store: &String| {
+        saved_ids.get(store).zip(changelog_ids.get(store)).is_some_and(|(saved, id)| saved != id)
+    };
     let mut replaced = BTreeSet::new();
     for task in directory.tasks_with_state()? {
         let task_directory = directory.claim(task).expect("no thread has started");
+        let planned = planned_stores(topology, task);
+        let mut needs_wipe = false;
         for store in stores_on_disk(topology, &task_directory)? {
-            let is_replaced =
-                saved_ids.get(&store).zip(changelog_ids.get(&store)).is_some_and(|(saved, id)| saved != id);
-            if is_replaced || !stays_on_disk(topology, task, &store) {
-                task_directory.mark_outdated(&store)?;
-            }
-            if is_replaced {
+            let is_planned = planned.iter().any(|planned| *planned.name == *store);
+            if is_replaced(&store) {
+                task_directory.mark(&store, StoreMark::Outdated)?;
+                // A store without a changelog must not outlive a reset.
+                needs_wipe |= is_planned && planned.iter().any(|planned| !planned.has_changelog());
                 replaced.insert(store);
+            } else if !is_planned {
+                task_directory.mark(&store, StoreMark::Absent)?;
             }
+        }
+        if needs_wipe {
+            warn_of_wipe(topology, &config.application_id, task);
+            task_directory.wipe()?;
         }
     }
     for store in replaced {
@@ -62,6 +72,8 @@ pub(super) fn open_directory(
     }
     // The new ids are saved last, so that an interrupted start marks the stores again.
     let mut all_ids = saved_ids.clone();
+    all_ids
+        .retain(|name, _| !task_stores(topology).any(|store| store.has_changelog() && *store.name == **name));
     all_ids.extend(changelog_ids.clone());
     if all_ids != saved_ids {
         directory.save_changelog_ids(&all_ids)?;
@@ -82,10 +94,24 @@ fn stores_on_disk(topology: &Topology, directory: &TaskDirectory) -> Result<Vec<
     Ok(task_stores(topology).map(|store| store.name.to_string()).collect())
 }
 
-fn stays_on_disk(topology: &Topology, task: TaskId, name: &str) -> bool {
-    let Some(part) = topology.sub_topologies().get(task.sub_topology) else { return false };
-    let mut stores = part.stores.iter().map(|store| &topology.stores()[*store]);
-    cfg!(feature = "rocksdb")
-        && !part.is_global
-        && stores.any(|store| store.persistent && *store.name == *name)
+/// Returns the stores that the topology keeps in the database of `task`.
+fn planned_stores(topology: &Topology, task: TaskId) -> Vec<&StoreSpec> {
+    let part = topology.sub_topologies().get(task.sub_topology).filter(|part| !part.is_global);
+    let stores = part.iter().flat_map(|part| &part.stores).map(|store| &topology.stores()[*store]);
+    stores.filter(|store| is_on_disk(store)).collect()
+}
+
+pub(super) fn is_on_disk(store: &StoreSpec) -> bool {
+    cfg!(feature = "rocksdb") && store.persistent
+}
+
+/// Names the stores that cannot be restored after the database of `task` is deleted.
+pub(super) fn warn_of_wipe(topology: &Topology, application_id: &str, task: TaskId) {
+    for store in planned_stores(topology, task).into_iter().filter(|store| !store.has_changelog()) {
+        tidemill_config::warn(&format_args!(
+            "application {application_id}, task {task}: store {} starts empty, because it has no changelog and the local \
+             state of its task is outdated",
+            store.name
+        ));
+    }
 }

@@ -10,6 +10,7 @@
 //! <state.dir>/<application.id>/<task>/position  a lower bound of its changelog offset sum; rewritten while in use
 //! <state.dir>/<application.id>/<task>/gap-<n>   while store n is restored past missing records: the next one's timestamp
 //! <state.dir>/<application.id>/<task>/outdated-<store>  empty; the store's checkpoint in the database is void
+//! <state.dir>/<application.id>/<task>/absent-<store>    empty; a topology has run without the store in this database
 //! <state.dir>/<application.id>/global/rocksdb   the database of the global tables
 //! ```
 
@@ -50,6 +51,15 @@ pub(crate) struct StateDirectory {
 pub(crate) struct TaskDirectory {
     directory: Arc<StateDirectory>,
     task: TaskId,
+}
+
+/// A doubt about one store in a task's database.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum StoreMark {
+    /// It has been unused for an unknown time, so it is outdated if it lacks changes.
+    Absent,
+    /// It must be restored from the start of its changelog.
+    Outdated,
 }
 
 impl StateDirectory {
@@ -177,6 +187,7 @@ impl StateDirectory {
             remove_folder(&self.task_path(task))?;
         }
         remove_folder(&self.path.join("global"))?;
+        remove_file(&self.path.join(CHANGELOG_IDS))?;
         remove_file(&self.path.join("stores"))
     }
 
@@ -266,24 +277,25 @@ impl TaskDirectory {
         self.directory.task_path(self.task).join(format!("gap-{store}"))
     }
 
-    /// Records that the database no longer follows the changelog of `store`.
-    pub(crate) fn mark_outdated(&self, store: &str) -> Result<(), StateError> {
-        if !self.is_outdated(store) {
-            write_atomically(&self.outdated_path(store), "")?;
-        }
-        Ok(())
+    pub(crate) fn mark(&self, store: &str, mark: StoreMark) -> Result<(), StateError> {
+        let path = self.mark_path(store, mark);
+        fs::write(&path, "").map_err(failed("write", &path))
     }
 
-    pub(crate) fn is_outdated(&self, store: &str) -> bool {
-        self.outdated_path(store).exists()
+    pub(crate) fn has_mark(&self, store: &str, mark: StoreMark) -> bool {
+        self.mark_path(store, mark).exists()
     }
 
-    pub(crate) fn unmark_outdated(&self, store: &str) -> Result<(), StateError> {
-        remove_file(&self.outdated_path(store))
+    pub(crate) fn unmark(&self, store: &str, mark: StoreMark) -> Result<(), StateError> {
+        remove_file(&self.mark_path(store, mark))
     }
 
-    fn outdated_path(&self, store: &str) -> PathBuf {
-        self.directory.task_path(self.task).join(format!("outdated-{store}"))
+    fn mark_path(&self, store: &str, mark: StoreMark) -> PathBuf {
+        let prefix = match mark {
+            StoreMark::Absent => "absent",
+            StoreMark::Outdated => "outdated",
+        };
+        self.directory.task_path(self.task).join(format!("{prefix}-{store}"))
     }
 
     /// Deletes the task's database, which must be closed.

@@ -60,7 +60,7 @@ pub(crate) use backend::{Expiry, StateBackend, StoreCheckpoint, StoreLayout};
 pub(crate) use changelog::{logged_change, restore_change};
 pub(crate) use changes::Changes;
 pub(crate) use custom_store::CustomStateStore;
-pub(crate) use directory::{StateDirectory, TaskDirectory};
+pub(crate) use directory::{StateDirectory, StoreMark, TaskDirectory};
 #[cfg(feature = "rocksdb")]
 pub(crate) use lazy_database::LazyDatabase;
 pub(crate) use memory_store::MemoryBackend;

@@ -27,6 +27,13 @@ impl Topology {
         joins
     }
 
+    /// Returns whether records can reach one of `nodes` through a repartition topic.
+    pub(crate) fn is_repartitioned_before(&self, nodes: &[usize]) -> bool {
+        self.reachable(nodes.to_vec(), Self::upstream)
+            .into_iter()
+            .any(|node| sink_topic(&self.nodes()[node]).is_some())
+    }
+
     /// Returns the topics that the records of a node can reach.
     pub(crate) fn outputs_of(&self, node: usize) -> BTreeSet<String> {
         let reached = self.reachable(vec![node], Self::downstream).into_iter();

@@ -1,5 +1,6 @@
-//! Local state whose checkpoint no longer fits its changelog is restored from the start.
+//! Local state is restored from the start if its checkpoint no longer fits its changelog, and kept otherwise.
 
+use tidemill_client::TopicPartition;
 use tidemill_streams::prelude::*;
 use tidemill_testkit::{TIMEOUT, wait_for};
 
@@ -7,48 +8,109 @@ use crate::cluster::Cluster;
 
 const CHANGELOG: &str = "shop-customers-changelog";
 
-/// Runs `instance` until it has stored a new customer, and returns the keys of all customers.
-fn add_customer(cluster: &Cluster, instance: &str, tables: &[&str], key: &str) -> Vec<String> {
+type Define = fn(&StreamsBuilder);
+
+fn table(builder: &StreamsBuilder, topic: &str, store: Materialized<String>) {
+    builder
+        .stream(topic, Consumed::with(string(), string()))
+        .group_by_key(Grouped::inherited())
+        .reduce(|old, _| old, store);
+}
+
+fn customers(builder: &StreamsBuilder) {
+    table(builder, "customers", Materialized::named("customers"));
+}
+
+fn in_memory(builder: &StreamsBuilder) {
+    table(builder, "customers", Materialized::named("customers").in_memory());
+}
+
+fn renumbered(builder: &StreamsBuilder) {
+    table(builder, "products", Materialized::named("products"));
+    customers(builder);
+}
+
+fn start(cluster: &Cluster, instance: &str, define: Define) -> Application {
     let builder = StreamsBuilder::new();
-    for table in tables {
-        drop(builder.table(table, Consumed::with(string(), string()), Materialized::named(table)));
-    }
+    define(&builder);
     let config =
         StreamsConfig { static_membership: false, ..cluster.config("shop", &cluster.state_dir(instance)) };
-    let application = cluster.start_application(&builder.build().unwrap(), &config);
+    cluster.start_application(&builder.build().unwrap(), &config)
+}
+
+fn keys_of(application: &Application, store: &str) -> Vec<String> {
+    let entries = application.key_value_store::<String, String>(store).unwrap().all(9).unwrap();
+    entries.into_iter().map(|entry| entry.key).collect()
+}
+
+/// Runs `instance` until it has stored a new customer, and returns the keys of all customers.
+fn add_customer(cluster: &Cluster, instance: &str, define: Define, key: &str) -> Vec<String> {
+    let application = start(cluster, instance, define);
     cluster.produce_keyed("customers", [(Some(key), "row", 1)]);
-    let store = application.key_value_store::<String, String>("customers").unwrap();
-    let keys = || Vec::from_iter(store.all(9).unwrap_or_default().into_iter().map(|entry| entry.key));
-    wait_for("the customer", keys, |keys| keys.contains(&key.to_owned()));
-    let keys = keys();
+    wait_for("the customer", || keys_of(&application, "customers"), |keys| keys.contains(&key.to_owned()));
+    let keys = keys_of(&application, "customers");
     assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
     keys
 }
 
-/// Leaves the customer `a` only in the local state of the instance `one`.
-fn cluster_without_changelog() -> Cluster {
+/// Returns a cluster on which the instance `one` has stored the customer `a`.
+fn deployed(define: Define) -> Cluster {
     let cluster = Cluster::start();
     cluster.create_topic("customers", 1);
     cluster.create_topic("products", 1);
-    add_customer(&cluster, "one", &["customers"], "a");
+    add_customer(&cluster, "one", define, "a");
+    cluster
+}
+
+fn delete_changelog(cluster: &Cluster) {
     let admin = cluster.admin();
     admin.delete_topics(&[CHANGELOG]).unwrap();
     wait_for("the deletion", || admin.has_had_records(CHANGELOG).ok(), |found| *found == Some(None));
+}
+
+/// Leaves `a` only in the local state, as after its tombstone or its record has expired.
+fn deployed_with_expired_changelog() -> Cluster {
+    let cluster = deployed(|builder| {
+        let policy = &[("cleanup.policy", "compact,delete"), ("retention.ms", "-1")];
+        table(builder, "customers", Materialized::named("customers").logging_enabled(policy));
+    });
+    let deleted = cluster.admin().delete_records(&[(TopicPartition::new(CHANGELOG, 0), 1)].into()).unwrap();
+    assert!(deleted.into_iter().all(|(_, result)| result.is_ok()));
     cluster
 }
 
 #[test]
 fn state_of_a_replaced_changelog_is_discarded() {
-    let cluster = cluster_without_changelog();
-    add_customer(&cluster, "two", &["customers"], "b");
-    assert_eq!(add_customer(&cluster, "one", &["customers"], "c"), ["b", "c"]);
+    let cluster = deployed(customers);
+    delete_changelog(&cluster);
+    add_customer(&cluster, "two", customers, "b");
+    assert_eq!(add_customer(&cluster, "one", customers, "c"), ["b", "c"]);
 }
 
 #[test]
-fn a_store_that_returns_to_its_task_is_discarded() {
-    let cluster = cluster_without_changelog();
-    // Without the saved id, the new changelog passes for one whose tombstone of `a` has expired.
-    std::fs::remove_file(cluster.state_dir("one").join("shop/changelog-ids")).unwrap();
-    add_customer(&cluster, "one", &["products", "customers"], "b");
-    assert_eq!(add_customer(&cluster, "one", &["customers"], "c"), ["b", "c"]);
+fn a_store_without_a_changelog_is_discarded_with_its_task() {
+    let with_unlogged: Define = |builder| {
+        customers(builder);
+        table(builder, "customers", Materialized::named("seen").logging_disabled());
+    };
+    let cluster = deployed(with_unlogged);
+    assert_eq!(keys_of(&start(&cluster, "one", with_unlogged), "seen"), ["a"]);
+    delete_changelog(&cluster);
+    assert_eq!(keys_of(&start(&cluster, "one", with_unlogged), "seen"), [""; 0]);
+}
+
+#[test]
+fn a_store_that_has_changed_elsewhere_is_restored_from_the_start() {
+    for elsewhere in [in_memory, renumbered] {
+        let cluster = deployed_with_expired_changelog();
+        add_customer(&cluster, "one", elsewhere, "b");
+        assert_eq!(add_customer(&cluster, "one", customers, "c"), ["b", "c"]);
+    }
+}
+
+#[test]
+fn a_store_that_returns_with_every_change_is_kept() {
+    let cluster = deployed_with_expired_changelog();
+    drop(start(&cluster, "one", renumbered));
+    assert_eq!(add_customer(&cluster, "one", customers, "c"), ["a", "c"]);
 }

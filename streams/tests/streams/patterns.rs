@@ -203,3 +203,19 @@ fn stateful_pattern_source_requires_a_fixed_partition_count() {
         "{failure}"
     );
 }
+
+#[test]
+fn aligned_tasks_do_not_wait_for_a_deleted_topic() {
+    let cluster = Cluster::start();
+    cluster.create_topic("visits-few", 2);
+    cluster.create_topic("visits-many", 4);
+    let builder = StreamsBuilder::new();
+    builder.stream_pattern("visits-.*", Consumed::with(string(), string())).for_each(|_, _| {});
+    let mut config = config(&cluster);
+    config.client_properties.insert("tidemill.task.alignment".to_owned(), "true".to_owned());
+    let application = cluster.start_application(&builder.build().unwrap(), &config);
+    cluster.admin().delete_topics(&["visits-many"]).unwrap();
+    wait_for("the rebalance", || committed(&cluster), |topics| topics.keys().eq(["visits-few"]));
+    produce(&cluster, "visits-few");
+    wait_for("the records", || application.metrics().processed_records, |count| *count == 5);
+}

@@ -321,7 +321,16 @@ fn assert_rejected(cases: &[(Define, Define, &str)]) {
 
 #[test]
 fn safe_changes_start_without_a_warning() {
-    let cases: [(Define, Define); 6] = [
+    let cases: [(Define, Define); 7] = [
+        (count, |builder| {
+            let counts = grouped(builder, "orders").count(Materialized::named("state"));
+            let items = builder
+                .stream("orders", Consumed::with(string(), string()))
+                .select_key(|_, item| item.clone());
+            items
+                .join_table(&counts, |_, count| *count, Joined::with(string(), string()).named("item"))
+                .for_each(|_, _| {});
+        }),
         (aggregate::<i64>, aggregate::<f64>),
         (count, |builder| {
             grouped(builder, "returns").count(Materialized::named("returned"));
@@ -431,14 +440,15 @@ fn a_rejected_change_can_be_accepted_once() {
 }
 
 #[test]
-fn the_record_of_version_1_is_read_and_written_unchanged() {
+fn the_record_of_version_1_is_read_without_its_optional_fields() {
     const STORED: &str = include_str!("../fixtures/topology-1.json");
     let deployments = Deployments::new();
     deployments.deploy("shop", count_by::<Total>);
-    let written = deployments.cluster.read_all(&topology_topic("shop")).remove(0).1.unwrap();
-    assert_eq!(String::from_utf8(written).unwrap(), STORED.trim_end());
-
     let cluster = &deployments.cluster;
+    cluster.produce_all([ProducerRecord::new(topology_topic("shop")).key("topology").value(STORED)]);
+    assert!(deployments.start("shop", count_by::<Renamed>, "fail").is_err());
+    assert_eq!(deployments.warnings("shop", count_by::<Total>), "");
+
     let read = || {
         DeployedApplication::read(
             &cluster.admin(),

@@ -17,10 +17,10 @@
 mod peers;
 mod stage;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use tidemill_client::{BlockingAdmin, BlockingConsumer, OffsetSpec, TopicPartition};
+use tidemill_client::{BlockingAdmin, BlockingConsumer, ErrorCode, OffsetSpec, TopicPartition};
 use tidemill_config::Settings;
 use tidemill_environment::Now;
 
@@ -54,6 +54,7 @@ type Tasks = BTreeMap<TaskId, Task>;
 pub(super) struct AlignmentPlan {
     stages: BTreeMap<usize, Stage>,
     drift: peers::Drift,
+    has_pattern: bool,
     /// Whether the user has chosen neither the alignment nor its drift, and so may not know of the drift.
     warns_of_drift: bool,
 }
@@ -73,10 +74,12 @@ impl AlignmentPlan {
             ahead_ms: settings.integer(DRIFT_KEY),
             step_ms: settings.integer("tidemill.task.alignment.step.ms"),
         };
+        let has_pattern = topology.nodes().iter().any(|node| node.role.pattern().is_some());
         let warns_of_drift = !is_chosen && !settings.is_set(DRIFT_KEY);
         Self {
             stages: stage::plan(topology, topics, &config.application_id, max_idle),
             drift,
+            has_pattern,
             warns_of_drift,
         }
     }
@@ -92,13 +95,15 @@ pub(super) struct Alignment {
     /// Whether a local task may have written to a repartition topic since then.
     has_written: bool,
     last_checkpoint: Duration,
+    /// Whether a source has a pattern, whose topics may be deleted.
+    has_pattern: bool,
     /// See [`AlignmentPlan::warns_of_drift`]; cleared by the warning.
     warns_of_drift: bool,
 }
 
 impl Alignment {
     pub(super) fn new(plan: AlignmentPlan, admin: BlockingAdmin) -> Self {
-        let AlignmentPlan { stages, drift, warns_of_drift } = plan;
+        let AlignmentPlan { stages, drift, has_pattern, warns_of_drift } = plan;
         Self {
             stages,
             peers: Peers::new(drift),
@@ -106,6 +111,7 @@ impl Alignment {
             ends: BTreeMap::new(),
             has_written: true,
             last_checkpoint: Duration::ZERO,
+            has_pattern,
             warns_of_drift,
         }
     }
@@ -152,8 +158,8 @@ impl Alignment {
         if self.warns_of_drift && stage.is_replaying && stage.remote(&inputs).next().is_some() {
             self.warns_of_drift = false;
             tidemill_config::warn(&format_args!(
-                "several threads replay a backlog, so a join or window can see the changes of a captured table up to \
-                 {DRIFT_KEY} late; for the exact order, replay on one thread, or set that key to 0, which is slow"
+                "a backlog is replayed while other tasks restore or run elsewhere, so a join or window can see the changes of a \
+                 captured table up to {DRIFT_KEY} late; for the exact order, set that key to 0, which is slow across threads"
             ));
         }
         Some(horizon)
@@ -199,6 +205,9 @@ impl Alignment {
         now: Now,
     ) -> Result<(), ThreadError> {
         self.last_checkpoint = now.monotonic;
+        if self.has_pattern {
+            self.remove_deleted_topics(tasks);
+        }
         for partition in self.peers.refresh(&self.remote(tasks), consumer)? {
             let readers = self.stages.values_mut().filter(|stage| stage.partitions.contains(&partition));
             readers.for_each(|stage| stage.note_arrival(&partition, now.monotonic));
@@ -222,6 +231,22 @@ impl Alignment {
             gated.into_iter().for_each(|number| self.settle(number, tasks, consumer));
         }
         Ok(())
+    }
+
+    /// Stops waiting for the partitions of deleted topics, which no peer will read. A failure waits for the next checkpoint.
+    fn remove_deleted_topics(&mut self, tasks: &Tasks) {
+        let remote = self.remote(tasks);
+        let topics = BTreeSet::from_iter(remote.iter().map(|partition| &*partition.topic));
+        if topics.is_empty() {
+            return;
+        }
+        for (topic, described) in self.admin.describe_topics(&Vec::from_iter(topics)).unwrap_or_default() {
+            if described.is_err_and(|error| error.code() == Some(ErrorCode::UnknownTopicOrPartition)) {
+                for stage in self.stages.values_mut() {
+                    stage.partitions.retain(|partition| *partition.topic != *topic);
+                }
+            }
+        }
     }
 
     /// Returns the frontiers to commit with the offsets of a task, by partition.

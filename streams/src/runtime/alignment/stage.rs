@@ -21,7 +21,9 @@ pub(super) struct Stage {
     /// Its source partitions on all instances.
     pub(super) partitions: BTreeSet<TopicPartition>,
     repartition_topics: BTreeSet<String>,
-    /// The stages whose output reaches it. Empty within a cycle, where waiting for them would deadlock.
+    /// The topics that its own cycle writes, as in a foreign-key join.
+    cyclic_topics: BTreeSet<String>,
+    /// The stages whose output reaches it, without those of its own cycle, because waiting for them would deadlock.
     pub(super) upstream: BTreeSet<usize>,
     /// `max.task.idle.ms`.
     max_idle: Duration,
@@ -78,12 +80,13 @@ pub(super) fn plan(
     max_idle: Duration,
 ) -> BTreeMap<usize, Stage> {
     let mut edges = BTreeSet::new();
+    let mut writers = Vec::new();
     for (writer, sub_topology) in topology.sub_topologies().iter().enumerate() {
         for node in &sub_topology.nodes {
             if let NodeRole::Sink { topic: Some(topic), .. } = &topology.nodes()[*node].role {
-                edges.extend(
-                    topics.readers.get(&topic.resolve(application_id)).map(|reader| (writer, *reader)),
-                );
+                let topic = topic.resolve(application_id);
+                edges.extend(topics.readers.get(&topic).map(|reader| (writer, *reader)));
+                writers.push((writer, topic));
             }
         }
     }
@@ -101,10 +104,11 @@ pub(super) fn plan(
     }
     let known: BTreeSet<usize> = stages.keys().copied().collect();
     for (number, stage) in &mut stages {
-        let upstream = ancestors(*number, &edges);
-        if !upstream.contains(number) {
-            stage.upstream = &upstream & &known;
-        }
+        let is_downstream = |other: usize| ancestors(other, &edges).contains(number);
+        stage.upstream = &ancestors(*number, &edges) & &known;
+        stage.upstream.retain(|ancestor| !is_downstream(*ancestor));
+        let cyclic = writers.iter().filter(|(writer, _)| is_downstream(*writer));
+        stage.cyclic_topics = cyclic.map(|(_, topic)| topic.clone()).collect();
         let sources = topics.readers.values().filter(|reader| *reader == number).count();
         // The tasks behind a single repartition topic keep its keys, so they write to different partitions.
         let keeps_keys = sources == 1
@@ -176,7 +180,10 @@ impl Stage {
             let reach_ms = input.queue.reach_ms(portion).unwrap_or(i64::MIN);
             if input.queue.len() > portion {
                 reach_ms
-            } else if self.is_gated() && self.is_repartition(input) {
+            } else if self.is_gated()
+                && self.is_repartition(input)
+                && !self.cyclic_topics.contains(&*input.partition.topic)
+            {
                 if *is_complete { reach_ms.max(self.settled_ms) } else { reach_ms }
             } else if input.lag == Some(0) && is_idle(&input.partition) {
                 CAUGHT_UP

@@ -27,7 +27,11 @@ pub(super) fn change_of(
     topology: &DeployedTopology,
 ) -> Option<Change> {
     let Some(new) = topology.state.iter().find(|new| new.shares_data_with(old)) else {
-        let difference = local_difference(old, topology).or_else(|| renamed_join(old, deployed, topology));
+        // The successor of an orphan was compared with it when it was deployed.
+        let has_successor = deployed.state.iter().any(|state| state.name == old.name && state != old);
+        let difference = local_difference(old, topology)
+            .filter(|_| !has_successor)
+            .or_else(|| renamed_join(old, deployed, topology));
         return Some(difference.map_or(Change::Orphaned, Change::Misread));
     };
     let difference = format_difference(old, new)
@@ -40,7 +44,7 @@ pub(super) fn change_of(
     if old.storage == StateStorage::LocalDisk && old.sub_topology != new.sub_topology {
         return Some(Change::Renumbered);
     }
-    if deployed.state.contains(old) && is_repartitioned(old, deployed) != is_repartitioned(new, topology) {
+    if old.is_repartitioned.is_some() && old.is_repartitioned != new.is_repartitioned {
         return Some(Change::Regrouped);
     }
     let dropped = dropped_fields(old.value.as_ref()?, new.value.as_ref()?);
@@ -91,11 +95,6 @@ fn join_difference(old: &DeployedState, new: &DeployedState) -> Option<String> {
             new.table_joins.join(", ")
         )
     })
-}
-
-fn is_repartitioned(state: &DeployedState, topology: &DeployedTopology) -> bool {
-    let mut topics = topology.state.iter().filter(|other| other.storage == StateStorage::Repartition);
-    topics.any(|topic| topic.sub_topology == state.sub_topology && topic.inputs.is_subset(&state.inputs))
 }
 
 fn format_difference(old: &DeployedState, new: &DeployedState) -> Option<String> {

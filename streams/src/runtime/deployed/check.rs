@@ -126,7 +126,7 @@ impl CheckedTopology {
                 }
                 continue;
             }
-            if change == Change::Orphaned && old.topic.is_some() {
+            if old.topic.is_some() && !self.topology.state.iter().any(|new| new.shares_data_with(old)) {
                 self.topology.orphaned.push(old.clone());
             }
             let message = explain(&change, old);
@@ -247,8 +247,8 @@ fn explain(change: &Change, old: &DeployedState) -> String {
              lag, or delete the topic"
         ),
         (Change::Orphaned, _, Some(topic)) => format!(
-            "the topology no longer reads the changelog of {title}. To keep that state, give the store its old name and \
-             logging; otherwise run: tidemill topic delete {topic}"
+            "the topology no longer reads the changelog of {title}. To keep that state, give the store its old name, or \
+             its logging with one start under {TOPOLOGY_CHECK_KEY}=warn; otherwise run: tidemill topic delete {topic}"
         ),
         (Change::Orphaned, _, None) => format!(
             "{title} was removed or has changed its storage, and has no changelog. To keep its state, undo that change"

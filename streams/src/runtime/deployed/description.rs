@@ -55,6 +55,9 @@ pub struct DeployedState {
     /// The types of the table joins that feed it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) table_joins: Vec<String>,
+    /// Whether a repartition topic feeds it; `None` in a record without this field.
+    #[serde(default)]
+    pub(super) is_repartitioned: Option<bool>,
 }
 
 /// Where the data of a store or repartition topic outlives a process.
@@ -163,6 +166,7 @@ impl Describer<'_> {
             inputs: self.topology.inputs_of(writers.iter().copied()),
             outputs: writers.iter().flat_map(|node| self.topology.outputs_of(*node)).collect(),
             table_joins: self.topology.table_joins_before(writers),
+            is_repartitioned: Some(self.topology.is_repartitioned_before(writers)),
             has_generated_name: self.topology.generated_names().iter().any(|generated| generated == name),
         }
     }

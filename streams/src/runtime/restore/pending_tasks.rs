@@ -8,9 +8,10 @@ use std::time::Duration;
 use super::progress::{RestoreProgress, RestoringStore};
 use super::restorer::{Accepted, Purpose, Restorer, state_error};
 use crate::runtime::errors::kinds::ThreadError;
+use crate::runtime::local_state::{is_on_disk, warn_of_wipe};
 use crate::runtime::task::state::{StateLocation, TaskState};
 use crate::runtime::thread::shared_context::SharedTaskContext;
-use crate::state::TaskDirectory;
+use crate::state::{StoreMark, TaskDirectory};
 use crate::task_id::TaskId;
 
 /// State that was unused for this long is restored from scratch if it lacks changes, because after a day
@@ -220,11 +221,11 @@ impl PendingTasks {
 
     fn open(&self, task: TaskId, directory: TaskDirectory) -> Result<TaskState, ThreadError> {
         let is_old = directory.is_old(MAX_UNUSED);
-        let state = self.open_as_it_is(task, directory)?;
+        let state = self.check_returning_stores(self.open_as_it_is(task, directory)?)?;
         if !is_old {
             return Ok(state);
         }
-        if self.restorer.lacks_changes(&state)? {
+        if !self.restorer.stores_behind(&state)?.is_empty() {
             return self.wipe(state);
         }
         // State that has every change stays, because a changelog may have expired or be disabled. Saving renews its age.
@@ -232,20 +233,32 @@ impl PendingTasks {
         Ok(state)
     }
 
+    /// Empties each store that has been absent and lacks changes, because its changelog may have lost tombstones since.
+    fn check_returning_stores(&self, state: TaskState) -> Result<TaskState, ThreadError> {
+        let task = state.task();
+        let specs = self.context.topology.stores();
+        let mut returning = self.context.topology.sub_topologies()[task.sub_topology].stores.clone();
+        returning.retain(|store| {
+            is_on_disk(&specs[*store]) && state.directory().has_mark(&specs[*store].name, StoreMark::Absent)
+        });
+        if returning.is_empty() {
+            return Ok(state);
+        }
+        let behind = self.restorer.stores_behind(&state)?;
+        let directory = state.into_directory().expect("a pending task has a directory");
+        for store in returning {
+            if behind.contains(&store) {
+                directory.mark(&specs[store].name, StoreMark::Outdated).map_err(state_error(task))?;
+            }
+            directory.unmark(&specs[store].name, StoreMark::Absent).map_err(state_error(task))?;
+        }
+        self.open_as_it_is(task, directory)
+    }
+
     /// Replaces the state of a task with empty stores.
     fn wipe(&self, state: TaskState) -> Result<TaskState, ThreadError> {
         let task = state.task();
-        let topology = &self.context.topology;
-        for store in &topology.sub_topologies()[task.sub_topology].stores {
-            let store = &topology.stores()[*store];
-            if store.persistent && !store.has_changelog() {
-                tidemill_config::warn(&format_args!(
-                    "application {}, task {task}: store {} starts empty, because it has no changelog and the local \
-                     state of its task is outdated",
-                    self.context.application_id, store.name
-                ));
-            }
-        }
+        warn_of_wipe(&self.context.topology, &self.context.application_id, task);
         let directory = state.into_directory().expect("a pending task has a directory");
         directory.wipe().map_err(state_error(task))?;
         self.open_as_it_is(task, directory)

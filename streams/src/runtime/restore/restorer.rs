@@ -158,11 +158,12 @@ impl Restorer {
         Ok(Accepted::Yes)
     }
 
-    /// Returns whether a store has restored or written a part of its changelog, but not the rest.
+    /// Returns the stores that have restored or written a part of their changelog, but not the rest.
     ///
     /// # Errors
     /// [`ThreadError::Changelog`] if the end of a changelog cannot be found.
-    pub(super) fn lacks_changes(&self, state: &TaskState) -> Result<bool, ThreadError> {
+    pub(super) fn stores_behind(&self, state: &TaskState) -> Result<Vec<usize>, ThreadError> {
+        let mut stores = Vec::new();
         for (store, position) in state.changelog_positions() {
             let (partition, is_source) = self.changelogs.of_store(store, state.task().partition);
             let range = self.changelogs.range(&partition, is_source).map_err(ThreadError::Changelog)?;
@@ -173,10 +174,10 @@ impl Restorer {
                 self.expiry.is_behind(position, range.end_offset)
             };
             if position >= 0 && is_behind {
-                return Ok(true);
+                stores.push(store);
             }
         }
-        Ok(false)
+        Ok(stores)
     }
 
     /// Assigns the unfinished changelogs to the consumer and seeks to `positions`.

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use crate::operator::TaskStores;
 use crate::state::{
     Changes, Emission, Expiry, MemoryBackend, PublishedStaleStores, PublishedState, PublishedStore,
-    StateBackend, StateError, StateMemory, StoreCheckpoint, StoreLayout, StoreSetup, StoreTimes,
+    StateBackend, StateError, StateMemory, StoreCheckpoint, StoreLayout, StoreMark, StoreSetup, StoreTimes,
     TaskDirectory, Views,
 };
 use crate::task_id::TaskId;
@@ -337,12 +337,11 @@ fn open_database(
 ) -> Result<crate::state::LazyDatabase, StateError> {
     let path = directory.database_path()?;
     let open = || {
-        // The age of the task says nothing about such a store, whose changelog may have lost tombstones since.
-        for layout in layouts.iter().filter(|layout| directory.is_outdated(&layout.name)) {
+        for layout in layouts.iter().filter(|layout| directory.has_mark(&layout.name, StoreMark::Outdated)) {
             if topology.stores()[layout.index].has_changelog() {
                 crate::state::RocksDbBackend::open(&path, layouts, memory)?.delete_store(layout.index)?;
             }
-            directory.unmark_outdated(&layout.name)?;
+            directory.unmark(&layout.name, StoreMark::Outdated)?;
         }
         let database = crate::state::LazyDatabase::open(path.clone(), layouts.to_vec(), memory)?;
         layouts.iter().try_for_each(|layout| database.checkpoint(layout.index).map(drop))?;
@@ -377,45 +376,9 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::runtime::local_state::open_directory;
     use crate::serde::string;
     use crate::state::StateDirectory;
-    use crate::{Consumed, Grouped, Materialized, StreamsBuilder, StreamsConfig};
-
-    #[test]
-    fn a_store_that_returns_from_memory_is_restored_from_the_start() {
-        let folder = tempfile::tempdir().unwrap();
-        let open = |first: Materialized<i64>| {
-            let builder = StreamsBuilder::new();
-            let words = builder.stream("words", Consumed::with(string(), string()));
-            words.group_by_key(Grouped::inherited()).count(first);
-            words.group_by_key(Grouped::inherited()).count(Materialized::named("second"));
-            let task = TaskId { sub_topology: 0, partition: 0 };
-            let config =
-                StreamsConfig { state_dir: folder.path().into(), ..StreamsConfig::new("counting", "") };
-            let directory = open_directory(&builder.build().unwrap(), &config, &[].into()).unwrap();
-            let memory = StateMemory::new(1024 * 1024);
-            let location = StateLocation::Disk { directory: directory.claim(task).unwrap(), memory: &memory };
-            TaskState::open(&builder.build().unwrap(), task, location).unwrap()
-        };
-        let restore = |state: &mut TaskState, store| {
-            let changes = Changes::of(store, [(b"ebb", Some(b"1"))]);
-            state.restore(store, &changes, 7, StoreTimes::default()).unwrap();
-            state.save_position().unwrap();
-        };
-        let mut state = open(Materialized::named("first"));
-        restore(&mut state, 0);
-        restore(&mut state, 1);
-        drop(state);
-        drop(open(Materialized::named("first").in_memory()));
-
-        let mut state = open(Materialized::named("first"));
-        assert_eq!(state.changelog_positions(), [(0, -1), (1, 7)]);
-        assert_eq!(state.backends[1].get(0, b"ebb").unwrap(), None);
-        restore(&mut state, 0);
-        drop(state);
-        assert_eq!(open(Materialized::named("first")).changelog_positions(), [(0, 7), (1, 7)]);
-    }
+    use crate::{Consumed, Grouped, Materialized, StreamsBuilder};
 
     #[test]
     fn saved_checkpoint_survives_a_crash() {
