@@ -129,7 +129,7 @@ impl<K: Data, V: Data> SharedKeyValueStore<K, V> {
     pub fn range(&self, min: &K, last: &K, limit: usize) -> Result<Vec<StoreEntry<K, V>>, QueryError> {
         if let Some(problem) = self.0.serdes.key.stored_format().and_then(|format| format.range_problem()) {
             let source = SerdeError::Invalid { type_name: "an ordered key", reason: problem.to_owned() };
-            return Err(self.0.serde_error()(source).into());
+            return Err(self.0.serde_error()(source));
         }
         let mut end = self.0.serialize(last)?;
         // The smallest byte string after the last key.

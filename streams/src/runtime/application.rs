@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::thread;
 use std::time::Duration;
 
@@ -16,12 +16,12 @@ use super::assignor::{Deployment, GroupView, StandbyRules};
 use super::config::StreamsConfig;
 use super::errors::kinds::{RunError, StartError, ThreadError};
 use super::errors::undecodable::Undecodable;
-use super::local_state::{changelog_ids, open_directory};
+use super::local_state::open_directory;
 use super::metrics::collector::MetricsCollector;
 use super::metrics::latencies::Latencies;
 use super::metrics::node_counts::TopicRecords;
 use super::restore::progress::{RestoreProgress, RestoringStore};
-use super::startup::{PreparedTopics, check_definition, open_globals, prepare_topics};
+use super::startup::{PreparedTopics, check_definition, open_globals, prepare_topics, record_topology};
 use super::status::{ApplicationState, Status};
 use super::task::global_tables::GlobalTables;
 use super::thread::global_thread::GlobalThread;
@@ -148,9 +148,7 @@ impl Application {
         let admin = config.admin().and_then(Admin::connect).map_err(StartError::Config)?;
         let PreparedTopics { sources, plan, purged_stores, backup_topic_ids, checked } =
             prepare_topics(topology, config, &admin.blocking(), &settings, guard.as_ref())?;
-        let changelog_ids = changelog_ids(topology, &config.application_id, &admin.blocking())
-            .map_err(StartError::admin("describe topics"))?;
-        let directory = open_directory(topology, config, &changelog_ids).map_err(StartError::State)?;
+        let directory = open_directory(topology, config, &admin.blocking())?;
         let memory = config.databases();
         let globals = open_globals(topology, config, &directory, &memory).map_err(StartError::State)?;
         let published = Arc::<PublishedState>::default();
@@ -204,11 +202,7 @@ impl Application {
             topology_warnings: Vec::new(),
         };
         application.start_global_thread(config, globals, &admin.blocking(), &sources)?;
-        if let Some(mut checked) = checked {
-            let is_recorded = checked.deploy(config, &admin.blocking(), &settings)?;
-            context.has_topology_topic.store(is_recorded, Ordering::Relaxed);
-            application.topology_warnings = checked.warnings;
-        }
+        application.topology_warnings = record_topology(checked, config, &admin.blocking(), &context)?;
         application.with_stream_threads(config.threads.max(1))
     }
 

@@ -9,16 +9,33 @@ use std::sync::Arc;
 use tidemill_client::{AdminError, BlockingAdmin};
 
 use super::config::StreamsConfig;
+use super::errors::kinds::StartError;
 use super::topics::offset_backup::topic_ids;
 use crate::state::{StateDirectory, StateError, StoreMark, TaskDirectory};
 use crate::task_id::TaskId;
 use crate::topology::{StoreSpec, Topology};
 
 /// The id of the topic that restores each store, by the store's name.
-pub(super) type ChangelogIds = BTreeMap<String, String>;
+type ChangelogIds = BTreeMap<String, String>;
+
+/// Fails if an existing store has another kind than in the topology.
+pub(super) fn open_directory(
+    topology: &Topology,
+    config: &StreamsConfig,
+    admin: &BlockingAdmin,
+) -> Result<Arc<StateDirectory>, StartError> {
+    let application_id = &config.application_id;
+    let ids = changelog_ids(topology, application_id, admin).map_err(StartError::admin("describe topics"))?;
+    let directory =
+        Arc::new(StateDirectory::open(&config.state_dir, application_id).map_err(StartError::State)?);
+    let kinds = task_stores(topology).map(|store| (&*store.name, store.kind_name()));
+    directory.check_stores(kinds).map_err(StartError::State)?;
+    mark_stores(&directory, topology, config, &ids).map_err(StartError::State)?;
+    Ok(directory)
+}
 
 /// Omits the stores whose topic has no known id.
-pub(super) fn changelog_ids(
+fn changelog_ids(
     topology: &Topology,
     application_id: &str,
     admin: &BlockingAdmin,
@@ -30,14 +47,12 @@ pub(super) fn changelog_ids(
     Ok(stores.into_iter().filter_map(|store| Some((store.name.to_string(), id_of(store)?))).collect())
 }
 
-/// Fails if an existing store has another kind than in the topology.
-pub(super) fn open_directory(
+fn mark_stores(
+    directory: &Arc<StateDirectory>,
     topology: &Topology,
     config: &StreamsConfig,
     changelog_ids: &ChangelogIds,
-) -> Result<Arc<StateDirectory>, StateError> {
-    let directory = Arc::new(StateDirectory::open(&config.state_dir, &config.application_id)?);
-    directory.check_stores(task_stores(topology).map(|store| (&*store.name, store.kind_name())))?;
+) -> Result<(), StateError> {
     let saved_ids = directory.changelog_ids()?;
     let is_replaced = |store: &String| {
         saved_ids.get(store).zip(changelog_ids.get(store)).is_some_and(|(saved, id)| saved != id)
@@ -78,7 +93,7 @@ pub(super) fn open_directory(
     if all_ids != saved_ids {
         directory.save_changelog_ids(&all_ids)?;
     }
-    Ok(directory)
+    Ok(())
 }
 
 fn task_stores(topology: &Topology) -> impl Iterator<Item = &StoreSpec> {

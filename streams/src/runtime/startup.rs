@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use tidemill_client::{BlockingAdmin, ConfigError};
 use tidemill_config::{Settings, warn};
@@ -12,6 +13,7 @@ use super::deployed::CheckedTopology;
 use super::errors::kinds::StartError;
 use super::errors::undecodable::Undecodable;
 use super::task::global_tables::GlobalTables;
+use super::thread::shared_context::SharedTaskContext;
 use super::topics::guard::TopicGuard;
 use super::topics::sources::SourceTopics;
 use super::topics::{internal, lost_offsets, offset_backup, purge, validation};
@@ -75,6 +77,20 @@ pub(super) fn open_globals(
     };
     let undecodable = Undecodable::from(&config.deserialization_exceptions);
     GlobalTables::new(topology, &config.application_id, undecodable, open).map(Arc::new)
+}
+
+/// Records a checked topology as the deployed one, and returns its warnings. Every step that can fail must come first.
+pub(super) fn record_topology(
+    checked: Option<CheckedTopology>,
+    config: &StreamsConfig,
+    admin: &BlockingAdmin,
+    context: &SharedTaskContext,
+) -> Result<Vec<String>, StartError> {
+    let Some(mut checked) = checked else { return Ok(Vec::new()) };
+    let settings = config.extra_settings().map_err(StartError::Config)?;
+    let is_recorded = checked.deploy(config, admin, &settings)?;
+    context.has_topology_topic.store(is_recorded, Ordering::Relaxed);
+    Ok(checked.warnings)
 }
 
 /// Makes the checks that need no cluster.

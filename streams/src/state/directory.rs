@@ -469,6 +469,22 @@ mod tests {
     }
 
     #[test]
+    fn the_optional_files_of_version_1_are_read() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("flights");
+        fs::create_dir_all(path.join("0_0")).unwrap();
+        fs::write(path.join("changelog-ids"), "counts 4L6g3nShT-eMCtK--X86sw\n").unwrap();
+        fs::write(path.join("0_0/absent-counts"), "").unwrap();
+        fs::write(path.join("0_0/outdated-delays"), "").unwrap();
+        let directory = Arc::new(StateDirectory::open(folder.path(), "flights").unwrap());
+        assert_eq!(directory.changelog_ids().unwrap()["counts"], "4L6g3nShT-eMCtK--X86sw");
+        let task = directory.claim(TaskId { sub_topology: 0, partition: 0 }).unwrap();
+        assert!(task.has_mark("counts", StoreMark::Absent));
+        assert!(task.has_mark("delays", StoreMark::Outdated));
+        assert!(!task.has_mark("counts", StoreMark::Outdated));
+    }
+
+    #[test]
     fn a_directory_of_another_format_is_left_alone() {
         let folder = tempfile::tempdir().unwrap();
         fs::create_dir_all(folder.path().join("flights")).unwrap();

@@ -17,6 +17,8 @@ use tidemill_testkit::{TIMEOUT, wait_for};
 
 use crate::cluster::Cluster;
 
+mod joins;
+
 const MINUTE: Duration = Duration::from_secs(60);
 
 type Define = fn(&StreamsBuilder);
@@ -244,63 +246,6 @@ fn a_start_that_fails_is_not_recorded() {
     };
     assert!(matches!(deployments.start("shop", with_global, "warn"), Err(StartError::State(_))));
     assert_eq!(deployments.warnings("shop", count), "");
-}
-
-fn tables(builder: &StreamsBuilder) -> [KTable<String, String>; 2] {
-    ["orders", "returns"]
-        .map(|topic| builder.table(topic, Consumed::with(string(), string()), Materialized::named(topic)))
-}
-
-fn join_result() -> Materialized<i64> {
-    Materialized::named("state").value_serde(i64())
-}
-
-fn left_join(builder: &StreamsBuilder) {
-    let [orders, returns] = tables(builder);
-    orders.left_join_materialized(&returns, |_, _| 1, join_result());
-}
-
-fn foreign_key_join(builder: &StreamsBuilder, name: &str) {
-    let [orders, returns] = tables(builder);
-    orders.named(name).join_by_foreign_key(&returns, |_, item| Some(item.clone()), |_, _| 1, join_result());
-}
-
-#[test]
-fn a_join_keeps_its_type_and_its_subscriptions() {
-    let outer_join: Define = |builder| {
-        let [orders, returns] = tables(builder);
-        orders.outer_join_materialized(&returns, |_, _| 1, join_result());
-    };
-    let left_by_item: Define = |builder| {
-        let [orders, returns] = tables(builder);
-        orders.named("by").left_join_by_foreign_key(
-            &returns,
-            |_, item| Some(item.clone()),
-            |_, _| 1,
-            join_result(),
-        );
-    };
-    let inner_by_item: Define = |builder| foreign_key_join(builder, "by");
-    assert_rejected(&[
-        (left_join, outer_join, "changed from left to outer"),
-        (inner_by_item, left_by_item, "changed from inner to left"),
-        (
-            inner_by_item,
-            |builder| foreign_key_join(builder, "item"),
-            "the empty store item-subscription-store",
-        ),
-    ]);
-}
-
-#[test]
-fn the_record_of_a_join_is_written_unchanged() {
-    let deployments = Deployments::new();
-    deployments.deploy("shop", left_join);
-    let written = deployments.cluster.read_all(&topology_topic("shop")).remove(0).1.unwrap();
-    assert_eq!(
-        String::from_utf8(written).unwrap(),
-        include_str!("../fixtures/topology-1-join.json").trim_end()
-    );
 }
 
 fn assert_rejected(cases: &[(Define, Define, &str)]) {

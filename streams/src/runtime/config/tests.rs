@@ -1,6 +1,6 @@
 //! Tests parsing of Kafka Streams properties and the derived client configurations.
 
-use tidemill_client::SendError;
+use tidemill_client::{AutoOffsetReset, IsolationLevel, SendError};
 
 use super::*;
 
