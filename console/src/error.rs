@@ -96,3 +96,22 @@ pub(crate) async fn blocking<T: Send + 'static>(
         .await
         .map_err(|error| ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, error))?
 }
+
+#[cfg(test)]
+mod tests {
+    use tidemill_client::ErrorCode;
+
+    use super::*;
+
+    #[test]
+    fn a_retriable_broker_error_is_not_a_bad_request() {
+        for (code, status) in [
+            (ErrorCode::LeaderNotAvailable, StatusCode::SERVICE_UNAVAILABLE),
+            (ErrorCode::UnknownTopicOrPartition, StatusCode::NOT_FOUND),
+            (ErrorCode::InvalidPartitions, StatusCode::BAD_REQUEST),
+        ] {
+            let error = AdminError::Refused { subject: "topic orders".to_owned(), code, message: None };
+            assert_eq!(ApiError::from(error).status, status, "{code:?}");
+        }
+    }
+}

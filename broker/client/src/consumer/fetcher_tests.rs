@@ -307,3 +307,13 @@ fn fetch_errors_are_retried_and_reported_as_in_java() {
         assert_eq!(effects.contains(&FetchEffect::RefreshMetadata), waits, "{code:?}");
     }
 }
+
+#[test]
+fn a_poll_that_only_skips_records_frees_room() {
+    let (mut fetcher, targets) = fetching();
+    // The batch ends before the position.
+    answered(&mut fetcher, targets, answer(ErrorCode::None, batch(0, 5)));
+    assert!(!fetcher.has_freed_room);
+    assert!(fetcher.take(500).unwrap().is_empty());
+    assert!(fetcher.has_freed_room);
+}
