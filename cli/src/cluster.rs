@@ -134,7 +134,10 @@ fn elect_unclean(admin: &BlockingAdmin, name: Option<&str>, is_confirmed: bool) 
         absent.remove(&broker.node_id);
     }
     for id in absent {
-        eprintln!("warning: broker {id} is not running, so records that only it has would be lost");
+        eprintln!(
+            "warning: broker {id} is not running, so records that only it has would be lost; if it has release 0.2, \
+             upgrade it before it returns"
+        );
     }
     let scope = name.map_or_else(|| "the cluster".to_owned(), |name| format!("topic {name}"));
     let count = output::counted(offline.len() as u64, "partition");

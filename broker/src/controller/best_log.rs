@@ -49,9 +49,16 @@ pub(super) enum Obstacle {
     CompleteLog { complete: i32, complete_end: i64, incomplete: i32, incomplete_end: i64 },
     #[error(
         "a replica has an accepted data loss, and broker {0} runs release 0.2, which does not report missing segments; \
-         upgrade that broker"
+         upgrade that broker; if it has opened the partition with accept-data-loss, first move the partition's directory \
+         out of its data directory, because the upgraded broker would take that log for a complete one"
     )]
     UnreportedLoss(i32),
+    /// The only obstacle that an election by the operator overrides.
+    #[error(
+        "broker {0} is not running or cannot open its log, and may have records that the other replicas have lost; start \
+         it, with accept-data-loss if it lacks segments too, or give up its log with `tidemill cluster elect-unclean`"
+    )]
+    AbsentReplica(i32),
 }
 
 impl Obstacle {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use super::offline_election::{LogEnds, UncleanElection};
+use super::offline_election::UncleanElection;
 use super::service::Controller;
 use super::{decisions, offline_election, voters};
 use crate::catalog::cluster::{Address, BrokerStatus};
@@ -63,7 +63,6 @@ async fn keep_partitions_online(controller: &Controller, fixed: &Properties) -> 
     join_all(checks).await.into_iter().collect::<Result<(), _>>()?;
     let elected = controller.write(|image| {
         let log_ends = controller.sessions.lock().log_ends(image);
-        note_obstacles(controller, image, &log_ends);
         Ok(offline_election::elect_longest_log(image, &log_ends, |change| {
             if allows_unclean(image, change.topic(), fixed) {
                 UncleanElection::Enabled
@@ -72,12 +71,13 @@ async fn keep_partitions_online(controller: &Controller, fixed: &Properties) -> 
             }
         }))
     });
-    elected.await.map(drop)
+    elected.await.map(|image| note_obstacles(controller, &image))
 }
 
 /// Stores the obstacles to elections, and logs the new ones.
-fn note_obstacles(controller: &Controller, image: &MetadataImage, log_ends: &LogEnds) {
-    let obstacles = offline_election::obstacles(image, log_ends);
+fn note_obstacles(controller: &Controller, image: &MetadataImage) {
+    let log_ends = controller.sessions.lock().log_ends(image);
+    let obstacles = offline_election::obstacles(image, &log_ends);
     let known = std::mem::replace(&mut controller.sessions.lock().obstacles, obstacles.clone());
     for (key, obstacle) in obstacles {
         if known.get(&key) != Some(&obstacle)

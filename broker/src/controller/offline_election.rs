@@ -20,9 +20,9 @@ pub(super) type LogEnds = BTreeMap<PartitionKey, ReplicaEnds>;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum UncleanElection {
     Forbidden,
-    /// By `unclean.leader.election.enable`, which gives up only the newest records of an absent replica.
+    /// By `unclean.leader.election.enable`. As in Kafka, any complete log can win, even an empty one.
     Enabled,
-    /// By the operator, who may also give up its whole log.
+    /// By the operator. An incomplete log can then win while a replica is absent.
     Requested,
 }
 
@@ -74,11 +74,15 @@ pub(super) fn elect_longest_log(
     log_ends.iter().filter_map(|(key, reported)| elect(*key, reported)).collect()
 }
 
-/// Returns the offline partitions that wait for the operator, even in an unclean election.
+/// Returns the offline partitions that wait for the operator because of an accepted loss.
 pub(super) fn obstacles(image: &MetadataImage, log_ends: &LogEnds) -> BTreeMap<PartitionKey, Obstacle> {
     let find = |key: PartitionKey, reported: &ReplicaEnds| {
         let state = image.partition(key.topic.0, key.index)?;
-        best_log::choose(state, &candidates(image, state, reported)?)?.obstacle
+        let logs = candidates(image, state, reported)?;
+        let best = best_log::choose(state, &logs)?;
+        let absent = state.replicas.iter().find(|replica| logs.iter().all(|log| log.replica != **replica));
+        let awaited = absent.filter(|_| !best.has_all_records);
+        best.obstacle.or(awaited.copied().map(Obstacle::AbsentReplica))
     };
     log_ends.iter().filter_map(|(key, reported)| Some((*key, find(*key, reported)?))).collect()
 }

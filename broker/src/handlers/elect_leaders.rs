@@ -101,11 +101,13 @@ async fn elect_unclean(broker: &BrokerState, partitions: &[(&str, i32)]) -> Vec<
             return Ok(());
         }
         let reason = match &obstacles {
-            Some(obstacles) => {
-                obstacles.get(&key).map_or("no running replica has an open log", String::as_str)
-            }
+            Some(obstacles) => obstacles.get(&key).map_or(
+                "no running replica has an open log, or a broker of release 0.2 cannot open its log; in that case, stop or \
+                 upgrade that broker",
+                String::as_str,
+            ),
             None => {
-                "no running replica has an open log, or one has an accepted data loss and the active controller runs release 0.2; in \
+                "no running replica has an open log, or one lacks segments and the active controller runs release 0.2; in \
                  that case, upgrade the controllers"
             }
         };

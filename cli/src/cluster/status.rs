@@ -123,7 +123,8 @@ fn partition_problems(topics: &[TopicMetadata]) -> Vec<String> {
     let mut problems = Vec::new();
     if !offline.is_empty() {
         problems.push(format!(
-            "{}; start their replicas, or if those are lost, run `tidemill cluster elect-unclean --all`",
+            "{}; start their replicas and read the active controller's log, or if the replicas are lost, run \
+             `tidemill cluster elect-unclean --all`",
             counted_names("offline partition", &offline)
         ));
     }

@@ -4,9 +4,9 @@ import json
 import re
 from pathlib import Path
 
-from system.cluster.clients import numbered
-from system.cluster.cluster_case import ClusterCase
+from system.cluster.clients import WAIT, numbered
 from system.cluster.nodes import BROKER, CONTROLLER
+from system.cluster.repair_case import RepairCase
 from system.support.checks import eventually, require, require_records
 from system.support.commands import output_of
 from system.support.files import write_properties
@@ -19,9 +19,10 @@ LEADER_ELECTION = "LeaderElectionCommand"
 CONSOLE_CONSUMER = "consumer.ConsoleConsumer"
 CONSUMER_GROUPS = "consumer.group.ConsumerGroupCommand"
 METADATA_QUORUM = "MetadataQuorumCommand"
+TRANSACTIONS = "TransactionsCommand"
 
 
-class KafkaToolsTest(ClusterCase):
+class KafkaToolsTest(RepairCase):
     def tool_command(self, name: str, *arguments: object) -> list[object]:
         bootstrap = ",".join(node.address for node in self.cluster.live_nodes if node.is_broker)
         return java(kafka_classpath(), f"org.apache.kafka.tools.{name}", "--bootstrap-server", bootstrap, *arguments)
@@ -142,3 +143,29 @@ class KafkaToolsTest(ClusterCase):
         voter = ["--controller-id=3", f"--controller-directory-id={directories[3]}"]
         self.tool(METADATA_QUORUM, "remove-controller", *voter)
         self.assertCountEqual(self.voter_directories(), [1, 2, 5])
+
+    def test_transaction_that_has_lost_its_marker_is_aborted(self) -> None:
+        node = self.define(3).start()[1]
+        self.write_segments(0, [1])
+        producer = self.clients.producer({"transactional.id": "writer"})
+        producer.init_transactions(WAIT)
+        producer.begin_transaction()
+        # The second segment has the second record and the marker.
+        for _ in range(2):
+            producer.produce("events", "x" * 600_000)
+            producer.flush(WAIT)
+        producer.commit_transaction(WAIT)
+        eventually(lambda: require(len(self.clients.values("events")) == 2, "the transaction is open"))
+        node.stop()
+        self.remove_segments(1, [1])
+        for snapshot in (node.data_directory / "events-0").glob("*.snapshot"):
+            snapshot.unlink()
+        node.start().wait_for_log("end it with `kafka-transactions.sh abort`")
+        self.cluster.wait_until_healthy()
+        later = self.clients.produce("events", ["later"])
+
+        partition = ["--topic", "events", "--partition", 0]
+        open_since_offset_0 = r"\s0\s*$"
+        self.assertRegex(self.tool(TRANSACTIONS, "describe-producers", *partition), re.compile(open_since_offset_0, re.M))
+        self.tool(TRANSACTIONS, "abort", *partition, "--start-offset", 0)
+        eventually(lambda: self.clients.require_values("events", later))

@@ -4,6 +4,7 @@ RELEASED_TIDEMILL names that release's binary. By default it is built from the r
 """
 
 import os
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -83,7 +84,7 @@ class RollingUpgradeTest(ClusterCase):
 
 
 class LossDuringUpgradeTest(RepairCase):
-    def lose_segments(self, released: int, losses: dict[int, list[int]]) -> list[str]:
+    def lose_segments(self, released: int, losses: dict[int, list[int]], *, is_accepted_by_all: bool = False) -> list[str]:
         """Restarts brokers 1 to 3 without some segments. Node 9 is the controller, and one node runs release 0.2."""
         cluster = self.define(0)
         cluster.add(9, "controller")
@@ -96,7 +97,7 @@ class LossDuringUpgradeTest(RepairCase):
         fenced_before = cluster[9].log().count("fencing a broker")
         for node_id, offsets in losses.items():
             cluster[node_id].kill()
-            self.remove_segments(node_id, offsets, accept=node_id != released)
+            self.remove_segments(node_id, offsets, accept=is_accepted_by_all or node_id != released)
         eventually(lambda: require(cluster[9].log().count("fencing a broker") >= fenced_before + 3, "a broker is active"))
         for node_id in losses:
             cluster[node_id].start()
@@ -119,4 +120,13 @@ class LossDuringUpgradeTest(RepairCase):
         self.wait_for_failure("broker 3 runs release 0.2", "cluster", "elect-unclean", "events", "--yes")
         self.remove_segments(3, [])
         self.upgrade(self.cluster[3])
+        self.require_recovered(values[:3] + values[4:])
+
+    def test_loss_that_a_released_broker_has_accepted_is_given_up(self) -> None:
+        values = self.lose_segments(3, {1: [3], 2: [3], 3: [1, 2]}, is_accepted_by_all=True)
+        self.wait_for_failure("first move the partition's directory", "cluster", "elect-unclean", "events", "--yes")
+        self.cluster[3].stop()
+        shutil.rmtree(self.cluster[3].data_directory / "events-0")
+        self.cluster[3].command = [TIDEMILL, "broker"]
+        self.cluster[3].start()
         self.require_recovered(values[:3] + values[4:])

@@ -27,6 +27,9 @@ class MissingSegmentsTest(RepairCase):
             node.wait_until_ready()
         return values
 
+    def wait_for_warning(self, reason: str) -> None:
+        eventually(lambda: require(any(reason in node.current_log() for node in self.cluster), "no controller has warned"))
+
     @pytest.mark.short
     def test_newest_segment_that_every_replica_has_lost(self) -> None:
         values = self.accept_losses({1: [4], 2: [4], 3: [4]})
@@ -47,6 +50,7 @@ class MissingSegmentsTest(RepairCase):
         cluster[1].launch()
         cluster[2].start()
         self.wait_for_status("1 offline partition")
+        self.wait_for_warning("broker 3 is not running or cannot open its log")
         cluster.start()
         self.require_recovered(values[1:])
 
@@ -64,7 +68,7 @@ class MissingSegmentsTest(RepairCase):
         for node in cluster:
             node.launch()
         reason = "the complete log on broker 3 may have records that broker 1 has lost"
-        eventually(lambda: require(any(reason in node.current_log() for node in cluster), "no controller has warned"))
+        self.wait_for_warning(reason)
         self.wait_for_failure(reason, "cluster", "elect-unclean", "events", "--yes")
         return values
 

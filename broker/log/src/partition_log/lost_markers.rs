@@ -22,8 +22,9 @@ impl PartitionLog {
                     for (producer_id, first_offset) in transactions {
                         tracing::warn!(%directory,
                             "the transaction of producer {producer_id} that begins at offset {first_offset} may have lost its \
-                             marker, so read_committed consumers may get its records although it was aborted, or wait for it; \
-                             to rule out both, delete the records before offset {}", lost.end);
+                             marker; to keep read_committed consumers from getting its records although it was aborted, delete \
+                             the records before offset {}; if they wait for it, now or after a change of leader, end it with \
+                             `kafka-transactions.sh abort`", lost.end);
                     }
                 }
                 Err(error) => {
