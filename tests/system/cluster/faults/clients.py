@@ -72,13 +72,16 @@ def new_consumer(bootstrap: str, group: str, settings: dict[str, object]) -> Con
     return Consumer({**common_settings(bootstrap, group), **defaults, **settings})
 
 
-def poll(consumer: Consumer, timeout: float) -> Message | None:
-    message = consumer.poll(timeout)
+def poll(consumer: Consumer, rejoin: Callable[[], None]) -> Message | None:
+    message = consumer.poll(0)
     if message is None or not message.error():
         return message
     if message.error().fatal():
         raise KafkaException(message.error())
     log.warning("poll: %s", message.error())
+    # librdkafka does not repeat an OffsetFetch after NOT_COORDINATOR, with any broker, and its partitions never start.
+    if message.error().str().startswith("Failed to fetch committed offsets"):
+        rejoin()
     return None
 
 
@@ -236,7 +239,7 @@ class Copier:
         self._rejoin()
 
     def step(self) -> None:
-        while message := poll(self._consumer, 0):
+        while message := poll(self._consumer, self._rejoin):
             self._batch.append(to_record(message))
         batch = self._batch
         self._batch = []
@@ -273,10 +276,10 @@ class Reader:
         self._history = history
         self._assignment_reads: list[Record] = []
         self._consumer = new_consumer(bootstrap, READERS_GROUP, {"auto.commit.interval.ms": 500})
-        self._consumer.subscribe(list(TOPICS), on_assign=self._on_assign)
+        self._rejoin()
 
     def step(self) -> None:
-        while message := poll(self._consumer, 0):
+        while message := poll(self._consumer, self._rejoin):
             record = to_record(message)
             self._assignment_reads.append(record)
             key = (record.topic, record.partition, record.writer)
@@ -284,6 +287,9 @@ class Reader:
 
     def close(self) -> None:
         self._consumer.close()
+
+    def _rejoin(self) -> None:
+        self._consumer.subscribe(list(TOPICS), on_assign=self._on_assign)
 
     def _on_assign(self, _consumer: Consumer, _partitions: list[TopicPartition]) -> None:
         self._assignment_reads = []
