@@ -29,6 +29,9 @@ const KAFKA_SETTINGS: [&str; 4] = [
     "log.initial.task.delay.ms=3600000",
 ];
 
+/// Keeps the embedded broker from deleting those records in a test that a busy machine stretches beyond five minutes.
+const RETENTION_CHECK_INTERVAL_MS: &str = "86400000";
+
 /// Converts pairs of keys and values to owned properties.
 pub fn properties(pairs: &[(&str, &str)]) -> Properties {
     pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
@@ -105,6 +108,7 @@ impl TestBroker {
     /// Returns the configuration of the embedded broker.
     pub fn config(&self) -> BrokerConfig {
         let mut fixed = BrokerConfig::for_tests(&self.data_dir()).fixed;
+        fixed.insert("log.retention.check.interval.ms".to_owned(), RETENTION_CHECK_INTERVAL_MS.to_owned());
         fixed.extend(self.overrides.clone());
         BrokerConfig::from_properties(fixed).expect("the test's broker properties are valid")
     }
