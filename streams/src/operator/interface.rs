@@ -26,6 +26,8 @@ use crate::task_id::TaskId;
 pub(crate) struct TaskTime {
     /// The greatest timestamp of the records processed so far, milliseconds; -1 before the first.
     pub(crate) stream_ms: i64,
+    /// The number of the current run, or of the next one between two runs.
+    pub(crate) run: u64,
     /// The wall-clock time, in milliseconds since the Unix epoch.
     pub(crate) wall_ms: i64,
     /// Whether the task had no unprocessed input when the wall-clock punctuations last fired.
@@ -78,6 +80,7 @@ pub(crate) struct Forwarded {
 pub(crate) struct InputPosition {
     pub(crate) topic: Option<Arc<str>>,
     pub(crate) stream_ms: i64,
+    pub(crate) run: u64,
 }
 
 impl OperatorContext<'_> {
@@ -119,7 +122,11 @@ impl OperatorContext<'_> {
 
     /// Returns the position of the record with this offset, for [`forward_delayed`](Self::forward_delayed).
     pub(crate) fn position_of(&self, offset: i64) -> InputPosition {
-        InputPosition { topic: self.topic.cloned(), stream_ms: self.stream_time_at(offset) }
+        InputPosition {
+            topic: self.topic.cloned(),
+            stream_ms: self.stream_time_at(offset),
+            run: self.time.run,
+        }
     }
 
     /// Forwards a record to every child, as if the task were still at `position`.
@@ -186,7 +193,7 @@ impl OperatorContext<'_> {
 
     /// Schedules a punctuation for this node.
     pub(crate) fn schedule(&mut self, interval: Duration, kind: PunctuationType) -> PunctuationId {
-        self.punctuations.schedule(self.node, interval, kind, self.time.wall_ms)
+        self.punctuations.schedule(self.node, interval, kind, self.time)
     }
 
     /// Cancels a punctuation.

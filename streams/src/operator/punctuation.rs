@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use super::interface::TaskTime;
 use crate::windows::saturating_ms;
 
 /// The notion of time that drives a punctuation.
@@ -28,32 +29,35 @@ pub(crate) struct Punctuations {
     next_id: u64,
 }
 
-#[derive(Debug)]
-struct Schedule {
-    id: PunctuationId,
-    node: usize,
+/// The next call of a punctuation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Schedule {
+    pub(crate) id: PunctuationId,
+    pub(crate) node: usize,
     kind: PunctuationType,
     interval_ms: i64,
-    due_ms: i64,
+    pub(crate) due_ms: i64,
+    /// The run in which it was scheduled.
+    pub(crate) first_run: u64,
 }
 
 impl Punctuations {
-    /// Schedules a call of `node` every `interval` of `kind`; `wall_ms` is the current time.
+    /// Schedules a call of `node` every `interval` of `kind`.
     pub(super) fn schedule(
         &mut self,
         node: usize,
         interval: Duration,
         kind: PunctuationType,
-        wall_ms: i64,
+        now: TaskTime,
     ) -> PunctuationId {
         let id = PunctuationId(self.next_id);
         self.next_id += 1;
         let interval_ms = saturating_ms(interval).max(1);
         let due_ms = match kind {
             PunctuationType::StreamTime => 0,
-            PunctuationType::WallClockTime => wall_ms.saturating_add(interval_ms),
+            PunctuationType::WallClockTime => now.wall_ms.saturating_add(interval_ms),
         };
-        self.schedules.push(Schedule { id, node, kind, interval_ms, due_ms });
+        self.schedules.push(Schedule { id, node, kind, interval_ms, due_ms, first_run: now.run });
         id
     }
 
@@ -62,27 +66,28 @@ impl Punctuations {
         self.schedules.retain(|schedule| schedule.id != id);
     }
 
-    pub(crate) fn is_scheduled(&self, id: PunctuationId) -> bool {
-        self.schedules.iter().any(|schedule| schedule.id == id)
+    /// Returns the punctuations of `kind`, the one that has waited longest for a call first.
+    pub(crate) fn of_kind(&self, kind: PunctuationType) -> impl Iterator<Item = Schedule> {
+        self.schedules.iter().copied().filter(move |schedule| schedule.kind == kind)
     }
 
     /// Returns when the next punctuation of `kind` is due, in milliseconds.
     pub(crate) fn next_due_ms(&self, kind: PunctuationType) -> Option<i64> {
-        self.schedules.iter().filter(|schedule| schedule.kind == kind).map(|schedule| schedule.due_ms).min()
+        self.of_kind(kind).map(|schedule| schedule.due_ms).min()
     }
 
-    /// Returns the most overdue punctuation at `now_ms` with its node, and schedules its next call.
-    pub(crate) fn take_due(&mut self, kind: PunctuationType, now_ms: i64) -> Option<(usize, PunctuationId)> {
-        let schedules = self.schedules.iter().enumerate();
-        let due = schedules.filter(|(_, schedule)| schedule.kind == kind && schedule.due_ms <= now_ms);
-        let (position, _) = due.min_by_key(|(_, schedule)| schedule.due_ms)?;
+    /// Returns the most overdue punctuation at `now_ms`.
+    pub(crate) fn most_overdue(&self, kind: PunctuationType, now_ms: i64) -> Option<Schedule> {
+        self.of_kind(kind).filter(|schedule| schedule.due_ms <= now_ms).min_by_key(|schedule| schedule.due_ms)
+    }
+
+    /// Schedules the call that follows one at `now_ms`.
+    pub(crate) fn advance(&mut self, mut schedule: Schedule, now_ms: i64) {
         // Of two that are due at the same time, the one that was scheduled first fires first.
-        let mut schedule = self.schedules.remove(position);
+        self.cancel(schedule.id);
         let passed = (now_ms - schedule.due_ms) / schedule.interval_ms;
         schedule.due_ms = schedule.due_ms.saturating_add((passed + 1).saturating_mul(schedule.interval_ms));
-        let called = (schedule.node, schedule.id);
         self.schedules.push(schedule);
-        Some(called)
     }
 }
 
@@ -91,11 +96,20 @@ mod tests {
     use super::*;
 
     const TEN: Duration = Duration::from_millis(10);
+    const START: TaskTime = TaskTime { stream_ms: -1, run: 0, wall_ms: 1_000, is_caught_up: true };
+
+    impl Punctuations {
+        fn take_due(&mut self, kind: PunctuationType, now_ms: i64) -> Option<(usize, PunctuationId)> {
+            let due = self.most_overdue(kind, now_ms)?;
+            self.advance(due, now_ms);
+            Some((due.node, due.id))
+        }
+    }
 
     #[test]
     fn stream_time_begins_at_zero_and_missed_intervals_are_one_call() {
         let mut punctuations = Punctuations::default();
-        let id = punctuations.schedule(3, TEN, PunctuationType::StreamTime, 1_000);
+        let id = punctuations.schedule(3, TEN, PunctuationType::StreamTime, START);
         let mut due = |now_ms| punctuations.take_due(PunctuationType::StreamTime, now_ms);
         assert_eq!(due(5), Some((3, id)));
         assert_eq!(due(9), None);
@@ -107,7 +121,7 @@ mod tests {
     #[test]
     fn wall_clock_time_begins_now_and_a_cancelled_one_ends() {
         let mut punctuations = Punctuations::default();
-        let id = punctuations.schedule(3, TEN, PunctuationType::WallClockTime, 1_000);
+        let id = punctuations.schedule(3, TEN, PunctuationType::WallClockTime, START);
         assert_eq!(punctuations.take_due(PunctuationType::WallClockTime, 1_009), None);
         assert_eq!(punctuations.take_due(PunctuationType::StreamTime, 2_000), None);
         assert_eq!(punctuations.take_due(PunctuationType::WallClockTime, 1_010), Some((3, id)));

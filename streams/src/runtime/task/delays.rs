@@ -41,10 +41,14 @@ impl Delay {
         delaying.iter().map(plan_one).collect()
     }
 
+    pub(super) fn reaches(&self, node: usize) -> bool {
+        self.downstream.contains(&node)
+    }
+
     /// Returns whether its records must be released before `node` is called. `releasing` is the delaying node that the
     /// current record has last come from.
     pub(super) fn precedes(&self, node: usize, releasing: Option<usize>) -> bool {
-        let is_record_older = releasing.is_some_and(|releasing| self.downstream.contains(&releasing));
+        let is_record_older = releasing.is_some_and(|releasing| self.reaches(releasing));
         self.dependent.contains(&node) && !is_record_older
     }
 }

@@ -2,22 +2,26 @@
 //!
 //! A node normally processes a whole run in one call. If a record can reach the same store or topic by two
 //! paths below the node, the run is split into single records, so that the result equals record-at-a-time
-//! processing. `failed_records` can force single records at every node.
+//! processing. `failed_records` can force single records at every node, and `delayed` releases delayed records.
 
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::thread;
 
+mod delayed;
+
+use delayed::RunEnds;
+
 use super::delays::Delay;
 use crate::operator::TaskStores;
 use crate::operator::drop_log::DropLog;
 use crate::operator::error::message_of;
 use crate::operator::failed_records::FailedRecords;
-use crate::operator::interface::{Forwarded, InputPosition, OperatorContext, RunProcessor, TaskTime};
+use crate::operator::interface::{Forwarded, OperatorContext, RunProcessor, TaskTime};
 use crate::operator::output::OutgoingRecord;
 use crate::operator::partition_queue::TakenRun;
-use crate::operator::punctuation::{PunctuationType, Punctuations};
+use crate::operator::punctuation::{PunctuationType, Punctuations, Schedule};
 use crate::operator::run::ErasedRun;
 use crate::operator::stream_time::Progress;
 use crate::operator::task_metrics::TaskMetrics;
@@ -50,6 +54,7 @@ pub(super) struct Nodes {
     delays: Vec<Delay>,
     /// See [`Delay::precedes`].
     releasing: Option<usize>,
+    run_ends: RunEnds,
 }
 
 impl Nodes {
@@ -73,6 +78,7 @@ impl Nodes {
             id,
             delays: Delay::plan(topology, part, &delaying),
             releasing: None,
+            run_ends: RunEnds::default(),
             processors,
             stores,
             output: Vec::new(),
@@ -82,7 +88,7 @@ impl Nodes {
             failed_records: FailedRecords::default(),
             punctuations: Punctuations::default(),
             commit_requested: false,
-            time: TaskTime { stream_ms: -1, wall_ms: 0, is_caught_up: true },
+            time: TaskTime { stream_ms: -1, run: 0, wall_ms: 0, is_caught_up: true },
             progress: Progress::since(-1),
             current_node: 0,
             topic: None,
@@ -156,33 +162,6 @@ impl Nodes {
         self.guarded(|nodes| nodes.each(|processor, context| processor.flush(context)))
     }
 
-    /// Returns whether any node delays records.
-    pub(super) fn has_delays(&self) -> bool {
-        !self.delays.is_empty()
-    }
-
-    /// Waits for all delayed records, and passes them on.
-    ///
-    /// # Errors
-    /// [`TaskError`] if a node fails or panics.
-    pub(super) fn release_all(&mut self) -> Result<(), TaskError> {
-        self.guarded(|nodes| nodes.release(|_| true))
-    }
-
-    fn release_before(&mut self, node: usize) -> Result<(), TaskError> {
-        let releasing = self.releasing;
-        self.release(|delay| delay.precedes(node, releasing))
-    }
-
-    fn release(&mut self, is_due: impl Fn(&Delay) -> bool) -> Result<(), TaskError> {
-        for index in 0..self.delays.len() {
-            if is_due(&self.delays[index]) {
-                self.call((self.delays[index].node, false), |processor, context| processor.flush(context))?;
-            }
-        }
-        Ok(())
-    }
-
     /// Fires the due punctuations of `kind`, and returns whether there were any.
     ///
     /// # Errors
@@ -195,23 +174,28 @@ impl Nodes {
             PunctuationType::WallClockTime => self.time.wall_ms,
         };
         let mut any = false;
-        while let Some((node, id)) = self.punctuations.take_due(kind, now_ms) {
+        while let Some(due) = self.punctuations.most_overdue(kind, now_ms) {
             any = true;
-            self.metrics.punctuations += 1;
             self.guarded(|nodes| {
-                // A delaying node only polls for its results.
-                if nodes.delays.iter().all(|delay| delay.node != node) {
-                    nodes.release_before(node)?;
+                nodes.release_before_punctuation(due.node)?;
+                // A released record may have cancelled it, or scheduled one that comes first.
+                if nodes.punctuations.most_overdue(kind, now_ms) == Some(due) {
+                    nodes.fire(due, now_ms)?;
                 }
-                // A released record may have cancelled it.
-                if nodes.has_delays() && !nodes.punctuations.is_scheduled(id) {
-                    return Ok(());
-                }
-                let is_isolated = nodes.failed_records.is_one_by_one();
-                nodes.call((node, is_isolated), |processor, context| processor.punctuate(id, now_ms, context))
+                Ok(())
             })?;
         }
+        if any && self.has_missed_punctuations() {
+            self.release_all()?;
+        }
         Ok(any)
+    }
+
+    fn fire(&mut self, due: Schedule, now_ms: i64) -> Result<(), TaskError> {
+        self.punctuations.advance(due, now_ms);
+        self.metrics.punctuations += 1;
+        let is_isolated = self.failed_records.is_one_by_one();
+        self.call((due.node, is_isolated), |processor, context| processor.punctuate(due.id, now_ms, context))
     }
 
     /// Calls [`Operator::close`](crate::operator::interface::Operator::close) of every node, logging any
@@ -303,38 +287,6 @@ impl Nodes {
         Ok(())
     }
 
-    /// Forwards a record with the topic and the stream time of its arrival.
-    fn forward_delayed(
-        &mut self,
-        node: usize,
-        run: ErasedRun,
-        position: InputPosition,
-    ) -> Result<(), TaskError> {
-        let progress = std::mem::replace(&mut self.progress, Progress::since(position.stream_ms));
-        let current = self.move_to(position);
-        let releasing = self.releasing.replace(node);
-        let source = self.failed_records.source();
-        self.failed_records.forget_source();
-
-        self.forward(node, run)?;
-
-        self.failed_records.forget_source();
-        self.failed_records.note_source(source);
-        self.releasing = releasing;
-        self.move_to(current);
-        self.progress = progress;
-        Ok(())
-    }
-
-    /// Returns the previous position.
-    fn move_to(&mut self, position: InputPosition) -> InputPosition {
-        self.drops.topic.clone_from(&position.topic);
-        InputPosition {
-            topic: std::mem::replace(&mut self.topic, position.topic),
-            stream_ms: std::mem::replace(&mut self.time.stream_ms, position.stream_ms),
-        }
-    }
-
     fn forward(&mut self, node: usize, run: ErasedRun) -> Result<(), TaskError> {
         if run.len() > 1 && self.sub_topology().one_by_one.contains(&node) {
             return run.split().into_iter().try_for_each(|record| self.forward(node, record));
@@ -367,11 +319,16 @@ impl Nodes {
         TaskError::Panicked { task: self.id, node, message: message_of(panic) }
     }
 
-    /// Records the end of a run; see [`FailedRecords`].
-    pub(super) fn end_run(&mut self, length: usize) {
+    /// Ends a run of `length` records, and fires the stream-time punctuations that are due.
+    ///
+    /// # Errors
+    /// [`TaskError`] if a node fails or panics.
+    pub(super) fn end_run(&mut self, length: usize) -> Result<(), TaskError> {
         if self.failed_records.is_one_by_one() {
             self.commit_requested |= self.failed_records.note_processed(length);
         }
+        self.punctuate(PunctuationType::StreamTime)?;
+        if self.has_delays() { self.note_run_end() } else { Ok(()) }
     }
 
     /// See [`FailedRecords::report`].

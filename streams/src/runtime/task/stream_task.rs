@@ -272,8 +272,7 @@ impl Task {
         self.nodes.metrics.processed_records += length as u64;
         self.needs_commit = true;
         self.nodes.process(source.node, &source.topic, taken)?;
-        self.nodes.end_run(length);
-        self.nodes.punctuate(PunctuationType::StreamTime)?;
+        self.nodes.end_run(length)?;
         self.nodes.report_failed_records();
         if self.has_delays() {
             self.unreleased_records += length;
