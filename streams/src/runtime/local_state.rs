@@ -28,10 +28,26 @@ pub(super) fn open_directory(
     let ids = changelog_ids(topology, application_id, admin).map_err(StartError::admin("describe topics"))?;
     let directory =
         Arc::new(StateDirectory::open(&config.state_dir, application_id).map_err(StartError::State)?);
-    let kinds = task_stores(topology).map(|store| (&*store.name, store.kind_name()));
-    directory.check_stores(kinds).map_err(StartError::State)?;
-    mark_stores(&directory, topology, config, &ids).map_err(StartError::State)?;
+    check_state(&directory, topology, config, ids).map_err(StartError::State)?;
     Ok(directory)
+}
+
+fn check_state(
+    directory: &Arc<StateDirectory>,
+    topology: &Topology,
+    config: &StreamsConfig,
+    ids: ChangelogIds,
+) -> Result<(), StateError> {
+    let saved_ids = directory.changelog_ids()?;
+    let is_replaced =
+        |store: &str| saved_ids.get(store).zip(ids.get(store)).is_some_and(|(saved, id)| saved != id);
+    let kinds = task_stores(topology).map(|store| (&*store.name, store.kind_name()));
+    directory.check_stores(kinds, is_replaced)?;
+    mark_stores(directory, topology, config, is_replaced)?;
+    // The new ids are saved last, so that an interrupted start marks the stores again.
+    let mut all_ids = saved_ids.clone();
+    all_ids.extend(ids);
+    if all_ids == saved_ids { Ok(()) } else { directory.save_changelog_ids(&all_ids) }
 }
 
 /// Omits the stores whose topic has no known id.
@@ -51,12 +67,8 @@ fn mark_stores(
     directory: &Arc<StateDirectory>,
     topology: &Topology,
     config: &StreamsConfig,
-    changelog_ids: &ChangelogIds,
+    is_replaced: impl Fn(&str) -> bool,
 ) -> Result<(), StateError> {
-    let saved_ids = directory.changelog_ids()?;
-    let is_replaced = |store: &String| {
-        saved_ids.get(store).zip(changelog_ids.get(store)).is_some_and(|(saved, id)| saved != id)
-    };
     let mut replaced = BTreeSet::new();
     for task in directory.tasks_with_state()? {
         let task_directory = directory.claim(task).expect("no thread has started");
@@ -84,14 +96,6 @@ fn mark_stores(
              application was reset or migrated, the result may be wrong",
             config.application_id
         ));
-    }
-    // The new ids are saved last, so that an interrupted start marks the stores again.
-    let mut all_ids = saved_ids.clone();
-    all_ids
-        .retain(|name, _| !task_stores(topology).any(|store| store.has_changelog() && *store.name == **name));
-    all_ids.extend(changelog_ids.clone());
-    if all_ids != saved_ids {
-        directory.save_changelog_ids(&all_ids)?;
     }
     Ok(())
 }

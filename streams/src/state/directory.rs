@@ -17,7 +17,6 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::hash::{BuildHasher, RandomState};
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,6 +24,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use super::StateError;
+use super::files::{failed, read_if_present, remove_file, remove_folder, write_atomically, write_durably};
 use crate::task_id::TaskId;
 
 const FORMAT_NAME: &str = "tidemill-streams-state";
@@ -122,13 +122,14 @@ impl StateDirectory {
         self.positions.lock().clone()
     }
 
-    /// Checks that each store has the same kind as its existing state, and records new stores.
+    /// Checks that each store has the same kind as its existing state, unless that `is_discarded`, and records new stores.
     ///
     /// # Errors
     /// [`StateError::ChangedStore`] for the first store whose kind changed, since its rows would be misread.
     pub(crate) fn check_stores<'a>(
         &self,
         stores: impl IntoIterator<Item = (&'a str, &'static str)>,
+        is_discarded: impl Fn(&str) -> bool,
     ) -> Result<(), StateError> {
         let path = self.path.join("stores");
         let written = read_if_present(&path)?.unwrap_or_default();
@@ -138,7 +139,9 @@ impl StateDirectory {
         for (store, wanted) in stores {
             unused.remove(store);
             let found = kinds.insert(store, wanted).unwrap_or(wanted);
-            if found != wanted {
+            // A source topic is no new changelog: it need not have the rows of the store.
+            let is_topic_backed = [found, wanted].iter().any(|kind| kind.starts_with("topic-backed"));
+            if found != wanted && (is_topic_backed || !is_discarded(store)) {
                 let difference =
                     format!("{store} (a {found} store on disk, a {wanted} store in the topology)");
                 return Err(StateError::ChangedStore { path: self.path.clone(), difference });
@@ -152,7 +155,7 @@ impl StateDirectory {
             ));
         }
         let lines: String = kinds.iter().map(|(store, kind)| format!("{store} {kind}\n")).collect();
-        if lines == written { Ok(()) } else { write_atomically(&path, &lines) }
+        if lines == written { Ok(()) } else { write_durably(&path, &lines) }
     }
 
     /// Returns the id of the topic that each store's checkpoints refer to, by store. Release 0.2 has saved none.
@@ -164,7 +167,7 @@ impl StateDirectory {
 
     pub(crate) fn save_changelog_ids(&self, ids: &BTreeMap<String, String>) -> Result<(), StateError> {
         let lines: String = ids.iter().map(|(store, id)| format!("{store} {id}\n")).collect();
-        write_atomically(&self.path.join(CHANGELOG_IDS), &lines)
+        write_durably(&self.path.join(CHANGELOG_IDS), &lines)
     }
 
     /// Locks the directory of `task`; `None` while another thread holds it.
@@ -266,7 +269,7 @@ impl TaskDirectory {
     /// Saves the timestamp of the record after a gap in the changelog of a store, for a restore that is interrupted.
     pub(crate) fn save_gap(&self, store: usize, next_ms: i64) -> Result<(), StateError> {
         self.database_path()?;
-        write_atomically(&self.gap_path(store), &format!("{next_ms}\n"))
+        write_durably(&self.gap_path(store), &format!("{next_ms}\n"))
     }
 
     pub(crate) fn remove_gap(&self, store: usize) -> Result<(), StateError> {
@@ -278,8 +281,7 @@ impl TaskDirectory {
     }
 
     pub(crate) fn mark(&self, store: &str, mark: StoreMark) -> Result<(), StateError> {
-        let path = self.mark_path(store, mark);
-        fs::write(&path, "").map_err(failed("write", &path))
+        if self.has_mark(store, mark) { Ok(()) } else { write_durably(&self.mark_path(store, mark), "") }
     }
 
     pub(crate) fn has_mark(&self, store: &str, mark: StoreMark) -> bool {
@@ -302,20 +304,6 @@ impl TaskDirectory {
     pub(crate) fn wipe(&self) -> Result<(), StateError> {
         self.directory.positions.lock().remove(&self.task);
         remove_folder(&self.database_path()?)
-    }
-}
-
-fn remove_file(path: &Path) -> Result<(), StateError> {
-    match fs::remove_file(path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(failed("remove", path)(error)),
-        _ => Ok(()),
-    }
-}
-
-fn remove_folder(path: &Path) -> Result<(), StateError> {
-    match fs::remove_dir_all(path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(failed("remove", path)(error)),
-        _ => Ok(()),
     }
 }
 
@@ -354,27 +342,6 @@ fn process_id(path: &Path) -> Result<String, StateError> {
     let id = format!("{:016x}{:016x}", random(), random());
     write_atomically(path, &id)?;
     Ok(id)
-}
-
-fn read_if_present(path: &Path) -> Result<Option<String>, StateError> {
-    match fs::read_to_string(path) {
-        Ok(content) => Ok(Some(content)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(failed("read", path)(error)),
-    }
-}
-
-fn write_atomically(path: &Path, content: &str) -> Result<(), StateError> {
-    let unfinished = path.with_extension("unfinished");
-    fs::write(&unfinished, content).map_err(failed("write", &unfinished))?;
-    fs::rename(&unfinished, path).map_err(failed("rename to", path))
-}
-
-fn failed<'a>(action: &'static str, path: &'a Path) -> impl Fn(io::Error) -> StateError + use<'a> {
-    move |source: io::Error| match source.kind() {
-        io::ErrorKind::StorageFull => StateError::DiskFull { action: format!("{action} {}", path.display()) },
-        _ => StateError::Directory { action, path: path.to_path_buf(), source },
-    }
 }
 
 #[cfg(test)]
@@ -443,12 +410,12 @@ mod tests {
     fn changed_store_kind_is_rejected_until_state_is_deleted() {
         let folder = tempfile::tempdir().unwrap();
         let directory = StateDirectory::open(folder.path(), "flights").unwrap();
-        directory.check_stores([("by-hour", "window"), ("counts", "key-value")]).unwrap();
-        directory.check_stores([("counts", "key-value"), ("delays", "window")]).unwrap();
-        let refused = directory.check_stores([("by-hour", "session")]).unwrap_err();
+        directory.check_stores([("by-hour", "window"), ("counts", "key-value")], |_| false).unwrap();
+        directory.check_stores([("counts", "key-value"), ("delays", "window")], |_| false).unwrap();
+        let refused = directory.check_stores([("by-hour", "session")], |_| false).unwrap_err();
         assert!(matches!(refused, StateError::ChangedStore { .. }), "{refused}");
         directory.delete_state().unwrap();
-        directory.check_stores([("by-hour", "session")]).unwrap();
+        directory.check_stores([("by-hour", "session")], |_| false).unwrap();
     }
 
     #[test]

@@ -38,8 +38,8 @@ pub enum StateError {
     },
     /// A store has a different kind than the store of the same name in the existing state.
     #[error(
-        "state directory {path} holds incompatible state for store {difference}: rename the store or reset \
-         the application"
+        "state directory {path} holds incompatible state for store {difference}: rename the store, or reset \
+         the application and delete that directory"
     )]
     ChangedStore {
         /// The directory.

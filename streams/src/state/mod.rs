@@ -8,8 +8,8 @@
 //!
 //! Each task has a `backend`: `rocksdb_store`, created by `lazy_database`, or `memory_store`. A commit
 //! serializes the `changes` once, sends them to the `changelog`, and then writes them to the backend together
-//! with the changelog offsets. `directory` manages the state directory, and `query` reads committed state
-//! from other threads.
+//! with the changelog offsets. `directory` manages the state directory and its `files`, and `query` reads
+//! committed state from other threads.
 
 mod backend;
 mod backend_range;
@@ -19,6 +19,7 @@ mod custom_store;
 mod directory;
 mod entries;
 mod error;
+mod files;
 mod key_value_store;
 #[cfg(feature = "rocksdb")]
 mod lazy_database;

@@ -73,7 +73,7 @@ fn state_of_a_different_store_kind_is_rejected() {
     cluster.start_application(&visits(false), &config).close(TIMEOUT);
     let refused = Application::start(&visits(true), &config).err().unwrap();
     assert!(matches!(refused, StartError::State(StateError::ChangedStore { .. })), "{refused}");
-    assert!(refused.to_string().ends_with("rename the store or reset the application"), "{refused}");
+    assert!(refused.to_string().ends_with("reset the application and delete that directory"), "{refused}");
 }
 
 #[test]

@@ -114,3 +114,22 @@ fn a_store_that_returns_with_every_change_is_kept() {
     drop(start(&cluster, "one", renumbered));
     assert_eq!(add_customer(&cluster, "one", customers, "c"), ["a", "c"]);
 }
+
+#[test]
+fn a_store_may_change_its_kind_with_a_new_changelog() {
+    let cluster = deployed(customers);
+    delete_changelog(&cluster);
+    let application = start(&cluster, "one", |builder| {
+        let customers = builder.stream("customers", Consumed::with(string(), string()));
+        let minutes = TimeWindows::of_size(std::time::Duration::from_secs(60));
+        customers
+            .group_by_key(Grouped::inherited())
+            .windowed_by(minutes)
+            .count(Materialized::named("customers"));
+    });
+    let counts = application.window_store::<String, i64>("customers").unwrap();
+    cluster.produce_keyed("customers", [(Some("a"), "row", 1)]);
+    let found =
+        wait_for("the count", || counts.fetch(&"a".to_owned(), 0, 9, 9).unwrap(), |found| !found.is_empty());
+    assert_eq!(Vec::from_iter(found.iter().map(|window| window.value)), [1]);
+}
