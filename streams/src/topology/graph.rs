@@ -220,6 +220,7 @@ impl TopologyGraph {
             lent_store: None,
             label: None,
             table_join: None,
+            is_table_filter: false,
         });
         for parent in parents {
             self.nodes[*parent].children.push(position);
@@ -249,6 +250,10 @@ impl TopologyGraph {
     /// Sets [`Node::table_join`].
     pub(crate) fn note_table_join(&mut self, node: usize, join_type: &'static str) {
         self.nodes[node].table_join = Some(join_type);
+    }
+
+    pub(crate) fn note_table_filter(&mut self, node: usize) {
+        self.nodes[node].is_table_filter = true;
     }
 
     /// Returns the name of a node.

@@ -27,6 +27,12 @@ impl Topology {
         joins
     }
 
+    /// Returns the number of table filters whose results can reach one of `nodes`.
+    pub(crate) fn table_filters_before(&self, nodes: &[usize]) -> usize {
+        let reached = self.reachable(nodes.to_vec(), Self::upstream).into_iter();
+        reached.filter(|node| self.nodes()[*node].is_table_filter).count()
+    }
+
     /// Returns whether records can reach one of `nodes` through a repartition topic.
     pub(crate) fn is_repartitioned_before(&self, nodes: &[usize]) -> bool {
         self.reachable(nodes.to_vec(), Self::upstream)

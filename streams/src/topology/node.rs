@@ -132,6 +132,7 @@ pub(crate) struct Node {
     pub(crate) label: Option<&'static str>,
     /// The type of the join of two tables that it belongs to: `inner`, `left` or `outer`. One node of each join has it.
     pub(crate) table_join: Option<&'static str>,
+    pub(crate) is_table_filter: bool,
 }
 
 impl Node {

@@ -374,6 +374,32 @@ fn a_removed_repartition_topic_is_reported_only_with_unprocessed_records() {
 }
 
 #[test]
+fn records_that_reach_a_removed_repartition_topic_during_a_rolling_redeploy_are_reported() {
+    let deployments = Deployments::new();
+    deployments.deploy("shop", count_by::<Total>);
+    let old = deployments.start("shop", count_by::<Total>, "fail").unwrap();
+    assert_eq!(old.wait_until_running(TIMEOUT), ApplicationState::Running);
+    let stateless: Define =
+        |builder| builder.stream("orders", Consumed::with(string(), string())).for_each(|_, _| {});
+    assert!(!deployments.warnings("shop", stateless).contains("by-repartition"));
+    assert_eq!(old.close(TIMEOUT), ApplicationState::Stopped);
+    deployments.cluster.produce_keyed("shop-by-repartition", [(Some("{}"), "tea", 3)]);
+    assert!(deployments.warnings("shop", stateless).contains("by-repartition has unprocessed records"));
+}
+
+#[test]
+fn a_store_without_a_changelog_keeps_its_format_while_it_is_absent() {
+    let other: Define = |builder| drop(grouped(builder, "returns").count(Materialized::named("returned")));
+    let deployments = Deployments::new();
+    deployments.deploy("shop", unlogged);
+    assert!(deployments.warnings("shop", other).contains("store state was removed"));
+    assert_eq!(deployments.warnings("shop", other), "");
+    let error = deployments.start("shop", count, "fail").err().unwrap().to_string();
+    assert!(error.contains("its new changelog lacks the rows on disk"), "{error}");
+    assert!(deployments.warnings("shop", unlogged).contains("store state lacks the records of orders"));
+}
+
+#[test]
 fn a_rejected_change_can_be_accepted_once() {
     let deployments = Deployments::new();
     deployments.deploy("shop", count);

@@ -200,6 +200,9 @@ impl<K: Data, V: Data> KTable<K, V> {
             drops_empty_changes: kind == Kind::Filter && !is_versioned,
         });
         let node = graph.add_node(name, role, &[self.node]);
+        if kind == Kind::Filter {
+            graph.note_table_filter(node);
+        }
         drop(graph);
         let named = materialized.and_then(|materialized| Some((materialized.name.clone()?, materialized)));
         let view: Rc<dyn TableView<K, V2>> = match named {

@@ -28,7 +28,7 @@ pub(super) fn change_of(
 ) -> Option<Change> {
     let Some(new) = topology.state.iter().find(|new| new.shares_data_with(old)) else {
         // The successor of an orphan was compared with it when it was deployed.
-        let has_successor = deployed.state.iter().any(|state| state.name == old.name && state != old);
+        let has_successor = deployed.state.iter().any(|state| state.takes_over(old));
         let difference = local_difference(old, topology)
             .filter(|_| !has_successor)
             .or_else(|| renamed_join(old, deployed, topology));
@@ -36,7 +36,7 @@ pub(super) fn change_of(
     };
     let difference = format_difference(old, new)
         .or_else(|| input_difference(old, new))
-        .or_else(|| join_difference(old, new))
+        .or_else(|| table_operator_difference(old, new))
         .or_else(|| shifted_name(old, new, deployed, topology));
     if let Some(difference) = difference {
         return Some(Change::Misread(difference));
@@ -53,12 +53,7 @@ pub(super) fn change_of(
 
 /// A store that changes its logging keeps its name, and so reopens its rows on disk.
 fn local_difference(old: &DeployedState, topology: &DeployedTopology) -> Option<String> {
-    let may_be_on_disk =
-        |state: &DeployedState| !matches!(state.storage, StateStorage::Repartition | StateStorage::None);
-    let new = topology
-        .state
-        .iter()
-        .find(|new| new.name == old.name && may_be_on_disk(new) && may_be_on_disk(old))?;
+    let new = topology.state.iter().find(|new| new.takes_over(old))?;
     let gains_changelog = old.storage != StateStorage::Changelog && new.storage == StateStorage::Changelog;
     let unlogged_rows = || "its new changelog lacks the rows on disk, which a restore would lose".to_owned();
     format_difference(old, new)
@@ -86,15 +81,17 @@ fn renamed_join(
     ))
 }
 
-/// A join emits only the rows that change, so the others would keep the result of the old type.
-fn join_difference(old: &DeployedState, new: &DeployedState) -> Option<String> {
-    (old.table_joins.len() == new.table_joins.len() && old.table_joins != new.table_joins).then(|| {
-        format!(
-            "the join before it changed from {} to {}",
-            old.table_joins.join(", "),
-            new.table_joins.join(", ")
-        )
-    })
+/// A table operator emits only the rows that change, so the others would keep the result of the old operators. An aggregate
+/// would also subtract rows that it has never added.
+fn table_operator_difference(old: &DeployedState, new: &DeployedState) -> Option<String> {
+    let joins = |state: &DeployedState| {
+        if state.table_joins.is_empty() { "none".to_owned() } else { state.table_joins.join(", ") }
+    };
+    if old.table_joins != new.table_joins {
+        return Some(format!("the table joins before it changed from {} to {}", joins(old), joins(new)));
+    }
+    let change = if old.table_filters < new.table_filters { "added" } else { "removed" };
+    (old.table_filters != new.table_filters).then(|| format!("a table filter before it was {change}"))
 }
 
 fn format_difference(old: &DeployedState, new: &DeployedState) -> Option<String> {

@@ -113,26 +113,30 @@ impl CheckedTopology {
         let data = ExistingData { admin, reader, offsets: admin.list_group_offsets(application_id, None)? };
         for old in deployed.state.iter().chain(&deployed.orphaned) {
             let Some(change) = change_of(old, deployed, &self.topology) else { continue };
-            if !data.exists_in(old)? {
-                if old.topic.is_some()
-                    && matches!(change, Change::Misread(_))
-                    && has_running_members(admin, application_id, &self.closed_members)?
-                {
-                    let message = format!(
-                        "{}, and other instances still write it; stop them first",
-                        explain(&change, old)
-                    );
-                    misreadings.push(Misreading { topic: old.topic.clone(), message });
-                }
-                continue;
-            }
-            if old.topic.is_some() && !self.topology.state.iter().any(|new| new.shares_data_with(old)) {
+            let is_deployed = deployed.state.contains(old);
+            let has_data = data.exists_in(old)?;
+            // An instance with an earlier topology can write to an empty topic until it is redeployed.
+            let may_get_data = !has_data
+                && data.has_topic(old)?
+                && has_running_members(admin, application_id, &self.closed_members)?;
+            if (has_data || may_get_data) && !self.topology.continues(old) {
                 self.topology.orphaned.push(old.clone());
             }
             let message = explain(&change, old);
+            let topic = old.topic.clone();
             match change {
-                Change::Misread(_) => misreadings.push(Misreading { topic: old.topic.clone(), message }),
-                _ => self.warnings.push(message),
+                Change::Misread(_) if has_data => misreadings.push(Misreading { topic, message }),
+                Change::Misread(_) if may_get_data && is_deployed => {
+                    let message = format!(
+                        "{message}, and other instances may still write it; stop them first. One that has crashed counts \
+                         as running for its session.timeout.ms"
+                    );
+                    misreadings.push(Misreading { topic, message });
+                }
+                // No command removes the rows of a store without a topic, so its warning would never end.
+                Change::Orphaned if topic.is_none() && !is_deployed => {}
+                _ if has_data => self.warnings.push(message),
+                _ => {}
             }
         }
         for new in &self.topology.state {
@@ -239,8 +243,8 @@ fn explain(change: &Change, old: &DeployedState) -> String {
              give it a new name, or reset the application"
         ),
         (Change::Renumbered, ..) => format!(
-            "{title} starts empty, because it has no changelog and its sub-topology has a new number. To keep it, add new \
-             sources after the existing ones"
+            "{title} starts empty, because it has no changelog and its sub-topology has a new number. Under an earlier number, it \
+             has the rows of that time. To keep it, add new sources after the existing ones"
         ),
         (Change::Orphaned, StateStorage::Repartition, _) => format!(
             "{title} has unprocessed records that the topology no longer reads. Run the previous topology until it has no \
@@ -267,6 +271,11 @@ impl ExistingData<'_> {
     /// Returns whether `state` has data, or may have some that the application is not allowed to see.
     fn exists_in(&self, state: &DeployedState) -> Result<bool, Box<dyn Error>> {
         self.look_up(state).or_else(|error| if is_lasting(&*error) { Ok(true) } else { Err(error) })
+    }
+
+    fn has_topic(&self, state: &DeployedState) -> Result<bool, AdminError> {
+        let Some(topic) = &state.topic else { return Ok(false) };
+        Ok(self.admin.has_had_records(topic)?.is_some())
     }
 
     fn look_up(&self, state: &DeployedState) -> Result<bool, Box<dyn Error>> {
@@ -301,6 +310,7 @@ impl ExistingData<'_> {
             return Ok(false);
         }
         if is_among(&deployed.orphaned)
+            && store.topic.is_some()
             && store.inputs.is_disjoint(&deployed.inputs)
             && self.exists_in(store)?
         {

@@ -23,7 +23,7 @@ pub struct DeployedTopology {
     pub inputs: BTreeSet<String>,
     /// Its stores and repartition topics.
     pub state: Vec<DeployedState>,
-    /// The state of earlier topologies whose topics still have data.
+    /// The state of earlier topologies that may still have data.
     pub orphaned: Vec<DeployedState>,
 }
 
@@ -55,6 +55,9 @@ pub struct DeployedState {
     /// The types of the table joins that feed it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) table_joins: Vec<String>,
+    /// The number of table filters that feed it.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(super) table_filters: usize,
     /// Whether a repartition topic feeds it; `None` in a record without this field.
     #[serde(default)]
     pub(super) is_repartitioned: Option<bool>,
@@ -93,6 +96,17 @@ impl DeployedTopology {
             orphaned: Vec::new(),
         }
     }
+
+    /// Returns whether a later topology need not be compared with `old`, which an earlier one had.
+    pub(super) fn continues(&self, old: &DeployedState) -> bool {
+        let is_kept = self.state.iter().any(|new| new.shares_data_with(old));
+        match old.storage {
+            StateStorage::Changelog | StateStorage::Repartition => is_kept,
+            StateStorage::LocalDisk => is_kept || self.state.iter().any(|new| new.takes_over(old)),
+            // Its data is restored from its source.
+            StateStorage::SourceTopic | StateStorage::None => true,
+        }
+    }
 }
 
 impl DeployedState {
@@ -107,6 +121,15 @@ impl DeployedState {
     /// Returns whether it holds the subscriptions of a foreign-key join, by the names that Kafka Streams defines.
     pub(super) fn is_subscription_store(&self) -> bool {
         self.name.ends_with("-subscription-store") || self.name.contains("-SUBSCRIPTION-STATE-STORE-")
+    }
+
+    pub(super) fn may_be_on_disk(&self) -> bool {
+        !matches!(self.storage, StateStorage::Repartition | StateStorage::None)
+    }
+
+    /// Returns whether `self` is another store that reopens the rows of `other` on disk.
+    pub(super) fn takes_over(&self, other: &Self) -> bool {
+        self.name == other.name && self != other && self.may_be_on_disk() && other.may_be_on_disk()
     }
 
     /// Returns whether both keep their data in the same place.
@@ -166,10 +189,15 @@ impl Describer<'_> {
             inputs: self.topology.inputs_of(writers.iter().copied()),
             outputs: writers.iter().flat_map(|node| self.topology.outputs_of(*node)).collect(),
             table_joins: self.topology.table_joins_before(writers),
+            table_filters: self.topology.table_filters_before(writers),
             is_repartitioned: Some(self.topology.is_repartitioned_before(writers)),
             has_generated_name: self.topology.generated_names().iter().any(|generated| generated == name),
         }
     }
+}
+
+fn is_zero(count: &usize) -> bool {
+    *count == 0
 }
 
 fn storage_of(spec: &StoreSpec) -> StateStorage {

@@ -31,7 +31,7 @@ const CLOSED_KEY: &[u8] = b"closed";
 const COMPACTION_LAG_MS: &str = "3600000";
 const TOPOLOGY_TIMEOUT: Duration = Duration::from_secs(60);
 /// The note of a closed member is a convenience, and must not hold up the close.
-const CLOSED_TIMEOUT: Duration = Duration::from_secs(2);
+const CLOSED_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Returns the topic in which an application records its topology.
 ///

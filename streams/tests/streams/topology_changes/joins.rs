@@ -62,3 +62,25 @@ fn the_record_of_a_join_is_written_unchanged() {
         include_str!("../../fixtures/topology-1-join.json").trim_end()
     );
 }
+
+#[test]
+fn a_table_operator_before_an_aggregate_cannot_be_added_or_removed() {
+    fn count(table: &KTable<String, String>) {
+        let by_item = |_: &String, item: &String| (item.clone(), item.clone());
+        table
+            .group_by(by_item, Grouped::with(string(), string()).named("by"))
+            .count(Materialized::named("state"));
+    }
+    let plain: Define = |builder| count(&tables(builder)[0]);
+    let filtered: Define = |builder| count(&tables(builder)[0].filter(|_, _| true));
+    let joined: Define = |builder| {
+        let [orders, returns] = tables(builder);
+        count(&orders.left_join(&returns, |item, _| item.clone()));
+    };
+    assert_rejected(&[
+        (plain, joined, "joins before it changed from none to left"),
+        (joined, plain, "joins before it changed from left to none"),
+        (plain, filtered, "a table filter before it was added"),
+        (filtered, plain, "a table filter before it was removed"),
+    ]);
+}
