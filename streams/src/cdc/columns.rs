@@ -205,6 +205,11 @@ impl<'de> Deserializer<'de> for Column<'_> {
     }
 
     fn deserialize_tuple<V: Visitor<'de>>(self, _length: usize, visitor: V) -> Result<V::Value, Error> {
+        if self.schema.is_none() && matches!(self.value, Value::Map(_)) {
+            return Err(Error::custom(
+                "columns without a schema have no order; read them as a struct, not a tuple",
+            ));
+        }
         self.visit_elements(visitor)
     }
 

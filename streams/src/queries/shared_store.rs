@@ -125,16 +125,19 @@ impl<K: Data, V: Data> SharedKeyValueStore<K, V> {
     /// is the natural order of [`string`](crate::serde::string) keys and of non-negative [`i64`](crate::serde::i64) keys.
     ///
     /// # Errors
-    /// As [`all`](Self::all), and [`QueryError::State`] for JSON numbers, which would sort as text.
+    /// As [`all`](Self::all), and [`QueryError::State`] if that order would select other keys: for JSON, Avro and
+    /// Protobuf keys, and for a range that crosses zero.
     pub fn range(&self, min: &K, last: &K, limit: usize) -> Result<Vec<StoreEntry<K, V>>, QueryError> {
-        if let Some(problem) = self.0.serdes.key.stored_format().and_then(|format| format.range_problem()) {
+        let min = self.0.serialize(min)?;
+        let mut end = self.0.serialize(last)?;
+        let format = self.0.serdes.key.stored_format();
+        if let Some(problem) = format.and_then(|format| format.range_problem(&min, &end)) {
             let source = SerdeError::Invalid { type_name: "an ordered key", reason: problem.to_owned() };
             return Err(self.0.serde_error()(source));
         }
-        let mut end = self.0.serialize(last)?;
         // The smallest byte string after the last key.
         end.push(0);
-        self.0.range(KeyRange { min: self.0.serialize(min)?, end: Some(end), limit })
+        self.0.range(KeyRange { min, end: Some(end), limit })
     }
 
     /// Like [`get`](Self::get), but without blocking the caller's thread. Any executor can poll it.

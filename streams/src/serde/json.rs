@@ -8,6 +8,7 @@ use ::serde::Serialize;
 use ::serde::de::DeserializeOwned;
 use tidemill_schemas::apparent_id;
 
+use super::sink_scope::is_in_sink;
 use super::{Presence, Serde, SerdeError, StoredFormat, invalid, present};
 
 /// The JSON serde of `T`; see [`json`].
@@ -56,11 +57,8 @@ impl<T> fmt::Debug for Json<T> {
 
 impl<T: Serialize + DeserializeOwned + 'static> Serde<T> for Json<T> {
     fn serialize(&self, value: &T, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
-        tidemill_json::write(value, output).map(|()| Presence::Present).map_err(invalid::<T>)
-    }
-
-    fn serialize_for(&self, _topic: &str, value: &T, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
-        tidemill_json::write_for_others(value, output).map(|()| Presence::Present).map_err(invalid::<T>)
+        let write = if is_in_sink() { tidemill_json::write_for_others } else { tidemill_json::write };
+        write(value, output).map(|()| Presence::Present).map_err(invalid::<T>)
     }
 
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<T, SerdeError> {

@@ -2,7 +2,8 @@
 //!
 //! `numbers` and `text_and_bytes` implement Kafka's own formats (big-endian numbers, UTF-8). `nullable` maps
 //! null to `None`, `json` handles any serde type, `parsed` any type with `Display` and `FromStr`, `registry`
-//! Avro, Protobuf and JSON Schema, and `windowed` the keys of windowed tables. `stored_format` names a format.
+//! Avro, Protobuf and JSON Schema, and `windowed` the keys of windowed tables. `stored_format` names a format, and
+//! `sink_scope` distinguishes output from state.
 
 mod json;
 mod nullable;
@@ -10,6 +11,7 @@ mod numbers;
 mod parsed;
 #[cfg(feature = "registry")]
 mod registry;
+mod sink_scope;
 mod stored_format;
 mod text_and_bytes;
 mod windowed;
@@ -25,6 +27,8 @@ pub use parsed::{Parsed, parsed};
 pub(crate) use registry::failed as registry_error;
 #[cfg(feature = "registry")]
 pub use registry::{Registered, from_registry, registered};
+pub(crate) use sink_scope::SinkScope;
+pub use sink_scope::serialize_for;
 pub use stored_format::StoredFormat;
 pub use text_and_bytes::{RawBytes, Text, bytes, string};
 pub use windowed::{SessionWindowed, TimeWindowed, session_windowed, time_windowed};
@@ -49,15 +53,6 @@ pub trait Serde<T>: Send + Sync + 'static {
     /// # Errors
     /// [`SerdeError::Invalid`] if the value has no representation.
     fn serialize(&self, value: &T, output: &mut Vec<u8>) -> Result<Presence, SerdeError>;
-
-    /// As [`serialize`](Self::serialize), for a record that goes to a user's topic. The bytes must be the same. A serde
-    /// that wraps another passes this call on.
-    ///
-    /// # Errors
-    /// As [`serialize`](Self::serialize).
-    fn serialize_for(&self, _topic: &str, value: &T, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
-        self.serialize(value, output)
-    }
 
     /// Reads a value; `None` is Kafka's null.
     ///
@@ -93,10 +88,6 @@ pub trait Serde<T>: Send + Sync + 'static {
 impl<T: 'static> Serde<T> for Arc<dyn Serde<T>> {
     fn serialize(&self, value: &T, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
         self.as_ref().serialize(value, output)
-    }
-
-    fn serialize_for(&self, topic: &str, value: &T, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
-        self.as_ref().serialize_for(topic, value, output)
     }
 
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<T, SerdeError> {

@@ -24,15 +24,6 @@ impl<T, S: Serde<T>> Serde<Option<T>> for Nullable<S> {
         value.as_ref().map_or(Ok(Presence::Null), |value| self.0.serialize(value, output))
     }
 
-    fn serialize_for(
-        &self,
-        topic: &str,
-        value: &Option<T>,
-        output: &mut Vec<u8>,
-    ) -> Result<Presence, SerdeError> {
-        value.as_ref().map_or(Ok(Presence::Null), |value| self.0.serialize_for(topic, value, output))
-    }
-
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<Option<T>, SerdeError> {
         bytes.map(|bytes| self.0.deserialize(Some(bytes))).transpose()
     }

@@ -5,6 +5,7 @@ use std::io::Write;
 use std::marker::PhantomData;
 use std::str::FromStr;
 
+use super::sink_scope::is_in_sink;
 use super::{Presence, Serde, SerdeError, StoredFormat, invalid, present};
 
 /// The serde of a type with `Display` and `FromStr`; see [`parsed`].
@@ -48,13 +49,12 @@ where
     fn serialize(&self, value: &T, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
         let start = output.len();
         write!(output, "{value}").map_err(invalid::<T>)?;
+        if is_in_sink() {
+            return Ok(Presence::Present);
+        }
         let text = std::str::from_utf8(&output[start..]).map_err(invalid::<T>)?;
         text.parse::<T>().map_err(|error| invalid::<T>(format!("its text cannot be read back: {error}")))?;
         Ok(Presence::Present)
-    }
-
-    fn serialize_for(&self, _topic: &str, value: &T, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
-        write!(output, "{value}").map(|()| Presence::Present).map_err(invalid::<T>)
     }
 
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<T, SerdeError> {

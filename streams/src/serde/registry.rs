@@ -9,6 +9,7 @@ use tidemill_registry_client::{
     Destination, RecordError, RegistryError, SchemaDefinition, SchemaSerde, SchemaType, SerdeConfig, Side,
 };
 
+use super::sink_scope::{is_in_sink, is_writing_to};
 use super::{Presence, Serde, SerdeError, StoredFormat, present};
 
 /// A serde with a registered schema; see [`registered`].
@@ -90,11 +91,13 @@ impl<T> Clone for Registered<T> {
 
 impl<T: 'static> Serde<T> for Registered<T> {
     fn serialize(&self, value: &T, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
-        self.serde.write(&self.topic, value, output).map(|()| Presence::Present).map_err(failed::<T>)
-    }
-
-    fn serialize_for(&self, topic: &str, value: &T, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
-        let serde = if *topic == *self.topic { &self.sink } else { &self.other_sinks };
+        let serde = if is_writing_to(|topic| *topic == *self.topic) {
+            &self.sink
+        } else if is_in_sink() {
+            &self.other_sinks
+        } else {
+            &self.serde
+        };
         serde.write(&self.topic, value, output).map(|()| Presence::Present).map_err(failed::<T>)
     }
 

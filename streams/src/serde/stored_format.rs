@@ -1,10 +1,12 @@
 //! Names the format of a serde, so that a start can tell whether it can read the state of an earlier deployment.
 
+use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use ::serde::de::value::Error;
 use ::serde::de::{DeserializeOwned, Deserializer, Error as _, Visitor};
 use ::serde::{Deserialize, Serialize, forward_to_deserialize_any};
+use parking_lot::Mutex;
 
 pub(super) const JSON: &str = "JSON";
 const WINDOW_SEPARATOR: &str = " in ";
@@ -44,12 +46,33 @@ impl StoredFormat {
         kind.filter(|_| self.name == JSON)
     }
 
-    /// Returns why a range of keys in this format would have other keys than its bounds suggest.
-    pub(crate) fn range_problem(&self) -> Option<&'static str> {
-        matches!(self.json_type(), Some("integer" | "float")).then_some(
-            "JSON numbers sort as text, so a range has the wrong keys; use the key serde i64(), as with cdc_table_with_key, \
-             or filter the result of `all`",
-        )
+    /// Returns why the keys between two serialized bounds would differ from those that the bounds suggest.
+    pub(crate) fn range_problem(&self, min: &[u8], last: &[u8]) -> Option<&'static str> {
+        let is_negative = |bound: &[u8]| bound.first().is_some_and(|first| *first >= 0x80);
+        match self.without_window() {
+            "i32" | "i64" if is_negative(min) != is_negative(last) => Some(
+                "negative keys sort after the others, so this range has the wrong keys; query each sign separately",
+            ),
+            "f64" if is_negative(min) || is_negative(last) => Some(
+                "negative floats sort in reverse, so this range has the wrong keys; filter the result of `all`",
+            ),
+            name if name == JSON || name.starts_with("registered ") => Some(
+                "JSON, Avro and Protobuf keys do not sort like their values, so a range has the wrong keys; use the key \
+                 serde string() or i64(), as with cdc_table_with_key, or filter the result of `all`",
+            ),
+            _ => None,
+        }
+    }
+
+    /// Logs a [`range_problem`](Self::range_problem) once per store. Released programs rely on such ranges succeeding.
+    pub(crate) fn warn_of_range(&self, store: &str, min: &[u8], last: &[u8]) {
+        static WARNED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+        let Some(problem) = self.range_problem(min, last) else { return };
+        let mut warned = WARNED.lock();
+        if !warned.contains(store) {
+            warned.insert(store.to_owned());
+            tidemill_config::warn(&format_args!("store {store}: {problem}"));
+        }
     }
 
     /// Returns the format of a key with a window.

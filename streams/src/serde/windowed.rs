@@ -48,15 +48,6 @@ impl<K, S: Serde<K>> Serde<Windowed<K>> for TimeWindowed<S> {
         Ok(append_times(self.key.serialize(&value.key, output)?, &[value.window.start_ms], output))
     }
 
-    fn serialize_for(
-        &self,
-        topic: &str,
-        value: &Windowed<K>,
-        output: &mut Vec<u8>,
-    ) -> Result<Presence, SerdeError> {
-        Ok(append_times(self.key.serialize_for(topic, &value.key, output)?, &[value.window.start_ms], output))
-    }
-
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<Windowed<K>, SerdeError> {
         const TYPE_NAME: &str = "a windowed key";
         let bytes = present(bytes, TYPE_NAME)?;
@@ -108,19 +99,6 @@ impl<K, S: Serde<K>> Serde<Windowed<K>> for SessionWindowed<S> {
     fn serialize(&self, value: &Windowed<K>, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
         Ok(append_times(
             self.key.serialize(&value.key, output)?,
-            &[value.window.end_ms, value.window.start_ms],
-            output,
-        ))
-    }
-
-    fn serialize_for(
-        &self,
-        topic: &str,
-        value: &Windowed<K>,
-        output: &mut Vec<u8>,
-    ) -> Result<Presence, SerdeError> {
-        Ok(append_times(
-            self.key.serialize_for(topic, &value.key, output)?,
             &[value.window.end_ms, value.window.start_ms],
             output,
         ))

@@ -13,7 +13,7 @@ use super::overlay::{KeyBatch, Overlay};
 use super::query::StoreEntry;
 use super::store::{StateStore, StoreSerdes, StoreSetup, Update};
 use crate::record::{Change, Data, Origin, Record};
-use crate::serde::{Presence, Serde};
+use crate::serde::{Presence, Serde, StoredFormat};
 
 /// A key-value store of one task.
 ///
@@ -21,6 +21,7 @@ use crate::serde::{Presence, Serde};
 pub struct KeyValueStore<K, V> {
     name: Arc<str>,
     keys: Arc<dyn Serde<K>>,
+    key_format: Option<StoredFormat>,
     overlay: Overlay<V>,
     rule: ChangeRule,
     key_bytes: Vec<u8>,
@@ -34,6 +35,7 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
     /// Creates the store that `setup` describes.
     pub(crate) fn new(setup: StoreSetup, serdes: StoreSerdes<K, V>) -> Self {
         Self {
+            key_format: serdes.key.stored_format(),
             keys: serdes.key,
             rule: setup.rule(),
             is_shared: setup.is_shared,
@@ -204,6 +206,9 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
         self.serialize(min)?;
         let min = self.key_bytes.clone();
         self.serialize(last)?;
+        if let Some(format) = &self.key_format {
+            format.warn_of_range(&self.name, &min, &self.key_bytes);
+        }
         // The smallest key after the last one.
         self.key_bytes.push(0);
         let end = self.key_bytes.clone();

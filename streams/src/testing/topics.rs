@@ -123,6 +123,6 @@ impl<K: Data, V: Data> TestOutputTopic<K, V> {
 
 fn encode<T: 'static>(serde: &dyn Serde<T>, topic: &str, value: &T) -> Result<Option<Bytes>, SerdeError> {
     let mut bytes = Vec::new();
-    let presence = serde.serialize_for(topic, value, &mut bytes)?;
+    let presence = crate::serde::serialize_for(topic, serde, value, &mut bytes)?;
     Ok((presence == Presence::Present).then(|| bytes.into()))
 }

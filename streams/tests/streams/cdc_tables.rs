@@ -235,6 +235,18 @@ fn schemaless_events_keep_their_json_form() {
 }
 
 #[test]
+fn a_tuple_key_needs_a_schema() {
+    let builder = StreamsBuilder::new();
+    let _rows: KTable<(i32, i32), Json> =
+        builder.cdc_table("shop.orders", &CdcFormat::schemaless_json(), "orders");
+    let driver = TopologyTestDriver::new(&builder.build().unwrap()).unwrap();
+    let input = driver.input_topic("shop.orders", bytes(), bytes());
+    let error =
+        input.pipe(r#"{"b": 1, "a": 2}"#.into(), r#"{"op": "c", "after": {}}"#.into(), 1).unwrap_err();
+    assert!(error.to_string().contains("read them as a struct"), "{error}");
+}
+
+#[test]
 fn a_null_document_is_none() {
     #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
     struct Row {
@@ -269,17 +281,4 @@ fn a_json_value_reads_every_column() {
     topic.pipe(Record::new(topic.key(1, "int32"), topic.event("c", &row), 1)).unwrap();
     let (_, stored) = topic.rows::<i64, Json>().remove(0);
     assert_eq!([&stored["photo"], &stored["price"]], [&json!([1, 2]), &json!("12.34")]);
-}
-
-#[test]
-fn a_range_of_json_numbers_is_rejected() {
-    let cluster = crate::cluster::Cluster::start();
-    cluster.create_topic("shop.orders", 1);
-    let builder = StreamsBuilder::new();
-    let _orders: KTable<i64, Json> = builder.cdc_table("shop.orders", &CdcFormat::json(), "orders");
-    let application = cluster
-        .start_application(&builder.build().unwrap(), &cluster.config("shop", &cluster.state_dir("one")));
-    let error =
-        application.shared_key_value_store::<i64, Json>("orders").unwrap().range(&5, &20, 9).unwrap_err();
-    assert!(error.to_string().contains("JSON numbers sort as text"), "{error}");
 }

@@ -2,12 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 use tidemill_streams::prelude::*;
-use tidemill_streams::serde::{Serde, parsed};
+use tidemill_streams::serde::{Serde, parsed, serialize_for};
 
 fn assert_rejected<T: 'static>(serde: &impl Serde<T>, value: &T, expected: &str) {
     let error = serde.serialize(value, &mut Vec::new()).unwrap_err().to_string();
     assert!(error.contains(expected), "{error}");
-    serde.serialize_for("output", value, &mut Vec::new()).unwrap();
+    serialize_for("output", serde, value, &mut Vec::new()).unwrap();
 }
 
 #[test]

@@ -6,7 +6,9 @@ use serde::{Deserialize, Serialize};
 use tidemill_client::{Producer, ProducerConfig, ProducerRecord, Serializer};
 use tidemill_registry::{Registry, RegistryConfig};
 use tidemill_registry_client::{SchemaDefinition, SchemaSerde, SchemaType, SerdeConfig, Side};
-use tidemill_streams::serde::{bytes, from_registry, nullable, registered, string};
+use tidemill_streams::serde::{
+    Presence, Serde, SerdeError, bytes, from_registry, nullable, registered, string,
+};
 use tidemill_streams::{
     ApplicationState, Consumed, Materialized, Produced, StreamsBuilder, TopologyTestDriver,
 };
@@ -142,4 +144,40 @@ fn an_avro_topology_runs_on_the_driver_with_a_mock_registry() {
     assert_eq!(config.client.subjects(false).unwrap(), ["orders-value"]);
     assert_eq!(config.client.versions("orders-value", false).unwrap(), [1]);
     assert!(SerdeConfig::for_url("mock://other").unwrap().client.subjects(false).unwrap().is_empty());
+}
+
+#[test]
+fn a_sink_adds_a_version_through_a_serde_that_wraps_another() {
+    struct Wrapper<S>(S);
+    impl<S: Serde<Order>> Serde<Order> for Wrapper<S> {
+        fn serialize(&self, value: &Order, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
+            self.0.serialize(value, output)
+        }
+
+        fn deserialize(&self, bytes: Option<&[u8]>) -> Result<Order, SerdeError> {
+            self.0.deserialize(bytes)
+        }
+    }
+    const URL: &str = "mock://wrapped";
+    let order = |item: String| Order { item, note: String::new() };
+    let evolved =
+        |topic| Wrapper(registered(serde(URL, r#",{"name":"note","type":"string","default":""}"#), topic));
+    let builder = StreamsBuilder::new();
+    let orders = builder.stream("items", Consumed::with(string(), string())).map_values(order);
+    orders.to("fixed", Produced::with(string(), evolved("fixed")));
+    orders.to_chosen(|_, _| "chosen".to_owned(), Produced::with(string(), evolved("chosen")));
+    let _stored = orders
+        .group_by_key(tidemill_streams::Grouped::with(string(), evolved("stored")))
+        .reduce(|_, new| new.clone(), Materialized::named("orders"));
+    let topics = ["fixed", "chosen", "stored"];
+    for topic in topics {
+        serde(URL, "").serialize(topic, &order("earlier".to_owned())).unwrap();
+    }
+    let driver = TopologyTestDriver::new(&builder.build().unwrap()).unwrap();
+    driver.input_topic("items", string(), string()).pipe("a".to_owned(), "tea".to_owned(), 1).unwrap();
+    let client = SerdeConfig::for_url(URL).unwrap().client;
+    assert_eq!(
+        topics.map(|topic| client.versions(&format!("{topic}-value"), false).unwrap().len()),
+        [2, 2, 1]
+    );
 }

@@ -128,3 +128,25 @@ fn run_returns_the_failure_and_metrics_show_it() {
     assert_eq!(metric("alive_stream_threads", ""), 0);
     assert_eq!(metric("failed_stream_threads_total", ""), 1);
 }
+
+#[test]
+fn a_range_that_the_serialized_order_would_distort_is_rejected() {
+    use tidemill_streams::serde::{Serde, f64, i64};
+
+    fn problem<K: tidemill_streams::Data>(keys: impl Serde<K>, min: &K, last: &K) -> String {
+        let cluster = Cluster::start();
+        cluster.create_topic("rows", 1);
+        let builder = StreamsBuilder::new();
+        let _rows = builder.table("rows", Consumed::with(keys, string()), Materialized::named("rows"));
+        let config = cluster.config("ranges", &cluster.state_dir("one"));
+        let application = cluster.start_application(&builder.build().unwrap(), &config);
+        let range = application.shared_key_value_store::<K, String>("rows").unwrap().range(min, last, 9);
+        range.err().map(|error| error.to_string()).unwrap_or_default()
+    }
+    assert!(problem(json(), &5, &20).contains("do not sort like their values"));
+    assert!(problem(json(), &(2, 0), &(10, 0)).contains("do not sort like their values"));
+    assert!(problem(json(), &"Ann".to_owned(), &"Bob".to_owned()).contains("do not sort like their values"));
+    assert!(problem(i64(), &-5, &5).contains("query each sign separately"));
+    assert!(problem(f64(), &-5.0, &-1.0).contains("sort in reverse"));
+    assert_eq!(problem(i64(), &-5, &-1), "");
+}

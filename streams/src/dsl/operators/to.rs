@@ -9,7 +9,7 @@ use crate::dsl::{KStream, Produced};
 use crate::operator::ProcessError;
 use crate::operator::{Operator, OperatorContext, OutgoingRecord, Placement, erased};
 use crate::record::{Data, Record};
-use crate::serde::{Presence, Serde};
+use crate::serde::{Presence, Serde, SinkScope};
 use crate::topology::{NodeRole, NodeSetup, TopicName, TopologyError};
 
 /// The buffer space reserved per record. It is generous, because untouched memory is free and reallocation is
@@ -143,28 +143,23 @@ impl<K: Data, V: Data> Sink<K, V> {
     /// Appends the record to the bytes of its run.
     fn serialize(&self, record: &Record<K, V>, bytes: &mut Vec<u8>) -> Result<Ranges, ProcessError> {
         let topic = self.topic_of(record);
-        let user_topic =
-            if matches!(self.destination, Destination::Internal(_)) { None } else { Some(&*topic) };
+        let _scope = matches!(self.destination, Destination::Chosen(_)).then(|| SinkScope::enter(&topic));
         Ok(Ranges {
-            key: Self::append(user_topic, "key", &record.key, self.key.as_ref(), bytes)?,
-            value: Self::append(user_topic, "value", &record.value, self.value.as_ref(), bytes)?,
+            key: Self::append("key", &record.key, self.key.as_ref(), bytes)?,
+            value: Self::append("value", &record.value, self.value.as_ref(), bytes)?,
             topic,
         })
     }
 
     fn append<T: 'static>(
-        user_topic: Option<&str>,
         part: &'static str,
         value: &T,
         serde: &dyn Serde<T>,
         bytes: &mut Vec<u8>,
     ) -> Result<Option<(usize, usize)>, ProcessError> {
         let start = bytes.len();
-        let written = match user_topic {
-            Some(topic) => serde.serialize_for(topic, value, bytes),
-            None => serde.serialize(value, bytes),
-        };
-        let presence = written.map_err(|source| ProcessError::Serialize { part, source })?;
+        let presence =
+            serde.serialize(value, bytes).map_err(|source| ProcessError::Serialize { part, source })?;
         Ok((presence == Presence::Present).then_some((start, bytes.len())))
     }
 
@@ -190,6 +185,10 @@ impl<K: Data, V: Data> Operator for Sink<K, V> {
         run: Vec<Record<K, V>>,
         context: &mut OperatorContext<'_>,
     ) -> Result<(), ProcessError> {
+        let _scope = match &self.destination {
+            Destination::Topic(topic) => Some(SinkScope::enter(topic)),
+            Destination::Internal(_) | Destination::Chosen(_) => None,
+        };
         // One allocation for the whole run; each record holds slices of it.
         let mut bytes = Vec::with_capacity(run.len() * EXPECTED_RECORD_BYTES);
         let mut ranges = Vec::with_capacity(run.len());

@@ -1,7 +1,6 @@
 //! Read-only access to the committed state of a key-value store.
 
 use std::ops::ControlFlow;
-use std::sync::Once;
 
 use super::{StateError, StoreEntry, StoreReader, StoreScan};
 use crate::record::Data;
@@ -64,16 +63,14 @@ impl<K: Data, V: Data> ReadOnlyKeyValueStore<K, V> {
     /// # Errors
     /// As [`get`](Self::get).
     pub fn range(&self, min: &K, last: &K, limit: usize) -> Result<Vec<StoreEntry<K, V>>, StateError> {
-        static WARNING: Once = Once::new();
-        if let Some(problem) = self.0.serdes.key.stored_format().and_then(|format| format.range_problem()) {
-            WARNING.call_once(|| tidemill_config::warn(&format_args!("store {}: {problem}", self.0.name)));
+        let min = self.0.key_bytes(min)?.unwrap_or_default();
+        let mut end = self.0.key_bytes(last)?.unwrap_or_default();
+        if let Some(format) = self.0.serdes.key.stored_format() {
+            format.warn_of_range(&self.0.name, &min, &end);
         }
-        let min = self.0.key_bytes(min)?;
-        let last = self.0.key_bytes(last)?;
-        let mut end = last.unwrap_or_default();
         // The smallest byte string after the last key.
         end.push(0);
-        self.between(&min.unwrap_or_default(), Some(&end), limit)
+        self.between(&min, Some(&end), limit)
     }
 
     /// Returns at most `limit` entries whose serialized keys begin with `prefix`, in their order, partition by partition.
