@@ -6,6 +6,7 @@ import shutil
 import tomllib
 
 from system.streams import test_cdc_enrichment, test_order_service
+from system.streams.instances import Instance
 from system.support.commands import output_of, run, succeeded
 from system.support.files import ROOT, TARGET, new_directory
 from system.support.tools import streams_and_debezium_classpath
@@ -51,6 +52,20 @@ class OrderService(test_order_service.OrderService):
     @classmethod
     def setUpClass(cls):
         cls.program = build("order-service", {**rocksdb_variables(), "CXX": "false", "LIBCLANG_PATH": os.devnull})
+
+    def test_a_setting_names_the_feature_that_it_needs(self):
+        sasl = {"security.protocol": "SASL_PLAINTEXT"}
+        cases = {
+            "tls": {"security.protocol": "SSL"},
+            "scram": {**sasl, "sasl.mechanism": "SCRAM-SHA-512", "sasl.username": "alice", "sasl.password": "secret"},
+            "oauth": {**sasl, "sasl.mechanism": "OAUTHBEARER"},
+        }
+        for feature, settings in cases.items():
+            with self.subTest(feature), Instance(self.program, self.dev, "127.0.0.1:0") as instance:
+                instance.configure(settings)
+                result = run(*instance.command)
+                assert result.returncode != 0
+                assert f"needs the Cargo feature `{feature}`" in result.stderr
 
 
 class CdcEnrichment(test_cdc_enrichment.CdcEnrichment):
