@@ -1,5 +1,5 @@
-//! The process-wide Tokio runtime for `map_values_async` calls, query servers and async methods. Stream threads do not run
-//! on it.
+//! The process-wide Tokio runtime for `map_values_async` calls, query servers, async methods and background checks.
+//! Stream threads do not run on it.
 
 use std::io;
 use std::sync::OnceLock;

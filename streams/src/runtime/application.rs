@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
@@ -27,6 +27,7 @@ use super::task::global_tables::GlobalTables;
 use super::thread::global_thread::GlobalThread;
 use super::thread::pool::{RunningThread, StreamThreads};
 use super::thread::shared_context::SharedTaskContext;
+use super::topics::deletions::watch_for_deletions;
 use super::topics::guard::TopicGuard;
 use super::topics::sources::SourceTopics;
 use crate::async_runtime::unblock;
@@ -72,6 +73,8 @@ pub struct Application {
     threads: Mutex<Option<Arc<StreamThreads>>>,
     running: Mutex<Vec<RunningThread>>,
     topology_warnings: Vec<String>,
+    /// Set once [`run`](Self::run) has waited for the threads, so that a drop does not wait again.
+    has_awaited_close: AtomicBool,
 }
 
 /// How long a drop or a shutdown waits for threads to commit and close.
@@ -118,6 +121,7 @@ impl Application {
             _ = self.stopped() => {}
         }
         let state = self.close_async(CLOSE_TIMEOUT).await;
+        self.has_awaited_close.store(true, Ordering::Relaxed);
         match self.failure() {
             Some(failure) => Err(RunError::Failed(failure)),
             None if state == ApplicationState::Stopped => Ok(()),
@@ -200,9 +204,15 @@ impl Application {
             threads: Mutex::new(Some(Arc::new(threads))),
             running: Mutex::default(),
             topology_warnings: Vec::new(),
+            has_awaited_close: AtomicBool::new(false),
         };
         application.start_global_thread(config, globals, &admin.blocking(), &sources)?;
         application.topology_warnings = record_topology(checked, config, &admin.blocking(), &context)?;
+        // The owner of a guard deletes and checks its topics itself.
+        if context.guard.is_none() {
+            let topics = Vec::from_iter(topology.internal_topics(&config.application_id));
+            watch_for_deletions(&admin, topics, &application.status)?;
+        }
         application.with_stream_threads(config.threads.max(1))
     }
 
@@ -463,7 +473,8 @@ impl Application {
 
 impl Drop for Application {
     fn drop(&mut self) {
-        self.close(CLOSE_TIMEOUT);
+        let timeout = if *self.has_awaited_close.get_mut() { Duration::ZERO } else { CLOSE_TIMEOUT };
+        self.close(timeout);
     }
 }
 
