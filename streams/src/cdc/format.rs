@@ -69,7 +69,13 @@ impl CdcFormat {
             }
             Converter::Json(schemas) => decode_json(schemas, bytes).map_err(invalid::<T>),
             Converter::SchemalessJson => {
-                Ok(Datum::schemaless(plain_value(serde_json::from_slice(bytes).map_err(invalid::<T>)?)))
+                let json: Json = serde_json::from_slice(bytes).map_err(invalid::<T>)?;
+                if json["schema"]["type"].is_string() && json.get("payload").is_some() {
+                    return Err(invalid::<T>(
+                        "the record has a schema and a payload; read it with CdcFormat::json",
+                    ));
+                }
+                Ok(Datum::schemaless(plain_value(json)))
             }
         }
     }

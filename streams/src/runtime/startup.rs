@@ -9,7 +9,7 @@ use tidemill_config::{Settings, warn};
 
 use super::TopicPlan;
 use super::config::StreamsConfig;
-use super::deployed::CheckedTopology;
+use super::deployed::{CheckedTopology, remove_closed_members};
 use super::errors::kinds::StartError;
 use super::errors::undecodable::Undecodable;
 use super::task::global_tables::GlobalTables;
@@ -79,7 +79,7 @@ pub(super) fn open_globals(
     GlobalTables::new(topology, &config.application_id, undecodable, open).map(Arc::new)
 }
 
-/// Records a checked topology as the deployed one, and returns its warnings. Every step that can fail must come first.
+/// Records a checked topology as the deployed one, makes room in the group, and returns the warnings. Every step that can fail must come first.
 pub(super) fn record_topology(
     checked: Option<CheckedTopology>,
     config: &StreamsConfig,
@@ -90,6 +90,10 @@ pub(super) fn record_topology(
     let settings = config.extra_settings().map_err(StartError::Config)?;
     let is_recorded = checked.deploy(config, admin, &settings)?;
     context.has_topology_topic.store(is_recorded, Ordering::Relaxed);
+    let process_id = context.directory.process_id();
+    if let Err(error) = remove_closed_members(admin, config, process_id, &checked.closed_members) {
+        tracing::warn!(%error, "cannot remove closed members from the group; tasks may wait for their sessions to expire");
+    }
     Ok(checked.warnings)
 }
 

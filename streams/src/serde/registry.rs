@@ -10,7 +10,7 @@ use tidemill_registry_client::{
 };
 
 use super::sink_scope::{is_in_sink, is_writing_to};
-use super::{Presence, Serde, SerdeError, StoredFormat, present};
+use super::{Presence, Serde, SerdeError, StoredFormat, invalid, present};
 
 /// A serde with a registered schema; see [`registered`].
 #[derive(Debug)]
@@ -98,7 +98,14 @@ impl<T: 'static> Serde<T> for Registered<T> {
         } else {
             &self.serde
         };
-        serde.write(&self.topic, value, output).map(|()| Presence::Present).map_err(failed::<T>)
+        match serde.write(&self.topic, value, output) {
+            Ok(()) => Ok(Presence::Present),
+            Err(error) if error.is_unavailable() || is_in_sink() => Err(failed::<T>(error)),
+            Err(error) => Err(invalid::<T>(format!(
+                "cannot write it to a store or an internal topic: {error}. Add the fields of the schema to the type, or \
+                 use another serde there, such as json()"
+            ))),
+        }
     }
 
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<T, SerdeError> {

@@ -150,7 +150,8 @@ impl StateDirectory {
         for store in unused.keys() {
             tidemill_config::warn(&format_args!(
                 "{} holds the state of store {store}, which the topology no longer has; a renamed store starts empty. \
-                 Application::clean_up deletes all local state",
+                 To free that space, call Application::clean_up or delete the directory, which restores the other stores from \
+                 their changelogs",
                 self.path.display()
             ));
         }

@@ -16,7 +16,7 @@ use super::StateError;
 use super::backend::TIMESTAMP_BYTES;
 use super::changes::Changes;
 use crate::record::Origin;
-use crate::serde::Serde;
+use crate::serde::{Serde, SerdeError};
 
 /// Estimated bytes of an entry's share of the index.
 const INDEX_BYTES: usize = 16;
@@ -396,8 +396,18 @@ pub(super) fn read_stored<V: 'static>(
     };
     let value = values
         .deserialize(Some(value))
-        .map_err(|source| StateError::Serde { store: name.to_owned(), source })?;
+        .map_err(|source| StateError::Serde { store: name.to_owned(), source: with_remedy(source) })?;
     Ok((value, i64::from_be_bytes(*timestamp)))
+}
+
+/// A stored value that its serde cannot read was usually written by an earlier deployment.
+fn with_remedy(mut error: SerdeError) -> SerdeError {
+    if !error.is_unavailable()
+        && let SerdeError::Invalid { reason, .. } = &mut error
+    {
+        reason.push_str("; if the type of the stored values has changed, give each new field a default, or rename the store");
+    }
+    error
 }
 
 #[cfg(test)]

@@ -38,8 +38,9 @@ pub enum StateError {
     },
     /// A store has a different kind than the store of the same name in the existing state.
     #[error(
-        "state directory {path} holds incompatible state for store {difference}: rename the store, or reset \
-         the application and delete that directory"
+        "state directory {path} holds incompatible state for store {difference}. Between a key-value and a versioned \
+         store, delete that directory to restore the store; otherwise rename the store, or reset the application and delete \
+         that directory"
     )]
     ChangedStore {
         /// The directory.

@@ -232,6 +232,11 @@ fn schemaless_events_keep_their_json_form() {
     driver.input_topic("shop.orders", bytes(), bytes()).pipe(r#"{"id": 4}"#.into(), event.into(), 1).unwrap();
     let stored = driver.key_value_store::<i32, Price>("orders").unwrap().get(&4).unwrap().unwrap();
     assert_eq!(stored.value, Price { price: 12.34, due: 19_676 });
+
+    let key = r#"{"schema": {"type": "struct", "fields": []}, "payload": {"id": 4}}"#;
+    let error =
+        driver.input_topic("shop.orders", bytes(), bytes()).pipe(key.into(), event.into(), 1).unwrap_err();
+    assert!(error.to_string().contains("read it with CdcFormat::json"), "{error}");
 }
 
 #[test]

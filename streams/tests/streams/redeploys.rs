@@ -136,3 +136,16 @@ fn an_unchanged_instance_resumes_without_a_rebalance() {
     deployment.resume(1, true);
     assert_eq!(deployment.instances[1].open_partitions("counts").len(), 2);
 }
+
+#[test]
+fn a_start_does_not_wait_for_the_sessions_of_its_closed_threads() {
+    let cluster = Cluster::start();
+    cluster.create_topic("orders", 4);
+    // The second start has fewer threads, and the third has lost the directory with its id.
+    for (directory, threads) in [("one", 2), ("one", 1), ("new", 1)] {
+        let config = with_long_session(cluster.config("shop", &cluster.state_dir(directory)));
+        let application = cluster.start_application(&topology(false), &StreamsConfig { threads, ..config });
+        wait_for("all tasks", || application.open_partitions("counts").len(), |count| *count == 4);
+        assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
+    }
+}

@@ -203,6 +203,7 @@ fn another_json_type_is_rejected() {
     assert_rejected(&[
         (aggregate::<i64>, aggregate::<Total>, "values changed from JSON (integer) to JSON (struct)"),
         (aggregate::<Total>, aggregate::<Vec<i64>>, "values changed from JSON (struct) to JSON (list)"),
+        (aggregate::<Total>, aggregate::<Renamed>, "lose the fields total and gain sum"),
         (aggregate::<f64>, aggregate::<i64>, "values changed from JSON (float) to JSON (integer)"),
     ]);
 }
@@ -214,6 +215,41 @@ fn a_change_of_logging_does_not_hide_a_misreading() {
         (unlogged, aggregate::<i64>, "values changed from i64 to JSON"),
         (unlogged, count, "its new changelog lacks the rows on disk"),
     ]);
+}
+
+#[test]
+fn logging_that_was_turned_off_needs_a_reset_to_return() {
+    let deployments = Deployments::new();
+    deployments.deploy("shop", count);
+    for _ in 0..2 {
+        let warnings = deployments.warnings("shop", unlogged);
+        assert!(
+            warnings.starts_with("store state has its logging turned off") && !warnings.contains('\n'),
+            "{warnings}"
+        );
+    }
+    let error = deployments.start("shop", count, "fail").err().unwrap().to_string();
+    assert!(error.contains("cannot turn its logging on") && !error.contains("=warn"), "{error}");
+}
+
+#[test]
+fn an_instance_fails_after_an_internal_topic_is_deleted_or_replaced() {
+    let deployments = Deployments::new();
+    let admin = deployments.cluster.admin();
+    let applications = ["shop", "other"].map(|id| {
+        let application = deployments.start(id, count_by::<Total>, "fail").unwrap();
+        let committed = || admin.list_group_offsets(id, None).unwrap().values().map(|next| next.offset).sum();
+        wait_for("the commit", committed, |sum: &i64| *sum == 4);
+        application
+    });
+    deployments.delete_changelog();
+    deployments.cluster.create_topic("shop-state-changelog", 2);
+    admin.delete_topics(&["other-by-repartition"]).unwrap();
+    for (application, topic) in applications.iter().zip(["shop-state-changelog", "other-by-repartition"]) {
+        assert_eq!(application.wait_until_stopped(TIMEOUT), ApplicationState::Failed);
+        let failure = application.failure().unwrap().to_string();
+        assert!(failure.contains(topic) && failure.contains("was deleted"), "{failure}");
+    }
 }
 
 #[test]
@@ -345,9 +381,13 @@ fn a_change_that_loses_data_gets_a_warning() {
     };
     let cases: [(Define, Define, &str); 4] = [
         (count, regrouped, "mixes old and new keys"),
-        (aggregate::<Total>, aggregate::<Renamed>, "store state have fields that are no longer read: total"),
+        (
+            aggregate::<Aliased>,
+            aggregate::<Renamed>,
+            "store state have fields that are no longer read: total, added",
+        ),
         (unlogged, renumbered, "store state starts empty"),
-        (count, unlogged, "no longer reads the changelog of store state"),
+        (count, unlogged, "store state has its logging turned off"),
     ];
     let deployments = Deployments::new();
     for (number, (old, new, expected)) in cases.into_iter().enumerate() {

@@ -10,6 +10,10 @@ use crate::serde::StoredFormat;
 pub(super) enum Change {
     /// The data would get another meaning. The text states the difference.
     Misread(String),
+    /// It has a changelog that lacks its rows on disk, so the next restore would lose them.
+    LoggingEnabled,
+    /// It continues with its rows on disk, and nothing reads its changelog.
+    LoggingDisabled,
     /// These fields of its values are no longer read.
     DroppedFields(Vec<String>),
     /// Its tasks get other ids, and so other directories.
@@ -18,6 +22,12 @@ pub(super) enum Change {
     Regrouped,
     /// Nothing reads the data.
     Orphaned,
+}
+
+impl Change {
+    pub(super) fn is_rejected(&self) -> bool {
+        matches!(self, Self::Misread(_) | Self::LoggingEnabled)
+    }
 }
 
 /// Returns the change of `old`, which is part of `deployed`.
@@ -29,10 +39,14 @@ pub(super) fn change_of(
     let Some(new) = topology.state.iter().find(|new| new.shares_data_with(old)) else {
         // The successor of an orphan was compared with it when it was deployed.
         let has_successor = deployed.state.iter().any(|state| state.takes_over(old));
-        let difference = local_difference(old, topology)
-            .filter(|_| !has_successor)
-            .or_else(|| renamed_join(old, deployed, topology));
-        return Some(difference.map_or(Change::Orphaned, Change::Misread));
+        let successor = topology.state.iter().find(|new| new.takes_over(old));
+        return Some(match successor {
+            Some(new) if !has_successor => change_of_logging(old, new),
+            Some(new) if new.storage == StateStorage::LocalDisk && old.topic.is_some() => {
+                Change::LoggingDisabled
+            }
+            _ => renamed_join(old, deployed, topology).map_or(Change::Orphaned, Change::Misread),
+        });
     };
     let difference = format_difference(old, new)
         .or_else(|| input_difference(old, new))
@@ -52,13 +66,15 @@ pub(super) fn change_of(
 }
 
 /// A store that changes its logging keeps its name, and so reopens its rows on disk.
-fn local_difference(old: &DeployedState, topology: &DeployedTopology) -> Option<String> {
-    let new = topology.state.iter().find(|new| new.takes_over(old))?;
-    let gains_changelog = old.storage != StateStorage::Changelog && new.storage == StateStorage::Changelog;
-    let unlogged_rows = || "its new changelog lacks the rows on disk, which a restore would lose".to_owned();
-    format_difference(old, new)
-        .or_else(|| input_difference(old, new))
-        .or_else(|| gains_changelog.then(unlogged_rows))
+fn change_of_logging(old: &DeployedState, new: &DeployedState) -> Change {
+    if let Some(difference) = format_difference(old, new).or_else(|| input_difference(old, new)) {
+        return Change::Misread(difference);
+    }
+    match (old.storage, new.storage) {
+        (_, StateStorage::Changelog) => Change::LoggingEnabled,
+        (StateStorage::Changelog, StateStorage::LocalDisk) => Change::LoggingDisabled,
+        _ => Change::Orphaned,
+    }
 }
 
 /// A foreign-key join under a new name has no subscriptions, so its existing results would never follow the right table.
@@ -111,6 +127,7 @@ fn format_difference(old: &DeployedState, new: &DeployedState) -> Option<String>
         .or_else(keys)
         .or_else(values)
         .or_else(|| json_type_difference(old.value.as_ref()?, new.value.as_ref()?))
+        .or_else(|| renamed_fields(old.value.as_ref()?, new.value.as_ref()?))
 }
 
 /// A float reads an integer, and a list or struct reads a tuple. No other JSON type reads a different one.
@@ -133,6 +150,19 @@ fn key_text(format: &StoredFormat) -> String {
 fn dropped_fields(old: &StoredFormat, new: &StoredFormat) -> Vec<String> {
     let is_dropped = |field: &&String| !new.fields.is_empty() && !new.fields.contains(field);
     old.fields.iter().filter(is_dropped).cloned().collect()
+}
+
+/// A field that goes while another comes may have been renamed. A warning would be too late, because updates erase the old one.
+fn renamed_fields(old: &StoredFormat, new: &StoredFormat) -> Option<String> {
+    let dropped = dropped_fields(old, new);
+    let added = dropped_fields(new, old);
+    (!dropped.is_empty() && !added.is_empty()).then(|| {
+        format!(
+            "its values lose the fields {} and gain {}; a renamed field needs its old name as an alias",
+            dropped.join(", "),
+            added.join(", ")
+        )
+    })
 }
 
 /// State that keeps none of its inputs would mix unrelated records. A pattern may match any topic.

@@ -16,6 +16,7 @@ use tidemill_config::{Settings, warn};
 
 use super::changes::{Change, change_of, listed};
 use super::description::{DeployedState, DeployedTopology, StateStorage};
+use super::members::has_running_members;
 use super::topic::{
     DeployedApplication, is_lasting, is_outage, planned_topic, topology_topic, write_topology,
 };
@@ -32,7 +33,7 @@ pub const TOPOLOGY_CHECK_KEY: &str = "tidemill.topology.check";
 /// A topology that may start.
 pub(crate) struct CheckedTopology {
     deployed: Option<DeployedTopology>,
-    closed_members: BTreeSet<String>,
+    pub(crate) closed_members: BTreeSet<String>,
     topology: DeployedTopology,
     /// Whether the record on the cluster could be read, and so may be replaced.
     is_compared: bool,
@@ -44,6 +45,8 @@ pub(crate) struct CheckedTopology {
 struct Misreading {
     topic: Option<String>,
     message: String,
+    /// Whether the data can be valid after all, as when its topic was renamed.
+    may_be_valid: bool,
 }
 
 impl CheckedTopology {
@@ -89,15 +92,15 @@ impl CheckedTopology {
             checked.warnings.extend(messages);
             return Ok(Some(checked));
         }
-        Err(StartError::InternalTopic {
-            topic: first.topic.clone().unwrap_or_else(|| topology_topic(application_id)),
-            mismatch: format!(
-                "{}. Under a new name, a store starts empty. If the existing data is still valid, start once with \
-                 {TOPOLOGY_CHECK_KEY}=warn. {}",
-                Vec::from_iter(messages).join("; "),
-                reset_advice(application_id)
-            ),
-        })
+        let mut mismatch =
+            format!("{}. Under a new name, a store starts empty. ", Vec::from_iter(messages).join("; "));
+        if misreadings.iter().all(|misreading| misreading.may_be_valid) {
+            mismatch +=
+                &format!("If the existing data is still valid, start once with {TOPOLOGY_CHECK_KEY}=warn. ");
+        }
+        mismatch += &reset_advice(application_id);
+        let topic = first.topic.clone().unwrap_or_else(|| topology_topic(application_id));
+        Err(StartError::InternalTopic { topic, mismatch })
     }
 
     fn compare(
@@ -124,14 +127,17 @@ impl CheckedTopology {
             }
             let message = explain(&change, old);
             let topic = old.topic.clone();
+            let may_be_valid = change != Change::LoggingEnabled;
             match change {
-                Change::Misread(_) if has_data => misreadings.push(Misreading { topic, message }),
+                _ if change.is_rejected() && has_data => {
+                    misreadings.push(Misreading { topic, message, may_be_valid })
+                }
                 Change::Misread(_) if may_get_data && is_deployed => {
                     let message = format!(
                         "{message}, and other instances may still write it; stop them first. One that has crashed counts \
                          as running for its session.timeout.ms"
                     );
-                    misreadings.push(Misreading { topic, message });
+                    misreadings.push(Misreading { topic, message, may_be_valid });
                 }
                 // No command removes the rows of a store without a topic, so its warning would never end.
                 Change::Orphaned if topic.is_none() && !is_deployed => {}
@@ -214,28 +220,21 @@ fn outage(action: &'static str, application_id: &str, cause: &dyn Error) -> Star
     })
 }
 
-/// A crashed member counts as running until its session expires.
-fn has_running_members(
-    admin: &BlockingAdmin,
-    application_id: &str,
-    closed_members: &BTreeSet<String>,
-) -> Result<bool, AdminError> {
-    match admin.describe_groups(&[application_id])?.into_iter().next() {
-        Some((_, Ok(group))) => {
-            Ok(group.members.iter().any(|member| !closed_members.contains(&member.member_id)))
-        }
-        Some((_, Err(error))) if error.code() != Some(ErrorCode::GroupIdNotFound) => Err(error),
-        _ => Ok(false),
-    }
-}
-
 fn explain(change: &Change, old: &DeployedState) -> String {
     let title = old.title();
     match (change, old.storage, &old.topic) {
         (Change::Misread(difference), ..) => format!("{title} would be misread, because {difference}"),
+        (Change::LoggingEnabled, ..) => format!(
+            "{title} cannot turn its logging on, because its new changelog lacks the rows on disk, which a restore would lose"
+        ),
+        (Change::LoggingDisabled, _, topic) => format!(
+            "{title} has its logging turned off, so it has only the rows on this disk, and cannot turn logging on again \
+             without a reset. To remove its outdated changelog, run: tidemill topic delete {}",
+            topic.as_deref().unwrap_or_default()
+        ),
         (Change::DroppedFields(fields), ..) => format!(
-            "the values in {title} have fields that are no longer read: {}. If one was renamed, stop the application and \
-             add its old name as an alias",
+            "the values in {title} have fields that are no longer read: {}. Each update of a row erases them, so a \
+             rollback needs defaults for them",
             fields.join(", ")
         ),
         (Change::Regrouped, ..) => format!(
@@ -251,8 +250,8 @@ fn explain(change: &Change, old: &DeployedState) -> String {
              lag, or delete the topic"
         ),
         (Change::Orphaned, _, Some(topic)) => format!(
-            "the topology no longer reads the changelog of {title}. To keep that state, give the store its old name, or \
-             its logging with one start under {TOPOLOGY_CHECK_KEY}=warn; otherwise run: tidemill topic delete {topic}"
+            "the topology no longer reads the changelog of {title}. To keep that state, bring the store back under its old \
+             name and with logging; otherwise run: tidemill topic delete {topic}"
         ),
         (Change::Orphaned, _, None) => format!(
             "{title} was removed or has changed its storage, and has no changelog. To keep its state, undo that change"
@@ -306,6 +305,11 @@ impl ExistingData<'_> {
         let is_among = |all: &[DeployedState]| all.iter().any(|old| old.shares_data_with(store));
         if !matches!(store.storage, StateStorage::Changelog | StateStorage::LocalDisk)
             || is_among(&deployed.state)
+        {
+            return Ok(false);
+        }
+        // A store that changes its logging keeps its rows on disk, and has a message of its own.
+        if deployed.state.iter().any(|old| store.takes_over(old) && old.storage != StateStorage::SourceTopic)
         {
             return Ok(false);
         }

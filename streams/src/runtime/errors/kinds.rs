@@ -11,6 +11,7 @@ use tidemill_client::{
 use tidemill_recovery::{Recoverable, Recovery};
 
 use crate::operator::TaskError;
+use crate::runtime::topics::internal::ADDITIONAL_RETENTION_MS;
 use crate::state::StateError;
 use crate::task_id::TaskId;
 use crate::topology::TopologyError;
@@ -62,7 +63,8 @@ pub enum StartError {
     /// A changelog has a shorter retention than its store, so a restore would lose windows.
     #[error(
         "changelog {topic} retains records for {found_ms} ms, but its store needs {needed_ms} ms: raise the \
-         topic's retention.ms"
+         topic's retention.ms with `tidemill topic alter {topic} --config retention.ms={}`",
+        needed_ms.saturating_add(ADDITIONAL_RETENTION_MS)
     )]
     ShortRetention {
         /// The changelog.
@@ -198,7 +200,7 @@ pub enum ThreadError {
          against the new partition count"
     )]
     NewPartition(TopicPartition),
-    /// New topics match a source pattern but are incompatible with the topology.
+    /// New topics match a source pattern but are incompatible with the topology, or an internal topic was deleted.
     #[error("{0}")]
     Sources(Box<StartError>),
     /// Another instance requested the shutdown of the whole application.
