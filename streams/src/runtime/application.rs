@@ -211,7 +211,7 @@ impl Application {
         // The owner of a guard deletes and checks its topics itself.
         if context.guard.is_none() {
             let topics = Vec::from_iter(topology.internal_topics(&config.application_id));
-            watch_for_deletions(&admin, topics, &application.status)?;
+            watch_for_deletions(&admin, topics, &application.status, &config.thread_failures)?;
         }
         application.with_stream_threads(config.threads.max(1))
     }

@@ -90,6 +90,18 @@ impl BlockingAdmin {
         block_on(self.admin.describe_topics(names))
     }
 
+    /// See [`Admin::describe_topics_on`].
+    ///
+    /// # Errors
+    /// The same as for the async method.
+    pub fn describe_topics_on(
+        &self,
+        broker_id: i32,
+        names: &[&str],
+    ) -> Result<ItemResults<String, TopicMetadata>, AdminError> {
+        block_on(self.admin.describe_topics_on(broker_id, names))
+    }
+
     /// See [`Admin::create_partitions`].
     ///
     /// # Errors

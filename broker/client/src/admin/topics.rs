@@ -18,6 +18,7 @@ use tidemill_protocol::messages::delete_topics::{
     DeleteTopicState, DeleteTopicsRequest, DeleteTopicsResponse,
 };
 use tidemill_protocol::messages::metadata::MetadataRequest;
+use tidemill_protocol::messages::metadata::MetadataResponse;
 use tidemill_protocol::{ErrorCode, Uuid};
 
 use super::handle::{call_error, metadata_request};
@@ -191,18 +192,22 @@ impl Admin {
         names: &[&str],
     ) -> Result<ItemResults<String, TopicMetadata>, AdminError> {
         let answer = within(self.request_any("describe topics", |_| metadata_request(names))).await?;
-        let mut view = Metadata::from_response(answer);
-        let results = names.iter().map(|name| {
-            let subject = format!("topic {name}");
-            let refused = |code| AdminError::Refused { subject, code, message: None };
-            let result = match view.topics.remove(*name) {
-                None => Err(refused(ErrorCode::UnknownTopicOrPartition)),
-                Some(TopicMetadata { error: Some(code), .. }) => Err(refused(code)),
-                Some(topic) => Ok(topic),
-            };
-            ((*name).to_owned(), result)
-        });
-        Ok(results.collect())
+        Ok(described(answer, names))
+    }
+
+    /// Describes topics as one broker knows them. Its metadata may lag behind that of the others.
+    ///
+    /// # Errors
+    /// As [`describe_topics`](Self::describe_topics).
+    pub async fn describe_topics_on(
+        &self,
+        broker_id: i32,
+        names: &[&str],
+    ) -> Result<ItemResults<String, TopicMetadata>, AdminError> {
+        let subject = format!("topics of broker {broker_id}");
+        let answer =
+            within(self.request_node(&subject, broker_id, |_| metadata_request(names), |_| 0)).await?;
+        Ok(described(answer, names))
     }
 
     /// Adds partitions to topics.
@@ -321,4 +326,19 @@ fn created(topic: CreatableTopicResult) -> (String, Result<CreatedTopic, AdminEr
         replication_factor: topic.replication_factor,
     };
     (topic.name, result.map(|()| created))
+}
+
+fn described(answer: MetadataResponse, names: &[&str]) -> ItemResults<String, TopicMetadata> {
+    let mut view = Metadata::from_response(answer);
+    let results = names.iter().map(|name| {
+        let subject = format!("topic {name}");
+        let refused = |code| AdminError::Refused { subject, code, message: None };
+        let result = match view.topics.remove(*name) {
+            None => Err(refused(ErrorCode::UnknownTopicOrPartition)),
+            Some(TopicMetadata { error: Some(code), .. }) => Err(refused(code)),
+            Some(topic) => Ok(topic),
+        };
+        ((*name).to_owned(), result)
+    });
+    results.collect()
 }

@@ -1,5 +1,6 @@
 //! Compares the state of a topology with that of the deployed one. Whether any data exists is left to `check`.
 
+use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
 use super::description::{DeployedState, DeployedTopology, StateStorage};
@@ -106,8 +107,11 @@ fn table_operator_difference(old: &DeployedState, new: &DeployedState) -> Option
     if old.table_joins != new.table_joins {
         return Some(format!("the table joins before it changed from {} to {}", joins(old), joins(new)));
     }
-    let change = if old.table_filters < new.table_filters { "added" } else { "removed" };
-    (old.table_filters != new.table_filters).then(|| format!("a table filter before it was {change}"))
+    match new.table_filters?.cmp(&old.table_filters?) {
+        Ordering::Greater => Some("a table filter before it was added".to_owned()),
+        Ordering::Less => Some("a table filter before it was removed".to_owned()),
+        Ordering::Equal => None,
+    }
 }
 
 fn format_difference(old: &DeployedState, new: &DeployedState) -> Option<String> {

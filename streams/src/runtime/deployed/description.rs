@@ -55,9 +55,9 @@ pub struct DeployedState {
     /// The types of the table joins that feed it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) table_joins: Vec<String>,
-    /// The number of table filters that feed it.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub(super) table_filters: usize,
+    /// The number of table filters that feed it; `None` in a record without this field.
+    #[serde(default)]
+    pub(super) table_filters: Option<usize>,
     /// Whether a repartition topic feeds it; `None` in a record without this field.
     #[serde(default)]
     pub(super) is_repartitioned: Option<bool>,
@@ -189,15 +189,11 @@ impl Describer<'_> {
             inputs: self.topology.inputs_of(writers.iter().copied()),
             outputs: writers.iter().flat_map(|node| self.topology.outputs_of(*node)).collect(),
             table_joins: self.topology.table_joins_before(writers),
-            table_filters: self.topology.table_filters_before(writers),
+            table_filters: Some(self.topology.table_filters_before(writers)),
             is_repartitioned: Some(self.topology.is_repartitioned_before(writers)),
             has_generated_name: self.topology.generated_names().iter().any(|generated| generated == name),
         }
     }
-}
-
-fn is_zero(count: &usize) -> bool {
-    *count == 0
 }
 
 fn storage_of(spec: &StoreSpec) -> StateStorage {

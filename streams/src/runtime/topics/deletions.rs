@@ -1,40 +1,56 @@
 //! Fails an application whose internal topics are deleted while it runs, as by a forced reset.
 //!
 //! Nothing else would notice: its consumer waits for a missing topic, and its producer may create that topic again, empty.
+//!
+//! One broker may have outdated metadata. So its response only raises a suspicion, and a topic's first id or its deletion
+//! counts once every broker confirms it.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemill_client::{Admin, ErrorCode, sleep};
+use tidemill_client::{Admin, AdminError, ErrorCode, ItemResults, TopicMetadata, sleep};
 
-use crate::async_runtime::async_runtime;
+use crate::async_runtime::{async_runtime, unblock};
 use crate::runtime::errors::kinds::{StartError, ThreadError};
+use crate::runtime::errors::uncaught::ThreadFailureHandler;
 use crate::runtime::status::Status;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Checks `topics` in the background until the application stops.
+/// The id of each topic that a response describes, or `None` if the topic does not exist.
+type Sightings = BTreeMap<String, Option<String>>;
+
+/// Checks `topics` in the background until the application stops. `handler` learns of a deletion, but no new thread could help.
 pub(in crate::runtime) fn watch_for_deletions(
     admin: &Admin,
     topics: Vec<String>,
     status: &Arc<Status>,
+    handler: &ThreadFailureHandler,
 ) -> Result<(), StartError> {
     if topics.is_empty() {
         return Ok(());
     }
-    let watch = DeletionWatch { admin: admin.clone(), topics, first_ids: HashMap::new() };
+    let watch = DeletionWatch { admin: admin.clone(), topics, first: Sightings::new() };
     let status = Arc::clone(status);
+    let handler = handler.clone();
     async_runtime().map_err(|source| StartError::Thread { source })?.spawn(async move {
-        tokio::select! {
-            () = status.until(|| status.are_all_stopping()) => {}
-            topic = watch.deleted_topic() => {
-                let mismatch = "it was deleted while this instance ran; stop all instances, and reset the application";
-                let error = StartError::InternalTopic { topic, mismatch: mismatch.to_owned() };
-                tracing::error!(%error, "stopping the application");
-                status.fail(ThreadError::Sources(Box::new(error)));
-            }
-        }
+        let topic = tokio::select! {
+            () = status.until(|| status.are_all_stopping()) => return,
+            topic = watch.deleted_topic() => topic,
+        };
+        let mismatch =
+            "it was deleted while this instance ran; stop all instances, and reset the application";
+        let error = ThreadError::Sources(Box::new(StartError::InternalTopic {
+            topic,
+            mismatch: mismatch.to_owned(),
+        }));
+        tracing::error!(%error, "stopping the application");
+        unblock(move || {
+            handler.response_to(&error);
+            status.fail(error);
+        })
+        .await;
     });
     Ok(())
 }
@@ -42,41 +58,74 @@ pub(in crate::runtime) fn watch_for_deletions(
 struct DeletionWatch {
     admin: Admin,
     topics: Vec<String>,
-    /// The id with which each topic was first seen.
-    first_ids: HashMap<String, String>,
+    /// The first confirmed id of each topic.
+    first: Sightings,
 }
 
 impl DeletionWatch {
-    /// Completes with a topic that two consecutive checks have missed, because one broker may have outdated metadata.
     async fn deleted_topic(mut self) -> String {
-        let mut suspects = Vec::new();
         loop {
-            let missing = self.missing_topics().await;
-            if let Some(topic) = missing.iter().find(|topic| suspects.contains(*topic)) {
-                return topic.clone();
+            match self.check().await {
+                Ok(Some(topic)) => return topic,
+                Ok(None) => {}
+                Err(error) => tracing::debug!(%error, "cannot check the internal topics"),
             }
-            suspects = missing;
             sleep(CHECK_INTERVAL).await;
         }
     }
 
-    /// Returns the topics that are unknown or have another id. An outage hides them.
-    async fn missing_topics(&mut self) -> Vec<String> {
+    async fn check(&mut self) -> Result<Option<String>, AdminError> {
         let names = Vec::from_iter(self.topics.iter().map(String::as_str));
-        let mut missing = Vec::new();
-        for (name, described) in self.admin.describe_topics(&names).await.unwrap_or_default() {
-            let is_missing = match described {
-                Ok(topic) if topic.id.is_zero() => false,
-                Ok(topic) => {
-                    let id = topic.id.to_string();
-                    *self.first_ids.entry(name.clone()).or_insert_with(|| id.clone()) != id
-                }
-                Err(error) => error.code() == Some(ErrorCode::UnknownTopicOrPartition),
-            };
-            if is_missing {
-                missing.push(name);
+        if sightings(self.admin.describe_topics(&names).await?) == self.first {
+            return Ok(None);
+        }
+        let mut responses = Vec::new();
+        for broker in self.admin.describe_cluster().await?.brokers {
+            responses.push(sightings(self.admin.describe_topics_on(broker.node_id, &names).await?));
+        }
+        for (topic, id) in unanimous(responses) {
+            if id.is_none() || *self.first.entry(topic.clone()).or_insert_with(|| id.clone()) != id {
+                return Ok(Some(topic));
             }
         }
-        missing
+        Ok(None)
+    }
+}
+
+/// Omits the topics with another error, such as a missing permission, and those of a broker without topic ids.
+fn sightings(described: ItemResults<String, TopicMetadata>) -> Sightings {
+    let mut sightings = Sightings::new();
+    for (name, result) in described {
+        let id = match result {
+            Ok(topic) if !topic.id.is_zero() => Some(topic.id.to_string()),
+            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => None,
+            _ => continue,
+        };
+        sightings.insert(name, id);
+    }
+    sightings
+}
+
+fn unanimous(mut responses: Vec<Sightings>) -> Sightings {
+    let mut agreed = responses.pop().unwrap_or_default();
+    agreed.retain(|topic, id| responses.iter().all(|other| other.get(topic) == Some(id)));
+    agreed
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_outdated_broker_confirms_nothing() {
+        let response = |ids: [Option<&str>; 3]| {
+            Sightings::from_iter(
+                ["a", "b", "c"].map(str::to_owned).into_iter().zip(ids.map(|id| id.map(str::to_owned))),
+            )
+        };
+        let current = response([Some("new"), Some("new"), None]);
+        let outdated = response([None, Some("old"), None]);
+        assert_eq!(unanimous(vec![current.clone(), current, outdated]), [("c".to_owned(), None)].into());
+        assert!(unanimous(Vec::new()).is_empty());
     }
 }
