@@ -208,11 +208,7 @@ impl Application {
         };
         application.start_global_thread(config, globals, &admin.blocking(), &sources)?;
         application.topology_warnings = record_topology(checked, config, &admin.blocking(), &context)?;
-        // The owner of a guard deletes and checks its topics itself.
-        if context.guard.is_none() {
-            let topics = Vec::from_iter(topology.internal_topics(&config.application_id));
-            watch_for_deletions(&admin, topics, &application.status, &config.thread_failures)?;
-        }
+        watch_for_deletions(&admin, &context, &config.thread_failures)?;
         application.with_stream_threads(config.threads.max(1))
     }
 

@@ -1,4 +1,5 @@
 //! Reads, writes and removes the small files of the state directory.
+#![expect(clippy::disallowed_methods, reason = "Streams does not depend on the storage layer of the broker")]
 
 use std::fs::{self, File};
 use std::io::{self, Write};

@@ -18,6 +18,8 @@ use tidemill_testkit::{TIMEOUT, wait_for};
 use crate::cluster::Cluster;
 
 mod joins;
+mod logging;
+mod running_instances;
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -209,66 +211,6 @@ fn another_json_type_is_rejected() {
 }
 
 #[test]
-fn a_change_of_logging_does_not_hide_a_misreading() {
-    assert_rejected(&[
-        (aggregate::<i64>, unlogged, "values changed from JSON to i64"),
-        (unlogged, aggregate::<i64>, "values changed from i64 to JSON"),
-        (unlogged, count, "its new changelog lacks the rows on disk"),
-    ]);
-}
-
-#[test]
-fn logging_that_was_turned_off_needs_a_reset_to_return() {
-    let deployments = Deployments::new();
-    deployments.deploy("shop", count);
-    for _ in 0..2 {
-        let warnings = deployments.warnings("shop", unlogged);
-        assert!(
-            warnings.starts_with("store state has its logging turned off") && !warnings.contains('\n'),
-            "{warnings}"
-        );
-    }
-    let error = deployments.start("shop", count, "fail").err().unwrap().to_string();
-    assert!(error.contains("cannot turn its logging on") && !error.contains("=warn"), "{error}");
-}
-
-#[test]
-fn an_instance_fails_after_an_internal_topic_is_deleted_or_replaced() {
-    let deployments = Deployments::new();
-    let admin = deployments.cluster.admin();
-    let applications = ["shop", "other"].map(|id| {
-        let application = deployments.start(id, count_by::<Total>, "fail").unwrap();
-        let committed = || admin.list_group_offsets(id, None).unwrap().values().map(|next| next.offset).sum();
-        wait_for("the commit", committed, |sum: &i64| *sum == 4);
-        application
-    });
-    deployments.delete_changelog();
-    deployments.cluster.create_topic("shop-state-changelog", 2);
-    admin.delete_topics(&["other-by-repartition"]).unwrap();
-    for (application, topic) in applications.iter().zip(["shop-state-changelog", "other-by-repartition"]) {
-        assert_eq!(application.wait_until_stopped(TIMEOUT), ApplicationState::Failed);
-        let failure = application.failure().unwrap().to_string();
-        assert!(failure.contains(topic) && failure.contains("was deleted"), "{failure}");
-    }
-}
-
-#[test]
-fn a_repartition_topic_changes_its_serde_only_while_no_instance_runs() {
-    fn repartition(builder: &StreamsBuilder, values: impl tidemill_streams::serde::Serde<String>) {
-        let orders = builder.stream("returns", Consumed::with(string(), string()));
-        orders.repartition(Repartitioned::with(string(), values).named("by")).for_each(|_, _| {});
-    }
-    let as_json: Define = |builder| repartition(builder, json());
-    let deployments = Deployments::new();
-    let old = deployments.start("shop", |builder| repartition(builder, string()), "fail").unwrap();
-    assert_eq!(old.wait_until_running(TIMEOUT), ApplicationState::Running);
-    let error = deployments.start("shop", as_json, "fail").err().unwrap().to_string();
-    assert!(error.contains("by-repartition would be misread") && error.contains("stop them"), "{error}");
-    assert_eq!(old.close(TIMEOUT), ApplicationState::Stopped);
-    assert_eq!(deployments.warnings("shop", as_json), "");
-}
-
-#[test]
 fn a_start_that_fails_is_not_recorded() {
     let deployments = Deployments::new();
     deployments.deploy("shop", count);
@@ -411,32 +353,6 @@ fn a_removed_repartition_topic_is_reported_only_with_unprocessed_records() {
         let warnings = deployments.warnings(id, stateless);
         assert_eq!(warnings.contains("by-repartition has unprocessed records"), has_backlog, "{warnings}");
     }
-}
-
-#[test]
-fn records_that_reach_a_removed_repartition_topic_during_a_rolling_redeploy_are_reported() {
-    let deployments = Deployments::new();
-    deployments.deploy("shop", count_by::<Total>);
-    let old = deployments.start("shop", count_by::<Total>, "fail").unwrap();
-    assert_eq!(old.wait_until_running(TIMEOUT), ApplicationState::Running);
-    let stateless: Define =
-        |builder| builder.stream("orders", Consumed::with(string(), string())).for_each(|_, _| {});
-    assert!(!deployments.warnings("shop", stateless).contains("by-repartition"));
-    assert_eq!(old.close(TIMEOUT), ApplicationState::Stopped);
-    deployments.cluster.produce_keyed("shop-by-repartition", [(Some("{}"), "tea", 3)]);
-    assert!(deployments.warnings("shop", stateless).contains("by-repartition has unprocessed records"));
-}
-
-#[test]
-fn a_store_without_a_changelog_keeps_its_format_while_it_is_absent() {
-    let other: Define = |builder| drop(grouped(builder, "returns").count(Materialized::named("returned")));
-    let deployments = Deployments::new();
-    deployments.deploy("shop", unlogged);
-    assert!(deployments.warnings("shop", other).contains("store state was removed"));
-    assert_eq!(deployments.warnings("shop", other), "");
-    let error = deployments.start("shop", count, "fail").err().unwrap().to_string();
-    assert!(error.contains("its new changelog lacks the rows on disk"), "{error}");
-    assert!(deployments.warnings("shop", unlogged).contains("store state lacks the records of orders"));
 }
 
 #[test]

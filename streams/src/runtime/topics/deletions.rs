@@ -14,25 +14,26 @@ use tidemill_client::{Admin, AdminError, ErrorCode, ItemResults, TopicMetadata, 
 use crate::async_runtime::{async_runtime, unblock};
 use crate::runtime::errors::kinds::{StartError, ThreadError};
 use crate::runtime::errors::uncaught::ThreadFailureHandler;
-use crate::runtime::status::Status;
+use crate::runtime::thread::shared_context::SharedTaskContext;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The id of each topic that a response describes, or `None` if the topic does not exist.
 type Sightings = BTreeMap<String, Option<String>>;
 
-/// Checks `topics` in the background until the application stops. `handler` learns of a deletion, but no new thread could help.
+/// Checks in the background until the application stops. `handler` learns of a deletion, but no new thread could help.
 pub(in crate::runtime) fn watch_for_deletions(
     admin: &Admin,
-    topics: Vec<String>,
-    status: &Arc<Status>,
+    context: &SharedTaskContext,
     handler: &ThreadFailureHandler,
 ) -> Result<(), StartError> {
-    if topics.is_empty() {
+    let topics = Vec::from_iter(context.topology.internal_topics(&context.application_id));
+    // The owner of a guard deletes and checks its topics itself.
+    if topics.is_empty() || context.guard.is_some() {
         return Ok(());
     }
     let watch = DeletionWatch { admin: admin.clone(), topics, first: Sightings::new() };
-    let status = Arc::clone(status);
+    let status = Arc::clone(&context.status);
     let handler = handler.clone();
     async_runtime().map_err(|source| StartError::Thread { source })?.spawn(async move {
         let topic = tokio::select! {
