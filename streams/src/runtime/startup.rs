@@ -79,7 +79,9 @@ pub(super) fn open_globals(
     GlobalTables::new(topology, &config.application_id, undecodable, open).map(Arc::new)
 }
 
-/// Records a checked topology as the deployed one, makes room in the group, and returns the warnings. Every step that can fail must come first.
+/// Records a checked topology as the deployed one, removes closed members from the group, and returns the warnings.
+///
+/// Every step that can fail must come first.
 pub(super) fn record_topology(
     checked: Option<CheckedTopology>,
     config: &StreamsConfig,
