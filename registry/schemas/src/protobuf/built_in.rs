@@ -59,13 +59,15 @@ const GOOGLE_TYPES: [(&str, &str); 16] = [
 ];
 
 const META: &str = "import 'google/protobuf/descriptor.proto';
-    message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; }
+    message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; repeated Rule rules = 4; }
+    message Rule { string name = 1; string doc = 2; string expr = 3; string sql = 4; }
     extend google.protobuf.FileOptions { Meta file_meta = 1088; }
     extend google.protobuf.MessageOptions { Meta message_meta = 1088; }
     extend google.protobuf.FieldOptions { Meta field_meta = 1088; }
     extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }
     extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }";
 const DECIMAL: &str = "message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }";
+const VARIANT: &str = "message Variant { bytes metadata = 1; bytes value = 2; }";
 
 /// The import path of the options that carry Connect's metadata.
 pub(super) const META_PATH: &str = "confluent/meta.proto";
@@ -75,6 +77,7 @@ pub(super) fn source(path: &str) -> Option<String> {
     let (package, declarations) = match path {
         META_PATH => ("confluent", META),
         "confluent/type/decimal.proto" => ("confluent.type", DECIMAL),
+        "confluent/type/variant.proto" => ("confluent.type", VARIANT),
         _ => {
             let name = path.strip_prefix("google/type/")?.strip_suffix(".proto")?;
             ("google.type", GOOGLE_TYPES.iter().find(|(known, _)| *known == name)?.1)
@@ -86,6 +89,14 @@ pub(super) fn source(path: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use crate::protobuf::ProtobufSchema;
+
+    #[test]
+    fn variants_and_validation_rules_need_no_reference() {
+        let text = "syntax = 'proto3'; import 'confluent/type/variant.proto';
+            message M { confluent.type.Variant v = 1 [(confluent.field_meta) = { rules: [{ name: 'n', expr: 'true' }] }]; }";
+        let printed = ProtobufSchema::parse(text, &[]).unwrap().canonical_text(false);
+        assert!(printed.contains(r#"rules: [{ name: "n", expr: "true" }]"#), "{printed}");
+    }
 
     #[test]
     fn all_files_compile_together() {
