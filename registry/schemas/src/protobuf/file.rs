@@ -10,8 +10,7 @@ use protox::Compiler;
 use protox::file::{File, FileResolver, GoogleFileResolver};
 
 use super::built_in::{self, META_PATH};
-use super::{comparison, printer};
-use crate::limits::{MAX_DEPTH, too_deep};
+use super::{comparison, option_depth, printer};
 use crate::{Dependency, Incompatibility, InvalidSchema};
 
 /// The name of the compiled file, which Confluent's registry also uses.
@@ -34,14 +33,6 @@ fn renamed(mut encoded: Vec<u8>, name: &str) -> Vec<u8> {
 }
 
 fn from_source(name: &str, text: &str) -> Result<File, protox::Error> {
-    let deepest = text.bytes().scan(0_usize, |depth, byte| {
-        *depth = depth
-            .saturating_add_signed(isize::from(b"{[<".contains(&byte)) - isize::from(b"}]>".contains(&byte)));
-        Some(*depth)
-    });
-    if deepest.max() > Some(MAX_DEPTH) {
-        return Err(protox::Error::new(too_deep("schema")));
-    }
     let file = File::from_source(name, text)?;
     // Confluent's converter uses these options without importing them.
     let lacks_import = text.contains("(confluent.") && !text.contains(META_PATH);
@@ -57,14 +48,18 @@ impl FileResolver for Sources {
             let text = built_in::source(name).ok_or_else(|| protox::Error::file_not_found(name))?;
             return File::from_source(name, &text);
         };
-        match STANDARD.decode(schema.trim()) {
-            Ok(encoded) => File::decode_file_descriptor_proto(&renamed(encoded, name)[..]).map_err(|error| {
-                protox::Error::new(format!(
-                    "the schema is neither .proto text nor a serialized descriptor: {error}"
-                ))
-            }),
-            Err(_) => from_source(name, schema),
-        }
+        let file = match STANDARD.decode(schema.trim()) {
+            Ok(encoded) => {
+                File::decode_file_descriptor_proto(&renamed(encoded, name)[..]).map_err(|error| {
+                    protox::Error::new(format!(
+                        "the schema is neither .proto text nor a serialized descriptor: {error}"
+                    ))
+                })?
+            }
+            Err(_) => from_source(name, schema)?,
+        };
+        option_depth::check(file.file_descriptor_proto())?;
+        Ok(file)
     }
 }
 

@@ -1,11 +1,12 @@
 //! Protobuf schemas in proto2 and proto3 syntax.
 //!
-//! `file` compiles a schema with `protox`, which finds the standard imports in `built_in`. `printer` and `options`
-//! print the canonical text, `comparison` checks compatibility, and `payload` encodes messages.
+//! `file` compiles a schema with `protox`, which finds the standard imports in `built_in`, after `option_depth` has
+//! checked it. `printer` and `options` print the canonical text, `comparison` checks compatibility, and `payload` encodes messages.
 
 mod built_in;
 mod comparison;
 mod file;
+mod option_depth;
 mod options;
 mod payload;
 mod printer;

@@ -5,6 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use prost::Message as _;
 
 use super::ProtobufSchema;
+use super::option_depth::MAX_OPTION_DEPTH;
 use crate::{CompatibilityLevel, Dependency, Json, ParsedSchema, SchemaType};
 
 fn parse(text: &str) -> ParsedSchema {
@@ -81,7 +82,63 @@ fn errors_name_the_line_or_the_missing_import() {
         error("message M { optional Foo f = 1; }")
     );
     assert!(error("import 'a.proto';").ends_with("add a reference with that name"));
-    assert!(error(&"message M {".repeat(10_000)).contains("128 levels"));
+    assert!(error(&"message M {".repeat(10_000)).contains("nest"));
+}
+
+/// Returns a file with this assignment to an option whose type contains itself.
+fn with_recursive_option(assignment: &str) -> String {
+    format!(
+        "syntax = 'proto3'; import 'google/protobuf/descriptor.proto'; message N {{ N n = 1; string s = 2; }}
+         extend google.protobuf.FileOptions {{ N o = 5000; }} option (o){assignment};"
+    )
+}
+
+#[test]
+fn deep_options_are_rejected_in_every_notation() {
+    let nested = |open: &str, close: &str, levels: usize| {
+        with_recursive_option(&format!(" = {{ {} {} }}", open.repeat(levels - 1), close.repeat(levels - 1)))
+    };
+    let notations = |levels: usize| {
+        [
+            nested("n{ // }\n", "}", levels),
+            nested("n{ # }\n", "}", levels),
+            nested("n{ /* } */", "}", levels),
+            nested(r#"s:"\"}" n{"#, "}", levels),
+            nested("n<", ">", levels),
+            with_recursive_option(&format!("{}.s = 'x'", ".n".repeat(levels - 1))),
+        ]
+    };
+    let serialized = |text: &str| {
+        STANDARD.encode(
+            protox::file::File::from_source("m", text).unwrap().file_descriptor_proto().encode_to_vec(),
+        )
+    };
+    for text in notations(MAX_OPTION_DEPTH) {
+        parse(&parse(&text).canonical_text(false));
+    }
+    for text in [MAX_OPTION_DEPTH + 1, 20_000].into_iter().flat_map(notations) {
+        for form in [serialized(&text), text] {
+            let error = ProtobufSchema::parse(&form, &[]).unwrap_err().to_string();
+            assert!(error.contains("an option is nested more than 32 levels"), "{error:.200}");
+        }
+    }
+}
+
+#[test]
+fn comments_in_the_option_of_a_descriptor_hide_no_nesting() {
+    let file = protox::file::File::from_source("m", &with_recursive_option(" = {}")).unwrap();
+    let mut file = file.file_descriptor_proto().clone();
+    file.options.as_mut().unwrap().uninterpreted_option[0].aggregate_value =
+        Some("n{ # }\n".repeat(20_000) + &"}".repeat(20_000));
+    let error = ProtobufSchema::parse(&STANDARD.encode(file.encode_to_vec()), &[]).unwrap_err().to_string();
+    assert!(error.contains("an option is nested"), "{error:.200}");
+}
+
+#[test]
+fn brackets_in_comments_and_strings_are_not_nesting() {
+    let fields = (1..=130).map(|number| format!("int32 f{number} = {number}; // must be < 10\n"));
+    parse(&format!("syntax = 'proto3'; message M {{ {} }}", fields.collect::<String>()));
+    parse(&with_recursive_option(&format!(" = {{ s: '{}' }}", "{".repeat(200))));
 }
 
 #[test]
