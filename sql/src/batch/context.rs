@@ -15,7 +15,9 @@ use super::shared::{self, QueryResources};
 use super::source_table::source_columns;
 use super::statement::StandardQuery;
 use super::user_functions::UserFunctions;
-use super::{bounded, ksql_aggregates, released_results, set_operations, syntax_pass, time_windows};
+use super::{
+    bounded, expression_growth, ksql_aggregates, released_results, set_operations, syntax_pass, time_windows,
+};
 use crate::catalog::{Catalog, is_pseudo};
 
 /// Returns a session without tables.
@@ -62,5 +64,7 @@ pub(crate) async fn logical_plan(
         .with_allow_dml(false)
         .with_allow_statements(false)
         .verify_plan(&plan)?;
-    set_operations::count_duplicates(plan)
+    let plan = set_operations::count_duplicates(plan)?;
+    expression_growth::check(&plan)?;
+    Ok(plan)
 }

@@ -19,11 +19,14 @@
 //!   own and `released_results` keeps their results, through a `wrapped_function`.
 //!   `time_windows` (with `window_syntax`) and `user_functions` add more.
 //! * Planning: `context` sets up DataFusion, also for materialized views, and `set_operations` corrects its plans.
+//!   `inlined_size` and `expression_growth` reject a query that would grow too much while it is planned.
 
 mod bounded;
 mod columns;
 mod context;
+mod expression_growth;
 mod foreign_syntax;
+mod inlined_size;
 mod ksql_aggregates;
 mod ksql_syntax;
 mod pitfalls;

@@ -11,6 +11,7 @@ use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer, Word};
 
+use super::inlined_size::InlinedSize;
 use super::ksql_aggregates::needs_order;
 use super::ksql_syntax::KsqlSyntax;
 use super::pitfalls::Pitfalls;
@@ -90,8 +91,9 @@ impl StandardQuery {
             .expect_token(&Token::SemiColon)
             .and_then(|_| parser.expect_token(&Token::EOF))
             .map_err(ParseError::syntax)?;
-        let passes: [&mut dyn SyntaxPass; 6] = [
+        let passes: [&mut dyn SyntaxPass; 7] = [
             &mut Size::default(),
+            &mut InlinedSize::default(),
             &mut PostgresSyntax,
             &mut Pitfalls,
             &mut KsqlSyntax,

@@ -39,6 +39,53 @@ fn deep_queries_are_answered_or_refused() {
     server.query_error(&format!("SELECT 1 FROM s {} ORDER BY 1;", chain(", s", "", 2_000)));
 }
 
+/// Returns `innermost` within `levels` copies of a template, in which `@` stands for the inner part.
+fn nested(template: &str, innermost: &str, levels: usize) -> String {
+    (0..levels).fold(innermost.to_owned(), |inner, _| template.replace('@', &inner))
+}
+
+#[test]
+fn short_queries_that_expand_exponentially_are_rejected() {
+    let cluster = Cluster::start();
+    let server = cluster.server("a");
+    server.execute(SETUP);
+    let doubled_rows = |levels: usize| {
+        let double = |n: usize| format!(", c{} AS (SELECT v FROM c{n} UNION ALL SELECT v FROM c{n})", n + 1);
+        let definitions: String = (0..levels).map(double).collect();
+        format!("WITH c0 AS (SELECT v FROM s){definitions} SELECT COUNT(*) AS v FROM c{levels}")
+    };
+    let doubled_value = |levels| {
+        format!(
+            "SELECT v FROM {} q WHERE v > 0",
+            nested("(SELECT v + v AS v FROM @ q)", "(SELECT v FROM s)", levels)
+        )
+    };
+    let expression =
+        |template, levels| format!("SELECT DISTINCT {} AS v FROM s", nested(template, "v", levels));
+    let between = "CASE WHEN (@) BETWEEN 0 AND 1 THEN 1 ELSE 2 END";
+    for (query, expected) in [(doubled_rows(4), 16), (doubled_value(4), 16), (expression(between, 4), 1)] {
+        assert_eq!(server.rows(&format!("{query};")), [json!([expected])], "{query}");
+    }
+    for (query, reason) in [
+        (doubled_rows(25), "each use of a WITH query"),
+        (
+            doubled_rows(9).replace("FROM s", &format!("FROM s WHERE v IN ({}1)", "1, ".repeat(2_000))),
+            "terms after",
+        ),
+        (expression("(@) = ALL(ARRAY[TRUE])", 18), "terms after"),
+        (expression("CASE WHEN CAST(@ AS VARCHAR) ~ '1|2|3|4' THEN 1 ELSE 2 END", 12), "additional terms"),
+        (doubled_value(22), "additional terms"),
+        (format!("SELECT v FROM s WHERE v IN ({})", doubled_value(20)), "additional terms"),
+        (expression(between, 14), "additional terms"),
+        (expression("CASE WHEN (@) IN (0, 1, v) THEN 1 ELSE 2 END", 12), "additional terms"),
+    ] {
+        let error = server.query_error(&format!("{query};"));
+        assert!(error.contains(reason), "{query}: {error}");
+        let (_, error) = server.refused(&format!("EXPLAIN CREATE MATERIALIZED VIEW w AS {query};"));
+        assert!(error["message"].as_str().unwrap().contains(reason), "{query}: {error}");
+    }
+}
+
 const HUGE: [&str; 8] = [
     "GENERATE_SERIES(1, 1000000000)",
     "EXPLODE(GENERATE_SERIES(1, 10000000))",
