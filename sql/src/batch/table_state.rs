@@ -1,8 +1,7 @@
 //! Decodes the table rows that a batch query receives. Tables are read through a pull query on every server,
 //! so that key conditions become lookups instead of scans.
 //!
-//! Rows from other servers arrive in the JSON format of query responses, in which `TIME` values have no
-//! milliseconds.
+//! Rows from servers of release 0.2 or earlier arrive in the JSON format of query responses.
 
 use std::collections::BTreeMap;
 

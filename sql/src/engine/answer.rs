@@ -19,7 +19,7 @@ pub(crate) enum AnswerRow {
     Values(Row),
     /// A deleted table row. All columns except the key are null.
     Tombstone(Row),
-    /// A row forwarded by another server, already serialized as a JSON array.
+    /// A row from a server of release 0.2 or earlier, already serialized as a JSON array.
     Written(String),
     /// The query failed and no more rows follow. Holds the error as a JSON object.
     Failed(String),

@@ -1,5 +1,5 @@
-//! Row serdes: a compact binary format for state stores and internal topics, and an adapter for the value
-//! format of a source.
+//! Row serdes: a compact binary format for state stores, internal topics and other servers, and an adapter
+//! for the value format of a source.
 //!
 //! ```text
 //! version | count | value..
@@ -169,6 +169,21 @@ pub(super) fn write_all(values: &[Value], output: &mut Vec<u8>) {
     output.push(VERSION);
     length(output, values.len());
     values.iter().for_each(|value| write(value, output));
+}
+
+/// Returns a row in the binary format.
+pub(crate) fn encode_row(row: &[Value]) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    write_all(row, &mut bytes);
+    bytes
+}
+
+/// Reads a row in the binary format.
+///
+/// # Errors
+/// [`SerdeError::Invalid`] if the bytes are corrupt or have a later version.
+pub(crate) fn decode_row(bytes: &[u8]) -> Result<Row, SerdeError> {
+    RowSerde.deserialize(Some(bytes))
 }
 
 impl Serde<Row> for RowSerde {

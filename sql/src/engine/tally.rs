@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 use tidemill_client::TopicPartition;
 
 /// Limit on the total size of large computed values in the result of a pull query, in bytes. Its rows are
@@ -24,6 +25,14 @@ pub(crate) struct Tally {
     pulled_bytes: AtomicUsize,
     /// The changes that each node of a view has emitted.
     emitted: Mutex<BTreeMap<usize, Arc<AtomicU64>>>,
+}
+
+/// The counts and warnings of a [`Tally`], as one server sends them to another.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct TallySummary {
+    /// The count and the first message, by [`Kind`].
+    counts: Vec<(u64, String)>,
+    notes: Vec<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -66,6 +75,24 @@ impl Tally {
     pub(crate) fn inherit_warnings(&self, earlier: &Self) {
         self.counts.lock().clone_from(&earlier.counts.lock());
         *self.notes.lock() = earlier.notes();
+    }
+
+    pub(crate) fn summary(&self) -> TallySummary {
+        let counts = self.counts.lock().to_vec();
+        TallySummary { counts, notes: self.notes() }
+    }
+
+    /// Adds the counts and warnings of the part of the query that ran on another server.
+    pub(crate) fn merge(&self, other: TallySummary) {
+        for ((count, first), (other_count, other_first)) in self.counts.lock().iter_mut().zip(other.counts) {
+            if *count == 0 {
+                *first = other_first;
+            }
+            *count = count.saturating_add(other_count);
+        }
+        for note in &other.notes {
+            self.note(note);
+        }
     }
 
     /// Fails the query. Only the first reason is kept.

@@ -15,7 +15,8 @@ use super::chunks::body;
 use super::notices::{INTERVAL, Notices};
 use super::response::{HandlerResult, JSON, KSQL_JSON, accepted, media_type, ok, with_warnings};
 use super::row_text::{Form, RowText};
-use crate::server::{self, Caller, Instance, QueryOutput, Request, RequestError, Rows, blocking};
+use crate::server::{self, Caller, FORWARDED_ROWS, ForwardedRows, Instance, QueryOutput, Request};
+use crate::server::{RequestError, Rows, blocking};
 
 type Server = State<Arc<Instance>>;
 
@@ -81,11 +82,16 @@ async fn answer(
     };
     let warnings = std::mem::take(&mut request.warnings);
     let notices = Notices::new(&request, headers);
+    let is_for_server = request.is_forwarded() && accepted(headers).contains(FORWARDED_ROWS);
+    let encoder = ForwardedRows::new(&request);
     let answered = match instance.queries.look_up(&mut request) {
         Some(answered) => answered?,
         None => blocking(move || instance.queries.query(&request)).await?,
     };
     let response = match answered {
+        QueryOutput::Rows(answer) if is_for_server => {
+            ([(header::CONTENT_TYPE, FORWARDED_ROWS)], forwarded(*answer, encoder)).into_response()
+        }
         QueryOutput::Rows(answer) => {
             ([(header::CONTENT_TYPE, media_type)], text(*answer, form, notices)?).into_response()
         }
@@ -111,6 +117,22 @@ pub(super) async fn close(
 /// Builds the response body of `PRINT`.
 fn lines(printed: mpsc::Receiver<String>) -> Body {
     body(stream::unfold(printed, |mut printed| async move { Some((printed.recv().await?, printed)) }))
+}
+
+/// Builds a response body that streams the rows of a pull query to the server that forwarded it.
+fn forwarded(answer: server::RowStream, encoder: ForwardedRows) -> Body {
+    body(stream::unfold(Some((Rows::of(answer), encoder)), |left| async move {
+        let (mut rows, encoder) = left?;
+        let mut chunk = String::new();
+        for row in rows.next(ROWS_PER_CHUNK).await {
+            ForwardedRows::write_row(&row, &mut chunk);
+        }
+        if chunk.is_empty() {
+            encoder.write_end(&mut chunk);
+            return Some((chunk, None));
+        }
+        Some((chunk, Some((rows, encoder))))
+    }))
 }
 
 /// Builds a response body that streams the rows of a query.

@@ -29,6 +29,7 @@ mod statements;
 mod transient;
 
 pub(crate) use access::Caller;
+pub(crate) use cluster::forwarded_rows::{ForwardedRows, MEDIA_TYPE as FORWARDED_ROWS};
 pub use config::SqlServerConfig;
 pub(crate) use describe::describer::kind_json;
 pub(crate) use instance::Instance;

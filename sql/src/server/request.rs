@@ -37,7 +37,7 @@ pub(crate) struct Request {
     pub(crate) variables: Properties,
     /// `commandSequenceNumber`: the request waits until the command at this offset has been executed.
     pub(crate) after: Option<i64>,
-    /// Whether rows are encoded as Protobuf. Forwarded queries request the same encoding.
+    /// Whether rows are encoded as Protobuf. A forwarded query requests the same encoding from servers of release 0.2.
     pub(crate) is_protobuf: bool,
     /// If present, it loses its last strong reference when the client disconnects before the response starts.
     pub(crate) client_token: Option<Weak<()>>,

@@ -178,6 +178,14 @@ impl Server {
         Ok(parts.into_iter().filter_map(|part| part.pointer("/row/columns").cloned()).collect())
     }
 
+    /// Returns the rows in this server's partitions of a table whose topic has the same name; none if the query fails.
+    pub(crate) fn local_rows(&self, table: &str) -> Vec<Json> {
+        let alone = json!({ "ksql.query.pull.skip.forwarding": table });
+        let request = json!({ "ksql": format!("SELECT * FROM {table};"), "streamsProperties": alone });
+        let parts: Vec<Json> = serde_json::from_str(&self.post("/query", &request).1).unwrap_or_default();
+        parts.iter().filter_map(|part| part.pointer("/row/columns").cloned()).collect()
+    }
+
     /// Returns the error of a query, whether it comes instead of the rows or after them.
     pub(crate) fn query_error(&self, query: &str) -> String {
         let (_, body) = self.post("/query", &json!({ "ksql": query }));

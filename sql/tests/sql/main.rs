@@ -12,6 +12,7 @@ mod configuration;
 mod diagnostics;
 mod expired_changelogs;
 mod expired_offsets;
+mod forwarded_queries;
 mod key_encodings;
 mod limits;
 mod lost_records;

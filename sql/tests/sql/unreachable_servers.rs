@@ -21,12 +21,6 @@ fn answer(server: &Server, query: &str, properties: &Json) -> Result<Vec<Json>, 
     Ok(rows)
 }
 
-/// Returns the rows of a table's local partitions.
-fn own_rows(server: &Server, table: &str) -> Vec<Json> {
-    let alone = json!({ "ksql.query.pull.skip.forwarding": table });
-    answer(server, &format!("SELECT * FROM {table};"), &alone).unwrap_or_default()
-}
-
 /// Creates two tables with partitions on every server. The keys of `TOTALS` are partitioned by the producer,
 /// and those of `AMOUNTS` by the query.
 fn share_tables(servers: &[&Server]) {
@@ -41,7 +35,7 @@ fn share_tables(servers: &[&Server]) {
     servers[0].execute(&orders.collect::<String>());
     for table in ["TOTALS", "AMOUNTS"] {
         wait_until("each server holds a partition", || {
-            let parts: Vec<usize> = servers.iter().map(|server| own_rows(server, table).len()).collect();
+            let parts: Vec<usize> = servers.iter().map(|server| server.local_rows(table).len()).collect();
             parts.iter().sum::<usize>() == KEYS && !parts.contains(&0)
         });
     }
@@ -53,7 +47,7 @@ fn a_server_serves_its_own_keys_while_another_is_unreachable() {
     let (one, gone) = (cluster.server("one"), cluster.server_with("gone", &[NOWHERE]));
     share_tables(&[&one, &gone]);
     assert_eq!(one.get("/clusterStatus")["clusterStatus"]["127.0.0.1:1"]["hostAlive"], false);
-    let (own, none) = (own_rows(&one, "TOTALS"), json!({}));
+    let (own, none) = (one.local_rows("TOTALS"), json!({}));
     for number in 0..KEYS {
         let row = json!([format!("order-{number}"), number]);
         for (condition, expected) in [("", vec![row.clone()]), (" AND TOTAL < 0", vec![])] {
@@ -113,6 +107,6 @@ fn a_server_that_restarts_with_another_address_is_reached_there() {
     wait_until("both servers serve their partitions", || {
         let has_all_rows =
             answer(&one, "SELECT * FROM TOTALS;", &json!({})).is_ok_and(|rows| rows.len() == KEYS);
-        has_all_rows && !own_rows(&moved, "TOTALS").is_empty()
+        has_all_rows && !moved.local_rows("TOTALS").is_empty()
     });
 }

@@ -8,10 +8,13 @@ use std::io::{BufRead, BufReader};
 use std::time::Duration;
 
 use serde_json::{Map, Value as Json, json};
-use tidemill_http::{Method, Timeouts};
+use tidemill_http::{Method, Response, Timeouts};
 use tidemill_http_server::ServerConfig;
 
+use super::forwarded_rows::{ForwardedRows, MEDIA_TYPE};
+use crate::analyzer::SelectedColumn;
 use crate::engine::{AnswerRow, Pages, QueryError};
+use crate::schema::SqlType;
 use crate::server::access::Caller;
 use crate::server::request::Request;
 
@@ -44,8 +47,113 @@ pub(crate) fn forwarded_partitions(request: &Request, name: &str) -> BTreeSet<i3
     partitions.filter_map(|partition| partition.parse().ok()).collect()
 }
 
-/// Parses a line of another server's response: a JSON array, or an object with a Protobuf message.
-fn row(line: &str, is_protobuf: bool) -> Option<AnswerRow> {
+/// A pull query that is forwarded to other servers.
+pub(crate) struct ForwardedQuery<'a> {
+    pub(crate) http: &'a ServerConfig,
+    pub(crate) request: &'a Request,
+    /// The topic of the table.
+    pub(crate) topic: &'a str,
+    pub(crate) columns: &'a [SelectedColumn],
+}
+
+/// The rows of a response, or the reason for which it ended early.
+type ResponseRows = Box<dyn Iterator<Item = Result<AnswerRow, String>> + Send>;
+
+impl ForwardedQuery<'_> {
+    /// Returns the rows that `host` has in these partitions. `property` is [`PARTITIONS`] or [`STANDBY_PARTITIONS`].
+    pub(crate) fn rows(
+        &self,
+        host: &str,
+        property: &str,
+        partitions: &BTreeSet<i32>,
+    ) -> Result<Pages, QueryError> {
+        let failed = {
+            let host = host.to_owned();
+            move |reason: String| QueryError::RemoteServer { host: host.clone(), reason }
+        };
+        let response = self.send(host, self.body(property, partitions)).map_err(&failed)?;
+        let is_binary = response.headers.get("content-type").is_some_and(|found| found == MEDIA_TYPE);
+        let mut rows = if is_binary { self.binary_rows(response) } else { self.text_rows(host, response) };
+        Ok(Box::new(std::iter::from_fn(move || {
+            match rows.by_ref().take(PAGE).collect::<Result<Vec<AnswerRow>, String>>() {
+                Ok(page) if page.is_empty() => None,
+                page => Some(page.map_err(&failed)),
+            }
+        })))
+    }
+
+    fn body(&self, property: &str, partitions: &BTreeSet<i32>) -> String {
+        let request = self.request;
+        let mut properties: Map<String, Json> =
+            request.properties.iter().map(|(name, value)| (name.clone(), value.as_str().into())).collect();
+        properties.insert(IS_FORWARDED.to_owned(), self.topic.into());
+        let partitions: Vec<String> = partitions.iter().map(ToString::to_string).collect();
+        properties.insert(property.to_owned(), partitions.join(",").into());
+        json!({ "sql": request.text, "properties": properties, "sessionVariables": request.variables })
+            .to_string()
+    }
+
+    fn send(&self, host: &str, body: String) -> Result<Response, String> {
+        let fallback =
+            if self.request.is_protobuf { "vnd.ksql.v1+protobuf" } else { "vnd.ksqlapi.delimited.v1" };
+        let mut timeouts = Timeouts::default();
+        timeouts.connect = Some(CONNECT_TIMEOUT);
+        timeouts.response = Some(TIMEOUT);
+        timeouts.read = Some(ROW_TIMEOUT);
+        let mut response = self
+            .request
+            .caller
+            .client(self.http, timeouts)
+            .request(Method::POST, &(self.http.url(host) + "/query-stream"))
+            .body("application/json", body)
+            .header("Accept", format!("{MEDIA_TYPE}, application/{fallback}"))
+            .send()
+            .map_err(|error| error.to_string())?;
+        if !response.status.is_success() {
+            return Err(response.text().unwrap_or_else(|error| error.to_string()));
+        }
+        Ok(response)
+    }
+
+    fn binary_rows(&self, response: Response) -> ResponseRows {
+        let decoder = ForwardedRows::new(self.request);
+        let column_count = self.columns.len();
+        let mut lines = BufReader::new(response).lines();
+        let next_row = move || match lines.next() {
+            Some(Ok(line)) => decoder.read(&line, column_count).transpose(),
+            Some(Err(error)) => Some(Err(error.to_string())),
+            None => Some(Err("the response ended before its last line".to_owned())),
+        };
+        Box::new(std::iter::from_fn(next_row).fuse())
+    }
+
+    /// Reads the response of a server of release 0.2 or earlier, during a rolling upgrade.
+    fn text_rows(&self, host: &str, response: Response) -> ResponseRows {
+        let is_protobuf = self.request.is_protobuf;
+        if !is_protobuf && self.columns.iter().any(|column| contains_time(&column.kind)) {
+            self.request.tally.note(&format!(
+                "server {host} runs an earlier release, which sends TIME values without their milliseconds; upgrade it"
+            ));
+        }
+        // The first line is the header with the schema.
+        Box::new(BufReader::new(response).lines().skip(1).map(move |line| {
+            let line = line.map_err(|error| error.to_string())?;
+            text_row(&line, is_protobuf).ok_or(line)
+        }))
+    }
+}
+
+fn contains_time(kind: &SqlType) -> bool {
+    match kind {
+        SqlType::Array(element) => contains_time(element),
+        SqlType::Map(key, value) => contains_time(key) || contains_time(value),
+        SqlType::Struct(fields) => fields.iter().any(|field| contains_time(&field.kind)),
+        scalar => *scalar == SqlType::Time,
+    }
+}
+
+/// Parses a line in one of ksqlDB's formats: a JSON array, or an object with a Protobuf message.
+fn text_row(line: &str, is_protobuf: bool) -> Option<AnswerRow> {
     if !is_protobuf {
         return line.starts_with('[').then(|| AnswerRow::Written(line.to_owned()));
     }
@@ -53,58 +161,6 @@ fn row(line: &str, is_protobuf: bool) -> Option<AnswerRow> {
     let part = serde_json::from_str::<Json>(line.trim_end_matches([',', ']']));
     let message = part.as_ref().ok().and_then(|part| part.pointer("/row/protobufBytes"));
     message.map(|message| AnswerRow::Written(message.to_string()))
-}
-
-/// Forwards a pull query over the table in `topic` to `host`, and returns the rows of the given partitions.
-/// `name` is [`PARTITIONS`] or [`STANDBY_PARTITIONS`].
-pub(crate) fn rows(
-    http: &ServerConfig,
-    host: &str,
-    request: &Request,
-    topic: &str,
-    (name, partitions): (&str, &BTreeSet<i32>),
-) -> Result<Pages, QueryError> {
-    let mut properties: Map<String, Json> =
-        request.properties.iter().map(|(name, value)| (name.clone(), value.as_str().into())).collect();
-    properties.insert(IS_FORWARDED.to_owned(), topic.into());
-    let partitions: Vec<String> = partitions.iter().map(ToString::to_string).collect();
-    properties.insert(name.to_owned(), partitions.join(",").into());
-    let body =
-        json!({ "sql": request.text, "properties": properties, "sessionVariables": request.variables });
-    let is_protobuf = request.is_protobuf;
-    let form = if is_protobuf { "vnd.ksql.v1+protobuf" } else { "vnd.ksqlapi.delimited.v1" };
-    let url = http.url(host) + "/query-stream";
-    let host = host.to_owned();
-    let failed = move |reason: String| QueryError::RemoteServer { host: host.clone(), reason };
-    let mut timeouts = Timeouts::default();
-    timeouts.connect = Some(CONNECT_TIMEOUT);
-    timeouts.response = Some(TIMEOUT);
-    timeouts.read = Some(ROW_TIMEOUT);
-    let mut answer = request
-        .caller
-        .client(http, timeouts)
-        .request(Method::POST, &url)
-        .body("application/json", body.to_string())
-        .header("Accept", format!("application/{form}"))
-        .send()
-        .map_err(|error| failed(error.to_string()))?;
-    if !answer.status.is_success() {
-        let reason = answer.text();
-        return Err(failed(reason.unwrap_or_else(|error| error.to_string())));
-    }
-    // The first line is the header with the schema.
-    let mut lines = BufReader::new(answer).lines().skip(1);
-    Ok(Box::new(std::iter::from_fn(move || {
-        let read = lines.by_ref().take(PAGE);
-        let row = |line: std::io::Result<String>| {
-            let line = line.map_err(|error| failed(error.to_string()))?;
-            row(&line, is_protobuf).ok_or_else(|| failed(line))
-        };
-        match read.map(row).collect::<Result<Vec<AnswerRow>, QueryError>>() {
-            Ok(page) if page.is_empty() => None,
-            page => Some(page),
-        }
-    })))
 }
 
 /// Sends a heartbeat and returns the store lags of `host`, or `None` if it does not respond.

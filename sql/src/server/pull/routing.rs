@@ -20,7 +20,7 @@ use tokio::task::block_in_place;
 use super::table_rows::StartedRead;
 use crate::analyzer::TransientQuery;
 use crate::engine::{MaterializedTable, Pages, PullRules, QueryError, STORE, pull};
-use crate::server::cluster::forwarding::{self, PARTITIONS, STANDBY_PARTITIONS};
+use crate::server::cluster::forwarding::{self, ForwardedQuery, PARTITIONS, STANDBY_PARTITIONS};
 use crate::server::request::Request;
 
 /// How many times to check whether a newly assigned partition is open. With the pauses this takes 14 s, which
@@ -103,6 +103,15 @@ impl SharedTable<'_> {
         Ok(begun)
     }
 
+    fn forwarded(&self) -> ForwardedQuery<'_> {
+        ForwardedQuery {
+            http: self.http,
+            request: self.request,
+            topic: self.topic,
+            columns: &self.query.columns,
+        }
+    }
+
     /// Queries the servers concurrently, and waits until all have started to respond.
     fn query_servers(
         &self,
@@ -114,7 +123,7 @@ impl SharedTable<'_> {
             let pages = if host == self.own {
                 self.read_assigned(partitions)
             } else {
-                forwarding::rows(self.http, host, self.request, self.topic, (PARTITIONS, partitions))
+                self.forwarded().rows(host, PARTITIONS, partitions)
             };
             pages.and_then(begin).or_else(|reason| self.read_from_standbys(partitions, reason, locations))
         };
@@ -178,13 +187,7 @@ impl SharedTable<'_> {
         }
         let mut begun = if here.is_empty() { StartedRead::default() } else { self.read_standbys(&here)? };
         for (follower, partitions) in elsewhere {
-            let pages = forwarding::rows(
-                self.http,
-                follower,
-                self.request,
-                self.topic,
-                (STANDBY_PARTITIONS, &partitions),
-            )?;
+            let pages = self.forwarded().rows(follower, STANDBY_PARTITIONS, &partitions)?;
             begun.add(StartedRead::of(pages)?);
         }
         Ok(begun)

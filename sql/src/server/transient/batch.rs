@@ -103,7 +103,7 @@ impl BatchQueries {
     ) -> Result<QueryOutput, QueryError> {
         let (catalog, open) = (session.catalog().clone(), OpenQuery::of(request));
         // Variables have already been substituted. Rows of other servers are decoded here, so they are
-        // requested as JSON whatever the client accepts. Some are read after the response has started, so the
+        // never requested as Protobuf. Some are read after the response has started, so the
         // disconnect token is removed.
         let request = Request {
             variables: Properties::new(),
