@@ -171,6 +171,7 @@ impl<'a> Candidate<'a> {
         entries: impl DoubleEndedIterator<Item = &'a Entry>,
     ) -> Result<Vec<String>, ApiError> {
         if let ParsedSchema::Avro(schema) = &self.parsed {
+            schema.check_names()?;
             schema.check_defaults()?;
         }
         let level = settings::level(self.state, rules, self.subject);

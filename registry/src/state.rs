@@ -186,7 +186,7 @@ impl State {
             self.referenced(reference, true).map(|entry| entry.content.definition.clone())
         };
         let dependencies = definition.dependencies(&mut find)?;
-        Ok(ParsedSchema::parse(definition.schema_type, &definition.schema, &dependencies)?)
+        Ok(ParsedSchema::parse_stored(definition.schema_type, &definition.schema, &dependencies)?)
     }
 
     pub(crate) fn referenced(

@@ -62,7 +62,7 @@ impl Decoder {
             .map(|(client, bytes)| to_json(client, bytes))
             .transpose()
         {
-            Err(error) if !error.is_unavailable() => {
+            Err(error) if !error.is_outage() => {
                 let (partition, offset) = (batch.topic_partition(), record.offset);
                 output::warn(&format_args!(
                     "cannot decode the {side} at offset {offset} of {partition}: {error}"

@@ -94,7 +94,7 @@ impl Part {
             })
         };
         match decode() {
-            Err(error) if error.is_unavailable() => Err(ApiError::upstream(error)),
+            Err(error) if error.is_outage() => Err(ApiError::upstream(error)),
             Err(error) => Ok(Self { problem: Some(error.to_string()), ..Self::guess(bytes) }),
             Ok(part) => Ok(part),
         }

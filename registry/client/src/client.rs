@@ -262,7 +262,7 @@ impl RegistryClient {
         let dependencies = definition.dependencies(&mut find)?;
         let text_bytes =
             definition.schema.len() + dependencies.iter().map(|found| found.schema.len()).sum::<usize>();
-        let schema = ParsedSchema::parse(definition.schema_type, &definition.schema, &dependencies)?;
+        let schema = ParsedSchema::parse_stored(definition.schema_type, &definition.schema, &dependencies)?;
         Ok(RegisteredSchema { id, schema, text_bytes, has_rules: false })
     }
 
@@ -288,7 +288,7 @@ impl RegistryClient {
     /// Returns the schema with which a key or value was written, and its payload.
     ///
     /// # Errors
-    /// [`RecordError`] if the bytes have no known schema id, or the schema does not have the `expected` type.
+    /// [`RecordError`] if the bytes have no known schema id, or the schema is unreadable or lacks the `expected` type.
     pub fn writer_of<'a>(
         &self,
         bytes: &'a [u8],
@@ -297,12 +297,23 @@ impl RegistryClient {
         let (id, payload) = wire::split(bytes)?;
         let writer = self.schema(id).map_err(|error| match error {
             RegistryError::Rejected { code: 40_403, .. } => RecordError::UnknownId { id },
-            error => error.into(),
+            error if error.is_unavailable() => error.into(),
+            error => self.unreadable(id, expected, &error),
         })?;
         let found = writer.schema.schema_type();
         match expected {
             Some(expected) if expected != found => Err(RecordError::WrongType { id, found, expected }),
             _ => Ok((writer, payload)),
+        }
+    }
+
+    /// Returns the error for a record whose schema cannot be parsed. A schema of another type makes it a bad record.
+    fn unreadable(&self, id: i32, expected: Option<SchemaType>, reason: &RegistryError) -> RecordError {
+        match (self.definition(id), expected) {
+            (Ok(SchemaDefinition { schema_type: found, .. }), Some(expected)) if found != expected => {
+                RecordError::WrongType { id, found, expected }
+            }
+            _ => RecordError::unreadable_schema(id, reason),
         }
     }
 }

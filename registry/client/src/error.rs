@@ -82,6 +82,16 @@ pub enum RecordError {
         /// The type of the deserializer.
         expected: SchemaType,
     },
+    /// The registry has the record's schema, but it cannot be parsed or converted. The record itself may be valid.
+    #[error(
+        "schema {id} cannot be read, and its records are never skipped: {reason}; import a readable schema with this id, or move past its records"
+    )]
+    UnreadableSchema {
+        /// The id in the record.
+        id: i32,
+        /// The fault of the schema.
+        reason: String,
+    },
     /// The payload or the value does not match the schema.
     #[error(transparent)]
     Data(#[from] InvalidData),
@@ -91,9 +101,20 @@ pub enum RecordError {
 }
 
 impl RecordError {
-    /// Returns whether the registry is at fault. Such a record must be retried, and never skipped.
+    /// Creates [`UnreadableSchema`](Self::UnreadableSchema).
+    pub fn unreadable_schema(id: i32, reason: impl std::fmt::Display) -> Self {
+        Self::UnreadableSchema { id, reason: reason.to_string() }
+    }
+
+    /// Returns whether the registry or one of its schemas is at fault. Such a record must be retried, and never skipped.
     #[must_use]
     pub fn is_unavailable(&self) -> bool {
+        self.is_outage() || matches!(self, Self::UnreadableSchema { .. })
+    }
+
+    /// Returns whether the failure affects all schemas. After any other, a viewer can show the record undecoded and go on.
+    #[must_use]
+    pub fn is_outage(&self) -> bool {
         matches!(self, Self::Registry(error) if error.is_unavailable())
     }
 }

@@ -36,6 +36,24 @@ impl ParsedSchema {
         text: &str,
         dependencies: &[Dependency],
     ) -> Result<Self, InvalidSchema> {
+        let schema = Self::parse_stored(schema_type, text, dependencies)?;
+        #[cfg(feature = "avro")]
+        #[allow(irrefutable_let_patterns, reason = "Avro may be the only format")]
+        if let Self::Avro(schema) = &schema {
+            schema.check_names()?;
+        }
+        Ok(schema)
+    }
+
+    /// Parses a schema that a registry already holds. The rule for the names of new Avro schemas does not apply.
+    ///
+    /// # Errors
+    /// As [`parse`](Self::parse).
+    pub fn parse_stored(
+        schema_type: SchemaType,
+        text: &str,
+        dependencies: &[Dependency],
+    ) -> Result<Self, InvalidSchema> {
         if text.len() > MAX_SCHEMA_BYTES {
             let reason = format!("the schema has {} bytes, and the limit is {MAX_SCHEMA_BYTES}", text.len());
             return Err(InvalidSchema::new(reason));
@@ -46,7 +64,7 @@ impl ParsedSchema {
         }
         Ok(match schema_type {
             #[cfg(feature = "avro")]
-            SchemaType::Avro => Self::Avro(Arc::new(AvroSchema::parse(text, dependencies)?)),
+            SchemaType::Avro => Self::Avro(Arc::new(AvroSchema::parse_stored(text, dependencies)?)),
             #[cfg(feature = "json-schema")]
             SchemaType::Json => Self::Json(Arc::new(JsonSchema::parse(text, dependencies)?)),
             #[cfg(feature = "protobuf")]

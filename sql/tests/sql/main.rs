@@ -29,6 +29,7 @@ mod replay;
 mod rest;
 mod restarts;
 mod robustness;
+mod schema_evolution;
 mod schemas;
 mod statements;
 mod test_driver;

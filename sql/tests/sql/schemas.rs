@@ -11,14 +11,14 @@ use crate::cluster::{Cluster, Server};
 const URL: &str = "ksql.schema.registry.url";
 
 /// Bind the fields in reverse order, so that the broker outlives its clients.
-struct Fixture {
-    server: Server,
-    registry: Registry,
-    cluster: Cluster,
+pub(crate) struct Fixture {
+    pub(crate) server: Server,
+    pub(crate) registry: Registry,
+    pub(crate) cluster: Cluster,
 }
 
 /// Starts the servers, with the empty topics `orders` and `customers`.
-fn start() -> Fixture {
+pub(crate) fn start() -> Fixture {
     let cluster = Cluster::start();
     let registry = cluster.registry("127.0.0.1:0");
     let server = cluster.server_with("a", &[(URL, registry.url())]);

@@ -28,7 +28,9 @@ impl RegisteredDecoders {
         let decoder = match cached {
             Some(decoder) => decoder,
             None => {
-                let decoder = Arc::new(Decoder::new(&writer.schema, message.as_deref(), exact_options())?);
+                let decoder = Decoder::new(&writer.schema, message.as_deref(), exact_options())
+                    .map(Arc::new)
+                    .map_err(|error| RecordError::unreadable_schema(writer.id, error))?;
                 self.decoders.lock().insert(header.to_vec(), Arc::clone(&decoder), writer.text_bytes);
                 decoder
             }

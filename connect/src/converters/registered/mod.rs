@@ -152,7 +152,9 @@ impl RegistryConverter {
         let decoder = match self.decoders.get(&key) {
             Some(decoder) => decoder,
             None => {
-                let decoder = Arc::new(Decoder::new(&writer.schema, key.1.as_deref(), self.options)?);
+                let decoder = Decoder::new(&writer.schema, key.1.as_deref(), self.options)
+                    .map(Arc::new)
+                    .map_err(|error| RecordError::unreadable_schema(writer.id, error))?;
                 self.decoders.insert(key, Arc::clone(&decoder), writer.text_bytes);
                 decoder
             }

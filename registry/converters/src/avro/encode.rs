@@ -158,7 +158,7 @@ impl Writer<'_> {
         let (target, options) = (self.target, self.options);
         let is_named = |branch: &NodeId| {
             member.is_some_and(|(field, _)| {
-                member_name(target.node(*branch), options).eq_ignore_ascii_case(&field.name)
+                member_name(target, branches, *branch, options).eq_ignore_ascii_case(&field.name)
             })
         };
         let has_named = branches.iter().any(is_named);

@@ -28,9 +28,21 @@ pub(super) fn entry_fields(items: &Node) -> Option<&[avro::Field; 2]> {
     fields[..].try_into().ok().filter(|_| is_entry)
 }
 
-/// Returns the name of a branch's field in the struct of a union.
-pub(super) fn member_name<'a>(branch: &'a Node, options: &Options) -> &'a str {
-    if options.is_enhanced { branch.full_name() } else { branch.simple_name() }
+/// Returns the name of a branch's field in the struct of a union. It is the full name if the simple one is ambiguous.
+pub(super) fn member_name<'a>(
+    avro: &'a AvroSchema,
+    branches: &[NodeId],
+    id: NodeId,
+    options: &Options,
+) -> &'a str {
+    let branch = avro.node(id);
+    let is_namesake =
+        |other: &NodeId| *other != id && avro.node(*other).simple_name() == branch.simple_name();
+    if options.is_enhanced || branches.iter().any(is_namesake) {
+        branch.full_name()
+    } else {
+        branch.simple_name()
+    }
 }
 
 fn time_type(logical_type: &str) -> Option<LogicalType> {
@@ -122,7 +134,7 @@ impl Importer<'_> {
             _ => {
                 let field = |id: &NodeId| {
                     let schema = Schema { default: None, ..self.schema(*id)?.optional() };
-                    Ok(Field::new(member_name(avro.node(*id), &self.options), schema))
+                    Ok(Field::new(member_name(avro, branches, *id, &self.options), schema))
                 };
                 Schema::new(SchemaKind::Struct(
                     members.iter().map(field).collect::<Result<_, InvalidSchema>>()?,

@@ -1,6 +1,6 @@
 //! An Avro schema as a graph of types, in which a named type exists once.
 
-use super::{parser, printer, resolution};
+use super::{names, parser, printer, resolution};
 use crate::{Dependency, Incompatibility, InvalidSchema, Json};
 
 /// Identifies a type within its schema.
@@ -13,7 +13,7 @@ pub struct AvroSchema {
     native: apache_avro::Schema,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Graph {
     pub(super) nodes: Vec<Node>,
     pub(super) root: NodeId,
@@ -22,7 +22,7 @@ pub(super) struct Graph {
 }
 
 /// One type.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct Node {
     /// The structure of its values.
@@ -36,7 +36,7 @@ pub struct Node {
 }
 
 /// The types of the Avro specification.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 #[expect(missing_docs, reason = "the names are those of the specification")]
 pub enum Kind {
     Null,
@@ -56,7 +56,7 @@ pub enum Kind {
 }
 
 /// A field of a record.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct Field {
     /// The field name.
@@ -133,9 +133,20 @@ impl AvroSchema {
     /// # Errors
     /// [`InvalidSchema`] if the schema violates the specification.
     pub fn parse(text: &str, dependencies: &[Dependency]) -> Result<Self, InvalidSchema> {
+        let schema = Self::parse_stored(text, dependencies)?;
+        schema.check_names()?;
+        Ok(schema)
+    }
+
+    /// Parses a schema that a registry already holds. Unlike [`parse`](Self::parse), it accepts any names.
+    ///
+    /// # Errors
+    /// [`InvalidSchema`] if the schema violates the specification in another way.
+    pub fn parse_stored(text: &str, dependencies: &[Dependency]) -> Result<Self, InvalidSchema> {
         let graph = parser::parse(text, dependencies)?;
+        let escaped = names::with_valid_names(&graph);
         let native = |has_defaults| -> Result<_, InvalidSchema> {
-            let standalone = printer::standalone(&graph, has_defaults)?;
+            let standalone = printer::standalone(&escaped, has_defaults)?;
             apache_avro::Schema::parse(standalone.to_serde()).map_err(InvalidSchema::new)
         };
         let native = native(true).or_else(|_| native(false))?;
@@ -170,7 +181,8 @@ impl AvroSchema {
             && self.graph.nodes.iter().zip(&other.graph.nodes).all(has_same_meaning)
     }
 
-    /// Returns the schema for `apache-avro`, with the referenced types inlined.
+    /// Returns the schema for `apache-avro`, with the referenced types inlined. A name that the specification forbids
+    /// is replaced with `_x` and its bytes in hexadecimal.
     #[must_use]
     pub fn native(&self) -> &apache_avro::Schema {
         &self.native
@@ -180,6 +192,14 @@ impl AvroSchema {
     #[must_use]
     pub fn standalone(&self) -> Json {
         printer::standalone(&self.graph, true).unwrap_or_default()
+    }
+
+    /// Checks the names of the schema's own types, which a registry requires of new schemas.
+    ///
+    /// # Errors
+    /// [`InvalidSchema`] has the name and the rule.
+    pub fn check_names(&self) -> Result<(), InvalidSchema> {
+        self.graph.nodes[self.graph.first_own..].iter().try_for_each(names::check)
     }
 
     /// Checks that each default has the JSON type of its field, which a registry requires of new schemas.

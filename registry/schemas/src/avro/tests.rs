@@ -72,6 +72,39 @@ fn invalid_schemas_are_rejected_but_an_invalid_default_is_not() {
 }
 
 #[test]
+fn invalid_names_are_rejected_in_new_schemas_and_read_in_stored_ones() {
+    for (text, name, json) in [
+        (
+            r#"{"type":"record","name":"my-shop.R","fields":[{"name":"a","type":["null","R"]}]}"#,
+            "my-shop",
+            r#"{"a":null}"#,
+        ),
+        (
+            r#"{"type":"record","name":"R","fields":[{"name":"größe","type":"int","default":1}]}"#,
+            "größe",
+            r#"{"größe":7}"#,
+        ),
+        (r#"{"type":"enum","name":"E","symbols":["a b","1"],"default":"1"}"#, "a b", r#""1""#),
+        (r#"{"type":"record","name":"v.1.R","fields":[]}"#, "1", "{}"),
+    ] {
+        let error = ParsedSchema::parse(SchemaType::Avro, text, &[]).unwrap_err().to_string();
+        assert!(error.starts_with(&format!("invalid name `{name}`")), "{error}");
+        let stored = ParsedSchema::parse_stored(SchemaType::Avro, text, &[]).unwrap();
+        assert_eq!(stored.payload_to_json(&payload(&stored, json).unwrap()).unwrap().to_string(), json);
+    }
+}
+
+#[test]
+fn an_alias_may_be_any_string() {
+    let text = r#"{"type":"record","name":"old-name","fields":[{"name":"a-b","type":"int"}]}"#;
+    let old = ParsedSchema::parse_stored(SchemaType::Avro, text, &[]).unwrap();
+    let new = parse(
+        r#"{"type":"record","name":"R","aliases":["old-name"],"fields":[{"name":"a_b","aliases":["a-b"],"type":"int"}]}"#,
+    );
+    assert!(new.incompatibilities(&old).is_empty());
+}
+
+#[test]
 fn violations_name_the_nested_field_and_the_direction() {
     let nested = |inner: &str| {
         record(&format!(

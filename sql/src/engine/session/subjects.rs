@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use tidemill_config::InvalidSetting;
 use tidemill_registry_client::{
-    CLIENT_KEYS, ParsedSchema, RegistryClient, RegistryError, SchemaDefinition, Side, found,
+    CLIENT_KEYS, ParsedSchema, RegistryClient, RegistryError, SchemaDefinition, Side, Version, found,
 };
 
 use super::Session;
@@ -183,16 +183,30 @@ impl Session {
             if debezium::is_format(&info.name) && side == Side::Key && topic.key.window.is_some() {
                 columns.extend([WINDOW_START, WINDOW_END].map(|name| Column::key(name, SqlType::Timestamp)));
             }
-            let definition = definition(registry, (side, &columns), info, wrapping)?;
+            let subject = side.subject(&topic.name);
+            let is_generated = !info.properties.contains_key(registered::SCHEMA_ID);
+            let definition = match definition(registry, (side, &columns), info, wrapping) {
+                // The columns need the producer's names, for which no new schema can be generated.
+                Err(_) if keeps_existing && is_generated && has_invalid_names(registry, &subject) => continue,
+                definition => definition?,
+            };
             registrations.push(Registration {
                 registry: registry.clone(),
-                subject: side.subject(&topic.name),
+                subject,
                 definition,
                 keeps_existing,
             });
         }
         Ok(registrations)
     }
+}
+
+/// Returns whether the latest version of a subject is an Avro schema with names that only a stored schema may have.
+fn has_invalid_names(registry: &RegistryClient, subject: &str) -> bool {
+    let latest =
+        registry.version(subject, Version::Latest, false).and_then(|latest| registry.schema(latest.id));
+    latest
+        .is_ok_and(|latest| matches!(latest.schema, ParsedSchema::Avro(avro) if avro.check_names().is_err()))
 }
 
 /// Returns the schema with the statement's id if it has all columns, or else the generated schema.

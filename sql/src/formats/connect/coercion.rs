@@ -7,6 +7,9 @@ use tidemill_connect_api::{
 };
 use tidemill_text::NumberText;
 
+use super::names::denotes;
+use super::oneofs::Regrouping;
+use super::unions;
 use crate::formats::FormatError;
 use crate::formats::debezium::{rounded, temporal};
 use crate::formats::scalar::{decimal, from_bigint, from_text};
@@ -21,8 +24,23 @@ const MAX_DECIMAL_BYTES: usize = 10_000;
 pub(in crate::formats) enum Rules {
     /// ksqlDB's: a decimal must fit its column.
     Plain,
+    /// As `Plain`, with Avro's schema resolution: of unions, and between `string` and `bytes`.
+    Avro,
+    /// As `Plain`, with Protobuf's compatible changes: of oneofs, and between `string` and `bytes`.
+    Protobuf,
     /// Those of `DEBEZIUM_JSON`: decimals are rounded, and a temporal value becomes ISO 8601 in a string column.
     ChangeEvents,
+}
+
+impl Rules {
+    /// Returns the rearrangement that the fields of a struct need before they are matched to these columns.
+    pub(in crate::formats) fn regrouping(
+        self,
+        fields: &[Field],
+        columns: &[(&Arc<str>, &SqlType)],
+    ) -> Option<Regrouping> {
+        if self == Self::Protobuf { Regrouping::new(fields, columns) } else { None }
+    }
 }
 
 /// A conversion that has been prepared for a schema and a type.
@@ -31,7 +49,32 @@ pub(in crate::formats) enum Coercion {
     Scalar(Scalar),
     Array(Box<Coercion>),
     Map(Box<[Coercion; 2]>),
-    Struct { fields: Fields, count: usize },
+    Struct {
+        fields: Fields,
+        count: usize,
+    },
+    /// A Protobuf message whose fields are rearranged first.
+    Regrouped {
+        regrouping: Regrouping,
+        coercion: Box<Coercion>,
+    },
+    /// The conversion of each branch of an Avro union.
+    Branches(Vec<Coercion>),
+    /// Sets one of the `count` fields of the `STRUCT` that stands for a union.
+    Alternative {
+        position: usize,
+        count: usize,
+        coercion: Box<Coercion>,
+    },
+    /// A branch for which the `STRUCT` of a union has no field.
+    Undeclared {
+        count: usize,
+    },
+    /// A branch that the column cannot hold.
+    Mismatch {
+        found: String,
+        kind: SqlType,
+    },
 }
 
 /// For each field of a Connect struct, its column or SQL field, if it has one.
@@ -77,6 +120,12 @@ impl Target {
 
 impl Coercion {
     pub(in crate::formats) fn new(schema: &Schema, kind: &SqlType, rules: Rules) -> Self {
+        let union = if rules == Rules::Avro { unions::resolve(schema, kind) } else { None };
+        union.unwrap_or_else(|| Self::of_type(schema, kind, rules))
+    }
+
+    /// Like [`new`](Self::new), if neither the schema nor the type is an Avro union.
+    pub(super) fn of_type(schema: &Schema, kind: &SqlType, rules: Rules) -> Self {
         match (&schema.kind, kind) {
             (SchemaKind::Array(schema), SqlType::Array(kind)) => {
                 Self::Array(Box::new(Self::new(schema, kind, rules)))
@@ -86,7 +135,16 @@ impl Coercion {
             }
             (SchemaKind::Struct(fields), SqlType::Struct(declared)) => {
                 let targets: Vec<_> = declared.iter().map(|field| (&field.name, &field.kind)).collect();
-                Self::Struct { fields: Self::of_fields(fields, &targets, rules), count: declared.len() }
+                let of_struct = |fields: &[Field]| Self::Struct {
+                    fields: Self::of_fields(fields, &targets, rules),
+                    count: declared.len(),
+                };
+                match rules.regrouping(fields, &targets) {
+                    Some(regrouping) => {
+                        Self::Regrouped { coercion: Box::new(of_struct(&regrouping.fields)), regrouping }
+                    }
+                    None => of_struct(fields),
+                }
             }
             _ => Self::Scalar(Scalar {
                 kind: kind.clone(),
@@ -105,14 +163,8 @@ impl Coercion {
     ) -> Fields {
         let mut targets: Fields = fields.iter().map(|_| None).collect();
         for (position, (name, kind)) in columns.iter().enumerate() {
-            // Avro and Protobuf have `_` for the dots of a column name.
-            let names = [name.to_string(), name.replace('.', "_")];
             let is_free = |field: &Field| columns.iter().all(|(other, _)| **other != field.name);
-            let similar = || {
-                fields.iter().position(|field| {
-                    (names.contains(&field.name.to_uppercase()) || *field.name == names[1]) && is_free(field)
-                })
-            };
+            let similar = || fields.iter().position(|field| denotes(name, &field.name) && is_free(field));
             if let Some(index) = fields.iter().position(|field| field.name == **name).or_else(similar) {
                 targets[index] = Some(Target {
                     position,
@@ -175,6 +227,22 @@ impl Coercion {
                 }
                 Ok(Value::structure(row))
             }
+            (Self::Regrouped { regrouping, coercion }, ConnectValue::Struct(values)) => {
+                coercion.apply(ConnectValue::Struct(regrouping.apply(values)))
+            }
+            (Self::Branches(branches), ConnectValue::Struct(members)) => {
+                let chosen = branches.iter().zip(members).find(|(_, member)| !member.is_null());
+                chosen.map_or(Ok(Value::Null), |(branch, member)| branch.apply(member))
+            }
+            (Self::Alternative { position, count, coercion }, value) => {
+                let mut row: Vec<Value> = nulls(*count);
+                row[*position] = coercion.apply(value)?;
+                Ok(Value::structure(row))
+            }
+            (Self::Undeclared { count }, _) => Ok(Value::structure(nulls(*count))),
+            (Self::Mismatch { found, kind }, _) => {
+                Err(FormatError::TypeMismatch { found: found.clone(), kind: kind.clone() })
+            }
             (_, value) => Err(FormatError::Data(format!("unexpected {} value", value.kind_name()))),
         }
     }
@@ -185,14 +253,23 @@ impl Scalar {
         let mismatch =
             || FormatError::TypeMismatch { found: value.kind_name().to_owned(), kind: self.kind.clone() };
         let is_decimal = self.logical == Some(LogicalType::Decimal);
+        let converts_as_utf8 = matches!(self.rules, Rules::Avro | Rules::Protobuf) && !is_decimal;
         match (value, &self.kind) {
             (ConnectValue::Boolean(value), SqlType::Boolean) => Ok(Value::Boolean(*value)),
             (ConnectValue::Boolean(value), SqlType::String) => Ok(Value::text(value.to_string())),
-            (ConnectValue::Float32(number), SqlType::Double) if self.rules == Rules::Plain => {
+            (ConnectValue::Float32(number), SqlType::Double) if self.rules != Rules::ChangeEvents => {
                 Ok(Value::Double((*number).into()))
             }
             (ConnectValue::Float32(number), _) => self.of_text(&NumberText(*number).to_string()),
             (ConnectValue::Float64(number), _) => self.of_text(&NumberText(*number).to_string()),
+            (ConnectValue::String(text), SqlType::Bytes) if converts_as_utf8 => {
+                Ok(Value::Bytes(text.as_bytes().into()))
+            }
+            (ConnectValue::Bytes(bytes), SqlType::String) if converts_as_utf8 => {
+                std::str::from_utf8(bytes).map(Value::text).map_err(|_| {
+                    FormatError::Data("the bytes are not UTF-8; declare the column as BYTES".to_owned())
+                })
+            }
             (ConnectValue::String(text), _) => self.of_text(text),
             (ConnectValue::Bytes(bytes), SqlType::Bytes) => Ok(Value::Bytes(bytes[..].into())),
             (ConnectValue::Bytes(bytes), _) if is_decimal => self.of_decimal(bytes, self.scale),
@@ -256,7 +333,7 @@ impl Scalar {
     fn of_text(&self, text: &str) -> Result<Value, FormatError> {
         match (&self.kind, self.rules) {
             (SqlType::Decimal { precision, scale }, Rules::ChangeEvents) => rounded(text, *precision, *scale),
-            (SqlType::Decimal { precision, scale }, Rules::Plain) => decimal(text, *precision, *scale),
+            (SqlType::Decimal { precision, scale }, _) => decimal(text, *precision, *scale),
             (kind, _) => from_text(kind, text),
         }
     }

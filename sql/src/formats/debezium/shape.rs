@@ -92,5 +92,7 @@ fn avro_decoder<'a>(
 ) -> Result<(Decoder, &'a [u8]), FormatError> {
     let (writer, payload) =
         with_registry(registry, |registry| registry.writer_of(bytes, Some(SchemaType::Avro)))?;
-    Ok((Decoder::new(&writer.schema, None, reading()).map_err(RecordError::from)?, payload))
+    let decoder = Decoder::new(&writer.schema, None, reading())
+        .map_err(|error| RecordError::unreadable_schema(writer.id, error))?;
+    Ok((decoder, payload))
 }

@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tidemill_connect_api::Value as ConnectValue;
 use tidemill_converters::Decoder;
 use tidemill_registry_client::{ParsedSchema, RecordError, RegistryClient, SchemaCache, SchemaType, wire};
 
 use super::{reading, schema_type, with_registry};
-use crate::formats::connect::{Coercion, Fields, Rules};
+use crate::formats::connect::{Coercion, Fields, Regrouping, Rules, Target, resolve_root};
 use crate::formats::debezium::{self, ChangeReader};
 use crate::formats::{Format, FormatError, FormatOptions};
 use crate::schema::{Column, Needed};
@@ -45,6 +46,9 @@ struct Plan {
 enum Shape {
     Unwrapped(Coercion),
     Fields(Fields),
+    Regrouped(Regrouping, Fields),
+    /// Converts a record to a `STRUCT` of the columns, because its schema or the columns are a union.
+    Union(Coercion),
     ChangeEvent(ChangeReader),
 }
 
@@ -67,15 +71,30 @@ impl Reader {
         let last = self.plans.lock().last.as_ref().filter(|plan| bytes.starts_with(&plan.header)).cloned();
         let plan = last.map_or_else(|| self.plan(bytes), Ok)?;
         let payload = &bytes[plan.header.len()..];
+        let mut store = |target: &Target, value| -> Result<(), FormatError> {
+            places[target.position] = target.apply(value)?;
+            Ok(())
+        };
         match &plan.shape {
             Shape::Unwrapped(coercion) => {
                 places[0] = coercion.apply(plan.decoder.decode(payload)?)?;
                 Ok(true)
             }
-            Shape::Fields(fields) => plan.decoder.decode_fields(payload, fields, |target, value| {
-                places[target.position] = target.apply(value)?;
-                Ok(())
-            }),
+            Shape::Fields(fields) => plan.decoder.decode_fields(payload, fields, store),
+            Shape::Regrouped(regrouping, fields) => {
+                let ConnectValue::Struct(values) = plan.decoder.decode(payload)? else { return Ok(false) };
+                for (target, value) in fields.iter().zip(regrouping.apply(values)) {
+                    target.as_ref().map_or(Ok(()), |target| store(target, value))?;
+                }
+                Ok(true)
+            }
+            Shape::Union(coercion) => {
+                let Value::Struct(row) = coercion.apply(plan.decoder.decode(payload)?)? else {
+                    return Ok(false);
+                };
+                places[..row.len()].clone_from_slice(&row);
+                Ok(true)
+            }
             Shape::ChangeEvent(reader) => reader.read(&plan.decoder, payload, places),
         }
     }
@@ -102,8 +121,8 @@ impl Reader {
         if let Some(plan) = self.plans.lock().recent.get(header) {
             return Ok(plan);
         }
-        let decoder =
-            Decoder::new(&writer.schema, message.as_deref(), reading()).map_err(RecordError::from)?;
+        let decoder = Decoder::new(&writer.schema, message.as_deref(), reading())
+            .map_err(|error| RecordError::unreadable_schema(writer.id, error))?;
         let plan = Arc::new(Plan { header: header.to_vec(), shape: self.shape(decoder.schema())?, decoder });
         self.plans.lock().recent.insert(header.to_vec(), Arc::clone(&plan), writer.text_bytes);
         Ok(plan)
@@ -111,27 +130,44 @@ impl Reader {
 
     fn shape(&self, schema: &tidemill_connect_api::Schema) -> Result<Shape, FormatError> {
         let is_struct = matches!(schema.kind, tidemill_connect_api::SchemaKind::Struct(_));
+        let rules = match self.schema_type {
+            Some(SchemaType::Protobuf) => Rules::Protobuf,
+            Some(SchemaType::Avro) if !self.has_change_events => Rules::Avro,
+            _ => Rules::Plain,
+        };
         match &self.columns[..] {
             _ if self.has_change_events && !self.reads_envelope => {
                 ChangeReader::new(schema, &self.columns).map(Shape::ChangeEvent)
             }
             // A Protobuf wrapper message is decoded as its value.
             [only] if self.is_unwrapped || !is_struct => {
-                Ok(Shape::Unwrapped(Coercion::new(schema, &only.kind, Rules::Plain)))
+                Ok(Shape::Unwrapped(Coercion::new(schema, &only.kind, rules)))
             }
             _ if !is_struct => Err(FormatError::Data(format!(
                 "the record is a single {}, not a record with fields",
                 schema.kind.name()
             ))),
             columns => {
+                if rules == Rules::Avro
+                    && let Some(coercion) = resolve_root(schema, columns)
+                {
+                    return Ok(Shape::Union(coercion));
+                }
                 let columns: Vec<_> = columns.iter().map(|column| (&column.name, &column.kind)).collect();
-                let rules = if self.has_change_events { Rules::ChangeEvents } else { Rules::Plain };
-                let fields = Coercion::of_fields(schema.fields(), &columns, rules).into_iter();
-                Ok(Shape::Fields(
-                    fields
+                let rules = if self.has_change_events { Rules::ChangeEvents } else { rules };
+                let needed_targets = |fields: &[tidemill_connect_api::Field]| {
+                    let targets = Coercion::of_fields(fields, &columns, rules).into_iter();
+                    targets
                         .map(|target| target.filter(|target| self.needed.of(&target.name).is_some()))
-                        .collect(),
-                ))
+                        .collect()
+                };
+                Ok(match rules.regrouping(schema.fields(), &columns) {
+                    Some(regrouping) => {
+                        let targets = needed_targets(&regrouping.fields);
+                        Shape::Regrouped(regrouping, targets)
+                    }
+                    None => Shape::Fields(needed_targets(schema.fields())),
+                })
             }
         }
     }
