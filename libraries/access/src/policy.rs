@@ -204,6 +204,12 @@ impl Permissions {
         Self { identity, acls: Some(Arc::default()), allow_if_no_acl: false }
     }
 
+    /// Returns whether everything is allowed without consulting ACLs.
+    #[must_use]
+    pub fn is_unrestricted(&self) -> bool {
+        self.acls.is_none()
+    }
+
     /// Returns the client.
     #[must_use]
     pub fn identity(&self) -> &Identity {

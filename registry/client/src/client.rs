@@ -1,5 +1,6 @@
 //! The operations of the registry's REST API, with a cache of schemas by id.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
@@ -166,6 +167,16 @@ impl RegistryClient {
     /// Returns the text and references of the schema with this id.
     pub fn definition(&self, id: i32) -> Result<SchemaDefinition, RegistryError> {
         self.get(&format!("/schemas/ids/{id}"))
+    }
+
+    /// Returns the subjects that have the schema with this id, including soft-deleted ones.
+    pub fn subjects_of(&self, id: i32) -> Result<BTreeSet<String>, RegistryError> {
+        #[derive(Deserialize)]
+        struct Response {
+            subject: String,
+        }
+        let versions: Vec<Response> = self.get(&format!("/schemas/ids/{id}/versions?deleted=true"))?;
+        Ok(versions.into_iter().map(|version| version.subject).collect())
     }
 
     /// Registers a schema under a subject unless it is already there, and returns its id.

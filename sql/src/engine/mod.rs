@@ -63,6 +63,6 @@ pub(crate) use scan::{ScanCounts, TopicScan};
 pub use session::{ColumnDescription, ExecutedStatement, Query, Session, SourceDescription, SqlError};
 pub(crate) use session::{CommandDetails, PartitionCounts, Replacement, Stage, Transition, application_id};
 pub(crate) use session::{INSERT_ID_PREFIX, LOST_RECORDS_ACTION, QueryOrigin, StartedQuery, describe};
-pub(crate) use session::{Registration, declaration, property, registry_of};
+pub(crate) use session::{Registration, declaration, property, property_text, registry_of};
 pub(crate) use shared_rows::SharedRows;
 pub(crate) use tally::{Kind as TallyKind, Tally, TallySummary};

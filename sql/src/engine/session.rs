@@ -20,7 +20,7 @@ use tidemill_registry_client::RegistryClient;
 use tidemill_streams::Topology;
 
 use self::definitions::Definition;
-pub(crate) use self::inference::{declaration, property};
+pub(crate) use self::inference::{declaration, property, property_text};
 pub(crate) use self::replacements::{CommandDetails, Replacement, Stage, Transition};
 pub(crate) use self::started_query::{
     INSERT_ID_PREFIX, LOST_RECORDS_ACTION, QueryOrigin, StartedQuery, application_id,

@@ -66,6 +66,20 @@ impl Caller {
         self.allows_acl(AclOperation::Describe, topic)
     }
 
+    /// Returns whether ACLs limit the caller.
+    pub(crate) fn is_restricted(&self) -> bool {
+        matches!(self, Self::Client(caller) if !caller.permissions().is_unrestricted())
+    }
+
+    /// Returns whether the ACLs let the caller read a subject, or the topic that it belongs to.
+    pub(crate) fn may_read_subject(&self, subject: &str) -> bool {
+        let Self::Client(caller) = self else { return true };
+        let topic = subject.strip_suffix("-key").or_else(|| subject.strip_suffix("-value"));
+        let group = format!("schema-registry/{subject}");
+        topic.is_some_and(|topic| self.allows_acl(AclOperation::Read, topic))
+            || caller.permissions().allows(AclOperation::DescribeConfigs, ResourceType::Group, &group)
+    }
+
     /// Returns whether the ACLs allow an operation on a topic. A denial is not logged.
     pub(crate) fn allows_acl(&self, operation: AclOperation, topic: &str) -> bool {
         match self {

@@ -6,6 +6,7 @@
 //!
 //! * `service` starts and stops a server with its `config` and `keys`; `instance` wires the components together.
 //! * `context` holds the Kafka clients, `access` the authorizer and `processing_log` the log of failed records.
+//!   `disclosure` decides who sees the warnings and errors of a query.
 //! * A `request` goes to `statements`, which writes `commands` or calls `describe`, or to the `transient` queries.
 //! * `persistent` runs the queries that commands start, and `pull` reads their tables across the `cluster`.
 //! * `range_reader` reads parts of topics, and `shapes` finds the current columns of a captured table in them.
@@ -16,6 +17,7 @@ mod commands;
 mod config;
 mod context;
 mod describe;
+mod disclosure;
 mod instance;
 mod keys;
 mod persistent;

@@ -11,7 +11,7 @@ use tidemill_registry_client::{ParsedSchema, RegistryClient, Side, Version, foun
 use super::subjects::{columns_of, registry_for};
 use super::{Session, SqlError};
 use crate::analyzer::declared_formats;
-use crate::ast::{ColumnConstraint, CreateSource, ExpressionKind, SourceKind, Statement};
+use crate::ast::{ColumnConstraint, CreateSource, Expression, ExpressionKind, SourceKind, Statement};
 use crate::catalog::FormatInfo;
 use crate::expressions::AnalysisError;
 use crate::formats::debezium;
@@ -29,7 +29,12 @@ type Script = (String, Vec<ParsedStatement>);
 /// Returns the text of a property.
 pub(crate) fn property(create: &CreateSource, name: &str) -> Option<String> {
     let value = &create.properties.iter().find(|(known, _)| known.eq_ignore_ascii_case(name))?.1;
-    Some(if let ExpressionKind::String(text) = &value.kind { text.to_string() } else { value.to_string() })
+    Some(property_text(value))
+}
+
+/// Returns the value of a `WITH` property, without the quotes of a string.
+pub(crate) fn property_text(value: &Expression) -> String {
+    if let ExpressionKind::String(text) = &value.kind { text.to_string() } else { value.to_string() }
 }
 
 /// Writes columns, and the logical `types` of change events, into a statement of `text`.

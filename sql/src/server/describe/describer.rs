@@ -18,6 +18,7 @@ use crate::expressions::{AnalysisError, unknown_function};
 use crate::parser::ParsedStatement;
 use crate::schema::{Column, Namespace, SqlType};
 use crate::server::Caller;
+use crate::server::disclosure::Disclosure;
 use crate::server::persistent::rebuilds::Rebuilds;
 use crate::server::request::RequestError;
 use crate::server::statements::assertions::Assertions;
@@ -142,7 +143,7 @@ impl Describer {
                 Ok(entity("describe_function", text, described))
             }
             Statement::ExplainQuery(id) => {
-                if let Some(explained) = self.query_describer.explain_open(id, session, text)? {
+                if let Some(explained) = self.query_describer.explain_open(caller, id, session, text)? {
                     return Ok(explained);
                 }
                 let started = session.started().get(id);
@@ -153,17 +154,19 @@ impl Describer {
                 })?;
                 let described = self
                     .query_describer
-                    .query_description(id, started)
+                    .query_description(caller, id, started)
                     .map_err(|error| failed(error.to_string()))?;
                 // A failure to collect diagnostics, for example because a topic was deleted, is itself a
                 // diagnostic.
                 let reasons = self.diagnostics.diagnose_persistent(id, started);
-                let reasons = warnings(reasons.unwrap_or_else(|error| vec![error.to_string()]));
+                let reasons = reasons.unwrap_or_else(|error| vec![error.to_string()]);
+                let disclosure = Disclosure::of(&self.query_describer.context, caller, &started.query.plan);
+                let reasons = warnings(disclosure.warnings(reasons));
                 let explained = json!({ "queryDescription": described, "warnings": reasons });
                 Ok(entity("queryDescription", text, explained))
             }
             Statement::Explain(statement) => {
-                self.query_describer.explain(statement, session, parsed).map_err(refused)
+                self.query_describer.explain(caller, statement, session, parsed).map_err(refused)
             }
             Statement::AssertTopic(assert) => self.assertions.assert_topic(assert, text),
             Statement::AssertSchema(assert) => self.assertions.assert_schema(assert, text),

@@ -62,7 +62,7 @@ impl Listings {
         Ok(match what {
             Shown::Streams => return self.show_sources(SourceKind::Stream, is_extended, session, text),
             Shown::Tables => return self.show_sources(SourceKind::Table, is_extended, session, text),
-            Shown::Views => return self.views.show(session, text),
+            Shown::Views => return self.views.show(caller, session, text),
             Shown::Topics | Shown::AllTopics => {
                 return self.show_topics(caller, what == Shown::AllTopics, is_extended, text);
             }
@@ -71,7 +71,7 @@ impl Listings {
                 if is_extended {
                     let described = self
                         .query_describer
-                        .query_descriptions(session)
+                        .query_descriptions(caller, session)
                         .map_err(|error| RequestError::Failed(error.to_string()))?;
                     let described = json!({ "queryDescriptions": described, "warnings": progress });
                     return Ok(entity("query_descriptions", text, described));

@@ -15,7 +15,9 @@ use crate::engine::{
 use crate::expressions::AnalysisError;
 use crate::parser::ParsedStatement;
 use crate::plan::explain;
+use crate::server::Caller;
 use crate::server::context::ServerContext;
+use crate::server::disclosure::Disclosure;
 use crate::server::persistent::metrics::row_counts;
 use crate::server::persistent::registry::PersistentQueries;
 use crate::server::persistent::running_query::RunningQuery;
@@ -65,15 +67,24 @@ impl QueryDescriber {
     ///
     /// # Errors
     /// [`LoweringError`], which is not expected because each query has been planned before.
-    pub(crate) fn query_descriptions(&self, session: &Session) -> Result<Vec<Json>, LoweringError> {
-        session.started().iter().map(|(id, started)| self.query_description(id, started)).collect()
+    pub(crate) fn query_descriptions(
+        &self,
+        caller: &Caller,
+        session: &Session,
+    ) -> Result<Vec<Json>, LoweringError> {
+        session.started().iter().map(|(id, started)| self.query_description(caller, id, started)).collect()
     }
 
     /// Describes a query with its plan and its topology.
     ///
     /// # Errors
     /// [`LoweringError`] for a plan that the analyzer should have rejected.
-    pub(crate) fn query_description(&self, id: &str, started: &StartedQuery) -> Result<Json, LoweringError> {
+    pub(crate) fn query_description(
+        &self,
+        caller: &Caller,
+        id: &str,
+        started: &StartedQuery,
+    ) -> Result<Json, LoweringError> {
         let query = &started.query;
         let (topology, _) = queryable_topology(Problems::of(id), query, started.only_materializes, None)?;
         let sink = (!started.only_materializes).then_some(&query.sink);
@@ -83,6 +94,8 @@ impl QueryDescriber {
             self.context.config.shared(),
         );
         let is_running = |running: &Arc<RunningQuery>| Arc::ptr_eq(&running.started.query, query);
+        let errors =
+            Disclosure::of(&self.context, caller, &query.plan).query_errors(self.persistent.query_errors(id));
         let properties = started.properties.iter();
         let overridden: BTreeMap<&String, &String> =
             properties.filter(|(name, value)| shared.get(*name) != Some(*value)).collect();
@@ -93,7 +106,7 @@ impl QueryDescriber {
             "sources": query.sources, "sinks": sink.iter().map(|sink| &sink.name).collect::<Vec<_>>(),
             "topology": topology.describe(), "executionPlan": explain(id, &query.plan, sink),
             "overriddenProperties": overridden, "ksqlHostQueryStatus": { address: state },
-            "queryType": "PERSISTENT", "queryErrors": self.persistent.query_errors(id), "tasksMetadata": [],
+            "queryType": "PERSISTENT", "queryErrors": errors, "tasksMetadata": [],
             "state": state, "rowCounts": self.persistent.get(id).filter(is_running).and_then(|running| row_counts(&running)),
         }))
     }
@@ -104,6 +117,7 @@ impl QueryDescriber {
     /// [`AnalysisError`] if the statement is invalid or starts no query.
     pub(crate) fn explain(
         &self,
+        caller: &Caller,
         statement: &Statement,
         session: &Session,
         parsed: &ParsedStatement,
@@ -128,7 +142,7 @@ impl QueryDescriber {
                 let consequence =
                     changed.rebuild_consequence(statement).or_else(|| session.consequence(statement));
                 (
-                    self.query_description(id, started)
+                    self.query_description(caller, id, started)
                         .map_err(|error| AnalysisError::new(error.to_string()))?,
                     consequence,
                 )
@@ -145,6 +159,7 @@ impl QueryDescriber {
     /// [`RequestError`] if a Kafka request fails.
     pub(crate) fn explain_open(
         &self,
+        caller: &Caller,
         id: &str,
         session: &Session,
         text: &str,
@@ -155,7 +170,8 @@ impl QueryDescriber {
         };
         let described = describe_transient(&watch.query, session, &open.text)
             .map_err(|error| RequestError::Failed(error.to_string()))?;
-        let reasons = warnings(self.diagnostics.diagnose_push(open, watch)?);
+        let disclosure = Disclosure::of(&self.context, caller, &watch.query.plan);
+        let reasons = warnings(disclosure.warnings(self.diagnostics.diagnose_push(open, watch)?));
         let explained = json!({ "queryDescription": described, "warnings": reasons });
         Ok(Some(entity("queryDescription", text, explained)))
     }

@@ -8,7 +8,9 @@ use tidemill_client::OffsetSpec;
 use super::describer::{entity, warnings};
 use crate::engine::Session;
 use crate::engine::{Replacement, Stage};
+use crate::server::Caller;
 use crate::server::context::ServerContext;
+use crate::server::disclosure::Disclosure;
 use crate::server::persistent::query_config::application_id;
 use crate::server::persistent::registry::PersistentQueries;
 use crate::server::persistent::topic_offsets::{ends, internal_topics};
@@ -33,7 +35,7 @@ struct Progress {
 }
 
 impl ViewListing {
-    pub(crate) fn show(&self, session: &Session, text: &str) -> Result<Json, RequestError> {
+    pub(crate) fn show(&self, caller: &Caller, session: &Session, text: &str) -> Result<Json, RequestError> {
         let (mut views, mut notes) = (Vec::new(), Vec::new());
         for (id, started) in session.started().iter().filter(|(id, started)| {
             started.query.sink.is_view() && session.revision(&started.query.sink.name) == ***id
@@ -49,11 +51,13 @@ impl ViewListing {
             let (sources, in_flight) =
                 (self.progress(&group, &started.query.plan.topics())?, self.progress(&group, &repartition)?);
             let percent = (100 * sources.done).checked_div(sources.done + sources.left).unwrap_or(100);
+            let disclosure = Disclosure::of(&self.context, caller, &started.query.plan);
             let mut state = self.persistent.query_state(id);
             if let Some(replacement) = &started.replacement {
                 state = if state == "RUNNING" { "REPLACING" } else { state };
                 notes.extend(
-                    self.replacement_notes(id, replacement).map(|note| format!("{}: {note}", sink.name)),
+                    self.replacement_notes(id, replacement, disclosure)
+                        .map(|note| format!("{}: {note}", sink.name)),
                 );
                 let awaited =
                     session.replaced_source(started).filter(|_| replacement.stage == Stage::Building);
@@ -63,15 +67,15 @@ impl ViewListing {
             }
             let topic =
                 &started.replacement.as_ref().map_or(sink, |replacement| &replacement.view).topic.name;
-            let error = self
-                .persistent
-                .query_errors(id)
+            let error = disclosure
+                .query_errors(self.persistent.query_errors(id))
                 .pop()
                 .filter(|_| state == "ERROR")
                 .map(|error| error["errorMessage"].clone());
             let counted = self.persistent.get(id).map(|running| running.warnings()).unwrap_or_default();
             notes.extend(
-                counted
+                disclosure
+                    .warnings(counted)
                     .into_iter()
                     .chain(self.persistent.notices(&sink.name))
                     .chain(error.and_then(|error| error.as_str().map(str::to_owned)))
@@ -85,7 +89,12 @@ impl ViewListing {
         Ok(entity("materialized_views", text, json!({ "views": views, "warnings": warnings(notes) })))
     }
 
-    fn replacement_notes(&self, id: &str, replacement: &Replacement) -> impl Iterator<Item = String> {
+    fn replacement_notes(
+        &self,
+        id: &str,
+        replacement: &Replacement,
+        disclosure: Disclosure,
+    ) -> impl Iterator<Item = String> {
         let old = &replacement.replaced;
         let stage = match replacement.stage {
             Stage::Building => format!(
@@ -100,7 +109,7 @@ impl ViewListing {
         let error = self
             .persistent
             .publication_error(id)
-            .map(|error| format!("the last attempt to write it failed: {error}"));
+            .map(|error| format!("the last attempt to write it failed: {}", disclosure.error(error)));
         std::iter::once(stage).chain(error)
     }
 

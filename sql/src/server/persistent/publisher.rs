@@ -20,6 +20,7 @@ use tidemill_registry_client::Side as SchemaSide;
 use super::difference::{Difference, Side};
 use super::query_config::application_id;
 use crate::engine::{Replacement, Stage, StartedQuery, Transition};
+use crate::server::Caller;
 use crate::server::commands::log::Command;
 use crate::server::commands::runner::CommandRunner;
 use crate::server::context::ServerContext;
@@ -208,8 +209,11 @@ impl Publisher<'_> {
             })?;
         }
         let like = Arc::new(self.started.query.sink.clone());
-        NeededTopic::of(view, &self.replacement.properties, Some(&like))
-            .create_if_missing(&self.context.admin, &self.started.text)?;
+        NeededTopic::of(view, &self.replacement.properties, Some(&like)).create_if_missing(
+            &self.context.admin,
+            &Caller::Server,
+            &self.started.text,
+        )?;
         let log = self.log(&view.topic.name)?;
         if log.offsets.len() != staged.offsets.len() {
             return Err(format!("another client has created topic {}", log.name).into());

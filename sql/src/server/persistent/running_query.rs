@@ -22,6 +22,7 @@ use super::query_topics::QueryTopics;
 use super::topic_offsets::{internal_topics, skip_to_end, topic_ids};
 use super::withheld_rows::{self, RemoteReason};
 use crate::engine::{MaterializedTable, Problems, QueryError, StartedQuery, Tally, queryable_topology};
+use crate::server::Caller;
 use crate::server::config::SqlServerConfig;
 use crate::server::context::Shared;
 use crate::server::statements::topics::{NeededTopic, find};
@@ -349,7 +350,7 @@ fn run(
         // was logged.
         let topic = NeededTopic::of(sink, &rebuild.properties, plan.sources().first().copied());
         topic
-            .create_if_missing(admin, &started.text)
+            .create_if_missing(admin, &Caller::Server, &started.text)
             .map_err(|error| QueryError::SinkTopic { reason: error.to_string() })?;
     }
     // A new staging topic would lack the rows that the query has already written.
@@ -362,7 +363,7 @@ fn run(
             topic = topic.with_default_partitions(view.plan.partitions);
         }
         topic
-            .create_if_missing(admin, &started.text)
+            .create_if_missing(admin, &Caller::Server, &started.text)
             .map_err(|error| QueryError::SinkTopic { reason: error.to_string() })?;
     }
     if !skipped.is_empty() {

@@ -26,6 +26,7 @@ use crate::engine::{PullRules, QueryError};
 use crate::server::cluster::forwarding;
 use crate::server::commands::runner::CommandRunner;
 use crate::server::context::ServerContext;
+use crate::server::disclosure::Disclosure;
 use crate::server::keys::MAX_LAG;
 use crate::server::persistent::registry::PersistentQueries;
 use crate::server::persistent::running_query::RunningQuery;
@@ -147,21 +148,29 @@ async fn stream_rows(mut pages: Pages, rows: mpsc::Sender<AnswerRow>) {
 
 /// Passes the warnings and the error of the query that maintains a table on to its reader.
 fn inherit_problems(
+    context: &ServerContext,
     maintainer: &RunningQuery,
     is_starting: bool,
     source: &Source,
     request: &Request,
 ) -> Result<(), QueryError> {
     let name = &source.name;
+    // Most queries have no message, and then need no authorization.
+    let disclosure = || Disclosure::of(context, &request.caller, &maintainer.started.query.plan);
     if let Some(error) = maintainer.permanent_error() {
-        let message = QueryError::MaintainerFailing { name: name.to_string(), error };
+        let message =
+            QueryError::MaintainerFailing { name: name.to_string(), error: disclosure().error(error) };
         // The stale state would be mistaken for a current copy of the database, or the store is not open.
         if source.has_change_events() || is_starting {
             return Err(message);
         }
         request.inherited.note(&message.to_string());
     }
-    for warning in maintainer.tally().warnings().into_iter().chain(maintainer.skipped_gaps()) {
+    let mut warnings = maintainer.tally().warnings();
+    if !warnings.is_empty() {
+        warnings = disclosure().warnings(warnings);
+    }
+    for warning in warnings.into_iter().chain(maintainer.skipped_gaps()) {
         request.inherited.note(&format!("in the query that maintains `{name}`, {warning}"));
     }
     Ok(())
@@ -285,7 +294,7 @@ impl PullQueries {
         {
             let is_starting =
                 kept.is_some_and(|(_, application)| application.state() == ApplicationState::Starting);
-            inherit_problems(maintainer, is_starting, source, request)?;
+            inherit_problems(&self.context, maintainer, is_starting, source, request)?;
         }
         let Some((kept, application)) = kept else {
             return match (may_read_topic, maintainer.is_some() && source.is_view()) {

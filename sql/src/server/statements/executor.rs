@@ -30,6 +30,7 @@ use crate::server::commands::status::CommandStatus;
 use crate::server::context::ServerContext;
 use crate::server::describe::describer::Describer;
 use crate::server::describe::describer::warnings;
+use crate::server::disclosure::Disclosure;
 use crate::server::keys::full_name;
 use crate::server::persistent::registry::PersistentQueries;
 use crate::server::request::{Request, RequestError};
@@ -213,7 +214,7 @@ impl StatementExecutor {
                 && changed.insert(topic.name())
             {
                 let span = topic.span().unwrap_or(parsed.subject);
-                let checked = topic.check_exists(&self.context.admin, &parsed.text);
+                let checked = topic.check_exists(&self.context.admin, caller, &parsed.text);
                 if !checked.map_err(|error| error.at(span, text, &parsed.text))? {
                     caller.check_acl(AclOperation::Create, topic.name())?;
                 } else if matches!(parsed.statement, Statement::CreateView(_)) {
@@ -265,7 +266,7 @@ impl StatementExecutor {
             schemas.register(parsed, text)?;
         }
         if let Some(topic) = topic {
-            topic.create_if_missing(&self.context.admin, &parsed.text)?;
+            topic.create_if_missing(&self.context.admin, caller, &parsed.text)?;
         }
         let mut notes = Vec::new();
         if let Some(query) = &new_query {
@@ -281,16 +282,29 @@ impl StatementExecutor {
             }
         }
         let consequence = consequence.or(schemas.delete(self.context.config.registry.as_ref()));
-        Ok(self.status(parsed, &id, offset, consequence.into_iter().chain(notes).collect()))
+        Ok(self.status(caller, parsed, &id, offset, consequence.into_iter().chain(notes).collect()))
     }
 
     /// Builds the `currentStatus` entity of an executed command.
-    fn status(&self, parsed: &ParsedStatement, id: &str, offset: i64, notes: Vec<String>) -> Json {
+    fn status(
+        &self,
+        caller: &Caller,
+        parsed: &ParsedStatement,
+        id: &str,
+        offset: i64,
+        notes: Vec<String>,
+    ) -> Json {
         let status =
             CommandStatus::of(&parsed.statement, &self.commands.session(&Request::default()), offset);
         let status = status.json();
         let error = status["queryId"].as_str().filter(|query| self.persistent.query_state(query) == "ERROR");
-        let error = error.and_then(|query| self.persistent.query_errors(query).pop()).map(|error| {
+        let last_error = |query: &str| {
+            let running = self.persistent.get(query)?;
+            Disclosure::of(&self.context, caller, &running.started.query.plan)
+                .query_errors(running.errors())
+                .pop()
+        };
+        let error = error.and_then(last_error).map(|error| {
             format!(
                 "The query failed and will be retried: {}",
                 error["errorMessage"].as_str().unwrap_or_default()

@@ -8,6 +8,7 @@ use std::time::Duration;
 use tidemill_access::{Operation, Resource};
 use tidemill_client::AdminError;
 
+use super::schema_access::authorize_schemas;
 use crate::analyzer::declared_formats;
 use crate::ast::{ColumnConstraint, TableOrigin};
 use crate::ast::{CreateSource, SourceKind, Statement};
@@ -73,7 +74,8 @@ impl ColumnInference {
     /// Parses a script, and inserts the inferred column lists.
     ///
     /// # Errors
-    /// [`RequestError`] if the script is malformed, the caller may not read a topic, or the topic has no schema.
+    /// [`RequestError`] if the script is malformed, the caller may not read a topic or a schema, or a topic has no
+    /// schema.
     pub(crate) fn parsed(
         &self,
         script: &str,
@@ -82,6 +84,9 @@ impl ColumnInference {
     ) -> Result<(String, Vec<ParsedStatement>), RequestError> {
         let parse = |text: &str| session.parsed(text).map_err(|error| RequestError::statement(error, text));
         let (mut text, mut statements) = parse(script)?;
+        for parsed in &statements {
+            authorize_schemas(&self.context, caller, parsed)?;
+        }
         let length = text.len();
         let has_no_columns = |parsed: &ParsedStatement| matches!(&parsed.statement, Statement::CreateSource(create) if create.columns.is_empty());
         let are_inferred: Vec<bool> = statements.iter().map(has_no_columns).collect();

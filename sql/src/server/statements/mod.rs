@@ -3,7 +3,7 @@
 //! `executor` validates all statements, passes their `step`s through `authorization`, and then runs them. `settings`
 //! handles `SET`, `guarantee` selects the processing guarantee, and `inference` infers columns. `topics` creates
 //! missing topics, and `table_logs` checks the existing ones. `inserts`, `assertions` and `connectors` each implement
-//! one statement family. `headless` executes a queries file at startup.
+//! one statement family. `schema_access` authorizes subjects and schema ids. `headless` executes a queries file at startup.
 
 pub(super) mod assertions;
 mod authorization;
@@ -13,6 +13,7 @@ mod guarantee;
 pub(super) mod headless;
 pub(super) mod inference;
 pub(super) mod inserts;
+mod schema_access;
 mod schemas;
 pub(super) mod settings;
 pub(super) mod step;

@@ -13,6 +13,7 @@ use crate::catalog::Source;
 use crate::engine::PartitionCounts;
 use crate::engine::Session;
 use crate::expressions::AnalysisError;
+use crate::server::Caller;
 use crate::server::context::ServerContext;
 use crate::server::request::RequestError;
 
@@ -116,7 +117,12 @@ impl NeededTopic {
     /// # Errors
     /// ksqlDB's error if the topic has other partition or replica counts, or is missing and `PARTITIONS` is
     /// not given.
-    pub(super) fn check_exists(&self, admin: &BlockingAdmin, statement: &str) -> Result<bool, RequestError> {
+    pub(super) fn check_exists(
+        &self,
+        admin: &BlockingAdmin,
+        caller: &Caller,
+        statement: &str,
+    ) -> Result<bool, RequestError> {
         let refused = |message: String| RequestError::Statement { message, text: statement.to_owned() };
         match find(admin, &self.name)? {
             Some(found) => self.check(&found).map(|()| true).map_err(|error| refused(error.message)),
@@ -125,7 +131,7 @@ impl NeededTopic {
                 "Topic '{}' does not exist. If you want to create a new topic for the stream/table please re-run the statement \
                  providing the required 'PARTITIONS' configuration in the WITH clause.{}",
                 self.name,
-                suggestion(admin, &self.name)
+                suggestion(admin, caller, &self.name)
             ))),
         }
     }
@@ -137,9 +143,10 @@ impl NeededTopic {
     pub(crate) fn create_if_missing(
         &self,
         admin: &BlockingAdmin,
+        caller: &Caller,
         statement: &str,
     ) -> Result<(), RequestError> {
-        if self.check_exists(admin, statement)? {
+        if self.check_exists(admin, caller, statement)? {
             return Ok(());
         }
         let like = self.like.as_ref().map(|like| find(admin, like)).transpose()?.flatten();
@@ -181,9 +188,10 @@ pub(crate) fn create(admin: &BlockingAdmin, new: NewTopic) -> Result<(), AdminEr
     Ok(())
 }
 
-/// Returns a "Did you mean" suffix with the closest existing topic name, or an empty string.
-pub(crate) fn suggestion(admin: &BlockingAdmin, name: &str) -> String {
-    let topics = admin.list_topics().unwrap_or_default();
+/// Returns a "Did you mean" suffix with the closest topic that the caller may describe, or an empty string.
+pub(crate) fn suggestion(admin: &BlockingAdmin, caller: &Caller, name: &str) -> String {
+    let mut topics = admin.list_topics().unwrap_or_default();
+    topics.retain(|topic| caller.may_describe(&topic.name));
     let meant = nearest(name, &topics, |topic| &*topic.name);
     meant.map(|meant| format!(" Did you mean '{}'?", meant.name)).unwrap_or_default()
 }

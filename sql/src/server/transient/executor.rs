@@ -119,8 +119,9 @@ impl QueryExecutor {
                     Operation::Read,
                     Resource::Topic(&print.topic),
                 )?;
-                let printed = print_topic(&self.context, print, &parsed.text, session.properties())
-                    .map(QueryOutput::Lines);
+                let printed =
+                    print_topic(&self.context, &request.caller, print, &parsed.text, session.properties())
+                        .map(QueryOutput::Lines);
                 printed.map_err(|error| error.at(parsed.subject, &text, &parsed.text))
             }
             _ => Err(RequestError::Endpoint {

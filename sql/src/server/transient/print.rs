@@ -18,6 +18,7 @@ use super::push::begin;
 use crate::ast::PrintTopic;
 use crate::formats::FormatError;
 use crate::formats::registered::{format_name, with_registry};
+use crate::server::Caller;
 use crate::server::context::ServerContext;
 use crate::server::persistent::topic_offsets::ends;
 use crate::server::request::RequestError;
@@ -182,6 +183,7 @@ async fn print_records(
 /// Starts printing a topic, and returns the receiver of its lines.
 pub(crate) fn print_topic(
     context: &ServerContext,
+    caller: &Caller,
     print: &PrintTopic,
     text: &str,
     properties: &Properties,
@@ -191,7 +193,7 @@ pub(crate) fn print_topic(
         return Err(refused(format!(
             "Could not find topic '{}', or the KSQL user does not have permissions to list the topic. Topic names are case-sensitive.{}",
             print.topic,
-            suggestion(&context.admin, &print.topic)
+            suggestion(&context.admin, caller, &print.topic)
         )));
     }
     let consumer = context
