@@ -12,8 +12,7 @@ use super::listings::Listings;
 use super::queries::QueryDescriber;
 use super::sources::SourceDescriber;
 use crate::ast::Statement;
-use crate::engine::Stage;
-use crate::engine::{Session, SqlError};
+use crate::engine::{LoweringError, Session, SqlError, Stage, StartedQuery};
 use crate::expressions::{AnalysisError, unknown_function};
 use crate::parser::ParsedStatement;
 use crate::schema::{Column, Namespace, SqlType};
@@ -152,18 +151,7 @@ impl Describer {
                         "Query with id:{id} does not exist, use SHOW QUERIES to view the full set of queries."
                     ))
                 })?;
-                let described = self
-                    .query_describer
-                    .query_description(caller, id, started)
-                    .map_err(|error| failed(error.to_string()))?;
-                // A failure to collect diagnostics, for example because a topic was deleted, is itself a
-                // diagnostic.
-                let reasons = self.diagnostics.diagnose_persistent(id, started);
-                let reasons = reasons.unwrap_or_else(|error| vec![error.to_string()]);
-                let disclosure = Disclosure::of(&self.query_describer.context, caller, &started.query.plan);
-                let reasons = warnings(disclosure.warnings(reasons));
-                let explained = json!({ "queryDescription": described, "warnings": reasons });
-                Ok(entity("queryDescription", text, explained))
+                self.explain_persistent(caller, id, started, text).map_err(|error| failed(error.to_string()))
             }
             Statement::Explain(statement) => {
                 self.query_describer.explain(caller, statement, session, parsed).map_err(refused)
@@ -177,5 +165,23 @@ impl Describer {
             }
             _ => Err(failed("This statement is not supported".to_owned())),
         }
+    }
+
+    /// Describes a persistent query with its diagnostics.
+    fn explain_persistent(
+        &self,
+        caller: &Caller,
+        id: &str,
+        started: &StartedQuery,
+        text: &str,
+    ) -> Result<Json, LoweringError> {
+        let described = self.query_describer.query_description(caller, id, started)?;
+        // A failure to collect diagnostics, for example because a topic was deleted, is itself a diagnostic.
+        let reasons = self.diagnostics.diagnose_persistent(id, started);
+        let reasons = reasons.unwrap_or_else(|error| vec![error.to_string()]);
+        let disclosure = Disclosure::of(&self.query_describer.context, caller, &started.query.plan);
+        let explained =
+            json!({ "queryDescription": described, "warnings": warnings(disclosure.warnings(reasons)) });
+        Ok(entity("queryDescription", text, explained))
     }
 }
