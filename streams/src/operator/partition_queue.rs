@@ -127,6 +127,8 @@ impl<K, V> Clone for SourceSerdes<K, V> {
 pub(crate) struct TypedQueue<K, V> {
     serdes: SourceSerdes<K, V>,
     records: VecDeque<Record<K, V>>,
+    /// The greatest length since the queue was last filled from empty.
+    peak_length: usize,
     end_offset: Option<i64>,
     partition_time: i64,
     taken_time_ms: i64,
@@ -135,7 +137,14 @@ pub(crate) struct TypedQueue<K, V> {
 impl<K: Data, V: Data> TypedQueue<K, V> {
     /// Creates an empty queue.
     pub(crate) fn new(serdes: SourceSerdes<K, V>) -> Self {
-        Self { serdes, records: VecDeque::new(), end_offset: None, partition_time: -1, taken_time_ms: -1 }
+        Self {
+            serdes,
+            records: VecDeque::new(),
+            peak_length: 0,
+            end_offset: None,
+            partition_time: -1,
+            taken_time_ms: -1,
+        }
     }
 }
 
@@ -181,7 +190,10 @@ impl<K: Data, V: Data> PartitionQueue for TypedQueue<K, V> {
         end_offset: i64,
         dropped: &mut dyn FnMut(DropReason, i64),
     ) -> Result<(), QueueError> {
-        self.records.reserve(records.len());
+        // An empty queue has released its memory. Growing it again batch by batch would copy each record twice.
+        let expected = if self.records.is_empty() { std::mem::take(&mut self.peak_length) } else { 0 };
+        self.records.reserve(records.len().max(expected));
+        self.peak_length = self.peak_length.max(self.records.len() + records.len());
         for record in records {
             match self.serdes.decode(record, self.partition_time)? {
                 Ok(decoded) => {
@@ -288,6 +300,23 @@ mod tests {
         queue.push(&records, 3, &mut |_, _| ()).unwrap();
         let taken = queue.take_run(at_most(i64::MAX, Some(8)));
         assert_eq!((taken.run.len(), taken.progress.last_ms()), (2, 9));
+    }
+
+    #[test]
+    fn an_emptied_queue_releases_its_memory_and_regains_it_in_one_step() {
+        let mut queue = queue();
+        let mut fill = |count: i64| {
+            queue
+                .push(&Vec::from_iter((0..count).map(|offset| record(offset, 5, ONE))), count, &mut |_, _| ())
+                .unwrap();
+            let capacity = queue.records.capacity();
+            queue.take_run(RunLimit { max_records: usize::MAX, ..at_most(i64::MAX, None) });
+            assert!(queue.records.capacity() <= IDLE_CAPACITY);
+            capacity
+        };
+        fill(5_000);
+        assert!(fill(1) >= 5_000);
+        assert!(fill(1) <= IDLE_CAPACITY);
     }
 
     #[test]
