@@ -41,7 +41,7 @@ public final class Applications {
     private static final Serde<Long> KEY = Serdes.Long();
     private static final Serde<byte[]> VALUE = Serdes.ByteArray();
     private static final long POLL_MS = 5;
-    private static final long QUIET_NANOS = 500_000_000L;
+    private static final long QUIET_NANOS = 1_500_000_000L;
 
     private final LongAdder read = new LongAdder();
 

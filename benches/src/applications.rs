@@ -23,8 +23,9 @@ type Value = bytes::Bytes;
 /// One restored key in this many is looked up.
 const CHECKED_KEY_STEP: usize = 997;
 const POLL: Duration = Duration::from_millis(5);
-/// Idle time after which all records, including those of internal topics, count as processed.
-const QUIET: Duration = Duration::from_millis(500);
+/// Idle time after which all records, including those of internal topics, count as processed. It exceeds the
+/// commit interval, for which the records of an internal topic wait.
+const QUIET: Duration = Duration::from_millis(1_500);
 const PATIENCE: Duration = Duration::from_secs(100);
 /// Time limit for an application that runs until another process finishes.
 const FOLLOWED: Duration = Duration::from_secs(900);
