@@ -38,7 +38,6 @@ impl ParsedSchema {
     ) -> Result<Self, InvalidSchema> {
         let schema = Self::parse_stored(schema_type, text, dependencies)?;
         #[cfg(feature = "avro")]
-        #[allow(irrefutable_let_patterns, reason = "Avro may be the only format")]
         if let Self::Avro(schema) = &schema {
             schema.check_names()?;
         }

@@ -251,7 +251,7 @@ impl StatementExecutor {
         }
     }
 
-    /// Prepares the topics and schemas of a command, and waits until it has been executed.
+    /// Prepares the topics and schemas of a command, waits until it has been executed, and returns its `currentStatus` entity.
     fn log(
         &self,
         caller: &Caller,
@@ -282,42 +282,28 @@ impl StatementExecutor {
             }
         }
         let consequence = consequence.or(schemas.delete(self.context.config.registry.as_ref()));
-        Ok(self.status(caller, parsed, &id, offset, consequence.into_iter().chain(notes).collect()))
-    }
-
-    /// Builds the `currentStatus` entity of an executed command.
-    fn status(
-        &self,
-        caller: &Caller,
-        parsed: &ParsedStatement,
-        id: &str,
-        offset: i64,
-        notes: Vec<String>,
-    ) -> Json {
         let status =
-            CommandStatus::of(&parsed.statement, &self.commands.session(&Request::default()), offset);
-        let status = status.json();
-        let error = status["queryId"].as_str().filter(|query| self.persistent.query_state(query) == "ERROR");
-        let last_error = |query: &str| {
-            let running = self.persistent.get(query)?;
-            Disclosure::of(&self.context, caller, &running.started.query.plan)
-                .query_errors(running.errors())
-                .pop()
-        };
-        let error = error.and_then(last_error).map(|error| {
-            format!(
-                "The query failed and will be retried: {}",
-                error["errorMessage"].as_str().unwrap_or_default()
-            )
-        });
-        json!({
+            CommandStatus::of(&parsed.statement, &self.commands.session(&Request::default()), offset).json();
+        let failure = status["queryId"].as_str().and_then(|query| self.failure_warning(caller, query));
+        Ok(json!({
             "@type": "currentStatus",
             "statementText": parsed.text,
             "commandId": id,
             "commandStatus": status,
             "commandSequenceNumber": offset,
-            "warnings": warnings(notes.into_iter().chain(error)),
-        })
+            "warnings": warnings(consequence.into_iter().chain(notes).chain(failure)),
+        }))
+    }
+
+    /// Returns a warning if a query is in `ERROR`.
+    fn failure_warning(&self, caller: &Caller, query: &str) -> Option<String> {
+        let running = self.persistent.get(query).filter(|running| running.state() == "ERROR")?;
+        let disclosure = Disclosure::of(&self.context, caller, &running.started.query.plan);
+        let error = disclosure.query_errors(running.errors()).pop()?;
+        Some(format!(
+            "The query failed and will be retried: {}",
+            error["errorMessage"].as_str().unwrap_or_default()
+        ))
     }
 }
 
