@@ -33,12 +33,12 @@ fn lap(id: i64) -> Json {
     })
 }
 
-/// Creates the view `V`, and waits until each server holds some of its rows.
-fn share_view(cluster: &Cluster, servers: [&Server; 2]) {
-    let columns = COLUMNS.map(|(name, kind)| format!("{name} {kind}")).join(", ");
+/// Creates `V` as a `TABLE` or a `MATERIALIZED VIEW`, and waits until each server holds some of its rows.
+fn share_laps(cluster: &Cluster, kind: &str, servers: [&Server; 2]) {
+    let columns = COLUMNS.map(|(name, sql_type)| format!("{name} {sql_type}")).join(", ");
     servers[0].execute(&format!(
         "CREATE TABLE LAPS (ID INT PRIMARY KEY, {columns}) WITH (KAFKA_TOPIC='laps', FORMAT='JSON', PARTITIONS=4);
-         CREATE MATERIALIZED VIEW V WITH (KAFKA_TOPIC='V') AS SELECT * FROM LAPS;"
+         CREATE {kind} V WITH (KAFKA_TOPIC='V') AS SELECT * FROM LAPS;"
     ));
     cluster.write_all(
         (1..=KEYS).map(|id| ProducerRecord::new("laps").key(id.to_string()).value(lap(id).to_string())),
@@ -54,7 +54,7 @@ fn values_of_every_type_arrive_unchanged_from_another_server() {
     let cluster = Cluster::start();
     let one = cluster.server("one");
     let two = cluster.server("two");
-    share_view(&cluster, [&one, &two]);
+    share_laps(&cluster, "MATERIALIZED VIEW", [&one, &two]);
     for server in [&one, &two] {
         for (column, _) in COLUMNS {
             let query = |source| format!("SELECT ID, CAST({column} AS VARCHAR) FROM {source} ORDER BY ID;");
@@ -74,7 +74,8 @@ fn warnings_count_the_rows_of_all_servers() {
     let cluster = Cluster::start();
     let one = cluster.server("one");
     let two = cluster.server("two");
-    share_view(&cluster, [&one, &two]);
+    // The server that holds a row of a table evaluates its expressions.
+    share_laps(&cluster, "TABLE", [&one, &two]);
     for server in [&one, &two] {
         let warnings = server.warnings("SELECT ID, CAST(NOTE AS INT) FROM V;");
         assert!(warnings.contains(&format!("failed expressions, returned as null: {KEYS}.")), "{warnings}");
@@ -113,7 +114,7 @@ fn times_from_a_server_of_an_earlier_release_have_a_warning() {
     let upgraded = cluster.server("upgraded");
     let earlier = cluster.server_with("earlier", &[("ksql.advertised.listener", &advertised)]);
     hide_binary_format(listener, earlier.address());
-    share_view(&cluster, [&upgraded, &earlier]);
+    share_laps(&cluster, "MATERIALIZED VIEW", [&upgraded, &earlier]);
     assert_eq!(upgraded.rows_when_available("SELECT COUNT(DISTINCT AMOUNT) FROM V;"), [json!([KEYS])]);
     assert_eq!(upgraded.warnings("SELECT COUNT(DISTINCT AMOUNT) FROM V;"), "");
     for column in ["T", "TIMES"] {
