@@ -164,14 +164,19 @@ impl<'a> Candidate<'a> {
             && has_same_text()
     }
 
+    /// Applies the rule for the names of a schema that is neither stored nor imported.
+    pub(crate) fn check_names(&self) -> Result<(), InvalidSchema> {
+        if let ParsedSchema::Avro(schema) = &self.parsed { schema.check_names() } else { Ok(()) }
+    }
+
     /// Checks the schema against `entries` at the subject's level, and describes the latest version that it violates.
     pub(crate) fn violations(
         &self,
         rules: Rules,
         entries: impl DoubleEndedIterator<Item = &'a Entry>,
     ) -> Result<Vec<String>, ApiError> {
+        self.check_names()?;
         if let ParsedSchema::Avro(schema) = &self.parsed {
-            schema.check_names()?;
             schema.check_defaults()?;
         }
         let level = settings::level(self.state, rules, self.subject);

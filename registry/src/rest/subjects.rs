@@ -66,7 +66,11 @@ pub(super) fn look_up(call: &Call) -> Result<Json, ApiError> {
     let entries = || state.versions(subject).filter(|entry| call.selects(entry.deleted));
     entries().next().ok_or_else(|| ApiError::NoSubject(subject.to_owned()))?;
     let candidate = Candidate::new(&state, subject, &submission(call)?, call.flag("normalize"))?;
-    entry_json(call, &state, candidate.find(entries()).ok_or(ApiError::NoSchema)?)
+    let Some(entry) = candidate.find(entries()) else {
+        candidate.check_names()?;
+        return Err(ApiError::NoSchema);
+    };
+    entry_json(call, &state, entry)
 }
 
 pub(super) fn register(call: &Call) -> Result<Json, ApiError> {

@@ -101,7 +101,12 @@ impl Writer {
             .properties
             .get(SUBJECT)
             .ok_or_else(|| InvalidSchema::new("the records have no subject"))?;
-        let id = match found(registry.lookup(subject, &self.definition, false))? {
+        let own = match registry.lookup(subject, &self.definition, false) {
+            // Columns that are inferred from a stored schema can have names that no new schema may have.
+            Err(RegistryError::Rejected { status: 422, .. }) => None,
+            own => found(own)?,
+        };
+        let id = match own {
             Some(own) => own.id,
             None => {
                 let latest = found(registry.version(subject, Version::Latest, false))?
