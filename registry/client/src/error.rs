@@ -112,7 +112,8 @@ impl RecordError {
         self.is_outage() || matches!(self, Self::UnreadableSchema { .. })
     }
 
-    /// Returns whether the failure affects all schemas. After any other, a viewer can show the record undecoded and go on.
+    /// Returns whether the registry is unavailable. Unlike [`is_unavailable`](Self::is_unavailable), it excludes an
+    /// unreadable schema.
     #[must_use]
     pub fn is_outage(&self) -> bool {
         matches!(self, Self::Registry(error) if error.is_unavailable())

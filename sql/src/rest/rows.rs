@@ -121,8 +121,8 @@ fn lines(printed: mpsc::Receiver<String>) -> Body {
 
 /// Builds a response body that streams the rows of a pull query to the server that forwarded it.
 fn forwarded(answer: server::RowStream, encoder: ForwardedRows) -> Body {
-    body(stream::unfold(Some((Rows::of(answer), encoder)), |left| async move {
-        let (mut rows, encoder) = left?;
+    body(stream::unfold(Some((Rows::of(answer), encoder)), |state| async move {
+        let (mut rows, encoder) = state?;
         let mut chunk = String::new();
         for row in rows.next(ROWS_PER_CHUNK).await {
             ForwardedRows::write_row(&row, &mut chunk);

@@ -47,7 +47,8 @@ fn a_server_serves_its_own_keys_while_another_is_unreachable() {
     let (one, gone) = (cluster.server("one"), cluster.server_with("gone", &[NOWHERE]));
     share_tables(&[&one, &gone]);
     assert_eq!(one.get("/clusterStatus")["clusterStatus"]["127.0.0.1:1"]["hostAlive"], false);
-    let (own, none) = (one.local_rows("TOTALS"), json!({}));
+    let own = one.local_rows("TOTALS");
+    let none = json!({});
     for number in 0..KEYS {
         let row = json!([format!("order-{number}"), number]);
         for (condition, expected) in [("", vec![row.clone()]), (" AND TOTAL < 0", vec![])] {
