@@ -1,18 +1,13 @@
 //! A restart within the session timeout, with another topology, address or standby setting, equals a cold start.
 
-use std::sync::mpsc::sync_channel;
-use std::time::Duration;
-
-use tidemill_client::ProducerRecord;
 use tidemill_streams::serde::string;
 use tidemill_streams::{
     Application, ApplicationState, Consumed, Grouped, Joined, Materialized, Produced, StreamsBuilder,
     StreamsConfig, Topology,
 };
-use tidemill_testkit::{TIMEOUT, end_offsets, wait_for};
+use tidemill_testkit::{TIMEOUT, wait_for};
 
 use crate::cluster::{Cluster, with_long_session};
-use crate::proxy;
 
 const KEYS: usize = 20;
 
@@ -153,37 +148,4 @@ fn a_start_does_not_wait_for_the_sessions_of_its_closed_threads() {
         wait_for("all tasks", || application.open_partitions("counts").len(), |count| *count == 4);
         assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
     }
-}
-
-#[test]
-fn a_close_during_a_rebalance_commits_the_processed_records() {
-    const SYNC_GROUP_KEY: i16 = 14;
-    let (sender, syncs) = sync_channel(16);
-    // The coordinator rejects commits until the leader's assignment has arrived.
-    let (broker, address) = proxy::start(move |api_key| {
-        if api_key == SYNC_GROUP_KEY && sender.send(()).is_ok() {
-            std::thread::sleep(Duration::from_secs(1));
-        }
-    });
-    broker.create_topic("orders", 1);
-    broker.create_topic("names", 1);
-    let start = |name: &str| {
-        let mut config = StreamsConfig::new("shop", &address.to_string());
-        config.state_dir = broker.path(name);
-        config.commit_interval = TIMEOUT;
-        Application::start(&topology(false), &config).unwrap()
-    };
-    let first = start("one");
-    broker.produce_all([ProducerRecord::new("orders").key("1").value("tea")]);
-    wait_for(
-        "the output",
-        || end_offsets(&broker.admin(), "names").unwrap().into_values().sum::<i64>(),
-        |count| *count == 1,
-    );
-    syncs.try_iter().for_each(drop);
-    let _second = start("two");
-    syncs.recv_timeout(TIMEOUT).unwrap();
-    assert_eq!(first.close(TIMEOUT), ApplicationState::Stopped);
-    let committed = broker.admin().list_group_offsets("shop", None).unwrap();
-    assert_eq!(Vec::from_iter(committed.values().map(|next| next.offset)), [1]);
 }

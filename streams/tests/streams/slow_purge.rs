@@ -8,18 +8,14 @@ use std::time::Duration;
 use tidemill_client::ProducerRecord;
 use tidemill_streams::serde::string;
 use tidemill_streams::{Application, Consumed, Grouped, Materialized, StreamsBuilder, StreamsConfig};
-use tidemill_testkit::{end_offsets, wait_until};
-
-use crate::proxy;
-
-const DELETE_RECORDS_KEY: i16 = 21;
+use tidemill_testkit::{ApiKey, delaying_broker, end_offsets, wait_until};
 
 #[test]
 fn processing_continues_while_a_purge_waits() {
     let held = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&held);
-    let (broker, advertised) = proxy::start(move |api_key| {
-        if api_key == DELETE_RECORDS_KEY {
+    let (broker, advertised) = delaying_broker(move |api_key| {
+        if api_key == ApiKey::DeleteRecords {
             counter.fetch_add(1, Ordering::SeqCst);
             loop {
                 thread::park();

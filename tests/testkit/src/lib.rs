@@ -6,6 +6,7 @@
 //! * `process`: [`Process`], a child process that may print a READY line;
 //! * `child_program`: [`ChildProgram`], a function of a test that runs in a child process;
 //! * `broker`: [`TestBroker`], an in-process broker or Apache Kafka;
+//! * `proxy`: [`delaying_broker`], a broker whose requests a test can hold;
 //! * `managed_service`: a broker with the [`Restrictions`] of a cloud service;
 //! * `wire`: [`Wire`], a raw Kafka protocol client;
 //! * `http`: [`HttpClient`].
@@ -19,6 +20,7 @@ mod managed_service;
 mod polling;
 mod ports;
 mod process;
+mod proxy;
 mod scale;
 mod wire;
 
@@ -29,6 +31,7 @@ pub use managed_service::Restrictions;
 pub use polling::{TIMEOUT, eventually, eventually_within, wait_for, wait_for_some, wait_until};
 pub use ports::{free_address, free_port};
 pub use process::Process;
+pub use proxy::delaying_broker;
 pub use rustix::process::Signal;
 pub use scale::{rounds, seed, setting};
 pub use tidemill_protocol::ApiKey;

@@ -1,13 +1,11 @@
 //! A broker behind a proxy that imposes the restrictions of a managed Kafka service.
 
 use std::collections::HashMap;
-use std::io::{self, Read, Write};
-use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
-use std::thread;
 
 use bytes::Bytes;
-use tidemill_protocol::frame::{self, EncodedFrame, FramePart};
+use tidemill_protocol::frame::{self, EncodedFrame};
 use tidemill_protocol::messages::api_versions::ApiVersionsResponse;
 use tidemill_protocol::messages::create_topics::{
     CreatableTopic, CreatableTopicResult, CreateTopicsRequest, CreateTopicsResponse,
@@ -16,7 +14,7 @@ use tidemill_protocol::messages::init_producer_id::{InitProducerIdRequest, InitP
 use tidemill_protocol::{ApiKey, ErrorCode, Message, Reader, RequestHeader, ResponseHeader};
 
 use crate::broker::TestBroker;
-use crate::ports::free_address;
+use crate::proxy::{behind_proxy, forward};
 
 /// The restrictions of a managed Kafka service.
 #[derive(Debug, Clone, Copy)]
@@ -46,33 +44,14 @@ impl Restrictions {
     /// second result is the proxy's address.
     #[must_use]
     pub fn start(self) -> (TestBroker, SocketAddr) {
-        let proxy = TcpListener::bind("127.0.0.1:0").expect("a free port");
-        let address = proxy.local_addr().expect("a bound socket");
-        let upstream = free_address();
-        let broker = TestBroker::with(&[
-            ("listeners", &format!("PLAINTEXT://{upstream}")),
-            ("advertised.listeners", &format!("PLAINTEXT://{address}")),
-        ]);
-        thread::spawn(move || {
-            for client in proxy.incoming().flatten() {
-                thread::spawn(move || self.forward(&client, upstream));
-            }
-        });
-        (broker, address)
-    }
-
-    fn forward(self, client: &TcpStream, upstream: SocketAddr) -> io::Result<()> {
-        let server = TcpStream::connect(upstream)?;
-        client.set_nodelay(true)?;
-        server.set_nodelay(true)?;
-        let pending = Pending::default();
-        thread::scope(|scope| {
-            scope.spawn(|| {
-                drop(relay(&server, client, |frame| self.amend_response(frame, &pending)));
-                client.shutdown(Shutdown::Both)
-            });
-            drop(relay(client, &server, |frame| self.amend_request(frame, &pending)));
-            server.shutdown(Shutdown::Both)
+        behind_proxy(move |client, upstream| {
+            let pending = Pending::default();
+            forward(
+                client,
+                upstream,
+                |request| self.amend_request(request, &pending),
+                |response| self.amend_response(response, &pending),
+            )
         })
     }
 
@@ -136,29 +115,6 @@ impl Restrictions {
                 let response = InitProducerIdResponse { error_code, ..InitProducerIdResponse::default() };
                 frame::encode_response(header, api_key, api_version, &response).ok()
             }
-        }
-    }
-}
-
-/// Copies frames until a socket closes. `amend` gets a frame without its size, and may replace it.
-fn relay(
-    mut from: &TcpStream,
-    mut to: &TcpStream,
-    amend: impl Fn(Bytes) -> Option<EncodedFrame>,
-) -> io::Result<()> {
-    loop {
-        let mut size = [0; 4];
-        from.read_exact(&mut size)?;
-        let mut frame = vec![0; u32::from_be_bytes(size) as usize];
-        from.read_exact(&mut frame)?;
-        let frame = Bytes::from(frame);
-        let Some(replacement) = amend(frame.clone()) else {
-            to.write_all(&[&size[..], &frame].concat())?;
-            continue;
-        };
-        for part in replacement.into_parts() {
-            let FramePart::Bytes(bytes) = part else { panic!("an amended frame has no records") };
-            to.write_all(&bytes)?;
         }
     }
 }

@@ -20,7 +20,7 @@ use tidemill_recovery::{Recoverable, Recovery};
 use super::awaited_tasks::AwaitedTasks;
 use super::commit_interval::CommitPace;
 use super::run_size::MAX_PROCESSING;
-use super::tasks::ThreadTasks;
+use super::tasks::{ThreadTasks, warn_of_abandoned_commit};
 use super::waiting::yield_now;
 use crate::operator::task_metrics::TaskMetrics;
 use crate::runtime::alignment::PEER_WAIT;
@@ -192,9 +192,7 @@ impl StreamThread {
         let deadline = clock.now().monotonic + LAST_COMMIT_TIMEOUT;
         while self.owned.with_tasks(|tasks| tasks.commit_is_deferred(&self.consumer))? {
             if clock.now().monotonic >= deadline || !self.advance_rebalance().await? {
-                tracing::warn!(
-                    "cannot commit, because the group is rebalancing; some records will be repeated"
-                );
+                warn_of_abandoned_commit();
                 break;
             }
         }
@@ -210,7 +208,15 @@ impl StreamThread {
         if let Some(failure) = self.owned.assignment.lock().failure.take() {
             return Err(failure);
         }
-        Ok(!polled.is_err_and(|error| error.recovery() == Recovery::Fenced))
+        match polled {
+            Ok(_) => Ok(true),
+            Err(error) if error.recovery() == Recovery::Fenced => Ok(false),
+            Err(error) => {
+                tracing::debug!(%error, "cannot poll before the last commit; retrying");
+                tidemill_client::sleep(LAST_COMMIT_POLL).await;
+                Ok(true)
+            }
+        }
     }
 
     /// Returns the identity with which the thread has last joined its group, if it is a static member.

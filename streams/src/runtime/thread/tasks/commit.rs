@@ -28,6 +28,14 @@ struct SentTask {
     last_changes: HashMap<usize, Delivery>,
 }
 
+/// Warns that tasks end without the commit that a rebalance has deferred.
+pub(in crate::runtime::thread) fn warn_of_abandoned_commit() {
+    tidemill_config::warn(
+        &"cannot commit, because the group is rebalancing; the records since the last commit will be processed again, \
+          which processing.guarantee=exactly_once_v2 hides from state and output",
+    );
+}
+
 impl ThreadTasks {
     /// Commits every task with uncommitted work.
     ///
@@ -58,8 +66,14 @@ impl ThreadTasks {
         let began = self.context.clock.now().monotonic;
         let mut prepared: Vec<SentTask> = Vec::new();
         let mut offsets = BTreeMap::new();
+        // User code runs while a task is prepared. If it fails after another task's changes were sent without a
+        // transaction, that task restores them and then applies its input again. So all tasks are prepared first.
+        let mut unsent = Vec::new();
         for (id, task) in self.running.iter_mut().filter(|(_, task)| task.needs_commit()) {
             let commit = task.prepare_commit().map_err(ThreadError::Task)?;
+            unsent.push((id, task, commit));
+        }
+        for (id, task, commit) in unsent {
             self.sender.send_all(task.take_output())?;
             let last_changes =
                 self.sender.send_changes(&self.changelog_topics, id.partition, commit.changelog())?;

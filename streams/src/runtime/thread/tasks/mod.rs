@@ -11,6 +11,7 @@ use tidemill_client::{
 };
 use tidemill_recovery::{Recoverable, Recovery};
 
+pub(super) use self::commit::warn_of_abandoned_commit;
 use super::assigned_partitions::{AssignedPartitions, note_positions};
 use super::backpressure::FetchFlow;
 use super::fetched::records_of;
@@ -155,9 +156,12 @@ impl ThreadTasks {
         partitions: &[TopicPartition],
         consumer: &BlockingConsumer,
     ) -> Result<(), ThreadError> {
-        let committed = self.commit(consumer).or_else(|error| self.undo(error, consumer));
+        let is_deferred = self.commit_is_deferred(consumer);
         let tasks = self.give_up(partitions)?;
-        self.end(tasks, committed)
+        if matches!(is_deferred, Ok(true)) && tasks.iter().any(Task::needs_commit) {
+            warn_of_abandoned_commit();
+        }
+        self.end(tasks, is_deferred.map(drop))
     }
 
     /// Closes the tasks, or discards them if their last commit failed. A failure to close one does not skip
