@@ -1,6 +1,7 @@
 //! Supervises one task: runs it, restarts it after retriable errors, and publishes its status.
 
 use std::convert::Infallible;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,6 +20,9 @@ use crate::storage::{Restart, TaskState};
 
 /// The initial restart backoff, which doubles up to `errors.retry.delay.max.ms`.
 const MIN_PAUSE: Duration = Duration::from_secs(1);
+
+/// How long the status of a restarted task keeps the failure, so that a task that keeps failing always shows its cause.
+const TRACE_RETENTION: Duration = Duration::from_secs(60);
 
 /// The properties whose change requires restarting a task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -125,15 +129,16 @@ async fn supervise(job: TaskJob, mut stop: watch::Receiver<bool>) {
     let health = job.health.subscribe();
     let status = |state, trace| shared.statuses.put_task(&id, state, trace, health.borrow().warnings.clone());
     let mut retry = Retry::new(&job);
+    let mut last_failure = None;
     loop {
         let began = shared.clock.now().monotonic;
-        publish_running(&job, &mut job.health.subscribe()).await;
+        publish_running(&job, &mut job.health.subscribe(), last_failure.as_deref()).await;
         let (outcome, masked) = match job.with_secrets() {
             Ok(job) => {
                 let masked = job.masked.clone();
                 let outcome = tokio::select! {
                     outcome = run(job.clone(), stop.clone()) => outcome,
-                    never = follow_health(&job) => match never {},
+                    never = follow_health(&job, last_failure.as_deref()) => match never {},
                 };
                 (outcome, masked)
             }
@@ -149,6 +154,7 @@ async fn supervise(job: TaskJob, mut stop: watch::Receiver<bool>) {
         tracing::warn!(connector = id.connector, task = id.number, ?pause, "a task failed: {trace}");
         let Some(pause) = pause else { return status(TaskState::Failed, Some(trace)).await };
         job.metrics.count(|counts| counts.retries += 1);
+        last_failure = Some(format!("restarted after: {trace}"));
         status(TaskState::Restarting, Some(trace)).await;
         tokio::select! {
             _ = stop.wait_for(|is_stopped| *is_stopped) => return,
@@ -157,21 +163,25 @@ async fn supervise(job: TaskJob, mut stop: watch::Receiver<bool>) {
     }
 }
 
-/// Publishes the status of a task whose thread runs.
-async fn publish_running(job: &TaskJob, health: &mut watch::Receiver<Health>) {
+/// Publishes the status of a task whose thread runs. `last_failure` is the cause of a recent restart.
+async fn publish_running(job: &TaskJob, health: &mut watch::Receiver<Health>, last_failure: Option<&str>) {
     let Health { warnings, failures } = health.borrow_and_update().clone();
     let state = if failures.is_empty() { TaskState::Running } else { TaskState::Failed };
-    let trace = (!failures.is_empty()).then(|| failures.join("\n"));
+    let trace = if failures.is_empty() { last_failure.map(str::to_owned) } else { Some(failures.join("\n")) };
     job.shared.statuses.put_task(&job.id, state, trace, warnings).await;
 }
 
-/// Publishes each change of a running task's problems.
-async fn follow_health(job: &TaskJob) -> Infallible {
+/// Publishes each change of a running task's problems, and drops `last_failure` after [`TRACE_RETENTION`].
+async fn follow_health(job: &TaskJob, mut last_failure: Option<&str>) -> Infallible {
     let mut health = job.health.subscribe();
+    let mut retention = pin!(tokio::time::sleep(TRACE_RETENTION));
     loop {
-        publish_running(job, &mut health).await;
-        // The job holds the sender.
-        drop(health.changed().await);
+        publish_running(job, &mut health, last_failure).await;
+        tokio::select! {
+            // The job holds the sender.
+            _ = health.changed() => {}
+            () = &mut retention, if last_failure.is_some() => last_failure = None,
+        }
     }
 }
 
