@@ -193,6 +193,8 @@ fn strings_and_bytes_read_each_other_as_utf8() {
     );
     for topic in ["a", "p"] {
         assert_values(&fixture, topic, [json!(["test", "ab"]), json!(["dGVzdA==", "YWI="])]);
+        assert!(!fixture.server.warnings(&format!("SELECT * FROM {topic}_1;")).contains("Base64"));
+        assert!(fixture.server.warnings(&format!("SELECT * FROM {topic}_2;")).contains("Base64"));
     }
     evolve(&fixture, "binary", [avro(json!("string"), b"\0"), avro(json!("bytes"), b"\x02\xff")]);
     assert!(fixture.server.warnings("SELECT * FROM binary_1;").contains("not UTF-8"));

@@ -91,6 +91,8 @@ pub(in crate::formats) struct Target {
 #[derive(Debug)]
 pub(in crate::formats) struct Scalar {
     kind: SqlType,
+    /// Whether the writer's type is a string.
+    is_string: bool,
     logical: Option<LogicalType>,
     scale: i32,
     rules: Rules,
@@ -110,8 +112,9 @@ impl Target {
         }
     }
 
-    pub(in crate::formats) fn undeclared_branch(&self) -> Option<&str> {
-        self.coercion.undeclared_branch()
+    /// See [`Coercion::find`].
+    pub(in crate::formats) fn find<'a, T>(&'a self, pick: &impl Fn(&'a Coercion) -> Option<T>) -> Option<T> {
+        self.coercion.find(pick)
     }
 
     // Out of line, so that the loop over a record's fields stays small.
@@ -153,6 +156,7 @@ impl Coercion {
             }
             _ => Self::Scalar(Scalar {
                 kind: kind.clone(),
+                is_string: schema.kind == SchemaKind::String,
                 logical: LogicalType::of(schema),
                 scale: decimal_scale(schema),
                 rules,
@@ -181,19 +185,39 @@ impl Coercion {
         targets
     }
 
-    /// Returns the name of a union's branch whose values are lost.
+    /// Returns the first result of `pick` for this conversion or one within it.
+    pub(in crate::formats) fn find<'a, T>(&'a self, pick: &impl Fn(&'a Self) -> Option<T>) -> Option<T> {
+        pick(self).or_else(|| match self {
+            Self::Array(coercion) | Self::Alternative { coercion, .. } | Self::Regrouped { coercion, .. } => {
+                coercion.find(pick)
+            }
+            Self::Map(parts) => parts.iter().find_map(|part| part.find(pick)),
+            Self::Struct { fields, .. } => fields.iter().flatten().find_map(|target| target.find(pick)),
+            Self::Branches(branches) => branches.iter().find_map(|branch| branch.find(pick)),
+            Self::Scalar(_) | Self::Undeclared { .. } | Self::Mismatch { .. } => None,
+        })
+    }
+
+    /// Returns the name of a union's branch whose values this conversion itself loses.
     pub(in crate::formats) fn undeclared_branch(&self) -> Option<&str> {
         match self {
             Self::Undeclared { branch, .. } => Some(branch),
-            Self::Array(coercion) | Self::Alternative { coercion, .. } => coercion.undeclared_branch(),
-            Self::Regrouped { regrouping, coercion } => {
-                regrouping.undeclared_member.as_deref().or_else(|| coercion.undeclared_branch())
-            }
-            Self::Map(parts) => parts[1].undeclared_branch(),
-            Self::Struct { fields, .. } => fields.iter().flatten().find_map(Target::undeclared_branch),
-            Self::Branches(branches) => branches.iter().find_map(Self::undeclared_branch),
-            Self::Scalar(_) | Self::Mismatch { .. } => None,
+            Self::Regrouped { regrouping, .. } => regrouping.undeclared_member.as_deref(),
+            _ => None,
         }
+    }
+
+    /// Returns whether this conversion itself gives the UTF-8 bytes of a string.
+    pub(in crate::formats) fn encodes_string(&self) -> bool {
+        matches!(
+            self,
+            Self::Scalar(Scalar {
+                is_string: true,
+                kind: SqlType::Bytes,
+                rules: Rules::Avro | Rules::Protobuf,
+                ..
+            })
+        )
     }
 
     #[inline]

@@ -172,7 +172,7 @@ impl RowFormat for RegisteredRows {
     }
 
     fn warning(&self) -> Option<&str> {
-        self.reader.warning.get().map(String::as_str)
+        self.reader.warning()
     }
 
     fn need_only(&mut self, needed: &Needed) {

@@ -34,7 +34,9 @@ pub(super) struct Reader {
     pub(super) needed: Needed,
     plans: Mutex<Plans>,
     /// The first reason why values may be lost.
-    pub(super) warning: OnceLock<String>,
+    warning: OnceLock<String>,
+    /// Set if release 0.2 gives other values.
+    upgrade_warning: OnceLock<String>,
 }
 
 struct Plans {
@@ -66,15 +68,26 @@ enum Shape {
 }
 
 impl Shape {
-    fn undeclared_branch(&self) -> Option<&str> {
+    /// See [`Coercion::find`].
+    fn find<'a, T>(&'a self, pick: &impl Fn(&'a Coercion) -> Option<T>) -> Option<T> {
         match self {
-            Self::Unwrapped(coercion) | Self::Union(coercion) => coercion.undeclared_branch(),
-            Self::Regrouped(Regrouping { undeclared_member: Some(member), .. }, _) => Some(member),
+            Self::Unwrapped(coercion) | Self::Union(coercion) => coercion.find(pick),
             Self::Fields(fields) | Self::Regrouped(_, fields) => {
-                fields.iter().flatten().find_map(Target::undeclared_branch)
+                fields.iter().flatten().find_map(|target| target.find(pick))
             }
             Self::ChangeEvent(_) => None,
         }
+    }
+
+    fn undeclared_branch(&self) -> Option<&str> {
+        match self {
+            Self::Regrouped(Regrouping { undeclared_member: Some(member), .. }, _) => Some(member),
+            _ => self.find(&Coercion::undeclared_branch),
+        }
+    }
+
+    fn encodes_string(&self) -> bool {
+        self.find(&|coercion| coercion.encodes_string().then_some(())).is_some()
     }
 }
 
@@ -91,8 +104,14 @@ impl Reader {
             reads_envelope: options.properties.contains_key(debezium::ENVELOPE),
             needed: Needed::Whole,
             warning: OnceLock::new(),
+            upgrade_warning: OnceLock::new(),
             plans: Mutex::new(Plans { last: None, recent: SchemaCache::new(MAX_PLANS) }),
         }
+    }
+
+    /// Returns the most important warning about the schemas that it has met.
+    pub(super) fn warning(&self) -> Option<&str> {
+        self.warning.get().or(self.upgrade_warning.get()).map(String::as_str)
     }
 
     /// Decodes a record into the leading `places`. Returns false if it stands for a null or a deleted row.
@@ -168,6 +187,13 @@ impl Reader {
                     self.warning.get_or_init(|| format!(
                         "schema {} has a union or oneof with the branch {branch}, whose values are NULL because its STRUCT has no \
                          field for it; to read them, drop the stream or table and create it again",
+                        writer.id
+                    ));
+                }
+                if shape.encodes_string() {
+                    self.upgrade_warning.get_or_init(|| format!(
+                        "schema {} has a string for a BYTES column, which gets its UTF-8 bytes, whereas release 0.2 decoded it \
+                         as Base64; to decode it, declare the column as STRING and use TO_BYTES(column, 'base64')",
                         writer.id
                     ));
                 }
