@@ -7,6 +7,7 @@ use std::sync::Weak;
 use std::sync::mpsc::sync_channel;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tidemill_access::{AclOperation, Identity, Permissions, ResourceType};
 
 use crate::authentication::Rejection;
@@ -32,17 +33,19 @@ pub fn may_read_subject(permissions: &Permissions, subject: &str) -> bool {
 impl ServerConfig {
     /// Returns a function that tells whether the submitter of a query or connector may read one of a schema's subjects.
     /// It uses the current ACLs, so that a later grant lets the work continue, and blocks while they are refreshed.
+    /// It logs each denial once.
     pub fn subject_check(
         &self,
         submitter: Identity,
     ) -> impl Fn(&BTreeSet<String>) -> Checked + Send + Sync + use<> {
         let authentication = self.authentication.clone();
+        let logged_denials = Mutex::new(BTreeSet::new());
         move |subjects| {
             let Some(authentication) = &authentication else { return Ok(true) };
             let permissions = current_permissions(authentication, submitter.clone())?;
             let is_allowed = permissions.is_unrestricted()
                 || subjects.iter().any(|subject| may_read_subject(&permissions, subject));
-            if !is_allowed {
+            if !is_allowed && logged_denials.lock().insert(subjects.clone()) {
                 let principal = submitter.principal();
                 tracing::info!(target: "tidemill::authorizer", ?principal, ?subjects, "denied: the schema of a record");
             }

@@ -152,7 +152,7 @@ impl BatchEngine {
                 () = sender.closed() => return,
             };
             // The client may have disconnected.
-            let _ = sender.send(AnswerRow::failed(&failure.to_string())).await;
+            let _ = sender.send(AnswerRow::of_error(&failure)).await;
         });
         Ok(BatchResult { columns, rows: received })
     }
@@ -267,6 +267,9 @@ impl BatchLimits {
                 }
                 problem => QueryError::DataFusion { message: problem.to_string() },
             },
+            DataFusionError::External(source) if source.downcast_ref().is_some_and(QueryError::is_denial) => {
+                QueryError::ForbiddenSchema { message: source.to_string() }
+            }
             DataFusionError::NotImplemented(message)
                 if message.contains("Subquery") || message.contains("OuterReference") =>
             {

@@ -25,10 +25,7 @@ pub(crate) fn values(row: AnswerRow, kinds: &[SqlType]) -> Result<Option<Row>, Q
         AnswerRow::Written(text) => written(&text, kinds)
             .map(Some)
             .map_err(|error| QueryError::InvalidRemoteRow { text: text.clone(), error }),
-        AnswerRow::Failed(entity) => {
-            let error: serde_json::Value = serde_json::from_str(&entity).unwrap_or_default();
-            Err(QueryError::Upstream { message: error["message"].as_str().map_or(entity, str::to_owned) })
-        }
+        AnswerRow::Failed(entity) => Err(AnswerRow::error_in(entity)),
     }
 }
 

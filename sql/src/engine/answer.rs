@@ -13,6 +13,11 @@ use super::{LoweringError, QueryError};
 use crate::analyzer::{KeyPart, SelectedColumn, TransientQuery};
 use crate::value::{Row, Value};
 
+/// ksqlDB's `error_code` of a denial.
+const FORBIDDEN_CODE: u32 = 40_300;
+/// ksqlDB's `error_code` of any other failure after the start of a result.
+const SERVER_ERROR_CODE: u32 = 50_000;
+
 /// A row of a query result.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum AnswerRow {
@@ -31,8 +36,28 @@ pub(crate) type Pages = Box<dyn Iterator<Item = Result<Vec<AnswerRow>, QueryErro
 impl AnswerRow {
     /// Creates the error row that ends a partially sent result.
     pub(crate) fn failed(message: &str) -> Self {
-        let error = json!({ "@type": "generic_error", "error_code": 50_000, "message": message });
-        Self::Failed(error.to_string())
+        Self::failed_with(SERVER_ERROR_CODE, message)
+    }
+
+    /// Like [`failed`](Self::failed), with the error code of a denial if the error is one.
+    pub(crate) fn of_error(error: &QueryError) -> Self {
+        let code = if error.is_denial() { FORBIDDEN_CODE } else { SERVER_ERROR_CODE };
+        Self::failed_with(code, &error.to_string())
+    }
+
+    fn failed_with(code: u32, message: &str) -> Self {
+        Self::Failed(json!({ "@type": "generic_error", "error_code": code, "message": message }).to_string())
+    }
+
+    /// Returns the error that the JSON object of a [`Failed`](Self::Failed) row describes.
+    pub(crate) fn error_in(entity: String) -> QueryError {
+        let error: serde_json::Value = serde_json::from_str(&entity).unwrap_or_default();
+        let message = error["message"].as_str().map_or(entity, str::to_owned);
+        if error["error_code"] == FORBIDDEN_CODE {
+            QueryError::ForbiddenSchema { message }
+        } else {
+            QueryError::Upstream { message }
+        }
     }
 
     /// Converts an output record to a result row. Returns `None` for a null value in a stream.

@@ -75,6 +75,9 @@ pub(crate) enum QueryError {
     DataFusion { message: String },
     #[error("another server returned the invalid row {text}: {error}")]
     InvalidRemoteRow { text: String, error: FormatError },
+    /// The caller may not read the schema of a record.
+    #[error("{message}")]
+    ForbiddenSchema { message: String },
     /// The query that feeds a batch query failed.
     #[error("{message}")]
     Upstream { message: String },
@@ -111,4 +114,15 @@ pub(crate) enum QueryError {
     /// The sink topic of a rebuild cannot be created.
     #[error("{reason}")]
     SinkTopic { reason: String },
+}
+
+impl QueryError {
+    /// Returns whether the caller lacks a permission.
+    pub(crate) fn is_denial(&self) -> bool {
+        match self {
+            Self::ForbiddenSchema { .. } => true,
+            Self::TopicScan { reason, .. } => reason.is_denial(),
+            _ => false,
+        }
+    }
 }

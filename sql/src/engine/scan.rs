@@ -11,7 +11,6 @@ use std::time::Duration;
 
 use smallvec::SmallVec;
 use tidemill_client::{ConsumedBatch, Consumer, Polled, RecordRef, TopicPartition};
-use tidemill_streams::serde::SerdeError;
 use tokio::sync::mpsc;
 
 use super::answer::AnswerRow;
@@ -107,7 +106,7 @@ impl TopicScan {
                         Ok(Some(read)) => read,
                         Ok(None) => continue,
                         Err(error) => {
-                            let _ = rows.send(AnswerRow::failed(&error.to_string())).await;
+                            let _ = rows.send(AnswerRow::of_error(&error)).await;
                             return;
                         }
                     };
@@ -222,19 +221,21 @@ impl TopicScan {
         &self,
         batch: &ConsumedBatch,
         record: RecordRef<'_>,
-    ) -> Result<Option<(Key, Option<Row>)>, SerdeError> {
+    ) -> Result<Option<(Key, Option<Row>)>, QueryError> {
         self.counts.read.fetch_add(1, Ordering::Relaxed);
-        for _ in 0..MAX_REGISTRY_RETRIES {
+        let mut retries = 0;
+        loop {
             match self.reader.read(batch.partition(), record.clone()) {
-                denied if self.problems.has_forbidden_schema() => {
-                    return denied;
+                Ok(read) => return Ok(read),
+                Err(error) if self.problems.has_forbidden_schema() => {
+                    return Err(QueryError::ForbiddenSchema { message: error.to_string() });
                 }
+                Err(error) if retries == MAX_REGISTRY_RETRIES => return Err(error.into()),
                 Err(error) => tracing::warn!(%error, "query cannot decode a record; retrying"),
-                read => return read,
             }
+            retries += 1;
             tokio::time::sleep(REGISTRY_PAUSE).await;
         }
-        self.reader.read(batch.partition(), record)
     }
 }
 

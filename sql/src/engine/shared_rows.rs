@@ -20,8 +20,8 @@ use super::problems::Problems;
 use super::row_serde::{Read, ValueSerde};
 use super::source::{columns, places, with_schema_id};
 use crate::catalog::{Source, ValueFormat};
+use crate::formats::RowFormat;
 use crate::formats::registered::SchemaCheck;
-use crate::formats::{FormatError, RowFormat};
 use crate::schema::{Column, Needed};
 use crate::value::Row;
 
@@ -179,7 +179,7 @@ impl Serde<Read> for SourceSerde {
 
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<Read, SerdeError> {
         match self.read(bytes) {
-            Err(FormatError::Unavailable(reason)) => Err(SerdeError::unavailable(reason)),
+            Err(error) if error.is_retriable() => Err(SerdeError::unavailable(error)),
             row => Ok(row),
         }
     }

@@ -131,6 +131,9 @@ pub(crate) enum FormatError {
     /// The registry is at fault, so the record must be retried and never skipped.
     #[error("{0}")]
     Unavailable(String),
+    /// The submitter may not read the record's schema. A grant can change that, so the record is never skipped.
+    #[error("{0}")]
+    ForbiddenSchema(String),
     #[error("the record starts with the schema id {id}, so it is not plain JSON; use the format {formats}")]
     HasSchemaId { id: i32, formats: &'static str },
     #[error("Value is not a valid Base64 encoded string")]
@@ -175,11 +178,17 @@ impl FormatError {
         wire::apparent_id(bytes).map_or(self, |id| Self::HasSchemaId { id, formats })
     }
 
+    /// Returns whether the record may become readable, so that it must not be skipped.
+    pub(crate) fn is_retriable(&self) -> bool {
+        matches!(self, Self::Unavailable(_) | Self::ForbiddenSchema(_))
+    }
+
     /// Converts the error for Streams. `type_name` describes the expected data.
     pub(crate) fn into_serde(self, type_name: &'static str) -> SerdeError {
-        match self {
-            Self::Unavailable(reason) => SerdeError::unavailable(reason),
-            error => SerdeError::Invalid { type_name, reason: error.to_string() },
+        if self.is_retriable() {
+            SerdeError::unavailable(self)
+        } else {
+            SerdeError::Invalid { type_name, reason: self.to_string() }
         }
     }
 }
@@ -193,6 +202,7 @@ impl From<InvalidData> for FormatError {
 impl From<RecordError> for FormatError {
     fn from(error: RecordError) -> Self {
         match error {
+            RecordError::ForbiddenSchema { .. } => Self::ForbiddenSchema(error.to_string()),
             _ if error.is_unavailable() => Self::Unavailable(error.to_string()),
             RecordError::WrongType { found, .. } => {
                 Self::Data(format!("{error}; use the format {}", super::registered::format_name(found)))

@@ -9,6 +9,7 @@ use crate::engine::QueryError;
 use crate::server::RequestError;
 
 pub(super) const CANCELED: &str = "57014";
+const INSUFFICIENT_PRIVILEGE: &str = "42501";
 pub(super) const INTERNAL: &str = "XX000";
 pub(super) const INVALID_LOGIN: &str = "28000";
 pub(super) const INVALID_PASSWORD: &str = "28P01";
@@ -63,7 +64,7 @@ impl From<RequestError> for Error {
     fn from(error: RequestError) -> Self {
         let message = error.to_string();
         let code = match error {
-            RequestError::Forbidden(_) | RequestError::ForbiddenTopic(_) => "42501",
+            RequestError::Forbidden(_) | RequestError::ForbiddenTopic(_) => INSUFFICIENT_PRIVILEGE,
             RequestError::TooManyQueries => "53000",
             RequestError::Failed(_) | RequestError::Behind(_) | RequestError::Connect { .. } => INTERNAL,
             _ if message.contains("Syntax Error") => SYNTAX,
@@ -75,6 +76,6 @@ impl From<RequestError> for Error {
 
 impl From<QueryError> for Error {
     fn from(error: QueryError) -> Self {
-        Self::new(INTERNAL, error.to_string())
+        Self::new(if error.is_denial() { INSUFFICIENT_PRIVILEGE } else { INTERNAL }, error.to_string())
     }
 }

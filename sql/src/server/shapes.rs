@@ -1,9 +1,10 @@
 //! Finds the current columns of a captured table in its topic, and declares a table with them.
 
 use std::collections::BTreeMap;
+use std::error::Error;
 use std::ops::Range;
+use std::sync::Arc;
 
-use tidemill_access::Identity;
 use tidemill_client::{RecordRef, TopicPartition};
 use tidemill_connect_api::DROPPED_TABLE_HEADER;
 use tidemill_registry_client::{RegistryClient, SchemaGuard, Side, wire};
@@ -19,11 +20,6 @@ use crate::schema::{Column, Namespace, SqlType};
 /// The numbers of offsets before the end of a partition that are searched for a row, in turn.
 const WINDOWS: [i64; 3] = [4, 200, 5_000];
 
-/// The denial of a record's schema.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub(crate) struct ForbiddenSchema(String);
-
 /// The schema and the drop time of a captured table, from the newest records of its topic.
 #[derive(Default)]
 pub(crate) struct NewestRecords {
@@ -36,17 +32,14 @@ pub(crate) struct NewestRecords {
 /// Reads the newest records in some ranges, for users whom ACLs limit.
 ///
 /// # Errors
-/// [`ForbiddenSchema`] if one of the `submitters` may not read the schema of a record, or the failure to read the records.
+/// [`FormatError::ForbiddenSchema`] if one of the `guards` denies the schema of a record, or the failure to read the records.
 pub(crate) fn newest_records(
     reader: &RangeReader<'_>,
     format: &str,
     topic: &str,
     ranges: &BTreeMap<i32, Range<i64>>,
-    submitters: &[Identity],
+    guards: &[Arc<SchemaGuard>],
 ) -> Outcome<NewestRecords> {
-    let guards = Vec::from_iter(
-        submitters.iter().filter_map(|submitter| reader.context.schema_guard(Some(submitter.clone()))),
-    );
     let registry = reader.context.config.registry.as_ref();
     let mut newest = NewestRecords::default();
     let mut best = (false, i64::MIN);
@@ -67,10 +60,10 @@ pub(crate) fn newest_records(
                         .try_for_each(|guard| check_schemas(guard, registry, topic, &record))
                         .and_then(|()| RecordShape::of_avro(registry, topic, &record)),
                 };
-                if let Err(FormatError::Unavailable(reason)) = shape {
-                    let is_denied = guards.iter().any(|guard| guard.has_denied());
-                    return Err(if is_denied { ForbiddenSchema(reason).into() } else { reason.into() });
-                }
+                let shape = match shape {
+                    Err(error) if error.is_retriable() => return Err(error.into()),
+                    shape => shape,
+                };
                 let rank = (shape.as_ref().is_ok_and(|shape| shape.is_current), record.timestamp);
                 has_row |= rank.0 || shape.is_err();
                 if rank >= best {
@@ -86,6 +79,11 @@ pub(crate) fn newest_records(
         }
     }
     Ok(newest)
+}
+
+/// Returns whether an error of [`newest_records`] is the denial of a schema.
+pub(crate) fn is_denial(error: &(dyn Error + 'static)) -> bool {
+    matches!(error.downcast_ref(), Some(FormatError::ForbiddenSchema(_)))
 }
 
 fn check_schemas(

@@ -172,6 +172,10 @@ fn an_undeclared_property_has_a_warning_or_a_column() {
     assert!(fixture.server.refused(avro).1.to_string().contains("needs the value format JSON_SR"));
     let declared = avro.replace("AVRO", "JSON_SR");
     assert!(fixture.server.refused(&declared).1.to_string().contains("applies only to inferred columns"));
+    fixture.server.execute(
+        "CREATE STREAM nested (m ARRAY<MAP<STRING, STRUCT<_additional_properties STRING>>>)
+         WITH (KAFKA_TOPIC='open', VALUE_FORMAT='JSON_SR', ADDITIONAL_PROPERTIES=true);",
+    );
     assert!(!fixture.server.warnings("SELECT * FROM part;").contains("ADDITIONAL_PROPERTIES"));
     let rows = fixture.server.rows("SELECT m->a, m->_additional_properties FROM whole;");
     assert_eq!(rows, [json!([1, r#"{"extra":2}"#]), json!([3, null])]);

@@ -17,7 +17,7 @@ from system.registry.deployment import dev
 from system.registry.order_schemas import AVRO, JSON, ORDER, PROTOBUF, parse_lines
 from system.registry.sql_api import SqlApi
 from system.registry.test_python_client import message_class
-from system.support.checks import TIMEOUT, eventually, require_equal
+from system.support.checks import TIMEOUT, eventually, require, require_equal
 from system.support.commands import output_of, succeeded
 from system.support.files import EXAMPLES, TIDEMILL, new_directory, write_properties
 from system.support.rest import RestClient
@@ -79,6 +79,20 @@ class SchemaHeaders(unittest.TestCase):
             (record,) = consumer.consume(1, TIMEOUT)
         self.assertIsNone(record.headers())
         self.assertEqual(AvroDeserializer(self.client)(record.value(), SerializationContext("copied", MessageField.VALUE)), {"M": 21})
+
+    def test_inserts_are_rejected_once_the_producer_changes_to_header_mode(self):
+        self.sql.execute(
+            """CREATE TABLE changed (k STRING PRIMARY KEY, v INT) WITH (KAFKA_TOPIC='changed', FORMAT='AVRO', PARTITIONS=1);
+            INSERT INTO changed VALUES ('a', 1);"""
+        )
+        keys = AvroSerializer(self.client, '"string"', conf=HEADER_MODE)
+        values = AvroSerializer(self.client, self.client.get_latest_version("changed-value").schema, conf=HEADER_MODE)
+
+        def require_rejection():
+            self.produce("changed", values, {"V": 2}, keys, "b")
+            require("a second row" in self.sql.statement("INSERT INTO changed VALUES ('a', 3);").text, "the insert is accepted")
+
+        eventually(require_rejection)
 
     def test_a_sink_connector_reads_the_header(self):
         self.produce("sunk", AvroSerializer(self.client, SPARSE, conf=HEADER_MODE), dict.fromkeys("abcd") | {"n": 2, "m": 21})

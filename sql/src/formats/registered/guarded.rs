@@ -31,7 +31,7 @@ impl SchemaCheck {
     /// Checks bytes in the wire format.
     ///
     /// # Errors
-    /// [`FormatError::Unavailable`] if the schema is denied, or the reason why it cannot be fetched.
+    /// [`FormatError::ForbiddenSchema`], or the reason why the schema cannot be fetched.
     pub(crate) fn check(&self, bytes: Option<&[u8]>) -> Result<(), FormatError> {
         let Some(bytes) = bytes.filter(|bytes| !self.guard.has_permitted(&self.topic, self.side, bytes))
         else {

@@ -19,6 +19,7 @@ use std::sync::Arc;
 
 use tidemill_access::Identity;
 use tidemill_client::retention::TopicLog;
+use tidemill_registry_client::SchemaGuard;
 
 use super::query_advice::QueryAdvice;
 use super::registry::PersistentQueries;
@@ -30,7 +31,7 @@ use crate::schema::{Namespace, quoted};
 use crate::server::commands::runner::CommandRunner;
 use crate::server::context::ServerContext;
 use crate::server::range_reader::{Outcome, RangeReader};
-use crate::server::shapes::{ForbiddenSchema, newest_records, redeclared};
+use crate::server::shapes::{is_denial, newest_records, redeclared};
 use crate::server::statements::step::command_of;
 use crate::server::statements::table_logs::QueryLogs;
 use crate::server::statements::topics::partition_counts;
@@ -70,14 +71,20 @@ impl Sample {
     }
 }
 
+/// Why the last check has not updated a sample: its submitter may not read the schema of the newest records.
+struct Denial {
+    message: String,
+    /// The next check uses it again, because a guard logs each denial only once.
+    guard: Option<Arc<SchemaGuard>>,
+}
+
 pub(crate) struct Follower<'a> {
     context: &'a Arc<ServerContext>,
     commands: &'a CommandRunner,
     persistent: &'a PersistentQueries,
     reader: Option<RangeReader<'a>>,
     samples: BTreeMap<SampleKey, Sample>,
-    /// Why the last check has not updated a sample, if its submitter may not read the schema of the newest records.
-    denials: BTreeMap<SampleKey, String>,
+    denials: BTreeMap<SampleKey, Denial>,
 }
 
 impl<'a> Follower<'a> {
@@ -140,12 +147,13 @@ impl<'a> Follower<'a> {
         self.samples.retain(|key, known| {
             logs.get(&*key.topic).is_some_and(|log| !log.is_recreated(known.log.id.as_deref()))
         });
-        self.denials.clear();
+        let mut earlier_denials = std::mem::take(&mut self.denials);
         for table in tables {
             let Some(log) = logs.get(&*table.topic.name) else { continue };
             let key = SampleKey::of(session, table);
             let known = self.samples.get(&key);
-            if known.is_some_and(|known| known.log.offsets == log.offsets) {
+            if known.is_some_and(|known| known.log.offsets == log.offsets) || self.denials.contains_key(&key)
+            {
                 continue;
             }
             let mut ranges = log.offsets.clone();
@@ -158,10 +166,14 @@ impl<'a> Follower<'a> {
                 none => none.insert(RangeReader::new(self.context)?),
             };
             let format = &table.topic.value.info.name;
-            let found = match newest_records(reader, format, &log.name, &ranges, key.submitter.as_slice()) {
+            let guard = match earlier_denials.remove(&key) {
+                Some(denial) => denial.guard,
+                None => self.context.schema_guard(key.submitter.clone()),
+            };
+            let found = match newest_records(reader, format, &log.name, &ranges, guard.as_slice()) {
                 Ok(found) => found,
-                Err(error) if error.is::<ForbiddenSchema>() => {
-                    self.denials.insert(key, error.to_string());
+                Err(error) if is_denial(&*error) => {
+                    self.denials.insert(key, Denial { message: error.to_string(), guard });
                     continue;
                 }
                 Err(error) => {
@@ -189,7 +201,7 @@ impl<'a> Follower<'a> {
     fn check_table(&self, session: &Session, table: &Source) -> Vec<TableWarning> {
         let key = SampleKey::of(session, table);
         if let Some(denial) = self.denials.get(&key) {
-            return vec![cannot_follow_warning(table, denial)];
+            return vec![cannot_follow_warning(table, &denial.message)];
         }
         if self.samples.get(&key).is_some_and(Sample::is_dropped) {
             return vec![dropped_warning(table)];

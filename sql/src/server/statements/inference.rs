@@ -22,7 +22,7 @@ use crate::server::access::Caller;
 use crate::server::context::ServerContext;
 use crate::server::range_reader::RangeReader;
 use crate::server::request::RequestError;
-use crate::server::shapes::{ForbiddenSchema, newest_records, redeclared};
+use crate::server::shapes::{is_denial, newest_records, redeclared};
 
 const POLL: Duration = Duration::from_millis(100);
 /// The number of times to check a missing or empty topic before giving up.
@@ -184,7 +184,7 @@ impl ColumnInference {
                     ..CommandDetails::default()
                 });
             }
-            Err(InferenceError::Read(error)) if error.is::<ForbiddenSchema>() => {
+            Err(InferenceError::Read(error)) if is_denial(&*error) => {
                 return Err(RequestError::Forbidden(error.to_string()));
             }
             Err(reason) => {
@@ -236,8 +236,11 @@ impl ColumnInference {
         submitters: &[Identity],
     ) -> Result<Option<RecordShape>, InferenceError> {
         let log = self.context.inspector.describe_one(topic)?.ok_or(InferenceError::NoTopic)?;
+        let guards = Vec::from_iter(
+            submitters.iter().filter_map(|submitter| self.context.schema_guard(Some(submitter.clone()))),
+        );
         let found = RangeReader::new(&self.context)
-            .and_then(|reader| newest_records(&reader, format, &log.name, &log.offsets, submitters));
+            .and_then(|reader| newest_records(&reader, format, &log.name, &log.offsets, &guards));
         Ok(found.map_err(InferenceError::Read)?.shape.transpose()?)
     }
 }

@@ -81,7 +81,12 @@ impl BatchQueries {
             Some(Ok(query)) => {
                 let sources = query.sources.iter().map(String::as_str);
                 self.context.access.authorize_topics(&request.caller, Operation::Read, sources, &session)?;
-                self.execute(query, session, request).map_err(|error| error.to_string())
+                match self.execute(query, session, request) {
+                    Err(error) if error.is_denial() => {
+                        return Err(RequestError::Forbidden(error.to_string()));
+                    }
+                    executed => executed.map_err(|error| error.to_string()),
+                }
             }
         };
         answered.map_err(|reason| match refused {

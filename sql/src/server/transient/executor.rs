@@ -167,7 +167,13 @@ impl QueryExecutor {
         })?;
         let planned = Arc::new(planned);
         let slot = query.emit.is_some().then(|| self.open_queries.reserve_push_slot()).transpose()?;
-        let failed = |error: QueryError| refused(&AnalysisError::new(error.to_string()));
+        let failed = |error: QueryError| {
+            if error.is_denial() {
+                RequestError::Forbidden(error.to_string())
+            } else {
+                refused(&AnalysisError::new(error.to_string()))
+            }
+        };
         match source {
             Some(source) if query.emit.is_none() && source.kind == SourceKind::Table => {
                 self.pull(&planned, &source, (properties, request)).map_err(failed)

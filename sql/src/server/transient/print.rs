@@ -17,7 +17,6 @@ use tokio::sync::mpsc;
 
 use super::push::begin;
 use crate::ast::PrintTopic;
-use crate::formats::FormatError;
 use crate::formats::registered::{format_name, with_registry};
 use crate::server::Caller;
 use crate::server::context::ServerContext;
@@ -115,7 +114,7 @@ impl Schemas {
                 let json = writer.schema.payload_to_json(payload).ok()?;
                 return Some((format_name(writer.schema.schema_type()), json.to_string()));
             }
-            Err(FormatError::Unavailable(reason)) if self.registry.is_some() => reason,
+            Err(error) if error.is_retriable() && self.registry.is_some() => error.to_string(),
             Err(_) => return None,
         };
         self.problem.get_or_insert(problem);

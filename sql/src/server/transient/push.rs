@@ -151,7 +151,12 @@ fn failure_handler(problems: Problems, rows: mpsc::Sender<AnswerRow>) -> ThreadF
             return ThreadFailureResponse::ReplaceThread;
         }
         let rows = rows.clone();
-        let failure = AnswerRow::failed(&error.to_string());
+        let message = error.to_string();
+        let failure = if problems.has_forbidden_schema() {
+            AnswerRow::of_error(&QueryError::ForbiddenSchema { message })
+        } else {
+            AnswerRow::failed(&message)
+        };
         // The queue may be full, and the caller must not wait for the client.
         std::thread::spawn(move || rows.blocking_send(failure));
         ThreadFailureResponse::ShutDownClient

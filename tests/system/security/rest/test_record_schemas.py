@@ -1,7 +1,15 @@
 """A caller who writes another subject's schema id into its own topic learns nothing about that schema."""
 
 import functools
+import json
+import time
 import unittest
+
+import psycopg
+from confluent_kafka import Producer
+from confluent_kafka.schema_registry import SchemaRegistryClient, header_schema_id_serializer
+from confluent_kafka.schema_registry.avro import AvroSerializer
+from confluent_kafka.serialization import MessageField, SerializationContext
 
 from system.registry.api import Api, avro
 from system.security.rest.deployment import (
@@ -9,20 +17,25 @@ from system.security.rest.deployment import (
     RestServer,
     TestCase,
     await_acls,
+    certificates,
     cluster,
     file_sink,
     start,
     start_registry,
 )
 from system.security.rest.matrix import create_principals
-from system.security.rest.rest_client import basic
-from system.support.checks import eventually, require, require_equal
+from system.security.rest.rest_client import basic, password
+from system.support.checks import TIMEOUT, eventually, require, require_equal
+from system.support.ports import free_port
 
 CANARY = "secret_symbol"
 DENIAL = "User:full may not read the subjects"
 # May do everything with the topics `own.*`.
 CALLER = basic("full")
 EARLIEST = {"auto.offset.reset": "earliest"}
+SECRET_FIELD = {"name": "v", "type": {"type": "enum", "name": "Symbols", "symbols": [CANARY]}}
+# A server checks its captured tables every 3 s.
+TWO_CHECKS = 7
 
 
 @functools.cache
@@ -33,12 +46,11 @@ def registry():
 
 def register(subject):
     """Registers a schema whose only value is the canary, and returns a record with that value."""
-    field = {"name": "v", "type": {"type": "enum", "name": "Symbols", "symbols": [CANARY]}}
-    schema_id = Api(registry().address).register(subject, avro(field, name="".join(filter(str.isalpha, subject))))
+    schema_id = Api(registry().address).register(subject, avro(SECRET_FIELD, name="".join(filter(str.isalpha, subject))))
     if chr(schema_id) in "\r\n":
         # The producer's input has one record in each line.
         Api(registry().address).purge(f"/subjects/{subject}")
-        schema_id = Api(registry().address).register(subject, avro(field, name=f"After{schema_id}"))
+        schema_id = Api(registry().address).register(subject, avro(SECRET_FIELD, name=f"After{schema_id}"))
     return f"\0\0\0\0{chr(schema_id)}\0"
 
 
@@ -49,6 +61,36 @@ def forge(topic, subject=None):
     cluster().admin(f"produce {topic}", stdin=record)
 
 
+def record_type(name, *fields):
+    return {"type": "record", "name": name, "fields": fields}
+
+
+def serialize(topic, schema, value, side=MessageField.VALUE, headers=None):
+    """Registers a schema for `topic`, and encodes a value. With `headers`, the schema's GUID is added to them."""
+    options = {} if headers is None else {"schema.id.serializer": header_schema_id_serializer}
+    with SchemaRegistryClient({"url": f"http://{registry().address}"}) as client:
+        return AvroSerializer(client, json.dumps(schema), conf=options)(value, SerializationContext(topic, side, headers))
+
+
+def insert_event(topic, fields, row):
+    """Returns a change event whose schema is registered for `topic`."""
+    envelope = record_type(
+        "Envelope",
+        {"name": "before", "type": ["null", record_type("Value", *fields)]},
+        {"name": "after", "type": ["null", "Value"]},
+        {"name": "op", "type": "string"},
+    )
+    return serialize(topic, envelope, {"before": None, "after": row, "op": "c"})
+
+
+def produce(topic, value, key=None, headers=None):
+    login = {"sasl.username": "admin", "sasl.password": password("admin"), "ssl.ca.location": str(certificates() / "ca.crt")}
+    properties = cluster().client_properties("admin")
+    producer = Producer({name: properties[name] for name in ["bootstrap.servers", "security.protocol", "sasl.mechanism"]} | login)
+    producer.produce(topic, value, key, headers=headers)
+    require_equal(producer.flush(TIMEOUT), 0)
+
+
 def grant(subject):
     cluster().allow("full", f"DescribeConfigs --group schema-registry/{subject}")
     await_acls()
@@ -57,7 +99,12 @@ def grant(subject):
 class Sql(TestCase):
     @classmethod
     def setUpClass(cls):
-        properties = {"ksql.service.id": "matrix_", "ksql.schema.registry.url": f"http://{registry().address}"}
+        cls.postgres_port = free_port()
+        properties = {
+            "ksql.service.id": "matrix_",
+            "ksql.schema.registry.url": f"http://{registry().address}",
+            "tidemill.postgres.listener": f"127.0.0.1:{cls.postgres_port}",
+        }
         cls.server = start(cls.addClassCleanup, RestServer("sql", properties))
 
     def send(self, caller, statement, path="/ksql"):
@@ -75,6 +122,8 @@ class Sql(TestCase):
         response = self.query(CALLER, query)
         self.assertNotIn(CANARY, response, query)
         self.assertIn(DENIAL, response, query)
+        if query.startswith("SELECT"):
+            self.assertIn('"error_code":40300', response, query)
         self.assertNotIn('\\"message', response, "the error is nested in another")
 
     def await_text(self, text, statement):
@@ -106,6 +155,64 @@ class Sql(TestCase):
         cluster().admin("produce own.keyed --key-separator :", stdin=f"{key}:x")
         self.declare("keyed", "k STRUCT<v STRING> KEY, v STRING", "KEY_FORMAT='AVRO', VALUE_FORMAT='KAFKA'")
         self.assert_denied("SELECT k FROM keyed;")
+
+    def test_a_schema_in_a_header_is_checked(self):
+        headers = []
+        value = serialize("hr.headed", record_type("Headed", SECRET_FIELD), {"v": CANARY}, headers=headers)
+        cluster().admin("topic create own.headed")
+        produce("own.headed", value, headers=headers)
+        self.declare("headed")
+        self.assert_denied("SELECT v FROM headed;")
+        self.assert_denied("SELECT v, COUNT(*) FROM headed GROUP BY v EMIT CHANGES LIMIT 1;")
+        self.assert_denied("PRINT 'own.headed' FROM BEGINNING LIMIT 1;")
+
+    def test_a_denial_before_the_first_row_has_the_status_403(self):
+        cluster().admin("topic create own.scanned")
+        cluster().admin("produce own.scanned --key k", stdin=register("hr.scanned-value"))
+        options = "KAFKA_TOPIC='own.scanned', KEY_FORMAT='KAFKA', VALUE_FORMAT='AVRO'"
+        self.send(ADMIN, f"CREATE TABLE scanned (k STRING PRIMARY KEY, v STRING) WITH ({options});").expect(200)
+        for query in ["SELECT v FROM scanned;", "SELECT v FROM scanned ORDER BY v;"]:
+            self.assert_denied(query)
+            self.send(CALLER, query, "/query").expect(403)
+
+    def test_the_postgres_port_reports_an_insufficient_privilege(self):
+        forge("own.wired")
+        self.declare("wired")
+
+        def rows(user, query):
+            login = {"user": user, "password": password(user), "sslmode": "require"}
+            with psycopg.connect(host="127.0.0.1", port=self.postgres_port, autocommit=True, **login) as connection:
+                return connection.execute(query).fetchall()
+
+        for query in ["SELECT v FROM wired", "SELECT DISTINCT v FROM wired"]:
+            self.assertEqual(rows("admin", query), [(CANARY,)])
+            with self.assertRaisesRegex(psycopg.errors.InsufficientPrivilege, DENIAL):
+                rows("full", query)
+
+    def test_a_table_without_a_key_is_checked(self):
+        cluster().admin("topic create own.keyless")
+        produce("own.keyless", insert_event("hr.keyless", [SECRET_FIELD], {"v": CANARY}))
+        self.send(CALLER, "CREATE SOURCE TABLE keyless (v STRING) WITH (KAFKA_TOPIC='own.keyless', FORMAT='DEBEZIUM_AVRO');").expect(200)
+        eventually(lambda: require(DENIAL in self.query(CALLER, "SELECT v FROM keyless;"), "no denial"))
+        self.assertNotIn(CANARY, self.query(CALLER, "SELECT v FROM keyless;"))
+        grant("hr.keyless-value")
+        eventually(lambda: require(CANARY in self.query(CALLER, "SELECT v FROM keyless;"), "no row"))
+
+    def test_an_automatic_refresh_waits_for_the_grant_and_logs_the_denial_once(self):
+        id_field = {"name": "id", "type": "int"}
+        key = serialize("own.followed", record_type("Key", id_field), {"id": 1}, MessageField.KEY)
+        cluster().admin("topic create own.followed")
+        produce("own.followed", insert_event("own.followed", [id_field, {"name": "v", "type": "int"}], {"id": 1, "v": 1}), key)
+        self.send(CALLER, "CREATE SOURCE TABLE followed WITH (KAFKA_TOPIC='own.followed', FORMAT='DEBEZIUM_AVRO');").expect(200)
+        produce("own.followed", insert_event("hr.followed", [id_field, SECRET_FIELD], {"id": 1, "v": CANARY}), key)
+        self.await_text("cannot follow its topic", "DESCRIBE followed;")
+        time.sleep(TWO_CHECKS)
+        self.assertNotIn('"type":"STRING"', self.send(CALLER, "DESCRIBE followed;").text)
+        # One line is for the table's query.
+        self.assertLessEqual(sum("hr.followed-value" in line for line in self.server.denials()), 2)
+        grant("hr.followed-value")
+        self.await_text('"type":"STRING"', "DESCRIBE followed;")
+        eventually(lambda: require(CANARY in self.query(CALLER, "SELECT v FROM followed;"), "no row"))
 
     def test_subjects_of_usable_topics_need_no_grant(self):
         cluster().allow("full", "Write --topic drop")
@@ -213,3 +320,6 @@ class Connect(TestCase):
         self.assertFalse(file.exists() and file.read_text())
         grant("hr.own.sunk-value")
         eventually(lambda: require(file.exists() and CANARY in file.read_text(), "no record"))
+        (task,) = self.worker.request(CALLER, "GET", "/connectors/own-sunk/status").json()["tasks"]
+        self.assertEqual(task["state"], "RUNNING")
+        self.assertRegex(task["trace"], f"^restarted after: .*{DENIAL}")
