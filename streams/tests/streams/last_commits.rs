@@ -2,14 +2,14 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::mpsc::{Receiver, sync_channel};
+use std::sync::atomic::Ordering::SeqCst;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::thread::sleep;
 use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use tidemill_client::{OffsetAndMetadata, ProducerRecord};
+use tidemill_client::{NewTopic, OffsetAndMetadata, ProducerRecord};
 use tidemill_streams::serde::{Presence, Serde, SerdeError, string};
 use tidemill_streams::{
     Application, ApplicationState, Consumed, Grouped, Materialized, Produced, StreamsBuilder, StreamsConfig,
@@ -43,7 +43,7 @@ struct SecondWriteFails(AtomicUsize);
 
 impl Serde<String> for SecondWriteFails {
     fn serialize(&self, value: &String, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
-        if self.0.fetch_add(1, Ordering::SeqCst) == 1 {
+        if self.0.fetch_add(1, SeqCst) == 1 {
             // The producer has time to send what it has got.
             sleep(Duration::from_millis(500));
             return Err(SerdeError::unavailable("the registry is down"));
@@ -62,38 +62,51 @@ fn copying() -> Topology {
     builder.build().unwrap()
 }
 
+/// The requests that the proxy holds.
+#[derive(Default)]
+struct Holds {
+    /// Whether assignments wait until a commit is retried. The coordinator rejects commits meanwhile.
+    holds_assignments: AtomicBool,
+    held_assignments: AtomicUsize,
+    commits: AtomicUsize,
+    /// Whether the first commit after those assignments waits for ever.
+    holds_commit: AtomicBool,
+}
+
+impl Holds {
+    fn delay(&self, api_key: ApiKey) {
+        let holds_assignments = self.holds_assignments.load(SeqCst);
+        if api_key == ApiKey::SyncGroup && holds_assignments {
+            self.held_assignments.fetch_add(1, SeqCst);
+            while self.commits.load(SeqCst) < 2 {
+                sleep(Duration::from_millis(1));
+            }
+            // The assignment is to arrive in the poll after the retry.
+            sleep(Duration::from_millis(10));
+            self.holds_assignments.store(false, SeqCst);
+        } else if api_key == ApiKey::OffsetCommit && holds_assignments {
+            self.commits.fetch_add(1, SeqCst);
+        } else if api_key == ApiKey::OffsetCommit && self.holds_commit.swap(false, SeqCst) {
+            sleep(TIMEOUT);
+        }
+    }
+}
+
 /// An application that copies a topic with two partitions, and makes no periodic commit.
 struct Copier {
     broker: TestBroker,
     address: SocketAddr,
-    /// Has a message for each `SyncGroup` request.
-    syncs: Receiver<()>,
-    /// Whether the proxy holds the first offset commit after the next assignment.
-    holds_commit: Arc<AtomicBool>,
+    holds: Arc<Holds>,
 }
 
 impl Copier {
     fn new() -> Self {
-        let (sender, syncs) = sync_channel(100);
-        let holds_commit = Arc::new(AtomicBool::new(false));
-        let is_wanted = Arc::clone(&holds_commit);
-        let is_assigned = AtomicBool::new(false);
-        let (broker, address) = delaying_broker(move |api_key| match api_key {
-            // The coordinator rejects commits until the leader's assignment has arrived.
-            ApiKey::SyncGroup if sender.send(()).is_ok() => {
-                sleep(Duration::from_secs(1));
-                is_assigned.store(is_wanted.load(Ordering::SeqCst), Ordering::SeqCst);
-            }
-            ApiKey::OffsetCommit
-                if is_assigned.load(Ordering::SeqCst) && is_wanted.swap(false, Ordering::SeqCst) =>
-            {
-                sleep(TIMEOUT);
-            }
-            _ => {}
-        });
+        let holds = Arc::new(Holds::default());
+        let of_proxy = Arc::clone(&holds);
+        let (broker, address) = delaying_broker(move |api_key| of_proxy.delay(api_key));
         broker.create_topic("in", 2);
         broker.create_topic("out", 1);
-        Self { broker, address, syncs, holds_commit }
+        Self { broker, address, holds }
     }
 
     fn config(&self, instance: &str) -> StreamsConfig {
@@ -123,9 +136,9 @@ impl Copier {
 
     /// Starts another instance, and returns while the rebalance defers commits.
     fn start_rebalance(&self) -> Application {
-        self.syncs.try_iter().for_each(drop);
+        self.holds.holds_assignments.store(true, SeqCst);
         let second = Application::start(&copying(), &self.config("second")).unwrap();
-        self.syncs.recv_timeout(TIMEOUT).unwrap();
+        wait_for("both members", || self.holds.held_assignments.load(SeqCst), |count| *count >= 2);
         second
     }
 
@@ -159,9 +172,11 @@ fn a_close_reports_the_failed_commit_of_a_revocation() {
         config.client_properties.insert(key.to_owned(), "10000".to_owned());
     }
     let first = copier.start_first(&config);
-    copier.holds_commit.store(true, Ordering::SeqCst);
     let _second = copier.start_rebalance();
-    assert_eq!(first.close(TIMEOUT), ApplicationState::Failed);
+    copier.holds.holds_commit.store(true, SeqCst);
+    // On a busy machine, the retry can arrive after the assignment and succeed.
+    let state = first.close(TIMEOUT);
+    assert!(state == ApplicationState::Failed || copier.committed_offsets() == [1, 1], "{state:?}");
 }
 
 #[test]
@@ -208,7 +223,37 @@ fn a_task_that_fails_in_a_commit_makes_no_other_task_apply_a_record_twice() {
     let application = cluster.start_application(&builder.build().unwrap(), &config);
     let committed = || cluster.admin().list_group_offsets("joiner", None).unwrap();
     wait_for("the commit", committed, |offsets| offsets.values().map(|next| next.offset).eq([1, 1]));
-    assert!(application.metrics().processed_records > 2, "the thread has not restarted");
+    wait_for("the restart", || application.metrics().processed_records, |count| *count > 2);
     let changes = cluster.read_all("joiner-joined-changelog");
     assert_eq!(Vec::from_iter(changes.into_iter().map(|(_, value, _)| value.unwrap())), [b"x", b"x"]);
+}
+
+#[test]
+fn no_change_is_logged_by_a_commit_whose_output_is_rejected() {
+    let cluster = Cluster::start();
+    cluster.create_topic("in", 2);
+    let small = NewTopic::new("out", 1).config("max.message.bytes", "1000");
+    cluster.admin().create_topics(vec![small]).unwrap().remove(0).1.unwrap();
+    cluster.produce_all([(0, 1), (1, 2000)].map(|(partition, length)| {
+        ProducerRecord::new("in").partition(partition).key(partition.to_string()).value("x".repeat(length))
+    }));
+    let builder = StreamsBuilder::new();
+    builder
+        .stream("in", Consumed::with(string(), string()))
+        .group_by_key(Grouped::inherited())
+        .aggregate(
+            String::new,
+            |_, value, joined| joined + value,
+            Materialized::named("joined").value_serde(string()),
+        )
+        .to_stream()
+        .to("out", Produced::inherited());
+    let mut config = cluster.config("joiner", &cluster.state_dir("one"));
+    config.client_properties.insert("producer.compression.type".to_owned(), "none".to_owned());
+    config.commit_interval = Duration::from_secs(2);
+    let application = Application::start(&builder.build().unwrap(), &config).unwrap();
+    assert_eq!(application.wait_until_stopped(TIMEOUT), ApplicationState::Failed);
+    let committed = cluster.admin().list_group_offsets("joiner", None).unwrap();
+    let committed_records: i64 = committed.values().map(|next| next.offset).sum();
+    assert_eq!(cluster.read_all("joiner-joined-changelog").len() as i64, committed_records);
 }

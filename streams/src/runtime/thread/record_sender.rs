@@ -291,7 +291,10 @@ impl RecordSender {
     }
 
     /// Waits until all sent records are acknowledged, including the dead-letter records of rejected ones.
-    fn confirm(&mut self) -> Result<(), ThreadError> {
+    ///
+    /// # Errors
+    /// [`ThreadError`] if a record is rejected and may not be skipped.
+    pub(super) fn confirm(&mut self) -> Result<(), ThreadError> {
         loop {
             let flushed = self.producer.flush();
             if !self.sent.are_kept() {

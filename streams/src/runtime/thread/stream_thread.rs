@@ -188,10 +188,11 @@ impl StreamThread {
     /// Commits before the thread ends. If a rebalance defers the offsets, the thread completes it and tries again, because
     /// the next owner would repeat the uncommitted records.
     async fn commit_last(&self) -> Result<(), ThreadError> {
-        let clock = &self.options.clock;
-        let deadline = clock.now().monotonic + LAST_COMMIT_TIMEOUT;
+        let mut first_deferral = None;
         while self.owned.with_tasks(|tasks| tasks.commit_is_deferred(&self.consumer))? {
-            if clock.now().monotonic >= deadline || !self.advance_rebalance().await? {
+            let now = self.options.clock.now().monotonic;
+            let waited = now.saturating_sub(*first_deferral.get_or_insert(now));
+            if waited >= LAST_COMMIT_TIMEOUT || !self.advance_rebalance().await? {
                 warn_of_abandoned_commit();
                 break;
             }

@@ -28,11 +28,11 @@ struct SentTask {
     last_changes: HashMap<usize, Delivery>,
 }
 
-/// Warns that tasks end without the commit that a rebalance has deferred.
+/// Warns that tasks without transactions end with uncommitted work, because of a rebalance.
 pub(in crate::runtime::thread) fn warn_of_abandoned_commit() {
     tidemill_config::warn(
-        &"cannot commit, because the group is rebalancing; the records since the last commit will be processed again, \
-          which processing.guarantee=exactly_once_v2 hides from state and output",
+        &"a rebalance has prevented the last commit of a task, so some records will be processed twice; to keep state and \
+          output exact, set processing.guarantee=exactly_once_v2",
     );
 }
 
@@ -66,15 +66,21 @@ impl ThreadTasks {
         let began = self.context.clock.now().monotonic;
         let mut prepared: Vec<SentTask> = Vec::new();
         let mut offsets = BTreeMap::new();
-        // User code runs while a task is prepared. If it fails after another task's changes were sent without a
-        // transaction, that task restores them and then applies its input again. So all tasks are prepared first.
+        // Without a transaction, a task whose changes are written but whose offsets are not restores the changes and
+        // applies its input again. So no change is sent before the user code and the output of all tasks have succeeded.
         let mut unsent = Vec::new();
         for (id, task) in self.running.iter_mut().filter(|(_, task)| task.needs_commit()) {
             let commit = task.prepare_commit().map_err(ThreadError::Task)?;
             unsent.push((id, task, commit));
         }
-        for (id, task, commit) in unsent {
+        for (_, task, _) in &mut unsent {
             self.sender.send_all(task.take_output())?;
+        }
+        let has_changes = unsent.iter().any(|(_, _, commit)| commit.changelog().next().is_some());
+        if has_changes && !self.sender.is_transactional() {
+            self.sender.confirm()?;
+        }
+        for (id, task, commit) in unsent {
             let last_changes =
                 self.sender.send_changes(&self.changelog_topics, id.partition, commit.changelog())?;
             let frontiers = self.scheduler.alignment.publish(*id, task, consumer, self.context.clock.now());

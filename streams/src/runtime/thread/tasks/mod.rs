@@ -214,7 +214,11 @@ impl ThreadTasks {
         partitions: &[TopicPartition],
         consumer: &BlockingConsumer,
     ) -> Result<(), ThreadError> {
-        for task in self.give_up(partitions)? {
+        let tasks = self.give_up(partitions)?;
+        if !self.sender.is_transactional() && tasks.iter().any(Task::needs_commit) {
+            warn_of_abandoned_commit();
+        }
+        for task in tasks {
             task.discard(&self.context.published);
         }
         // The lost tasks share a transaction with the remaining ones, which must therefore restart too.
