@@ -16,6 +16,7 @@ struct ConnectorRow {
     state: String,
     tasks: usize,
     failed_tasks: usize,
+    /// A task that is retrying counts as one.
     warnings: usize,
     class: String,
 }
@@ -48,7 +49,7 @@ pub(super) fn list(worker: &Worker, format: OutputFormat) -> anyhow::Result<()> 
             state: text(&connector["status"]["connector"]["state"]),
             tasks: tasks.len(),
             failed_tasks: tasks.iter().filter(|task| task["state"] == "FAILED").count(),
-            warnings: tasks.iter().map(|task| warnings_of(task).len()).sum(),
+            warnings: tasks.iter().map(|task| warnings_of(task).len() + usize::from(is_retrying(task))).sum(),
             class: text(&connector["info"]["config"]["connector.class"]),
         }
     };
@@ -118,4 +119,9 @@ pub(super) fn show(worker: &Worker, name: &str, format: OutputFormat) -> anyhow:
 
 fn warnings_of(status: &Json) -> Vec<String> {
     status["warnings"].as_array().into_iter().flatten().map(text).collect()
+}
+
+/// A task that has not failed for good has a trace while it waits for a restart, and shortly after one.
+fn is_retrying(task: &Json) -> bool {
+    task["trace"].is_string() && (task["state"] == "RESTARTING" || task["state"] == "RUNNING")
 }

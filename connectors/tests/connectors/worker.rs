@@ -131,12 +131,21 @@ impl Connect {
         })
     }
 
+    /// Returns the statuses of a connector's tasks, without the traces of failures that they have got past.
+    fn task_statuses(&self, name: &str) -> Vec<Json> {
+        let mut tasks = self.get(&format!("/connectors/{name}/status"))["tasks"].as_array().unwrap().clone();
+        for task in tasks.iter_mut().filter(|task| task["state"] == "RUNNING") {
+            task["trace"].take();
+        }
+        tasks
+    }
+
     /// Returns the trace and the warnings of a connector's tasks.
     pub(crate) fn warnings(&self, name: &str) -> Vec<String> {
-        let status = self.get(&format!("/connectors/{name}/status"));
-        let tasks = status["tasks"].as_array().unwrap().iter();
-        let messages =
-            tasks.flat_map(|task| task["warnings"].as_array().into_iter().flatten().chain([&task["trace"]]));
+        let tasks = self.task_statuses(name);
+        let messages = tasks
+            .iter()
+            .flat_map(|task| task["warnings"].as_array().into_iter().flatten().chain([&task["trace"]]));
         messages.filter_map(Json::as_str).map(str::to_owned).collect()
     }
 
@@ -160,7 +169,7 @@ impl Connect {
     /// Waits until the status of a connector's first task has this state and mentions `text`.
     pub(crate) fn wait_for_status(&self, name: &str, state: &str, text: &str) {
         eventually(|| {
-            let task = self.get(&format!("/connectors/{name}/status"))["tasks"][0].take();
+            let task = self.task_statuses(name).into_iter().next().unwrap_or_default();
             if task["state"] == state && task.to_string().contains(text) {
                 Ok(())
             } else {

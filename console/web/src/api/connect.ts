@@ -67,8 +67,10 @@ export function stateOf(status: Status): string {
   return status.tasks.some((task) => task.state === "FAILED") ? "FAILED" : status.connector.state;
 }
 
+/** The trace of a `RUNNING` task is the cause of an earlier restart. */
 export function errorOf(status: Status): string | undefined {
-  return [status.connector, ...status.tasks].find((part) => part.trace)?.trace;
+  const troubled = [status.connector, ...status.tasks].filter((part) => part.trace && part.state !== "RUNNING");
+  return (troubled.find((part) => part.state === "FAILED") ?? troubled[0])?.trace;
 }
 
 export function className(config: Config): string {
