@@ -14,6 +14,9 @@
 //! `batch` runs standard SQL queries with DataFusion, and `views` maintains them incrementally.
 //! `server` stores statements and runs their queries on a cluster. `rest` and `postgres` are its protocols.
 
+// The proof that a response body is `Send` descends through the server's context into the HTTP client.
+#![recursion_limit = "256"]
+
 mod aggregates;
 mod analyzer;
 mod ast;

@@ -83,6 +83,10 @@ impl KeySerde {
         })
     }
 
+    pub(super) fn format(&self) -> Arc<dyn RowFormat> {
+        Arc::clone(&self.format)
+    }
+
     /// Returns the serde for keys without their windows.
     pub(super) fn without_window(&self) -> Self {
         Self { window: None, ..self.clone() }

@@ -247,6 +247,7 @@ struct Extension {
     key_schemas: Option<Arc<KeySchemas>>,
     /// The format whose warning is reported.
     value_format: Option<Arc<dyn RowFormat>>,
+    key_format: Option<Arc<dyn RowFormat>>,
 }
 
 impl Processor<Key, Read, Key, Option<Row>> for Extension {
@@ -289,6 +290,7 @@ impl Extension {
             placement: None,
             key_schemas: None,
             value_format: None,
+            key_format: None,
         }
     }
 
@@ -336,7 +338,9 @@ impl Extension {
         Ok(self.row(record, place))
     }
 
-    fn key_serde(&self, inner: KeySerde) -> SourceKeySerde {
+    /// Returns the serde for the source's keys, whose warnings it reports from now on.
+    fn key_serde(&mut self, inner: KeySerde) -> SourceKeySerde {
+        self.key_format = Some(inner.format());
         let schema_check = SchemaCheck::of(self.problems.schema_guard(), &self.source.topic, Side::Key);
         SourceKeySerde {
             inner,
@@ -371,6 +375,9 @@ impl Extension {
         }
         if let Some(warning) = self.value_format.as_ref().and_then(|format| format.warning()) {
             self.problems.warn(self.place(position), warning);
+        }
+        if let Some(warning) = self.key_format.as_ref().and_then(|format| format.warning()) {
+            self.problems.warn(self.place(position), &format!("record key: {warning}"));
         }
         let event_time = self.event_time(record);
         let row = match std::mem::replace(&mut record.value, Ok(None)) {

@@ -159,10 +159,7 @@ fn text(answer: server::RowStream, form: Form, notices: Notices) -> Result<Body,
                     due = Instant::now() + INTERVAL;
                 }
                 if is_end {
-                    part += &text.end(
-                        if rows.is_cut_short() { "Limit Reached" } else { "Query Completed" },
-                        &notices.at_end(),
-                    );
+                    part += &text.end(rows.final_message(), &notices.at_end());
                     return (!part.is_empty()).then_some((part, None));
                 }
             }

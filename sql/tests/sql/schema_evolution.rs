@@ -201,6 +201,19 @@ fn strings_and_bytes_read_each_other_as_utf8() {
 }
 
 #[test]
+fn a_string_in_a_bytes_key_has_a_warning() {
+    let fixture = start();
+    let options = "KAFKA_TOPIC='keyed', PARTITIONS=1, KEY_FORMAT='AVRO', VALUE_FORMAT='JSON'";
+    fixture.server.execute(&format!(
+        "CREATE STREAM written (k STRING KEY, v INT) WITH ({options});
+         INSERT INTO written VALUES ('test', 1);
+         CREATE SOURCE STREAM keyed (k BYTES KEY, v INT) WITH ({options});"
+    ));
+    let warnings = fixture.server.warnings("SELECT * FROM keyed;");
+    assert!(warnings.contains("record key: ") && warnings.contains("Base64"), "{warnings}");
+}
+
+#[test]
 fn a_protobuf_field_keeps_its_value_when_its_oneof_changes() {
     let fixture = start();
     let one = protobuf("string a = 2;", b"\0\x12\x01x");

@@ -39,7 +39,7 @@ impl RecordReader {
         let key_schemas = KeySchemas::of(source, problems).map(Arc::new);
         let value = SourceSerde::new(source, needed, None)?.guarded(source, problems);
         let value_format = Some(value.format());
-        let extension = Extension { time, key_schemas, value_format, ..Extension::new(source, problems) };
+        let mut extension = Extension { time, key_schemas, value_format, ..Extension::new(source, problems) };
         Ok(Self {
             key: extension.key_serde(KeySerde::new(&source.schema, &source.topic_with_subjects().key)?),
             internal_key: KeySerde::new(&source.schema, &source.internal_key_format())?,

@@ -193,7 +193,8 @@ impl Reader {
                 if shape.encodes_string() {
                     self.upgrade_warning.get_or_init(|| format!(
                         "schema {} has a string for a BYTES column, which gets its UTF-8 bytes, whereas release 0.2 decoded it \
-                         as Base64; to decode it, declare the column as STRING and use TO_BYTES(column, 'base64')",
+                         as Base64; to decode it, create a new stream or table with a STRING column, and use \
+                         TO_BYTES(column, 'base64')",
                         writer.id
                     ));
                 }

@@ -166,8 +166,9 @@ impl<'a> Follower<'a> {
                 none => none.insert(RangeReader::new(self.context)?),
             };
             let format = &table.topic.value.info.name;
-            let guard = match earlier_denials.remove(&key) {
-                Some(denial) => denial.guard,
+            let earlier_denial = earlier_denials.remove(&key);
+            let guard = match &earlier_denial {
+                Some(denial) => denial.guard.clone(),
                 None => self.context.schema_guard(key.submitter.clone()),
             };
             let found = match newest_records(reader, format, &log.name, &ranges, guard.as_slice()) {
@@ -178,6 +179,9 @@ impl<'a> Follower<'a> {
                 }
                 Err(error) => {
                     tracing::debug!(topic = log.name, %error, "cannot read the newest record of a table");
+                    if let Some(denial) = earlier_denial {
+                        self.denials.insert(key, denial);
+                    }
                     continue;
                 }
             };

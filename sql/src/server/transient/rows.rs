@@ -10,17 +10,24 @@ pub(crate) struct Rows {
     answer: RowStream,
     /// The number of rows that may still be returned.
     left: usize,
+    has_failed: bool,
 }
 
 impl Rows {
     pub(crate) fn of(answer: RowStream) -> Self {
         let left = answer.limit.map_or(usize::MAX, |limit| limit as usize);
-        Self { answer, left }
+        Self { answer, left, has_failed: false }
     }
 
-    /// Returns whether the limit or a failure has ended the result.
-    pub(crate) fn is_cut_short(&self) -> bool {
-        self.left == 0
+    /// Returns the `finalMessage` of a result that has ended.
+    pub(crate) fn final_message(&self) -> &'static str {
+        if self.has_failed {
+            "Query Failed"
+        } else if self.left == 0 {
+            "Limit Reached"
+        } else {
+            "Query Completed"
+        }
     }
 
     /// Returns up to `most` rows, or an empty list at the end.
@@ -47,6 +54,7 @@ impl Rows {
             // Rows of other servers that follow a failure are discarded.
             Some(failure) => {
                 rows.truncate(failure + 1);
+                self.has_failed = true;
                 0
             }
             None => self.left - rows.len(),

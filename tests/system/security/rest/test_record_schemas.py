@@ -124,10 +124,14 @@ class Sql(TestCase):
         self.assertIn(DENIAL, response, query)
         if query.startswith("SELECT"):
             self.assertIn('"error_code":40300', response, query)
+            self.assertNotIn("Limit Reached", response, query)
         self.assertNotIn('\\"message', response, "the error is nested in another")
 
     def await_text(self, text, statement):
         eventually(lambda: require(text in self.send(CALLER, statement).text, f"no {text} in {statement}"))
+
+    def await_canary(self, query):
+        eventually(lambda: require(CANARY in self.query(CALLER, query), f"no row in {query}"))
 
     def newest_query(self, sink):
         queries = self.send(ADMIN, "SHOW QUERIES;").expect(200).json()[0]["queries"]
@@ -147,7 +151,7 @@ class Sql(TestCase):
             self.assert_denied(query)
         grant("hr.own.selected-value")
         for query in queries:
-            self.assertIn(CANARY, self.query(CALLER, query))
+            self.await_canary(query)
 
     def test_the_schema_of_a_key_is_checked(self):
         key = register("hr.keys-key")
@@ -196,7 +200,7 @@ class Sql(TestCase):
         eventually(lambda: require(DENIAL in self.query(CALLER, "SELECT v FROM keyless;"), "no denial"))
         self.assertNotIn(CANARY, self.query(CALLER, "SELECT v FROM keyless;"))
         grant("hr.keyless-value")
-        eventually(lambda: require(CANARY in self.query(CALLER, "SELECT v FROM keyless;"), "no row"))
+        self.await_canary("SELECT v FROM keyless;")
 
     def test_an_automatic_refresh_waits_for_the_grant_and_logs_the_denial_once(self):
         id_field = {"name": "id", "type": "int"}
@@ -212,7 +216,7 @@ class Sql(TestCase):
         self.assertLessEqual(sum("hr.followed-value" in line for line in self.server.denials()), 2)
         grant("hr.followed-value")
         self.await_text('"type":"STRING"', "DESCRIBE followed;")
-        eventually(lambda: require(CANARY in self.query(CALLER, "SELECT v FROM followed;"), "no row"))
+        self.await_canary("SELECT v FROM followed;")
 
     def test_subjects_of_usable_topics_need_no_grant(self):
         cluster().allow("full", "Write --topic drop")
@@ -220,7 +224,7 @@ class Sql(TestCase):
         for name, subject in [("original", "own.original-value"), ("copied", "own.elsewhere-value"), ("dropped", "drop-value")]:
             forge(f"own.{name}", subject)
             self.declare(name)
-            self.assertIn(CANARY, self.query(CALLER, f"SELECT v FROM {name};"))
+            self.await_canary(f"SELECT v FROM {name};")
 
     def test_persistent_queries_keep_their_submitter_across_a_restart(self):
         forge("own.stored")
@@ -253,7 +257,7 @@ class Sql(TestCase):
         assert_stopped()
         grant("hr.own.stored-value")
         for name in statements:
-            eventually(lambda name=name: require(CANARY in self.query(CALLER, f"SELECT * FROM {name};"), "no row"))
+            self.await_canary(f"SELECT * FROM {name};")
 
     def test_a_stopped_table_warns_its_readers_and_counts_no_record_twice(self):
         forge("own.resumed", "own.resumed-value")
@@ -313,8 +317,8 @@ class Connect(TestCase):
             require(DENIAL in self.worker.request(CALLER, "GET", "/connectors/own-sunk/status").text, "no denial")
 
         eventually(require_denial)
-        denials = len(self.worker.denials())
         self.worker.stop()
+        denials = len(self.worker.denials())
         self.worker.start()
         eventually(lambda: require(len(self.worker.denials()) > denials, "no denial after the restart"))
         self.assertFalse(file.exists() and file.read_text())
@@ -323,3 +327,5 @@ class Connect(TestCase):
         (task,) = self.worker.request(CALLER, "GET", "/connectors/own-sunk/status").json()["tasks"]
         self.assertEqual(task["state"], "RUNNING")
         self.assertRegex(task["trace"], f"^restarted after: .*{DENIAL}")
+        listed = cluster().listing(f"connector list --connect-url {self.worker.url}")
+        self.assertEqual([connector["warnings"] for connector in listed], [1])
