@@ -182,6 +182,24 @@ fn an_undeclared_property_has_a_warning_or_a_column() {
 }
 
 #[test]
+fn an_undeclared_property_of_a_key_has_a_warning_or_a_field() {
+    let fixture = start();
+    let schema = object(json!({ "a": typed("integer") })).to_string();
+    let client = SerdeConfig::for_url(fixture.registry.url()).unwrap().client;
+    let id = client.register("keyed-key", &SchemaDefinition::new(SchemaType::Json, schema), false).unwrap();
+    fixture.cluster.broker.create_topic("keyed", 1);
+    let options = "KAFKA_TOPIC='keyed', KEY_FORMAT='JSON_SR', VALUE_FORMAT='JSON'";
+    fixture.server.execute(&format!(
+        "CREATE SOURCE STREAM part (k STRUCT<a INT> KEY, v INT) WITH ({options});
+         CREATE SOURCE STREAM whole (k STRUCT<a INT, _additional_properties STRING> KEY, v INT) WITH ({options});"
+    ));
+    let key = [&wire::header(id)[..], br#"{"a":1,"b":2}"#].concat();
+    fixture.cluster.write_all([ProducerRecord::new("keyed").key(key).value("{}")]);
+    assert!(fixture.server.warnings("SELECT * FROM part;").contains("record key: the property b is ignored"));
+    assert_eq!(fixture.server.rows("SELECT k->_additional_properties FROM whole;"), [json!([r#"{"b":2}"#])]);
+}
+
+#[test]
 fn a_copy_of_a_union_equals_its_source() {
     let fixture = start();
     let choices = json!({ "oneOf": [typed("string"), typed("integer")] });

@@ -74,8 +74,8 @@ impl JsonRows {
         let has_row = self.read_row(&json, &mut reader, places)?;
         if let Some(name) = reader.undeclared {
             warning.get_or_init(|| format!(
-                "the property {} is ignored, because the record's schema does not declare it; to keep such properties, infer \
-                 the columns with ADDITIONAL_PROPERTIES=true",
+                "the property {} is ignored, because the record's schema does not declare it; to keep such properties, declare \
+                 a column or field {ADDITIONAL_PROPERTIES} STRING, or infer the value columns with ADDITIONAL_PROPERTIES=true",
                 shortened(&name)
             ));
         }

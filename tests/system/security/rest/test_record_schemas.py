@@ -124,7 +124,8 @@ class Sql(TestCase):
         self.assertIn(DENIAL, response, query)
         if query.startswith("SELECT"):
             self.assertIn('"error_code":40300', response, query)
-            self.assertNotIn("Limit Reached", response, query)
+        if "EMIT" in query:
+            self.assertIn('"finalMessage":"Query Failed"', response, query)
         self.assertNotIn('\\"message', response, "the error is nested in another")
 
     def await_text(self, text, statement):

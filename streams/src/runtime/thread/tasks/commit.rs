@@ -31,7 +31,7 @@ struct SentTask {
 /// Warns that tasks without transactions end with uncommitted work, because of a rebalance.
 pub(in crate::runtime::thread) fn warn_of_abandoned_commit() {
     tidemill_config::warn(
-        &"a rebalance has prevented the last commit of a task, so some records will be processed twice; to keep state and \
+        &"a rebalance has prevented the last commit of a task, so some records may be processed twice; to keep state and \
           output exact, set processing.guarantee=exactly_once_v2",
     );
 }
