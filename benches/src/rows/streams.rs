@@ -28,6 +28,9 @@ struct Case {
     partitions: u32,
     /// Whether an output record replaces the last one with its key.
     is_table: bool,
+    /// Whether cached records pass through an internal topic. A run ends when the application is idle, so it must not
+    /// wait for the 30 s between commits that at-least-once processing has by default.
+    needs_commits: bool,
 }
 
 const COUNT: Case = Case {
@@ -38,6 +41,7 @@ const COUNT: Case = Case {
     records: 6_000_000,
     partitions: PARTITIONS,
     is_table: true,
+    needs_commits: false,
 };
 const JOIN: Case = Case {
     name: "table-table join",
@@ -62,7 +66,13 @@ const CASES: &[Case] = &[
         ..JOIN
     },
     JOIN,
-    Case { name: "foreign-key join", application: "foreign-key-join", records: 300_000, ..JOIN },
+    Case {
+        name: "foreign-key join",
+        application: "foreign-key-join",
+        records: 300_000,
+        needs_commits: true,
+        ..JOIN
+    },
 ];
 
 const GROWN: Case = Case { keys: 100_000, records: 3_000_000, ..COUNT };
@@ -137,7 +147,7 @@ impl Input<'_> {
             state: &self.state.join(&id),
             records,
             guarantee,
-            settings: if guarantee == EXACTLY_ONCE {
+            settings: if guarantee == EXACTLY_ONCE || case.needs_commits {
                 &[TWO_THREADS, LONG_TRANSACTIONS]
             } else {
                 &[TWO_THREADS]
