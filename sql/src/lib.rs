@@ -33,8 +33,10 @@ mod plan;
 mod postgres;
 mod reference;
 mod rest;
+mod row_encoding;
 mod schema;
 mod server;
+mod suggestion;
 mod value;
 mod views;
 

@@ -12,11 +12,11 @@ use super::rekey::{fitting_format, is_other_key};
 use super::sources::Sources;
 use crate::aggregates;
 use crate::ast::{Emit, Expression, ExpressionKind, Query, SourceKind, WindowKind};
-use crate::catalog::{KeyFormat, ROWTIME, WINDOW_END, WINDOW_START, WindowInfo, WindowType, is_window_bound};
+use crate::catalog::{KeyFormat, WindowInfo, WindowType};
 use crate::expressions::{AggregateType, AnalysisError, aggregate_type, unknown_function};
 use crate::functions;
 use crate::plan::{Aggregation, Node, Step};
-use crate::schema::{Column, Schema, SqlType};
+use crate::schema::{Column, ROWTIME, Schema, SqlType, WINDOW_END, WINDOW_START, is_window_bound};
 
 /// The `GROUP BY`, `SELECT` and `HAVING` expressions of a query, resolved against its sources.
 pub(super) struct Grouping {

@@ -4,11 +4,10 @@ use super::aggregation::has_aggregate;
 use super::projection::{Selected, column, type_of};
 use super::sources::{NamedSource, Sources};
 use crate::ast::{AliasedSource, Expression, ExpressionKind, Query, SourceKind};
-use crate::catalog::{ROWTIME, WINDOW_END, WINDOW_START};
 use crate::expressions::{AnalysisError, Scope, compile};
 use crate::functions;
 use crate::plan::{Node, Step};
-use crate::schema::{Column, Schema, SqlType};
+use crate::schema::{Column, ROWTIME, Schema, SqlType, WINDOW_END, WINDOW_START};
 use crate::value::{Value, parse_time_text};
 
 /// Rejects sources that a persistent query cannot read.

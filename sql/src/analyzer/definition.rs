@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use super::properties::{With, check_formats, key_format};
 use super::query::Defaults;
 use crate::ast::{ColumnConstraint, ColumnDefinition, CreateSource, SourceKind};
-use crate::catalog::{Catalog, FormatInfo, Source, Topic, is_system};
+use crate::catalog::{Catalog, Source, Topic};
 use crate::expressions::AnalysisError;
-use crate::formats::debezium;
-use crate::schema::{Column, Namespace, Schema, SqlType, StructField};
+use crate::formats::{FormatInfo, debezium};
+use crate::schema::{Column, Namespace, Schema, SqlType, StructField, is_system};
 
 /// Validates a definition and returns the stream or table.
 ///

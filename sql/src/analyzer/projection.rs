@@ -6,10 +6,9 @@ use std::sync::Arc;
 use super::aliases::Aliases;
 use super::sources::Sources;
 use crate::ast::{Expression, ExpressionKind, SelectItem, Span};
-use crate::catalog::{is_system, is_window_bound, starred};
 use crate::expressions::{AnalysisError, Scope, compile};
 use crate::plan::{Node, Step};
-use crate::schema::{Column, Schema, SqlType};
+use crate::schema::{Column, Schema, SqlType, is_system, is_window_bound, starred};
 
 /// A projected column: its name, and its expression over the input rows.
 #[derive(Debug, Clone, PartialEq)]

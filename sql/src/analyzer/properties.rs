@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::rekey::key_wrapping;
-use crate::ast::{ExpressionKind, Properties, Span, name_suggestion, word_suggestion};
-use crate::catalog::{FormatInfo, KeyFormat, TimestampColumn, ValueFormat, WindowInfo, WindowType, Wrapping};
+use crate::ast::{ExpressionKind, Properties, Span, name_suggestion};
+use crate::catalog::{KeyFormat, TimestampColumn, ValueFormat, WindowInfo, WindowType};
 use crate::expressions::AnalysisError;
 use crate::formats::debezium::{self, ColumnTypes};
-use crate::formats::{self, registered};
+use crate::formats::{self, FormatInfo, Wrapping, registered};
 use crate::schema::{Column, Schema};
+use crate::suggestion::word_suggestion;
 
 /// The names of the `WITH` properties, with their descriptions for the SQL reference.
 pub(crate) const PROPERTIES: &[(&str, &str)] = &[

@@ -6,9 +6,10 @@ use std::sync::Arc;
 use super::aliases::Aliases;
 use super::projection::type_of;
 use crate::ast::{Expression, ExpressionKind, SourceKind};
-use crate::catalog::{FormatInfo, KeyFormat, Wrapping};
+use crate::catalog::KeyFormat;
 use crate::expressions::AnalysisError;
 use crate::formats;
+use crate::formats::{FormatInfo, Wrapping};
 use crate::plan::{Node, Step};
 use crate::schema::{Column, Schema, SqlType};
 

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use super::aliases::may_be_synthetic_key;
 use crate::ast::{AliasedSource, Expression, ExpressionKind, Query, name_suggestion};
-use crate::catalog::{Catalog, Source, extended, is_window_bound};
+use crate::catalog::{Catalog, Source};
 use crate::expressions::AnalysisError;
-use crate::schema::Schema;
+use crate::schema::{Schema, extended, is_window_bound};
 
 /// A source of a query.
 #[derive(Debug, Clone)]

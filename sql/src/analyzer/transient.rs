@@ -12,10 +12,10 @@ use super::projection::{Selected, column, select};
 use super::query::{Defaults, FINAL_WITHOUT_WINDOW, PersistentQuery, WINDOW_WITHOUT_GROUPS};
 use super::sources::{NamedSource, Sources};
 use crate::ast::{Emit, Expression, ExpressionKind, Query, SelectItem, SourceKind, Span};
-use crate::catalog::{Catalog, Source, WINDOW_END, WINDOW_START, extended};
+use crate::catalog::{Catalog, Source};
 use crate::expressions::AnalysisError;
 use crate::plan::{Node, Step};
-use crate::schema::SqlType;
+use crate::schema::{SqlType, WINDOW_END, WINDOW_START, extended};
 
 /// A planned pull or push query.
 #[derive(Debug, Clone)]

@@ -8,10 +8,11 @@ use std::sync::Arc;
 use super::properties::{With, check_formats};
 use super::query::PersistentQuery;
 use crate::ast::{Expression, SourceKind, Span};
-use crate::catalog::{FormatInfo, Source, Wrapping, is_system};
+use crate::catalog::Source;
 use crate::expressions::AnalysisError;
+use crate::formats::{FormatInfo, Wrapping};
 use crate::plan::{JoinMethod, Node, Step};
-use crate::schema::{Column, Schema, SqlType, quoted};
+use crate::schema::{Column, Schema, SqlType, is_system, quoted};
 
 /// Returns a stream or table with the given columns appended.
 ///

@@ -6,13 +6,15 @@ use std::time::Duration;
 
 use super::properties::{With, check_formats};
 use super::query::{Defaults, PersistentQuery};
-use crate::ast::{CreateView, ExpressionKind, Properties, SourceKind, Span, word_suggestion};
+use crate::ast::{CreateView, ExpressionKind, Properties, SourceKind, Span};
 use crate::batch::StandardQuery;
-use crate::catalog::{Catalog, FormatInfo, KeyFormat, Source, Topic, Wrapping, is_system};
+use crate::catalog::{Catalog, KeyFormat, Source, Topic};
 use crate::expressions::AnalysisError;
+use crate::formats::{FormatInfo, Wrapping};
 use crate::parser::{find_word, parse_duration};
 use crate::plan::{Node, Step};
-use crate::schema::{Column, Schema, SqlType, StructField, VIEW_KEY};
+use crate::schema::{Column, Schema, SqlType, StructField, VIEW_KEY, is_system};
+use crate::suggestion::word_suggestion;
 use crate::views::plan::ViewPlan;
 use crate::views::{View, ViewOptions, plan_view};
 

@@ -16,7 +16,7 @@ pub(crate) use expression::{
     ArithmeticOperator, ComparisonOperator, Expression, ExpressionKind, IntervalUnit, LogicalOperator, Span,
     WhenClause,
 };
-pub(crate) use names::{is_reserved, name_suggestion, word_suggestion};
+pub(crate) use names::{is_reserved, name_suggestion};
 pub(crate) use query::{
     AliasedSource, Emit, JoinKind, JoinWithin, JoinedSource, Query, SelectItem, WindowClause, WindowKind,
 };

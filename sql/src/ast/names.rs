@@ -114,12 +114,6 @@ pub(crate) fn name_suggestion<'a>(name: &str, known: impl IntoIterator<Item = &'
     meant.map(|meant| format!(" Did you mean {meant}?")).unwrap_or_default()
 }
 
-/// Returns an error suffix that suggests the closest known keyword. Empty if none is close.
-pub(crate) fn word_suggestion<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> String {
-    let meant = nearest(word, known, |known| known);
-    meant.map(|meant| format!(" Did you mean {meant}?")).unwrap_or_default()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -129,7 +123,6 @@ mod tests {
         assert_eq!(name_suggestion("ORDRES", ["ITEMS", "ORDERS"]), " Did you mean ORDERS?");
         assert_eq!(name_suggestion("ORDERS", ["items", "orders"]), " Did you mean `orders`?");
         assert_eq!(name_suggestion("PEOPLE", ["ITEMS", "ORDERS"]), "");
-        assert_eq!(word_suggestion("SELCT", ["INSERT", "SELECT"]), " Did you mean SELECT?");
     }
 
     #[test]

@@ -18,7 +18,8 @@ use super::user_functions::UserFunctions;
 use super::{
     bounded, expression_growth, ksql_aggregates, released_results, set_operations, syntax_pass, time_windows,
 };
-use crate::catalog::{Catalog, is_pseudo};
+use crate::catalog::Catalog;
+use crate::schema::is_pseudo;
 
 /// Returns a session without tables.
 pub(crate) fn session_context(

@@ -16,10 +16,9 @@ use datafusion::sql::sqlparser::ast::{
 
 use super::shared::CARRIER;
 use super::syntax_pass::SyntaxPass;
-use crate::catalog::{ROWTIME, WINDOW_END, WINDOW_START};
 use crate::functions::{self, Overload, ParameterKind};
 use crate::parser::interval_unit;
-use crate::schema::SqlType;
+use crate::schema::{ROWTIME, SqlType, WINDOW_END, WINDOW_START};
 use crate::value::{Value, parse_time_text};
 
 /// The pass that applies [`standardize`], innermost expressions first.

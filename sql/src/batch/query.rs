@@ -31,9 +31,9 @@ use super::shared::QueryResources;
 use super::source_table::SourceTable;
 use super::statement::StandardQuery;
 use crate::analyzer::SelectedColumn;
-use crate::catalog::{Catalog, ROWOFFSET};
+use crate::catalog::Catalog;
 use crate::engine::{AnswerRow, QueryError, Tally};
-use crate::schema::SqlType;
+use crate::schema::{ROWOFFSET, SqlType};
 use crate::value::memory_bytes;
 
 /// The number of rows buffered for the client.

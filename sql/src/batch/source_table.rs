@@ -20,9 +20,9 @@ use super::reader::{Offsets, SourceReader};
 use super::statement::StandardQuery;
 use super::{columns, table_state, topic_scan};
 use crate::ast::SourceKind;
-use crate::catalog::{ROWOFFSET, Source, extended, starred};
+use crate::catalog::Source;
 use crate::engine::{AnswerRow, QueryError};
-use crate::schema::{Column, SqlType};
+use crate::schema::{Column, ROWOFFSET, SqlType, extended, starred};
 
 /// The maximum number of rows in a record batch.
 const ROWS: usize = 1_000;

@@ -20,7 +20,7 @@ use super::shared::{Templates, with_templates};
 use super::sort_columns::SortColumns;
 use super::syntax_check::Size;
 use super::syntax_pass::{SyntaxPass, apply};
-use crate::catalog::is_pseudo;
+use crate::schema::is_pseudo;
 
 /// Bounds the depth of the syntax tree, so that dropping it cannot overflow any thread's stack.
 pub(super) const MAX_TOKENS: usize = 5_000;

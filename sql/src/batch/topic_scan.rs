@@ -9,7 +9,8 @@ use tidemill_client::OffsetSpec;
 
 use super::pushdown::{self, Bound};
 use super::reader::{Offsets, Ranges};
-use crate::catalog::{ROWOFFSET, ROWPARTITION, ROWTIME, Source};
+use crate::catalog::Source;
+use crate::schema::{ROWOFFSET, ROWPARTITION, ROWTIME};
 
 /// Returns the offset lookup that finds the start of the scan in each partition.
 pub(super) fn start(bounds: &[Bound], source: &Source) -> OffsetSpec {

@@ -1,19 +1,11 @@
-//! The catalog of streams, tables and custom types. `source` describes a stream or table, and
-//! `system_columns` the pseudo columns and window bounds.
+//! The catalog of streams, tables and custom types. `source` describes a stream or table.
 
 mod source;
-mod system_columns;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-pub(crate) use source::{
-    FormatInfo, KeyFormat, Source, TimestampColumn, Topic, ValueFormat, WindowInfo, WindowType, Wrapping,
-};
-pub(crate) use system_columns::{
-    PSEUDO_COLUMNS, ROWOFFSET, ROWPARTITION, ROWTIME, WINDOW_BOUNDS, WINDOW_END, WINDOW_START, extended,
-    is_pseudo, is_system, is_window_bound, starred,
-};
+pub(crate) use source::{KeyFormat, Source, TimestampColumn, Topic, ValueFormat, WindowInfo, WindowType};
 
 use crate::ast::name_suggestion;
 use crate::batch::UserFunctions;

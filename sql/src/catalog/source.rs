@@ -9,7 +9,7 @@ use tidemill_registry_client::{RegistryClient, Side};
 
 use crate::ast::SourceKind;
 use crate::ast::TableOrigin;
-use crate::formats::{debezium, registered};
+use crate::formats::{FormatInfo, Wrapping, debezium, registered};
 use crate::schema::Schema;
 use crate::schema::{Column, ROW_KEY, VIEW_KEY};
 
@@ -49,35 +49,6 @@ impl Topic {
         }
         Self { name, key, value }
     }
-}
-
-/// A format and its properties, such as a delimiter.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct FormatInfo {
-    /// In upper case.
-    pub(crate) name: Arc<str>,
-    pub(crate) properties: BTreeMap<String, String>,
-    /// The server's registry, if the format uses one.
-    pub(crate) registry: Option<RegistryClient>,
-}
-
-impl FormatInfo {
-    /// Creates a format without properties.
-    pub(crate) fn new(name: &str) -> Self {
-        Self { name: name.into(), properties: BTreeMap::new(), registry: None }
-    }
-
-    /// Returns whether the format keeps its schemas in a registry.
-    pub(crate) fn is_registered(&self) -> bool {
-        registered::schema_type(&self.name).is_some()
-    }
-}
-
-/// Whether a single column is serialized inside an object or as a bare value.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Wrapping {
-    Wrapped,
-    Unwrapped,
 }
 
 /// The serialization format of keys.

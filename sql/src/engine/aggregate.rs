@@ -15,13 +15,13 @@ use super::lowering::{Flow, Lowering, Table};
 use super::materialized_table::{MaterializedTable, STORE};
 use super::partial_aggregator::PartialAggregator;
 use super::problems::{Problems, RecordPlace};
-use super::row_serde::RowSerde;
 use super::source::Stream;
 use crate::analyzer::windows_per_record;
 use crate::ast::{WindowClause, WindowKind};
 use crate::expressions::{BoundAggregate, Compiled, bind_aggregate};
 use crate::functions::EvaluationError;
 use crate::plan::{Aggregation, Node};
+use crate::row_encoding::RowSerde;
 use crate::schema::Column;
 use crate::value::{Row, Value, nulls};
 

@@ -2,8 +2,8 @@
 
 use super::LoweringError;
 use super::session::SqlError;
-use crate::catalog::{FormatInfo, Source};
-use crate::formats::{self, RowFormat};
+use crate::catalog::Source;
+use crate::formats::{self, FormatInfo, RowFormat};
 
 /// Converts the values of a stream or table between the format of its topic and a JSON object with one field
 /// per column.

@@ -9,12 +9,13 @@ use tidemill_streams::serde::{Presence, Serde, SerdeError};
 
 use super::key::{Key, KeySerde};
 use super::lowering::is_in_value;
-use super::row_serde::ValueSerde;
+use super::value_serde::ValueSerde;
 use crate::ast::{Expression, InsertValues, SourceKind, Span, name_suggestion};
-use crate::catalog::{Catalog, FormatInfo, ROWTIME, Source, is_system};
+use crate::catalog::{Catalog, Source};
 use crate::expressions::{AnalysisError, Scope, caster, compile};
 use crate::formats;
-use crate::schema::{Column, Namespace, SqlType, quoted};
+use crate::formats::FormatInfo;
+use crate::schema::{Column, Namespace, ROWTIME, SqlType, is_system, quoted};
 use crate::value::{Row, Value, simple_text};
 
 /// A record that `INSERT INTO .. VALUES` writes.

@@ -8,10 +8,10 @@ use super::LoweringError;
 use super::key::{Key, KeySerde};
 use super::lowering::{Flow, Lowering, Table};
 use super::problems::Problems;
-use super::row_serde::RowSerde;
 use super::source::Stream;
 use crate::ast::{JoinKind, JoinWithin};
 use crate::plan::{Join, JoinMethod, Node};
+use crate::row_encoding::RowSerde;
 use crate::schema::Column;
 use crate::value::{Row, Value};
 

@@ -6,9 +6,9 @@ use tidemill_streams::serde::{Presence, Serde, SerdeError};
 use tidemill_streams::{Window, Windowed};
 
 use super::LoweringError;
-use crate::catalog::{FormatInfo, KeyFormat, WINDOW_END, WINDOW_START, WindowType, Wrapping};
-use crate::formats::{self, ByteOrder, RowFormat};
-use crate::schema::{Column, Schema, SqlType};
+use crate::catalog::{KeyFormat, WindowType};
+use crate::formats::{self, ByteOrder, FormatInfo, RowFormat, Wrapping};
+use crate::schema::{Column, Schema, SqlType, WINDOW_END, WINDOW_START};
 use crate::value::{Row, Value};
 
 /// A record key. It is null if `columns` is `None`.

@@ -5,9 +5,8 @@
 //! ```
 
 use crate::ast::{ComparisonOperator, Expression, ExpressionKind, LogicalOperator};
-use crate::catalog::is_window_bound;
 use crate::expressions::{AnalysisError, Scope, caster, compile};
-use crate::schema::{Column, Schema, SqlType};
+use crate::schema::{Column, Schema, SqlType, is_window_bound};
 use crate::value::Value;
 
 use super::key::Key;

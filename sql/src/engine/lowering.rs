@@ -14,16 +14,17 @@ use super::key::{Key, KeySerde};
 use super::key_placement::spread_warning;
 use super::materialized_table::{MaterializedTable, STORE};
 use super::problems::{Problems, RecordPlace};
-use super::row_serde::{RowSerde, ValueSerde};
 use super::row_steps::flat_map;
 use super::shared_rows::SharedRows;
 use super::source::{self, EventTime, RecordTime, Stream};
+use super::value_serde::ValueSerde;
 use super::{LoweringError, aggregate, join, selection};
 use crate::analyzer::PersistentQuery;
 use crate::ast::{Expression, ExpressionKind, SourceKind};
 use crate::catalog::{Source, Topic};
 use crate::expressions::{Compiled, Scope, compile};
 use crate::plan::{Node, Step};
+use crate::row_encoding::RowSerde;
 use crate::schema::{Column, Namespace, Needed};
 use crate::value::{Row, Value};
 

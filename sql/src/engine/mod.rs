@@ -7,8 +7,8 @@
 //! * Topologies: `lowering` walks the plan and delegates to `source`, `selection`, `aggregate` and `join`.
 //!   `partial_aggregator` pre-aggregates rows before the repartition topic, and `unchanged_columns` restores
 //!   TOASTed values in change events. `view` builds the topology of a materialized view.
-//! * Serialization: `key` and `row_serde` encode rows for topics and stores, `shared_rows` caches decoded
-//!   values across queries, and `codec` converts values to and from JSON.
+//! * Serialization: `key` and `value_serde` encode rows for topics, and `schema_check` authorizes their schemas.
+//!   `shared_rows` caches decoded values across queries, and `codec` converts values to and from JSON.
 //! * Statements: `session` executes them against a catalog, and `insert` builds the records of `INSERT INTO
 //!   .. VALUES`.
 //! * Results (`answer`): `pull` reads a `materialized_table` by key (`lookup`) or by key range (`ranges`),
@@ -35,15 +35,16 @@ mod partial_aggregator;
 mod problems;
 mod pull;
 mod ranges;
-mod row_serde;
 mod row_steps;
 mod scan;
+mod schema_check;
 mod selection;
 mod session;
 mod shared_rows;
 mod source;
 mod tally;
 mod unchanged_columns;
+mod value_serde;
 mod view;
 
 pub(crate) use aggregate::closes_at_ms;
@@ -58,7 +59,6 @@ pub(crate) use lowering::queryable_topology;
 pub(crate) use materialized_table::{MaterializedTable, STORE};
 pub(crate) use problems::{PartitionedTopic, PartitionedTopics, Problem, ProblemKind, Problems, QueryLog};
 pub(crate) use pull::{PullRules, check_pull, pull};
-pub(crate) use row_serde::{decode_row, encode_row};
 pub(crate) use scan::{ScanCounts, TopicScan};
 pub use session::{ColumnDescription, ExecutedStatement, Query, Session, SourceDescription, SqlError};
 pub(crate) use session::{CommandDetails, PartitionCounts, Replacement, Stage, Transition, application_id};

@@ -16,7 +16,7 @@ use tidemill_streams::{Header, Headers, Record};
 
 use super::aggregate::{Aggregator, State};
 use super::key::Key;
-use super::row_serde::write_all;
+use crate::row_encoding::write_all;
 use crate::value::{Row, memory_bytes};
 
 /// Larger rows are not pre-aggregated: a partial aggregate may hold values of several rows and exceed the

@@ -16,10 +16,10 @@ use tidemill_registry_client::SchemaGuard;
 use tidemill_streams::{RecordMetadata, Topology};
 
 use super::tally::{Kind, Tally};
-use crate::catalog::{ROWOFFSET, ROWPARTITION};
 use crate::expressions::Compiled;
 use crate::functions::{EvaluationError, Outcome, check_size};
 use crate::plan::Node;
+use crate::schema::{ROWOFFSET, ROWPARTITION};
 use crate::value::{MAX_ROW_BYTES, Row, Value};
 
 /// The maximum number of log entries per query and second. Further problems are only counted.

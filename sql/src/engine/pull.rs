@@ -16,9 +16,9 @@ use super::source::put_behind_value;
 use super::tally::Tally;
 use crate::analyzer::TransientQuery;
 use crate::ast::{Expression, ExpressionKind, Query, SelectItem, SourceKind, Span};
-use crate::catalog::{ROWOFFSET, ROWPARTITION, Source, WindowInfo};
+use crate::catalog::{Source, WindowInfo};
 use crate::expressions::AnalysisError;
-use crate::schema::Column;
+use crate::schema::{Column, ROWOFFSET, ROWPARTITION};
 use crate::value::Value;
 
 /// The settings that govern pull queries.

@@ -14,10 +14,9 @@ use tidemill_streams::serde::{Presence, Serde};
 
 use super::key::{Key, KeySerde};
 use crate::ast::{ComparisonOperator, Expression, ExpressionKind, LogicalOperator};
-use crate::catalog::{WINDOW_END, WINDOW_START};
 use crate::expressions::{Scope, compile};
 use crate::formats::ByteOrder;
-use crate::schema::{Column, SqlType};
+use crate::schema::{Column, SqlType, WINDOW_END, WINDOW_START};
 use crate::value::Value;
 
 /// With more ranges, the whole store is scanned instead.
@@ -250,7 +249,8 @@ mod tests {
 
     use super::*;
     use crate::ast::Statement;
-    use crate::catalog::{FormatInfo, KeyFormat, WindowInfo, WindowType};
+    use crate::catalog::{KeyFormat, WindowInfo, WindowType};
+    use crate::formats::FormatInfo;
     use crate::parser::parse;
     use crate::schema::Schema;
 

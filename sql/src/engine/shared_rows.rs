@@ -17,11 +17,11 @@ use tidemill_streams::serde::{Input, Presence, Serde, SerdeError};
 
 use super::LoweringError;
 use super::problems::Problems;
-use super::row_serde::{Read, ValueSerde};
+use super::schema_check::SchemaCheck;
 use super::source::{columns, places, with_schema_id};
+use super::value_serde::{Read, ValueSerde};
 use crate::catalog::{Source, ValueFormat};
 use crate::formats::RowFormat;
-use crate::formats::registered::SchemaCheck;
 use crate::schema::{Column, Needed};
 use crate::value::Row;
 

@@ -26,14 +26,14 @@ use super::key_placement::KeyPlacement;
 use super::key_schemas::KeySchemas;
 use super::lowering::{Lowering, is_in_value};
 use super::problems::{Problems, RecordPlace};
-use super::row_serde::Read;
+use super::schema_check::SchemaCheck;
 use super::shared_rows::SourceSerde;
 use super::unchanged_columns;
+use super::value_serde::Read;
 use crate::ast::SourceKind;
-use crate::catalog::{PSEUDO_COLUMNS, Source, TimestampColumn, WINDOW_BOUNDS};
+use crate::catalog::{Source, TimestampColumn};
 use crate::formats::RowFormat;
-use crate::formats::registered::SchemaCheck;
-use crate::schema::{Column, Namespace, Needed, SqlType};
+use crate::schema::{Column, Namespace, Needed, PSEUDO_COLUMNS, SqlType, WINDOW_BOUNDS};
 use crate::value::{Row, Value};
 
 pub(super) type Stream = KStream<Key, Option<Row>>;
@@ -426,7 +426,7 @@ impl Extension {
 }
 
 /// Returns the length of a source's rows, including the columns added by
-/// [`extended`](crate::catalog::extended).
+/// [`extended`](crate::schema::extended).
 pub(super) fn places(source: &Source) -> usize {
     let bounds = if source.topic.key.window.is_some() { WINDOW_BOUNDS.len() } else { 0 };
     source.schema.columns.len() + PSEUDO_COLUMNS.len() + bounds

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use super::repeated::RepeatedCalls;
 use crate::ast::{Expression, Span};
+use crate::formats::SchemaError;
 use crate::functions::{EvaluationError, Outcome};
 use crate::schema::{Column, SqlType};
 use crate::value::{MAX_ROW_BYTES, Value};
@@ -35,6 +36,12 @@ impl AnalysisError {
     /// Sets the span unless one is already set. The default span of generated expressions is ignored.
     pub(crate) fn or_at(self, span: Span) -> Self {
         Self { span: self.span.or(Some(span).filter(|span| *span != Span::default())), ..self }
+    }
+}
+
+impl From<SchemaError> for AnalysisError {
+    fn from(error: SchemaError) -> Self {
+        Self::new(error.to_string())
     }
 }
 

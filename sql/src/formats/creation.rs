@@ -1,9 +1,9 @@
 //! Looks up formats and creates their row codecs, rejecting unsupported schemas with ksqlDB's messages.
 
 use super::{ALL, Format, FormatOptions, RowFormat, SchemaError};
-use crate::ast::word_suggestion;
-use crate::catalog::{FormatInfo, Wrapping};
+use crate::formats::{FormatInfo, Wrapping};
 use crate::schema::{Column, Namespace, Schema, SqlType, quoted};
+use crate::suggestion::word_suggestion;
 
 /// Finds a format by name, ignoring case.
 ///

@@ -4,7 +4,6 @@ use tidemill_registry_client::{RecordError, RegistryError, wire};
 use tidemill_schemas::{InvalidData, InvalidSchema};
 use tidemill_streams::serde::SerdeError;
 
-use crate::expressions::AnalysisError;
 use crate::schema::SqlType;
 use crate::value::DecimalError;
 
@@ -164,12 +163,6 @@ pub(crate) enum FormatError {
     Data(String),
     #[error("expected {expected} columns")]
     ColumnCount { expected: usize },
-}
-
-impl From<SchemaError> for AnalysisError {
-    fn from(error: SchemaError) -> Self {
-        Self::new(error.to_string())
-    }
 }
 
 impl FormatError {

@@ -1,14 +1,15 @@
 //! Serialization formats for record keys and values: `debezium`, `delimited`, `json`, `kafka`, `none`,
 //! `protobuf`, and the `registered` ones.
 //!
-//! `creation` looks up formats and runs the common checks, `scalar` parses scalar values for the text
-//! formats, `connect` converts values for the binary ones, and `error` defines the errors.
+//! `info` names a format and its properties, and `creation` looks it up and runs the common checks. `scalar` parses scalar
+//! values for the text formats, `connect` converts values for the binary ones, and `error` defines the errors.
 
 mod connect;
 mod creation;
 pub(crate) mod debezium;
 mod delimited;
 mod error;
+mod info;
 mod json;
 mod kafka;
 mod none;
@@ -20,7 +21,6 @@ use std::collections::BTreeMap;
 
 use tidemill_registry_client::RegistryClient;
 
-use crate::catalog::{FormatInfo, Wrapping};
 use crate::schema::{Column, Needed, SqlType, StructField};
 use crate::value::Value;
 
@@ -28,6 +28,7 @@ use crate::value::Value;
 use creation::create;
 pub(crate) use creation::{find, rows};
 pub(crate) use error::{FormatError, SchemaError};
+pub(crate) use info::{FormatInfo, Wrapping};
 pub(crate) use protobuf::messages;
 
 /// All formats that statements can name.

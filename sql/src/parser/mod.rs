@@ -23,6 +23,6 @@ pub(crate) use error::line_and_column;
 pub(crate) use primary::interval_unit;
 pub(crate) use script::{continuous_queries, find_word, split_statements, token_texts};
 pub(crate) use sql_type::{COMPOSED_TYPES, PLAIN_TYPES};
-pub(crate) use statement::{ParsedStatement, parse, parse_expression, parse_type};
+pub(crate) use statement::{COMMANDS, ParsedStatement, parse, parse_expression, parse_type};
 pub(crate) use variables::substitute;
 pub(crate) use view::parse_duration;

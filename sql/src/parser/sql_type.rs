@@ -2,8 +2,8 @@
 
 use super::cursor::{Parsed, Parser};
 use super::lexer::TokenKind;
-use crate::ast::word_suggestion;
 use crate::schema::{SqlType, StructField};
+use crate::suggestion::word_suggestion;
 
 /// Maximum nesting depth of a type. Code that reads values recurses once per level.
 const MAX_DEPTH: u32 = 64;

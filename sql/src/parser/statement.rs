@@ -8,14 +8,15 @@ use super::error::ParseError;
 use super::lexer::TokenKind;
 use crate::ast::{
     AssertSchema, AssertTopic, Expression, ExpressionKind, Pause, PrintTopic, Shown, SourceKind, Span,
-    Statement, word_suggestion,
+    Statement,
 };
+use crate::suggestion::word_suggestion;
 
 /// Maximum input size. It bounds memory, since the syntax tree is many times larger than the text.
 pub(super) const MAX_TEXT_BYTES: usize = 1 << 20;
 
 /// The keywords that start a statement.
-const COMMANDS: [&str; 19] = [
+pub(crate) const COMMANDS: [&str; 19] = [
     "SELECT",
     "CREATE",
     "INSERT",

@@ -3,7 +3,7 @@
 use super::{Decimal, Rounding, Value};
 use crate::schema::SqlType;
 
-/// An argument or the result of a [`UserFunction`](crate::UserFunction).
+/// An argument or the result of a `UserFunction`.
 #[derive(Debug, Clone, PartialEq)]
 #[non_exhaustive]
 pub enum SqlValue {

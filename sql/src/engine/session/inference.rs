@@ -12,10 +12,9 @@ use super::subjects::{columns_of, registry_for};
 use super::{Session, SqlError};
 use crate::analyzer::declared_formats;
 use crate::ast::{ColumnConstraint, CreateSource, Expression, ExpressionKind, SourceKind, Statement};
-use crate::catalog::FormatInfo;
 use crate::expressions::AnalysisError;
-use crate::formats::debezium;
 use crate::formats::registered::{self, Inference, format_name, holds_column, infer_columns};
+use crate::formats::{FormatInfo, debezium};
 use crate::parser::ParsedStatement;
 use crate::schema::{Column, Namespace, SqlType, quoted};
 

@@ -10,12 +10,12 @@ use tidemill_registry_client::{
 use super::Session;
 use crate::analyzer::Defaults;
 use crate::ast::{CreateSource, CreateSourceAs, Statement};
-use crate::catalog::{FormatInfo, Source, WINDOW_END, WINDOW_START, Wrapping};
+use crate::catalog::Source;
 use crate::expressions::AnalysisError;
-use crate::formats::debezium;
 use crate::formats::registered::{self, Inference, holds_column, infer_columns};
+use crate::formats::{FormatInfo, Wrapping, debezium};
 use crate::parser::ParsedStatement;
-use crate::schema::{Column, Schema, SqlType};
+use crate::schema::{Column, Schema, SqlType, WINDOW_END, WINDOW_START};
 
 const PREFIX: &str = "ksql.schema.registry.";
 /// Queries share threads, so a request gives up sooner than by default. The query then retries.

@@ -13,9 +13,10 @@ use crate::catalog::Source;
 use crate::engine::LoweringError;
 use crate::engine::key::{Key, KeySerde};
 use crate::engine::problems::Problems;
-use crate::engine::row_serde::{Read, write_all};
 use crate::engine::shared_rows::SourceSerde;
+use crate::engine::value_serde::Read;
 use crate::formats::debezium::ENVELOPE;
+use crate::row_encoding::write_all;
 use crate::schema::{Column, Needed, Schema, SqlType, StructField};
 use crate::value::{Row, Value};
 

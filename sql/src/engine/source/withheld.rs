@@ -14,7 +14,7 @@ use tidemill_streams::{ProcessError, ProcessorContext, StoreBuilder, StreamsBuil
 use crate::catalog::Source;
 use crate::engine::key::Key;
 use crate::engine::problems::Problems;
-use crate::engine::row_serde::RowSerde;
+use crate::row_encoding::RowSerde;
 use crate::value::{Row, Value};
 
 /// Starts the store key of an unreadable row, and of no other entry.

@@ -7,8 +7,7 @@ use tidemill_connect_api::{
 };
 use tidemill_converters::{DECIMAL_PRECISION, is_union};
 
-use crate::catalog::is_system;
-use crate::schema::{SqlType, StructField};
+use crate::schema::{SqlType, StructField, is_system};
 
 /// The precision that Confluent's converters assume for a decimal without one.
 const DEFAULT_PRECISION: u32 = 64;

@@ -9,9 +9,8 @@ use tidemill_connect_api::{LogicalType, Schema, SchemaKind, TimeUnit};
 
 use super::read::loses_precision;
 use super::{ColumnTypes, Payload, fits, object};
-use crate::catalog::is_system;
 use crate::formats::FormatError;
-use crate::schema::{Column, SqlType, StructField};
+use crate::schema::{Column, SqlType, StructField, is_system};
 
 /// Maximum precision of a SQL decimal.
 const MAX_DIGITS: u32 = 38;

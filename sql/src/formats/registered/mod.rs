@@ -4,7 +4,6 @@
 //! therefore keeps running when the schema evolves. `reader` and `writer` convert records, and `inference` derives columns.
 //! `reader` leaves `JSON_SR` to `json_rows`, and finds renamed fields in the subject's `versions`.
 
-mod guarded;
 mod inference;
 mod json_rows;
 mod reader;
@@ -16,13 +15,12 @@ use tidemill_registry_client::{ParsedSchema, RegistryClient, SchemaDefinition, S
 use tidemill_schemas::InvalidSchema;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-pub(crate) use self::guarded::SchemaCheck;
 pub(crate) use inference::{Inference, holds_column, infer_columns};
 
 use self::reader::Reader;
 use self::writer::Writer;
 use super::{Features, Format, FormatError, FormatOptions, RowFormat, SchemaError, debezium, json, protobuf};
-use crate::catalog::{FormatInfo, Wrapping};
+use crate::formats::{FormatInfo, Wrapping};
 use crate::schema::{Column, Needed, SqlType};
 use crate::value::{Value, nulls};
 

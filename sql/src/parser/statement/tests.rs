@@ -139,13 +139,6 @@ fn other_statements_are_read() {
 }
 
 #[test]
-fn each_statement_is_in_the_reference() {
-    for command in COMMANDS {
-        assert!(!crate::reference::statement_help(command).is_empty(), "{command}");
-    }
-}
-
-#[test]
 fn errors_show_the_position() {
     assert_eq!(
         error("SHOW TABLES;\nSELECT a FROM s ORDER BY a;"),

@@ -15,7 +15,8 @@ use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::engine::{AnswerRow, Tally, TallySummary, decode_row, encode_row};
+use crate::engine::{AnswerRow, Tally, TallySummary};
+use crate::row_encoding::{decode_row, encode_row};
 use crate::server::request::Request;
 
 /// The media type of the format.

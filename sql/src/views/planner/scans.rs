@@ -10,8 +10,8 @@ use super::ViewOptions;
 use super::graph::Graph;
 use super::properties::{Distribution, Properties};
 use crate::ast::SourceKind;
-use crate::catalog::{Catalog, ROWTIME, Source, WINDOW_END, WINDOW_START, extended};
-use crate::schema::SqlType;
+use crate::catalog::{Catalog, Source};
+use crate::schema::{ROWTIME, SqlType, WINDOW_END, WINDOW_START, extended};
 use crate::views::plan::{Field, NodeId, Operator, Scan, UPSERT_COLUMNS};
 use crate::views::scalar::Scalar;
 

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use tidemill_registry_client::{RegistryClient, SchemaGuard, Side};
 
-use super::with_registry;
 use crate::catalog::Topic;
 use crate::formats::FormatError;
+use crate::formats::registered::with_registry;
 
 /// Checks the schemas of a source's keys or values before they are decoded.
-pub(crate) struct SchemaCheck {
+pub(super) struct SchemaCheck {
     guard: Arc<SchemaGuard>,
     registry: RegistryClient,
     topic: Arc<str>,
@@ -18,7 +18,7 @@ pub(crate) struct SchemaCheck {
 
 impl SchemaCheck {
     /// Returns `None` if the query has no guard, or the format has no registered schemas.
-    pub(crate) fn of(guard: Option<&Arc<SchemaGuard>>, topic: &Topic, side: Side) -> Option<Self> {
+    pub(super) fn of(guard: Option<&Arc<SchemaGuard>>, topic: &Topic, side: Side) -> Option<Self> {
         let format = if side == Side::Key { &topic.key.info } else { &topic.value.info };
         Some(Self {
             guard: Arc::clone(guard?),
@@ -32,7 +32,7 @@ impl SchemaCheck {
     ///
     /// # Errors
     /// [`FormatError::ForbiddenSchema`], or the reason why the schema cannot be fetched.
-    pub(crate) fn check(&self, bytes: Option<&[u8]>) -> Result<(), FormatError> {
+    pub(super) fn check(&self, bytes: Option<&[u8]>) -> Result<(), FormatError> {
         let Some(bytes) = bytes.filter(|bytes| !self.guard.has_permitted(&self.topic, self.side, bytes))
         else {
             return Ok(());
