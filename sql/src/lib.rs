@@ -24,7 +24,6 @@ mod batch;
 mod catalog;
 mod engine;
 mod expressions;
-mod formats;
 mod functions;
 #[doc(hidden)]
 pub mod fuzzing;
@@ -33,12 +32,10 @@ mod plan;
 mod postgres;
 mod reference;
 mod rest;
-mod row_encoding;
-mod schema;
 mod server;
-mod suggestion;
-mod value;
 mod views;
+
+use tidemill_sql_core::{formats, row_encoding, schema, suggestion, value};
 
 pub use batch::UserFunction;
 pub use engine::{
