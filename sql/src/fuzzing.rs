@@ -17,10 +17,10 @@ use crate::batch::{
     source_schema,
 };
 use crate::catalog::Catalog;
-use crate::engine::Session;
 use crate::formats::{self, FormatOptions, RowFormat};
 use crate::parser::{parse, substitute};
 use crate::schema::{Column, Needed, SqlType};
+use crate::session::Session;
 use crate::value::Value;
 
 /// Has a column of every type. The JSON name `s` matches two of them.

@@ -33,16 +33,15 @@ mod postgres;
 mod reference;
 mod rest;
 mod server;
+mod session;
 mod views;
 
 use tidemill_sql_core::{formats, row_encoding, schema, suggestion, value};
 
 pub use batch::UserFunction;
-pub use engine::{
-    ColumnDescription, ExecutedStatement, InsertedRecord, Query, Session, SourceDescription, SqlError,
-    ValueCodec,
-};
+pub use engine::{InsertedRecord, SqlError, ValueCodec};
 pub use reference::{function_reference, sql_reference, statement_help};
 pub use server::{CONFIG_KEYS, SqlServer, SqlServerBuilder, SqlServerConfig, StartError};
+pub use session::{ColumnDescription, ExecutedStatement, Query, Session, SourceDescription};
 pub use tidemill_access::{Access, Operation, Resource};
 pub use value::SqlValue;

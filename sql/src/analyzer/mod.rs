@@ -29,14 +29,12 @@ mod sink;
 mod sources;
 mod transient;
 mod upgrade;
-mod view;
 
 pub(crate) use admission::{admit_expression, admit_query, admit_statement, windows_per_record};
 pub(crate) use aggregation::has_aggregate;
 pub(crate) use clauses::has_table_function;
 pub(crate) use definition::{declared_formats, define};
-pub(crate) use properties::{PROPERTIES, PROPERTIES_OF_DEFINITIONS};
+pub(crate) use properties::{PROPERTIES, PROPERTIES_OF_DEFINITIONS, With, check_formats};
 pub(crate) use query::{Defaults, PersistentQuery, REBUILD, Target, persistent_query};
 pub(crate) use transient::{KeyPart, SelectedColumn, TransientQuery, materialized_source, transient_query};
 pub(crate) use upgrade::{altered, check_query_upgrade, check_source_upgrade};
-pub(crate) use view::{PROPERTIES_OF_VIEWS, view_plan, view_query};

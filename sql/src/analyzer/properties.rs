@@ -74,11 +74,11 @@ pub(crate) const PROPERTIES_OF_DEFINITIONS: &[(&str, &str)] = &[
 
 /// The properties of a statement as strings, with their spans.
 #[derive(Debug, Default)]
-pub(super) struct With(BTreeMap<String, (String, Span)>);
+pub(crate) struct With(BTreeMap<String, (String, Span)>);
 
 impl With {
     /// Parses the properties of a statement. `is_definition` also allows `PROPERTIES_OF_DEFINITIONS`.
-    pub(super) fn new(properties: &Properties, is_definition: bool) -> Result<Self, AnalysisError> {
+    pub(crate) fn new(properties: &Properties, is_definition: bool) -> Result<Self, AnalysisError> {
         let of_definitions = PROPERTIES_OF_DEFINITIONS.iter().filter(|_| is_definition);
         let known: Vec<&str> = PROPERTIES.iter().chain(of_definitions).map(|(name, _)| *name).collect();
         let mut texts = BTreeMap::new();
@@ -128,7 +128,7 @@ impl With {
         ))
     }
 
-    pub(super) fn get(&self, key: &str) -> Option<&str> {
+    pub(crate) fn get(&self, key: &str) -> Option<&str> {
         self.0.get(key).map(|(text, _)| text.as_str())
     }
 
@@ -143,12 +143,12 @@ impl With {
     }
 
     /// Returns an error that points at the key or value format property.
-    pub(super) fn wrong_format(&self, side: &str, message: impl Into<String>) -> AnalysisError {
+    pub(crate) fn wrong_format(&self, side: &str, message: impl Into<String>) -> AnalysisError {
         AnalysisError::at(self.span(&self.format_key(side)), message)
     }
 
     /// Returns the key or value format (`side` is `KEY` or `VALUE`), falling back to `inherited`.
-    pub(super) fn format(
+    pub(crate) fn format(
         &self,
         side: &str,
         inherited: Option<&FormatInfo>,
@@ -233,7 +233,7 @@ impl With {
     }
 
     /// Returns the value format, including whether a single column is wrapped.
-    pub(super) fn value_format(
+    pub(crate) fn value_format(
         &self,
         info: FormatInfo,
         schema: &Schema,
@@ -281,7 +281,7 @@ impl With {
     }
 
     /// Returns the logical types that the statement gives to columns.
-    pub(super) fn column_types(
+    pub(crate) fn column_types(
         &self,
         schema: &Schema,
         value: &ValueFormat,
@@ -389,7 +389,7 @@ pub(super) fn key_format(info: FormatInfo, schema: &Schema, window: Option<Windo
 }
 
 /// Checks that the key and value formats support the columns. `with` provides the spans for errors.
-pub(super) fn check_formats(
+pub(crate) fn check_formats(
     schema: &Schema,
     key: &KeyFormat,
     value: &ValueFormat,

@@ -1,7 +1,6 @@
 //! Converts record values between JSON and the value format of a topic, for tools and tests.
 
-use super::LoweringError;
-use super::session::SqlError;
+use super::{LoweringError, SqlError};
 use crate::catalog::Source;
 use crate::formats::{self, FormatInfo, RowFormat};
 
@@ -13,7 +12,7 @@ pub struct ValueCodec {
 }
 
 impl ValueCodec {
-    pub(super) fn new(source: &Source) -> Result<Self, LoweringError> {
+    pub(crate) fn new(source: &Source) -> Result<Self, LoweringError> {
         let columns = super::source::columns(source);
         let format = &source.topic_with_subjects().value;
         Ok(Self {
@@ -44,23 +43,4 @@ fn translated(bytes: &[u8], from: &dyn RowFormat, to: &dyn RowFormat) -> Result<
     let Some(values) = from.read(Some(bytes)).map_err(failed)? else { return Ok(None) };
     let mut output = Vec::new();
     Ok(to.write(&values, &mut output).map_err(failed)?.then_some(output))
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeMap;
-
-    use super::super::session::Session;
-
-    #[test]
-    fn json_becomes_the_bytes_of_the_topic_and_comes_back() {
-        let mut session = Session::new(&BTreeMap::new());
-        let statement = "CREATE STREAM s (k STRING KEY, a INTEGER, b STRING) WITH (kafka_topic='t', value_format='DELIMITED');";
-        session.execute(statement).unwrap();
-        let codec = session.value_codec("S").unwrap();
-        assert_eq!(codec.encode(br#"{"b": "x", "a": 1}"#).unwrap().unwrap(), b"1,x");
-        assert_eq!(codec.decode(b"1,x").unwrap().unwrap(), br#"{"A":1,"B":"x"}"#);
-        assert!(codec.encode(b"1").is_err() && codec.decode(b"x").is_err());
-        assert!(session.value_codec("T").is_err());
-    }
 }

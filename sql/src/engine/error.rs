@@ -5,9 +5,29 @@ use tidemill_date_format::PatternError;
 use tidemill_streams::serde::SerdeError;
 use tidemill_streams::{StartError, StateError, ThreadError, TopologyError};
 
-use super::SqlError;
+use crate::ast::Span;
 use crate::expressions::AnalysisError;
 use crate::formats::{FormatError, SchemaError};
+use crate::parser::line_and_column;
+
+/// The error of a failed statement. The message follows ksqlDB's, and starts with the line and column if they
+/// are known.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct SqlError(pub(crate) String);
+
+impl SqlError {
+    /// Formats an analysis error with its position in `text` and the failing statement.
+    pub(crate) fn in_text(error: &AnalysisError, text: &str, statement: &str) -> Self {
+        match error.span {
+            Some(Span { start, .. }) => {
+                let (line, column) = line_and_column(text, start);
+                Self(format!("Line: {line}, Col: {column}: {}\nStatement: {statement}", error.message))
+            }
+            None => Self(format!("{}\nStatement: {statement}", error.message)),
+        }
+    }
+}
 
 /// Why a plan cannot be turned into a topology or row operators.
 #[derive(Debug, thiserror::Error)]

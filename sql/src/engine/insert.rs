@@ -32,7 +32,7 @@ pub struct InsertedRecord {
 }
 
 /// Builds the record of an `INSERT INTO .. VALUES` statement.
-pub(super) fn insert(catalog: &Catalog, insert: &InsertValues) -> Result<InsertedRecord, AnalysisError> {
+pub(crate) fn insert(catalog: &Catalog, insert: &InsertValues) -> Result<InsertedRecord, AnalysisError> {
     let source = writable(catalog, &insert.target)?;
     record(source, &values_of(source, insert)?)
 }
@@ -133,7 +133,7 @@ fn values_of(source: &Source, insert: &InsertValues) -> Result<Values, AnalysisE
     Ok(values)
 }
 
-pub(super) fn is_key(column: &Column) -> bool {
+pub(crate) fn is_key(column: &Column) -> bool {
     column.namespace == Namespace::Key
 }
 

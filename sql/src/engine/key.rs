@@ -13,7 +13,7 @@ use crate::value::{Row, Value};
 
 /// A record key. It is null if `columns` is `None`.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Key {
+pub(crate) struct Key {
     pub(super) columns: Option<Row>,
     pub(super) window: Option<Window>,
     /// The deserialization error of an unreadable key, whose only column is then its bytes. Only the steps of a source
@@ -24,7 +24,7 @@ pub(super) struct Key {
 }
 
 impl Key {
-    pub(super) fn new(columns: impl Into<Row>) -> Self {
+    pub(crate) fn new(columns: impl Into<Row>) -> Self {
         Self { columns: Some(columns.into()), ..Self::NULL }
     }
 
@@ -50,7 +50,7 @@ impl Key {
 ///
 /// A key with a schema has the bounds as fields instead, so that a sink connector can read it.
 #[derive(Clone)]
-pub(super) struct KeySerde {
+pub(crate) struct KeySerde {
     format: Arc<dyn RowFormat>,
     window: Option<(WindowType, i64)>,
     has_bound_fields: bool,
@@ -62,7 +62,7 @@ const BOUND_BYTES: usize = size_of::<i64>();
 
 impl KeySerde {
     /// Creates the serde for the key columns of a schema.
-    pub(super) fn new(schema: &Schema, format: &KeyFormat) -> Result<Self, LoweringError> {
+    pub(crate) fn new(schema: &Schema, format: &KeyFormat) -> Result<Self, LoweringError> {
         let (mut columns, is_of_view) = (schema.record_key(), schema.view_key().is_some());
         // An unwrapped null would be no key.
         let wrapping =

@@ -31,7 +31,7 @@ use crate::value::{Row, Value};
 pub(super) type Table = KTable<Key, Row>;
 
 /// The output of a plan step.
-pub(super) enum Flow {
+pub(crate) enum Flow {
     Stream(Stream),
     Table(Table),
     Windowed(KTable<Windowed<Key>, Row>),
@@ -49,9 +49,9 @@ impl Flow {
 }
 
 /// The state of lowering one plan.
-pub(super) struct Lowering {
-    pub(super) builder: StreamsBuilder,
-    pub(super) problems: Problems,
+pub(crate) struct Lowering {
+    pub(crate) builder: StreamsBuilder,
+    pub(crate) problems: Problems,
     /// The properties that configure functions and sources.
     pub(super) properties: BTreeMap<String, String>,
     /// The source columns that the plan reads.
@@ -68,7 +68,7 @@ pub(super) struct Lowering {
 ///
 /// # Errors
 /// [`LoweringError`] if the plan is invalid; the analyzer should have rejected it.
-pub(super) fn topology(id: &str, query: &PersistentQuery) -> Result<Topology, LoweringError> {
+pub(crate) fn topology(id: &str, query: &PersistentQuery) -> Result<Topology, LoweringError> {
     let lowering = Lowering::new(Problems::of(id), &query.plan, &query.properties);
     let flow = lowering.lower(&query.plan)?;
     lowering.write(flow, &query.sink)?;
@@ -143,7 +143,7 @@ impl Lowering {
     }
 
     /// Records how pull queries read the table.
-    pub(super) fn keep(&self, table: MaterializedTable) {
+    pub(crate) fn keep(&self, table: MaterializedTable) {
         self.kept.replace(Some(table));
     }
 
@@ -177,7 +177,7 @@ impl Lowering {
             Step::FlatMap { input, functions } => self.flat_map(node, input, functions),
             Step::Aggregate(step) => aggregate::aggregate(self, node, step),
             Step::Join(step) => join::join(self, node, step),
-            Step::View(view) => super::view::lower(self, node, view),
+            Step::View(view) => crate::views::lower(self, node, view),
         }
     }
 

@@ -140,7 +140,7 @@ impl Iterator for MaterializedRows {
 
 impl MaterializedTable {
     /// Creates a table whose store holds rows.
-    pub(super) fn of_rows(keys: KeySerde) -> Self {
+    pub(crate) fn of_rows(keys: KeySerde) -> Self {
         Self { keys, stored: Stored::Rows, is_placed_by_key: false, steps: Vec::new() }
     }
 

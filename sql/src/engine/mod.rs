@@ -6,11 +6,10 @@
 //!
 //! * Topologies: `lowering` walks the plan and delegates to `source`, `selection`, `aggregate` and `join`.
 //!   `partial_aggregator` pre-aggregates rows before the repartition topic, and `unchanged_columns` restores
-//!   TOASTed values in change events. `view` builds the topology of a materialized view.
+//!   TOASTed values in change events.
 //! * Serialization: `key` and `value_serde` encode rows for topics, and `schema_check` authorizes their schemas.
 //!   `shared_rows` caches decoded values across queries, and `codec` converts values to and from JSON.
-//! * Statements: `session` executes them against a catalog, and `insert` builds the records of `INSERT INTO
-//!   .. VALUES`.
+//! * Statements: `insert` builds the records of `INSERT INTO .. VALUES`.
 //! * Results (`answer`): `pull` reads a `materialized_table` by key (`lookup`) or by key range (`ranges`),
 //!   and `scan` reads a topic. Both evaluate the plan without a topology (`row_steps`). A stateful push query
 //!   runs a temporary topology.
@@ -39,30 +38,27 @@ mod row_steps;
 mod scan;
 mod schema_check;
 mod selection;
-mod session;
 mod shared_rows;
 mod source;
 mod tally;
 mod unchanged_columns;
 mod value_serde;
-mod view;
 
 pub(crate) use aggregate::closes_at_ms;
 pub(crate) use answer::{AnswerRow, Pages, push_topology};
 pub use codec::ValueCodec;
+pub use error::SqlError;
 pub(crate) use error::{LoweringError, QueryError};
 pub use insert::InsertedRecord;
-pub(crate) use insert::insert_object;
+pub(crate) use insert::{insert, insert_object, is_key};
+pub(crate) use key::{Key, KeySerde};
 pub(crate) use key_partitions::KeyPartitions;
 pub(crate) use key_schemas::is_compared_key;
-pub(crate) use lowering::queryable_topology;
+pub(crate) use lowering::{Flow, Lowering, queryable_topology, topology};
 pub(crate) use materialized_table::{MaterializedTable, STORE};
 pub(crate) use problems::{PartitionedTopic, PartitionedTopics, Problem, ProblemKind, Problems, QueryLog};
 pub(crate) use pull::{PullRules, check_pull, pull};
 pub(crate) use scan::{ScanCounts, TopicScan};
-pub use session::{ColumnDescription, ExecutedStatement, Query, Session, SourceDescription, SqlError};
-pub(crate) use session::{CommandDetails, PartitionCounts, Replacement, Stage, Transition, application_id};
-pub(crate) use session::{INSERT_ID_PREFIX, LOST_RECORDS_ACTION, QueryOrigin, StartedQuery, describe};
-pub(crate) use session::{Registration, declaration, property, property_text, registry_of};
 pub(crate) use shared_rows::SharedRows;
+pub(crate) use source::{RecordTime, columns as stored_columns, put_behind_value, read as read_source};
 pub(crate) use tally::{Kind as TallyKind, Tally, TallySummary};

@@ -178,7 +178,8 @@ mod tests {
     use tidemill_streams::{RunSize, TestDriverOptions, TopologyTestDriver};
 
     use super::*;
-    use crate::engine::{Problems, Session, queryable_topology};
+    use crate::engine::{Problems, queryable_topology};
+    use crate::session::Session;
 
     const SOURCE: &str =
         "CREATE STREAM s (b STRING, a BIGINT, d DOUBLE) WITH (kafka_topic='s', value_format='JSON');";

@@ -230,12 +230,12 @@ impl Problems {
         &self.tally
     }
 
-    pub(super) fn shared_tally(&self) -> Arc<Tally> {
+    pub(crate) fn shared_tally(&self) -> Arc<Tally> {
         Arc::clone(&self.tally)
     }
 
     /// Counts and logs a record that a watermark or a TTL removes.
-    pub(super) fn add_dropped(&self, kind: Kind, reason: &str) {
+    pub(crate) fn add_dropped(&self, kind: Kind, reason: &str) {
         self.tally.add(kind, || reason.to_owned());
         self.log(ProblemKind::Notice, None, format!("a record was dropped: {reason}"));
     }
@@ -291,7 +291,7 @@ impl Problems {
 
     /// Reports an error in a record. The wording of `what` decides whether it is tallied as a failed
     /// expression or a skipped record.
-    pub(super) fn add_at(&self, what: &str, place: Option<RecordPlace>, reason: &dyn Display) {
+    pub(crate) fn add_at(&self, what: &str, place: Option<RecordPlace>, reason: &dyn Display) {
         let message = format!("{what}: {reason}");
         let is_null = what.ends_with("null") || what.starts_with("a function");
         self.tally
@@ -337,7 +337,7 @@ impl Problems {
 
     /// Evaluates a projection. Fails the query if the computed columns together exceed the memory limit of a
     /// row.
-    pub(super) fn columns(
+    pub(crate) fn columns(
         &self,
         (row, known): (&[Value], &[OnceCell<Value>]),
         expressions: &[Compiled],

@@ -202,7 +202,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::engine::Session;
+    use crate::session::Session;
     use crate::value::Value;
 
     const STATEMENTS: &str = "CREATE STREAM s (a INT, b STRING) WITH (kafka_topic='s', value_format='JSON'); \

@@ -48,7 +48,7 @@ const NO_TIME: i64 = 0;
 
 /// The timestamp that the records of a source with a `TIMESTAMP` column get. `ROWTIME` is the event time in both cases.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum RecordTime {
+pub(crate) enum RecordTime {
     /// The event time. A tombstone has none, and gets the partition time, so that it does not delay the records behind it.
     Event,
     /// The Kafka timestamp, by which a view merges the records of a key that is in several partitions.
@@ -57,7 +57,7 @@ pub(super) enum RecordTime {
 
 /// Adds a source to the topology. Only the `needed` columns are decoded. `spread_warning` is given if a key that is in
 /// several partitions of a table would make the result wrong. Only then are the schemas of its keys compared.
-pub(super) fn read(
+pub(crate) fn read(
     lowering: &Lowering,
     source: &Source,
     needed: &Needed,
@@ -169,7 +169,7 @@ impl Serde<Key> for SourceKeySerde {
 }
 
 /// Returns the columns that are stored in the record value.
-pub(super) fn columns(source: &Source) -> Vec<Column> {
+pub(crate) fn columns(source: &Source) -> Vec<Column> {
     source.schema.value().filter(|column| is_in_value(column)).cloned().collect()
 }
 
@@ -434,7 +434,7 @@ pub(super) fn places(source: &Source) -> usize {
 
 /// Passes to `put` the values that follow the value and header columns: the pseudo columns, the key and the
 /// window bounds.
-pub(super) fn put_behind_value(source: &Source, key: &Key, place: [Value; 3], mut put: impl FnMut(Value)) {
+pub(crate) fn put_behind_value(source: &Source, key: &Key, place: [Value; 3], mut put: impl FnMut(Value)) {
     place.into_iter().for_each(&mut put);
     match &key.columns {
         Some(columns) => columns.iter().cloned().for_each(&mut put),

@@ -56,7 +56,7 @@ impl ValueSerde {
     }
 
     /// Deserializes a record value.
-    pub(super) fn read(&self, bytes: Option<&[u8]>) -> Read {
+    pub(crate) fn read(&self, bytes: Option<&[u8]>) -> Read {
         let mut row: Row = nulls(self.places);
         // The row is not shared yet, so `make_mut` does not copy it.
         let read = self.format.read_into(bytes, Arc::make_mut(&mut row));

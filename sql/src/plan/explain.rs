@@ -56,7 +56,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::engine::Session;
+    use crate::session::Session;
 
     #[test]
     fn explain_lists_steps_from_the_sink_with_logger_names() {

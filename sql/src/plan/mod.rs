@@ -151,6 +151,3 @@ pub(crate) enum JoinMethod {
     /// A table-table join in which this expression over the left row is a key of the right table.
     ForeignKey(Expression),
 }
-
-#[cfg(test)]
-mod tests;

@@ -91,7 +91,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::engine::Session;
+    use crate::session::Session;
 
     const SOURCE: &str = "CREATE STREAM s (a STRUCT<x INT, y STRING, z STRUCT<w INT, v INT>>, b STRING, c INT) \
          WITH (kafka_topic='s', value_format='JSON');";

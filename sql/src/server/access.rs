@@ -25,7 +25,7 @@ use tidemill_http_server::ServerConfig;
 
 use super::request::RequestError;
 use crate::ast::Query;
-use crate::engine::Session;
+use crate::session::Session;
 
 /// The sender of a request.
 #[derive(Clone, Default)]

@@ -107,7 +107,7 @@ impl SqlServerConfig {
         let http = ServerConfig::read(settings.values(), kafka, listener.is_https)?;
         warnings.extend_from_slice(http.warnings());
         // These keys were once ignored, so an invalid one must not keep a server from starting.
-        let registry = crate::engine::registry_of(settings.values()).unwrap_or_else(|error| {
+        let registry = crate::session::registry_of(settings.values()).unwrap_or_else(|error| {
             warnings.push(Warning::no_effect("ksql.schema.registry.url", &error.to_string()));
             None
         });
@@ -159,11 +159,11 @@ impl SqlServerConfig {
     }
 
     /// Returns a session without statements.
-    pub(crate) fn session(&self) -> crate::engine::Session {
-        let session = crate::engine::Session::new(&self.shared())
+    pub(crate) fn session(&self) -> crate::session::Session {
+        let session = crate::session::Session::new(&self.shared())
             .with_registry(self.registry.clone())
             .with_service(&self.service_id);
-        self.functions.iter().cloned().fold(session, crate::engine::Session::with_function)
+        self.functions.iter().cloned().fold(session, crate::session::Session::with_function)
     }
 
     /// Returns the effective value of every key that is set or has a default.

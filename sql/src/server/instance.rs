@@ -32,7 +32,7 @@ use super::transient::executor::QueryExecutor;
 use super::transient::open_queries::OpenQueries;
 use super::transient::push::PushQueries;
 use crate::batch::BatchEngine;
-use crate::engine::Session;
+use crate::session::Session;
 
 /// The components of a server that the REST API and the background threads call.
 pub(crate) struct Instance {

@@ -18,8 +18,9 @@ use tidemill_environment::{Clock, SystemClock};
 
 use super::config::SqlServerConfig;
 use super::statements::topics;
-use crate::engine::{Problem, ProblemKind, Problems, QueryLog, StartedQuery};
+use crate::engine::{Problem, ProblemKind, Problems, QueryLog};
 use crate::plan::{Node, logger};
+use crate::session::StartedQuery;
 
 /// The capacity of the queue to the writer thread. Failures that do not fit are only counted.
 const QUEUE: usize = 10_000;
@@ -157,7 +158,7 @@ mod tests {
     use tidemill_streams::RecordMetadata;
 
     use super::*;
-    use crate::engine::Session;
+    use crate::session::Session;
 
     #[test]
     fn direct_and_indirect_readers_of_the_log_are_detected() {

@@ -11,11 +11,11 @@ use tidemill_registry_client::{RegistryClient, SchemaGuard, Side, wire};
 
 use super::range_reader::{Outcome, RangeReader};
 use crate::ast::{ColumnConstraint, ColumnDefinition, CreateSource, Expression, ExpressionKind, Span};
-use crate::engine::property;
 use crate::formats::FormatError;
 use crate::formats::debezium::{self, RecordShape};
 use crate::formats::registered::with_registry;
 use crate::schema::{Column, Namespace, SqlType};
+use crate::session::property;
 
 /// The numbers of offsets before the end of a partition that are searched for a row, in turn.
 const WINDOWS: [i64; 3] = [4, 200, 5_000];

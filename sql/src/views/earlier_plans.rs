@@ -252,7 +252,7 @@ mod tests {
         for (column, version, warns) in
             [("v", LAST_VERSION, true), ("k", LAST_VERSION, false), ("v", LAST_VERSION + 1, false)]
         {
-            let mut session = crate::engine::Session::new(&std::collections::BTreeMap::new());
+            let mut session = crate::session::Session::new(&std::collections::BTreeMap::new());
             let table = format!(
                 "CREATE TABLE t (k BIGINT PRIMARY KEY, v BIGINT) WITH (KAFKA_TOPIC='t', FORMAT='JSON', TIMESTAMP='{column}');"
             );

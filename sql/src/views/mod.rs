@@ -1,16 +1,17 @@
 //! Materialized views: standard SQL, maintained incrementally.
 //!
 //! ```text
-//! SELECT -> DataFusion's logical plan -> planner -> plan (stored with the command) -> operators -> engine::view
+//! SELECT -> DataFusion's logical plan -> planner -> plan (stored with the command) -> operators -> topology
 //! ```
 //!
 //! A relation is a stream of changes. Each is a row with a weight: 1 inserts the row and -1 retracts it. An operator retracts
 //! only rows that the same task has emitted, so no count becomes negative, however the partitions interleave.
 //!
-//! Reading order: `plan` and `scalar` are the stored forms, which the `planner` builds and `explain` prints. `lineage` traces
+//! Reading order: `definition` analyzes the statement. `plan` and `scalar` are the stored forms, which the `planner` builds and `explain` prints. `lineage` traces
 //! columns, `functions` resolves the calls, and `earlier_plans` keeps their results after an upgrade. `operators` execute the
 //! plan, and `encoding` is the format of their keys and rows.
 
+mod definition;
 mod earlier_plans;
 pub(crate) mod encoding;
 mod explain;
@@ -21,12 +22,15 @@ pub(crate) mod plan;
 mod planner;
 mod scalar;
 mod source_partitions;
+mod topology;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+pub(crate) use definition::{PROPERTIES_OF_VIEWS, view_plan, view_query};
 pub(crate) use functions::Functions;
 pub(crate) use planner::{ViewOptions, plan_view};
+pub(crate) use topology::lower;
 
 use crate::batch::UserFunctions;
 use crate::catalog::Source;

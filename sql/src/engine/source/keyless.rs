@@ -22,7 +22,7 @@ use crate::value::{Row, Value};
 
 const DIGEST_BYTES: usize = 16;
 
-pub(super) fn read(
+pub(crate) fn read(
     builder: &StreamsBuilder,
     source: &Source,
     problems: &Problems,

@@ -25,7 +25,7 @@ enum Event {
 }
 
 /// Adds the two steps that turn records into rows. `keys` is the serde of the store.
-pub(super) fn read(
+pub(crate) fn read(
     builder: &StreamsBuilder,
     records: &KStream<Key, Read>,
     extension: Extension,

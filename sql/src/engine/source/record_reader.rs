@@ -60,7 +60,7 @@ impl RecordReader {
     ///
     /// # Errors
     /// [`SerdeError`] only if the Schema Registry is unavailable.
-    pub(in crate::engine) fn read(
+    pub(crate) fn read(
         &self,
         partition: i32,
         read: RecordRef<'_>,

@@ -24,8 +24,8 @@ use tidemill_client::{
 };
 use tidemill_environment::{Clock, SystemClock};
 
-use crate::engine::{CommandDetails, Transition};
 use crate::server::config::SqlServerConfig;
+use crate::session::{CommandDetails, Transition};
 use crate::views::plan::ViewPlan;
 
 /// The planner version. Since version 2, `CREATE OR REPLACE` may rebuild. Versions 3 to 6 have the plans of materialized

@@ -3,15 +3,14 @@
 use super::log::{Command, CommandLogError, CommandReader, CommandWriter, LoggedCommand};
 use super::status::CommandStatus;
 use crate::catalog::Source;
-use crate::engine::CommandDetails;
-use crate::engine::QueryOrigin;
-use crate::engine::{Session, SqlError};
+use crate::engine::SqlError;
 use crate::server::cluster::membership::{TERMINATE, TERMINATED};
 use crate::server::context::ServerContext;
 use crate::server::keys::full_name;
 use crate::server::persistent::rebuilds::CUTOVER_COMMAND;
 use crate::server::processing_log;
 use crate::server::request::{Request, RequestError};
+use crate::session::{CommandDetails, QueryOrigin, Session};
 use parking_lot::{Condvar, Mutex};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;

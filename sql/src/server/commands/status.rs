@@ -5,7 +5,8 @@ use std::sync::Arc;
 use serde_json::{Value as Json, json};
 
 use crate::ast::{SourceKind, Statement};
-use crate::engine::{Session, SqlError, StartedQuery};
+use crate::engine::SqlError;
+use crate::session::{Session, StartedQuery};
 
 /// The outcome of one command.
 pub(crate) struct CommandStatus {

@@ -12,7 +12,7 @@ use super::listings::Listings;
 use super::queries::QueryDescriber;
 use super::sources::SourceDescriber;
 use crate::ast::Statement;
-use crate::engine::{LoweringError, Session, SqlError, Stage, StartedQuery};
+use crate::engine::{LoweringError, SqlError};
 use crate::expressions::{AnalysisError, unknown_function};
 use crate::parser::ParsedStatement;
 use crate::schema::{Column, Namespace, SqlType};
@@ -22,6 +22,7 @@ use crate::server::persistent::rebuilds::Rebuilds;
 use crate::server::request::RequestError;
 use crate::server::statements::assertions::Assertions;
 use crate::server::statements::connectors::ConnectorStatements;
+use crate::session::{Session, Stage, StartedQuery};
 
 /// Returns a type in ksqlDB's JSON schema format.
 pub(crate) fn kind_json(kind: &SqlType) -> Json {

@@ -14,7 +14,7 @@ use tidemill_streams::Application;
 
 use crate::analyzer::TransientQuery;
 use crate::ast::JoinKind;
-use crate::engine::{Problems, ScanCounts, StartedQuery, closes_at_ms};
+use crate::engine::{Problems, ScanCounts, closes_at_ms};
 use crate::plan::{Node, Step};
 use crate::server::context::ServerContext;
 use crate::server::persistent::query_config::{application_id, skipped_topics};
@@ -22,6 +22,7 @@ use crate::server::persistent::registry::PersistentQueries;
 use crate::server::persistent::topic_offsets::ends;
 use crate::server::request::RequestError;
 use crate::server::transient::open_queries::OpenQuery;
+use crate::session::StartedQuery;
 use crate::value::{Value, time_text};
 
 const EARLIEST_HINT: &str =
@@ -231,7 +232,7 @@ mod tests {
     use super::*;
     use crate::analyzer::transient_query;
     use crate::ast::Statement;
-    use crate::engine::Session;
+    use crate::session::Session;
 
     fn diagnosis(query: &str, at_end: bool, counts: &Counts) -> String {
         let mut session = Session::new(&BTreeMap::new());

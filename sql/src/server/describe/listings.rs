@@ -12,7 +12,6 @@ use super::sources::SourceDescriber;
 use super::{functions, offsets};
 use crate::ast::{Shown, SourceKind, Statement};
 use crate::catalog::Source;
-use crate::engine::{Session, describe};
 use crate::parser::ParsedStatement;
 use crate::server::Caller;
 use crate::server::context::ServerContext;
@@ -21,6 +20,7 @@ use crate::server::persistent::rebuilds::Rebuilds;
 use crate::server::request::RequestError;
 use crate::server::statements::connectors::ConnectorStatements;
 use crate::server::statements::topics::replicas;
+use crate::session::{Session, describe};
 
 /// Connect's internal topics. Like names that start with an underscore, only `SHOW ALL TOPICS` lists them.
 const HIDDEN: [&str; 4] = ["connect-configs", "connect-offsets", "connect-status", "connect-statuses"];

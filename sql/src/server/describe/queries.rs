@@ -9,9 +9,7 @@ use super::describer::{entity, field, kind_json, warnings};
 use super::diagnostics::Diagnostics;
 use crate::analyzer::{TransientQuery, transient_query};
 use crate::ast::{Query, Statement};
-use crate::engine::{
-    LoweringError, Problems, Session, StartedQuery, describe, push_topology, queryable_topology,
-};
+use crate::engine::{LoweringError, Problems, push_topology, queryable_topology};
 use crate::expressions::AnalysisError;
 use crate::parser::ParsedStatement;
 use crate::plan::explain;
@@ -23,6 +21,7 @@ use crate::server::persistent::registry::PersistentQueries;
 use crate::server::persistent::running_query::RunningQuery;
 use crate::server::request::RequestError;
 use crate::server::transient::open_queries::OpenQueries;
+use crate::session::{Session, StartedQuery, describe};
 
 /// Describes persistent and push queries.
 pub(crate) struct QueryDescriber {

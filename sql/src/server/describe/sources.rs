@@ -5,12 +5,12 @@ use super::offsets;
 use super::queries::QueryDescriber;
 use crate::ast::SourceKind;
 use crate::catalog::Source;
-use crate::engine::{Session, StartedQuery, describe};
 use crate::server::context::ServerContext;
 use crate::server::persistent::query_config::application_id;
 use crate::server::persistent::registry::PersistentQueries;
 use crate::server::request::RequestError;
 use crate::server::statements::topics::{self, partitions, replicas};
+use crate::session::{Session, StartedQuery, describe};
 use serde_json::{Value as Json, json};
 use std::sync::Arc;
 

@@ -6,8 +6,6 @@ use serde_json::{Value as Json, json};
 use tidemill_client::OffsetSpec;
 
 use super::describer::{entity, warnings};
-use crate::engine::Session;
-use crate::engine::{Replacement, Stage};
 use crate::server::Caller;
 use crate::server::context::ServerContext;
 use crate::server::disclosure::Disclosure;
@@ -15,6 +13,7 @@ use crate::server::persistent::query_config::application_id;
 use crate::server::persistent::registry::PersistentQueries;
 use crate::server::persistent::topic_offsets::{ends, internal_topics};
 use crate::server::request::RequestError;
+use crate::session::{Replacement, Session, Stage};
 
 use crate::server::persistent::unread::{Ranges, retain_unread};
 

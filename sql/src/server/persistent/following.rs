@@ -25,7 +25,6 @@ use super::query_advice::QueryAdvice;
 use super::registry::PersistentQueries;
 use crate::ast::{ColumnDefinition, CreateSource, SourceKind, TableOrigin};
 use crate::catalog::Source;
-use crate::engine::{CommandDetails, Session, Stage, StartedQuery, property};
 use crate::formats::debezium::{self, RecordShape};
 use crate::schema::{Namespace, quoted};
 use crate::server::commands::runner::CommandRunner;
@@ -35,6 +34,7 @@ use crate::server::shapes::{is_denial, newest_records, redeclared};
 use crate::server::statements::step::command_of;
 use crate::server::statements::table_logs::QueryLogs;
 use crate::server::statements::topics::partition_counts;
+use crate::session::{CommandDetails, Session, Stage, StartedQuery, property};
 
 /// A warning about a table, with the column that it concerns; `None` for all.
 struct TableWarning {

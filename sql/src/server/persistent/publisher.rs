@@ -19,13 +19,13 @@ use tidemill_registry_client::Side as SchemaSide;
 
 use super::difference::{Difference, Side};
 use super::query_config::application_id;
-use crate::engine::{Replacement, Stage, StartedQuery, Transition};
 use crate::server::Caller;
 use crate::server::commands::log::Command;
 use crate::server::commands::runner::CommandRunner;
 use crate::server::context::ServerContext;
 use crate::server::range_reader::{Outcome, RangeReader};
 use crate::server::statements::topics::NeededTopic;
+use crate::session::{Replacement, Stage, StartedQuery, Transition};
 
 const PAUSE: Duration = Duration::from_millis(50);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);

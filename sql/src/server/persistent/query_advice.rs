@@ -5,8 +5,8 @@ use std::sync::Arc;
 use crate::analyzer::PersistentQuery;
 use crate::ast::SourceKind;
 use crate::catalog::Source;
-use crate::engine::{INSERT_ID_PREFIX, LOST_RECORDS_ACTION, StartedQuery};
 use crate::schema::quoted;
+use crate::session::{INSERT_ID_PREFIX, LOST_RECORDS_ACTION, StartedQuery};
 
 /// The query that the advice is about.
 pub(super) struct QueryAdvice<'a> {

@@ -15,7 +15,7 @@ use crate::server::keys;
 
 /// Returns a query's application id, which is its group id and the prefix of its internal topics.
 pub(crate) fn application_id(config: &SqlServerConfig, query: &str) -> String {
-    crate::engine::application_id(&config.service_id, query)
+    crate::session::application_id(&config.service_id, query)
 }
 
 /// The keys that set where a query starts; a later one takes precedence.
@@ -106,7 +106,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::engine::Session;
+    use crate::session::Session;
 
     fn plan() -> Node {
         let mut session = Session::new(&BTreeMap::new());

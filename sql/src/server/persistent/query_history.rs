@@ -12,7 +12,8 @@ use tidemill_streams::{
 
 use super::running_query::Host;
 use super::topic_offsets::{TopicIds, internal_topics, is_hidden_backup, topic_ids};
-use crate::engine::{QueryError, STORE, StartedQuery};
+use crate::engine::{QueryError, STORE};
+use crate::session::StartedQuery;
 
 /// The lowest `offsets.retention.minutes`. No offset of a younger query has expired.
 const MIN_OFFSET_RETENTION_MS: i64 = 60_000;

@@ -32,7 +32,8 @@ use super::running_query::Host;
 use super::topic_offsets::TopicIds;
 use crate::analyzer::PersistentQuery;
 use crate::catalog::Source;
-use crate::engine::{QueryError, StartedQuery};
+use crate::engine::QueryError;
+use crate::session::StartedQuery;
 
 /// The cause for a topic whose log no longer has every row.
 pub(crate) const LOST_BEGINNING: &str = "its oldest records have expired";

@@ -23,10 +23,10 @@ use super::query_config::application_id;
 use super::registry::PersistentQueries;
 use super::topic_offsets::{ends, internal_topics};
 use super::unread::retain_unread;
-use crate::engine::{Session, Stage, StartedQuery, Transition};
 use crate::server::commands::log::Command;
 use crate::server::commands::runner::CommandRunner;
 use crate::server::context::ServerContext;
+use crate::session::{Session, Stage, StartedQuery, Transition};
 
 /// The stored text of the cutover command, which is followed by the id of the rebuilding query.
 pub(crate) const CUTOVER_COMMAND: &str = "CHANGE OVER TO ";

@@ -21,11 +21,12 @@ use super::query_history::QueryHistory;
 use super::query_topics::QueryTopics;
 use super::topic_offsets::{internal_topics, skip_to_end, topic_ids};
 use super::withheld_rows::{self, RemoteReason};
-use crate::engine::{MaterializedTable, Problems, QueryError, StartedQuery, Tally, queryable_topology};
+use crate::engine::{MaterializedTable, Problems, QueryError, Tally, queryable_topology};
 use crate::server::Caller;
 use crate::server::config::SqlServerConfig;
 use crate::server::context::Shared;
 use crate::server::statements::topics::{NeededTopic, find};
+use crate::session::StartedQuery;
 
 /// How long a query may take to close.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);

@@ -20,7 +20,6 @@ use super::routing::SharedTable;
 use crate::analyzer::TransientQuery;
 use crate::batch::{BatchEngine, Offsets};
 use crate::catalog::Source;
-use crate::engine::Stage;
 use crate::engine::{AnswerRow, KeyPartitions, Pages, TopicScan};
 use crate::engine::{PullRules, QueryError};
 use crate::server::cluster::forwarding;
@@ -35,6 +34,7 @@ use crate::server::request::Request;
 use crate::server::statements::table_logs::note_lost_rows;
 use crate::server::transient::open_queries::ROWS;
 use crate::server::transient::push::begin;
+use crate::session::Stage;
 
 /// How long a pull query waits for the table's query to start running.
 const START_TIMEOUT: Duration = Duration::from_secs(15);

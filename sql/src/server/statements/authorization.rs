@@ -5,10 +5,10 @@ use tidemill_access::{AclOperation, Operation, Resource};
 use super::step::{LogStep, Step};
 use crate::ast::CreateView;
 use crate::ast::{CreateSourceAs, Statement};
-use crate::engine::Session;
 use crate::server::access::AccessControl;
 use crate::server::access::{Caller, sources};
 use crate::server::request::RequestError;
+use crate::session::Session;
 
 /// Authorizes the caller for a statement that `session` has already executed.
 pub(super) fn authorize_step(

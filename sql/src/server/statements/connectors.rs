@@ -12,12 +12,12 @@ use serde_json::{Map, Value as Json, json};
 use tidemill_http::{Client, Method, Timeouts, path_segment};
 
 use crate::ast::{ExpressionKind, Properties, Shown, Statement};
-use crate::engine::Session;
 use crate::server::Caller;
 use crate::server::context::ServerContext;
 use crate::server::describe::describer::{entity, warnings};
 use crate::server::describe::sources::SourceDescriber;
 use crate::server::request::RequestError;
+use crate::session::Session;
 
 /// Generous, because a worker contacts external systems to validate a connector.
 const TIMEOUT: Duration = Duration::from_secs(60);

@@ -22,7 +22,7 @@ use super::table_logs::QueryLogs;
 use super::topics::{NeededTopic, find, needed_topic, partition_counts, partitions};
 use crate::analyzer::admit_statement;
 use crate::ast::Statement;
-use crate::engine::{ExecutedStatement, Session, SqlError, StartedQuery};
+use crate::engine::SqlError;
 use crate::expressions::AnalysisError;
 use crate::parser::ParsedStatement;
 use crate::server::access::Caller;
@@ -35,6 +35,7 @@ use crate::server::disclosure::Disclosure;
 use crate::server::keys::full_name;
 use crate::server::persistent::registry::PersistentQueries;
 use crate::server::request::{Request, RequestError};
+use crate::session::{ExecutedStatement, Session, StartedQuery};
 
 /// The result of a request.
 pub(crate) struct Executed {

@@ -9,8 +9,8 @@ use std::collections::BTreeSet;
 use tidemill_client::Properties;
 
 use crate::ast::{CreateSourceAs, Statement};
-use crate::engine::Session;
 use crate::server::access::sources;
+use crate::session::Session;
 
 const GUARANTEE: &str = "ksql.streams.processing.guarantee";
 

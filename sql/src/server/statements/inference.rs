@@ -12,8 +12,7 @@ use super::schema_access::authorize_schemas;
 use crate::analyzer::declared_formats;
 use crate::ast::{ColumnConstraint, TableOrigin};
 use crate::ast::{CreateSource, SourceKind, Statement};
-use crate::engine::CommandDetails;
-use crate::engine::{Session, SqlError, declaration, property};
+use crate::engine::SqlError;
 use crate::formats::FormatError;
 use crate::formats::debezium;
 use crate::formats::debezium::RecordShape;
@@ -23,6 +22,7 @@ use crate::server::context::ServerContext;
 use crate::server::range_reader::RangeReader;
 use crate::server::request::RequestError;
 use crate::server::shapes::{is_denial, newest_records, redeclared};
+use crate::session::{CommandDetails, Session, declaration, property};
 
 const POLL: Duration = Duration::from_millis(100);
 /// The number of times to check a missing or empty topic before giving up.

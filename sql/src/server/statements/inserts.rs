@@ -8,11 +8,12 @@ use tidemill_client::{Delivery, ProducerRecord};
 use super::header_keys::HeaderKeys;
 use crate::ast::SourceKind;
 use crate::catalog::Source;
-use crate::engine::{InsertedRecord, Session, insert_object};
+use crate::engine::{InsertedRecord, insert_object};
 use crate::server::access::Caller;
 use crate::server::commands::runner::CommandRunner;
 use crate::server::context::ServerContext;
 use crate::server::request::{Request, RequestError};
+use crate::session::Session;
 
 fn failed(reason: &dyn std::fmt::Display) -> RequestError {
     RequestError::Failed(format!("Failed to insert values: {reason}"))

@@ -7,11 +7,11 @@
 use tidemill_registry_client::found;
 
 use crate::ast::{CreateSource, CreateSourceAs, CreateView, Statement};
-use crate::engine::property_text;
 use crate::parser::ParsedStatement;
 use crate::server::access::Caller;
 use crate::server::context::ServerContext;
 use crate::server::request::RequestError;
+use crate::session::property_text;
 
 /// Checks the subjects and schema ids of a statement, before anything reads their schemas.
 ///

@@ -3,10 +3,11 @@
 use tidemill_registry_client::{RegistryClient, RegistryError, Side};
 
 use crate::ast::Statement;
-use crate::engine::{Registration, Session, SqlError};
+use crate::engine::SqlError;
 use crate::expressions::AnalysisError;
 use crate::parser::ParsedStatement;
 use crate::server::request::RequestError;
+use crate::session::{Registration, Session};
 
 pub(super) struct SchemaChanges {
     registrations: Vec<Registration>,

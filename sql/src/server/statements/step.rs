@@ -11,14 +11,14 @@ use super::settings;
 use super::topics::NeededTopic;
 use crate::ast::CreateView;
 use crate::ast::{SourceKind, Statement};
-use crate::engine::StartedQuery;
-use crate::engine::{InsertedRecord, Session};
+use crate::engine::InsertedRecord;
 use crate::expressions::AnalysisError;
 use crate::parser::ParsedStatement;
 use crate::schema::quoted;
 use crate::server::commands::log::Command;
 use crate::server::describe::describer::entity;
 use crate::server::request::RequestError;
+use crate::session::{Session, StartedQuery};
 
 /// The action for one statement. Steps run after all statements of the request have been validated.
 pub(super) enum Step {

@@ -7,10 +7,11 @@ use tidemill_client::retention::{BlockingLogInspector, TopicLog};
 
 use crate::ast::SourceKind;
 use crate::catalog::Source;
-use crate::engine::{LOST_RECORDS_ACTION, StartedQuery, Tally};
+use crate::engine::Tally;
 use crate::server::RequestError;
 use crate::server::persistent::query_config::skipped_topics;
 use crate::server::persistent::query_topics::{LOST_BEGINNING, expiry_warning, used_sources};
+use crate::session::{LOST_RECORDS_ACTION, StartedQuery};
 
 fn lost_rows_message(table: &Source) -> String {
     format!("topic {} lacks rows of {}, because {LOST_BEGINNING}", table.topic.name, table.name)

@@ -10,12 +10,11 @@ use tidemill_text::nearest;
 
 use crate::ast::{Expression, ExpressionKind, Properties, SourceKind, Span, Statement};
 use crate::catalog::Source;
-use crate::engine::PartitionCounts;
-use crate::engine::Session;
 use crate::expressions::AnalysisError;
 use crate::server::Caller;
 use crate::server::context::ServerContext;
 use crate::server::request::RequestError;
+use crate::session::{PartitionCounts, Session};
 
 /// The topic that a statement needs.
 #[derive(Debug, Clone, PartialEq, Eq)]

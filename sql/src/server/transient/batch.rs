@@ -21,7 +21,7 @@ use crate::ast::{ExpressionKind, Query, SelectItem, Statement};
 use crate::batch::BatchEngine;
 use crate::batch::{Dialect, Offsets, ParseError, Ranges, Requester, SourceReader, StandardQuery};
 use crate::catalog::Catalog;
-use crate::engine::{AnswerRow, LoweringError, QueryError, Session, TopicScan};
+use crate::engine::{AnswerRow, LoweringError, QueryError, TopicScan};
 use crate::parser::substitute;
 use crate::server::commands::runner::CommandRunner;
 use crate::server::context::ServerContext;
@@ -29,6 +29,7 @@ use crate::server::persistent::registry::PersistentQueries;
 use crate::server::persistent::topic_offsets::ends;
 use crate::server::pull::table_rows::PullQueries;
 use crate::server::request::{Request, RequestError};
+use crate::session::Session;
 
 /// Returns whether a query without `EMIT` uses a clause or function that pull queries do not support.
 pub(super) fn is_beyond_pull(query: &Query) -> bool {

@@ -15,7 +15,7 @@ use super::push::PushQueries;
 use crate::analyzer::{TransientQuery, admit_query, transient_query};
 use crate::ast::{Query, SourceKind, Statement};
 use crate::catalog::Source;
-use crate::engine::{QueryError, Session, SqlError, check_pull};
+use crate::engine::{QueryError, SqlError, check_pull};
 use crate::expressions::AnalysisError;
 use crate::parser::ParsedStatement;
 use crate::server::access::sources;
@@ -23,6 +23,7 @@ use crate::server::commands::runner::CommandRunner;
 use crate::server::context::ServerContext;
 use crate::server::pull::table_rows::PullQueries;
 use crate::server::request::{Request, RequestError};
+use crate::session::Session;
 
 /// Executes the queries of `/query`, `/query-stream` and WebSocket requests.
 pub(crate) struct QueryExecutor {

@@ -49,7 +49,7 @@ mod tests {
 
     use super::*;
     use crate::ast::Statement;
-    use crate::engine::Session;
+    use crate::session::Session;
 
     #[test]
     fn a_lookup_names_one_whole_key_and_computes_nothing() {

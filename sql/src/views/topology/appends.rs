@@ -4,7 +4,7 @@ use bytes::Bytes;
 use tidemill_streams::{ProcessError, Processor, ProcessorContext, Record};
 
 use super::result::generated_key;
-use crate::engine::key::Key;
+use crate::engine::Key;
 use crate::value::Row;
 use crate::views::operators::{Change, Entry, Message, corrupt};
 

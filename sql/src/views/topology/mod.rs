@@ -16,10 +16,9 @@ use tidemill_streams::serde::bytes;
 use tidemill_streams::{KStream, StoreBuilder};
 
 use self::batch::Batch;
-use super::key::{Key, KeySerde};
-use super::lowering::{Flow, Lowering};
-use super::materialized_table::{MaterializedTable, STORE};
-use super::{LoweringError, Problems, TallyKind};
+use crate::engine::{
+    Flow, Key, KeySerde, Lowering, LoweringError, MaterializedTable, Problems, STORE, TallyKind,
+};
 use crate::plan::Node;
 use crate::row_encoding::RowSerde;
 use crate::value::Row;
@@ -40,7 +39,7 @@ fn reporter(problems: &Problems) -> Reporter {
 }
 
 /// Adds a view to the topology, and returns the upserts of its rows.
-pub(super) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flow, LoweringError> {
+pub(crate) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flow, LoweringError> {
     let (builder, plan, reporter) = (&lowering.builder, &view.plan, reporter(&lowering.problems));
     let functions = Functions::new(&view.functions, plan.version, lowering.problems.shared_tally())?;
     view.warn_of_skipped_tombstones(lowering.problems.tally());

@@ -5,7 +5,7 @@
 //! and repartition topics whose names derive from it. A later version must therefore derive the same names
 //! and write the same bytes.
 //!
-//! `TIDEMILL_WRITE_PLANS=1 cargo test -p tidemill-sql --lib plan::` writes the files of new cases. It never
+//! `TIDEMILL_WRITE_PLANS=1 cargo test -p tidemill-sql --lib golden_plans::` writes the files of new cases. It never
 //! overwrites existing files, because they record earlier versions.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,8 +16,9 @@ use serde::{Deserialize, Serialize};
 use tidemill_streams::serde::{bytes, nullable};
 use tidemill_streams::{Emission, Record, TestDriverOptions, TopologyTestDriver};
 
-use super::{Aggregation, Join, JoinMethod, Node, Step};
-use crate::engine::{Problems, Session, queryable_topology};
+use crate::engine::{Problems, queryable_topology};
+use crate::plan::{Aggregation, Join, JoinMethod, Node, Step};
+use crate::session::Session;
 
 const SOURCES: &str = "CREATE STREAM clicks (page STRING KEY, ms INT, who STRING, tags ARRAY<STRING>) WITH (kafka_topic='clicks', \
      value_format='JSON'); CREATE STREAM visits (page STRING KEY, city STRING) WITH (kafka_topic='visits', value_format='JSON'); \

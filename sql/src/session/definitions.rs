@@ -20,8 +20,7 @@ use crate::analyzer::{
 use crate::ast::ColumnDefinition;
 use crate::ast::{CreateSource, CreateSourceAs, Properties, Query, SourceKind, Span, Statement};
 use crate::catalog::Source;
-use crate::engine::lowering::queryable_topology;
-use crate::engine::problems::Problems;
+use crate::engine::{Problems, queryable_topology};
 use crate::expressions::AnalysisError;
 use crate::parser::ParsedStatement;
 use crate::schema::SqlType;

@@ -8,8 +8,7 @@ use bytes::Bytes;
 use sha2::{Digest as _, Sha256};
 use tidemill_streams::{ProcessError, Processor, ProcessorContext, Record};
 
-use crate::engine::STORE;
-use crate::engine::key::Key;
+use crate::engine::{Key, STORE};
 use crate::value::{Row, Value};
 use crate::views::encoding::{are_equal, encoded};
 use crate::views::operators::{Change, Entry, Message, grouped, sums};

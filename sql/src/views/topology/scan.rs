@@ -8,10 +8,7 @@ use super::Messages;
 use super::batch::{Batch, Context};
 use crate::ast::SourceKind;
 use crate::catalog::Source;
-use crate::engine::LoweringError;
-use crate::engine::key::Key;
-use crate::engine::lowering::Lowering;
-use crate::engine::source::{self, RecordTime};
+use crate::engine::{Key, Lowering, LoweringError, RecordTime, put_behind_value, read_source};
 use crate::schema::{Needed, SqlType, extended};
 use crate::value::{Rounding, Row, Value, nulls};
 use crate::views::View;
@@ -44,7 +41,7 @@ pub(super) fn lower(
         .ok_or(LoweringError::InvalidPlan("a source lacks a column"))?;
     let batcher = Batcher { source: Arc::clone(source), columns, batch, record_count: 0 };
     let record_time = if source.kind == SourceKind::Table { RecordTime::Kafka } else { RecordTime::Event };
-    let records = source::read(lowering, source, &needed, record_time, view.spread_warning())?;
+    let records = read_source(lowering, source, &needed, record_time, view.spread_warning())?;
     Ok(records.process(move || batcher.clone(), &[]))
 }
 
@@ -72,7 +69,7 @@ impl Batcher {
     /// Returns a row that has only the key of a tombstone.
     fn deleted(&self, key: &Key) -> Row {
         let mut row: Vec<Value> = nulls(self.source.schema.value().count());
-        source::put_behind_value(&self.source, key, [const { Value::Null }; 3], |value| row.push(value));
+        put_behind_value(&self.source, key, [const { Value::Null }; 3], |value| row.push(value));
         row.into()
     }
 }

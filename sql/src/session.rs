@@ -7,6 +7,8 @@
 
 mod definitions;
 mod dependents;
+#[cfg(test)]
+mod golden_plans;
 mod inference;
 mod replacements;
 mod started_query;
@@ -27,34 +29,13 @@ pub(crate) use self::started_query::{
 };
 pub(crate) use self::subjects::{Registration, registry_of};
 pub(crate) use self::views::PartitionCounts;
-use super::codec::ValueCodec;
-use super::insert::{InsertedRecord, insert, is_key};
-use super::lowering::topology;
 use crate::analyzer::{Defaults, Target};
-use crate::ast::{Pause, SourceKind, Span, Statement, name_suggestion};
+use crate::ast::{Pause, SourceKind, Statement, name_suggestion};
 use crate::catalog::{Catalog, Source, WindowType};
+use crate::engine::{InsertedRecord, SqlError, ValueCodec, insert, is_key, topology};
 use crate::expressions::AnalysisError;
-use crate::parser::{ParsedStatement, line_and_column, parse, substitute};
+use crate::parser::{ParsedStatement, parse, substitute};
 use crate::schema::{Column, SqlType};
-
-/// The error of a failed statement. The message follows ksqlDB's, and starts with the line and column if they
-/// are known.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
-pub struct SqlError(pub(crate) String);
-
-impl SqlError {
-    /// Formats an analysis error with its position in `text` and the failing statement.
-    pub(crate) fn in_text(error: &AnalysisError, text: &str, statement: &str) -> Self {
-        match error.span {
-            Some(Span { start, .. }) => {
-                let (line, column) = line_and_column(text, start);
-                Self(format!("Line: {line}, Col: {column}: {}\nStatement: {statement}", error.message))
-            }
-            None => Self(format!("{}\nStatement: {statement}", error.message)),
-        }
-    }
-}
 
 /// A stream or table, as ksqlDB describes it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -453,5 +434,22 @@ pub(crate) fn describe(source: &Source) -> SourceDescription {
         window,
         value_format: source.topic.value.info.name.to_string(),
         is_read_only: source.is_read_only,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn json_becomes_the_bytes_of_the_topic_and_comes_back() {
+        let mut session = Session::new(&BTreeMap::new());
+        let statement = "CREATE STREAM s (k STRING KEY, a INTEGER, b STRING) WITH (kafka_topic='t', value_format='DELIMITED');";
+        session.execute(statement).unwrap();
+        let codec = session.value_codec("S").unwrap();
+        assert_eq!(codec.encode(br#"{"b": "x", "a": 1}"#).unwrap().unwrap(), b"1,x");
+        assert_eq!(codec.decode(b"1,x").unwrap().unwrap(), br#"{"A":1,"B":"x"}"#);
+        assert!(codec.encode(b"1").is_err() && codec.decode(b"x").is_err());
+        assert!(session.value_codec("T").is_err());
     }
 }

@@ -60,7 +60,7 @@ pub(super) fn registry_for<'a>(
 
 /// Returns the columns that are stored in the keys or in the values of a source.
 pub(super) fn columns_of(source: &Source, side: Side) -> Vec<Column> {
-    if side == Side::Key { source.schema.record_key() } else { crate::engine::source::columns(source) }
+    if side == Side::Key { source.schema.record_key() } else { crate::engine::stored_columns(source) }
 }
 
 /// A schema that a statement registers.

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::properties::{With, check_formats};
-use super::query::{Defaults, PersistentQuery};
+use crate::analyzer::{Defaults, PersistentQuery, With, check_formats};
 use crate::ast::{CreateView, ExpressionKind, Properties, SourceKind, Span};
 use crate::batch::StandardQuery;
 use crate::catalog::{Catalog, KeyFormat, Source, Topic};

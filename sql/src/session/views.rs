@@ -4,13 +4,14 @@ use std::sync::Arc;
 
 use super::definitions::Definition;
 use super::{Session, StartedQuery};
-use crate::analyzer::{PersistentQuery, view_plan, view_query};
+use crate::analyzer::PersistentQuery;
 use crate::ast::{CreateView, Statement};
 use crate::batch::StandardQuery;
 use crate::catalog::Source;
 use crate::expressions::AnalysisError;
 use crate::parser::{continuous_queries, parse};
 use crate::views::plan::ViewPlan;
+use crate::views::{view_plan, view_query};
 
 /// Returns the partition count of a topic that exists.
 pub(crate) type PartitionCounts = Arc<dyn Fn(&str) -> Option<i32> + Send + Sync>;
