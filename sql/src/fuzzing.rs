@@ -16,7 +16,6 @@ use crate::batch::{
     PlanningBudget, QueryResources, StandardQuery, logical_plan, session_context, source_columns,
     source_schema,
 };
-use crate::catalog::Catalog;
 use crate::formats::{self, FormatOptions, RowFormat};
 use crate::parser::{parse, substitute};
 use crate::schema::{Column, Needed, SqlType};
@@ -84,7 +83,7 @@ pub fn check_planning(query: &str) {
     let plan = || {
         drop(SESSION.clone().execute(&format!("CREATE MATERIALIZED VIEW w AS {query};")));
         if let Ok(query) = StandardQuery::read(&format!("{query};")) {
-            drop(optimize_without_data(query, SESSION.catalog()));
+            drop(optimize_without_data(query, &SESSION));
         }
     };
     std::thread::scope(|scope| {
@@ -93,10 +92,11 @@ pub fn check_planning(query: &str) {
     });
 }
 
-fn optimize_without_data(query: StandardQuery, catalog: &Catalog) -> datafusion::error::Result<LogicalPlan> {
+fn optimize_without_data(query: StandardQuery, session: &Session) -> datafusion::error::Result<LogicalPlan> {
+    let catalog = session.catalog();
     let resources =
         QueryResources { pool: Arc::new(GreedyMemoryPool::new(256 << 20)), tally: Arc::default() };
-    let context = session_context(Arc::default(), &resources, catalog.functions())?;
+    let context = session_context(Arc::default(), &resources, session.functions())?;
     for source in query.sources.iter().filter_map(|name| catalog.source(name)) {
         let table = EmptyTable::new(source_schema(&source_columns(source, &query)));
         context.register_table(TableReference::bare(&*source.name), Arc::new(table))?;

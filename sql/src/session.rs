@@ -31,6 +31,7 @@ pub(crate) use self::subjects::{Registration, registry_of};
 pub(crate) use self::views::PartitionCounts;
 use crate::analyzer::{Defaults, Target};
 use crate::ast::{Pause, SourceKind, Statement, name_suggestion};
+use crate::batch::UserFunctions;
 use crate::catalog::{Catalog, Source, WindowType};
 use crate::engine::{InsertedRecord, SqlError, ValueCodec, insert, is_key, topology};
 use crate::expressions::AnalysisError;
@@ -96,6 +97,7 @@ pub enum ExecutedStatement {
 #[derive(Default, Clone)]
 pub struct Session {
     catalog: Catalog,
+    functions: UserFunctions,
     defaults: Defaults,
     properties: Arc<BTreeMap<String, String>>,
     /// The definitions of streams and tables, by name.
@@ -127,9 +129,7 @@ impl Session {
     /// Adds a function for materialized views.
     #[must_use]
     pub fn with_function(mut self, function: crate::UserFunction) -> Self {
-        let mut functions = self.catalog.functions().clone();
-        functions.add(function);
-        self.catalog.set_functions(functions);
+        self.functions.add(function);
         self
     }
 
@@ -338,6 +338,11 @@ impl Session {
     fn unknown_query(&self, id: &str) -> AnalysisError {
         let meant = name_suggestion(id, self.queries.keys().map(|known| &**known));
         AnalysisError::new(format!("Unknown queryId: {id}.{meant}"))
+    }
+
+    /// Returns the functions that the embedding program has registered.
+    pub(crate) fn functions(&self) -> &UserFunctions {
+        &self.functions
     }
 
     /// Returns the catalog of streams, tables and types.

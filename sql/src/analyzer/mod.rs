@@ -27,6 +27,8 @@ mod query;
 mod rekey;
 mod sink;
 mod sources;
+#[cfg(test)]
+pub(crate) mod testing;
 mod transient;
 mod upgrade;
 

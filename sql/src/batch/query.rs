@@ -30,6 +30,7 @@ use super::reader::SourceReader;
 use super::shared::QueryResources;
 use super::source_table::SourceTable;
 use super::statement::StandardQuery;
+use super::user_functions::UserFunctions;
 use crate::analyzer::SelectedColumn;
 use crate::catalog::Catalog;
 use crate::engine::{AnswerRow, QueryError, Tally};
@@ -58,6 +59,8 @@ pub(crate) struct BatchEngine {
 
 /// The sender of a batch query.
 pub(crate) struct Requester {
+    /// The functions of its session.
+    pub(crate) functions: UserFunctions,
     /// Collects the query's warnings.
     pub(crate) tally: Arc<Tally>,
     /// Has no strong reference once the client has left.
@@ -126,7 +129,7 @@ impl BatchEngine {
         let budget = PlanningBudget::start(requester.client);
         let resources =
             QueryResources { pool: Arc::clone(&self.environment.memory_pool), tally: requester.tally };
-        let context = session_context(Arc::clone(&self.environment), &resources, catalog.functions())
+        let context = session_context(Arc::clone(&self.environment), &resources, &requester.functions)
             .map_err(|error| limits.explain(&error))?;
         context.state_ref().write().config_mut().options_mut().optimizer.enable_round_robin_repartition =
             !query.is_ordered;

@@ -8,7 +8,6 @@ use std::sync::Arc;
 pub(crate) use source::{KeyFormat, Source, TimestampColumn, Topic, ValueFormat, WindowInfo, WindowType};
 
 use crate::ast::name_suggestion;
-use crate::batch::UserFunctions;
 use crate::schema::SqlType;
 
 /// The streams, tables and types that statements can refer to. Clones share the sources until one of them
@@ -17,7 +16,6 @@ use crate::schema::SqlType;
 pub(crate) struct Catalog {
     sources: Arc<BTreeMap<Arc<str>, Arc<Source>>>,
     types: BTreeMap<Arc<str>, SqlType>,
-    functions: UserFunctions,
 }
 
 impl Catalog {
@@ -44,15 +42,6 @@ impl Catalog {
     /// Removes a stream or table.
     pub(crate) fn remove(&mut self, name: &str) -> Option<Arc<Source>> {
         Arc::make_mut(&mut self.sources).remove(name)
-    }
-
-    /// Returns the functions that the embedding program has registered.
-    pub(crate) fn functions(&self) -> &UserFunctions {
-        &self.functions
-    }
-
-    pub(crate) fn set_functions(&mut self, functions: UserFunctions) {
-        self.functions = functions;
     }
 
     /// Finds a custom type.

@@ -40,8 +40,9 @@ pub(crate) enum LoweringError {
     Topology(#[from] TopologyError),
     #[error(transparent)]
     TimestampFormat(#[from] PatternError),
-    #[error("{}", .0.message())]
-    View(#[from] datafusion::error::DataFusionError),
+    /// DataFusion rejected an expression of a view.
+    #[error("{message}")]
+    View { message: String },
     /// The analyzer should have rejected the statement.
     #[error("invalid plan: {0}")]
     InvalidPlan(&'static str),

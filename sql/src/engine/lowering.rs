@@ -177,7 +177,7 @@ impl Lowering {
             Step::FlatMap { input, functions } => self.flat_map(node, input, functions),
             Step::Aggregate(step) => aggregate::aggregate(self, node, step),
             Step::Join(step) => join::join(self, node, step),
-            Step::View(view) => crate::views::lower(self, node, view),
+            Step::View(view) => view.lower(self, node),
         }
     }
 

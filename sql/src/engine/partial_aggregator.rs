@@ -169,8 +169,6 @@ fn headers_bytes(headers: &Headers) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use bytes::Bytes;
     use proptest::prelude::*;
     use serde_json::json;
@@ -178,8 +176,8 @@ mod tests {
     use tidemill_streams::{RunSize, TestDriverOptions, TopologyTestDriver};
 
     use super::*;
+    use crate::analyzer::testing::first_query;
     use crate::engine::{Problems, queryable_topology};
-    use crate::session::Session;
 
     const SOURCE: &str =
         "CREATE STREAM s (b STRING, a BIGINT, d DOUBLE) WITH (kafka_topic='s', value_format='JSON');";
@@ -199,12 +197,10 @@ mod tests {
         commits: &[Vec<Given>],
         run_size: RunSize,
     ) -> (Vec<String>, usize) {
-        let mut session = Session::new(&BTreeMap::new());
-        session.execute(&format!("{SOURCE} {query}")).unwrap();
-        let (id, started) = session.started().iter().next().unwrap();
+        let query = first_query(&format!("{SOURCE} {query}"));
         let shared = Arc::default();
         let server = Some((&shared, pre_aggregates));
-        let (topology, _) = queryable_topology(Problems::of(id), &started.query, false, server).unwrap();
+        let (topology, _) = queryable_topology(Problems::of("CTAS_T_1"), &query, false, server).unwrap();
         let options = TestDriverOptions { run_size, ..TestDriverOptions::default() };
         let driver = TopologyTestDriver::with_options(&topology, options).unwrap();
         let record = |(b, a, timestamp): &Given| {

@@ -199,24 +199,17 @@ impl Serde<Read> for SourceSerde {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use super::*;
-    use crate::session::Session;
+    use crate::analyzer::testing::analyze;
+    use crate::catalog::Catalog;
     use crate::value::Value;
 
     const STATEMENTS: &str = "CREATE STREAM s (a INT, b STRING) WITH (kafka_topic='s', value_format='JSON'); \
          CREATE STREAM t (a BIGINT, b STRING) WITH (kafka_topic='s', value_format='JSON'); \
          CREATE STREAM keyed (k INT KEY, a INT, b STRING) WITH (kafka_topic='s', value_format='JSON');";
 
-    fn session() -> Session {
-        let mut session = Session::new(&BTreeMap::new());
-        session.execute(STATEMENTS).unwrap();
-        session
-    }
-
-    fn serde(session: &Session, source: &str, needed: &Needed, rows: &Arc<SharedRows>) -> SourceSerde {
-        SourceSerde::new(session.catalog().source(source).unwrap(), needed, Some(rows)).unwrap()
+    fn serde(catalog: &Catalog, source: &str, needed: &Needed, rows: &Arc<SharedRows>) -> SourceSerde {
+        SourceSerde::new(catalog.source(source).unwrap(), needed, Some(rows)).unwrap()
     }
 
     /// Returns a requirement for a single column.
@@ -232,9 +225,10 @@ mod tests {
 
     #[test]
     fn rows_are_shared_only_between_identical_readings() {
-        let (session, rows) = (session(), Arc::default());
-        let [one, other] = [(); 2].map(|()| serde(&session, "S", &Needed::Whole, &rows));
-        let different = ["T", "KEYED"].map(|source| serde(&session, source, &Needed::Whole, &rows));
+        let (catalog, _) = analyze(STATEMENTS);
+        let rows = Arc::default();
+        let [one, other] = [(); 2].map(|()| serde(&catalog, "S", &Needed::Whole, &rows));
+        let different = ["T", "KEYED"].map(|source| serde(&catalog, source, &Needed::Whole, &rows));
         let value = r#"{"A":1,"B":"x"}"#;
         let row = read(&one, value);
         assert!(Arc::ptr_eq(&row, &read(&other, value)));
@@ -247,14 +241,15 @@ mod tests {
 
     #[test]
     fn query_decodes_needed_columns_or_shares_a_wider_reading() {
-        let (session, rows) = (session(), Arc::default());
+        let (catalog, _) = analyze(STATEMENTS);
+        let rows = Arc::default();
         let value = r#"{"A":1,"B":"x"}"#;
-        let of_a = serde(&session, "S", &only("A"), &rows);
+        let of_a = serde(&catalog, "S", &only("A"), &rows);
         assert_eq!(read(&of_a, value)[..2], [Value::Integer(1), Value::Null]);
-        let of_b = serde(&session, "S", &only("B"), &rows);
+        let of_b = serde(&catalog, "S", &only("B"), &rows);
         assert_eq!(read(&of_b, value)[..2], [Value::Integer(1), Value::text("x")], "the next may need A");
         assert!(!Arc::ptr_eq(&read(&of_a, value), &read(&of_b, value)));
-        let next = serde(&session, "S", &only("B"), &rows);
+        let next = serde(&catalog, "S", &only("B"), &rows);
         assert!(Arc::ptr_eq(&read(&of_b, value), &read(&next, value)));
     }
 

@@ -33,8 +33,8 @@ pub(crate) fn logger(query: &str, step: &str) -> String {
 
 /// Formats the plan of a query. `sink` is `None` for a query that writes no topic.
 pub(crate) fn explain(query: &str, plan: &Node, sink: Option<&Source>) -> String {
-    if let Some(view) = plan.view() {
-        return view.plan.explain();
+    if let Step::View(view) = &plan.step {
+        return view.explain();
     }
     let sink = sink.map(|sink| line(0, "SINK", &sink.schema, &logger(query, &sink.name)));
     let depth = usize::from(sink.is_some());
@@ -53,21 +53,15 @@ fn line(depth: usize, title: &str, schema: &Schema, logger: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use super::*;
-    use crate::session::Session;
+    use crate::analyzer::testing::first_query;
 
     #[test]
     fn explain_lists_steps_from_the_sink_with_logger_names() {
-        let mut session = Session::new(&BTreeMap::new());
-        session
-            .execute(
-                "CREATE STREAM s (k INT KEY, v INT) WITH (kafka_topic='s', value_format='JSON');
+        let query = first_query(
+            "CREATE STREAM s (k INT KEY, v INT) WITH (kafka_topic='s', value_format='JSON');
                  CREATE STREAM o AS SELECT k, v + 1 AS w FROM s WHERE v > 0;",
-            )
-            .unwrap();
-        let query = &session.started()["CSAS_O_1"].query;
+        );
         let text = explain("CSAS_O_1", &query.plan, Some(&query.sink));
         let lines: Vec<&str> = text.lines().collect();
         assert_eq!(

@@ -3,21 +3,22 @@
 //!
 //! Expressions refer to the value columns of a step's input, and each node has its output schema. `explain`
 //! formats a plan, `needed` finds the columns that it reads, `execution` derives its runtime constraints, and
-//! `lineage` traces output columns to their sources.
+//! `lineage` traces output columns to their sources. `view_step` is the interface of a materialized view.
 
 mod execution;
 mod explain;
 mod lineage;
 mod needed;
+mod view_step;
 
 use std::sync::Arc;
 
 pub(crate) use explain::{explain, logger};
+pub(crate) use view_step::ViewStep;
 
 use crate::ast::{Expression, JoinKind, JoinWithin, SourceKind, WindowClause};
 use crate::catalog::{KeyFormat, Source};
 use crate::schema::Schema;
-use crate::views::View;
 
 /// A plan step and the description of its output.
 #[derive(Debug, Clone, PartialEq)]
@@ -48,14 +49,9 @@ impl Node {
     pub(crate) fn sources(&self) -> Vec<&Arc<Source>> {
         match &self.step {
             Step::Source(source) => vec![source],
-            Step::View(view) => view.sources.values().collect(),
+            Step::View(view) => view.sources(),
             _ => self.inputs().into_iter().flat_map(Self::sources).collect(),
         }
-    }
-
-    /// Returns the view if this is the plan of one.
-    pub(crate) fn view(&self) -> Option<&View> {
-        if let Step::View(view) = &self.step { Some(view) } else { None }
     }
 
     /// Returns the source topics.
@@ -107,7 +103,7 @@ pub(crate) enum Step {
     Aggregate(Aggregation),
     Join(Join),
     /// The whole plan of a materialized view.
-    View(Arc<View>),
+    View(Arc<dyn ViewStep>),
 }
 
 /// Aggregates the rows with the same key and window.

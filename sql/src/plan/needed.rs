@@ -88,21 +88,16 @@ fn path(expression: &Expression) -> Option<Vec<&Arc<str>>> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use super::*;
-    use crate::session::Session;
+    use crate::analyzer::testing::first_query;
 
     const SOURCE: &str = "CREATE STREAM s (a STRUCT<x INT, y STRING, z STRUCT<w INT, v INT>>, b STRING, c INT) \
          WITH (kafka_topic='s', value_format='JSON');";
 
     /// Returns the paths that a query needs. A star marks a path whose whole value is needed.
     fn needed(query: &str) -> Vec<String> {
-        let mut session = Session::new(&BTreeMap::new());
-        session.execute(&format!("{SOURCE} {query}")).unwrap();
-        let started = session.started().values().next().unwrap();
         let mut found = Vec::new();
-        list("", &started.query.plan.needed(), &mut found);
+        list("", &first_query(&format!("{SOURCE} {query}")).plan.needed(), &mut found);
         found
     }
 

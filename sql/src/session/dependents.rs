@@ -10,11 +10,12 @@ use crate::catalog::Source;
 use crate::expressions::AnalysisError;
 use crate::parser::ParsedStatement;
 use crate::schema::quoted;
+use crate::views::View;
 
 impl StartedQuery {
     /// Returns whether the result depends on a column of a source.
     pub(crate) fn reads_column(&self, source: &str, column: &str) -> bool {
-        self.query.plan.view().is_none_or(|view| {
+        View::of(&self.query.plan).is_none_or(|view| {
             view.plan.scans().any(|(name, scan)| {
                 **name == *source && scan.columns.iter().any(|read| *read.name == *column)
             })

@@ -24,6 +24,7 @@ use crate::ast::{CreateView, Properties, Statement, TableOrigin};
 use crate::catalog::{Catalog, Source};
 use crate::expressions::AnalysisError;
 use crate::parser::parse;
+use crate::views::View;
 use crate::views::plan::ViewPlan;
 
 /// The inputs of a statement that a server has computed, and that every replay must use.
@@ -202,10 +203,7 @@ impl Session {
         let is_same = |started: &StartedQuery| {
             let view =
                 started.replacement.as_ref().map_or(&started.query.sink, |replacement| &replacement.view);
-            let has_same_plan = started
-                .query
-                .plan
-                .view()
+            let has_same_plan = View::of(&started.query.plan)
                 .is_some_and(|view| view.plan.with_stored_rows() == plan.with_stored_rows());
             has_same_plan && *view == query.sink && !is_forced
         };

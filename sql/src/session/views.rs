@@ -10,6 +10,7 @@ use crate::batch::StandardQuery;
 use crate::catalog::Source;
 use crate::expressions::AnalysisError;
 use crate::parser::{continuous_queries, parse};
+use crate::views::View;
 use crate::views::plan::ViewPlan;
 use crate::views::{view_plan, view_query};
 
@@ -51,7 +52,7 @@ impl Session {
 
     /// Returns the newest plan of a view.
     pub(crate) fn plan_of(&self, name: &str) -> Option<&Arc<ViewPlan>> {
-        self.newest_query(name)?.1.query.plan.view().map(|view| &view.plan)
+        View::of(&self.newest_query(name)?.1.query.plan).map(|view| &view.plan)
     }
 
     /// Plans a view against the columns that its sources will have once their replacements are complete.
@@ -60,7 +61,7 @@ impl Session {
             let actual = self.partition_counts.as_ref().and_then(|count| count(&source.topic.name));
             actual.or_else(|| self.definitions.get(&source.name)?.partitions).unwrap_or(1)
         };
-        view_plan(create, &self.future_catalog(), &partitions)
+        view_plan(create, &self.future_catalog(), &self.functions, &partitions)
     }
 
     pub(super) fn create_view(&mut self, create: &CreateView, text: &Arc<str>) -> Result<(), AnalysisError> {
@@ -94,7 +95,7 @@ impl Session {
         create: &CreateView,
         plan: Arc<ViewPlan>,
     ) -> Result<PersistentQuery, AnalysisError> {
-        let query = view_query(create, plan, &self.future_catalog(), &self.defaults)?;
+        let query = view_query(create, plan, &self.future_catalog(), &self.functions, &self.defaults)?;
         self.check_not_rebuilding(&query).map(|()| query)
     }
 
@@ -139,5 +140,34 @@ impl Session {
             return None;
         };
         self.plan(&create).ok().map(|_| HINT)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use crate::engine::Tally;
+    use crate::views::LAST_EARLIER_VERSION;
+
+    #[test]
+    fn only_an_earlier_view_of_a_table_with_a_time_in_its_value_warns_of_skipped_tombstones() {
+        for (column, version, warns) in [
+            ("v", LAST_EARLIER_VERSION, true),
+            ("k", LAST_EARLIER_VERSION, false),
+            ("v", LAST_EARLIER_VERSION + 1, false),
+        ] {
+            let mut session = Session::new(&BTreeMap::new());
+            let table = format!(
+                "CREATE TABLE t (k BIGINT PRIMARY KEY, v BIGINT) WITH (KAFKA_TOPIC='t', FORMAT='JSON', TIMESTAMP='{column}');"
+            );
+            session.execute(&format!("{table} CREATE MATERIALIZED VIEW w AS SELECT k FROM t;")).unwrap();
+            let mut view = View::of(&session.started().values().next().unwrap().query.plan).unwrap().clone();
+            Arc::make_mut(&mut view.plan).version = version;
+            let tally = Tally::default();
+            view.warn_of_skipped_tombstones(&tally);
+            assert_eq!(tally.notes().concat().contains("were never deleted"), warns, "{column} {version}");
+        }
     }
 }

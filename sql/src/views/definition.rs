@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::analyzer::{Defaults, PersistentQuery, With, check_formats};
 use crate::ast::{CreateView, ExpressionKind, Properties, SourceKind, Span};
-use crate::batch::StandardQuery;
+use crate::batch::{StandardQuery, UserFunctions};
 use crate::catalog::{Catalog, KeyFormat, Source, Topic};
 use crate::expressions::AnalysisError;
 use crate::formats::{FormatInfo, Wrapping};
@@ -131,6 +131,7 @@ fn split_position<'a>(message: &'a str, query: &str) -> Option<(usize, &'a str)>
 pub(crate) fn view_plan(
     create: &CreateView,
     catalog: &Catalog,
+    functions: &UserFunctions,
     partitions: &dyn Fn(&Source) -> i32,
 ) -> Result<ViewPlan, AnalysisError> {
     let at_offset = |offset: Option<usize>, message: String| {
@@ -158,8 +159,8 @@ pub(crate) fn view_plan(
         column_names: create.columns.clone(),
         ..ViewProperties::new(&create.properties)?.options(counts)?
     };
-    let plan =
-        plan_view(query, catalog, &options).map_err(|error| at(error.word.as_deref(), error.message))?;
+    let plan = plan_view(query, catalog, functions, &options)
+        .map_err(|error| at(error.word.as_deref(), error.message))?;
     // A server would refresh such a view without end.
     debug_assert!(
         options
@@ -182,6 +183,7 @@ pub(crate) fn view_query(
     create: &CreateView,
     plan: Arc<ViewPlan>,
     catalog: &Catalog,
+    functions: &UserFunctions,
     defaults: &Defaults,
 ) -> Result<PersistentQuery, AnalysisError> {
     let mut sources = BTreeMap::new();
@@ -201,7 +203,7 @@ pub(crate) fn view_query(
     }
     let sink = table(create, &plan, &sources, defaults)?;
     let names = sources.keys().cloned().collect();
-    let step = Step::View(Arc::new(View { plan, sources, functions: catalog.functions().clone() }));
+    let step = Step::View(Arc::new(View { plan, sources, functions: functions.clone() }));
     let plan = Node {
         step,
         schema: sink.schema.clone(),

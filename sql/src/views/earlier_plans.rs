@@ -22,7 +22,7 @@ use crate::batch::WrappedFunction;
 use crate::engine::Tally;
 
 /// The last plan version with the earlier results.
-pub(super) const LAST_VERSION: u32 = 3;
+pub(crate) const LAST_VERSION: u32 = 3;
 
 /// Derives the earlier results of a call from its arguments and its current results.
 type EarlierResults = fn(&[ArrayRef], &ArrayRef) -> Result<ArrayRef>;
@@ -245,23 +245,5 @@ mod tests {
         };
         assert!(!is_negative(&[Arc::clone(&zero)]));
         assert!(is_negative(&[Arc::clone(&zero), digits]));
-    }
-
-    #[test]
-    fn only_an_earlier_view_of_a_table_with_a_time_in_its_value_warns_of_skipped_tombstones() {
-        for (column, version, warns) in
-            [("v", LAST_VERSION, true), ("k", LAST_VERSION, false), ("v", LAST_VERSION + 1, false)]
-        {
-            let mut session = crate::session::Session::new(&std::collections::BTreeMap::new());
-            let table = format!(
-                "CREATE TABLE t (k BIGINT PRIMARY KEY, v BIGINT) WITH (KAFKA_TOPIC='t', FORMAT='JSON', TIMESTAMP='{column}');"
-            );
-            session.execute(&format!("{table} CREATE MATERIALIZED VIEW w AS SELECT k FROM t;")).unwrap();
-            let mut view = session.started().values().next().unwrap().query.plan.view().unwrap().clone();
-            Arc::make_mut(&mut view.plan).version = version;
-            let tally = Tally::default();
-            view.warn_of_skipped_tombstones(&tally);
-            assert_eq!(tally.notes().concat().contains("were never deleted"), warns, "{column} {version}");
-        }
     }
 }

@@ -7,7 +7,8 @@
 //! A relation is a stream of changes. Each is a row with a weight: 1 inserts the row and -1 retracts it. An operator retracts
 //! only rows that the same task has emitted, so no count becomes negative, however the partitions interleave.
 //!
-//! Reading order: `definition` analyzes the statement. `plan` and `scalar` are the stored forms, which the `planner` builds and `explain` prints. `lineage` traces
+//! Reading order: `definition` analyzes the statement, and `view` is its step in a query.
+//! `plan` and `scalar` are the stored forms, which the `planner` builds and `explain` prints. `lineage` traces
 //! columns, `functions` resolves the calls, and `earlier_plans` keeps their results after an upgrade. `operators` execute the
 //! plan, and `encoding` is the format of their keys and rows.
 
@@ -23,22 +24,10 @@ mod planner;
 mod scalar;
 mod source_partitions;
 mod topology;
-
-use std::collections::BTreeMap;
-use std::sync::Arc;
+mod view;
 
 pub(crate) use definition::{PROPERTIES_OF_VIEWS, view_plan, view_query};
+pub(crate) use earlier_plans::LAST_VERSION as LAST_EARLIER_VERSION;
 pub(crate) use functions::Functions;
 pub(crate) use planner::{ViewOptions, plan_view};
-pub(crate) use topology::lower;
-
-use crate::batch::UserFunctions;
-use crate::catalog::Source;
-
-/// A plan and the catalog entries that it refers to.
-#[derive(Debug, Clone, PartialEq)]
-pub(crate) struct View {
-    pub(crate) plan: Arc<plan::ViewPlan>,
-    pub(crate) sources: BTreeMap<Arc<str>, Arc<Source>>,
-    pub(crate) functions: UserFunctions,
-}
+pub(crate) use view::View;

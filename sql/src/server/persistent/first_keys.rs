@@ -11,6 +11,7 @@ use super::running_query::Host;
 use crate::catalog::Source;
 use crate::engine::{PartitionedTopics, is_compared_key};
 use crate::plan::Node;
+use crate::views::View;
 
 /// The read fails after this time without records.
 const MAX_IDLE: Duration = Duration::from_secs(5);
@@ -23,7 +24,7 @@ const MAX_SKIPPED_RECORDS: u32 = 100;
 
 /// Adds the first keys to those of `topics` that need them.
 pub(super) fn add_first_keys(host: &Host<'_>, plan: &Node, topics: &mut PartitionedTopics) {
-    if plan.view().is_some_and(|view| view.merges_partitions()) {
+    if View::of(plan).is_some_and(|view| view.merges_partitions()) {
         return;
     }
     for table in plan.sources().into_iter().filter(|source| source.may_change_key_schema()) {

@@ -9,6 +9,7 @@ use super::registry::PersistentQueries;
 use super::running_query::RunningQuery;
 use crate::engine::TallyKind;
 use crate::plan::{Node, Step};
+use crate::views::View;
 
 /// A counter's name, help text and accessor.
 type Metric = (&'static str, &'static str, fn(&RunningQuery) -> u64);
@@ -58,7 +59,7 @@ pub(crate) fn row_counts(query: &RunningQuery) -> Option<Vec<Option<u64>>> {
     let (application, plan) = (query.application().ok()?, &query.started.query.plan);
     let TopicRecords { read, written, .. } = application.topic_records();
     let mut counts = Vec::from_iter((!query.started.only_materializes).then_some(Some(written)));
-    match plan.view() {
+    match View::of(plan) {
         Some(view) => counts.extend(
             (0..view.plan.nodes.len())
                 .rev()

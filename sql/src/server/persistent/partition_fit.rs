@@ -9,6 +9,7 @@ use tidemill_streams::StartError;
 use crate::engine::{PartitionedTopic, PartitionedTopics, QueryError};
 use crate::plan::Node;
 use crate::server::statements::topics::{find, partitions};
+use crate::views::View;
 
 /// Returns the partition count of each source topic that exists.
 pub(crate) fn source_partitions(admin: &BlockingAdmin, plan: &Node) -> BTreeMap<String, i32> {
@@ -58,7 +59,7 @@ impl PartitionFit {
 
 /// Returns why the plan of a view does not allow the partition count of a topic.
 pub(super) fn plan_mismatch(plan: &Node, log: &TopicLog) -> Option<String> {
-    let view = plan.view()?;
+    let view = View::of(plan)?;
     let mut sources = view.sources.values().filter(|source| *source.topic.name == log.name);
     sources.find_map(|source| {
         let planned = view.plan.required_partitions_of(&source.name)?;

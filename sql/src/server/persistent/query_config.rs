@@ -12,6 +12,7 @@ use crate::plan::Node;
 use crate::server::config::SqlServerConfig;
 use crate::server::context::Shared;
 use crate::server::keys;
+use crate::views::View;
 
 /// Returns a query's application id, which is its group id and the prefix of its internal topics.
 pub(crate) fn application_id(config: &SqlServerConfig, query: &str) -> String {
@@ -25,7 +26,7 @@ const RESET_KEYS: [&str; 3] =
 /// Returns the topics that a new query starts to read at their end. Unless `auto.offset.reset` is set, those are the topics of
 /// its streams: a table consists of its whole topic. A materialized view always reads everything.
 pub(crate) fn skipped_topics<'a>(plan: &'a Node, properties: &Properties) -> Vec<&'a str> {
-    if plan.view().is_some() {
+    if View::of(plan).is_some() {
         return Vec::new();
     }
     let streams = keys::of_streams(properties);
@@ -43,7 +44,7 @@ pub(crate) fn skipped_topics<'a>(plan: &'a Node, properties: &Properties) -> Vec
 
 /// Returns the Streams keys that follow from a plan, unless the user sets them.
 fn plan_properties(plan: &Node) -> Properties {
-    if plan.view().is_some() {
+    if View::of(plan).is_some() {
         // The result does not depend on the order of the inputs, and a record of a repartition topic has many rows.
         let keys = [("max.task.idle.ms", "-1"), ("buffered.records.per.partition", "500")];
         return keys.map(|(key, value)| (key.to_owned(), value.to_owned())).into();

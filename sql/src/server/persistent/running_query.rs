@@ -27,6 +27,7 @@ use crate::server::config::SqlServerConfig;
 use crate::server::context::Shared;
 use crate::server::statements::topics::{NeededTopic, find};
 use crate::session::StartedQuery;
+use crate::views::View;
 
 /// How long a query may take to close.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -361,7 +362,7 @@ fn run(
     {
         let view = Arc::new(replacement.view.clone());
         let mut topic = NeededTopic::of(sink, &replacement.properties, Some(&view));
-        if let (None, Some(view)) = (find(admin, &view.topic.name)?, plan.view()) {
+        if let (None, Some(view)) = (find(admin, &view.topic.name)?, View::of(plan)) {
             topic = topic.with_default_partitions(view.plan.partitions);
         }
         topic

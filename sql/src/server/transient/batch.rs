@@ -108,7 +108,11 @@ impl BatchQueries {
         request: &Request,
     ) -> Result<QueryOutput, QueryError> {
         let (catalog, open) = (session.catalog().clone(), OpenQuery::of(request));
-        let requester = Requester { tally: Arc::clone(&request.tally), client: request.client_token.clone() };
+        let requester = Requester {
+            functions: session.functions().clone(),
+            tally: Arc::clone(&request.tally),
+            client: request.client_token.clone(),
+        };
         // Variables have already been substituted. Rows of other servers are decoded here, so they are
         // never requested as Protobuf. Some are read after the response has started, so the
         // disconnect token is removed.

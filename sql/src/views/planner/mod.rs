@@ -34,7 +34,7 @@ use self::translate::Translator;
 use super::Functions;
 use super::operators::{self, Reporter};
 use super::plan::{Field, Operator, ViewPlan};
-use crate::batch::{StandardQuery, selected};
+use crate::batch::{StandardQuery, UserFunctions, selected};
 use crate::catalog::Catalog;
 
 /// The settings that shape a plan.
@@ -118,9 +118,10 @@ fn result_fields(schema: &DFSchema, names: &[Arc<str>]) -> Result<Vec<Field>> {
 pub(crate) fn plan_view(
     query: StandardQuery,
     catalog: &Catalog,
+    functions: &UserFunctions,
     options: &ViewOptions,
 ) -> Result<ViewPlan, PlanError> {
-    let functions = Functions::new(catalog.functions(), ViewPlan::VERSION, Arc::default())?;
+    let functions = Functions::new(functions, ViewPlan::VERSION, Arc::default())?;
     let Some(first_source) = query.sources.first().cloned() else {
         return Err(PlanError {
             message: "a materialized view must read a stream, a table or another view".to_owned(),

@@ -12,6 +12,7 @@ mod scan;
 
 use std::sync::Arc;
 
+use datafusion::error::DataFusionError;
 use tidemill_streams::serde::bytes;
 use tidemill_streams::{KStream, StoreBuilder};
 
@@ -38,10 +39,15 @@ fn reporter(problems: &Problems) -> Reporter {
     })
 }
 
+fn rejected(error: DataFusionError) -> LoweringError {
+    LoweringError::View { message: error.message().into_owned() }
+}
+
 /// Adds a view to the topology, and returns the upserts of its rows.
-pub(crate) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flow, LoweringError> {
+pub(super) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flow, LoweringError> {
     let (builder, plan, reporter) = (&lowering.builder, &view.plan, reporter(&lowering.problems));
-    let functions = Functions::new(&view.functions, plan.version, lowering.problems.shared_tally())?;
+    let functions =
+        Functions::new(&view.functions, plan.version, lowering.problems.shared_tally()).map_err(rejected)?;
     view.warn_of_skipped_tombstones(lowering.problems.tally());
     let add_store = |name: &str| builder.add_state_store(StoreBuilder::key_value(name, bytes(), EntrySerde));
     let mut outputs: Vec<Messages> = Vec::with_capacity(plan.nodes.len());
@@ -62,8 +68,10 @@ pub(crate) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flo
                 topic.lower(&outputs[node.inputs[0]], Batch::new(emitted))
             }
             _ => {
-                let (create, count) =
-                    (operators::compile(plan, id, &functions, &reporter)?, node.inputs.len());
+                let (create, count) = (
+                    operators::compile(plan, id, &functions, &reporter).map_err(rejected)?,
+                    node.inputs.len(),
+                );
                 let tagged =
                     node.inputs.iter().enumerate().map(|(port, input)| {
                         outputs[*input].map_values(move |message| Input { port, message })
