@@ -9,18 +9,18 @@ use datafusion::execution::memory_pool::GreedyMemoryPool;
 use datafusion::logical_expr::LogicalPlan;
 use futures_util::FutureExt as _;
 use serde::de::IgnoredAny;
-use tidemill_streams::THREAD_STACK_BYTES;
-
-use crate::ast::{Query, Statement};
-use crate::batch::{
+use tidemill_sql_core::formats::{self, FormatOptions, RowFormat};
+use tidemill_sql_core::schema::{Column, Needed, SqlType};
+use tidemill_sql_core::value::Value;
+use tidemill_sql_ksql::ast::{Query, Statement};
+use tidemill_sql_ksql::parser::{parse, substitute};
+use tidemill_sql_standard::{
     PlanningBudget, QueryResources, StandardQuery, logical_plan, session_context, source_columns,
     source_schema,
 };
-use crate::formats::{self, FormatOptions, RowFormat};
-use crate::parser::{parse, substitute};
-use crate::schema::{Column, Needed, SqlType};
+use tidemill_streams::THREAD_STACK_BYTES;
+
 use crate::session::Session;
-use crate::value::Value;
 
 /// Has a column of every type. The JSON name `s` matches two of them.
 const STREAM: &str = "CREATE STREAM typed (b BOOLEAN, i INT, l BIGINT, d DOUBLE, m DECIMAL(20, 2), s STRING, \

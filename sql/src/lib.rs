@@ -4,44 +4,42 @@
 //! [`SqlServer`] serves ksqlDB's REST API. [`Session`] executes statements without a broker, for example in
 //! tests.
 //!
-//! ```text
-//! text -> parser -> ast -> analyzer (reads the catalog) -> plan -> engine -> topology
-//! ```
+//! Four internal crates do the work, each depending on those before it: `tidemill-sql-core` has types, values and formats,
+//! `tidemill-sql-ksql` ksqlDB's dialect, `tidemill-sql-standard` standard SQL, and `tidemill-sql-views` materialized views.
 //!
-//! In reading order: `schema` and `value` define types and rows, and `ast` the syntax tree. `expressions`
-//! compiles expressions, which call `functions` and `aggregates`. `catalog` holds streams, tables and types,
-//! and `formats` serializes rows. The `analyzer` turns a query into a `plan`, which the `engine` runs.
-//! `batch` runs standard SQL queries with DataFusion, and `views` maintains them incrementally.
-//! `server` stores statements and runs their queries on a cluster. `rest` and `postgres` are its protocols.
+//! Here, `session` applies statements to a catalog, and `server` stores them and runs their queries on a cluster. `rest` and
+//! `postgres` are its protocols.
 
 // The proof that a response body is `Send` descends through the server's context into the HTTP client.
 #![recursion_limit = "256"]
+#![expect(
+    clippy::result_large_err,
+    reason = "`QueryError` holds the errors of Streams, and a query returns at most one"
+)]
 
-mod aggregates;
-mod analyzer;
-mod ast;
-mod batch;
-mod catalog;
-mod engine;
-mod expressions;
-mod functions;
 #[doc(hidden)]
 pub mod fuzzing;
-mod parser;
-mod plan;
 mod postgres;
 mod reference;
 mod rest;
 mod server;
 mod session;
-mod views;
 
-use tidemill_sql_core::{formats, row_encoding, schema, suggestion, value};
-
-pub use batch::UserFunction;
-pub use engine::{InsertedRecord, SqlError, ValueCodec};
 pub use reference::{function_reference, sql_reference, statement_help};
 pub use server::{CONFIG_KEYS, SqlServer, SqlServerBuilder, SqlServerConfig, StartError};
 pub use session::{ColumnDescription, ExecutedStatement, Query, Session, SourceDescription};
 pub use tidemill_access::{Access, Operation, Resource};
-pub use value::SqlValue;
+pub use tidemill_sql_core::value::SqlValue;
+pub use tidemill_sql_ksql::engine::{InsertedRecord, SqlError, ValueCodec};
+/// ```
+/// use tidemill_sql::{SqlValue, UserFunction};
+///
+/// let count_char = UserFunction::scalar("COUNT_CHAR", &["STRING", "STRING"], "BIGINT", |arguments| match arguments {
+///     [SqlValue::String(text), SqlValue::String(wanted)] => Ok(SqlValue::Bigint(text.matches(wanted).count() as i64)),
+///     _ => Ok(SqlValue::Null),
+/// })?;
+/// # Ok::<(), tidemill_sql::SqlError>(())
+/// ```
+///
+#[doc(inline)]
+pub use tidemill_sql_standard::UserFunction;

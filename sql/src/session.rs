@@ -29,14 +29,14 @@ pub(crate) use self::started_query::{
 };
 pub(crate) use self::subjects::{Registration, registry_of};
 pub(crate) use self::views::PartitionCounts;
-use crate::analyzer::{Defaults, Target};
-use crate::ast::{Pause, SourceKind, Statement, name_suggestion};
-use crate::batch::UserFunctions;
-use crate::catalog::{Catalog, Source, WindowType};
-use crate::engine::{InsertedRecord, SqlError, ValueCodec, insert, is_key, topology};
-use crate::expressions::AnalysisError;
-use crate::parser::{ParsedStatement, parse, substitute};
-use crate::schema::{Column, SqlType};
+use tidemill_sql_core::schema::{Column, SqlType};
+use tidemill_sql_ksql::analyzer::{Defaults, Target};
+use tidemill_sql_ksql::ast::{Pause, SourceKind, Statement, name_suggestion};
+use tidemill_sql_ksql::catalog::{Catalog, Source, WindowType};
+use tidemill_sql_ksql::engine::{InsertedRecord, SqlError, ValueCodec, insert, is_key, topology};
+use tidemill_sql_ksql::expressions::AnalysisError;
+use tidemill_sql_ksql::parser::{ParsedStatement, parse, substitute};
+use tidemill_sql_standard::UserFunctions;
 
 /// A stream or table, as ksqlDB describes it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -108,7 +108,7 @@ pub struct Session {
     executed: usize,
     variables: HashMap<String, String>,
     partition_counts: Option<views::PartitionCounts>,
-    stored_plan: Option<Arc<crate::views::plan::ViewPlan>>,
+    stored_plan: Option<Arc<tidemill_sql_views::plan::ViewPlan>>,
     /// The origin of the queries that the next statement starts.
     origin: Arc<QueryOrigin>,
     /// What was stored beside the next statement.

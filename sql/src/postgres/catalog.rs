@@ -1,13 +1,13 @@
 //! Answers the catalog queries of psql's `\d`, `\dt` and `\dm`. They are recognised by their start; other catalog queries are rejected.
 
 use regex_automata::meta::Regex;
+use tidemill_sql_ksql::ast::SourceKind;
+use tidemill_sql_ksql::catalog::{Catalog, Source};
+use tidemill_sql_ksql::parser::token_texts;
 
 use super::encoding::{shown_name, type_name};
 use super::error::{Error, INVALID_VALUE, Result, UNSUPPORTED};
 use super::portal::Portal;
-use crate::ast::SourceKind;
-use crate::catalog::{Catalog, Source};
-use crate::parser::token_texts;
 
 const SCHEMA: &str = "public";
 /// The queries for policies, statistics, publications and inheritance, none of which exist.

@@ -9,6 +9,7 @@ use pgwire::messages::extendedquery::{
 };
 use pgwire::messages::response::{EmptyQueryResponse, ReadyForQuery, TransactionStatus};
 use pgwire::messages::{PgWireBackendMessage as Backend, PgWireFrontendMessage as Frontend};
+use tidemill_sql_ksql::parser::split_statements;
 use tokio::time::timeout;
 
 use super::error::{Error, LIMIT_EXCEEDED, PROTOCOL_VIOLATION, Result, SYNTAX, UNKNOWN_NAME, UNSUPPORTED};
@@ -17,7 +18,6 @@ use super::session::Session;
 use super::statement::{self, Statement};
 use super::wire::Wire;
 use super::{encoding, parameters};
-use crate::parser::split_statements;
 use crate::server::MAX_BODY_BYTES;
 
 const MAX_PREPARED_STATEMENTS: usize = 1_000;

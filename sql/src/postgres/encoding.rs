@@ -1,10 +1,9 @@
 //! The Postgres types of columns, and the text and binary forms of values. Arrays, maps and structs are `json`.
 
 use pgwire::messages::data::FieldDescription;
-
-use crate::schema::SqlType;
-use crate::value::write_json;
-use crate::value::{Decimal, Value, time_text};
+use tidemill_sql_core::schema::SqlType;
+use tidemill_sql_core::value::write_json;
+use tidemill_sql_core::value::{Decimal, Value, time_text};
 
 pub(super) const BOOL: u32 = 16;
 pub(super) const BYTEA: u32 = 17;

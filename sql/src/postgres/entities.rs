@@ -1,10 +1,10 @@
 //! Converts ksqlDB's response entities to rows and warnings.
 
 use serde_json::Value as Json;
+use tidemill_sql_ksql::catalog::Catalog;
 
 use super::catalog::columns;
 use super::portal::Portal;
-use crate::catalog::Catalog;
 
 fn cell(value: &Json) -> Option<String> {
     match value {

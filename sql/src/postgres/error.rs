@@ -4,8 +4,8 @@ use std::io;
 
 use pgwire::messages::PgWireBackendMessage as Backend;
 use pgwire::messages::response::{ErrorResponse, NoticeResponse};
+use tidemill_sql_ksql::engine::QueryError;
 
-use crate::engine::QueryError;
 use crate::server::RequestError;
 
 pub(super) const CANCELED: &str = "57014";

@@ -1,12 +1,13 @@
 //! Converts the parameters of a prepared statement to literals. Each is either quoted or parsed as a number, so none can change the
 //! statement.
 
+use tidemill_sql_core::schema::SqlType;
+use tidemill_sql_core::value::{Decimal, Value};
+
 use super::encoding::{
     self, BOOL, BYTEA, DATE, FLOAT4, FLOAT8, INT2, INT4, INT8, NUMERIC, TIME, TIMESTAMP, TIMESTAMPTZ,
 };
 use super::error::{Error, INVALID_VALUE};
-use crate::schema::SqlType;
-use crate::value::{Decimal, Value};
 
 /// Unspecified, `name`, `text`, `json`, `unknown`, `char` and `varchar`.
 const STRINGS: [u32; 7] = [0, 19, encoding::TEXT, encoding::JSON, 705, 1042, 1043];

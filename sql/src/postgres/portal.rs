@@ -10,15 +10,15 @@ use pgwire::messages::copy::{CopyData, CopyDone, CopyOutResponse};
 use pgwire::messages::data::{DataRow, RowDescription};
 use pgwire::messages::extendedquery::PortalSuspended;
 use pgwire::messages::response::CommandComplete;
+use tidemill_sql_core::schema::SqlType;
+use tidemill_sql_core::value::{Row, Value};
+use tidemill_sql_ksql::engine::{AnswerRow, Tally};
+use tidemill_sql_standard::row_values;
 
 use super::encoding;
 use super::error::{Result, warning};
 use super::wire::Wire;
-use crate::batch::row_values;
-use crate::engine::{AnswerRow, Tally};
-use crate::schema::SqlType;
 use crate::server::{Request, ResponseEnd, RowStream, Rows};
-use crate::value::{Row, Value};
 
 const ROWS_PER_FLUSH: usize = 100;
 /// How often a query that waits for rows is checked for new warnings.

@@ -1,7 +1,8 @@
 //! Classifies a statement, and rewrites it for the SQL engine: parameters, Postgres's case folding and the schema `public`.
 
+use tidemill_sql_ksql::parser::token_texts;
+
 use super::error::{Error, LIMIT_EXCEEDED, Result, SYNTAX, UNSUPPORTED};
-use crate::parser::token_texts;
 use crate::server::MAX_BODY_BYTES;
 
 /// A statement by the component that executes it. Text for the engine ends with a semicolon.

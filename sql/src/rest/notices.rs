@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::HeaderMap;
+use tidemill_sql_ksql::engine::Tally;
 
-use crate::engine::Tally;
 use crate::server::Request;
 
 /// The minimum interval between the inline warnings of a running query.

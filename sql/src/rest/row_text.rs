@@ -15,13 +15,13 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value as Json, json};
+use tidemill_sql_core::formats::{self, FormatError, RowFormat};
+use tidemill_sql_core::schema::{Column, SqlType, quoted};
+use tidemill_sql_core::value::write_json_row;
+use tidemill_sql_ksql::analyzer::SelectedColumn;
+use tidemill_sql_ksql::engine::AnswerRow;
 
-use crate::analyzer::SelectedColumn;
-use crate::engine::AnswerRow;
-use crate::formats::{self, FormatError, RowFormat};
-use crate::schema::{Column, SqlType, quoted};
 use crate::server::{RequestError, ResponseEnd, RowStream, kind_json};
-use crate::value::write_json_row;
 
 /// A response format; the module documentation shows each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -16,11 +16,11 @@ use axum::extract::ws::{CloseFrame, Message, WebSocket};
 use axum::extract::{RawQuery, State, WebSocketUpgrade};
 use axum::response::Response;
 use serde_json::{Value as Json, json};
+use tidemill_sql_ksql::engine::AnswerRow;
 use tokio::sync::mpsc;
 
 use super::row_text::{Form, RowText, fields};
 use super::rows::ROWS_PER_CHUNK;
-use crate::engine::AnswerRow;
 use crate::server::{Caller, Instance, QueryOutput, Request, RequestError, Rows, blocking};
 
 /// Close codes (RFC 6455, 7.4.1) for a completed and a rejected query.

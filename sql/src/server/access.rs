@@ -22,9 +22,9 @@
 use tidemill_access::{AclOperation, Authorizer, CLUSTER_NAME, Identity, Operation, Resource, ResourceType};
 use tidemill_http::{Client, Timeouts};
 use tidemill_http_server::ServerConfig;
+use tidemill_sql_ksql::ast::Query;
 
 use super::request::RequestError;
-use crate::ast::Query;
 use crate::session::Session;
 
 /// The sender of a request.

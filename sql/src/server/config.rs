@@ -10,9 +10,9 @@ use tidemill_client::{AdminConfig, ConfigError, ConsumerConfig, IsolationLevel, 
 use tidemill_config::{InvalidSetting, Warning, resolve_references};
 use tidemill_http_server::{Endpoint, ServerConfig};
 use tidemill_registry_client::RegistryClient;
+use tidemill_sql_standard::BatchLimits;
 
 use super::keys::{self, FAIL_ON_PRODUCTION_ERROR, KEYS, full_name, is_per_query};
-use crate::batch::BatchLimits;
 
 pub(super) const POSTGRES_LISTENER: &str = "tidemill.postgres.listener";
 const ADVERTISED: &str = "ksql.advertised.listener";

@@ -1,19 +1,21 @@
 //! The configuration and Kafka clients that all components of a server use.
 
-use super::access::AccessControl;
-use super::commands::log::CommandLogError;
-use super::config::SqlServerConfig;
-use super::processing_log::ProcessingLog;
-use crate::engine::SharedRows;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
+
 use tidemill_access::{Authorizer, Identity};
 use tidemill_client::retention::BlockingLogInspector;
 use tidemill_client::{Admin, AdminConfig, BlockingAdmin, BlockingProducer, Producer};
 use tidemill_registry_client::SchemaGuard;
+use tidemill_sql_ksql::engine::SharedRows;
 use tidemill_streams::SharedRuntime;
+
+use super::access::AccessControl;
+use super::commands::log::CommandLogError;
+use super::config::SqlServerConfig;
+use super::processing_log::ProcessingLog;
 
 /// The timeout of admin requests for details that a response can omit.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(3);

@@ -2,10 +2,10 @@
 
 use serde_json::Value as Json;
 use tidemill_access::{AclOperation, Operation, Resource};
+use tidemill_sql_ksql::plan::Node;
 
 use super::access::Caller;
 use super::context::ServerContext;
-use crate::plan::Node;
 
 const HIDDEN: &str = "the details are hidden, because they can show rows of topics that you may not read";
 

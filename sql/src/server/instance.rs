@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tidemill_access::Authorizer;
+use tidemill_sql_standard::BatchEngine;
 use tokio::runtime::Handle;
 
 use super::cluster::membership::Cluster;
@@ -31,7 +32,6 @@ use super::transient::batch::BatchQueries;
 use super::transient::executor::QueryExecutor;
 use super::transient::open_queries::OpenQueries;
 use super::transient::push::PushQueries;
-use crate::batch::BatchEngine;
 use crate::session::Session;
 
 /// The components of a server that the REST API and the background threads call.

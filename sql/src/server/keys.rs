@@ -86,7 +86,7 @@ pub(super) fn of_streams(properties: &Properties) -> Properties {
     for (name, value) in properties {
         // The engine skips or fails at unreadable records itself, and rebuilds are not Streams' concern.
         if let Some(key) = full_name(name).strip_prefix(STREAMS)
-            && ![DESERIALIZATION_HANDLER, crate::analyzer::REBUILD].contains(&key)
+            && ![DESERIALIZATION_HANDLER, tidemill_sql_ksql::analyzer::REBUILD].contains(&key)
         {
             selected.insert(key.to_owned(), value.clone());
         }

@@ -15,11 +15,11 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use serde_json::{Value as Json, json};
 use tidemill_client::{AdminError, BlockingAdmin, BlockingProducer, NewTopic, ProducerRecord};
 use tidemill_environment::{Clock, SystemClock};
+use tidemill_sql_ksql::engine::{Problem, ProblemKind, Problems, QueryLog};
+use tidemill_sql_ksql::plan::{Node, logger};
 
 use super::config::SqlServerConfig;
 use super::statements::topics;
-use crate::engine::{Problem, ProblemKind, Problems, QueryLog};
-use crate::plan::{Node, logger};
 use crate::session::StartedQuery;
 
 /// The capacity of the queue to the writer thread. Failures that do not fit are only counted.

@@ -4,13 +4,13 @@ use std::sync::{Arc, Weak};
 
 use serde_json::Value as Json;
 use tidemill_client::Properties;
+use tidemill_sql_ksql::ast::Span;
+use tidemill_sql_ksql::engine::{SqlError, Tally};
+use tidemill_sql_ksql::expressions::AnalysisError;
 
 use super::access::Caller;
 use super::commands::log::CommandLogError;
 use super::statements::settings;
-use crate::ast::Span;
-use crate::engine::{SqlError, Tally};
-use crate::expressions::AnalysisError;
 
 /// The maximum size of a request body, of one line of `/inserts-stream`, or of a Postgres message.
 pub(crate) const MAX_BODY_BYTES: usize = 10 << 20;

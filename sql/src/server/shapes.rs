@@ -8,13 +8,15 @@ use std::sync::Arc;
 use tidemill_client::{RecordRef, TopicPartition};
 use tidemill_connect_api::DROPPED_TABLE_HEADER;
 use tidemill_registry_client::{RegistryClient, SchemaGuard, Side, wire};
+use tidemill_sql_core::formats::FormatError;
+use tidemill_sql_core::formats::debezium::{self, RecordShape};
+use tidemill_sql_core::formats::registered::with_registry;
+use tidemill_sql_core::schema::{Column, Namespace, SqlType};
+use tidemill_sql_ksql::ast::{
+    ColumnConstraint, ColumnDefinition, CreateSource, Expression, ExpressionKind, Span,
+};
 
 use super::range_reader::{Outcome, RangeReader};
-use crate::ast::{ColumnConstraint, ColumnDefinition, CreateSource, Expression, ExpressionKind, Span};
-use crate::formats::FormatError;
-use crate::formats::debezium::{self, RecordShape};
-use crate::formats::registered::with_registry;
-use crate::schema::{Column, Namespace, SqlType};
 use crate::session::property;
 
 /// The numbers of offsets before the end of a partition that are searched for a row, in turn.

@@ -12,18 +12,19 @@ use std::sync::Arc;
 use tidemill_access::Identity;
 
 pub(super) use self::rebuilds::Rebuild;
-use super::{INSERT_ID_PREFIX, Session, SqlError, StartedQuery};
-use crate::analyzer::{
+use tidemill_sql_core::schema::SqlType;
+use tidemill_sql_ksql::analyzer::{
     PersistentQuery, Target, altered, check_query_upgrade, check_source_upgrade, define, materialized_source,
     persistent_query,
 };
-use crate::ast::ColumnDefinition;
-use crate::ast::{CreateSource, CreateSourceAs, Properties, Query, SourceKind, Span, Statement};
-use crate::catalog::Source;
-use crate::engine::{Problems, queryable_topology};
-use crate::expressions::AnalysisError;
-use crate::parser::ParsedStatement;
-use crate::schema::SqlType;
+use tidemill_sql_ksql::ast::ColumnDefinition;
+use tidemill_sql_ksql::ast::{CreateSource, CreateSourceAs, Properties, Query, SourceKind, Span, Statement};
+use tidemill_sql_ksql::catalog::Source;
+use tidemill_sql_ksql::engine::{Problems, queryable_topology};
+use tidemill_sql_ksql::expressions::AnalysisError;
+use tidemill_sql_ksql::parser::ParsedStatement;
+
+use super::{INSERT_ID_PREFIX, Session, SqlError, StartedQuery};
 
 /// The latest definition of a stream or table.
 #[derive(Debug, Clone, PartialEq)]

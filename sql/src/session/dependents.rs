@@ -3,14 +3,15 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use tidemill_sql_core::schema::quoted;
+use tidemill_sql_ksql::analyzer::PersistentQuery;
+use tidemill_sql_ksql::ast::{SourceKind, Span, Statement};
+use tidemill_sql_ksql::catalog::Source;
+use tidemill_sql_ksql::expressions::AnalysisError;
+use tidemill_sql_ksql::parser::ParsedStatement;
+use tidemill_sql_views::View;
+
 use super::{INSERT_ID_PREFIX, Session, Stage, StartedQuery};
-use crate::analyzer::PersistentQuery;
-use crate::ast::{SourceKind, Span, Statement};
-use crate::catalog::Source;
-use crate::expressions::AnalysisError;
-use crate::parser::ParsedStatement;
-use crate::schema::quoted;
-use crate::views::View;
 
 impl StartedQuery {
     /// Returns whether the result depends on a column of a source.

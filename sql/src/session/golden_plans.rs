@@ -13,11 +13,11 @@ use std::path::Path;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use tidemill_sql_ksql::engine::{Problems, queryable_topology};
+use tidemill_sql_ksql::plan::{Aggregation, Join, JoinMethod, Node, Step};
 use tidemill_streams::serde::{bytes, nullable};
 use tidemill_streams::{Emission, Record, TestDriverOptions, TopologyTestDriver};
 
-use crate::engine::{Problems, queryable_topology};
-use crate::plan::{Aggregation, Join, JoinMethod, Node, Step};
 use crate::session::Session;
 
 const SOURCES: &str = "CREATE STREAM clicks (page STRING KEY, ms INT, who STRING, tags ARRAY<STRING>) WITH (kafka_topic='clicks', \

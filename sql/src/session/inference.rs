@@ -7,16 +7,18 @@ use std::time::Duration;
 
 use tidemill_converters::{ADDITIONAL_PROPERTIES, Decoder};
 use tidemill_registry_client::{ParsedSchema, RegistryClient, Side, Version, found};
+use tidemill_sql_core::formats::registered::{self, Inference, format_name, holds_column, infer_columns};
+use tidemill_sql_core::formats::{FormatInfo, debezium};
+use tidemill_sql_core::schema::{Column, Namespace, SqlType, quoted};
+use tidemill_sql_ksql::analyzer::declared_formats;
+use tidemill_sql_ksql::ast::{
+    ColumnConstraint, CreateSource, Expression, ExpressionKind, SourceKind, Statement,
+};
+use tidemill_sql_ksql::expressions::AnalysisError;
+use tidemill_sql_ksql::parser::ParsedStatement;
 
 use super::subjects::{columns_of, registry_for};
 use super::{Session, SqlError};
-use crate::analyzer::declared_formats;
-use crate::ast::{ColumnConstraint, CreateSource, Expression, ExpressionKind, SourceKind, Statement};
-use crate::expressions::AnalysisError;
-use crate::formats::registered::{self, Inference, format_name, holds_column, infer_columns};
-use crate::formats::{FormatInfo, debezium};
-use crate::parser::ParsedStatement;
-use crate::schema::{Column, Namespace, SqlType, quoted};
 
 /// A statement over change events waits this often for a connector that has just started.
 const MAX_WAITS: usize = 100;
@@ -69,7 +71,7 @@ struct Wanted<'a> {
 fn declared_columns(
     create: &CreateSource,
     side: Side,
-) -> impl Iterator<Item = &crate::ast::ColumnDefinition> {
+) -> impl Iterator<Item = &tidemill_sql_ksql::ast::ColumnDefinition> {
     create.columns.iter().filter(move |column| match column.constraint {
         Some(ColumnConstraint::Key | ColumnConstraint::PrimaryKey) => side == Side::Key,
         Some(_) => false,
@@ -221,7 +223,7 @@ impl Session {
             ))
         };
         let Some(schema) = wanted.fetch(registry)? else {
-            let is_origin = |source: &&std::sync::Arc<crate::catalog::Source>| {
+            let is_origin = |source: &&std::sync::Arc<tidemill_sql_ksql::catalog::Source>| {
                 *source.topic.name == *wanted.topic && !has_id
             };
             let pending = self

@@ -15,17 +15,17 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use tidemill_access::Identity;
+use tidemill_sql_ksql::analyzer::{PersistentQuery, define, materialized_source};
+use tidemill_sql_ksql::ast::{CreateView, Properties, Statement, TableOrigin};
+use tidemill_sql_ksql::catalog::{Catalog, Source};
+use tidemill_sql_ksql::expressions::AnalysisError;
+use tidemill_sql_ksql::parser::parse;
+use tidemill_sql_views::View;
+use tidemill_sql_views::plan::ViewPlan;
 
 use super::definitions::Definition;
 use super::views::definition_of;
 use super::{Session, StartedQuery, application_id};
-use crate::analyzer::{PersistentQuery, define, materialized_source};
-use crate::ast::{CreateView, Properties, Statement, TableOrigin};
-use crate::catalog::{Catalog, Source};
-use crate::expressions::AnalysisError;
-use crate::parser::parse;
-use crate::views::View;
-use crate::views::plan::ViewPlan;
 
 /// The inputs of a statement that a server has computed, and that every replay must use.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tidemill_access::Identity;
+use tidemill_sql_ksql::analyzer::PersistentQuery;
 
 use super::definitions::Rebuild;
 use super::replacements::{Replacement, Stage};
-use crate::analyzer::PersistentQuery;
 
 /// The key that lets a query continue without the records that a table's topic has lost.
 pub(crate) const LOST_RECORDS_ACTION: &str = "tidemill.lost.records.action";

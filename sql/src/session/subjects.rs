@@ -6,16 +6,16 @@ use tidemill_config::InvalidSetting;
 use tidemill_registry_client::{
     CLIENT_KEYS, ParsedSchema, RegistryClient, RegistryError, SchemaDefinition, Side, Version, found,
 };
+use tidemill_sql_core::formats::registered::{self, Inference, holds_column, infer_columns};
+use tidemill_sql_core::formats::{FormatInfo, Wrapping, debezium};
+use tidemill_sql_core::schema::{Column, Schema, SqlType, WINDOW_END, WINDOW_START};
+use tidemill_sql_ksql::analyzer::Defaults;
+use tidemill_sql_ksql::ast::{CreateSource, CreateSourceAs, Statement};
+use tidemill_sql_ksql::catalog::Source;
+use tidemill_sql_ksql::expressions::AnalysisError;
+use tidemill_sql_ksql::parser::ParsedStatement;
 
 use super::Session;
-use crate::analyzer::Defaults;
-use crate::ast::{CreateSource, CreateSourceAs, Statement};
-use crate::catalog::Source;
-use crate::expressions::AnalysisError;
-use crate::formats::registered::{self, Inference, holds_column, infer_columns};
-use crate::formats::{FormatInfo, Wrapping, debezium};
-use crate::parser::ParsedStatement;
-use crate::schema::{Column, Schema, SqlType, WINDOW_END, WINDOW_START};
 
 const PREFIX: &str = "ksql.schema.registry.";
 /// Queries share threads, so a request gives up sooner than by default. The query then retries.
@@ -60,7 +60,11 @@ pub(super) fn registry_for<'a>(
 
 /// Returns the columns that are stored in the keys or in the values of a source.
 pub(super) fn columns_of(source: &Source, side: Side) -> Vec<Column> {
-    if side == Side::Key { source.schema.record_key() } else { crate::engine::stored_columns(source) }
+    if side == Side::Key {
+        source.schema.record_key()
+    } else {
+        tidemill_sql_ksql::engine::stored_columns(source)
+    }
 }
 
 /// A schema that a statement registers.
@@ -140,7 +144,7 @@ impl Session {
     ) -> Result<Vec<Registration>, AnalysisError> {
         let (Statement::CreateSource(CreateSource { name, .. })
         | Statement::CreateSourceAs(CreateSourceAs { name, .. })
-        | Statement::CreateView(crate::ast::CreateView { name, .. })) = &executed.statement
+        | Statement::CreateView(tidemill_sql_ksql::ast::CreateView { name, .. })) = &executed.statement
         else {
             return Ok(Vec::new());
         };

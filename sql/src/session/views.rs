@@ -2,17 +2,18 @@
 
 use std::sync::Arc;
 
+use tidemill_sql_ksql::analyzer::PersistentQuery;
+use tidemill_sql_ksql::ast::{CreateView, Statement};
+use tidemill_sql_ksql::catalog::Source;
+use tidemill_sql_ksql::expressions::AnalysisError;
+use tidemill_sql_ksql::parser::{continuous_queries, parse};
+use tidemill_sql_standard::StandardQuery;
+use tidemill_sql_views::View;
+use tidemill_sql_views::plan::ViewPlan;
+use tidemill_sql_views::{view_plan, view_query};
+
 use super::definitions::Definition;
 use super::{Session, StartedQuery};
-use crate::analyzer::PersistentQuery;
-use crate::ast::{CreateView, Statement};
-use crate::batch::StandardQuery;
-use crate::catalog::Source;
-use crate::expressions::AnalysisError;
-use crate::parser::{continuous_queries, parse};
-use crate::views::View;
-use crate::views::plan::ViewPlan;
-use crate::views::{view_plan, view_query};
 
 /// Returns the partition count of a topic that exists.
 pub(crate) type PartitionCounts = Arc<dyn Fn(&str) -> Option<i32> + Send + Sync>;
@@ -147,9 +148,10 @@ impl Session {
 mod tests {
     use std::collections::BTreeMap;
 
+    use tidemill_sql_ksql::engine::Tally;
+    use tidemill_sql_views::LAST_EARLIER_VERSION;
+
     use super::*;
-    use crate::engine::Tally;
-    use crate::views::LAST_EARLIER_VERSION;
 
     #[test]
     fn only_an_earlier_view_of_a_table_with_a_time_in_its_value_warns_of_skipped_tombstones() {

@@ -43,6 +43,7 @@ pub enum SqlValue {
 }
 
 impl SqlValue {
+    #[doc(hidden)]
     pub fn of(value: &Value) -> Self {
         match value {
             Value::Null => Self::Null,
@@ -65,6 +66,7 @@ impl SqlValue {
     }
 
     /// Returns `None` if the value is not of type `kind`.
+    #[doc(hidden)]
     pub fn into_value(self, kind: &SqlType) -> Option<Value> {
         Some(match (self, kind) {
             (Self::Null, _) => Value::Null,

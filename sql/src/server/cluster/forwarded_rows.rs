@@ -14,9 +14,9 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use tidemill_sql_core::row_encoding::{decode_row, encode_row};
+use tidemill_sql_ksql::engine::{AnswerRow, Tally, TallySummary};
 
-use crate::engine::{AnswerRow, Tally, TallySummary};
-use crate::row_encoding::{decode_row, encode_row};
 use crate::server::request::Request;
 
 /// The media type of the format.
@@ -96,8 +96,9 @@ impl ForwardedRows {
 
 #[cfg(test)]
 mod tests {
+    use tidemill_sql_core::value::Value;
+
     use super::*;
-    use crate::value::Value;
 
     fn round_trip(row: &AnswerRow, column_count: usize) -> Result<Option<AnswerRow>, String> {
         let mut line = String::new();

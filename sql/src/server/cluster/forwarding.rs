@@ -10,11 +10,11 @@ use std::time::Duration;
 use serde_json::{Map, Value as Json, json};
 use tidemill_http::{Method, Response, Timeouts};
 use tidemill_http_server::ServerConfig;
+use tidemill_sql_core::schema::SqlType;
+use tidemill_sql_ksql::analyzer::SelectedColumn;
+use tidemill_sql_ksql::engine::{AnswerRow, Pages, QueryError};
 
 use super::forwarded_rows::{ForwardedRows, MEDIA_TYPE};
-use crate::analyzer::SelectedColumn;
-use crate::engine::{AnswerRow, Pages, QueryError};
-use crate::schema::SqlType;
 use crate::server::access::Caller;
 use crate::server::request::Request;
 

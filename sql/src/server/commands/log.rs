@@ -23,10 +23,10 @@ use tidemill_client::{
     Producer, ProducerConfig, ProducerRecord, Properties, TopicPartition,
 };
 use tidemill_environment::{Clock, SystemClock};
+use tidemill_sql_views::plan::ViewPlan;
 
 use crate::server::config::SqlServerConfig;
 use crate::session::{CommandDetails, Transition};
-use crate::views::plan::ViewPlan;
 
 /// The planner version. Since version 2, `CREATE OR REPLACE` may rebuild. Versions 3 to 6 have the plans of materialized
 /// views in their versions 1 to 4. Version 7 adds replacements, refreshes, `CASCADE` and tables without a key.

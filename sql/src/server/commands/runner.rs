@@ -1,9 +1,18 @@
 //! Applies the command log to the session in order, and lets requests wait for their commands.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use parking_lot::{Condvar, Mutex};
+use serde_json::Value as Json;
+use tidemill_client::Properties;
+use tidemill_sql_ksql::catalog::Source;
+use tidemill_sql_ksql::engine::SqlError;
+
 use super::log::{Command, CommandLogError, CommandReader, CommandWriter, LoggedCommand};
 use super::status::CommandStatus;
-use crate::catalog::Source;
-use crate::engine::SqlError;
 use crate::server::cluster::membership::{TERMINATE, TERMINATED};
 use crate::server::context::ServerContext;
 use crate::server::keys::full_name;
@@ -11,13 +20,6 @@ use crate::server::persistent::rebuilds::CUTOVER_COMMAND;
 use crate::server::processing_log;
 use crate::server::request::{Request, RequestError};
 use crate::session::{CommandDetails, QueryOrigin, Session};
-use parking_lot::{Condvar, Mutex};
-use serde_json::Value as Json;
-use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
-use std::time::Duration;
-use tidemill_client::Properties;
 
 /// The poll timeout for the command log, which bounds how long shutdown goes unnoticed.
 const POLL_TIMEOUT: Duration = Duration::from_millis(250);

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
+use tidemill_sql_ksql::ast::{SourceKind, Statement};
+use tidemill_sql_ksql::engine::SqlError;
 
-use crate::ast::{SourceKind, Statement};
-use crate::engine::SqlError;
 use crate::session::{Session, StartedQuery};
 
 /// The outcome of one command.

@@ -5,17 +5,17 @@
 use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
+use tidemill_sql_core::schema::{Column, Namespace, SqlType};
+use tidemill_sql_ksql::ast::Statement;
+use tidemill_sql_ksql::engine::{LoweringError, SqlError};
+use tidemill_sql_ksql::expressions::{AnalysisError, unknown_function};
+use tidemill_sql_ksql::parser::ParsedStatement;
 
 use super::diagnostics::Diagnostics;
 use super::functions;
 use super::listings::Listings;
 use super::queries::QueryDescriber;
 use super::sources::SourceDescriber;
-use crate::ast::Statement;
-use crate::engine::{LoweringError, SqlError};
-use crate::expressions::{AnalysisError, unknown_function};
-use crate::parser::ParsedStatement;
-use crate::schema::{Column, Namespace, SqlType};
 use crate::server::Caller;
 use crate::server::disclosure::Disclosure;
 use crate::server::persistent::rebuilds::Rebuilds;

@@ -10,12 +10,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use tidemill_client::{OffsetSpec, TopicPartition};
+use tidemill_sql_core::value::{Value, time_text};
+use tidemill_sql_ksql::analyzer::TransientQuery;
+use tidemill_sql_ksql::ast::JoinKind;
+use tidemill_sql_ksql::engine::{Problems, ScanCounts, closes_at_ms};
+use tidemill_sql_ksql::plan::{Node, Step};
 use tidemill_streams::Application;
 
-use crate::analyzer::TransientQuery;
-use crate::ast::JoinKind;
-use crate::engine::{Problems, ScanCounts, closes_at_ms};
-use crate::plan::{Node, Step};
 use crate::server::context::ServerContext;
 use crate::server::persistent::query_config::{application_id, skipped_topics};
 use crate::server::persistent::registry::PersistentQueries;
@@ -23,7 +24,6 @@ use crate::server::persistent::topic_offsets::ends;
 use crate::server::request::RequestError;
 use crate::server::transient::open_queries::OpenQuery;
 use crate::session::StartedQuery;
-use crate::value::{Value, time_text};
 
 const EARLIEST_HINT: &str =
     "SET 'auto.offset.reset' = 'earliest'; makes later queries start from the beginning";
@@ -229,9 +229,10 @@ fn of_windows(plan: &Node, counts: &Counts) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use tidemill_sql_ksql::analyzer::transient_query;
+    use tidemill_sql_ksql::ast::Statement;
+
     use super::*;
-    use crate::analyzer::transient_query;
-    use crate::ast::Statement;
     use crate::session::Session;
 
     fn diagnosis(query: &str, at_end: bool, counts: &Counts) -> String {

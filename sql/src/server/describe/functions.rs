@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
-
-use crate::aggregates::{self, AggregateOverload};
-use crate::functions::{self, Overload, Parameter, ParameterKind, Returned};
-use crate::schema::SqlType;
-use crate::value::Value;
+use tidemill_sql_core::schema::SqlType;
+use tidemill_sql_core::value::Value;
+use tidemill_sql_ksql::aggregates::{self, AggregateOverload};
+use tidemill_sql_ksql::functions::{self, Overload, Parameter, ParameterKind, Returned};
 
 /// Lists all functions by name.
 pub(crate) fn list() -> Vec<Json> {

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde_json::{Map, Value as Json, json};
+use tidemill_sql_ksql::ast::{Shown, SourceKind, Statement};
+use tidemill_sql_ksql::catalog::Source;
+use tidemill_sql_ksql::parser::ParsedStatement;
 
 use super::describer::{entity, kind_json, warnings};
 use super::queries::QueryDescriber;
 use super::sources::SourceDescriber;
 use super::{functions, offsets};
-use crate::ast::{Shown, SourceKind, Statement};
-use crate::catalog::Source;
-use crate::parser::ParsedStatement;
 use crate::server::Caller;
 use crate::server::context::ServerContext;
 use crate::server::keys::{is_per_query, is_secret};

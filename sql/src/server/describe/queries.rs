@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
+use tidemill_sql_ksql::analyzer::{TransientQuery, transient_query};
+use tidemill_sql_ksql::ast::{Query, Statement};
+use tidemill_sql_ksql::engine::{LoweringError, Problems, push_topology, queryable_topology};
+use tidemill_sql_ksql::expressions::AnalysisError;
+use tidemill_sql_ksql::parser::ParsedStatement;
+use tidemill_sql_ksql::plan::explain;
 
 use super::describer::{entity, field, kind_json, warnings};
 use super::diagnostics::Diagnostics;
-use crate::analyzer::{TransientQuery, transient_query};
-use crate::ast::{Query, Statement};
-use crate::engine::{LoweringError, Problems, push_topology, queryable_topology};
-use crate::expressions::AnalysisError;
-use crate::parser::ParsedStatement;
-use crate::plan::explain;
 use crate::server::Caller;
 use crate::server::context::ServerContext;
 use crate::server::disclosure::Disclosure;

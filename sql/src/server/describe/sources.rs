@@ -1,18 +1,20 @@
 //! Builds ksqlDB's `sourceDescription` entity for streams and tables.
 
+use std::sync::Arc;
+
+use serde_json::{Value as Json, json};
+use tidemill_sql_ksql::ast::SourceKind;
+use tidemill_sql_ksql::catalog::Source;
+
 use super::describer::field;
 use super::offsets;
 use super::queries::QueryDescriber;
-use crate::ast::SourceKind;
-use crate::catalog::Source;
 use crate::server::context::ServerContext;
 use crate::server::persistent::query_config::application_id;
 use crate::server::persistent::registry::PersistentQueries;
 use crate::server::request::RequestError;
 use crate::server::statements::topics::{self, partitions, replicas};
 use crate::session::{Session, StartedQuery, describe};
-use serde_json::{Value as Json, json};
-use std::sync::Arc;
 
 type NamedQuery<'a> = (&'a Arc<str>, &'a StartedQuery);
 

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use tidemill_client::{Consumer, IsolationLevel, OffsetSpec, Properties, RecordRef};
 use tidemill_registry_client::{Side, wire};
+use tidemill_sql_ksql::catalog::Source;
+use tidemill_sql_ksql::engine::{PartitionedTopics, is_compared_key};
+use tidemill_sql_ksql::plan::Node;
+use tidemill_sql_views::View;
 
 use super::running_query::Host;
-use crate::catalog::Source;
-use crate::engine::{PartitionedTopics, is_compared_key};
-use crate::plan::Node;
-use crate::views::View;
 
 /// The read fails after this time without records.
 const MAX_IDLE: Duration = Duration::from_secs(5);

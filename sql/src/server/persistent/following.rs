@@ -20,13 +20,13 @@ use std::sync::Arc;
 use tidemill_access::Identity;
 use tidemill_client::retention::TopicLog;
 use tidemill_registry_client::SchemaGuard;
+use tidemill_sql_core::formats::debezium::{self, RecordShape};
+use tidemill_sql_core::schema::{Namespace, quoted};
+use tidemill_sql_ksql::ast::{ColumnDefinition, CreateSource, SourceKind, TableOrigin};
+use tidemill_sql_ksql::catalog::Source;
 
 use super::query_advice::QueryAdvice;
 use super::registry::PersistentQueries;
-use crate::ast::{ColumnDefinition, CreateSource, SourceKind, TableOrigin};
-use crate::catalog::Source;
-use crate::formats::debezium::{self, RecordShape};
-use crate::schema::{Namespace, quoted};
 use crate::server::commands::runner::CommandRunner;
 use crate::server::context::ServerContext;
 use crate::server::range_reader::{Outcome, RangeReader};

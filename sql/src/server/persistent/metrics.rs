@@ -3,13 +3,13 @@
 use std::sync::atomic::Ordering;
 
 use tidemill_http::metrics::{Registry, counter, gauge, single};
+use tidemill_sql_ksql::engine::TallyKind;
+use tidemill_sql_ksql::plan::{Node, Step};
+use tidemill_sql_views::View;
 use tidemill_streams::{Application, TopicRecords};
 
 use super::registry::PersistentQueries;
 use super::running_query::RunningQuery;
-use crate::engine::TallyKind;
-use crate::plan::{Node, Step};
-use crate::views::View;
 
 /// A counter's name, help text and accessor.
 type Metric = (&'static str, &'static str, fn(&RunningQuery) -> u64);

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use tidemill_client::BlockingAdmin;
 use tidemill_client::retention::TopicLog;
+use tidemill_sql_ksql::engine::{PartitionedTopic, PartitionedTopics, QueryError};
+use tidemill_sql_ksql::plan::Node;
+use tidemill_sql_views::View;
 use tidemill_streams::StartError;
 
-use crate::engine::{PartitionedTopic, PartitionedTopics, QueryError};
-use crate::plan::Node;
 use crate::server::statements::topics::{find, partitions};
-use crate::views::View;
 
 /// Returns the partition count of each source topic that exists.
 pub(crate) fn source_partitions(admin: &BlockingAdmin, plan: &Node) -> BTreeMap<String, i32> {

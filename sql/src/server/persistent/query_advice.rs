@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use crate::analyzer::PersistentQuery;
-use crate::ast::SourceKind;
-use crate::catalog::Source;
-use crate::schema::quoted;
+use tidemill_sql_core::schema::quoted;
+use tidemill_sql_ksql::analyzer::PersistentQuery;
+use tidemill_sql_ksql::ast::SourceKind;
+use tidemill_sql_ksql::catalog::Source;
+
 use crate::session::{INSERT_ID_PREFIX, LOST_RECORDS_ACTION, StartedQuery};
 
 /// The query that the advice is about.

@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use tidemill_client::{ConfigError, Properties};
+use tidemill_sql_ksql::ast::SourceKind;
+use tidemill_sql_ksql::plan::Node;
+use tidemill_sql_views::View;
 use tidemill_streams::{
     DeserializationExceptionHandler, Emission, StreamsConfig, ThreadFailureHandler, ThreadFailureResponse,
 };
 
-use crate::ast::SourceKind;
-use crate::plan::Node;
 use crate::server::config::SqlServerConfig;
 use crate::server::context::Shared;
 use crate::server::keys;
-use crate::views::View;
 
 /// Returns a query's application id, which is its group id and the prefix of its internal topics.
 pub(crate) fn application_id(config: &SqlServerConfig, query: &str) -> String {

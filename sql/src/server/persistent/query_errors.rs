@@ -12,12 +12,11 @@ use parking_lot::Mutex;
 use serde_json::{Value as Json, json};
 use tidemill_environment::{Clock, SystemClock};
 use tidemill_recovery::{Recoverable, Recovery};
+use tidemill_sql_ksql::engine::{ProblemKind, Problems};
 use tidemill_streams::{
     ProcessError, RecordFailureHandler, RecordFailureResponse, StreamsConfig, TaskError, ThreadError,
     ThreadFailureHandler, ThreadFailureResponse,
 };
-
-use crate::engine::{ProblemKind, Problems};
 
 /// The number of errors kept per query, as in ksqlDB.
 const MAX_ERRORS: usize = 10;
@@ -139,9 +138,9 @@ mod tests {
     use std::sync::mpsc::sync_channel;
 
     use tidemill_client::CommitError;
+    use tidemill_sql_ksql::engine::QueryLog;
 
     use super::*;
-    use crate::engine::QueryLog;
 
     #[test]
     fn a_thread_failure_is_classified_and_written_to_the_processing_log() {

@@ -6,13 +6,13 @@ use std::collections::BTreeSet;
 
 use tidemill_client::{AdminError, BlockingAdmin};
 use tidemill_environment::{Clock, SystemClock};
+use tidemill_sql_ksql::engine::{QueryError, STORE};
 use tidemill_streams::{
     BackupMismatch, OFFSET_BACKUP_KEY, StreamsConfig, check_offset_backup, offset_backup_topic,
 };
 
 use super::running_query::Host;
 use super::topic_offsets::{TopicIds, internal_topics, is_hidden_backup, topic_ids};
-use crate::engine::{QueryError, STORE};
 use crate::session::StartedQuery;
 
 /// The lowest `offsets.retention.minutes`. No offset of a younger query has expired.

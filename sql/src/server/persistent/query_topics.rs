@@ -23,6 +23,9 @@ use parking_lot::Mutex;
 use tidemill_client::retention::{BlockingLogInspector, Gap, ReadPosition, TableCleanup, TopicLog};
 use tidemill_client::{AdminError, TopicPartition};
 use tidemill_environment::{Clock, SystemClock};
+use tidemill_sql_ksql::analyzer::PersistentQuery;
+use tidemill_sql_ksql::catalog::Source;
+use tidemill_sql_ksql::engine::QueryError;
 use tidemill_streams::{ExpiredChangelog, PositionResponse, SourcePosition, TopicGuard};
 
 use super::partition_fit::{PartitionFit, plan_mismatch, state_mismatch};
@@ -30,9 +33,6 @@ use super::query_advice::QueryAdvice;
 use super::query_history::HistoryLoss;
 use super::running_query::Host;
 use super::topic_offsets::TopicIds;
-use crate::analyzer::PersistentQuery;
-use crate::catalog::Source;
-use crate::engine::QueryError;
 use crate::session::StartedQuery;
 
 /// The cause for a topic whose log no longer has every row.

@@ -1,18 +1,20 @@
 //! Starts and stops persistent queries so that they match the session.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::RwLock;
+use serde_json::Value as Json;
+use tidemill_sql_ksql::catalog::Source;
+use tidemill_sql_ksql::engine::Problems;
+use tidemill_sql_ksql::plan::Node;
+
 use super::query_topics::used_sources;
 use super::running_query::{Host, RunningQuery};
 use super::topic_offsets::topic_ids;
-use crate::catalog::Source;
-use crate::engine::Problems;
-use crate::plan::Node;
 use crate::server::context::ServerContext;
 use crate::server::request::Request;
 use crate::session::{Session, Stage, StartedQuery};
-use parking_lot::RwLock;
-use serde_json::Value as Json;
-use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// The persistent queries that run on this server.
 pub(crate) struct PersistentQueries {

@@ -7,6 +7,8 @@ use std::time::Duration;
 use serde_json::Value as Json;
 use tidemill_client::BlockingAdmin;
 use tidemill_client::retention::BlockingLogInspector;
+use tidemill_sql_ksql::engine::{MaterializedTable, Problems, QueryError, Tally, queryable_topology};
+use tidemill_sql_views::View;
 use tidemill_streams::{
     Application, ApplicationState, CHANGELOG_PURGE_KEY, OFFSET_BACKUP_KEY, StateHost, StreamsConfig,
     Topology, offset_backup_topic,
@@ -21,13 +23,11 @@ use super::query_history::QueryHistory;
 use super::query_topics::QueryTopics;
 use super::topic_offsets::{internal_topics, skip_to_end, topic_ids};
 use super::withheld_rows::{self, RemoteReason};
-use crate::engine::{MaterializedTable, Problems, QueryError, Tally, queryable_topology};
 use crate::server::Caller;
 use crate::server::config::SqlServerConfig;
 use crate::server::context::Shared;
 use crate::server::statements::topics::{NeededTopic, find};
 use crate::session::StartedQuery;
-use crate::views::View;
 
 /// How long a query may take to close.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);

@@ -14,12 +14,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tidemill_http_server::ServerConfig;
+use tidemill_sql_ksql::analyzer::TransientQuery;
+use tidemill_sql_ksql::engine::{MaterializedTable, Pages, PullRules, QueryError, STORE, pull};
 use tidemill_streams::{Application, ApplicationState, KeyLocation};
 use tokio::task::block_in_place;
 
 use super::table_rows::StartedRead;
-use crate::analyzer::TransientQuery;
-use crate::engine::{MaterializedTable, Pages, PullRules, QueryError, STORE, pull};
 use crate::server::cluster::forwarding::{self, ForwardedQuery, PARTITIONS, STANDBY_PARTITIONS};
 use crate::server::request::Request;
 

@@ -10,6 +10,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidemill_client::{Consumer, IsolationLevel, Properties};
+use tidemill_sql_ksql::analyzer::TransientQuery;
+use tidemill_sql_ksql::catalog::Source;
+use tidemill_sql_ksql::engine::{AnswerRow, KeyPartitions, Pages, TopicScan};
+use tidemill_sql_ksql::engine::{PullRules, QueryError};
+use tidemill_sql_standard::{BatchEngine, Offsets};
 use tidemill_streams::ApplicationState;
 use tokio::sync::mpsc;
 use tokio::task::{block_in_place, spawn_blocking};
@@ -17,11 +22,6 @@ use tokio::time::error::Elapsed;
 use tokio::time::timeout;
 
 use super::routing::SharedTable;
-use crate::analyzer::TransientQuery;
-use crate::batch::{BatchEngine, Offsets};
-use crate::catalog::Source;
-use crate::engine::{AnswerRow, KeyPartitions, Pages, TopicScan};
-use crate::engine::{PullRules, QueryError};
 use crate::server::cluster::forwarding;
 use crate::server::commands::runner::CommandRunner;
 use crate::server::context::ServerContext;

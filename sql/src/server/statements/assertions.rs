@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 use tidemill_registry_client::{RegistryClient, RegistryError, found};
+use tidemill_sql_ksql::ast::{AssertSchema, AssertTopic, Expression, ExpressionKind, Properties};
 use tokio::sync::Semaphore;
 
 use super::topics::{find, partitions, replicas};
-use crate::ast::{AssertSchema, AssertTopic, Expression, ExpressionKind, Properties};
 use crate::server::context::ServerContext;
 use crate::server::request::RequestError;
 

@@ -1,10 +1,10 @@
 //! Authorizes the statements of a `/ksql` request.
 
 use tidemill_access::{AclOperation, Operation, Resource};
+use tidemill_sql_ksql::ast::CreateView;
+use tidemill_sql_ksql::ast::{CreateSourceAs, Statement};
 
 use super::step::{LogStep, Step};
-use crate::ast::CreateView;
-use crate::ast::{CreateSourceAs, Statement};
 use crate::server::access::AccessControl;
 use crate::server::access::{Caller, sources};
 use crate::server::request::RequestError;

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use serde_json::{Map, Value as Json, json};
 use tidemill_http::{Client, Method, Timeouts, path_segment};
+use tidemill_sql_ksql::ast::{ExpressionKind, Properties, Shown, Statement};
 
-use crate::ast::{ExpressionKind, Properties, Shown, Statement};
 use crate::server::Caller;
 use crate::server::context::ServerContext;
 use crate::server::describe::describer::{entity, warnings};

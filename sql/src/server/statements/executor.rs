@@ -6,6 +6,11 @@ use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
 use tidemill_access::AclOperation;
+use tidemill_sql_ksql::analyzer::admit_statement;
+use tidemill_sql_ksql::ast::Statement;
+use tidemill_sql_ksql::engine::SqlError;
+use tidemill_sql_ksql::expressions::AnalysisError;
+use tidemill_sql_ksql::parser::ParsedStatement;
 
 use super::authorization::authorize_step;
 use super::connectors::ConnectorStatements;
@@ -20,11 +25,6 @@ use super::step::{
 };
 use super::table_logs::QueryLogs;
 use super::topics::{NeededTopic, find, needed_topic, partition_counts, partitions};
-use crate::analyzer::admit_statement;
-use crate::ast::Statement;
-use crate::engine::SqlError;
-use crate::expressions::AnalysisError;
-use crate::parser::ParsedStatement;
 use crate::server::access::Caller;
 use crate::server::commands::runner::CommandRunner;
 use crate::server::commands::status::CommandStatus;

@@ -7,8 +7,8 @@
 use std::collections::BTreeSet;
 
 use tidemill_client::Properties;
+use tidemill_sql_ksql::ast::{CreateSourceAs, Statement};
 
-use crate::ast::{CreateSourceAs, Statement};
 use crate::server::access::sources;
 use crate::session::Session;
 

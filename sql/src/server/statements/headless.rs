@@ -3,8 +3,9 @@
 //! It executes them at every start with the same sequence numbers, so the queries keep their ids and resume
 //! from their committed offsets. Servers with the same file and `ksql.service.id` share the work.
 
+use tidemill_sql_ksql::ast::Statement;
+
 use super::executor::StatementExecutor;
-use crate::ast::Statement;
 use crate::server::request::{Request, RequestError};
 
 const ALLOWED: &str = "Unsupported statement. Only the following statements are supporting in standalone mode:\n\

@@ -7,16 +7,16 @@ use std::time::Duration;
 
 use tidemill_access::{Identity, Operation, Resource};
 use tidemill_client::AdminError;
+use tidemill_sql_core::formats::FormatError;
+use tidemill_sql_core::formats::debezium;
+use tidemill_sql_core::formats::debezium::RecordShape;
+use tidemill_sql_ksql::analyzer::declared_formats;
+use tidemill_sql_ksql::ast::{ColumnConstraint, TableOrigin};
+use tidemill_sql_ksql::ast::{CreateSource, SourceKind, Statement};
+use tidemill_sql_ksql::engine::SqlError;
+use tidemill_sql_ksql::parser::ParsedStatement;
 
 use super::schema_access::authorize_schemas;
-use crate::analyzer::declared_formats;
-use crate::ast::{ColumnConstraint, TableOrigin};
-use crate::ast::{CreateSource, SourceKind, Statement};
-use crate::engine::SqlError;
-use crate::formats::FormatError;
-use crate::formats::debezium;
-use crate::formats::debezium::RecordShape;
-use crate::parser::ParsedStatement;
 use crate::server::access::Caller;
 use crate::server::context::ServerContext;
 use crate::server::range_reader::RangeReader;

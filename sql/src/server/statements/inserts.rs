@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use tidemill_access::{Operation, Resource};
 use tidemill_client::{Delivery, ProducerRecord};
+use tidemill_sql_ksql::ast::SourceKind;
+use tidemill_sql_ksql::catalog::Source;
+use tidemill_sql_ksql::engine::{InsertedRecord, insert_object};
 
 use super::header_keys::HeaderKeys;
-use crate::ast::SourceKind;
-use crate::catalog::Source;
-use crate::engine::{InsertedRecord, insert_object};
 use crate::server::access::Caller;
 use crate::server::commands::runner::CommandRunner;
 use crate::server::context::ServerContext;

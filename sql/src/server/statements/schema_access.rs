@@ -5,9 +5,9 @@
 //! belongs to. It may use a schema id if it may use one of the id's subjects.
 
 use tidemill_registry_client::found;
+use tidemill_sql_ksql::ast::{CreateSource, CreateSourceAs, CreateView, Statement};
+use tidemill_sql_ksql::parser::ParsedStatement;
 
-use crate::ast::{CreateSource, CreateSourceAs, CreateView, Statement};
-use crate::parser::ParsedStatement;
 use crate::server::access::Caller;
 use crate::server::context::ServerContext;
 use crate::server::request::RequestError;

@@ -1,11 +1,11 @@
 //! The changes that a statement makes in the Schema Registry.
 
 use tidemill_registry_client::{RegistryClient, RegistryError, Side};
+use tidemill_sql_ksql::ast::Statement;
+use tidemill_sql_ksql::engine::SqlError;
+use tidemill_sql_ksql::expressions::AnalysisError;
+use tidemill_sql_ksql::parser::ParsedStatement;
 
-use crate::ast::Statement;
-use crate::engine::SqlError;
-use crate::expressions::AnalysisError;
-use crate::parser::ParsedStatement;
 use crate::server::request::RequestError;
 use crate::session::{Registration, Session};
 

@@ -18,7 +18,7 @@ const COMMON: [&str; 10] = [
     "num.standby.replicas",
     "num.stream.threads",
     "replication.factor",
-    crate::analyzer::REBUILD,
+    tidemill_sql_ksql::analyzer::REBUILD,
 ];
 
 /// Returns ksqlDB's error for a property that requests may not set.

@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
 use tidemill_client::Properties;
+use tidemill_sql_core::schema::quoted;
+use tidemill_sql_ksql::ast::CreateView;
+use tidemill_sql_ksql::ast::{SourceKind, Statement};
+use tidemill_sql_ksql::engine::InsertedRecord;
+use tidemill_sql_ksql::expressions::AnalysisError;
+use tidemill_sql_ksql::parser::ParsedStatement;
 
 use super::guarantee::with_default_guarantee;
 use super::schemas::SchemaChanges;
 use super::settings;
 use super::topics::NeededTopic;
-use crate::ast::CreateView;
-use crate::ast::{SourceKind, Statement};
-use crate::engine::InsertedRecord;
-use crate::expressions::AnalysisError;
-use crate::parser::ParsedStatement;
-use crate::schema::quoted;
 use crate::server::commands::log::Command;
 use crate::server::describe::describer::entity;
 use crate::server::request::RequestError;

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use tidemill_client::AdminError;
 use tidemill_client::retention::{BlockingLogInspector, TopicLog};
+use tidemill_sql_ksql::ast::SourceKind;
+use tidemill_sql_ksql::catalog::Source;
+use tidemill_sql_ksql::engine::Tally;
 
-use crate::ast::SourceKind;
-use crate::catalog::Source;
-use crate::engine::Tally;
 use crate::server::RequestError;
 use crate::server::persistent::query_config::skipped_topics;
 use crate::server::persistent::query_topics::{LOST_BEGINNING, expiry_warning, used_sources};

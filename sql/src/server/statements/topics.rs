@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use tidemill_client::retention::TableCleanup;
 use tidemill_client::{AdminError, BlockingAdmin, ErrorCode, NewTopic, TopicMetadata};
+use tidemill_sql_ksql::ast::{Expression, ExpressionKind, Properties, SourceKind, Span, Statement};
+use tidemill_sql_ksql::catalog::Source;
+use tidemill_sql_ksql::expressions::AnalysisError;
 use tidemill_text::nearest;
 
-use crate::ast::{Expression, ExpressionKind, Properties, SourceKind, Span, Statement};
-use crate::catalog::Source;
-use crate::expressions::AnalysisError;
 use crate::server::Caller;
 use crate::server::context::ServerContext;
 use crate::server::request::RequestError;

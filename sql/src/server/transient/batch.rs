@@ -12,17 +12,17 @@ use std::sync::Arc;
 
 use tidemill_access::Operation;
 use tidemill_client::{Consumer, OffsetSpec, Properties};
+use tidemill_sql_ksql::analyzer::{TransientQuery, has_aggregate, has_table_function, transient_query};
+use tidemill_sql_ksql::ast::{ExpressionKind, Query, SelectItem, Statement};
+use tidemill_sql_ksql::catalog::Catalog;
+use tidemill_sql_ksql::engine::{AnswerRow, LoweringError, QueryError, TopicScan};
+use tidemill_sql_ksql::parser::substitute;
+use tidemill_sql_standard::BatchEngine;
+use tidemill_sql_standard::{Dialect, Offsets, ParseError, Ranges, Requester, SourceReader, StandardQuery};
 use tokio::sync::mpsc;
 
 use super::open_queries::OpenQueries;
 use super::open_queries::{OpenQuery, QueryOutput, ROWS, ResponseEnd};
-use crate::analyzer::{TransientQuery, has_aggregate, has_table_function, transient_query};
-use crate::ast::{ExpressionKind, Query, SelectItem, Statement};
-use crate::batch::BatchEngine;
-use crate::batch::{Dialect, Offsets, ParseError, Ranges, Requester, SourceReader, StandardQuery};
-use crate::catalog::Catalog;
-use crate::engine::{AnswerRow, LoweringError, QueryError, TopicScan};
-use crate::parser::substitute;
 use crate::server::commands::runner::CommandRunner;
 use crate::server::context::ServerContext;
 use crate::server::persistent::registry::PersistentQueries;

@@ -4,6 +4,12 @@ use std::sync::Arc;
 
 use tidemill_access::{Operation, Resource};
 use tidemill_client::Properties;
+use tidemill_sql_ksql::analyzer::{TransientQuery, admit_query, transient_query};
+use tidemill_sql_ksql::ast::{Query, SourceKind, Statement};
+use tidemill_sql_ksql::catalog::Source;
+use tidemill_sql_ksql::engine::{QueryError, SqlError, check_pull};
+use tidemill_sql_ksql::expressions::AnalysisError;
+use tidemill_sql_ksql::parser::ParsedStatement;
 
 use super::batch::BatchQueries;
 use super::batch::{computes_over_view, is_beyond_pull};
@@ -12,12 +18,6 @@ use super::open_queries::OpenQueries;
 use super::open_queries::{OpenQuery, QueryOutput, ResponseEnd, RowStream};
 use super::print::print_topic;
 use super::push::PushQueries;
-use crate::analyzer::{TransientQuery, admit_query, transient_query};
-use crate::ast::{Query, SourceKind, Statement};
-use crate::catalog::Source;
-use crate::engine::{QueryError, SqlError, check_pull};
-use crate::expressions::AnalysisError;
-use crate::parser::ParsedStatement;
 use crate::server::access::sources;
 use crate::server::commands::runner::CommandRunner;
 use crate::server::context::ServerContext;

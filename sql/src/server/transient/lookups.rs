@@ -8,10 +8,11 @@
 //! SELECT * or columns FROM table WHERE key = constant;     if the row, or the whole table, is on this server
 //! ```
 
+use tidemill_sql_core::schema::SqlType;
+use tidemill_sql_ksql::ast::{ComparisonOperator, ExpressionKind, Query, SelectItem, SourceKind};
+use tidemill_sql_ksql::catalog::Source;
+
 use super::batch::is_beyond_pull;
-use crate::ast::{ComparisonOperator, ExpressionKind, Query, SelectItem, SourceKind};
-use crate::catalog::Source;
-use crate::schema::SqlType;
 
 /// Longer requests are parsed on the blocking pool.
 pub(super) const MAX_TEXT_BYTES: usize = 4 << 10;
@@ -47,8 +48,9 @@ pub(super) fn is_lookup(query: &Query, source: &Source) -> bool {
 mod tests {
     use std::collections::BTreeMap;
 
+    use tidemill_sql_ksql::ast::Statement;
+
     use super::*;
-    use crate::ast::Statement;
     use crate::session::Session;
 
     #[test]

@@ -1,22 +1,24 @@
 //! Tracks the transient queries that are streaming rows to clients, and closes them.
 
-use crate::analyzer::SelectedColumn;
-use crate::catalog::Source;
-use crate::engine::{AnswerRow, Tally};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tidemill_access::{Operation, Resource};
+use tidemill_client::BlockingAdmin;
+use tidemill_sql_ksql::analyzer::SelectedColumn;
+use tidemill_sql_ksql::catalog::Source;
+use tidemill_sql_ksql::engine::{AnswerRow, Tally};
+use tidemill_streams::{Application, StreamsConfig};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc};
+
 use crate::server::access::Caller;
 use crate::server::context::ServerContext;
 use crate::server::describe::diagnostics::PushDiagnostics;
 use crate::server::persistent::running_query::clean_up;
 use crate::server::request::{Request, RequestError};
-use parking_lot::Mutex;
-use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::thread::JoinHandle;
-use std::time::Duration;
-use tidemill_access::{Operation, Resource};
-use tidemill_client::BlockingAdmin;
-use tidemill_streams::{Application, StreamsConfig};
-use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc};
 
 /// The number of rows buffered for a client.
 pub(crate) const ROWS: usize = 1_000;

@@ -13,11 +13,11 @@ use tidemill_client::{Consumer, Properties, RecordRef};
 use tidemill_date_format::{DateFormat, Dialect, TimeZone};
 use tidemill_registry_client::wire::{self, SchemaIdentifier};
 use tidemill_registry_client::{RegistryClient, SchemaCache, SchemaGuard, Side};
+use tidemill_sql_core::formats::registered::{format_name, with_registry};
+use tidemill_sql_ksql::ast::PrintTopic;
 use tokio::sync::mpsc;
 
 use super::push::begin;
-use crate::ast::PrintTopic;
-use crate::formats::registered::{format_name, with_registry};
 use crate::server::Caller;
 use crate::server::context::ServerContext;
 use crate::server::persistent::topic_offsets::ends;

@@ -2,12 +2,22 @@
 //!
 //! A stateless query consumes the source topic directly. A stateful one runs a temporary topology.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tidemill_client::{Consumer, Properties, TopicPartition};
+use tidemill_sql_ksql::analyzer::TransientQuery;
+use tidemill_sql_ksql::ast::SourceKind;
+use tidemill_sql_ksql::engine::{AnswerRow, Problems, QueryError, TopicScan, push_topology};
+use tidemill_sql_ksql::plan::Node;
+use tidemill_streams::{
+    Application, Emission, StreamsConfig, TaskError, ThreadError, ThreadFailureHandler, ThreadFailureResponse,
+};
+use tokio::sync::mpsc;
+
 use super::open_queries::OpenQueries;
 use super::open_queries::{OpenQuery, ROWS, RowStream};
-use crate::analyzer::TransientQuery;
-use crate::ast::SourceKind;
-use crate::engine::{AnswerRow, Problems, QueryError, TopicScan, push_topology};
-use crate::plan::Node;
 use crate::server::context::ServerContext;
 use crate::server::describe::diagnostics::PushDiagnostics;
 use crate::server::persistent::partition_fit::{partitioned_topics, source_partitions};
@@ -17,14 +27,6 @@ use crate::server::persistent::registry::PersistentQueries;
 use crate::server::persistent::topic_offsets::{ends, skip_to_end};
 use crate::server::request::Request;
 use crate::server::statements::table_logs::note_lost_rows;
-use parking_lot::Mutex;
-use std::collections::BTreeMap;
-use std::sync::Arc;
-use tidemill_client::{Consumer, Properties, TopicPartition};
-use tidemill_streams::{
-    Application, Emission, StreamsConfig, TaskError, ThreadError, ThreadFailureHandler, ThreadFailureResponse,
-};
-use tokio::sync::mpsc;
 
 /// The number of failures at one record that end a push query. Their backoffs add up to about 25 seconds.
 const MAX_DECODING_ATTEMPTS: u32 = 9;

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use tidemill_sql_ksql::engine::AnswerRow;
+
 use super::open_queries::{ResponseEnd, RowStream};
-use crate::engine::AnswerRow;
 
 /// The rows of a query, up to its `LIMIT`.
 pub(crate) struct Rows {

@@ -5,10 +5,10 @@
 
 use std::sync::Arc;
 
-use crate::ast::Properties;
-use crate::catalog::Source;
-use crate::expressions::AnalysisError;
-use crate::plan::{JoinMethod, Node, Step};
+use tidemill_sql_ksql::ast::Properties;
+use tidemill_sql_ksql::catalog::Source;
+use tidemill_sql_ksql::expressions::AnalysisError;
+use tidemill_sql_ksql::plan::{JoinMethod, Node, Step};
 
 /// Returns the partition count of a source's topic, if it is known.
 pub(super) type Count<'a> = &'a dyn Fn(&Source) -> Option<i32>;

@@ -9,11 +9,12 @@
 
 use std::sync::Arc;
 
+use tidemill_sql_core::schema::quoted;
+use tidemill_sql_ksql::analyzer::{PersistentQuery, REBUILD};
+use tidemill_sql_ksql::ast::{CreateSourceAs, Properties, Statement};
+use tidemill_sql_ksql::expressions::AnalysisError;
+
 use super::{Definition, Session, StartedQuery, word};
-use crate::analyzer::{PersistentQuery, REBUILD};
-use crate::ast::{CreateSourceAs, Properties, Statement};
-use crate::expressions::AnalysisError;
-use crate::schema::quoted;
 
 /// A rebuild that has not been cut over yet.
 #[derive(Debug, Clone)]

@@ -14,7 +14,7 @@ const SHARED: [&str; 6] = [
     "tidemill-text",
 ];
 /// All other permitted dependencies.
-const ALLOWED: [(&str, &[&str]); 34] = [
+const ALLOWED: [(&str, &[&str]); 38] = [
     ("tidemill-access", &[]),
     ("tidemill-recovery", &[]),
     ("tidemill-text", &[]),
@@ -65,17 +65,55 @@ const ALLOWED: [(&str, &[&str]); 34] = [
     ),
     ("tidemill-connectors", &["tidemill-connect-api", "tidemill-converters", "tidemill-schemas"]),
     (
+        "tidemill-sql-core",
+        &[
+            "tidemill-client",
+            "tidemill-connect-api",
+            "tidemill-converters",
+            "tidemill-date-format",
+            "tidemill-registry-client",
+            "tidemill-schemas",
+            "tidemill-streams",
+        ],
+    ),
+    (
+        "tidemill-sql-ksql",
+        &[
+            "tidemill-client",
+            "tidemill-connect-api",
+            "tidemill-converters",
+            "tidemill-date-format",
+            "tidemill-registry-client",
+            "tidemill-sql-core",
+            "tidemill-streams",
+        ],
+    ),
+    ("tidemill-sql-standard", &["tidemill-client", "tidemill-sql-core", "tidemill-sql-ksql"]),
+    (
+        "tidemill-sql-views",
+        &[
+            "tidemill-client",
+            "tidemill-sql-core",
+            "tidemill-sql-ksql",
+            "tidemill-sql-standard",
+            "tidemill-streams",
+        ],
+    ),
+    (
         "tidemill-sql",
         &[
-            "tidemill-connect-api",
-            "tidemill-date-format",
-            "tidemill-converters",
-            "tidemill-schemas",
-            "tidemill-registry-client",
-            "tidemill-streams",
             "tidemill-client",
+            "tidemill-connect-api",
+            "tidemill-converters",
+            "tidemill-date-format",
             "tidemill-http",
             "tidemill-http-server",
+            "tidemill-registry-client",
+            "tidemill-sql-core",
+            "tidemill-sql-ksql",
+            "tidemill-sql-standard",
+            "tidemill-sql-views",
+            "tidemill-streams",
         ],
     ),
     (
@@ -128,8 +166,11 @@ const ALLOWED: [(&str, &[&str]); 34] = [
     ("order-service", &["tidemill-streams", "tidemill-client"]),
 ];
 /// External crates that only the listed packages may use.
-const ONLY_USER: [(&str, &[&str]); 2] =
-    [("rocksdb", &["tidemill-streams"]), ("ureq", &["tidemill-benches", "tidemill-testkit"])];
+const ONLY_USER: [(&str, &[&str]); 3] = [
+    ("datafusion", &["tidemill-sql-standard", "tidemill-sql-views", "tidemill-sql"]),
+    ("rocksdb", &["tidemill-streams"]),
+    ("ureq", &["tidemill-benches", "tidemill-testkit"]),
+];
 
 struct Manifest {
     path: String,

@@ -1,0 +1,136 @@
+//! Keeps the last row of each key of a table of change events, to restore TOASTed values and to apply TRUNCATE.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use tidemill_sql_core::formats::FormatError;
+use tidemill_sql_core::formats::debezium::is_unavailable;
+use tidemill_sql_core::value::{Row, Value};
+use tidemill_streams::serde::Serde;
+use tidemill_streams::{KStream, ProcessError, Processor, ProcessorContext, Record, StreamsBuilder};
+
+use super::withheld::{Context, TableStore};
+use super::{Extension, Stream};
+use crate::engine::key::{Key, KeySerde};
+use crate::engine::problems::Problems;
+use crate::engine::unchanged_columns::fill;
+use crate::engine::value_serde::Read;
+
+/// The effect of a record.
+#[derive(Debug, Clone)]
+enum Event {
+    Row(Option<Row>),
+    Truncate,
+    Unreadable(String),
+}
+
+/// Adds the two steps that turn records into rows. `keys` is the serde of the store.
+pub(crate) fn read(
+    builder: &StreamsBuilder,
+    records: &KStream<Key, Read>,
+    extension: Extension,
+    keys: KeySerde,
+) -> Stream {
+    let store = TableStore::add(builder, &extension.source, &extension.problems);
+    let name = store.name.clone();
+    let rows = LastRows { store, keys: keys.clone(), problems: extension.problems.clone() };
+    let events = records.process_values(move || Events(extension.clone()), &[]);
+    events.process_values(move || rows.clone(), &[&name]).key_serde(keys)
+}
+
+struct Events(Extension);
+
+impl Processor<Key, Read, Key, Event> for Events {
+    fn process(
+        &mut self,
+        mut record: Record<Key, Read>,
+        context: &mut ProcessorContext<'_, '_, Key, Event>,
+    ) -> Result<(), ProcessError> {
+        let Self(extension) = self;
+        let place = context.record_position().unwrap_or_default();
+        let is_truncate = matches!(record.value, Err(FormatError::Truncate));
+        let is_delete = matches!(record.value, Ok(None));
+        let event = match extension.unreadable(&record, place) {
+            // The table had no key at that time.
+            _ if extension.source.origin.is_preset && record.key.is_null() => None,
+            _ if is_truncate && extension.problems.has_one_partition(&extension.source.topic.name) => {
+                Some(Event::Truncate)
+            }
+            Some(_) if is_delete && extension.problems.is_persistent() => Some(Event::Row(None)),
+            Some(reason) => Some(Event::Unreadable(reason)),
+            None => extension.checked_row(&mut record, place)?.map(Event::Row),
+        };
+        if let Some(event) = event {
+            context.forward(record.with_value(event));
+        }
+        Ok(())
+    }
+
+    fn flush(&mut self, _: &mut ProcessorContext<'_, '_, Key, Event>) -> Result<(), ProcessError> {
+        self.0.check_not_failed()
+    }
+}
+
+#[derive(Clone)]
+struct LastRows {
+    store: TableStore,
+    keys: KeySerde,
+    problems: Problems,
+}
+
+impl LastRows {
+    fn store_key(&self, key: &Key) -> Result<Bytes, ProcessError> {
+        let mut bytes = Vec::new();
+        match key.columns.as_deref() {
+            Some([Value::Bytes(serialized)]) if key.problem.is_some() => bytes.extend_from_slice(serialized),
+            _ => drop(self.keys.serialize(key, &mut bytes).map_err(ProcessError::user)?),
+        }
+        Ok(bytes.into())
+    }
+}
+
+impl Processor<Key, Event, Key, Option<Row>> for LastRows {
+    fn init(&mut self, context: &mut Context<'_, '_>) -> Result<(), ProcessError> {
+        self.store.open(context)
+    }
+
+    fn process(
+        &mut self,
+        mut record: Record<Key, Event>,
+        context: &mut Context<'_, '_>,
+    ) -> Result<(), ProcessError> {
+        let key = self.store_key(&record.key)?;
+        let time = record.timestamp;
+        let mut row = match std::mem::replace(&mut record.value, Event::Truncate) {
+            Event::Row(row) => row,
+            Event::Unreadable(reason) => return self.store.withhold(&key, reason, context),
+            Event::Truncate => {
+                return self.store.clear(context, |key, _, context| {
+                    let key: Key = self.keys.deserialize(Some(key)).map_err(ProcessError::user)?;
+                    context.forward(Record::new(key, None, time));
+                    Ok(())
+                });
+            }
+        };
+        self.store.release(&key, context)?;
+        if record.key.problem.is_some() {
+            return Ok(());
+        }
+        let store = context.key_value_store::<Bytes, Row>(&self.store.name)?;
+        match &mut row {
+            Some(row) => {
+                if row.iter().any(is_unavailable) {
+                    fill(row, store.get(&key)?.as_ref(), &self.problems);
+                }
+                store.put(&key, Arc::clone(row), time)?;
+            }
+            None => drop(store.delete(&key, time)?),
+        }
+        context.forward(record.with_value(row));
+        Ok(())
+    }
+
+    fn close(&mut self) {
+        self.store.close();
+    }
+}

@@ -1,0 +1,76 @@
+//! Batch queries: standard SQL, executed by DataFusion, over the current rows of tables and over streams up
+//! to their end offsets at the start of the query.
+//!
+//! ```text
+//! text -> statement -> query (plans and runs it with DataFusion) -> rows
+//!                        | one pull query per source:  SELECT `ID`, `TOTAL` FROM `TOTALS` WHERE `ID` IN ('a');
+//!                        v
+//!                      source_table -> table_state (rows from all servers), topic_scan (offset ranges of a topic)
+//! ```
+//!
+//! Queries that ksqlDB supports as pull queries bypass this module and take a path optimized for key lookups.
+//!
+//! * Parsing: `syntax_check` tells standard SQL from a typo, and `statement` parses it with ksqlDB's
+//!   identifier rules. `ksql_syntax`, `postgres_syntax`, `pitfalls` and `sort_columns` rewrite it, `foreign_syntax`
+//!   rejects other systems' constructs, and `provenance` keeps pseudocolumns out of `*`. `syntax_pass` walks the tree for them.
+//! * Sources: `source_table` is the `TableProvider`, `pushdown` passes filters to it, and `reader` is the
+//!   interface that the server implements. `columns` converts rows to and from Arrow.
+//! * Functions: `shared` and `ksql_aggregates` evaluate ksqlDB's functions. `bounded` limits the memory of DataFusion's
+//!   own and `released_results` keeps their results, through a `wrapped_function`.
+//!   `time_windows` (with `window_syntax`) and `user_functions` add more.
+//! * Planning: `context` sets up DataFusion, also for materialized views, and `set_operations` corrects its plans.
+//!   `inlined_size` and `expression_growth` reject a query that would grow too much while it is planned.
+//!
+//! This crate is internal; programs use `tidemill-sql`.
+
+#![expect(missing_docs, reason = "only the SQL crates use this one, and a comment must add to the name")]
+#![expect(
+    clippy::result_large_err,
+    reason = "`QueryError` holds the errors of Streams, and a query returns at most one"
+)]
+
+mod bounded;
+mod columns;
+mod context;
+mod expression_growth;
+mod foreign_syntax;
+mod inlined_size;
+mod ksql_aggregates;
+mod ksql_syntax;
+mod pitfalls;
+mod planning_budget;
+mod postgres_syntax;
+mod provenance;
+mod pushdown;
+mod query;
+mod reader;
+mod released_results;
+mod set_operations;
+mod shared;
+mod sort_columns;
+mod source_table;
+mod statement;
+mod syntax_check;
+mod syntax_pass;
+mod table_state;
+mod time_windows;
+mod topic_scan;
+mod user_functions;
+mod window_syntax;
+mod wrapped_function;
+
+pub use columns::{array, arrow_type, sql_type, values_as};
+pub use context::{logical_plan, session_context};
+pub use ksql_aggregates::needs_order;
+pub use planning_budget::PlanningBudget;
+pub use query::{BatchEngine, BatchLimits, Requester, selected};
+pub use reader::{Offsets, Ranges, SourceReader};
+pub use shared::{QueryResources, Template};
+pub use source_table::{schema as source_schema, source_columns};
+pub use statement::{ParseError, StandardQuery};
+pub use syntax_check::Dialect;
+pub use table_state::values as row_values;
+pub use time_windows::{SESSION_END, SESSION_START, WINDOW_START, WINDOW_STARTS, interval_ms};
+pub use user_functions::UserFunction;
+pub use user_functions::UserFunctions;
+pub use wrapped_function::WrappedFunction;

@@ -1,0 +1,283 @@
+//! Plans and executes batch queries with DataFusion. Queries are read-only and limited in memory and time.
+//!
+//! The response starts only after the first record batch or the end of the result, because most errors are
+//! known by then. A later failure is sent as the last row.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::datatypes::Fields;
+use datafusion::common::{SchemaError, TableReference};
+use datafusion::error::{DataFusionError, Result};
+use datafusion::execution::SendableRecordBatchStream;
+use datafusion::execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
+use datafusion::execution::memory_pool::{GreedyMemoryPool, MemoryConsumer};
+use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
+use datafusion::physical_plan::execute_stream;
+use datafusion::prelude::SessionContext;
+use futures_util::StreamExt;
+use tidemill_sql_core::schema::{ROWOFFSET, SqlType};
+use tidemill_sql_core::value::memory_bytes;
+use tidemill_sql_ksql::analyzer::SelectedColumn;
+use tidemill_sql_ksql::catalog::Catalog;
+use tidemill_sql_ksql::engine::{AnswerRow, QueryError, Tally};
+use tokio::runtime::Handle;
+use tokio::sync::mpsc;
+use tokio::task::block_in_place;
+use tokio::time::{Instant, sleep, timeout_at};
+
+use super::columns::{rows, sql_type};
+use super::context::{logical_plan, session_context};
+use super::planning_budget::PlanningBudget;
+use super::reader::SourceReader;
+use super::shared::QueryResources;
+use super::source_table::SourceTable;
+use super::statement::StandardQuery;
+use super::user_functions::UserFunctions;
+
+/// The number of rows buffered for the client.
+const ROWS: usize = 1_000;
+const CLIENT_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+const LARGE_ROW_BYTES: usize = 64 << 10;
+
+/// The memory limit shared by all batch queries, and the timeout of each.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct BatchLimits {
+    pub memory_bytes: usize,
+    pub timeout: Duration,
+}
+
+/// Executes the batch queries of one server.
+pub struct BatchEngine {
+    environment: Arc<RuntimeEnv>,
+    limits: BatchLimits,
+    /// A dedicated runtime, so that batch queries do not delay other requests.
+    threads: Handle,
+}
+
+/// The sender of a batch query.
+pub struct Requester {
+    /// The functions of its session.
+    pub functions: UserFunctions,
+    /// Collects the query's warnings.
+    pub tally: Arc<Tally>,
+    /// Has no strong reference once the client has left.
+    pub client: Option<Weak<()>>,
+}
+
+/// The columns and the row stream of a batch query.
+pub struct BatchResult {
+    pub columns: Vec<SelectedColumn>,
+    pub rows: mpsc::Receiver<AnswerRow>,
+}
+
+/// A query that has produced its first record batch.
+struct StartedExecution {
+    columns: Vec<SelectedColumn>,
+    first: Option<RecordBatch>,
+    rest: SendableRecordBatchStream,
+}
+
+impl BatchEngine {
+    /// Creates an engine that runs queries on `threads`.
+    pub fn new(limits: BatchLimits, threads: Handle) -> Self {
+        let no_disk = DiskManagerBuilder::default().with_mode(DiskManagerMode::Disabled);
+        let environment = RuntimeEnvBuilder::new()
+            .with_memory_pool(Arc::new(GreedyMemoryPool::new(limits.memory_bytes)))
+            .with_disk_manager_builder(no_disk)
+            .build_arc();
+        let environment = environment.expect("building a runtime without a disk manager cannot fail");
+        Self { environment, limits, threads }
+    }
+
+    /// Returns a function that reserves batch memory for rows that are read outside DataFusion. Its argument
+    /// is the new total in bytes. Dropping the function releases the memory.
+    pub fn memory(&self) -> impl Fn(usize) -> Result<(), QueryError> + Send + use<> {
+        let (limits, pool) = (self.limits, &self.environment.memory_pool);
+        let taken = MemoryConsumer::new("rows").register(pool);
+        move |bytes| taken.try_resize(bytes).map_err(|error| limits.explain(&error))
+    }
+
+    /// Blocks on a read outside DataFusion, subject to the batch query timeout.
+    ///
+    /// # Errors
+    /// [`QueryError::Timeout`], or the error of the read.
+    pub fn wait_for<T>(&self, rows: impl Future<Output = Result<T, QueryError>>) -> Result<T, QueryError> {
+        let deadline = Instant::now() + self.limits.timeout;
+        let read = block_in_place(|| self.threads.block_on(async { timeout_at(deadline, rows).await }));
+        // On a busy machine, the read can end after the deadline but before the timer fires.
+        read.ok().filter(|_| Instant::now() <= deadline).ok_or_else(|| self.limits.exceeded())?
+    }
+
+    /// Starts a query. It blocks, so it must not be called from an async runtime thread.
+    ///
+    /// # Errors
+    /// [`QueryError`] if the query is invalid, or fails before its first record batch.
+    pub fn execute(
+        &self,
+        query: StandardQuery,
+        catalog: &Catalog,
+        reader: &Arc<dyn SourceReader>,
+        requester: Requester,
+    ) -> Result<BatchResult, QueryError> {
+        let limits = self.limits;
+        let budget = PlanningBudget::start(requester.client);
+        let resources =
+            QueryResources { pool: Arc::clone(&self.environment.memory_pool), tally: requester.tally };
+        let context = session_context(Arc::clone(&self.environment), &resources, &requester.functions)
+            .map_err(|error| limits.explain(&error))?;
+        context.state_ref().write().config_mut().options_mut().optimizer.enable_round_robin_repartition =
+            !query.is_ordered;
+        register_sources(&query, catalog, &context, reader)?;
+        let deadline = Instant::now() + limits.timeout;
+        let begun = self.threads.block_on(async {
+            tokio::select! {
+                begun = timeout_at(deadline, begin(&context, query, catalog, &budget)) => {
+                    begun.map_err(|_| limits.exceeded())?.map_err(|error| limits.explain(&error))
+                }
+                () = abandoned(&budget) => Err(QueryError::Abandoned),
+            }
+        })?;
+        let (sender, received) = mpsc::channel(ROWS);
+        let columns = begun.columns.clone();
+        self.threads.spawn(async move {
+            let failure = tokio::select! {
+                sent = timeout_at(deadline, send(begun, &sender)) => match sent {
+                    Ok(Ok(())) => return,
+                    Ok(Err(error)) => limits.explain(&error),
+                    Err(_) => limits.exceeded(),
+                },
+                () = sender.closed() => return,
+            };
+            // The client may have disconnected.
+            let _ = sender.send(AnswerRow::of_error(&failure)).await;
+        });
+        Ok(BatchResult { columns, rows: received })
+    }
+}
+
+fn register_sources(
+    query: &StandardQuery,
+    catalog: &Catalog,
+    context: &SessionContext,
+    reader: &Arc<dyn SourceReader>,
+) -> Result<(), QueryError> {
+    let failed = |error: DataFusionError| QueryError::DataFusion { message: error.message().into_owned() };
+    for name in &query.sources {
+        let source = catalog.source(name).ok_or_else(|| QueryError::UnknownSource { name: name.clone() })?;
+        let table = SourceTable::new(source, query, reader)?;
+        context.register_table(TableReference::bare(name.as_str()), Arc::new(table)).map_err(failed)?;
+    }
+    Ok(())
+}
+
+/// Completes once the client has left.
+async fn abandoned(budget: &PlanningBudget) {
+    while !budget.is_abandoned() {
+        sleep(CLIENT_CHECK_INTERVAL).await;
+    }
+}
+
+async fn begin(
+    context: &SessionContext,
+    query: StandardQuery,
+    catalog: &Catalog,
+    budget: &PlanningBudget,
+) -> Result<StartedExecution> {
+    let plan = logical_plan(context, query, catalog).await?;
+    let columns = selected(plan.schema().fields())?;
+    let state = context.state();
+    let optimized = budget.optimize(plan, &state)?;
+    let physical = state.query_planner().create_physical_plan(&optimized, &state).await?;
+    let mut rest = execute_stream(physical, state.task_ctx())?;
+    let first = rest.next().await.transpose()?;
+    Ok(StartedExecution { columns, first, rest })
+}
+
+/// Returns the result columns. As in ksqlDB, their names must be unique.
+pub fn selected(fields: &Fields) -> Result<Vec<SelectedColumn>> {
+    if fields.is_empty() {
+        return Err(DataFusionError::Plan("the query selects no columns".to_owned()));
+    }
+    let mut names = BTreeSet::new();
+    let mut columns = Vec::new();
+    for field in fields {
+        let name = field.name();
+        if !names.insert(name) {
+            let message = format!("duplicate result column {name}; list the columns and rename one with AS");
+            return Err(DataFusionError::Plan(message));
+        }
+        let kind = sql_type(field.data_type()).ok_or_else(|| {
+            DataFusionError::Plan(format!(
+                "result column {name} has the unsupported type {}",
+                field.data_type()
+            ))
+        })?;
+        columns.push(SelectedColumn { name: name.as_str().into(), kind, key: None });
+    }
+    Ok(columns)
+}
+
+/// Sends rows until the result ends or the client disconnects.
+async fn send(begun: StartedExecution, sender: &mpsc::Sender<AnswerRow>) -> Result<()> {
+    let StartedExecution { columns, first, mut rest } = begun;
+    let kinds: Vec<SqlType> = columns.into_iter().map(|column| column.kind).collect();
+    let mut next = first;
+    while let Some(batch) = next {
+        for row in rows(&batch, &kinds)? {
+            let is_large = memory_bytes(&row) > LARGE_ROW_BYTES;
+            if sender.send(AnswerRow::Values(row)).await.is_err() {
+                return Ok(());
+            }
+            if is_large {
+                // Waits until the queue is empty, so that it never holds many such rows.
+                drop(sender.reserve_many(ROWS).await);
+            }
+        }
+        next = rest.next().await.transpose()?;
+    }
+    Ok(())
+}
+
+impl BatchLimits {
+    fn exceeded(self) -> QueryError {
+        let timeout_ms = self.timeout.as_millis();
+        QueryError::Timeout { timeout_ms }
+    }
+
+    /// Converts a DataFusion error to a message for the user.
+    fn explain(self, error: &DataFusionError) -> QueryError {
+        let error = error.find_root();
+        match error {
+            DataFusionError::ResourcesExhausted(_) => {
+                let memory_bytes = self.memory_bytes;
+                QueryError::MemoryLimit { memory_bytes }
+            }
+            DataFusionError::SchemaError(problem, _) => match &**problem {
+                SchemaError::FieldNotFound { field, valid_fields } => {
+                    let known: Vec<String> = valid_fields.iter().map(|field| field.flat_name()).collect();
+                    let hint = if field.name == ROWOFFSET {
+                        "; only streams have ROWOFFSET, tables have ROWTIME and ROWPARTITION"
+                    } else {
+                        ""
+                    };
+                    QueryError::UnknownColumn { name: field.flat_name(), known: known.join(", "), hint }
+                }
+                problem => QueryError::DataFusion { message: problem.to_string() },
+            },
+            DataFusionError::External(source) if source.downcast_ref().is_some_and(QueryError::is_denial) => {
+                QueryError::ForbiddenSchema { message: source.to_string() }
+            }
+            DataFusionError::NotImplemented(message)
+                if message.contains("Subquery") || message.contains("OuterReference") =>
+            {
+                let message = "batch queries do not support this form of subquery or LATERAL join; rewrite it as a join, or run it \
+                    in a materialized view";
+                QueryError::DataFusion { message: message.to_owned() }
+            }
+            _ => QueryError::DataFusion { message: error.message().into_owned() },
+        }
+    }
+}

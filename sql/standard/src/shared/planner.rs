@@ -1,0 +1,199 @@
+//! Plans templates and operators once the types of their arguments are known.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::DFSchema;
+use datafusion::error::{DataFusionError, Result};
+use datafusion::execution::FunctionRegistry;
+use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr};
+use datafusion::logical_expr::{Expr, ExprSchemable, ScalarUDF, Volatility, cast, create_udf};
+use datafusion::prelude::SessionContext;
+use datafusion::scalar::ScalarValue;
+use datafusion::sql::sqlparser::ast::BinaryOperator;
+use tidemill_sql_core::schema::SqlType;
+use tidemill_sql_core::value::Decimal;
+use tidemill_sql_ksql::analyzer::admit_expression;
+use tidemill_sql_ksql::ast::{Expression, ExpressionKind};
+use tidemill_sql_ksql::expressions::AnalysisError;
+use tidemill_sql_ksql::parser::{interval_unit, parse_expression};
+use tidemill_sql_ksql::{expressions, functions};
+
+use super::CARRIER;
+use super::function::{Mode, QueryResources, TemplateFunction, shallow};
+use super::template::{expression, placeholder, substituted, typed};
+use crate::columns::arrow_type;
+use crate::ksql_syntax::takes_unit;
+
+/// Registers the template planner with a session.
+///
+/// # Errors
+/// [`DataFusionError`] if the session does not accept expression planners.
+pub(crate) fn register(context: &mut SessionContext, resources: QueryResources) -> Result<()> {
+    let unplanned =
+        Arc::new(|_: &[_]| Err(DataFusionError::Internal("a template was not planned".to_owned())));
+    SessionContext::register_udf(
+        context,
+        create_udf(&CARRIER.to_lowercase(), Vec::new(), DataType::Null, Volatility::Immutable, unplanned),
+    );
+    let fallbacks = context.state().scalar_functions().clone();
+    context.register_expr_planner(Arc::new(Planner { fallbacks, resources }))
+}
+
+#[derive(Debug)]
+struct Planner {
+    /// DataFusion's functions, by lower-case name.
+    fallbacks: HashMap<String, Arc<ScalarUDF>>,
+    resources: QueryResources,
+}
+
+impl ExprPlanner for Planner {
+    fn plan_binary_op(&self, raw: RawBinaryExpr, schema: &DFSchema) -> Result<PlannerResult<RawBinaryExpr>> {
+        use BinaryOperator::{
+            Custom, Divide, Eq, Gt, GtEq, Lt, LtEq, Minus, Modulo, Multiply, NotEq, Plus, StringConcat,
+        };
+        let mode = match (&raw.op, &raw.left) {
+            (Custom(name), Expr::ScalarFunction(call)) if name == CARRIER => {
+                return self.carried(&call.args, schema).map(PlannerResult::Planned);
+            }
+            (Divide, _) if is_wide_decimal(&raw.right, schema) => Mode::Quotient,
+            (Plus | Minus | Multiply | Divide | Modulo, _) => Mode::Plain,
+            (StringConcat, _) => Mode::Strict,
+            (Eq | NotEq | Lt | LtEq | Gt | GtEq, _) if compares_differently(&raw, schema) => Mode::Strict,
+            _ => return Ok(PlannerResult::Original(raw)),
+        };
+        let planned = self.planned(
+            &parsed(&format!("`0` {} `1`", raw.op))?,
+            mode,
+            &[raw.left.clone(), raw.right.clone()],
+            schema,
+        )?;
+        Ok(planned.map_or(PlannerResult::Original(raw), PlannerResult::Planned))
+    }
+}
+
+impl Planner {
+    /// Returns the call of a template, or why continuous queries do not accept its arguments.
+    fn planned(
+        &self,
+        template: &Expression,
+        mode: Mode,
+        arguments: &[Expr],
+        schema: &DFSchema,
+    ) -> Result<Result<Expr, AnalysisError>> {
+        let (mut variables, mut types, mut parts) = (Vec::new(), Vec::new(), Vec::new());
+        for argument in arguments {
+            let data_type = argument.get_type(schema)?;
+            let constant = if data_type == DataType::Null {
+                Some(expression(ExpressionKind::Null))
+            } else {
+                constant(argument)
+            };
+            match constant {
+                Some(Expression { kind: ExpressionKind::Null, .. }) if mode == Mode::Strict => {
+                    return Ok(Err(AnalysisError::new("")));
+                }
+                Some(constant) => parts.push(constant),
+                None => {
+                    parts.push(placeholder(variables.len()));
+                    variables.push(argument.clone());
+                    types.push(data_type);
+                }
+            }
+        }
+        let template = with_units(substituted(template, |position| parts.get(position).cloned()));
+        admit_expression(&template).map_err(|error| DataFusionError::Plan(error.message))?;
+        // A continuous query would wrap around; DataFusion's cast fails instead.
+        let narrows = matches!(template.kind, ExpressionKind::Cast { target: SqlType::Integer, .. })
+            && types == [DataType::Int64];
+        let accepted =
+            if narrows { Err(AnalysisError::new("")) } else { typed(&template, &types, false).map(drop) };
+        if let Err(refusal) = accepted {
+            return Ok(Err(refusal));
+        }
+        let call = TemplateFunction::call(template, mode, variables, &self.resources);
+        shallow(call, schema, &self.resources).map(Ok)
+    }
+
+    fn carried(&self, arguments: &[Expr], schema: &DFSchema) -> Result<Expr> {
+        let [Expr::Literal(ScalarValue::Utf8(Some(text)), _), arguments @ ..] = arguments else {
+            return Err(DataFusionError::Plan(expressions::unknown_function(CARRIER)));
+        };
+        let template = parsed(text)?;
+        let refusal = match self.planned(&template, Mode::Plain, arguments, schema)? {
+            Ok(planned) => return Ok(planned),
+            Err(refusal) => refusal,
+        };
+        let native = |name: &str| {
+            self.fallbacks.get(&name.to_lowercase()).map(|function| function.call(arguments.to_vec()))
+        };
+        let is_flat = template.parts().iter().all(|part| matches!(part.kind, ExpressionKind::Column { .. }));
+        let fallback = match (&template.kind, arguments) {
+            (ExpressionKind::Call { function, .. }, _) if is_flat => native(function),
+            (ExpressionKind::Array(_), _) => native("make_array"),
+            (ExpressionKind::Cast { target, .. }, [operand]) => {
+                Some(cast(operand.clone(), arrow_type(target)))
+            }
+            _ => None,
+        };
+        fallback
+            .filter(|fallback| fallback.get_type(schema).is_ok())
+            .ok_or(DataFusionError::Plan(refusal.message))
+    }
+}
+
+pub(super) fn parsed(template: &str) -> Result<Expression> {
+    parse_expression(template).map_err(|error| DataFusionError::Plan(error.to_string()))
+}
+
+/// Says whether DataFusion would compare the operands in another way: it orders NaN and negative zero, and parses times differently.
+/// An equality of two columns may be a join key, which it must recognise.
+fn compares_differently(raw: &RawBinaryExpr, schema: &DFSchema) -> bool {
+    let (Ok(left), Ok(right)) = (raw.left.get_type(schema), raw.right.get_type(schema)) else { return false };
+    let has_columns = |operand: &Expr| operand.any_column_refs() || operand.contains_outer();
+    let may_join = raw.op == BinaryOperator::Eq && has_columns(&raw.left) && has_columns(&raw.right);
+    let is_special = |one: &DataType, other: &DataType| {
+        one.is_floating() || (one.is_temporal() && *other == DataType::Utf8)
+    };
+    let has_subquery = [&raw.left, &raw.right]
+        .iter()
+        .any(|operand| matches!(operand, Expr::ScalarSubquery(_)) || operand.contains_outer());
+    !may_join && !has_subquery && (is_special(&left, &right) || is_special(&right, &left))
+}
+
+fn is_wide_decimal(operand: &Expr, schema: &DFSchema) -> bool {
+    constant(operand).is_none() && matches!(operand.get_type(schema), Ok(DataType::Decimal128(21.., _)))
+}
+
+/// Returns a literal as continuous queries type it.
+fn constant(argument: &Expr) -> Option<Expression> {
+    let Expr::Literal(value, _) = argument else { return None };
+    Some(expression(match value {
+        ScalarValue::Boolean(Some(value)) => ExpressionKind::Boolean(*value),
+        ScalarValue::Int64(Some(number)) => {
+            i32::try_from(*number).map_or(ExpressionKind::Bigint(*number), ExpressionKind::Integer)
+        }
+        ScalarValue::Decimal128(Some(unscaled), _, scale) => {
+            ExpressionKind::Decimal(Decimal::new(*unscaled, u32::try_from(*scale).ok()?))
+        }
+        ScalarValue::Utf8(Some(text)) => ExpressionKind::String(text.as_str().into()),
+        _ => return None,
+    }))
+}
+
+/// Turns the quoted units of a call back into units.
+fn with_units(mut template: Expression) -> Expression {
+    if let ExpressionKind::Call { function, arguments } = &mut template.kind
+        && let Some(function) = functions::find(function)
+    {
+        for (position, argument) in arguments.iter_mut().enumerate() {
+            if let ExpressionKind::String(text) = &argument.kind
+                && let Some(unit) = interval_unit(text).filter(|_| takes_unit(function, position))
+            {
+                argument.kind = ExpressionKind::IntervalUnit(unit);
+            }
+        }
+    }
+    template
+}

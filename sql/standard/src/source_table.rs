@@ -1,0 +1,185 @@
+//! Exposes a stream or table to DataFusion as a `TableProvider` that streams record batches.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
+use datafusion::catalog::{Session, TableProvider};
+use datafusion::error::{DataFusionError, Result};
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::logical_expr::{Expr, TableProviderFilterPushDown, TableType};
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
+use futures_util::{TryFutureExt, stream};
+use tidemill_sql_core::schema::{Column, ROWOFFSET, SqlType, extended, starred};
+use tidemill_sql_ksql::ast::SourceKind;
+use tidemill_sql_ksql::catalog::Source;
+use tidemill_sql_ksql::engine::{AnswerRow, QueryError};
+use tokio::sync::mpsc;
+
+use super::pushdown::{Bound, pull_query};
+use super::reader::{Offsets, SourceReader};
+use super::statement::StandardQuery;
+use super::{columns, table_state, topic_scan};
+
+/// The maximum number of rows in a record batch.
+const ROWS: usize = 1_000;
+
+/// A stream or table in one batch query.
+#[derive(Debug)]
+pub(super) struct SourceTable {
+    source: Arc<Source>,
+    columns: Vec<Column>,
+    schema: SchemaRef,
+    /// The end offsets of a stream's topic at the start of the query.
+    ends: Offsets,
+    reader: Arc<dyn SourceReader>,
+}
+
+/// Returns the columns that a query sees: those of `*`, and the pseudocolumns that it names.
+pub fn source_columns(source: &Source, query: &StandardQuery) -> Vec<Column> {
+    let all = extended(&source.schema, source.topic.key.window.is_some());
+    // Tables do not store the offset of the record that produced a row.
+    let provenance =
+        query.provenance.iter().filter(|name| source.kind == SourceKind::Stream || **name != ROWOFFSET);
+    let visible = starred(&all).into_iter().filter(|name| !source.is_hidden(name));
+    visible
+        .chain(provenance.map(|name| name.as_str().into()))
+        .filter_map(|name| all.find(&name).cloned())
+        .collect()
+}
+
+pub fn schema(columns: &[Column]) -> SchemaRef {
+    let field = |column: &Column| Field::new(&*column.name, columns::arrow_type(&column.kind), true);
+    Arc::new(Schema::new(columns.iter().map(field).collect::<Vec<_>>()))
+}
+
+impl SourceTable {
+    /// Creates the provider for a source of a query. It blocks.
+    ///
+    /// # Errors
+    /// [`QueryError`] if the end offsets of a stream's topic cannot be listed.
+    pub(super) fn new(
+        source: &Arc<Source>,
+        query: &StandardQuery,
+        reader: &Arc<dyn SourceReader>,
+    ) -> Result<Self, QueryError> {
+        let is_stream = source.kind == SourceKind::Stream;
+        let columns = source_columns(source, query);
+        let ends = if is_stream { reader.ends(&source.topic.name)? } else { Offsets::new() };
+        Ok(Self {
+            source: Arc::clone(source),
+            schema: schema(&columns),
+            columns,
+            ends,
+            reader: Arc::clone(reader),
+        })
+    }
+}
+
+#[async_trait]
+impl TableProvider for SourceTable {
+    fn schema(&self) -> SchemaRef {
+        Arc::clone(&self.schema)
+    }
+
+    fn table_type(&self) -> TableType {
+        TableType::Base
+    }
+
+    fn supports_filters_pushdown(&self, filters: &[&Expr]) -> Result<Vec<TableProviderFilterPushDown>> {
+        let support = |filter: &&Expr| match Bound::of(filter) {
+            Some(_) => TableProviderFilterPushDown::Inexact,
+            None => TableProviderFilterPushDown::Unsupported,
+        };
+        Ok(filters.iter().map(support).collect())
+    }
+
+    async fn scan(
+        &self,
+        _state: &dyn Session,
+        projection: Option<&[usize]>,
+        filters: &[Expr],
+        limit: Option<usize>,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        let mut columns: Vec<Column> = match projection {
+            Some(indices) => indices.iter().map(|index| self.columns[*index].clone()).collect(),
+            None => self.columns.clone(),
+        };
+        let schema = schema(&columns);
+        if columns.is_empty() {
+            // The query only counts rows, but a pull query must select a column.
+            columns.extend(self.columns.first().cloned());
+        }
+        let bounds: Vec<Bound> = filters.iter().filter_map(Bound::of).collect();
+        // A stream needs no `LIMIT`: its scan stops when the receiver is dropped.
+        let pushed = limit.filter(|_| self.source.kind == SourceKind::Table);
+        let scan = SourceScan {
+            query: pull_query(&self.source.name, &columns, &bounds, pushed),
+            kinds: columns.into_iter().map(|column| column.kind).collect(),
+            schema: Arc::clone(&schema),
+            bounds,
+            source: Arc::clone(&self.source),
+            ends: self.ends.clone(),
+            reader: Arc::clone(&self.reader),
+        };
+        let scan: Arc<dyn PartitionStream> = Arc::new(scan);
+        Ok(Arc::new(StreamingTableExec::try_new(schema, vec![scan], None, Vec::new(), false, limit)?))
+    }
+}
+
+/// One scan of a source.
+#[derive(Debug, Clone)]
+struct SourceScan {
+    query: String,
+    /// The types of the columns that `query` selects. `schema` may have fewer columns.
+    kinds: Vec<SqlType>,
+    schema: SchemaRef,
+    bounds: Vec<Bound>,
+    source: Arc<Source>,
+    ends: Offsets,
+    reader: Arc<dyn SourceReader>,
+}
+
+impl SourceScan {
+    /// Starts the scan. It blocks.
+    fn begin(&self) -> Result<mpsc::Receiver<AnswerRow>, QueryError> {
+        if self.source.kind == SourceKind::Table {
+            return self.reader.table_rows(&self.query);
+        }
+        let starts = self.reader.starts(&self.ends, topic_scan::start(&self.bounds, &self.source))?;
+        self.reader.stream_rows(&self.query, topic_scan::ranges(&self.bounds, &starts, &self.ends))
+    }
+
+    fn batch(&self, rows: Vec<AnswerRow>) -> Result<RecordBatch> {
+        let rows = rows.into_iter().filter_map(|row| table_state::values(row, &self.kinds).transpose());
+        let rows = rows.collect::<Result<Vec<_>, QueryError>>().map_err(failed)?;
+        Ok(columns::batch(&self.schema, &self.kinds, &rows)?)
+    }
+}
+
+fn failed(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> DataFusionError {
+    DataFusionError::External(error.into())
+}
+
+impl PartitionStream for SourceScan {
+    fn schema(&self) -> &SchemaRef {
+        &self.schema
+    }
+
+    fn execute(&self, _context: Arc<TaskContext>) -> SendableRecordBatchStream {
+        let (scan, beginning) = (self.clone(), self.clone());
+        let batches = async move {
+            let begun = tokio::task::spawn_blocking(move || beginning.begin()).await;
+            let rows = begun.map_err(|error| failed(error.to_string()))?.map_err(failed)?;
+            Ok::<_, DataFusionError>(stream::unfold((rows, scan), |(mut rows, scan)| async move {
+                let mut next = Vec::with_capacity(ROWS);
+                let count = rows.recv_many(&mut next, ROWS).await;
+                (count > 0).then(|| (scan.batch(next), (rows, scan)))
+            }))
+        };
+        Box::pin(RecordBatchStreamAdapter::new(Arc::clone(&self.schema), batches.try_flatten_stream()))
+    }
+}

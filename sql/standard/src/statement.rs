@@ -1,0 +1,173 @@
+//! Parses standard SQL queries with ksqlDB's identifier rules: unquoted names are upper-cased, and `a->b`
+//! accesses a struct field.
+
+use std::collections::BTreeSet;
+
+use datafusion::common::TableReference;
+use datafusion::sql::parser::Statement;
+use datafusion::sql::resolve::resolve_table_references;
+use datafusion::sql::sqlparser::ast;
+use datafusion::sql::sqlparser::dialect::GenericDialect;
+use datafusion::sql::sqlparser::parser::Parser;
+use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer, Word};
+use tidemill_sql_core::schema::is_pseudo;
+
+use super::inlined_size::InlinedSize;
+use super::ksql_aggregates::needs_order;
+use super::ksql_syntax::KsqlSyntax;
+use super::pitfalls::Pitfalls;
+use super::postgres_syntax::PostgresSyntax;
+use super::shared::{Templates, with_templates};
+use super::sort_columns::SortColumns;
+use super::syntax_check::Size;
+use super::syntax_pass::{SyntaxPass, apply};
+
+/// Bounds the depth of the syntax tree, so that dropping it cannot overflow any thread's stack.
+pub(super) const MAX_TOKENS: usize = 5_000;
+
+/// A parsed query whose names have not been resolved yet.
+#[derive(Debug, Clone, PartialEq)]
+pub struct StandardQuery {
+    pub(super) statement: Statement,
+    /// The names of the streams and tables that it reads.
+    pub sources: Vec<String>,
+    /// The pseudocolumns (`ROWTIME`, `ROWPARTITION`, `ROWOFFSET`) that the query mentions.
+    pub(super) provenance: BTreeSet<String>,
+    /// Whether it calls an aggregate that needs its rows in source order.
+    pub(super) is_ordered: bool,
+}
+
+/// The error of parsing a batch query.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum ParseError {
+    /// The text is not a single standard SQL query that ends with a semicolon.
+    #[error("{0}")]
+    Syntax(String),
+    /// It is too large, a name has too many parts, or a time is invalid.
+    #[error("{0}")]
+    Invalid(String),
+}
+
+impl ParseError {
+    /// Puts the position first, where the other syntax errors have it.
+    fn syntax(error: impl ToString) -> Self {
+        let text = error.to_string();
+        let text = text.trim_start_matches("sql parser error: ");
+        let placed = text
+            .rsplit_once(" at Line: ")
+            .and_then(|(message, place)| Some((message, place.split_once(", Column: ")?)));
+        Self::Syntax(match placed {
+            Some((message, (line, column))) => format!("line {line}:{column}: Syntax Error\n{message}"),
+            None => format!("Syntax Error\n{text}"),
+        })
+    }
+}
+
+impl StandardQuery {
+    /// Parses a single query that ends with a semicolon.
+    ///
+    /// # Errors
+    /// [`ParseError`] if the syntax is invalid or the query exceeds a size limit.
+    pub fn read(text: &str) -> Result<Self, ParseError> {
+        let mut tokens =
+            Tokenizer::new(&GenericDialect {}, text).tokenize_with_location().map_err(ParseError::syntax)?;
+        tokens.retain(|token| !matches!(token.token, Token::Whitespace(_)));
+        if tokens.len() > MAX_TOKENS {
+            return Err(ParseError::Invalid(format!("the query has more than {MAX_TOKENS} tokens")));
+        }
+        super::foreign_syntax::check(&tokens).map_err(ParseError::Invalid)?;
+        let tokens = super::window_syntax::with_windows(&tokens).map_err(ParseError::Invalid)?;
+        let tokens = named(with_templates(&tokens).map_err(|error| ParseError::Syntax(error.message))?);
+        let provenance = tokens.iter().filter_map(|token| match &token.token {
+            Token::Word(word) if is_pseudo(&word.value) => Some(word.value.clone()),
+            _ => None,
+        });
+        let provenance = provenance.collect();
+        let is_ordered =
+            tokens.iter().any(|token| matches!(&token.token, Token::Word(word) if needs_order(&word.value)));
+        let mut parser = Parser::new(&GenericDialect {}).with_tokens_with_locations(tokens);
+        let mut query = parser.parse_query().map_err(ParseError::syntax)?;
+        parser
+            .expect_token(&Token::SemiColon)
+            .and_then(|_| parser.expect_token(&Token::EOF))
+            .map_err(ParseError::syntax)?;
+        let passes: [&mut dyn SyntaxPass; 7] = [
+            &mut Size::default(),
+            &mut InlinedSize::default(),
+            &mut PostgresSyntax,
+            &mut Pitfalls,
+            &mut KsqlSyntax,
+            &mut Templates,
+            &mut SortColumns,
+        ];
+        for pass in passes {
+            apply(pass, &mut query).map_err(ParseError::Invalid)?;
+        }
+        let statement = Statement::Statement(Box::new(ast::Statement::Query(query)));
+        let named = resolve_table_references(&statement, false);
+        let (named, _) = named.map_err(|error| ParseError::Invalid(error.message().into_owned()))?;
+        let sources = named.iter().map(TableReference::table).map(str::to_owned).collect();
+        Ok(Self { statement, sources, provenance, is_ordered })
+    }
+}
+
+/// Upper-cases unquoted names, and rewrites `->field` to `["FIELD"]`. The double quotes distinguish it from a
+/// map key.
+fn named(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
+    let mut tokens = tokens.into_iter().peekable();
+    let mut named = Vec::new();
+    while let Some(TokenWithSpan { token, span }) = tokens.next() {
+        let is_word = |token: &TokenWithSpan| matches!(token.token, Token::Word(_));
+        let new = match token {
+            Token::Arrow => match tokens.next_if(is_word).map(|next| next.token) {
+                Some(Token::Word(field)) => {
+                    vec![Token::LBracket, Token::DoubleQuotedString(in_case(field).value), Token::RBracket]
+                }
+                _ => vec![Token::Arrow],
+            },
+            Token::Word(word) => vec![Token::Word(in_case(word))],
+            token => vec![token],
+        };
+        named.extend(new.into_iter().map(|token| TokenWithSpan::new(token, span)));
+    }
+    named
+}
+
+fn in_case(word: Word) -> Word {
+    let value = if word.quote_style.is_none() { word.value.to_uppercase() } else { word.value };
+    Word { value, ..word }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(text: &str) -> Option<String> {
+        StandardQuery::read(text).ok().map(|read| read.statement.to_string())
+    }
+
+    #[test]
+    fn unquoted_names_are_upper_cased() {
+        assert_eq!(
+            read("select id, `Key`, address->city as c from orders o order by id;").as_deref(),
+            Some("SELECT ID, `Key`, ADDRESS[\"CITY\"] AS C FROM ORDERS O ORDER BY ID")
+        );
+        let provenance = StandardQuery::read("SELECT 1 FROM s WHERE rowtime > 5;").unwrap().provenance;
+        assert_eq!(provenance, BTreeSet::from(["ROWTIME".to_owned()]));
+    }
+
+    #[test]
+    fn only_a_single_complete_query_is_parsed() {
+        for other in [
+            "SELECT * FROM s",
+            "SELECT * FROM s EMIT CHANGES;",
+            "SELECT a FROM s; SELECT b FROM s;",
+            "DROP TABLE s;",
+            "SELECT FROM;",
+            "SELECT 'open",
+        ] {
+            assert_eq!(read(other), None, "{other}");
+        }
+        assert!(StandardQuery::read(&format!("SELECT 1{};", " + 1".repeat(100_000))).is_err());
+    }
+}

@@ -1,0 +1,338 @@
+//! Maintains one aggregate call for a group under insertions and retractions.
+
+use std::cmp::Ordering;
+use std::sync::Arc;
+
+use datafusion::common::Result;
+use datafusion::physical_expr::aggregate::{AggregateExprBuilder, AggregateFunctionExpr};
+use hashbrown::HashMap;
+use smallvec::SmallVec;
+use tidemill_sql_core::schema::SqlType;
+use tidemill_sql_core::value::{Decimal, Rounding, Value, nulls};
+use tidemill_sql_standard::values_as;
+
+use super::changes::Change;
+use super::evaluator::{Batcher, Compiler};
+use super::exact_sum::ExactSum;
+use super::interface::{Outcome, Report, Reporter};
+use super::state::{Cursor, Entry, State, check_loaded, corrupt, row_in};
+use crate::encoding;
+use crate::plan::{AggregateCall, AggregateFunction as Function, SortKey};
+use crate::scalar::Scalar;
+
+impl AggregateCall {
+    /// Returns whether the call stores the distinct arguments of each group.
+    pub(crate) fn keeps_arguments(&self, is_append_only: bool) -> bool {
+        match self.function {
+            Function::Count | Function::Sum | Function::Avg => self.is_distinct,
+            Function::Min | Function::Max => !is_append_only,
+            Function::Single | Function::Other(_) => true,
+        }
+    }
+}
+
+/// The rows that a call applies, with their weights.
+type Arguments<'a> = SmallVec<[(&'a [Value], i64); 8]>;
+
+/// A compiled call.
+#[derive(Clone)]
+pub(super) struct Accumulator {
+    call: AggregateCall,
+    /// The columns that the arguments read.
+    columns: Vec<usize>,
+    /// The order of the stored arguments; `None` if none are stored.
+    order: Option<Vec<SortKey>>,
+    recomputed: Option<(Arc<AggregateFunctionExpr>, Batcher)>,
+    width: usize,
+    reporter: Reporter,
+}
+
+impl Accumulator {
+    pub(super) fn new(call: &AggregateCall, is_append_only: bool, compiler: &Compiler<'_>) -> Result<Self> {
+        let batcher = compiler.batcher(call.arguments.iter().flat_map(Scalar::used_columns).collect())?;
+        let columns: Vec<usize> = batcher.columns.iter().map(|(column, _)| *column).collect();
+        let order = match call.function {
+            Function::Max => vec![SortKey { column: columns[0], is_descending: true, nulls_first: false }],
+            _ => call.order.clone(),
+        };
+        let mut recomputed = None;
+        if let Function::Other(name) = &call.function {
+            let arguments = call
+                .arguments
+                .iter()
+                .map(|argument| compiler.physical(argument, &batcher))
+                .collect::<Result<_>>()?;
+            let builder = AggregateExprBuilder::new(compiler.functions.aggregate(name)?, arguments);
+            let built = builder.schema(Arc::clone(&batcher.schema)).alias(name).build()?;
+            built.create_accumulator()?;
+            recomputed = Some((Arc::new(built), batcher));
+        }
+        let (order, width) = (call.keeps_arguments(is_append_only).then_some(order), compiler.fields.len());
+        Ok(Self {
+            call: call.clone(),
+            columns,
+            order,
+            recomputed,
+            width,
+            reporter: Arc::clone(compiler.reporter),
+        })
+    }
+
+    /// Applies changes to the call's `own` state and to its arguments under `prefix`, and returns the result.
+    fn update(
+        &self,
+        own: &mut Value,
+        changes: &[&Change],
+        prefix: &[u8],
+        state: &mut State<'_>,
+    ) -> Outcome<Value> {
+        let keeps_nulls = matches!(self.call.function, Function::Single | Function::Other(_));
+        let applies = |change: &&&Change| {
+            self.call.filter.is_none_or(|filter| matches!(change.row[filter], Value::Boolean(true)))
+                && (keeps_nulls || self.columns.iter().all(|column| !change.row[*column].is_null()))
+        };
+        let mut rows: Arguments<'_> =
+            changes.iter().filter(applies).map(|change| (&*change.row, change.weight)).collect();
+        if let Some(order) = &self.order {
+            rows = self.store(rows, order, prefix, state)?;
+        }
+        let result = match self.call.function {
+            Function::Count | Function::Sum | Function::Avg => self.add_up(own, &rows),
+            Function::Min | Function::Max => Ok(self.extreme(own, &rows, prefix, state)?),
+            Function::Single => self.single(prefix, state)?,
+            Function::Other(_) => self.recompute(prefix, state)?,
+        };
+        let report =
+            |reason: &String| (self.reporter)(Report::Failed, format!("{}: {reason}", self.call.result.name));
+        Ok(result.inspect_err(report).unwrap_or(Value::Null))
+    }
+
+    /// Adds the state of another group to `own`. The call must not store its arguments.
+    pub(super) fn merge(&self, own: &mut Value, other: &Value) {
+        *own = match (&self.call.function, own.elements(), other.elements()) {
+            _ if own.is_null() => other.clone(),
+            (Function::Min | Function::Max, ..) if !other.is_null() && self.compare(other, own).is_lt() => {
+                other.clone()
+            }
+            (
+                Function::Count | Function::Sum | Function::Avg,
+                [Value::Bigint(count), sum],
+                [Value::Bigint(more), added],
+            ) => {
+                let sum = if let (Value::Decimal(sum), Value::Decimal(added)) = (sum, added) {
+                    // The sum of no values is a zero without a scale.
+                    Value::Decimal(Decimal::new(
+                        sum.unscaled().wrapping_add(added.unscaled()),
+                        sum.scale().max(added.scale()),
+                    ))
+                } else if sum.is_null() {
+                    Value::Null
+                } else {
+                    let mut exact = ExactSum::of(sum);
+                    exact.merge(ExactSum::of(added));
+                    exact.into_value()
+                };
+                Value::structure(vec![Value::Bigint(count + more), sum])
+            }
+            _ => return,
+        };
+    }
+
+    /// Orders two values that are not null, the better one for `MIN` or `MAX` first.
+    fn compare(&self, one: &Value, other: &Value) -> Ordering {
+        let encoded = |value: &Value| encoding::encoded(std::slice::from_ref(value));
+        let order = match (one, other) {
+            (Value::Bigint(one), Value::Bigint(other)) | (Value::Timestamp(one), Value::Timestamp(other)) => {
+                one.cmp(other)
+            }
+            (Value::String(one), Value::String(other)) => one.cmp(other),
+            _ => encoded(one).cmp(&encoded(other)),
+        };
+        if self.call.function == Function::Min { order } else { order.reverse() }
+    }
+
+    /// Stores the arguments, and returns the changes of the set of distinct ones.
+    fn store<'a>(
+        &self,
+        rows: Arguments<'a>,
+        order: &[SortKey],
+        prefix: &[u8],
+        state: &mut State<'_>,
+    ) -> Outcome<Arguments<'a>> {
+        let (mut sums, mut key) = (HashMap::<Vec<u8>, _>::new(), prefix.to_vec());
+        for (row, weight) in rows {
+            key.truncate(prefix.len());
+            encoding::write_order(row, order, &mut key);
+            let start = key.len();
+            encoding::write_all(self.columns.iter().map(|column| &row[*column]), &mut key);
+            sums.entry_ref(&key[..]).or_insert((row, start, 0)).2 += weight;
+        }
+        let mut distinct = Arguments::new();
+        for (key, (row, start, count)) in sums.into_iter().filter(|(_, (.., count))| *count != 0) {
+            let values = vec![Value::Bigint(start.try_into().expect("a length fits"))];
+            let before = state.add(&key, Entry { count, needed_until: None, values })?;
+            let weight = i64::from(before + count > 0) - i64::from(before > 0);
+            distinct.extend((weight != 0).then_some((row, weight)));
+        }
+        Ok(distinct)
+    }
+
+    /// Calls `visit` with the stored arguments and their count, until it returns false.
+    fn visit(
+        prefix: &[u8],
+        state: &mut State<'_>,
+        mut visit: impl FnMut(Vec<Value>, i64, usize) -> Outcome<bool>,
+    ) -> Outcome {
+        state.scan(Cursor::new(prefix), |key, entry| {
+            let start = entry
+                .values
+                .first()
+                .and_then(Value::as_bigint)
+                .and_then(|start| start.try_into().ok())
+                .ok_or_else(corrupt)?;
+            visit(row_in(&key, start)?, entry.count, key.len() - start)
+        })
+    }
+
+    /// The state is the number of values and their sum. Integer sums wrap around, so retractions undo an overflow.
+    fn add_up(&self, own: &mut Value, rows: &[(&[Value], i64)]) -> Result<Value, String> {
+        let count = own.elements().first().and_then(Value::as_bigint).unwrap_or(0)
+            + rows.iter().map(|(_, weight)| weight).sum::<i64>();
+        let mut sum = own.elements().get(1).cloned().unwrap_or(Value::Null);
+        let values = || rows.iter().map(|(row, weight)| (&row[self.columns[0]], *weight));
+        let is_average = self.call.function == Function::Avg;
+        let result = match self.call.result.kind {
+            _ if self.call.function == Function::Count => Some(Value::Bigint(count)),
+            SqlType::Double => {
+                let mut exact = ExactSum::of(&sum);
+                values().for_each(|(value, weight)| exact.add(value.as_double().unwrap_or(0.0), weight));
+                let total = exact.total();
+                sum = exact.into_value();
+                Some(Value::Double(if is_average { total / count as f64 } else { total }))
+            }
+            ref kind => {
+                let add = |sum: Decimal, (value, weight): (Decimal, i64)| {
+                    Decimal::new(
+                        sum.unscaled().wrapping_add(value.unscaled().wrapping_mul(weight.into())),
+                        value.scale(),
+                    )
+                };
+                let total = values()
+                    .filter_map(|(value, weight)| Some((value.as_decimal()?, weight)))
+                    .fold(sum.as_decimal().unwrap_or(Decimal::new(0, 0)), add);
+                sum = Value::Decimal(total);
+                exact_result(total, if is_average { count } else { 1 }, kind)
+            }
+        };
+        if let Value::Struct(parts) = own
+            && let Some([own_count, own_sum]) = Arc::get_mut(parts)
+        {
+            (*own_count, *own_sum) = (Value::Bigint(count), sum);
+        } else {
+            *own = Value::Struct([Value::Bigint(count), sum].into());
+        }
+        if count <= 0 && self.call.function != Function::Count {
+            return Ok(Value::Null);
+        }
+        result.ok_or_else(|| format!("the result is out of range for {}", self.call.result.kind))
+    }
+
+    /// The state is the result. The stored arguments are read only if it is retracted.
+    fn extreme(
+        &self,
+        own: &mut Value,
+        rows: &[(&[Value], i64)],
+        prefix: &[u8],
+        state: &mut State<'_>,
+    ) -> Outcome<Value> {
+        // A better value spares the search for the successor of a retracted one.
+        let (inserted, retracted) =
+            (rows.iter().filter(|(_, weight)| *weight > 0), rows.iter().filter(|(_, weight)| *weight < 0));
+        for (row, weight) in inserted.chain(retracted) {
+            let value = &row[self.columns[0]];
+            let order = if own.is_null() { Ordering::Less } else { self.compare(value, own) };
+            if *weight > 0 && order.is_lt() {
+                *own = value.clone();
+            } else if *weight < 0 && order.is_eq() {
+                *own = Value::Null;
+                Self::visit(prefix, state, |mut first, _, _| {
+                    Ok(first.pop().map(|first| *own = first).is_none())
+                })?;
+                break;
+            }
+        }
+        Ok(own.clone())
+    }
+
+    fn single(&self, prefix: &[u8], state: &mut State<'_>) -> Outcome<Result<Value, String>> {
+        let (mut value, mut total) = (None, 0);
+        Self::visit(prefix, state, |mut arguments, count, _| {
+            (value, total) = (arguments.pop(), total + count);
+            Ok(total <= 1)
+        })?;
+        Ok(if total > 1 {
+            Err("a scalar subquery returned more than one row".to_owned())
+        } else {
+            Ok(value.unwrap_or(Value::Null))
+        })
+    }
+
+    fn recompute(&self, prefix: &[u8], state: &mut State<'_>) -> Outcome<Result<Value, String>> {
+        let (function, batcher) = self.recomputed.as_ref().expect("the function was compiled");
+        let (mut rows, mut bytes) = (Vec::new(), 0_usize);
+        Self::visit(prefix, state, |arguments, count, size_bytes| {
+            let count = if self.call.is_distinct { 1 } else { usize::try_from(count).unwrap_or(0) };
+            bytes = bytes.saturating_add(count.saturating_mul(size_bytes + size_of::<Value>() * self.width));
+            check_loaded(bytes, &self.call.result.name)?;
+            let mut row: Vec<Value> = nulls(self.width);
+            self.columns.iter().zip(arguments).for_each(|(column, value)| row[*column] = value);
+            rows.push((row, count));
+            Ok(true)
+        })?;
+        let compute = || -> Result<Value> {
+            let batch = batcher.batch(
+                &rows.iter().flat_map(|(row, count)| std::iter::repeat_n(&**row, *count)).collect::<Vec<_>>(),
+            )?;
+            let argument = |argument: &Arc<dyn datafusion::physical_expr::PhysicalExpr>| {
+                argument.evaluate(&batch)?.into_array(batch.num_rows())
+            };
+            let mut accumulator = function.create_accumulator()?;
+            if !rows.is_empty() {
+                accumulator.update_batch(
+                    &function.expressions().iter().map(argument).collect::<Result<Vec<_>>>()?,
+                )?;
+            }
+            Ok(values_as(&accumulator.evaluate()?.to_array()?, &self.call.result.kind)?.remove(0))
+        };
+        Ok(compute().map_err(|error| error.message().into_owned()))
+    }
+}
+
+/// Applies changes to the `values` of a group: the result of each call, then the state of each. Arguments are stored under `key`.
+pub(super) fn update_all(
+    calls: &[Accumulator],
+    values: &mut [Value],
+    changes: &[&Change],
+    key: &[u8],
+    state: &mut State<'_>,
+) -> Outcome {
+    let (results, states) = values.split_at_mut(calls.len());
+    let mut prefix = Vec::new();
+    for (index, (call, (result, own))) in calls.iter().zip(results.iter_mut().zip(states)).enumerate() {
+        if call.order.is_some() {
+            key.clone_into(&mut prefix);
+            encoding::write_integer(index.try_into().expect("a count fits"), &mut prefix);
+        }
+        *result = call.update(own, changes, &prefix, state)?;
+    }
+    Ok(())
+}
+
+/// Converts a sum, divided by `divisor`. Like a batch query, it truncates.
+fn exact_result(sum: Decimal, divisor: i64, kind: &SqlType) -> Option<Value> {
+    let &SqlType::Decimal { precision, scale } = kind else {
+        return i64::try_from(sum.unscaled()).ok().map(Value::Bigint);
+    };
+    let quotient = sum.with_scale(scale, Rounding::HalfUp).ok()?.unscaled().checked_div(divisor.into())?;
+    Decimal::new(quotient, scale).fit(precision, scale, Rounding::HalfUp).ok().map(Value::Decimal)
+}

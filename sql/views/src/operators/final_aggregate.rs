@@ -1,0 +1,80 @@
+//! `GROUP BY` a time under `EMIT='FINAL'`. A group is emitted once and deleted when the watermark has passed it, so later operators
+//! see no retractions.
+//!
+//! ```text
+//! deadline | keys                                 number of rows; the results, then the state of each call
+//! deadline | keys | call | sort keys | arguments  number of rows, for a call that keeps its arguments
+//! ```
+
+use std::time::Duration;
+
+use tidemill_sql_core::value::nulls;
+
+use super::accumulator::{Accumulator, update_all};
+use super::changes::{Change, grouped};
+use super::interface::{Operator, Outcome, Step, needed_until};
+use super::state::{Entry, corrupt};
+use super::time_queue::TimeQueue;
+use crate::plan::Deadline;
+
+#[derive(Clone)]
+pub(super) struct FinalAggregate {
+    keys: Vec<usize>,
+    calls: Vec<Accumulator>,
+    deadlines: Vec<Deadline>,
+    queue: TimeQueue,
+    has_backlog: bool,
+}
+
+impl FinalAggregate {
+    pub(super) fn new(keys: &[usize], calls: Vec<Accumulator>, deadlines: &[Deadline]) -> Self {
+        Self {
+            keys: keys.to_vec(),
+            calls,
+            deadlines: deadlines.to_vec(),
+            queue: TimeQueue::new(),
+            has_backlog: false,
+        }
+    }
+}
+
+impl Operator for FinalAggregate {
+    fn process(&mut self, _: usize, changes: &[Change], step: &mut Step<'_>) -> Outcome {
+        for (keys, changes) in grouped(changes, &[], &self.keys) {
+            // Only a failed expression, which has been reported, leaves a group without a time.
+            let times =
+                self.deadlines.iter().filter_map(|deadline| needed_until(Some(*deadline), &changes[0].row));
+            let mut key = self.queue.prefix(times.min().unwrap_or(i64::MAX));
+            key.extend(keys);
+            let new = || Entry { values: nulls(2 * self.calls.len()), ..Entry::default() };
+            let mut group = step.state.take(&key)?.unwrap_or_else(new);
+            group.count += changes.iter().map(|change| change.weight).sum::<i64>();
+            update_all(&self.calls, &mut group.values, &changes, &key, &mut step.state)?;
+            if group.count > 0 {
+                step.state.put(&key, group)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn advance(&mut self, step: &mut Step<'_>) -> Outcome {
+        self.has_backlog = self.queue.remove(step.watermark, step, |mut key, entry, step| {
+            let keys = key.row(self.keys.len()).ok_or_else(corrupt)?;
+            // A longer key belongs to a stored argument.
+            if key.0.is_empty() {
+                step.emit(keys.iter().chain(&entry.values[..self.calls.len()]).cloned().collect(), 1);
+            }
+            Ok(())
+        })?;
+        step.wake_after = self.has_backlog.then_some(Duration::ZERO);
+        Ok(())
+    }
+
+    fn wake(&mut self, step: &mut Step<'_>) -> Outcome {
+        self.advance(step)
+    }
+
+    fn has_backlog(&self) -> bool {
+        self.has_backlog
+    }
+}

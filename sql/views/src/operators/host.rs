@@ -1,0 +1,180 @@
+//! Runs an operator as a Streams processor: tracks the watermarks of its inputs, wakes it, and deletes its expired state.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use bytes::Bytes;
+use tidemill_streams::{Processor, ProcessorContext, PunctuationId, PunctuationType, Record};
+
+use super::interface::{Message, Operator, Outcome, Step};
+use super::state::{Cursor, State};
+
+/// Each write pays for checking this many entries, which keeps the expired state within a constant factor of the rest.
+const CHECKS_PER_WRITE: usize = 2;
+/// The limit on the checks in one call.
+const MAX_CHECKS: usize = 50_000;
+/// The most changes in one message, which the next operator holds in memory at once.
+const MAX_CHANGES: usize = 4_096;
+
+/// A message and the number of the input that it comes from.
+#[derive(Debug, Clone)]
+pub(crate) struct Input {
+    pub(crate) port: usize,
+    pub message: Message,
+}
+
+type Context<'a, 'b> = ProcessorContext<'a, 'b, (), Message>;
+
+/// The processor of one operator.
+pub(crate) struct Host {
+    operator: Box<dyn Operator>,
+    store: Arc<str>,
+    has_started: bool,
+    timer: Option<PunctuationId>,
+    /// By input. They are sent again after a restart.
+    watermarks: Vec<i64>,
+    forwarded_watermark: i64,
+    sweeper: Sweeper,
+    /// The output of all tasks, in changes.
+    emitted: Arc<AtomicU64>,
+}
+
+/// Goes round the state in slices.
+struct Sweeper {
+    cursor: Cursor,
+    checks: usize,
+    /// The key of the last expired entry, which takes the keys that start with it along.
+    expired: Option<Bytes>,
+    /// The watermark at the start of the latest round. Another round with the same one would find nothing.
+    round_watermark: i64,
+}
+
+impl Sweeper {
+    fn sweep(&mut self, state: &mut State<'_>, watermark: i64) -> Outcome {
+        self.checks = MAX_CHECKS.min(self.checks + state.writes * CHECKS_PER_WRITE);
+        if self.cursor.is_done && watermark > self.round_watermark {
+            (self.cursor, self.round_watermark) = (Cursor::new(&[]), watermark);
+        }
+        // An entry and its dependants go together, so that a restart leaves none behind.
+        while !self.cursor.is_done && (self.checks > 0 || self.expired.is_some()) {
+            for (key, entry) in state.page(&mut self.cursor)? {
+                self.checks = self.checks.saturating_sub(1);
+                self.expired.take_if(|expired| !key.starts_with(expired));
+                if self.expired.is_some() || entry.needed_until.is_some_and(|until| until < watermark) {
+                    state.delete(&key)?;
+                    self.expired.get_or_insert(key);
+                }
+            }
+            self.expired.take_if(|expired| self.cursor.is_done || !self.cursor.next.starts_with(expired));
+            if self.cursor.is_done {
+                self.checks = 0;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Host {
+    pub(crate) fn new(
+        operator: Box<dyn Operator>,
+        store: Arc<str>,
+        inputs: usize,
+        emitted: Arc<AtomicU64>,
+    ) -> Self {
+        let sweeper =
+            Sweeper { cursor: Cursor::new(&[]), checks: 0, expired: None, round_watermark: i64::MIN };
+        Self {
+            operator,
+            store,
+            has_started: false,
+            timer: None,
+            watermarks: vec![i64::MIN; inputs],
+            forwarded_watermark: i64::MIN,
+            sweeper,
+            emitted,
+        }
+    }
+
+    fn call(
+        &mut self,
+        context: &mut Context<'_, '_>,
+        call: impl FnOnce(&mut dyn Operator, &mut Step<'_>) -> Outcome,
+    ) -> Outcome {
+        let (now_ms, partition, is_caught_up) =
+            (context.current_system_time_ms(), context.task_id().partition, context.is_caught_up());
+        let store =
+            if self.operator.is_stateful() { Some(context.key_value_store(&self.store)?) } else { None };
+        let watermark = self.watermarks.iter().copied().min().unwrap_or(i64::MIN);
+        let state = State { store, now_ms, writes: 0 };
+        let mut step =
+            Step { state, output: Vec::new(), partition, now_ms, is_caught_up, watermark, wake_after: None };
+        if !std::mem::replace(&mut self.has_started, true) {
+            self.operator.start(&mut step)?;
+        }
+        call(self.operator.as_mut(), &mut step)?;
+        let advances = step.watermark > self.forwarded_watermark && !self.operator.has_backlog();
+        if self.operator.has_deadlines() {
+            self.sweeper
+                .sweep(&mut step.state, if advances { step.watermark } else { self.forwarded_watermark })?;
+        }
+        let Step { output, watermark, wake_after, .. } = step;
+        self.emitted.fetch_add(output.len() as u64, Ordering::Relaxed);
+        let mut output = output.into_iter();
+        while output.len() > 0 {
+            let changes = output.by_ref().take(MAX_CHANGES).collect();
+            context.forward(Record::new((), Message::Changes(Arc::new(changes)), now_ms));
+        }
+        if advances {
+            self.forwarded_watermark = watermark;
+            context.forward(Record::new((), Message::Watermark(watermark), now_ms));
+        }
+        if let Some(delay) = wake_after {
+            self.wake_after(delay, context);
+        }
+        Ok(())
+    }
+
+    fn wake_after(&mut self, delay: Duration, context: &mut Context<'_, '_>) {
+        let timer = context.schedule(delay.max(Duration::from_millis(1)), PunctuationType::WallClockTime);
+        self.timer.replace(timer).into_iter().for_each(|earlier| context.cancel(earlier));
+    }
+}
+
+impl Processor<(), Input, (), Message> for Host {
+    fn init(&mut self, context: &mut Context<'_, '_>) -> Outcome {
+        // An operator may have work without input.
+        if self.operator.is_stateful() {
+            self.wake_after(Duration::ZERO, context);
+        }
+        Ok(())
+    }
+
+    fn process(&mut self, record: Record<(), Input>, context: &mut Context<'_, '_>) -> Outcome {
+        match record.value {
+            Input { port, message: Message::Changes(changes) } => {
+                self.call(context, |operator, step| operator.process(port, &changes, step))
+            }
+            Input { port, message: Message::Watermark(time) } => {
+                self.watermarks[port] = time.max(self.watermarks[port]);
+                self.call(context, |operator, step| operator.advance(step))
+            }
+        }
+    }
+
+    fn flush(&mut self, context: &mut Context<'_, '_>) -> Outcome {
+        if !self.operator.has_backlog() {
+            return Ok(());
+        }
+        self.call(context, |operator, step| {
+            operator.release(step);
+            Ok(())
+        })
+    }
+
+    fn punctuate(&mut self, timer: PunctuationId, _: i64, context: &mut Context<'_, '_>) -> Outcome {
+        context.cancel(timer);
+        self.timer = None;
+        self.call(context, |operator, step| operator.wake(step))
+    }
+}

@@ -1,0 +1,148 @@
+//! The operators of views. Each runs in one task, with the changes of one partition.
+//!
+//! `interface` has their trait, `changes` their input, `state` their store, and `evaluator` computes expressions. `host` runs
+//! one as a Streams processor. The others are in `stateless`, `latest`, `time` (with `time_queue`), `join`, `aggregate`,
+//! `final_aggregate` and `sessions` (with `accumulator` and `exact_sum`), and `top_n`, `small_top_n` and `over` (with `sorted`).
+//! `held_output` delays the output of groups. This file registers them.
+
+mod accumulator;
+mod aggregate;
+mod changes;
+mod evaluator;
+mod exact_sum;
+mod final_aggregate;
+mod held_output;
+mod host;
+mod interface;
+mod join;
+mod latest;
+mod over;
+mod sessions;
+mod small_top_n;
+mod sorted;
+mod state;
+mod stateless;
+mod time;
+mod time_queue;
+mod top_n;
+
+use std::sync::Arc;
+
+use datafusion::common::{Result, internal_err};
+
+pub(crate) use changes::Change;
+pub(crate) use changes::{grouped, sums};
+pub(crate) use host::Host;
+pub(crate) use host::Input;
+pub(crate) use interface::Message;
+pub(crate) use interface::{Report, Reporter};
+pub(crate) use latest::TOMBSTONE_RETENTION_DAYS;
+pub(crate) use state::{Entry, EntrySerde, corrupt};
+
+use self::evaluator::Compiler;
+use self::held_output::HeldOutput;
+use super::Functions;
+use super::plan::{AggregateCall, NodeId, Operator, ViewPlan};
+
+/// Creates the instance of an operator for one task.
+pub(crate) type Factory = Arc<dyn Fn() -> Box<dyn interface::Operator> + Send + Sync>;
+
+fn factory<O: interface::Operator + Clone + Sync + 'static>(operator: O) -> Factory {
+    Arc::new(move || Box::new(operator.clone()))
+}
+
+/// Compiles a node that is neither a scan nor an exchange.
+pub(crate) fn compile(
+    plan: &ViewPlan,
+    id: NodeId,
+    functions: &Functions,
+    reporter: &Reporter,
+) -> Result<Factory> {
+    let node = &plan.nodes[id];
+    let inputs: Vec<_> = node.inputs.iter().map(|input| &plan.nodes[*input]).collect();
+    let fields: Vec<_> = inputs.iter().flat_map(|input| input.fields.clone()).collect();
+    let compiler = Compiler { functions, fields: &fields, reporter };
+    let is_append_only = inputs.iter().all(|input| input.is_append_only);
+    let accumulators = |calls: &[AggregateCall]| -> Result<Vec<_>> {
+        calls.iter().map(|call| accumulator::Accumulator::new(call, is_append_only, &compiler)).collect()
+    };
+    let held = HeldOutput::default();
+    Ok(match &node.operator {
+        Operator::Scan(_) | Operator::Exchange { .. } => {
+            return internal_err!("the topology reads and writes topics");
+        }
+        &Operator::Watermark { time, delay_ms, idle_timeout_ms } => {
+            factory(time::Watermark::new(time, delay_ms, idle_timeout_ms, reporter))
+        }
+        &Operator::Expire { time, ttl_ms } => factory(time::Expire::new(time, ttl_ms, reporter)),
+        &Operator::Finalize { deadline } => factory(time::Finalize::new(deadline)),
+        &Operator::Latest { key_count } => {
+            factory(latest::Latest::new(key_count, plan.keeps_tombstones(node)))
+        }
+        Operator::Values { rows } => factory(stateless::Values::new(rows, &compiler)?),
+        Operator::Filter { condition } => {
+            factory(stateless::Filter(compiler.evaluator(std::slice::from_ref(condition))?))
+        }
+        Operator::Project { values } => {
+            let evaluator = compiler.evaluator(values)?;
+            evaluator.check_types(&node.fields)?;
+            factory(stateless::Project(evaluator))
+        }
+        &Operator::Unnest { ref columns, keeps_null, keeps_empty } => {
+            factory(stateless::Unnest { columns: columns.clone(), keeps_null, keeps_empty })
+        }
+        Operator::Union => factory(stateless::Union),
+        &Operator::Aggregate { ref keys, ref calls, deadline } => {
+            factory(aggregate::Aggregate { keys: keys.clone(), calls: accumulators(calls)?, deadline, held })
+        }
+        Operator::FinalAggregate { keys, calls, deadlines } => {
+            factory(final_aggregate::FinalAggregate::new(keys, accumulators(calls)?, deadlines))
+        }
+        Operator::Sessions(plan) => {
+            factory(sessions::Sessions { plan: plan.clone(), calls: accumulators(&plan.calls)?, held })
+        }
+        Operator::SmallTopN { ordering, limit } => {
+            let limit = usize::try_from(*limit).unwrap_or(usize::MAX);
+            factory(small_top_n::SmallTopN { ordering: ordering.clone(), limit, held })
+        }
+        Operator::Join(join) => factory(join::Join::new(join, inputs[0].fields.len(), &compiler)?),
+        &Operator::TopN { ref ordering, ranking, limit } => {
+            factory(top_n::TopN { ordering: ordering.clone(), ranking, limit, is_append_only })
+        }
+        Operator::Over { ordering, calls, reach } => {
+            factory(over::Over::new(ordering, calls, *reach, &compiler)?)
+        }
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use tidemill_sql_core::schema::SqlType;
+    use tidemill_sql_standard::UserFunctions;
+
+    use super::*;
+    use crate::plan::{Field, Node};
+    use crate::scalar::{Function, Scalar};
+
+    fn compile_call_stored_as(kind: SqlType) -> Result<Factory> {
+        let call = Scalar::literal("text")?.passed_to(Function::Named("octet_length".to_owned()));
+        let project = Node {
+            operator: Operator::Project { values: vec![call] },
+            inputs: Vec::new(),
+            fields: vec![Field { name: "BYTES".into(), kind }],
+            is_append_only: true,
+        };
+        let plan =
+            ViewPlan { version: 3, partitions: 1, nodes: vec![project], fields: Vec::new(), key: None };
+        let functions = Functions::new(&UserFunctions::default(), plan.version, Arc::default())?;
+        let reporter: Reporter = Arc::new(|_, _| {});
+        compile(&plan, 0, &functions, &reporter)
+    }
+
+    #[test]
+    fn a_stored_call_whose_result_type_has_changed_is_rejected() {
+        assert!(compile_call_stored_as(SqlType::Integer).is_ok());
+        let error = compile_call_stored_as(SqlType::Bigint).err().unwrap().to_string();
+        assert!(error.contains("stores BYTES as BIGINT, but that expression now returns INTEGER"), "{error}");
+    }
+}

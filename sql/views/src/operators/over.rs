@@ -1,0 +1,251 @@
+//! Window functions. The rows around a change are evaluated before and after it, and the difference is emitted.
+//!
+//! With a reach of n rows, 2n are loaded on each side: n that may change, and the n that those depend on. The outer ones are
+//! evaluated without their neighbours, but equally so both times. Preceding rows come from a second copy in reverse order:
+//!
+//! ```text
+//! 2 | partition | inverted position
+//! ```
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use datafusion::common::Result;
+use datafusion::logical_expr::expr::{NullTreatment, WindowFunction, WindowFunctionParams};
+use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext;
+use datafusion::logical_expr::{
+    Expr, WindowFrame, WindowFrameBound, WindowFrameUnits, WindowFunctionDefinition,
+};
+use datafusion::physical_plan::WindowExpr;
+use datafusion::physical_planner::create_window_expr;
+use tidemill_sql_core::schema::SqlType;
+use tidemill_sql_core::value::{Value, nulls};
+use tidemill_sql_standard::values_as;
+
+use super::changes::{Change, consolidate, grouped};
+use super::evaluator::{Batcher, Compiler};
+use super::interface::{Operator, Outcome, Report, Reporter, Step, time_ms};
+use super::sorted::{ROWS, SortedRow};
+use super::state::{Cursor, State, check_loaded};
+use crate::encoding::invert;
+use crate::plan::{FrameBound, FrameUnits, Ordering, Reach, WindowCall};
+use crate::scalar::Scalar;
+
+const REVERSED: u8 = 2;
+
+/// Consecutive rows of a partition, by position.
+type Slice = BTreeMap<Vec<u8>, SortedRow>;
+
+#[derive(Clone)]
+pub(super) struct Over {
+    ordering: Ordering,
+    reach: Reach,
+    calls: Vec<(Arc<dyn WindowExpr>, SqlType)>,
+    batcher: Batcher,
+    reporter: Reporter,
+}
+
+fn logical(call: &WindowCall, ordering: &Ordering, compiler: &Compiler<'_>) -> Result<Expr> {
+    let functions = compiler.functions;
+    let fun = match call.is_aggregate {
+        true => WindowFunctionDefinition::AggregateUDF(functions.aggregate(&call.function)?),
+        false => WindowFunctionDefinition::WindowUDF(functions.window(&call.function)?),
+    };
+    let units = match call.units {
+        FrameUnits::Rows => WindowFrameUnits::Rows,
+        FrameUnits::Range => WindowFrameUnits::Range,
+        FrameUnits::Groups => WindowFrameUnits::Groups,
+    };
+    let bound = |bound: &FrameBound| match bound {
+        FrameBound::Preceding(distance) => distance.value().map(WindowFrameBound::Preceding),
+        FrameBound::CurrentRow => Ok(WindowFrameBound::CurrentRow),
+        FrameBound::Following(distance) => distance.value().map(WindowFrameBound::Following),
+    };
+    let order = call.order.iter().zip(&ordering.order);
+    let params = WindowFunctionParams {
+        args: call.arguments.iter().map(|argument| compiler.expression(argument)).collect::<Result<_>>()?,
+        partition_by: Vec::new(),
+        order_by: order
+            .map(|(value, key)| Ok(compiler.expression(value)?.sort(!key.is_descending, key.nulls_first)))
+            .collect::<Result<_>>()?,
+        window_frame: WindowFrame::new_bounds(units, bound(&call.bounds[0])?, bound(&call.bounds[1])?),
+        filter: call
+            .filter
+            .map(|filter| compiler.expression(&Scalar::Column(filter)).map(Box::new))
+            .transpose()?,
+        null_treatment: call.ignores_nulls.then_some(NullTreatment::IgnoreNulls),
+        distinct: call.is_distinct,
+    };
+    Ok(Expr::WindowFunction(Box::new(WindowFunction { fun, params })))
+}
+
+fn reversed_key(prefix: &[u8], position: &[u8]) -> Vec<u8> {
+    let mut key = [&[REVERSED], &prefix[ROWS.len()..], position].concat();
+    invert(&mut key[prefix.len()..]);
+    key
+}
+
+impl Over {
+    pub(super) fn new(
+        ordering: &Ordering,
+        calls: &[WindowCall],
+        reach: Reach,
+        compiler: &Compiler<'_>,
+    ) -> Result<Self> {
+        let used = calls
+            .iter()
+            .flat_map(|call| call.arguments.iter().chain(&call.order))
+            .flat_map(Scalar::used_columns);
+        let batcher = compiler.batcher(used.chain(calls.iter().filter_map(|call| call.filter)).collect())?;
+        let compile = |call: &WindowCall| {
+            let (properties, context) =
+                (compiler.functions.state.execution_props(), PhysicalPlanningContext::default());
+            Ok((
+                create_window_expr(
+                    &logical(call, ordering, compiler)?,
+                    &batcher.logical,
+                    properties,
+                    &context,
+                )?,
+                call.result.kind.clone(),
+            ))
+        };
+        let calls = calls.iter().map(compile).collect::<Result<_>>()?;
+        Ok(Self {
+            ordering: ordering.clone(),
+            reach,
+            calls,
+            batcher,
+            reporter: Arc::clone(compiler.reporter),
+        })
+    }
+
+    /// Returns a test of whether the next row away from `edge` is needed.
+    fn within_reach(&self, edge: &SortedRow) -> impl FnMut(&SortedRow) -> bool {
+        let time = |sorted: &SortedRow| time_ms(&sorted.row[self.ordering.order.first()?.column]);
+        let (mut taken, mut last_time) = (0, time(edge));
+        move |next| {
+            taken += 1;
+            match self.reach {
+                Reach::Partition => true,
+                Reach::Rows(rows) => taken <= 2 * rows,
+                Reach::Session { gap_ms } => {
+                    let times = std::mem::replace(&mut last_time, time(next)).zip(last_time);
+                    times.is_some_and(|(one, other)| one.abs_diff(other) <= gap_ms.unsigned_abs())
+                }
+            }
+        }
+    }
+
+    /// Loads the rows from `first` to `last`, and their neighbours.
+    fn load(
+        &self,
+        prefix: &[u8],
+        first: &SortedRow,
+        last: &SortedRow,
+        state: &mut State<'_>,
+    ) -> Outcome<Slice> {
+        let (mut slice, mut bytes) = (Slice::new(), 0_usize);
+        let mut keep = |found: SortedRow| {
+            bytes = bytes
+                .saturating_add(found.size_bytes().saturating_mul(usize::try_from(found.count).unwrap_or(0)));
+            slice.insert(found.position.clone(), found);
+            check_loaded(bytes, "a window function").map(|()| true)
+        };
+        let mut cursor = Cursor::new(prefix);
+        if self.reach != Reach::Partition {
+            let (start, mut is_needed) = (reversed_key(prefix, &first.position), self.within_reach(first));
+            state.scan(
+                Cursor::starting_at(&start[..prefix.len()], [&*start, &[0]].concat().into()),
+                |key, entry| {
+                    let mut position = key[prefix.len()..].to_vec();
+                    invert(&mut position);
+                    let found = SortedRow::read(position, &entry)?;
+                    Ok(is_needed(&found) && keep(found)?)
+                },
+            )?;
+            cursor = Cursor::starting_at(prefix, [prefix, &first.position].concat().into());
+        }
+        let mut is_needed = self.within_reach(last);
+        state.scan(cursor, |key, entry| {
+            let found = SortedRow::read(key[prefix.len()..].to_vec(), &entry)?;
+            Ok((found.position <= last.position || is_needed(&found)) && keep(found)?)
+        })?;
+        Ok(slice)
+    }
+
+    /// Appends the rows of a slice with their results.
+    fn evaluate(&self, slice: &Slice, weight: i64, output: &mut Vec<Change>) {
+        let copies = slice.values().flat_map(|sorted| (0..sorted.count).map(|_| &*sorted.row));
+        let rows: Vec<&[Value]> = copies.collect();
+        if rows.is_empty() {
+            return;
+        }
+        let results = |(call, kind): &(Arc<dyn WindowExpr>, SqlType)| {
+            let values =
+                self.batcher.batch(&rows).and_then(|batch| Ok(values_as(&call.evaluate(&batch)?, kind)?));
+            let values =
+                values.inspect_err(|error| (self.reporter)(Report::Failed, error.message().into_owned()));
+            values.unwrap_or_else(|_| nulls(rows.len()))
+        };
+        let results: Vec<Vec<Value>> = self.calls.iter().map(results).collect();
+        for (index, row) in rows.iter().enumerate() {
+            output.push(Change {
+                row: row.iter().chain(results.iter().map(|values| &values[index])).cloned().collect(),
+                weight,
+            });
+        }
+    }
+
+    /// Applies changes that are sorted by position.
+    fn apply(&self, prefix: &[u8], changes: &[SortedRow], step: &mut Step<'_>) -> Outcome {
+        let (Some(first), Some(last)) = (changes.first(), changes.last()) else { return Ok(()) };
+        let (mut slice, mut difference) = (self.load(prefix, first, last, &mut step.state)?, Vec::new());
+        self.evaluate(&slice, -1, &mut difference);
+        for change in changes {
+            let before =
+                step.state.add(&[prefix, &change.position].concat(), change.to_entry(&self.ordering))?;
+            if self.reach != Reach::Partition {
+                step.state.add(&reversed_key(prefix, &change.position), change.to_entry(&self.ordering))?;
+            }
+            slice.insert(
+                change.position.clone(),
+                SortedRow::new(&self.ordering, &change.row, before + change.count),
+            );
+        }
+        self.evaluate(&slice, 1, &mut difference);
+        step.output.extend(consolidate(&difference));
+        Ok(())
+    }
+
+    /// Returns whether few stored rows lie among the changes, so that one slice is cheaper than one for each change.
+    fn are_close(&self, prefix: &[u8], changes: &[SortedRow], state: &mut State<'_>) -> Outcome<bool> {
+        let ([first, .., last], Reach::Rows(_)) = (changes, self.reach) else { return Ok(true) };
+        let mut allowed = 16 * changes.len();
+        state.scan(Cursor::starting_at(prefix, [prefix, &first.position].concat().into()), |key, _| {
+            allowed -= 1;
+            Ok(allowed > 0 && key[prefix.len()..] < last.position[..])
+        })?;
+        Ok(allowed > 0)
+    }
+}
+
+impl Operator for Over {
+    fn process(&mut self, _: usize, changes: &[Change], step: &mut Step<'_>) -> Outcome {
+        for (prefix, changes) in grouped(&consolidate(changes), ROWS, &self.ordering.partition) {
+            let mut changes: Vec<_> = changes
+                .iter()
+                .map(|change| SortedRow::new(&self.ordering, &change.row, change.weight))
+                .collect();
+            changes.sort_by(|one, other| one.position.cmp(&other.position));
+            let together =
+                if self.are_close(&prefix, &changes, &mut step.state)? { changes.len() } else { 1 };
+            changes.chunks(together).try_for_each(|changes| self.apply(&prefix, changes, step))?;
+        }
+        Ok(())
+    }
+
+    fn has_deadlines(&self) -> bool {
+        self.ordering.deadline.is_some()
+    }
+}

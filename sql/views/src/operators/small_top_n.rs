@@ -1,0 +1,114 @@
+//! The first few rows of each partition of an append-only input. A change costs one lookup, and no scan.
+//!
+//! ```text
+//! 1 | partition            the number of parts; the rows of the first part, in order
+//! 1 | partition | part     the rows of a further part
+//! ```
+
+use tidemill_sql_core::value::{Row, Value, memory_bytes};
+
+use super::changes::{Change, grouped};
+use super::held_output::{HeldOutput, Rows};
+use super::interface::{Operator, Outcome, Step, needed_until};
+use super::sorted::ROWS;
+use super::state::{Entry, State, corrupt};
+use crate::encoding;
+use crate::plan::Ordering;
+
+/// Rows that are larger in total are stored one by one, because an entry must fit in a changelog record.
+const MAX_ENTRY_BYTES: usize = 256 << 10;
+
+#[derive(Clone)]
+pub(super) struct SmallTopN {
+    pub(super) ordering: Ordering,
+    pub(super) limit: usize,
+    pub(super) held: HeldOutput,
+}
+
+fn ranked(top: &[Value]) -> Rows {
+    top.iter()
+        .zip(1..)
+        .map(|(row, rank)| row.elements().iter().cloned().chain([Value::Bigint(rank)]).collect())
+        .collect()
+}
+
+fn part_key(key: &[u8], part: i64) -> Vec<u8> {
+    let mut key = key.to_vec();
+    encoding::write_integer(part.into(), &mut key);
+    key
+}
+
+/// Returns the first entry of a partition, with the rows of all its parts.
+fn load(key: &[u8], state: &mut State<'_>) -> Outcome<Entry> {
+    let mut top = state.get(key)?.unwrap_or_default();
+    for part in 1..top.count {
+        top.values.extend(state.get(&part_key(key, part))?.ok_or_else(corrupt)?.values);
+    }
+    Ok(top)
+}
+
+/// Replaces the entry that [`load`] returned, whose count `top` still has.
+fn save(key: &[u8], mut top: Entry, state: &mut State<'_>) -> Outcome {
+    let further =
+        if memory_bytes(&top.values) > MAX_ENTRY_BYTES { top.values.split_off(1) } else { Vec::new() };
+    let mut count = 1;
+    for row in further {
+        state.put(&part_key(key, count), Entry { values: vec![row], ..Entry::default() })?;
+        count += 1;
+    }
+    (count..top.count).try_for_each(|part| state.delete(&part_key(key, part)))?;
+    state.put(key, Entry { count, ..top })
+}
+
+impl SmallTopN {
+    /// Returns the top rows after some insertions, or `None` if they have not changed.
+    fn inserted(&self, stored: &[Value], changes: &[&Change]) -> Option<Vec<Value>> {
+        let write_order =
+            |row: &[Value], bytes: &mut Vec<u8>| encoding::write_order(row, &self.ordering.order, bytes);
+        let (mut top, mut is_changed, mut new, mut known) = (stored.to_vec(), false, Vec::new(), Vec::new());
+        for Change { row, weight } in changes {
+            new.clear();
+            write_order(row, &mut new);
+            let mut is_before = |other: &Value| {
+                known.clear();
+                write_order(other.elements(), &mut known);
+                new.cmp(&known)
+                    .then_with(|| encoding::encoded(row).cmp(&encoding::encoded(other.elements())))
+                    .is_lt()
+            };
+            let position = top.len() - top.iter().rev().take_while(|other| is_before(other)).count();
+            let copies = usize::try_from(*weight).unwrap_or(0).min(self.limit - position);
+            if copies > 0 {
+                top.splice(position..position, std::iter::repeat_n(Value::Struct(Row::clone(row)), copies));
+                top.truncate(self.limit);
+                is_changed = true;
+            }
+        }
+        is_changed.then_some(top)
+    }
+}
+
+impl Operator for SmallTopN {
+    fn process(&mut self, _: usize, changes: &[Change], step: &mut Step<'_>) -> Outcome {
+        for (key, changes) in grouped(changes, ROWS, &self.ordering.partition) {
+            let Entry { count, values: stored, .. } = load(&key, &mut step.state)?;
+            let Some(values) = self.inserted(&stored, &changes) else { continue };
+            self.held.replace(&key, || ranked(&stored), ranked(&values), step);
+            let needed_until = needed_until(self.ordering.deadline, &changes[0].row);
+            save(&key, Entry { count, needed_until, values }, &mut step.state)?;
+        }
+        Ok(())
+    }
+
+    fn release(&mut self, step: &mut Step<'_>) {
+        self.held.release(step);
+    }
+
+    fn has_backlog(&self) -> bool {
+        !self.held.is_empty()
+    }
+
+    fn has_deadlines(&self) -> bool {
+        self.ordering.deadline.is_some()
+    }
+}

@@ -1,0 +1,186 @@
+//! The ordered store of one operator in one task.
+//!
+//! ```text
+//! key: chosen by the operator          value: version | count | 0, or 1 and the deadline | value..
+//! ```
+
+use bytes::Bytes;
+use tidemill_sql_core::value::{Value, memory_bytes};
+use tidemill_streams::serde::{Presence, Serde, SerdeError};
+use tidemill_streams::{KeyValueStore, ProcessError};
+
+use super::interface::Outcome;
+use crate::encoding::{self, Reader};
+
+const VERSION: u8 = 1;
+/// The limits of one page of a scan.
+const PAGE_ENTRIES: usize = 1024;
+const PAGE_BYTES: usize = 1 << 20;
+/// The limit on the encoded rows of a group or partition that must be in memory at once.
+const MAX_LOADED_BYTES: usize = 16 << 20;
+
+/// A value in the store.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Entry {
+    /// Usually the multiplicity of the row in the key.
+    pub count: i64,
+    /// Once the watermark is later, this entry and all whose keys start with its key may be deleted.
+    pub(crate) needed_until: Option<i64>,
+    pub values: Vec<Value>,
+}
+
+/// The serde of [`Entry`].
+pub(crate) struct EntrySerde;
+
+impl Serde<Entry> for EntrySerde {
+    fn serialize(&self, entry: &Entry, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
+        output.push(VERSION);
+        encoding::write_integer(entry.count.into(), output);
+        output.push(entry.needed_until.is_some().into());
+        entry.needed_until.into_iter().for_each(|time| encoding::write_integer(time.into(), output));
+        encoding::write_all(&entry.values, output);
+        Ok(Presence::Present)
+    }
+
+    fn deserialize(&self, bytes: Option<&[u8]>) -> Result<Entry, SerdeError> {
+        let read = || {
+            let mut reader = Reader(bytes?.strip_prefix(&[VERSION])?);
+            let count = reader.integer()?;
+            let needed_until = if reader.byte()? == 0 { None } else { Some(reader.integer()?) };
+            Some(Entry { count, needed_until, values: reader.rest()? })
+        };
+        read().ok_or_else(|| SerdeError::Invalid {
+            type_name: "the state of a view",
+            reason: CORRUPT.to_owned(),
+        })
+    }
+
+    fn owned_bytes(&self, entry: &Entry, _serialized_bytes: usize) -> usize {
+        memory_bytes(&entry.values)
+    }
+}
+
+const CORRUPT: &str = "the data is corrupt or was written by a newer version";
+
+/// Returns the error for bytes that cannot be decoded.
+pub(crate) fn corrupt() -> ProcessError {
+    ProcessError::user(format!("cannot read the state of a view: {CORRUPT}"))
+}
+
+/// Decodes the row that a key ends with.
+pub(super) fn row_in(key: &[u8], start: usize) -> Outcome<Vec<Value>> {
+    key.get(start..).and_then(|bytes| Reader(bytes).rest()).ok_or_else(corrupt)
+}
+
+/// Fails if an operator has loaded more than the limit.
+pub(super) fn check_loaded(bytes: usize, operator: &str) -> Outcome {
+    if bytes <= MAX_LOADED_BYTES {
+        return Ok(());
+    }
+    Err(ProcessError::user(format!(
+        "{operator} needs more than {} MiB of rows with one key at once; group or partition by more columns",
+        MAX_LOADED_BYTES >> 20
+    )))
+}
+
+/// The store of a stateful operator.
+pub(super) struct State<'a> {
+    pub(super) store: Option<&'a mut KeyValueStore<Bytes, Entry>>,
+    pub(super) now_ms: i64,
+    /// The number of entries written so far.
+    pub(super) writes: usize,
+}
+
+/// A position in the entries whose keys have a prefix. The byte after the prefix is never 0xFF.
+#[derive(Debug, Clone)]
+pub(super) struct Cursor {
+    /// The lowest key that was not returned yet.
+    pub(super) next: Bytes,
+    last: Bytes,
+    /// Pages start small, because most scans need few entries.
+    page_entries: usize,
+    pub(super) is_done: bool,
+}
+
+impl Cursor {
+    pub(super) fn new(prefix: &[u8]) -> Self {
+        Self::starting_at(prefix, Bytes::copy_from_slice(prefix))
+    }
+
+    pub(super) fn starting_at(prefix: &[u8], next: Bytes) -> Self {
+        Self { next, last: [prefix, &[0xFF]].concat().into(), page_entries: 4, is_done: false }
+    }
+}
+
+impl State<'_> {
+    fn store(&mut self) -> &mut KeyValueStore<Bytes, Entry> {
+        self.store.as_mut().expect("only stateful operators use their state")
+    }
+
+    pub(super) fn get(&mut self, key: &[u8]) -> Outcome<Option<Entry>> {
+        Ok(self.store().get(&Bytes::copy_from_slice(key))?)
+    }
+
+    pub(super) fn put(&mut self, key: &[u8], entry: Entry) -> Outcome {
+        let now_ms = self.now_ms;
+        self.writes += 1;
+        Ok(self.store().put(&Bytes::copy_from_slice(key), entry, now_ms)?)
+    }
+
+    /// Deletes and returns an entry. Unlike [`get`](Self::get), it does not clone it, so an update is cheaper this way.
+    pub(super) fn take(&mut self, key: &[u8]) -> Outcome<Option<Entry>> {
+        let now_ms = self.now_ms;
+        Ok(self.store().delete(&Bytes::copy_from_slice(key), now_ms)?)
+    }
+
+    pub(super) fn delete(&mut self, key: &[u8]) -> Outcome {
+        self.take(key).map(drop)
+    }
+
+    /// Stores `change` with the stored count added to its own, and returns the count from before. An entry without a
+    /// positive count is deleted.
+    pub(super) fn add(&mut self, key: &[u8], change: Entry) -> Outcome<i64> {
+        let before = self.take(key)?.map_or(0, |entry| entry.count);
+        if let count @ 1.. = before + change.count {
+            self.put(key, Entry { count, ..change })?;
+        }
+        Ok(before)
+    }
+
+    /// Returns the next entries, which are none only at the end.
+    pub(super) fn page(&mut self, cursor: &mut Cursor) -> Outcome<Vec<(Bytes, Entry)>> {
+        let (mut page, mut bytes) = (Vec::<(Bytes, Entry)>::new(), 0);
+        if cursor.is_done {
+            return Ok(page);
+        }
+        cursor.is_done = true;
+        let first = cursor.next.clone();
+        for found in self.store().range(&first, &cursor.last)? {
+            let found = found?;
+            if page.len() == cursor.page_entries || bytes >= PAGE_BYTES {
+                (cursor.next, cursor.is_done) = (found.key, false);
+                break;
+            }
+            bytes += found.key.len();
+            page.push((found.key, found.value));
+        }
+        cursor.page_entries = PAGE_ENTRIES.min(cursor.page_entries * 8);
+        Ok(page)
+    }
+
+    /// Calls `visit` with each entry until it returns false.
+    pub(super) fn scan(
+        &mut self,
+        mut cursor: Cursor,
+        mut visit: impl FnMut(Bytes, Entry) -> Outcome<bool>,
+    ) -> Outcome {
+        let (next, last) = (std::mem::take(&mut cursor.next), cursor.last);
+        for found in self.store().range(&next, &last)? {
+            let found = found?;
+            if !visit(found.key, found.value)? {
+                break;
+            }
+        }
+        Ok(())
+    }
+}

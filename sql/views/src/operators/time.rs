@@ -1,0 +1,173 @@
+//! The operators that depend on time: the source of watermarks, the TTL, and final results.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tidemill_sql_core::value::Value;
+
+use super::changes::{Change, consolidate};
+use super::interface::{Operator, Outcome, Report, Reporter, Step, needed_until, time_ms};
+use super::state::Entry;
+use super::time_queue::TimeQueue;
+use crate::plan::Deadline;
+
+/// The interval between checks for an idle partition and for expired rows.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The watermark of one source partition: its greatest event time, or the wall clock while it is idle, minus the delay.
+#[derive(Clone)]
+pub(super) struct Watermark {
+    time: usize,
+    delay_ms: i64,
+    idle_timeout_ms: i64,
+    reporter: Reporter,
+    current: i64,
+    active_at_ms: i64,
+}
+
+impl Watermark {
+    const KEY: &[u8] = &[1];
+
+    pub(super) fn new(time: usize, delay_ms: i64, idle_timeout_ms: i64, reporter: &Reporter) -> Self {
+        Self {
+            time,
+            delay_ms,
+            idle_timeout_ms,
+            reporter: Arc::clone(reporter),
+            current: i64::MIN,
+            active_at_ms: 0,
+        }
+    }
+
+    fn store(&self, step: &mut Step<'_>) -> Outcome {
+        step.watermark = self.current;
+        step.state.put(Self::KEY, Entry { count: self.current, ..Entry::default() })
+    }
+}
+
+impl Operator for Watermark {
+    fn start(&mut self, step: &mut Step<'_>) -> Outcome {
+        self.current = step.state.get(Self::KEY)?.map_or(i64::MIN, |entry| entry.count);
+        (self.active_at_ms, step.watermark) = (step.now_ms, self.current);
+        Ok(())
+    }
+
+    fn process(&mut self, _: usize, changes: &[Change], step: &mut Step<'_>) -> Outcome {
+        self.active_at_ms = step.now_ms;
+        for change in changes {
+            let time = time_ms(&change.row[self.time]).unwrap_or(self.current);
+            if time < self.current {
+                let (late_ms, partition) = (self.current - time, step.partition);
+                (self.reporter)(
+                    Report::Late,
+                    format!(
+                        "its event time {time} is {late_ms} ms behind the watermark of partition {partition}"
+                    ),
+                );
+            } else {
+                self.current = self.current.max(time.saturating_sub(self.delay_ms));
+                step.output.push(change.clone());
+            }
+        }
+        self.store(step)
+    }
+
+    fn wake(&mut self, step: &mut Step<'_>) -> Outcome {
+        step.wake_after = Some(CHECK_INTERVAL);
+        if !step.is_caught_up {
+            self.active_at_ms = step.now_ms;
+        } else if step.now_ms - self.active_at_ms >= self.idle_timeout_ms {
+            self.current = self.current.max(step.now_ms.saturating_sub(self.delay_ms));
+            self.store(step)?;
+        }
+        Ok(())
+    }
+}
+
+/// Keeps the rows of a stream for the TTL, and then retracts them.
+#[derive(Clone)]
+pub(super) struct Expire {
+    time: usize,
+    ttl_ms: i64,
+    reporter: Reporter,
+    queue: TimeQueue,
+}
+
+impl Expire {
+    pub(super) fn new(time: usize, ttl_ms: i64, reporter: &Reporter) -> Self {
+        Self { time, ttl_ms, reporter: Arc::clone(reporter), queue: TimeQueue::new() }
+    }
+
+    fn report(&self, time: &Value) {
+        (self.reporter)(
+            Report::Expired,
+            format!("its event time {} is older than the TTL", time_ms(time).unwrap_or_default()),
+        );
+    }
+}
+
+impl Operator for Expire {
+    fn process(&mut self, _: usize, changes: &[Change], step: &mut Step<'_>) -> Outcome {
+        for change in changes {
+            match time_ms(&change.row[self.time])
+                .filter(|time| *time >= step.now_ms.saturating_sub(self.ttl_ms))
+            {
+                Some(time) => {
+                    self.queue.add(time, change, step)?;
+                    step.output.push(change.clone());
+                }
+                None => self.report(&change.row[self.time]),
+            }
+        }
+        Ok(())
+    }
+
+    fn wake(&mut self, step: &mut Step<'_>) -> Outcome {
+        let has_more = self.queue.release(step.now_ms.saturating_sub(self.ttl_ms), -1, step)?;
+        step.output
+            .iter()
+            .for_each(|change| (change.weight..0).for_each(|_| self.report(&change.row[self.time])));
+        step.wake_after = Some(if has_more { Duration::ZERO } else { CHECK_INTERVAL });
+        Ok(())
+    }
+}
+
+/// Emits each row once, when the watermark has passed it.
+#[derive(Clone)]
+pub(super) struct Finalize {
+    deadline: Deadline,
+    queue: TimeQueue,
+    has_backlog: bool,
+}
+
+impl Finalize {
+    pub(super) fn new(deadline: Deadline) -> Self {
+        Self { deadline, queue: TimeQueue::new(), has_backlog: false }
+    }
+}
+
+impl Operator for Finalize {
+    fn process(&mut self, _: usize, changes: &[Change], step: &mut Step<'_>) -> Outcome {
+        for change in consolidate(changes) {
+            match needed_until(Some(self.deadline), &change.row) {
+                Some(time) => self.queue.add(time, &change, step)?,
+                None => step.output.push(change),
+            }
+        }
+        Ok(())
+    }
+
+    fn advance(&mut self, step: &mut Step<'_>) -> Outcome {
+        self.has_backlog = self.queue.release(step.watermark, 1, step)?;
+        step.wake_after = self.has_backlog.then_some(Duration::ZERO);
+        Ok(())
+    }
+
+    fn wake(&mut self, step: &mut Step<'_>) -> Outcome {
+        self.advance(step)
+    }
+
+    fn has_backlog(&self) -> bool {
+        self.has_backlog
+    }
+}

@@ -1,0 +1,339 @@
+//! The stream plan of a view. It is stored as JSON in the command topic, so that a new planner cannot change the meaning of
+//! existing state. Within a version, fields and variants are only added.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use tidemill_sql_core::schema::SqlType;
+
+use super::earlier_plans;
+use super::scalar::{Literal, Scalar};
+
+/// The position of a node in its plan. It names the node's store or repartition topic.
+pub(crate) type NodeId = usize;
+
+/// A directed acyclic graph of operators.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct ViewPlan {
+    pub version: u32,
+    /// The partition count of every repartition topic.
+    pub partitions: i32,
+    /// Inputs come before their readers. The last node computes the result.
+    pub nodes: Vec<Node>,
+    pub fields: Vec<Field>,
+    /// Columns that identify a row of the result, if there are any. The last node is partitioned by them.
+    pub key: Option<Vec<usize>>,
+}
+
+impl ViewPlan {
+    /// Version 4 has the fields of version 3, and the corrected results that `earlier_plans` lists. Its `Latest` also
+    /// stores tombstones.
+    pub const VERSION: u32 = 4;
+
+    /// Returns whether a `Latest` node stores tombstones. Without an exchange before it, its table has one partition. The
+    /// release of an earlier plan would read a stored tombstone as a row.
+    pub(super) fn keeps_tombstones(&self, latest: &Node) -> bool {
+        let has_exchange = matches!(self.nodes[latest.inputs[0]].operator, Operator::Exchange { .. });
+        has_exchange && self.version > earlier_plans::LAST_VERSION
+    }
+
+    /// Returns whether the rows of the result are only in its topic. Without a key and without retractions, a store would serve
+    /// neither lookups nor updates. Plans of version 1 always have one.
+    pub(crate) fn only_appends(&self) -> bool {
+        self.version > 1 && self.key.is_none() && self.nodes.last().is_some_and(|root| root.is_append_only)
+    }
+
+    /// Returns the same plan, with its rows in a store. The topic of a replaced view has updates and deletes, so it
+    /// cannot serve as the list of rows.
+    pub fn with_stored_rows(&self) -> Self {
+        let mut plan = self.clone();
+        if let Some(root) = plan.nodes.last_mut().filter(|_| self.only_appends()) {
+            root.is_append_only = false;
+        }
+        plan
+    }
+
+    /// Returns the scans.
+    pub fn scans(&self) -> impl Iterator<Item = (&Arc<str>, &Scan)> {
+        self.nodes.iter().filter_map(|node| match &node.operator {
+            Operator::Scan(scan) => Some((&scan.source, scan)),
+            _ => None,
+        })
+    }
+}
+
+/// An operator, its inputs and its output columns.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Node {
+    pub operator: Operator,
+    pub inputs: Vec<NodeId>,
+    pub fields: Vec<Field>,
+    /// Whether the output has no retractions.
+    pub(crate) is_append_only: bool,
+}
+
+/// A column. Operators refer to it by position.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Field {
+    pub name: Arc<str>,
+    pub kind: SqlType,
+}
+
+/// The kinds of operator.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Operator {
+    Scan(Scan),
+    /// Drops late rows, and starts the watermark of a source partition.
+    Watermark {
+        time: usize,
+        delay_ms: i64,
+        idle_timeout_ms: i64,
+    },
+    /// Retracts each row when the wall clock passes its time plus the TTL.
+    Expire {
+        time: usize,
+        ttl_ms: i64,
+    },
+    /// Turns the upserts of a table scan into changes. The key is the first columns.
+    Latest {
+        key_count: usize,
+    },
+    /// Emits constant rows once. Its input only gives it a task.
+    Values {
+        rows: Vec<Vec<Scalar>>,
+    },
+    Filter {
+        condition: Scalar,
+    },
+    Project {
+        values: Vec<Scalar>,
+    },
+    /// Replaces arrays by their elements, pairwise.
+    Unnest {
+        columns: Vec<usize>,
+        keeps_null: bool,
+        keeps_empty: bool,
+    },
+    Union,
+    /// A repartition topic. Without `keys`, a row keeps its partition number. `senders` is the number of upstream tasks if
+    /// watermarks must cross.
+    Exchange {
+        keys: Option<Vec<usize>>,
+        senders: Option<i32>,
+    },
+    /// Emits the keys, then the results of the calls.
+    Aggregate {
+        keys: Vec<usize>,
+        calls: Vec<AggregateCall>,
+        deadline: Option<Deadline>,
+    },
+    /// An aggregation that emits each group once, at the earliest of its deadlines.
+    FinalAggregate {
+        keys: Vec<usize>,
+        calls: Vec<AggregateCall>,
+        deadlines: Vec<Deadline>,
+    },
+    Join(Join),
+    /// Emits the rows up to a rank, followed by that rank.
+    TopN {
+        ordering: Ordering,
+        ranking: Ranking,
+        limit: u64,
+    },
+    /// A Top-N by `ROW_NUMBER` over an append-only input. The few rows of a partition are one entry of the state.
+    SmallTopN {
+        ordering: Ordering,
+        limit: u64,
+    },
+    Sessions(Sessions),
+    /// Emits each row, followed by the results of the calls.
+    Over {
+        ordering: Ordering,
+        calls: Vec<WindowCall>,
+        reach: Reach,
+    },
+    /// Holds rows back until they cannot change.
+    Finalize {
+        deadline: Deadline,
+    },
+}
+
+/// Reads columns of a stream or table. For a table they start with its key, and are followed by `UPSERT_COLUMNS`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Scan {
+    pub source: Arc<str>,
+    pub columns: Vec<Field>,
+}
+
+/// Whether the record has a value, and its partition, sequence number and time. The sequence number keeps the equal
+/// upserts of a batch apart; stored plans call it `offset`.
+pub(crate) const UPSERT_COLUMNS: [(&str, SqlType); 4] = [
+    ("is_present", SqlType::Boolean),
+    ("partition", SqlType::Integer),
+    ("offset", SqlType::Bigint),
+    ("time", SqlType::Bigint),
+];
+
+/// A row is no longer needed once its time in `column` is below the watermark plus `offset_ms`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Deadline {
+    pub column: usize,
+    pub(crate) offset_ms: i64,
+}
+
+/// A call of an aggregate function.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct AggregateCall {
+    pub function: AggregateFunction,
+    /// Columns, possibly cast, and literals.
+    pub arguments: Vec<Scalar>,
+    pub filter: Option<usize>,
+    pub(crate) is_distinct: bool,
+    pub order: Vec<SortKey>,
+    pub result: Field,
+}
+
+/// The aggregates that have an incremental implementation, and the others.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum AggregateFunction {
+    Count,
+    Sum,
+    Avg,
+    Min,
+    Max,
+    /// The value of the only row, for a scalar subquery.
+    Single,
+    /// Computed again from the group's stored arguments after each change.
+    Other(String),
+}
+
+/// An aggregation of an append-only input by session windows. It emits the keys, the bounds of the session, then the results.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Sessions {
+    pub keys: Vec<usize>,
+    pub time: usize,
+    pub(crate) gap_ms: i64,
+    /// None of them stores its arguments.
+    pub(crate) calls: Vec<AggregateCall>,
+    /// On the end of the session in the output.
+    pub deadline: Option<Deadline>,
+}
+
+/// A join of two inputs that are partitioned by their keys.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Join {
+    pub kind: JoinKind,
+    pub keys: Vec<JoinKey>,
+    /// A further condition on the columns of both inputs.
+    pub condition: Option<Scalar>,
+    /// For the rows of each input.
+    pub(crate) deadlines: [Option<Deadline>; 2],
+}
+
+/// A pair of columns that must be equal.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct JoinKey {
+    pub columns: [usize; 2],
+    pub(crate) matches_null: bool,
+}
+
+/// The last three kinds emit only the left columns.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum JoinKind {
+    Inner,
+    Left,
+    Right,
+    Full,
+    Semi,
+    Anti,
+    /// Adds a column that tells whether the row has a match.
+    Mark,
+}
+
+impl JoinKind {
+    pub(crate) fn emits_pairs(self) -> bool {
+        matches!(self, Self::Inner | Self::Left | Self::Right | Self::Full)
+    }
+
+    /// Returns whether the output depends on whether a row of input `side` has a match.
+    pub(crate) fn counts_matches(self, side: usize) -> bool {
+        match self {
+            Self::Inner => false,
+            Self::Full => true,
+            Self::Right => side == 1,
+            Self::Left | Self::Semi | Self::Anti | Self::Mark => side == 0,
+        }
+    }
+}
+
+/// `PARTITION BY` and `ORDER BY`. Rows that tie are ordered by their other columns.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Ordering {
+    pub partition: Vec<usize>,
+    pub order: Vec<SortKey>,
+    pub deadline: Option<Deadline>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SortKey {
+    pub column: usize,
+    pub(crate) is_descending: bool,
+    pub(crate) nulls_first: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Ranking {
+    RowNumber,
+    Rank,
+    DenseRank,
+}
+
+/// The neighbours of a row that its window functions depend on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Reach {
+    Rows(usize),
+    /// Up to a gap in the first sort key.
+    Session {
+        gap_ms: i64,
+    },
+    Partition,
+}
+
+/// A call of a window function.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct WindowCall {
+    pub function: String,
+    pub(crate) is_aggregate: bool,
+    /// Columns, possibly cast, and literals.
+    pub arguments: Vec<Scalar>,
+    /// The sort keys, with the types that the frame expects.
+    pub order: Vec<Scalar>,
+    pub filter: Option<usize>,
+    pub(crate) is_distinct: bool,
+    pub(crate) ignores_nulls: bool,
+    pub(crate) units: FrameUnits,
+    pub bounds: [FrameBound; 2],
+    pub result: Field,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum FrameUnits {
+    Rows,
+    Range,
+    Groups,
+}
+
+/// A null distance is unbounded.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum FrameBound {
+    Preceding(Literal),
+    CurrentRow,
+    Following(Literal),
+}

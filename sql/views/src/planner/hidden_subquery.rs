@@ -1,0 +1,147 @@
+//! Disguises each subquery as a function of the outer columns that it reads. DataFusion's rules expect subqueries to be gone,
+//! and would move or prune those columns. Its own decorrelation covers fewer forms than `subquery` does.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::{DataType, FieldRef};
+use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::common::{Column, DFSchema, Result, exec_err, plan_datafusion_err};
+use datafusion::logical_expr::expr::SetQuantifier;
+use datafusion::logical_expr::expr_rewriter::NamePreserver;
+use datafusion::logical_expr::utils::merge_schema;
+use datafusion::logical_expr::{
+    ColumnarValue, Expr, LogicalPlan, Operator, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
+    Subquery, Volatility,
+};
+use tidemill_sql_standard::PlanningBudget;
+
+use super::logical;
+
+/// The use of a subquery's rows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum Use {
+    Scalar,
+    Exists,
+    /// Whether the operand, which is the last argument, compares so with any row.
+    Any(Operator),
+}
+
+/// The function. Its first arguments are the values of `outer`.
+#[derive(Debug, PartialEq, Eq, Hash)]
+pub(super) struct HiddenSubquery {
+    pub(super) plan: LogicalPlan,
+    pub(super) usage: Use,
+    pub(super) outer: Vec<Column>,
+    signature: Signature,
+}
+
+impl HiddenSubquery {
+    /// Returns the subquery and the arguments of a call.
+    pub(super) fn of(expression: &Expr) -> Option<(&Self, &[Expr])> {
+        let Expr::ScalarFunction(call) = expression else { return None };
+        Some((call.func.inner().downcast_ref()?, &call.args))
+    }
+}
+
+impl ScalarUDFImpl for HiddenSubquery {
+    fn name(&self) -> &str {
+        "subquery"
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, _: &[DataType]) -> Result<DataType> {
+        Ok(if self.usage == Use::Scalar {
+            self.plan.schema().field(0).data_type().clone()
+        } else {
+            DataType::Boolean
+        })
+    }
+
+    /// Constant folding keeps a call that fails.
+    fn invoke_with_args(&self, _: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        exec_err!("a subquery is not a constant")
+    }
+}
+
+/// Returns the columns of enclosing queries that a plan reads.
+pub(super) fn outer_columns(plan: &LogicalPlan) -> Result<BTreeMap<Column, FieldRef>> {
+    let mut found = BTreeMap::new();
+    plan.apply(|node| {
+        node.apply_expressions(|expression| {
+            expression.apply(|part| {
+                if let Expr::OuterReferenceColumn(field, column) = part {
+                    found.insert(column.clone(), Arc::clone(field));
+                }
+                Ok(TreeNodeRecursion::Continue)
+            })
+        })
+    })?;
+    Ok(found)
+}
+
+fn call(
+    subquery: Subquery,
+    usage: Use,
+    operand: Option<Expr>,
+    schema: &DFSchema,
+    budget: &PlanningBudget,
+) -> Result<Expr> {
+    if operand.is_some() && subquery.subquery.schema().fields().len() > 1 {
+        return super::unsupported("a comparison with a subquery of several columns (use EXISTS)", "IN");
+    }
+    let plan = logical::optimize(Arc::unwrap_or_clone(subquery.subquery), budget)?;
+    let outer = outer_columns(&plan)?;
+    let argument = |(column, field): (&Column, &FieldRef)| match schema.has_column(column) {
+        true => Expr::Column(column.clone()),
+        false => Expr::OuterReferenceColumn(Arc::clone(field), column.clone()),
+    };
+    let arguments: Vec<Expr> = outer.iter().map(argument).chain(operand).collect();
+    let signature = match arguments.len() {
+        0 => Signature::nullary(Volatility::Immutable),
+        count => Signature::any(count, Volatility::Immutable),
+    };
+    Ok(ScalarUDF::new_from_impl(HiddenSubquery {
+        plan,
+        usage,
+        outer: outer.into_keys().collect(),
+        signature,
+    })
+    .call(arguments))
+}
+
+fn hide(expression: Expr, schema: &DFSchema, budget: &PlanningBudget) -> Result<Transformed<Expr>> {
+    let (hidden, is_negated) = match expression {
+        Expr::ScalarSubquery(subquery) => (call(subquery, Use::Scalar, None, schema, budget)?, false),
+        Expr::Exists(exists) => (call(exists.subquery, Use::Exists, None, schema, budget)?, exists.negated),
+        Expr::InSubquery(test) => {
+            (call(test.subquery, Use::Any(Operator::Eq), Some(*test.expr), schema, budget)?, test.negated)
+        }
+        Expr::SetComparison(test) => {
+            let is_all = test.quantifier == SetQuantifier::All;
+            let operator = if is_all { test.op.negate() } else { Some(test.op) };
+            let operator =
+                operator.ok_or_else(|| plan_datafusion_err!("ALL does not support {}", test.op))?;
+            (call(test.subquery, Use::Any(operator), Some(*test.expr), schema, budget)?, is_all)
+        }
+        other => return Ok(Transformed::no(other)),
+    };
+    Ok(Transformed::yes(if is_negated { !hidden } else { hidden }))
+}
+
+/// Hides the subqueries in the expressions of a plan, each optimized on its own.
+pub(super) fn hide_all(plan: LogicalPlan, budget: &PlanningBudget) -> Result<LogicalPlan> {
+    let hidden = plan.transform_up(|node| {
+        let (schema, names) = (merge_schema(&node.inputs()), NamePreserver::new(&node));
+        node.map_expressions(|expression| {
+            let name = names.save(&expression);
+            Ok(expression
+                .transform_up(|part| hide(part, &schema, budget))?
+                .update_data(|hidden| name.restore(hidden)))
+        })
+    });
+    Ok(hidden?.data)
+}

@@ -1,0 +1,109 @@
+//! Obtains DataFusion's logical plan of a view, and applies a fixed list of rules to it.
+
+use std::sync::Arc;
+
+use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::common::{Result, TableReference, internal_datafusion_err};
+use datafusion::datasource::empty::EmptyTable;
+use datafusion::functions_window::expr_fn::row_number;
+use datafusion::logical_expr::{
+    Distinct, Expr, ExprFunctionExt as _, LogicalPlan, LogicalPlanBuilder, Volatility, ident, lit,
+};
+use datafusion::optimizer::analyzer::type_coercion::TypeCoercion;
+use datafusion::optimizer::eliminate_cross_join::EliminateCrossJoin;
+use datafusion::optimizer::eliminate_outer_join::EliminateOuterJoin;
+use datafusion::optimizer::extract_equijoin_predicate::ExtractEquijoinPredicate;
+use datafusion::optimizer::optimize_projections::OptimizeProjections;
+use datafusion::optimizer::push_down_filter::PushDownFilter;
+use datafusion::optimizer::replace_distinct_aggregate::ReplaceDistinctWithAggregate;
+use datafusion::optimizer::simplify_expressions::SimplifyExpressions;
+use datafusion::optimizer::{AnalyzerRule, ApplyOrder, OptimizerContext, OptimizerRule};
+use datafusion::prelude::SessionContext;
+use futures_util::FutureExt as _;
+use tidemill_sql_ksql::catalog::Catalog;
+use tidemill_sql_standard::{PlanningBudget, StandardQuery, logical_plan, source_columns, source_schema};
+
+use super::{hidden_subquery, unsupported};
+use crate::Functions;
+
+/// One rule may enable an earlier one.
+const PASSES: usize = 3;
+
+pub(super) fn plan(query: StandardQuery, catalog: &Catalog, functions: &Functions) -> Result<LogicalPlan> {
+    let budget = PlanningBudget::start(None);
+    let context = SessionContext::new_with_state(functions.state.clone());
+    for source in query.sources.iter().filter_map(|name| catalog.source(name)) {
+        let table = EmptyTable::new(source_schema(&source_columns(source, &query)));
+        context.register_table(TableReference::bare(&*source.name), Arc::new(table))?;
+    }
+    let planned = logical_plan(&context, query, catalog).now_or_never();
+    let plan = planned.ok_or_else(|| internal_datafusion_err!("planning does no I/O"))??;
+    plan.apply_with_subqueries(|node| {
+        node.apply_expressions(|expression| expression.apply(check_deterministic))
+    })?;
+    let plan = plan.transform_up_with_subqueries(rank_distinct_on)?.data;
+    optimize(TypeCoercion::new().analyze(plan, functions.state.config_options())?, &budget)
+}
+
+/// Turns `DISTINCT ON` into a Top-1. DataFusion's aggregate of first values could mix the columns of rows that tie.
+fn rank_distinct_on(node: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
+    let LogicalPlan::Distinct(Distinct::On(on)) = node else { return Ok(Transformed::no(node)) };
+    let rank = row_number().partition_by(on.on_expr).order_by(on.sort_expr.unwrap_or_default()).build()?;
+    let name = rank.schema_name().to_string();
+    let first = LogicalPlanBuilder::from(on.input).window([rank])?.filter(ident(name).eq(lit(1_u64)))?;
+    let selected = on
+        .select_expr
+        .into_iter()
+        .zip(on.schema.iter())
+        .map(|(value, (table, field))| value.unalias().alias_qualified(table.cloned(), field.name()));
+    first.project(selected)?.build().map(Transformed::yes)
+}
+
+/// A retraction must compute the same values as the insertion did.
+fn check_deterministic(expression: &Expr) -> Result<TreeNodeRecursion> {
+    match expression {
+        Expr::ScalarFunction(call) if call.func.signature().volatility != Volatility::Immutable => {
+            let name = call.name().split('(').next().unwrap_or_default().to_uppercase();
+            let advice = "whose result changes between calls; call it when reading the view, or use STATE_TTL to keep recent rows";
+            unsupported(format!("{name}, {advice}"), &name)
+        }
+        _ => Ok(TreeNodeRecursion::Continue),
+    }
+}
+
+/// Optimizes a query or subquery.
+pub(super) fn optimize(plan: LogicalPlan, budget: &PlanningBudget) -> Result<LogicalPlan> {
+    let mut plan = hidden_subquery::hide_all(plan, budget)?;
+    let config = OptimizerContext::new();
+    let (simplify, distinct) = (SimplifyExpressions::new(), ReplaceDistinctWithAggregate::new());
+    let (equijoin, cross, outer) =
+        (ExtractEquijoinPredicate::new(), EliminateCrossJoin::new(), EliminateOuterJoin::new());
+    let (filters, projections) = (PushDownFilter::new(), OptimizeProjections::new());
+    let rules: [&dyn OptimizerRule; 7] =
+        [&simplify, &distinct, &equijoin, &cross, &outer, &filters, &projections];
+    // The rules that move or prune columns do not see the references of a LATERAL subquery.
+    let has_lateral = plan.exists(|node| Ok(matches!(node, LogicalPlan::Subquery(_))))?;
+    let rules = if has_lateral { &rules[..2] } else { &rules[..] };
+    for rule in rules.iter().cycle().take(PASSES * rules.len()) {
+        let rewrite = |node| {
+            budget.check()?;
+            if filters_global_aggregate(&node) && rule.name() == filters.name() {
+                Ok(Transformed::no(node))
+            } else {
+                rule.rewrite(node, &config)
+            }
+        };
+        plan = match rule.apply_order() {
+            Some(ApplyOrder::TopDown) => plan.transform_down(rewrite),
+            Some(ApplyOrder::BottomUp) => plan.transform_up(rewrite),
+            None => rewrite(plan),
+        }?
+        .data;
+    }
+    Ok(plan)
+}
+
+/// Such an aggregate has a row even without input, so a condition that has no columns must stay above it.
+fn filters_global_aggregate(node: &LogicalPlan) -> bool {
+    matches!(node, LogicalPlan::Filter(filter) if matches!(&*filter.input, LogicalPlan::Aggregate(below) if below.group_expr.is_empty()))
+}

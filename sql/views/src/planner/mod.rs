@@ -1,0 +1,152 @@
+//! Plans a view.
+//!
+//! ```text
+//! StandardQuery -> logical (DataFusion, a fixed list of rules) -> translate -> relation (decorrelation) -> graph (exchanges)
+//! ```
+//!
+//! `hidden_subquery` keeps subqueries away from DataFusion's rules, and `subquery` turns them into joins. `scalars` and `calls`
+//! convert expressions, and `scans` reads the sources. `properties` tracks keys and time bounds, `joins` plans joins,
+//! `ordered` plans window functions and limits, and `sessions` the aggregation of session windows.
+
+mod calls;
+mod graph;
+mod hidden_subquery;
+mod joins;
+mod logical;
+mod ordered;
+mod properties;
+mod relation;
+mod scalars;
+mod scans;
+mod sessions;
+mod subquery;
+mod translate;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use datafusion::common::{DFSchema, DataFusionError, Result, SchemaError, plan_err};
+use tidemill_sql_ksql::catalog::Catalog;
+use tidemill_sql_standard::{StandardQuery, UserFunctions, selected};
+
+use self::graph::Graph;
+use self::scans::Scans;
+use self::translate::Translator;
+use super::Functions;
+use super::operators::{self, Reporter};
+use super::plan::{Field, Operator, ViewPlan};
+
+/// The settings that shape a plan.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct ViewOptions {
+    /// New names for the first columns of the query.
+    pub(crate) column_names: Vec<Arc<str>>,
+    pub partitions: i32,
+    /// The partition count of each source's topic, by the name of the source.
+    pub source_partitions: BTreeMap<Arc<str>, i32>,
+    pub(crate) watermark_delay: Option<Duration>,
+    pub(crate) idle_timeout: Duration,
+    pub(crate) state_ttl: Option<Duration>,
+    pub(crate) emits_final: bool,
+}
+
+/// The reason why a query cannot be a view.
+#[derive(Debug)]
+pub(crate) struct PlanError {
+    pub message: String,
+    /// A word of the query, in upper case, at which the problem lies.
+    pub word: Option<String>,
+}
+
+/// A construct that views do not support. It passes through DataFusion as an external error.
+#[derive(Debug, thiserror::Error)]
+#[error("materialized views do not support {construct}")]
+struct Unsupported {
+    construct: String,
+    word: String,
+}
+
+fn unsupported<T>(construct: impl Into<String>, word: &str) -> Result<T> {
+    Err(DataFusionError::External(Box::new(Unsupported {
+        construct: construct.into(),
+        word: word.to_uppercase(),
+    })))
+}
+
+impl From<DataFusionError> for PlanError {
+    fn from(error: DataFusionError) -> Self {
+        let error = error.find_root();
+        let message = error.message().into_owned();
+        let word = match error {
+            DataFusionError::External(external) => {
+                external.downcast_ref::<Unsupported>().map(|known| known.word.clone())
+            }
+            DataFusionError::SchemaError(problem, _) => match &**problem {
+                SchemaError::FieldNotFound { field, .. } | SchemaError::AmbiguousReference { field } => {
+                    Some(field.name.clone())
+                }
+                _ => None,
+            },
+            // DataFusion quotes the name of an unknown or misused function.
+            _ => message
+                .split('\'')
+                .nth(1)
+                .and_then(|name| name.split(['(', '.']).next())
+                .map(str::to_uppercase),
+        };
+        Self { message, word }
+    }
+}
+
+fn result_fields(schema: &DFSchema, names: &[Arc<str>]) -> Result<Vec<Field>> {
+    if names.len() > schema.fields().len() {
+        return plan_err!(
+            "the view names {} columns, but its query has {}",
+            names.len(),
+            schema.fields().len()
+        );
+    }
+    let renamed = schema.fields().iter().enumerate().map(|(position, field)| {
+        field.as_ref().clone().with_name(names.get(position).map_or(field.name().as_str(), |name| name))
+    });
+    let columns = selected(&renamed.collect())?;
+    Ok(columns.into_iter().map(|column| Field { name: column.name, kind: column.kind }).collect())
+}
+
+/// Plans a query whose sources exist, and checks that the plan can run.
+pub(crate) fn plan_view(
+    query: StandardQuery,
+    catalog: &Catalog,
+    functions: &UserFunctions,
+    options: &ViewOptions,
+) -> Result<ViewPlan, PlanError> {
+    let functions = Functions::new(functions, ViewPlan::VERSION, Arc::default())?;
+    let Some(first_source) = query.sources.first().cloned() else {
+        return Err(PlanError {
+            message: "a materialized view must read a stream, a table or another view".to_owned(),
+            word: None,
+        });
+    };
+    let logical = logical::plan(query, catalog, &functions)?;
+    let fields = result_fields(logical.schema(), &options.column_names)?;
+    let mut scans = Scans::new(catalog, options, first_source);
+    // All readers of a source share one scan. The first pass finds its columns.
+    Translator::new(&mut Graph::new(&functions, options), &mut scans).relation(&logical)?;
+    let mut graph = Graph::new(&functions, options);
+    let mut root = Translator::new(&mut graph, &mut scans).relation(&logical)?.node;
+    if options.emits_final {
+        root = graph.finalize(root).map_or_else(|| plan_err!("{FINAL_WITHOUT_TIME}"), Ok)?;
+    }
+    let plan = graph.into_plan(root, fields);
+    let reporter: Reporter = Arc::new(|_, _| {});
+    for (id, node) in plan.nodes.iter().enumerate() {
+        if !matches!(node.operator, Operator::Scan(_) | Operator::Exchange { .. }) {
+            operators::compile(&plan, id, &functions, &reporter)?;
+        }
+    }
+    Ok(plan)
+}
+
+const FINAL_WITHOUT_TIME: &str = "EMIT='FINAL' needs a result column that the watermark bounds: select the event time of a \
+    stream, or the WINDOW_START or WINDOW_END that the query groups by (WINDOW_END for sessions)";

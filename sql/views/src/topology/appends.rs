@@ -1,0 +1,35 @@
+//! Emits the rows of a view that only appends. Each gets the id `partition-number`, and only the next number is stored.
+
+use bytes::Bytes;
+use tidemill_sql_core::value::Row;
+use tidemill_sql_ksql::engine::Key;
+use tidemill_streams::{ProcessError, Processor, ProcessorContext, Record};
+
+use super::result::generated_key;
+use crate::operators::{Change, Entry, Message, corrupt};
+
+/// The store of the next number.
+pub(super) const NUMBERS: &str = "row-numbers";
+
+pub(super) struct Appends;
+
+impl Processor<(), Message, Key, Option<Row>> for Appends {
+    fn process(
+        &mut self,
+        record: Record<(), Message>,
+        context: &mut ProcessorContext<'_, '_, Key, Option<Row>>,
+    ) -> Result<(), ProcessError> {
+        let Message::Changes(changes) = record.value else { return Ok(()) };
+        let (key, now_ms) = (Bytes::from_static(&[1]), context.current_system_time_ms());
+        let mut next = context.key_value_store::<Bytes, Entry>(NUMBERS)?.get(&key)?.unwrap_or_default();
+        let partition = context.task_id().partition;
+        for Change { row, weight } in changes.iter() {
+            for _ in 0..u64::try_from(*weight).map_err(|_| corrupt())? {
+                let id = generated_key(format!("{partition}-{}", next.count));
+                context.forward(Record::new(id, Some(row.clone()), now_ms));
+                next.count += 1;
+            }
+        }
+        Ok(context.key_value_store::<Bytes, Entry>(NUMBERS)?.put(&key, next, now_ms)?)
+    }
+}

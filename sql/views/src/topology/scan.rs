@@ -1,0 +1,106 @@
+//! Reads the records of a stream or table as batches of changes.
+
+use std::sync::Arc;
+
+use tidemill_sql_core::schema::{Needed, SqlType, extended};
+use tidemill_sql_core::value::{Rounding, Row, Value, nulls};
+use tidemill_sql_ksql::ast::SourceKind;
+use tidemill_sql_ksql::catalog::Source;
+use tidemill_sql_ksql::engine::{Key, Lowering, LoweringError, RecordTime, put_behind_value, read_source};
+use tidemill_streams::{ProcessError, Processor, Record};
+
+use super::Messages;
+use super::batch::{Batch, Context};
+use crate::View;
+use crate::operators::{Change, Message};
+use crate::plan::Scan;
+
+pub(super) fn lower(
+    lowering: &Lowering,
+    scan: &Scan,
+    view: &View,
+    batch: Batch,
+) -> Result<Messages, LoweringError> {
+    let source = &view.sources[&scan.source];
+    let mut needed = if source.has_change_events() { Needed::Whole } else { Needed::default() };
+    let names = scan
+        .columns
+        .iter()
+        .map(|column| &column.name)
+        .chain(source.timestamp.as_ref().map(|time| &time.name));
+    names.for_each(|name| needed.add(&[name], &Needed::Whole));
+    let all = extended(&source.schema, source.topic.key.window.is_some());
+    let locate = |wanted: &crate::plan::Field| {
+        Some((all.value().position(|column| column.name == wanted.name)?, wanted.kind.clone()))
+    };
+    let columns = scan
+        .columns
+        .iter()
+        .map(locate)
+        .collect::<Option<_>>()
+        .ok_or(LoweringError::InvalidPlan("a source lacks a column"))?;
+    let batcher = Batcher { source: Arc::clone(source), columns, batch, record_count: 0 };
+    let record_time = if source.kind == SourceKind::Table { RecordTime::Kafka } else { RecordTime::Event };
+    let records = read_source(lowering, source, &needed, record_time, view.spread_warning())?;
+    Ok(records.process(move || batcher.clone(), &[]))
+}
+
+#[derive(Clone)]
+struct Batcher {
+    source: Arc<Source>,
+    /// The positions in the rows of the source.
+    columns: Vec<(usize, SqlType)>,
+    batch: Batch,
+    /// Numbers the upserts. Offsets cannot, because one record can cause several, as a TRUNCATE does.
+    record_count: i64,
+}
+
+/// Gives a decimal the scale of its column, so that equal values have equal encodings.
+fn normalized(value: &Value, kind: &SqlType) -> Value {
+    match (value, kind) {
+        (Value::Decimal(number), SqlType::Decimal { scale, .. }) => {
+            Value::Decimal(number.with_scale(*scale, Rounding::HalfUp).unwrap_or(*number))
+        }
+        _ => value.clone(),
+    }
+}
+
+impl Batcher {
+    /// Returns a row that has only the key of a tombstone.
+    fn deleted(&self, key: &Key) -> Row {
+        let mut row: Vec<Value> = nulls(self.source.schema.value().count());
+        put_behind_value(&self.source, key, [const { Value::Null }; 3], |value| row.push(value));
+        row.into()
+    }
+}
+
+impl Processor<Key, Option<Row>, (), Message> for Batcher {
+    fn process(
+        &mut self,
+        record: Record<Key, Option<Row>>,
+        context: &mut Context<'_, '_>,
+    ) -> Result<(), ProcessError> {
+        let is_table = self.source.kind == SourceKind::Table;
+        self.record_count += 1;
+        let upsert = [
+            Value::Boolean(record.value.is_some()),
+            Value::Integer(context.task_id().partition),
+            Value::Bigint(self.record_count),
+            Value::Bigint(record.timestamp),
+        ];
+        // As in other queries, a stream record without a value is no row.
+        let Some(row) = record.value.or_else(|| is_table.then(|| self.deleted(&record.key))) else {
+            return Ok(());
+        };
+        let values = self.columns.iter().map(|(position, kind)| normalized(&row[*position], kind));
+        self.batch
+            .push(Change { row: values.chain(upsert.into_iter().filter(|_| is_table)).collect(), weight: 1 });
+        self.batch.forward_if_full(context);
+        Ok(())
+    }
+
+    fn end_run(&mut self, context: &mut Context<'_, '_>) -> Result<(), ProcessError> {
+        self.batch.forward(context);
+        Ok(())
+    }
+}
