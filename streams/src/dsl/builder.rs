@@ -296,7 +296,7 @@ impl StreamsBuilder {
     }
 }
 
-/// Creates the value serde nullable, so that the source accepts tombstones.
+/// Makes the value serde nullable, so that the source accepts tombstones.
 fn table_serdes<K: Data, V: Data>(consumed: Consumed<K, V>) -> SourceSerdes<K, Option<V>> {
     let Consumed { key, value, extractor, .. } = consumed;
     let extractor = extractor.map(|extractor| -> crate::operator::TimestampExtractor<K, Option<V>> {

@@ -292,14 +292,14 @@ impl TaskState {
         Ok(())
     }
 
-    /// Creates the committed state available to queries.
+    /// Makes the committed state available to queries.
     pub(crate) fn publish(&self, published: &PublishedState) {
         for open in &self.stores {
             published.publish(&open.name, self.task.partition, self.published_store(open, None));
         }
     }
 
-    /// Creates the stores available to queries that accept stale stores, until the result is dropped.
+    /// Makes the stores available to queries that accept stale stores, until the result is dropped.
     pub(crate) fn publish_stale_stores(&self, published: &Arc<PublishedState>) -> PublishedStaleStores {
         let restored = self.stores.iter().filter(|open| open.has_changelog);
         let copy = |open: &OpenStore| {
@@ -319,7 +319,7 @@ impl TaskState {
         }
     }
 
-    /// Creates the stores unavailable to queries.
+    /// Makes the stores unavailable to queries.
     pub(crate) fn withdraw(&self, published: &PublishedState) {
         for open in &self.stores {
             published.withdraw(&open.name, self.task.partition);

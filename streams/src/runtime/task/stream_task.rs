@@ -439,7 +439,7 @@ impl Task {
         self.nodes.stores.size_bytes()
     }
 
-    /// Creates the task process records one by one after it restarts.
+    /// Makes the task process records one by one after it restarts.
     pub(crate) fn note_failure(&mut self) {
         self.nodes.failed_records.extend(RECORDS_AFTER_FAILURE);
     }
@@ -473,7 +473,7 @@ impl Task {
         self.state.publish(published);
     }
 
-    /// Creates the state unavailable to queries.
+    /// Makes the state unavailable to queries.
     pub(crate) fn withdraw(&self, published: &PublishedState) {
         self.state.withdraw(published);
     }
