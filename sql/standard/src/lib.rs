@@ -8,7 +8,7 @@
 //!                      source_table -> table_state (rows from all servers), topic_scan (offset ranges of a topic)
 //! ```
 //!
-//! Queries that ksqlDB supports as pull queries bypass this module and take a path optimized for key lookups.
+//! Queries that ksqlDB supports as pull queries bypass this crate and take a path optimized for key lookups.
 //!
 //! * Parsing: `syntax_check` tells standard SQL from a typo, and `statement` parses it with ksqlDB's
 //!   identifier rules. `ksql_syntax`, `postgres_syntax`, `pitfalls` and `sort_columns` rewrite it, `foreign_syntax`

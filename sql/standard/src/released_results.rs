@@ -1,5 +1,5 @@
 //! Keeps the released results of functions that DataFusion has changed although they were not wrong.
-//! `views::earlier_plans` has the functions whose results it has corrected.
+//! `earlier_plans` in `tidemill-sql-views` has the functions whose results it has corrected.
 
 use std::sync::Arc;
 
