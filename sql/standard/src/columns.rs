@@ -150,7 +150,7 @@ fn map_entries(value: &Value) -> &[(Value, Value)] {
 /// Builds an array from values that are null or of type `kind`.
 ///
 /// # Errors
-/// As [`batch`].
+/// As `batch`.
 pub fn array(values: &[&Value], kind: &SqlType) -> Result<ArrayRef, ArrowError> {
     Ok(match kind {
         SqlType::Boolean => {

@@ -19,7 +19,7 @@ pub use json_text::{write as write_json, write_row as write_json_row};
 pub use public::SqlValue;
 pub use size::MAX_ROW_BYTES;
 pub use text::simple_text;
-pub use time_text::{parse_time_text, time_text};
+pub use time_text::{TimeTextError, parse_time_text, time_text};
 
 /// Estimated overhead per allocation, in bytes: reference counts or allocator padding.
 const ALLOCATION_BYTES: usize = 16;

@@ -29,8 +29,7 @@ mod url;
 
 pub(crate) use constants::check_constant;
 pub(crate) use limit::check_size;
-pub(crate) use resolve::ResolveError;
-pub use resolve::{Argument, Signature, choose, resolve};
+pub use resolve::{Argument, ResolveError, Signature, choose, resolve};
 pub use signature::{Body, EvaluationError, Function, Outcome, Overload, Parameter, ParameterKind, Returned};
 pub(crate) use signature::{CallTypes, Lambda};
 

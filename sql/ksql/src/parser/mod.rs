@@ -19,6 +19,7 @@ mod statement;
 mod variables;
 mod view;
 
+pub use error::ParseError;
 pub(crate) use error::line_and_column;
 pub use primary::interval_unit;
 pub use script::{continuous_queries, find_word, split_statements, token_texts};

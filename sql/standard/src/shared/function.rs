@@ -56,7 +56,7 @@ impl Mode {
     }
 }
 
-/// The stored form of a [`TemplateFunction`].
+/// The stored form of a `TemplateFunction`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Template {
     text: String,
