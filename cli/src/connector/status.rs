@@ -121,7 +121,7 @@ fn warnings_of(status: &Json) -> Vec<String> {
     status["warnings"].as_array().into_iter().flatten().map(text).collect()
 }
 
-/// A task that has not failed for good has a trace while it waits for a restart, and shortly after one.
+/// After a retriable error, a task has a trace while it is `RESTARTING`, and for its first minute as `RUNNING`.
 fn is_retrying(task: &Json) -> bool {
     task["trace"].is_string() && (task["state"] == "RESTARTING" || task["state"] == "RUNNING")
 }
