@@ -96,7 +96,7 @@ fn optimize_without_data(query: StandardQuery, session: &Session) -> datafusion:
     let catalog = session.catalog();
     let resources =
         QueryResources { pool: Arc::new(GreedyMemoryPool::new(256 << 20)), tally: Arc::default() };
-    let context = session_context(Arc::default(), &resources, session.functions())?;
+    let context = session_context(Arc::default(), &resources, session.functions(), None)?;
     for source in query.sources.iter().filter_map(|name| catalog.source(name)) {
         let table = EmptyTable::new(source_schema(&source_columns(source, &query)));
         context.register_table(TableReference::bare(&*source.name), Arc::new(table))?;

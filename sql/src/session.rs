@@ -16,7 +16,7 @@ mod subjects;
 mod views;
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use tidemill_registry_client::RegistryClient;
 use tidemill_streams::Topology;
@@ -115,6 +115,8 @@ pub struct Session {
     details: CommandDetails,
     /// `ksql.service.id`, if a server runs the queries.
     service: Option<Arc<str>>,
+    /// The client for which views are planned. It has no strong reference once the client has left.
+    client: Option<Weak<()>>,
 }
 
 impl Session {

@@ -2,6 +2,8 @@
 
 use std::collections::HashMap;
 use std::io;
+use std::pin::pin;
+use std::sync::Arc;
 
 use pgwire::messages::data::{NoData, ParameterDescription};
 use pgwire::messages::extendedquery::{
@@ -121,12 +123,15 @@ impl Connection {
             _ => {}
         }
         self.wire.forget_cancel();
-        // A command takes effect even without a waiting client, so it must not be reported as canceled.
-        let is_command = matches!(statement, Statement::Command { .. });
-        tokio::select! {
-            started = self.session.start(statement) => started,
-            error = self.wire.interrupted(), if !is_command => Err(error),
-        }
+        let client_token = Arc::new(());
+        let mut starting = pin!(self.session.start(statement, Arc::downgrade(&client_token)));
+        let interruption = tokio::select! {
+            started = &mut starting => return started,
+            error = self.wire.interrupted() => error,
+        };
+        drop(client_token);
+        // Once it is planned, a command takes effect even without a waiting client. Only its own result can tell.
+        if matches!(statement, Statement::Command { .. }) { starting.await } else { Err(interruption) }
     }
 
     async fn query(&mut self, text: &str) -> Result {

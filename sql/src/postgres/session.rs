@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use tidemill_access::{Operation, Resource};
@@ -108,7 +108,8 @@ impl Session {
         })
     }
 
-    pub(super) async fn start(&mut self, statement: &Statement) -> Result<Portal> {
+    /// Starts a statement. `client_token` loses its last strong reference when the client cancels or disconnects.
+    pub(super) async fn start(&mut self, statement: &Statement, client_token: Weak<()>) -> Result<Portal> {
         let instance = Arc::clone(&self.server.instance);
         match statement {
             Statement::Empty => Ok(Portal::done("")),
@@ -136,12 +137,12 @@ impl Session {
                 catalog::answer(text, instance.commands.session(&self.request("").await?).catalog())
             }
             Statement::Query(text) | Statement::Copy(text) => {
-                let mut portal = self.query(text).await?;
+                let mut portal = self.query(text, client_token).await?;
                 portal.is_copy = matches!(statement, Statement::Copy(_));
                 Ok(portal)
             }
             Statement::Listing(text) | Statement::Command { text, .. } => {
-                let request = self.request(text).await?;
+                let request = Request { client_token: Some(client_token), ..self.request(text).await? };
                 let session = instance.commands.session(&request);
                 let executed = blocking(move || instance.statements.execute(&request)).await?;
                 let mut portal = match statement {
@@ -176,11 +177,8 @@ impl Session {
         }
     }
 
-    async fn query(&self, text: &str) -> Result<Portal> {
-        // Dropped with this future when the client cancels or disconnects.
-        let client_token = Arc::new(());
-        let mut request =
-            Request { client_token: Some(Arc::downgrade(&client_token)), ..self.request(text).await? };
+    async fn query(&self, text: &str, client_token: Weak<()>) -> Result<Portal> {
+        let mut request = Request { client_token: Some(client_token), ..self.request(text).await? };
         let instance = Arc::clone(&self.server.instance);
         let output = if let Some(output) = instance.queries.look_up(&mut request) {
             output?

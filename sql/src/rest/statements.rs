@@ -15,7 +15,10 @@ pub(super) async fn execute(
     headers: HeaderMap,
     body: String,
 ) -> HandlerResult {
-    let request = Request::read(&body, caller)?;
+    // Dropped with this future when the client disconnects.
+    let client_token = Arc::new(());
+    let request =
+        Request { client_token: Some(Arc::downgrade(&client_token)), ..Request::read(&body, caller)? };
     let mut executed = blocking(move || instance.statements.execute(&request)).await?;
     if let Some(Json::Array(listed)) =
         executed.entities.first_mut().and_then(|first| first.get_mut("warnings"))

@@ -1,13 +1,13 @@
 //! Executes `CREATE MATERIALIZED VIEW`, and suggests a view for a query that ksqlDB's rules reject.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use tidemill_sql_ksql::analyzer::PersistentQuery;
 use tidemill_sql_ksql::ast::{CreateView, Statement};
 use tidemill_sql_ksql::catalog::Source;
 use tidemill_sql_ksql::expressions::AnalysisError;
 use tidemill_sql_ksql::parser::{continuous_queries, parse};
-use tidemill_sql_standard::StandardQuery;
+use tidemill_sql_standard::{PlanningBudget, StandardQuery};
 use tidemill_sql_views::View;
 use tidemill_sql_views::plan::ViewPlan;
 use tidemill_sql_views::{view_plan, view_query};
@@ -38,6 +38,11 @@ impl Session {
         Self { partition_counts: Some(counts), ..self }
     }
 
+    /// Makes the planning of a view fail once `client` has no strong reference.
+    pub(crate) fn with_client(self, client: Option<Weak<()>>) -> Self {
+        Self { client, ..self }
+    }
+
     /// Sets the plan that was stored with the next statement.
     pub(crate) fn set_stored_plan(&mut self, plan: Option<Arc<ViewPlan>>) {
         self.stored_plan = plan;
@@ -62,7 +67,8 @@ impl Session {
             let actual = self.partition_counts.as_ref().and_then(|count| count(&source.topic.name));
             actual.or_else(|| self.definitions.get(&source.name)?.partitions).unwrap_or(1)
         };
-        view_plan(create, &self.future_catalog(), &self.functions, &partitions)
+        let budget = PlanningBudget::start(self.client.clone());
+        view_plan(create, &self.future_catalog(), &self.functions, &partitions, &budget)
     }
 
     pub(super) fn create_view(&mut self, create: &CreateView, text: &Arc<str>) -> Result<(), AnalysisError> {

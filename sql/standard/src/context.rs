@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use datafusion::common::{DataFusionError, Result};
+use datafusion::execution::SessionStateBuilder;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::{SQLOptions, SessionConfig, SessionContext};
@@ -12,6 +13,7 @@ use datafusion::sql::parser::Statement;
 use tidemill_sql_core::schema::is_pseudo;
 use tidemill_sql_ksql::catalog::Catalog;
 
+use super::planning_budget::PlanningBudget;
 use super::provenance::Stars;
 use super::shared::{self, QueryResources};
 use super::source_table::source_columns;
@@ -21,11 +23,12 @@ use super::{
     bounded, expression_growth, ksql_aggregates, released_results, set_operations, syntax_pass, time_windows,
 };
 
-/// Returns a session without tables.
+/// Returns a session without tables. `budget` limits its physical planning.
 pub fn session_context(
     environment: Arc<RuntimeEnv>,
     resources: &QueryResources,
     user: &UserFunctions,
+    budget: Option<&PlanningBudget>,
 ) -> Result<SessionContext> {
     let mut config = SessionConfig::new();
     let parser = &mut config.options_mut().sql_parser;
@@ -34,7 +37,12 @@ pub fn session_context(
     parser.map_string_types_to_utf8view = false;
     // As in ksqlDB, 0.1 is a decimal.
     parser.parse_float_as_decimal = true;
-    let mut context = SessionContext::new_with_config_rt(config, environment);
+    let mut state =
+        SessionStateBuilder::new().with_config(config).with_runtime_env(environment).with_default_features();
+    if let Some(budget) = budget {
+        state = state.with_physical_optimizer_rules(budget.physical_rules());
+    }
+    let mut context = SessionContext::new_with_state(state.build());
     ksql_aggregates::register(&context);
     released_results::register(&context)?;
     bounded::register(&context, &resources.pool)?;

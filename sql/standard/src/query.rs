@@ -126,8 +126,9 @@ impl BatchEngine {
         let budget = PlanningBudget::start(requester.client);
         let resources =
             QueryResources { pool: Arc::clone(&self.environment.memory_pool), tally: requester.tally };
-        let context = session_context(Arc::clone(&self.environment), &resources, &requester.functions)
-            .map_err(|error| limits.explain(&error))?;
+        let context =
+            session_context(Arc::clone(&self.environment), &resources, &requester.functions, Some(&budget))
+                .map_err(|error| limits.explain(&error))?;
         context.state_ref().write().config_mut().options_mut().optimizer.enable_round_robin_repartition =
             !query.is_ordered;
         register_sources(&query, catalog, &context, reader)?;

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use serde_json::{Value as Json, json};
 use tidemill_client::{Producer, ProducerConfig, ProducerRecord};
 use tidemill_registry::{Registry, RegistryConfig};
-use tidemill_sql::{Access, SqlServer, SqlServerConfig};
+use tidemill_sql::{Access, SqlServer, SqlServerConfig, UserFunction};
 use tidemill_testkit::{HttpClient, TestBroker, properties, wait_for};
 
 /// The `Authorization` header of requests to servers with an authorizer.
@@ -39,6 +39,15 @@ impl Cluster {
     /// Starts a server with additional properties.
     pub(crate) fn server_with(&self, name: &str, more: &[(&str, &str)]) -> Server {
         Server::new(SqlServer::start(self.config(name, more)).unwrap())
+    }
+
+    pub(crate) fn server_with_function(
+        &self,
+        name: &str,
+        more: &[(&str, &str)],
+        function: UserFunction,
+    ) -> Server {
+        Server::new(SqlServer::builder(self.config(name, more)).function(function).start().unwrap())
     }
 
     /// Starts a server with an authorizer. Requests to it carry the header [`ACCOUNTANT`].
@@ -97,6 +106,10 @@ impl Cluster {
 impl Server {
     fn new(server: SqlServer) -> Self {
         Self { http: HttpClient::new(server.address()), server }
+    }
+
+    pub(crate) fn postgres_address(&self) -> SocketAddr {
+        self.server.postgres_address().unwrap()
     }
 
     pub(crate) fn address(&self) -> SocketAddr {

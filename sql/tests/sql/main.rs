@@ -3,6 +3,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
+mod abandoned_planning;
 mod access;
 mod added_partitions;
 mod batch;

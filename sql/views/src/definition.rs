@@ -13,7 +13,7 @@ use tidemill_sql_ksql::catalog::{Catalog, KeyFormat, Source, Topic};
 use tidemill_sql_ksql::expressions::AnalysisError;
 use tidemill_sql_ksql::parser::{find_word, parse_duration};
 use tidemill_sql_ksql::plan::{Node, Step};
-use tidemill_sql_standard::{StandardQuery, UserFunctions};
+use tidemill_sql_standard::{PlanningBudget, StandardQuery, UserFunctions};
 
 use crate::plan::ViewPlan;
 use crate::{View, ViewOptions, plan_view};
@@ -134,6 +134,7 @@ pub fn view_plan(
     catalog: &Catalog,
     functions: &UserFunctions,
     partitions: &dyn Fn(&Source) -> i32,
+    budget: &PlanningBudget,
 ) -> Result<ViewPlan, AnalysisError> {
     let at_offset = |offset: Option<usize>, message: String| {
         let start = create.query_span.start + offset.unwrap_or(0);
@@ -160,7 +161,7 @@ pub fn view_plan(
         column_names: create.columns.clone(),
         ..ViewProperties::new(&create.properties)?.options(counts)?
     };
-    let plan = plan_view(query, catalog, functions, &options)
+    let plan = plan_view(query, catalog, functions, &options, budget)
         .map_err(|error| at(error.word.as_deref(), error.message))?;
     // A server would refresh such a view without end.
     debug_assert!(

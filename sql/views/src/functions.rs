@@ -70,7 +70,7 @@ impl Functions {
     /// Returns the functions for a plan of `plan_version`. Failed calls are counted in `tally`.
     pub fn new(user: &UserFunctions, plan_version: u32, tally: Arc<Tally>) -> Result<Self> {
         let resources = QueryResources { pool: Arc::new(GreedyMemoryPool::new(COMPUTED_BYTES)), tally };
-        let context = session_context(Arc::default(), &resources, user)?;
+        let context = session_context(Arc::default(), &resources, user, None)?;
         let has_earlier_results = plan_version <= earlier_plans::LAST_VERSION;
         if has_earlier_results {
             earlier_plans::register(&context, &resources.tally)?;

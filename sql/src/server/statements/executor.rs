@@ -67,7 +67,8 @@ impl StatementExecutor {
             self.commands.wait_for(after)?;
         }
         let mut session = Session::clone(&self.commands.session(request))
-            .with_partition_counts(partition_counts(&self.context));
+            .with_partition_counts(partition_counts(&self.context))
+            .with_client(request.client_token.clone());
         let mut properties = self.commands.properties(&request.properties);
         let (text, statements) = self
             .inference

@@ -72,8 +72,10 @@ impl QueryExecutor {
         let cutovers = self.commands.cutovers();
         let answered = self.query_now(request);
         if self.commands.cutovers() == cutovers {
-            return answered
-                .map_err(|error| error.with_hint(self.commands.session(request).view_hint(&request.text)));
+            return answered.map_err(|error| {
+                let session = Session::clone(&self.commands.session(request));
+                error.with_hint(session.with_client(request.client_token.clone()).view_hint(&request.text))
+            });
         }
         // A rebuild cut over meanwhile, so the query may be reading the old table or topic. Start it again.
         drop(answered);

@@ -26,11 +26,15 @@ use tidemill_sql_standard::{PlanningBudget, StandardQuery, logical_plan, source_
 use super::{hidden_subquery, unsupported};
 use crate::Functions;
 
-/// One rule may enable an earlier one.
+/// How often the list of rules is applied. One pass is not enough, because a rule can enable an earlier one.
 const PASSES: usize = 3;
 
-pub(super) fn plan(query: StandardQuery, catalog: &Catalog, functions: &Functions) -> Result<LogicalPlan> {
-    let budget = PlanningBudget::start(None);
+pub(super) fn plan(
+    query: StandardQuery,
+    catalog: &Catalog,
+    functions: &Functions,
+    budget: &PlanningBudget,
+) -> Result<LogicalPlan> {
     let context = SessionContext::new_with_state(functions.state.clone());
     for source in query.sources.iter().filter_map(|name| catalog.source(name)) {
         let table = EmptyTable::new(source_schema(&source_columns(source, &query)));
@@ -42,7 +46,7 @@ pub(super) fn plan(query: StandardQuery, catalog: &Catalog, functions: &Function
         node.apply_expressions(|expression| expression.apply(check_deterministic))
     })?;
     let plan = plan.transform_up_with_subqueries(rank_distinct_on)?.data;
-    optimize(TypeCoercion::new().analyze(plan, functions.state.config_options())?, &budget)
+    optimize(TypeCoercion::new().analyze(plan, functions.state.config_options())?, budget)
 }
 
 /// Turns `DISTINCT ON` into a Top-1. DataFusion's aggregate of first values could mix the columns of rows that tie.

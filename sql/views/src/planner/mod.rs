@@ -28,7 +28,7 @@ use std::time::Duration;
 
 use datafusion::common::{DFSchema, DataFusionError, Result, SchemaError, plan_err};
 use tidemill_sql_ksql::catalog::Catalog;
-use tidemill_sql_standard::{StandardQuery, UserFunctions, selected};
+use tidemill_sql_standard::{PlanningBudget, StandardQuery, UserFunctions, selected};
 
 use self::graph::Graph;
 use self::scans::Scans;
@@ -120,6 +120,7 @@ pub(crate) fn plan_view(
     catalog: &Catalog,
     functions: &UserFunctions,
     options: &ViewOptions,
+    budget: &PlanningBudget,
 ) -> Result<ViewPlan, PlanError> {
     let functions = Functions::new(functions, ViewPlan::VERSION, Arc::default())?;
     let Some(first_source) = query.sources.first().cloned() else {
@@ -128,11 +129,12 @@ pub(crate) fn plan_view(
             word: None,
         });
     };
-    let logical = logical::plan(query, catalog, &functions)?;
+    let logical = logical::plan(query, catalog, &functions, budget)?;
     let fields = result_fields(logical.schema(), &options.column_names)?;
     let mut scans = Scans::new(catalog, options, first_source);
     // All readers of a source share one scan. The first pass finds its columns.
     Translator::new(&mut Graph::new(&functions, options), &mut scans).relation(&logical)?;
+    budget.check()?;
     let mut graph = Graph::new(&functions, options);
     let mut root = Translator::new(&mut graph, &mut scans).relation(&logical)?.node;
     if options.emits_final {
@@ -141,6 +143,7 @@ pub(crate) fn plan_view(
     let plan = graph.into_plan(root, fields);
     let reporter: Reporter = Arc::new(|_, _| {});
     for (id, node) in plan.nodes.iter().enumerate() {
+        budget.check()?;
         if !matches!(node.operator, Operator::Scan(_) | Operator::Exchange { .. }) {
             operators::compile(&plan, id, &functions, &reporter)?;
         }
