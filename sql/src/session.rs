@@ -33,7 +33,7 @@ use tidemill_sql_core::schema::{Column, SqlType};
 use tidemill_sql_ksql::analyzer::{Defaults, Target};
 use tidemill_sql_ksql::ast::{Pause, SourceKind, Statement, name_suggestion};
 use tidemill_sql_ksql::catalog::{Catalog, Source, WindowType};
-use tidemill_sql_ksql::engine::{InsertedRecord, SqlError, ValueCodec, insert, is_key, topology};
+use tidemill_sql_ksql::engine::{InsertedRecord, Insertion, SqlError, ValueCodec, insert, is_key, topology};
 use tidemill_sql_ksql::expressions::AnalysisError;
 use tidemill_sql_ksql::parser::{ParsedStatement, parse, substitute};
 use tidemill_sql_standard::UserFunctions;
@@ -115,6 +115,8 @@ pub struct Session {
     details: CommandDetails,
     /// `ksql.service.id`, if a server runs the queries.
     service: Option<Arc<str>>,
+    /// The warning of the last `INSERT INTO .. VALUES`, until it is reported.
+    pub(crate) insert_warning: Option<String>,
     /// The client for which views are planned. It has no strong reference once the client has left.
     client: Option<Weak<()>>,
 }
@@ -177,7 +179,11 @@ impl Session {
                 | Statement::CreateView(_)
                 | Statement::InsertInto { .. }
         ) {
-            return self.execute_parsed(parsed, text);
+            let done = self.execute_parsed(parsed, text)?;
+            if let Some(warning) = self.insert_warning.take() {
+                tracing::warn!("{warning}");
+            }
+            return Ok(done);
         }
         let mut changed = self.clone();
         let done = changed.execute_parsed(parsed, text)?;
@@ -255,7 +261,9 @@ impl Session {
                 self.start(&format!("{INSERT_ID_PREFIX}{}", self.executed), query, &parsed.text)?;
             }
             Statement::InsertValues(values) => {
-                return Ok(ExecutedStatement::Inserted(insert(&self.catalog, values)?));
+                let Insertion { record, warning } = insert(&self.catalog, values)?;
+                self.insert_warning = warning;
+                return Ok(ExecutedStatement::Inserted(record));
             }
             Statement::DropSource { .. } => self.drop_with_dependents(parsed)?,
             Statement::RefreshView(name) => self.for_submitter_of(name, Self::refresh_view)?,

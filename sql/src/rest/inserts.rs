@@ -132,9 +132,10 @@ impl Inserts {
         (text, false)
     }
 
-    fn acknowledge(&mut self, written: Result<(), RequestError>, text: &mut String) {
+    fn acknowledge(&mut self, written: Result<Option<String>, RequestError>, text: &mut String) {
         let line = match written {
-            Ok(()) => json!({ "status": "ok", "seq": self.sequence }),
+            Ok(None) => json!({ "status": "ok", "seq": self.sequence }),
+            Ok(Some(warning)) => json!({ "status": "ok", "seq": self.sequence, "warning": warning }),
             Err(error) => {
                 let (_, code) = codes(&error);
                 json!({ "status": "error", "seq": self.sequence, "error_code": code, "message": error.to_string() })

@@ -207,3 +207,36 @@ fn a_copy_of_a_union_equals_its_source() {
     fixture.server.execute("CREATE STREAM copied AS SELECT * FROM source;");
     fixture.server.expect("SELECT * FROM copied;", &json!([source]));
 }
+
+#[test]
+fn text_that_is_written_as_another_json_type_has_a_warning() {
+    const WARNING: &str = "is valid JSON, so it is written as that JSON value";
+    let fixture = start();
+    let server = &fixture.server;
+    let schema = object(json!({ "w": {} }));
+    assert_eq!(row(&fixture, "source", &schema, &json!({ "w": "123" }), ""), json!(["123"]));
+    row(&fixture, "target", &schema, &json!({ "w": "first" }), "");
+
+    // The response to an `INSERT` carries its warnings in the entity of the next statement.
+    let inserted =
+        |text| server.execute(&format!("INSERT INTO target VALUES ('{text}'); SHOW TYPES;")).to_string();
+    assert!(!inserted("plain").contains(WARNING));
+    assert!(inserted("true").contains(WARNING));
+    let acknowledged = server.post_text("/inserts-stream", "{\"target\":\"TARGET\"}\n{\"W\":\"1.5\"}\n");
+    assert!(acknowledged.contains(WARNING) && acknowledged.contains(r#""status":"ok""#), "{acknowledged}");
+    server.execute("INSERT INTO target SELECT * FROM source;");
+    let queries = server.execute("SHOW QUERIES;");
+    let explain = format!("EXPLAIN {};", queries[0]["queries"][0]["id"].as_str().unwrap());
+    server.wait_for(&explain, |entities| entities[0]["warnings"].to_string().contains(WARNING));
+}
+
+#[test]
+fn a_string_in_place_of_an_object_keeps_its_type_in_a_copy() {
+    let fixture = start();
+    let schema = object(json!({ "w": { "properties": { "a": typed("integer") } } }));
+    let read = row(&fixture, "source", &schema, &json!({ "w": "123" }), "");
+    assert_eq!(read, json!([{ "A": null, "_ADDITIONAL_PROPERTIES": "\"123\"" }]));
+    row(&fixture, "target", &schema, &json!({ "w": 123 }), "");
+    fixture.server.execute("INSERT INTO target SELECT * FROM source;");
+    fixture.server.expect("SELECT w->_additional_properties FROM target;", &json!([["123"], ["\"123\""]]));
+}

@@ -2,7 +2,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use tidemill_connect_api::{DECIMAL, Schema, SchemaKind, Value};
+use tidemill_connect_api::{DECIMAL, Field, Schema, SchemaKind, Value};
 use tidemill_schemas::{InvalidData, Json};
 
 use super::{ADDITIONAL_PROPERTIES, EMBEDDED, is_object};
@@ -72,4 +72,31 @@ pub(crate) fn encode(value: &Value, schema: &Schema, options: &Options) -> Resul
         }
         _ => Json::number(value.as_integer().ok_or_else(invalid)?),
     })
+}
+
+/// Returns the path of a field without a type whose text is written as a JSON value other than that string. The path of the
+/// root is empty. [`ADDITIONAL_PROPERTIES`] is exempt, because its text is always meant as JSON.
+#[must_use]
+pub fn path_of_parsed_text<'a>(value: &Value, schema: &'a Schema) -> Option<Vec<&'a str>> {
+    match (value, &schema.kind) {
+        (Value::String(text), _) => {
+            (schema.parameters.contains_key(EMBEDDED) && parse_json(text).is_ok()).then(Vec::new)
+        }
+        (Value::Array(values), SchemaKind::Array(element)) => {
+            values.iter().find_map(|value| path_of_parsed_text(value, element))
+        }
+        (Value::Map(entries), SchemaKind::Map(_, element)) => {
+            entries.iter().find_map(|(_, value)| path_of_parsed_text(value, element))
+        }
+        (Value::Struct(values), SchemaKind::Struct(fields)) => {
+            let mut members =
+                fields.iter().zip(values).filter(|(field, _)| *field.name != *ADDITIONAL_PROPERTIES);
+            members.find_map(|(Field { name, schema }, value)| {
+                let mut path = path_of_parsed_text(value, schema)?;
+                path.insert(0, name);
+                Some(path)
+            })
+        }
+        _ => None,
+    }
 }

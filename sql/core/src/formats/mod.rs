@@ -145,7 +145,7 @@ pub trait RowFormat: Send + Sync {
     /// Returns [`FormatError`] if a value cannot be serialized.
     fn write(&self, values: &[Value], output: &mut Vec<u8>) -> Result<bool, FormatError>;
 
-    /// Returns why the rows that were read may lack values.
+    /// Returns why the rows that were read may lack values, or why those that were written may differ from their source.
     fn warning(&self) -> Option<&str> {
         None
     }

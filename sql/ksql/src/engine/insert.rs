@@ -31,8 +31,14 @@ pub struct InsertedRecord {
     pub timestamp: Option<i64>,
 }
 
+/// A record to insert, with the warning of its formats.
+pub struct Insertion {
+    pub record: InsertedRecord,
+    pub warning: Option<String>,
+}
+
 /// Builds the record of an `INSERT INTO .. VALUES` statement.
-pub fn insert(catalog: &Catalog, insert: &InsertValues) -> Result<InsertedRecord, AnalysisError> {
+pub fn insert(catalog: &Catalog, insert: &InsertValues) -> Result<Insertion, AnalysisError> {
     let source = writable(catalog, &insert.target)?;
     record(source, &values_of(source, insert)?)
 }
@@ -41,7 +47,7 @@ pub fn insert(catalog: &Catalog, insert: &InsertValues) -> Result<InsertedRecord
 ///
 /// # Errors
 /// [`AnalysisError`] if the stream or table is unknown or read-only, or the object does not match its schema.
-pub fn insert_object(catalog: &Catalog, name: &str, object: &str) -> Result<InsertedRecord, AnalysisError> {
+pub fn insert_object(catalog: &Catalog, name: &str, object: &str) -> Result<Insertion, AnalysisError> {
     let source = writable(catalog, name)?;
     let written = source.schema.columns.iter().filter(|column| is_in_value(column) || is_key(column));
     let columns: Vec<Column> =
@@ -159,7 +165,7 @@ fn value_of(expression: &Expression, kind: &SqlType, name: &str) -> Result<Value
     Ok(cast)
 }
 
-fn record(source: &Source, values: &Values) -> Result<InsertedRecord, AnalysisError> {
+fn record(source: &Source, values: &Values) -> Result<Insertion, AnalysisError> {
     let of = |column: &Column| values.get(&column.name).cloned().unwrap_or(Value::Null);
     let keys: Vec<Value> = source.schema.key().map(of).collect();
     let columns = super::source::columns(source);
@@ -181,12 +187,16 @@ fn record(source: &Source, values: &Values) -> Result<InsertedRecord, AnalysisEr
     let value_serde = ValueSerde::new(&columns, &topic.value).map_err(|error| failed(&error))?;
     let row: Option<Row> = Some(row.into());
     let timestamp = values.get(ROWTIME).and_then(Value::as_bigint);
-    Ok(InsertedRecord {
+    let record = InsertedRecord {
         topic: source.topic.name.to_string(),
         key: bytes(&key_serde, &key).map_err(|error| failed(&error))?,
         value: bytes(&value_serde, &row).map_err(|error| failed(&error))?,
         timestamp,
-    })
+    };
+    let warning = [value_serde.format(), key_serde.format()]
+        .iter()
+        .find_map(|format| format.warning().map(str::to_owned));
+    Ok(Insertion { record, warning })
 }
 
 fn bytes<T>(serde: &impl Serde<T>, value: &T) -> Result<Option<Vec<u8>>, SerdeError> {

@@ -81,7 +81,7 @@ impl KeySchemas {
                  the table can have duplicate or deleted rows. Write all rows to a new topic, and create the table on that",
                 place.topic
             );
-            problems.warn(place, &warning);
+            problems.warn(Some(place), &warning);
         }
     }
 }

@@ -275,7 +275,7 @@ impl Lowering {
         let columns: Vec<Column> = sink.schema.value().cloned().collect();
         let Topic { key, value, .. } = sink.typed_topic();
         let key = KeySerde::new(&sink.schema, &key)?;
-        let value = ValueSerde::new(&columns, &value)?.unless_failed(self.problems.clone());
+        let value = ValueSerde::new(&columns, &value)?.written_by(self.problems.clone(), key.format());
         let topic = &sink.topic.name;
         let stream = match flow {
             Flow::Stream(stream) => stream,

@@ -49,7 +49,7 @@ pub use answer::{AnswerRow, Pages, push_topology};
 pub use codec::ValueCodec;
 pub use error::SqlError;
 pub use error::{LoweringError, QueryError};
-pub use insert::InsertedRecord;
+pub use insert::{InsertedRecord, Insertion};
 pub use insert::{insert, insert_object, is_key};
 pub use key::{Key, KeySerde};
 pub use key_partitions::KeyPartitions;

@@ -257,10 +257,10 @@ impl Problems {
     }
 
     /// Warns once about the whole query.
-    pub(super) fn warn(&self, place: RecordPlace, warning: &str) {
+    pub(super) fn warn(&self, place: Option<RecordPlace>, warning: &str) {
         if self.tally.note(warning) {
             tracing::warn!(query = %self.query, "{warning}");
-            self.log(ProblemKind::Notice, Some(place), warning.to_owned());
+            self.log(ProblemKind::Notice, place, warning.to_owned());
         }
     }
 

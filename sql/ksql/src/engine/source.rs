@@ -333,7 +333,7 @@ impl Extension {
         if let Some(placement) =
             self.placement.take_if(|placement| is_readable && placement.is_misplaced(&record.key, place.0))
         {
-            self.problems.warn(self.place(place), &placement.warning);
+            self.problems.warn(Some(self.place(place)), &placement.warning);
         }
         record.key.original_partition = None;
         Ok(self.row(record, place))
@@ -375,10 +375,10 @@ impl Extension {
             schemas.check(position.0, || self.place(position), &self.problems);
         }
         if let Some(warning) = self.value_format.as_ref().and_then(|format| format.warning()) {
-            self.problems.warn(self.place(position), warning);
+            self.problems.warn(Some(self.place(position)), warning);
         }
         if let Some(warning) = self.key_format.as_ref().and_then(|format| format.warning()) {
-            self.problems.warn(self.place(position), &format!("record key: {warning}"));
+            self.problems.warn(Some(self.place(position)), &format!("record key: {warning}"));
         }
         let event_time = self.event_time(record);
         let row = match std::mem::replace(&mut record.value, Ok(None)) {

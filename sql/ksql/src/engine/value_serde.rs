@@ -17,8 +17,15 @@ pub(super) struct ValueSerde {
     format: Arc<dyn RowFormat>,
     /// The length of a deserialized row. Positions after the value columns are null.
     places: usize,
-    /// The query that writes the values; nothing is written once it has failed.
-    writer: Option<Problems>,
+    writer: Option<WritingQuery>,
+}
+
+/// The query that writes the values.
+#[derive(Clone)]
+struct WritingQuery {
+    problems: Problems,
+    /// The format of its keys, whose warning is reported with that of the values.
+    key_format: Arc<dyn RowFormat>,
 }
 
 /// A deserialized record value: a row, a null, or an error that the query handles later.
@@ -41,9 +48,10 @@ impl ValueSerde {
         Ok(Self { format: rows.into(), places: columns.len(), writer: None })
     }
 
-    /// Makes serialization fail once the query has failed, because its rows are incomplete from then on.
-    pub(super) fn unless_failed(self, problems: Problems) -> Self {
-        Self { writer: Some(problems), ..self }
+    /// Reports the warnings of both formats to a query. Serialization fails once the query has failed, because its rows are
+    /// incomplete from then on.
+    pub(super) fn written_by(self, problems: Problems, key_format: Arc<dyn RowFormat>) -> Self {
+        Self { writer: Some(WritingQuery { problems, key_format }), ..self }
     }
 
     /// Sets the length of deserialized rows, to reserve room for columns that are added later.
@@ -66,12 +74,17 @@ impl ValueSerde {
 
 impl Serde<Option<Row>> for ValueSerde {
     fn serialize(&self, row: &Option<Row>, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
-        if let Some(reason) = self.writer.as_ref().and_then(|writer| writer.tally().failure()) {
+        if let Some(reason) = self.writer.as_ref().and_then(|writer| writer.problems.tally().failure()) {
             return Err(SerdeError::Invalid { type_name: "a value of the topic", reason: reason.to_owned() });
         }
         let Some(row) = row else { return Ok(Presence::Null) };
         let written = self.format.write(row, output);
         let written = written.map_err(|error| error.into_serde("a value of the topic"))?;
+        if let Some(WritingQuery { problems, key_format }) = &self.writer {
+            for warning in self.format.warning().into_iter().chain(key_format.warning()) {
+                problems.warn(None, warning);
+            }
+        }
         Ok(if written { Presence::Present } else { Presence::Null })
     }
 

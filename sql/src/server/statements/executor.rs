@@ -106,6 +106,7 @@ impl StatementExecutor {
                             &session,
                         )?;
                         self.connectors.check_connector(&request.caller, &parsed.statement)?;
+                        warnings.extend(session.insert_warning.take().filter(|new| !warnings.contains(new)));
                         steps.push((parsed, step));
                     }
                     continue;

@@ -6,7 +6,7 @@ use tidemill_access::{Operation, Resource};
 use tidemill_client::{Delivery, ProducerRecord};
 use tidemill_sql_ksql::ast::SourceKind;
 use tidemill_sql_ksql::catalog::Source;
-use tidemill_sql_ksql::engine::{InsertedRecord, insert_object};
+use tidemill_sql_ksql::engine::{InsertedRecord, Insertion, insert_object};
 
 use super::header_keys::HeaderKeys;
 use crate::server::access::Caller;
@@ -80,26 +80,28 @@ impl Inserts {
         Err(RequestError::Statement { message, text: target.to_owned() })
     }
 
-    /// Produces JSON rows as one batch, and returns a result for each. A row fails if it does not match the
+    /// Produces JSON rows as one batch, and returns the warning or error of each. A row fails if it does not match the
     /// schema, the caller is not authorized, or the broker does not acknowledge it.
     pub(crate) fn insert_objects(
         &self,
         caller: &Caller,
         target: &str,
         objects: &[String],
-    ) -> Vec<Result<(), RequestError>> {
+    ) -> Vec<Result<Option<String>, RequestError>> {
         let session = self.commands.session(&Request::default());
         let topic = session.catalog().source(target).map(|source| &*source.topic.name);
         let checked = topic.map_or(Ok(()), |topic| self.check_keys(&session, topic));
         let send = |object: &String| {
-            let record = insert_object(session.catalog(), target, object);
-            let record = record.map_err(|error| RequestError::BadRequest(error.message))?;
+            let Insertion { record, warning } = insert_object(session.catalog(), target, object)
+                .map_err(|error| RequestError::BadRequest(error.message))?;
             // A rebuild may have moved the stream to another topic since the request started.
             self.context.access.authorize(caller, Operation::Write, Resource::Topic(&record.topic))?;
             checked.clone().map_err(RequestError::BadRequest)?;
-            self.send(record)
+            self.send(record).map(|delivery| (delivery, warning))
         };
         let sent: Vec<_> = objects.iter().map(send).collect();
-        sent.into_iter().map(|sent| acknowledged(&sent?)).collect()
+        sent.into_iter()
+            .map(|sent| sent.and_then(|(delivery, warning)| acknowledged(&delivery).map(|()| warning)))
+            .collect()
     }
 }

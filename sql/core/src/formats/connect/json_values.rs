@@ -154,7 +154,13 @@ impl JsonReader {
                 let position = fields.iter().position(|field| *field.name == *ADDITIONAL_PROPERTIES);
                 let position = position.ok_or_else(|| mismatch(json, kind))?;
                 let mut row: Vec<Value> = nulls(fields.len());
-                row[position] = self.read(json, None, &fields[position].kind)?;
+                row[position] = match (json, &fields[position].kind) {
+                    // Without its quotes, the string would be written back as another type.
+                    (Json::String(text), SqlType::String) if Json::parse(text.as_bytes()).is_ok() => {
+                        Value::text(json.to_string())
+                    }
+                    (_, kind) => self.read(json, None, kind)?,
+                };
                 self.misfit.conversions += 1;
                 Ok(Value::structure(row))
             }

@@ -170,7 +170,7 @@ impl RowFormat for RegisteredRows {
     }
 
     fn warning(&self) -> Option<&str> {
-        self.reader.warning()
+        self.reader.warning().or(self.writer.warning.get().map(String::as_str))
     }
 
     fn need_only(&mut self, needed: &Needed) {

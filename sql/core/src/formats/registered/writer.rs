@@ -2,8 +2,8 @@
 
 use std::sync::{Arc, OnceLock};
 
-use tidemill_connect_api::Schema;
-use tidemill_converters::{Decoder, Encoder, Options, export};
+use tidemill_connect_api::{Schema, Value as ConnectValue};
+use tidemill_converters::{Decoder, Encoder, Options, export, path_of_parsed_text};
 use tidemill_registry_client::{
     ParsedSchema, RegisteredSchema, RegistryClient, RegistryError, SchemaDefinition, SchemaType, Version,
     found, wire,
@@ -29,6 +29,8 @@ pub(super) struct Writer {
     has_envelope: bool,
     /// Set by the first record.
     target: OnceLock<Target>,
+    /// Set by the first record whose text is written as another JSON type.
+    pub(super) warning: OnceLock<String>,
 }
 
 struct Target {
@@ -65,6 +67,7 @@ impl Writer {
             schema: Arc::new(schema),
             has_envelope: has_change_events && !is_key,
             target: OnceLock::new(),
+            warning: OnceLock::new(),
         })
     }
 
@@ -87,7 +90,27 @@ impl Writer {
             _ => connect_struct(values, schema, is_protobuf)?,
         };
         target.encoder.encode(&value, output)?;
+        // A generated schema gives every field a type.
+        if self.definition.schema_type == SchemaType::Json && !Arc::ptr_eq(schema, &self.schema) {
+            self.warn_of_parsed_text(&value, schema);
+        }
         Ok(true)
+    }
+
+    /// A `STRING` holds both the JSON string `"123"` and the number as `123`, so the writer cannot tell which is meant.
+    fn warn_of_parsed_text(&self, value: &ConnectValue, schema: &Schema) {
+        if self.warning.get().is_some() {
+            return;
+        }
+        let Some(path) = path_of_parsed_text(value, schema) else { return };
+        let place =
+            if path.is_empty() { "the record".to_owned() } else { format!("property {}", path.join(".")) };
+        self.warning.get_or_init(|| {
+            format!(
+                "the schema gives {place} no type, and its text is valid JSON, so it is written as that JSON value: the text \
+                 123 becomes a number. To write a string, use TO_JSON_STRING, or give it a type in the schema"
+            )
+        });
     }
 
     /// Chooses the schema with the given id, or the generated one if the subject has it. Otherwise the subject's latest
