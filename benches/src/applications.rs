@@ -57,7 +57,8 @@ impl Sources {
 /// Runs an application until it has processed `records`. The first quarter is excluded, to allow for the
 /// peer's JIT warm-up.
 pub(crate) fn run(job: Job<'_>) -> anyhow::Result<Ran> {
-    let (builder, sources) = (StreamsBuilder::new(), Sources::default());
+    let builder = StreamsBuilder::new();
+    let sources = Sources::default();
     define(job.name, &builder, &sources)?;
     let mut settings = Vec::from_iter(tuning::pairs(job.settings));
     settings.extend([
@@ -88,9 +89,11 @@ pub(crate) fn run(job: Job<'_>) -> anyhow::Result<Ran> {
         return lookups(&application, job.records);
     }
     wait(&application, || sources.count() >= job.records / 4)?;
-    let (before, first) = (sources.count(), Mark::of("self")?);
+    let before = sources.count();
+    let first = Mark::of("self")?;
     wait(&application, || sources.count() >= job.records)?;
-    let (mut processed, mut last) = (0, first);
+    let mut processed = 0;
+    let mut last = first;
     wait(&application, || {
         let now = application.metrics().processed_records;
         if now != processed {

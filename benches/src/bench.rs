@@ -99,7 +99,8 @@ pub(crate) struct Bench {
 impl Bench {
     pub(crate) fn new(settings: Settings, programs: Programs) -> anyhow::Result<Self> {
         let free = rustix::fs::statvfs(&programs.scratch)?;
-        let (free, needed) = (free.f_bavail * free.f_frsize, (DISK_BYTES as f64 * settings.scale) as u64);
+        let free = free.f_bavail * free.f_frsize;
+        let needed = (DISK_BYTES as f64 * settings.scale) as u64;
         ensure!(free >= needed, "{} has {free} bytes free, {needed} are needed", programs.scratch.display());
         Ok(Self { settings, programs, rows: RefCell::default(), failures: RefCell::default() })
     }
@@ -133,7 +134,8 @@ impl Bench {
         if !self.wants(plan.name) {
             return;
         }
-        let (begun, mut samples) = (clock::now(), [Vec::new(), Vec::new()]);
+        let begun = clock::now();
+        let mut samples = [Vec::new(), Vec::new()];
         let peer = plan.peer.filter(|_| self.settings.has_peers);
         let sides = &Side::BOTH[..1 + usize::from(peer.is_some())];
         let measured = (0..plan.warm_ups + self.settings.runs).try_for_each(|round| {

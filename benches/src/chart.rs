@@ -30,17 +30,16 @@ pub(crate) fn svg(rows: &[Row]) -> String {
         .collect();
     let height = ROW_HEIGHT * (ratios.len() + 2) as f64;
     let tick = |power: i32| {
-        let (ratio, colour) = (2_f64.powi(power), if power == 0 { "#555" } else { "#ddd" });
+        let ratio = 2_f64.powi(power);
+        let colour = if power == 0 { "#555" } else { "#ddd" };
         let x = position(ratio);
         format!("<path d=\"M{x:.0} {ROW_HEIGHT}V{height}\" stroke=\"{colour}\"/>\n")
             + &text(x, 14.0, "middle", &format!("{ratio}x"))
     };
     let bar = |((label, ratio), line): (&(String, f64), u32)| {
-        let (x, y, colour) = (
-            position(*ratio),
-            ROW_HEIGHT * f64::from(line),
-            if *ratio < 1.0 { "#c8553d" } else { "#2a7f9e" },
-        );
+        let x = position(*ratio);
+        let y = ROW_HEIGHT * f64::from(line);
+        let colour = if *ratio < 1.0 { "#c8553d" } else { "#2a7f9e" };
         let bar = format!(
             "<path d=\"M{ORIGIN} {:.0}H{x:.0}\" stroke=\"{colour}\" stroke-width=\"12\"/>\n",
             y - 4.0

@@ -90,7 +90,8 @@ impl Spread {
         let mut values: Vec<f64> =
             samples.iter().flatten().filter(|(known, _)| *known == metric).map(|(_, value)| *value).collect();
         values.sort_unstable_by(f64::total_cmp);
-        let (min, max) = (*values.first()?, *values.last()?);
+        let min = *values.first()?;
+        let max = *values.last()?;
         Some(Self {
             median: f64::midpoint(values[(values.len() - 1) / 2], values[values.len() / 2]),
             min,

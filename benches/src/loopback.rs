@@ -16,10 +16,12 @@ const SEND_BYTES: usize = 8 << 20;
 /// Sends the file to a reader and returns the bytes that arrived.
 pub(crate) fn send(path: &Path) -> anyhow::Result<u64> {
     let file = OpenOptions::new().read(true).open(path).with_context(|| path.display().to_string())?;
-    let (size, listener) = (file.metadata()?.len(), TcpListener::bind("127.0.0.1:0")?);
+    let size = file.metadata()?.len();
+    let listener = TcpListener::bind("127.0.0.1:0")?;
     let address = listener.local_addr()?;
     let reader = std::thread::spawn(move || read_all(TcpStream::connect(address)?));
-    let ((stream, _), mut offset) = (listener.accept()?, 0);
+    let (stream, _) = listener.accept()?;
+    let mut offset = 0;
     while offset < size {
         let sent = rustix::fs::sendfile(&stream, &file, Some(&mut offset), SEND_BYTES)?;
         ensure!(sent > 0, "{} became shorter", path.display());

@@ -71,7 +71,8 @@ fn main() -> anyhow::Result<ExitCode> {
             }?)?;
         }
         ["drain", bootstrap, topic, records, passes] => {
-            let (records, passes) = (records.parse()?, passes.parse()?);
+            let records = records.parse()?;
+            let passes = passes.parse()?;
             print(workload::timed(|| Ok(wire::drain(bootstrap, topic, records, passes)?.records))?)?;
         }
         ["generate", bootstrap, topic, records, size, keys, partitions] => {
@@ -79,7 +80,8 @@ fn main() -> anyhow::Result<ExitCode> {
             print(workload::generate(bootstrap, topic, records.parse()?, numbers)?)?;
         }
         ["application", name, address, id, state, records, guarantee, settings @ ..] => {
-            let (state, records) = (Path::new(state), records.parse().context("RECORDS is a number")?);
+            let state = Path::new(state);
+            let records = records.parse().context("RECORDS is a number")?;
             print(applications::run(Job { name, address, id, state, records, guarantee, settings })?)?;
             // Exit without a clean shutdown, as in a crash.
             std::process::exit(0);
@@ -105,7 +107,8 @@ fn run(programs: &[&str]) -> anyhow::Result<ExitCode> {
         kafka_streams: (*kafka_streams).to_owned(),
         scratch: scratch.path().to_owned(),
     };
-    let (bench, begun) = (Bench::new(Settings::from_environment()?, programs)?, clock::now());
+    let bench = Bench::new(Settings::from_environment()?, programs)?;
+    let begun = clock::now();
     rows::GROUPS.iter().for_each(|(group, measure)| bench.note(group, measure(&bench)));
     let text = report::text(&bench.rows(), bench.settings.runs, begun.elapsed().as_secs().div_ceil(60));
     println!("{text}");

@@ -58,7 +58,9 @@ pub(crate) fn read(address: &str, topic: &str, is_table: bool, digest: Digest) -
     let partitions: Vec<_> = (0..count).map(|partition| TopicPartition::new(topic, partition)).collect();
     consumer.assign(partitions.clone())?;
     consumer.seek_to_beginning(&partitions)?;
-    let (ends, mut latest, mut rows) = (consumer.end_offsets(&partitions)?, HashMap::new(), Vec::new());
+    let ends = consumer.end_offsets(&partitions)?;
+    let mut latest = HashMap::new();
+    let mut rows = Vec::new();
     clock::until(Duration::from_secs(300), Duration::ZERO, || {
         for batch in consumer.poll(Duration::from_millis(100))?.batches() {
             for record in batch.records() {

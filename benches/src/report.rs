@@ -41,8 +41,8 @@ pub(crate) fn line(row: &Row) -> String {
 /// Formats rows that have the same peer and metrics.
 fn table(rows: &[Row]) -> String {
     let line = |first: &str, cells: Vec<String>| format!("| {first} | {} |\n", cells.join(" | "));
-    let (metrics, peer) =
-        (&rows[0].figures, rows[0].peer.map_or_else(String::new, |peer| format!(" / {peer}")));
+    let metrics = &rows[0].figures;
+    let peer = rows[0].peer.map_or_else(String::new, |peer| format!(" / {peer}"));
     let head = line(
         &format!("Tidemill{peer}"),
         metrics.iter().map(|figure| figure.metric.name.to_owned()).collect(),
@@ -110,7 +110,9 @@ pub(crate) fn text(rows: &[Row], runs: usize, minutes: u64) -> String {
         )
     };
     let tables: String = rows.chunk_by(|one, next| shape(one) == shape(next)).map(table).collect();
-    let (machine, losses, settings) = (machine(), losses(rows), settings());
+    let machine = machine();
+    let losses = losses(rows);
+    let settings = settings();
     format!(
         "{machine}, in {minutes} minutes. A cell has the median and the range of {runs} runs. A ratio above 1 favours Tidemill.\n\n\
          {tables}### Figures in which Tidemill loses\n\n{losses}\n### Settings\n\n{settings}"
@@ -119,7 +121,8 @@ pub(crate) fn text(rows: &[Row], runs: usize, minutes: u64) -> String {
 
 /// Replaces the figures and the chart in the documentation.
 pub(crate) fn publish(rows: &[Row], text: &str) -> anyhow::Result<()> {
-    let (page, [start, end]) = (std::fs::read_to_string(PAGE).context(PAGE)?, MARKERS);
+    let page = std::fs::read_to_string(PAGE).context(PAGE)?;
+    let [start, end] = MARKERS;
     let parts = page.split_once(start).zip(page.split_once(end));
     let ((before, _), (_, after)) = parts.with_context(|| format!("{PAGE} lacks the lines {MARKERS:?}"))?;
     let image = "![The first ratio of each row](performance.svg)";

@@ -52,7 +52,8 @@ impl Listener {
             while murmur2_partition(&self.sent.to_be_bytes(), partitions) != partition {
                 self.sent += 1;
             }
-            let (key, value) = (self.sent.to_be_bytes(), [b'x'; 100]);
+            let key = self.sent.to_be_bytes();
+            let value = [b'x'; 100];
             let record = RunRecord { key: Some(&key), value: Some(&value), ..RunRecord::default() };
             drop(self.producer.send_run(&TopicPartition::new("left", partition), &[record])?);
         }

@@ -80,7 +80,8 @@ impl SqlServer {
             command.arg("-X").arg(format!("{key}={value}"));
         }
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
-        let (admin, child) = (admin(broker)?, command.spawn()?);
+        let admin = admin(broker)?;
+        let child = command.spawn()?;
         let mut server = Self { child, address, service: service.to_owned(), state, admin };
         clock::until(START, Duration::from_millis(5), || {
             server.check()?;
@@ -140,7 +141,8 @@ impl SqlServer {
                 return Ok(None);
             }
             // The server's exact lag costs it CPU, so it is requested only near the end.
-            let (before, mark) = (done, self.mark()?);
+            let before = done;
+            let mark = self.mark()?;
             let view = &self.ask("SHOW MATERIALIZED VIEWS;")?[0]["views"][0];
             ensure!(view["state"] != "ERROR", "the view has failed");
             done = (view["sourceLag"] == 0 && view["internalLag"] == 0).then(|| before.unwrap_or(mark));
@@ -233,12 +235,14 @@ impl SqlClient {
     ) -> anyhow::Result<Vec<(Duration, Vec<String>)>> {
         let Self { runtime, requests, url } = self;
         runtime.block_on(async {
-            let (mut asked, mut answers) = (JoinSet::new(), Vec::new());
+            let mut asked = JoinSet::new();
+            let mut answers = Vec::new();
             loop {
                 while asked.len() < at_once
                     && let Some(query) = queries.next()
                 {
-                    let (requests, url) = (requests.clone(), url.clone());
+                    let requests = requests.clone();
+                    let url = url.clone();
                     asked.spawn(async move {
                         let begun = clock::now();
                         let lines = answer(requests, &url, &query).await?;
@@ -256,7 +260,8 @@ async fn answer(requests: SendRequest<Bytes>, url: &str, query: &str) -> anyhow:
     let mut requests = requests.ready().await?;
     let (answer, mut body) = requests.send_request(Request::post(url).body(())?, false)?;
     body.send_data(json!({ "sql": query }).to_string().into(), true)?;
-    let (mut parts, mut text) = (answer.await?.into_body(), Vec::new());
+    let mut parts = answer.await?.into_body();
+    let mut text = Vec::new();
     while let Some(part) = parts.data().await.transpose()? {
         parts.flow_control().release_capacity(part.len())?;
         text.extend_from_slice(&part);

@@ -35,9 +35,11 @@ pub(crate) fn timed_thread(work: impl FnOnce() -> anyhow::Result<u64>) -> anyhow
 }
 
 fn timed_on(whose: &str, work: impl FnOnce() -> anyhow::Result<u64>) -> anyhow::Result<Ran> {
-    let (started, before) = (clock::now(), Cpu::of(whose)?);
+    let started = clock::now();
+    let before = Cpu::of(whose)?;
     let records = work()?;
-    let (seconds, after) = (started.elapsed().as_secs_f64(), Cpu::of(whose)?);
+    let seconds = started.elapsed().as_secs_f64();
+    let after = Cpu::of(whose)?;
     Ok(Ran {
         records,
         seconds,
@@ -133,7 +135,8 @@ pub(crate) fn consume(workload: &Workload) -> anyhow::Result<Ran> {
     timed(|| {
         consumer.assign(vec![partition.clone()])?;
         consumer.seek(&partition, 0)?;
-        let (mut seen, mut bytes) = (0_u64, 0_usize);
+        let mut seen = 0_u64;
+        let mut bytes = 0_usize;
         while seen < workload.records {
             let polled = consumer.poll(Duration::from_secs(30))?;
             ensure!(!polled.is_empty(), "nothing for 30 s after {seen} of {} records", workload.records);

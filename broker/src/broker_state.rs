@@ -110,7 +110,9 @@ impl BrokerState {
         if self.cluster.is_some() {
             let BrokerImage { registration, .. } = &**image.brokers().get(&node_id)?;
             let address = registration.listeners.get(&*endpoint.listener)?;
-            let (host, port, rack) = (address.host.clone(), address.port.into(), registration.rack.clone());
+            let host = address.host.clone();
+            let port = address.port.into();
+            let rack = registration.rack.clone();
             return Some(Advertised { node_id, rack, host, port });
         }
         // The address that the client reached supplies any part that is not configured.
@@ -266,7 +268,8 @@ impl BrokerState {
         validate_only: bool,
     ) -> Result<Result<(), TopicError>, CommitError> {
         let created = self.change_metadata(|image| {
-            let (brokers, mut random) = (self.candidates(image), self.random.lock());
+            let brokers = self.candidates(image);
+            let mut random = self.random.lock();
             let changes =
                 topics::create(image, topic, self.placement(&brokers), random.as_mut()).and_then(|changes| {
                     // Groups and transactions must be able to start on a broker that is at its limit.

@@ -84,7 +84,8 @@ fn shard_count(broker: &BrokerState, kind: CoordinatorKind) -> i32 {
 /// Returns the id of the broker that coordinates a group or a transactional id.
 pub(crate) fn find(broker: &BrokerState, kind: CoordinatorKind, key: &str) -> Result<i32, ErrorCode> {
     let topic = if kind == CoordinatorKind::Group { offsets_topic::TOPIC } else { records::TOPIC };
-    let (image, index) = (broker.metadata.image(), partition_of(key, shard_count(broker, kind)));
+    let image = broker.metadata.image();
+    let index = partition_of(key, shard_count(broker, kind));
     image
         .topic(topic)
         .and_then(|topic| topic.partition(index)?.leader)

@@ -120,7 +120,8 @@ mod tests {
 
     #[test]
     fn a_file_round_trips_and_damage_or_a_newer_version_is_reported() {
-        let (disk, path) = (SimulatedDisk::new(0, SimulatedFaults::default()), Path::new("/state.json"));
+        let disk = SimulatedDisk::new(0, SimulatedFaults::default());
+        let path = Path::new("/state.json");
         assert_eq!(load::<Vec<u8>>(&disk, path).unwrap(), None);
         store(&disk, path, &[1, 2]).unwrap();
         assert_eq!(load(&disk, path).unwrap(), Some(vec![1, 2]));

@@ -84,7 +84,9 @@ pub(crate) fn open(
 ) -> Result<BrokerState, StartError> {
     let disk = DiskWatch::new(&plan.data_dir);
     environment.storage = Arc::new(WatchedStorage { storage: environment.storage, watch: Arc::clone(&disk) });
-    let (config, path, clock) = (&plan.config, &plan.data_dir, &environment.clock);
+    let config = &plan.config;
+    let path = &plan.data_dir;
+    let clock = &environment.clock;
     let mut random = SeededRandom::new(environment.seed);
     let owner = Owner {
         node_id: config.node_id,
@@ -165,7 +167,8 @@ fn start_standalone(
 /// Syncs and closes all logs, and marks the directory as clean. No request may be running.
 pub(crate) fn close(broker: BrokerState) {
     broker.group_commit.stop();
-    let (mut clean, mut broker_epoch) = (true, None);
+    let mut clean = true;
+    let mut broker_epoch = None;
     if let Some(cluster) = &broker.cluster {
         broker_epoch = cluster.epoch.borrow().or(broker.data_dir.clean_epoch());
         if cluster.has_opened_logs() {
@@ -193,7 +196,8 @@ pub(crate) fn metadata_error(
 }
 
 fn open_metadata(plan: &Plan, environment: &Environment, clean: bool) -> Result<Metadata, StartError> {
-    let (path, storage) = (&plan.data_dir, &environment.storage);
+    let path = &plan.data_dir;
+    let storage = &environment.storage;
     let opened = MetadataLog::open(Arc::clone(storage), path, clean, environment.clock.now());
     let (log, image) = opened.map_err(|error| metadata_error(path, error))?;
     if !image.has_moved_to_quorum() {

@@ -176,7 +176,9 @@ async fn run_broker_role(broker: Arc<BrokerState>) {
 async fn run_controller_role(broker: Arc<BrokerState>) {
     let Some(cluster @ Cluster { voter: Some(role), .. }) = &broker.cluster else { return };
     let Some(files) = role.files.lock().take() else { return };
-    let (config, peers, fixed) = (&cluster.config, cluster.control.peers(), &broker.config.fixed);
+    let config = &cluster.config;
+    let peers = cluster.control.peers();
+    let fixed = &broker.config.fixed;
     let founding = Founding {
         quorum_id: data_dir::random_id(broker.random.lock().as_mut()).to_string(),
         min_isr: fixed.get(MIN_ISR).map_or("1", |value| value.trim()).to_owned(),

@@ -95,7 +95,8 @@ pub(crate) fn check_image_variables(
         "security.protocol",
     ];
     for (name, value) in variables {
-        let (name, value) = (name.to_string_lossy(), value.to_string_lossy());
+        let name = name.to_string_lossy();
+        let value = value.to_string_lossy();
         let Some(key) = name.strip_prefix(prefix).map(|rest| rest.to_lowercase().replace('_', ".")) else {
             continue;
         };

@@ -82,7 +82,8 @@ pub(crate) fn run(arguments: &ConsumeArguments) -> anyhow::Result<ExitCode> {
         reading.commit()?;
         left -= printed;
     }
-    let (failures, has_schema_ids) = (printer.decoder.failures, printer.has_schema_ids);
+    let failures = printer.decoder.failures;
+    let has_schema_ids = printer.has_schema_ids;
     output::write(&printer.finish())?;
     reading.close();
     eprintln!("read {}", output::counted(arguments.count.unwrap_or(u64::MAX) - left, "record"));

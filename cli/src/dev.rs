@@ -83,7 +83,8 @@ pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
     let mut termination = Termination::watch()?;
     // If a server fails to start, the earlier ones are dropped in reverse order.
     let broker_keys = secured.as_ref().map(|secured| secured.broker(kafka_listen)).transpose()?;
-    let (security, metrics_listen) = (broker_keys.unwrap_or_default(), arguments.metrics_address());
+    let security = broker_keys.unwrap_or_default();
+    let metrics_listen = arguments.metrics_address();
     let brokers = brokers::start(data_dir, kafka_listen, arguments.brokers, security, metrics_listen)?;
     for broker in &brokers {
         if !termination.wait_for(broker)? {

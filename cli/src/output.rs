@@ -93,7 +93,8 @@ pub(crate) fn counted(number: u64, noun: &str) -> String {
 pub(crate) fn split_results<K, T, E: Into<anyhow::Error>>(
     results: Vec<(K, Result<T, E>)>,
 ) -> (Vec<(K, T)>, Vec<String>) {
-    let (mut done, mut failed) = (Vec::new(), Vec::new());
+    let mut done = Vec::new();
+    let mut failed = Vec::new();
     for (key, result) in results {
         match result {
             Ok(value) => done.push((key, value)),

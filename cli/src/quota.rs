@@ -113,7 +113,8 @@ pub(crate) fn run(arguments: &QuotaArguments) -> anyhow::Result<ExitCode> {
             output::print(&rows.collect::<Vec<_>>(), output.format)?;
         }
         QuotaCommand::Delete { keys, entity, connection } => {
-            let (admin, entity) = (connection.admin()?, entity.parts()?);
+            let admin = connection.admin()?;
+            let entity = entity.parts()?;
             let mut existing = admin.list_client_quotas()?.remove(&entity).unwrap_or_default();
             existing.retain(|key, _| keys.is_empty() || keys.contains(key));
             ensure!(

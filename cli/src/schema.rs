@@ -175,7 +175,8 @@ pub(crate) fn run(arguments: &SchemaArguments) -> anyhow::Result<ExitCode> {
             print(&found.definition, &found, output.format)?;
         }
         SchemaCommand::Register { subject, file, normalize, output, target } => {
-            let (client, definition) = (target.client()?, file.read()?);
+            let client = target.client()?;
+            let definition = file.read()?;
             client.register(subject, &definition, *normalize)?;
             output::print(
                 &[VersionRow::from(client.lookup(subject, &definition, *normalize)?)],
@@ -194,7 +195,8 @@ pub(crate) fn run(arguments: &SchemaArguments) -> anyhow::Result<ExitCode> {
         }
         SchemaCommand::Diff { subject, old, new, target } => diff(&target.client()?, subject, *old, *new)?,
         SchemaCommand::Compatibility { subject, set, target } => {
-            let (client, subject) = (target.client()?, subject.as_deref());
+            let client = target.client()?;
+            let subject = subject.as_deref();
             set.iter().try_for_each(|level| client.set_compatibility(subject, *level))?;
             output::write(&format!("{}\n", client.compatibility(subject)?.name()))?;
         }

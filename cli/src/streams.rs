@@ -92,7 +92,8 @@ fn list(arguments: &List) -> anyhow::Result<()> {
     for (name, group) in described {
         let internal_topics = topics.get(&name).map_or(0, Vec::len);
         if internal_topics > 0 || ASSIGNORS.contains(&group.assignor.as_str()) {
-            let (threads, lag) = (group.members.len(), lag(&admin, &name)?);
+            let threads = group.members.len();
+            let lag = lag(&admin, &name)?;
             rows.push(ApplicationRow {
                 application: name,
                 state: group.state,

@@ -131,7 +131,8 @@ impl Catalog {
     /// If a line is malformed or a key is declared twice.
     #[must_use]
     pub fn new(table: &'static str) -> Self {
-        let (mut keys, mut meaning) = (BTreeMap::new(), "");
+        let mut keys = BTreeMap::new();
+        let mut meaning = "";
         for line in table.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
             for key in Key::parse(line, meaning).unwrap_or_else(|| panic!("malformed declaration: {line}")) {
                 meaning = key.meaning;
@@ -194,7 +195,8 @@ impl Catalog {
     /// # Errors
     /// [`InvalidSetting`] for the first value that is malformed or unsupported.
     pub fn read(&self, properties: &Properties) -> Result<Settings<'_>, InvalidSetting> {
-        let (mut values, mut warnings) = (Properties::new(), Vec::new());
+        let mut values = Properties::new();
+        let mut warnings = Vec::new();
         for (name, value) in properties {
             let Some(Found { key, prefix, empty_is_unset }) = self.look_up(name) else {
                 self.reject_misspelt_restriction(name, value)?;

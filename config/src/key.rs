@@ -42,7 +42,8 @@ impl Key {
             rest = after.trim_start();
             column
         };
-        let (names, kind) = (column(), Kind::from_word(column())?);
+        let names = column();
+        let kind = Kind::from_word(column())?;
         let default = match column() {
             "-" => None,
             "\"\"" => Some(""),

@@ -138,7 +138,8 @@ impl Providers {
         value: &str,
         secrets: &mut Vec<String>,
     ) -> Result<String, ProviderError> {
-        let (mut resolved, mut rest) = (String::new(), value);
+        let mut resolved = String::new();
+        let mut rest = value;
         while let Some((before, (source, reference), behind)) = self.next(rest) {
             let (name, wanted) = reference[2..reference.len() - 1].split_once(':').unwrap_or_default();
             let problem = match source.find(wanted) {
@@ -288,13 +289,15 @@ mod tests {
     #[test]
     fn only_allowed_paths_can_be_read() {
         let dir = tempfile::tempdir().unwrap();
-        let (inside, outside) = (dir.path().join("in"), dir.path().join("out"));
+        let inside = dir.path().join("in");
+        let outside = dir.path().join("out");
         std::fs::create_dir_all(&inside).unwrap();
         std::fs::create_dir_all(&outside).unwrap();
         std::fs::write(inside.join("db"), "password=canary\n").unwrap();
         std::fs::write(outside.join("db"), "password=other\n").unwrap();
         std::os::unix::fs::symlink(outside.join("db"), inside.join("link")).unwrap();
-        let (inside, outside) = (inside.to_str().unwrap(), outside.to_str().unwrap());
+        let inside = inside.to_str().unwrap();
+        let outside = outside.to_str().unwrap();
         let allowing = sources(&[
             ("config.providers", "secrets, directory"),
             ("config.providers.secrets.class", "org.apache.kafka.common.config.provider.FileConfigProvider"),

@@ -214,8 +214,8 @@ impl Plugins {
         {
             problems.extend(connector.validate(&settings).await);
         }
-        let (shown, masked) =
-            (self.shown(config, &worker.secrets), Masked::new(self.secrets_in(config, &worker.secrets)));
+        let shown = self.shown(config, &worker.secrets);
+        let masked = Masked::new(self.secrets_in(config, &worker.secrets));
         let checked = |key: &ConfigKey| CheckedKey {
             name: key.name.to_owned(),
             definition: Some(*key),

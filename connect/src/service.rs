@@ -119,7 +119,8 @@ impl WorkerBuilder {
             let listener = TcpListener::bind(&config.listen).await.map_err(&failed)?;
             let address = listener.local_addr().map_err(&failed)?;
             let worker_address = WorkerAddress { listener: address, id: worker_id(&config, address)? };
-            let (plugins, loggers) = (Plugins::new(connectors), Loggers::new(log_filter));
+            let plugins = Plugins::new(connectors);
+            let loggers = Loggers::new(log_filter);
             let herder = Herder::open(config, plugins, loggers, worker_address, authorizer).await;
             let herder =
                 herder.map_err(|error| StartError::Storage { reason: crate::worker::explain(&error) })?;

@@ -108,7 +108,9 @@ impl<'a> View<'a> {
         }
         let fields = self.fields()?;
         let find = |name| fields.iter().find(|(field, _)| *field == name).map(|(_, view)| *view);
-        let (operation, after, source) = (find("op")?.value.as_text()?, find("after")?, find("source")?);
+        let operation = find("op")?.value.as_text()?;
+        let after = find("after")?;
+        let source = find("source")?;
         let is_row = |view: View<'_>| matches!(view.value, Value::Struct(_) | Value::Map(_));
         // MongoDB's connector sends the document as a string.
         let has_row = is_row(after) || matches!(after.value, Value::Null | Value::String(_));

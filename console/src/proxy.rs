@@ -29,7 +29,8 @@ pub(crate) async fn forward(
     uri: Uri,
     body: Bytes,
 ) -> ApiResult {
-    let (config, target) = (&service.config, uri.path_and_query().map_or("", |target| target.as_str()));
+    let config = &service.config;
+    let target = uri.path_and_query().map_or("", |target| target.as_str());
     let (server, rest) = target.trim_start_matches('/').split_once('/').unwrap_or_default();
     let (key, base) = match server {
         "connect" => ("connect.url", &config.connect_url),

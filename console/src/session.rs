@@ -81,7 +81,8 @@ impl Users {
 }
 
 async fn sign_in(service: &Service, authorization: Option<&str>) -> ApiResult<User> {
-    let (config, credentials) = (&service.config, authorization.and_then(name_and_password));
+    let config = &service.config;
+    let credentials = authorization.and_then(name_and_password);
     let kafka = match &credentials {
         _ if !config.needs_sign_in => config.kafka.clone(),
         Some((name, password)) => with_password(&config.kafka, name, password),
@@ -116,8 +117,8 @@ impl FromRequestParts<Arc<Service>> for Session {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, service: &Arc<Service>) -> ApiResult<Self> {
-        let (users, authorization) =
-            (&service.users, parts.headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok()));
+        let users = &service.users;
+        let authorization = parts.headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
         if let Some(user) = users.get(authorization) {
             return Ok(Self(user));
         }

@@ -81,7 +81,8 @@ impl<P: Fn(&str) -> anyhow::Result<u64>> Worker<P> {
         for batch in polled.batches() {
             for record in batch.records() {
                 let record = record?;
-                let (number, order) = (record.key.unwrap_or_default(), record.value.unwrap_or_default());
+                let number = record.key.unwrap_or_default();
+                let order = record.value.unwrap_or_default();
                 let price = (self.price_in_cents)(std::str::from_utf8(order)?).with_context(|| {
                     format!("order at offset {} of {}", record.offset, batch.topic_partition())
                 })?;

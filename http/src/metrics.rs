@@ -95,7 +95,8 @@ fn of_process(registry: &mut Registry) {
 #[must_use]
 pub fn respond(registries: &[&Registry]) -> Response {
     use prometheus_client::encoding::text::{encode, encode_registry};
-    let (mut text, mut process) = (String::new(), Registry::default());
+    let mut text = String::new();
+    let mut process = Registry::default();
     of_process(&mut process);
     let encoded = registries.iter().try_for_each(|registry| encode_registry(&mut text, registry));
     match encoded.and_then(|()| encode(&mut text, &process)) {

@@ -38,7 +38,8 @@ pub(crate) fn delete_version(
     is_permanent: bool,
 ) -> Result<Decision<i32>, ApiError> {
     let entry = state.version(subject, version, true)?;
-    let (name, version) = (subject.to_owned(), entry.version);
+    let name = subject.to_owned();
+    let version = entry.version;
     match (entry.deleted, is_permanent) {
         (false, true) => return Err(ApiError::VersionNotSoftDeleted { subject: name, version }),
         (true, false) => return Err(ApiError::VersionSoftDeleted { subject: name, version }),

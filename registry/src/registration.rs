@@ -46,8 +46,8 @@ pub(crate) fn register(
 ) -> Result<Decision<Entry>, ApiError> {
     let mode = settings::mode(state, Some(subject));
     let candidate = Candidate::new(state, subject, submission, normalize && mode != Mode::Import)?;
-    let (id, version) =
-        (submission.id.filter(|id| *id >= 0), submission.version.filter(|version| *version > 0));
+    let id = submission.id.filter(|id| *id >= 0);
+    let version = submission.version.filter(|version| *version > 0);
     let is_requested = |entry: &&Entry| {
         id.is_none_or(|id| id == entry.id) && version.is_none_or(|version| version == entry.version)
     };

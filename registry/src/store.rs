@@ -135,15 +135,17 @@ impl Store {
         }
         prepare_topic(&admin, config, i16::try_from(cluster.brokers.len()).unwrap_or(i16::MAX))?;
         let mut consumer = ConsumerConfig::from_properties(&config.kafka).map_err(failed)?;
-        (consumer.isolation_level, consumer.auto_offset_reset) =
-            (IsolationLevel::ReadCommitted, AutoOffsetReset::Earliest);
-        (consumer.api_timeout, consumer.allow_auto_create_topics) = (config.timeout, false);
-        let (consumer, partition) =
-            (Consumer::connect(consumer).map_err(failed)?, TopicPartition::new(config.topic.as_str(), 0));
+        consumer.isolation_level = IsolationLevel::ReadCommitted;
+        consumer.auto_offset_reset = AutoOffsetReset::Earliest;
+        consumer.api_timeout = config.timeout;
+        consumer.allow_auto_create_topics = false;
+        let consumer = Consumer::connect(consumer).map_err(failed)?;
+        let partition = TopicPartition::new(config.topic.as_str(), 0);
         consumer.assign(vec![partition.clone()]).map_err(failed)?;
         let mut producer_config = ProducerConfig::from_properties(&config.kafka).map_err(failed)?;
         producer_config.transactional_id = Some(format!("tidemill-registry-{}", config.topic));
-        (producer_config.linger, producer_config.max_block) = (Duration::ZERO, config.timeout);
+        producer_config.linger = Duration::ZERO;
+        producer_config.max_block = config.timeout;
         let store = Self {
             partition,
             timeout: config.timeout,
@@ -191,15 +193,18 @@ impl Store {
             .try_fold(0, |_, (_, end)| end.map(|end| end.map_or(0, |end| end.offset)))
             .map_err(failed)?;
         let reader = self.reader.try_lock_for(self.timeout).ok_or_else(|| self.timed_out("read"))?;
-        let (mut position, mut moved, mut has_fenced) = (-1, self.clock.now().monotonic, false);
+        let mut position = -1;
+        let mut moved = self.clock.now().monotonic;
+        let mut has_fenced = false;
         loop {
-            let (reached, now) =
-                (reader.position(&self.partition).map_err(failed)?, self.clock.now().monotonic);
+            let reached = reader.position(&self.partition).map_err(failed)?;
+            let now = self.clock.now().monotonic;
             if reached >= end {
                 return Ok(());
             }
             if reached != position {
-                (position, moved) = (reached, now);
+                position = reached;
+                moved = now;
             } else if now - moved > self.timeout {
                 return Err(self.timed_out("read"));
             } else if now - moved > MAX_STALL && !std::mem::replace(&mut has_fenced, true) {

@@ -38,7 +38,8 @@ fn prost_and_serde_types_read_each_other() {
         let generated =
             SchemaSerde::<Generated>::for_prost(config.clone(), Side::Value, schema.clone()).unwrap();
         let derived = SchemaSerde::<Order>::new(config, Side::Value, schema).unwrap();
-        let (mut first, mut second) = (Vec::new(), Vec::new());
+        let mut first = Vec::new();
+        let mut second = Vec::new();
         generated.write("orders", &Generated { id: 7, item: "tea".to_owned() }, &mut first).unwrap();
         derived.write("orders", &derived.read(&first).unwrap(), &mut second).unwrap();
         assert_eq!(first, b"\0\0\0\0\x01\0\x08\x07\x12\x03tea");
@@ -60,7 +61,8 @@ fn unsigned_integers_are_avro_longs() {
     with_registry(|_registry, config| {
         let serde =
             SchemaSerde::new(config, Side::Value, SchemaDefinition::new(SchemaType::Avro, schema)).unwrap();
-        let (counts, mut bytes) = (Counts { total: 1, last: Some(2), small: 3 }, Vec::new());
+        let counts = Counts { total: 1, last: Some(2), small: 3 };
+        let mut bytes = Vec::new();
         serde.write("counts", &counts, &mut bytes).unwrap();
         assert_eq!(bytes[5..], [2, 2, 4, 6]);
         assert_eq!(serde.read(&bytes).unwrap(), counts);

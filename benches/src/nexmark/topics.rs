@@ -92,7 +92,8 @@ pub(crate) fn produce(
     partitions: u32,
     is_read: impl Fn(&str) -> bool,
 ) -> anyhow::Result<u64> {
-    let (end_ms, mut count) = (events.end_ms() + END_AFTER_MS, 0);
+    let end_ms = events.end_ms() + END_AFTER_MS;
+    let mut count = 0;
     for (topic, _) in COLUMNS {
         let writer = Writer::create(broker, topic, partitions)?;
         count += match topic {

@@ -32,7 +32,9 @@ pub(super) fn observe(
     work: impl FnOnce() -> anyhow::Result<Ran>,
 ) -> anyhow::Result<Sample> {
     let usage = || brokers.iter().map(|broker| broker.usage()).collect::<anyhow::Result<Vec<_>>>();
-    let (before, ran, after) = (usage()?, work()?, usage()?);
+    let before = usage()?;
+    let ran = work()?;
+    let after = usage()?;
     anyhow::ensure!(ran.failed == 0, "{} records failed", ran.failed);
     let cpu_seconds: f64 =
         after.iter().zip(&before).map(|(after, before)| after.cpu_seconds - before.cpu_seconds).sum();

@@ -82,8 +82,8 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
         }
         let dir = tempfile::tempdir_in(&bench.programs.scratch)?;
         let start = |side: Side| Cluster::start(side, durability, dir.path().join(side.name()));
-        let (mut clusters, of) =
-            ([start(Side::Tidemill)?, start(Side::Peer)?], |side| usize::from(side == Side::Peer));
+        let mut clusters = [start(Side::Tidemill)?, start(Side::Peer)?];
+        let of = |side| usize::from(side == Side::Peer);
         for case in cases() {
             bench.compare(Plan::new(case.name, KAFKA).warm_ups(WARM_UPS), |side| {
                 replicate(bench, &clusters[of(side)], case)
@@ -105,7 +105,8 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
 
 fn replicate(bench: &Bench, cluster: &Cluster, case: &Case) -> anyhow::Result<Sample> {
     cluster.create_topic(TOPIC, &LEADERS)?;
-    let (address, records) = (cluster.bootstrap(), bench.settings.records(case.records));
+    let address = cluster.bootstrap();
+    let records = bench.settings.records(case.records);
     let load = Load {
         record_bytes: case.record_bytes,
         records,
@@ -171,9 +172,11 @@ fn false_failovers(bench: &Bench, cluster: &Cluster) -> anyhow::Result<f64> {
         let leaders: i32 = cluster.partitions()?.iter().map(|partition| partition.leader_epoch).sum();
         Ok(leaders + cluster.admin()?.describe_quorum()?.leader_epoch)
     };
-    let (address, records) = (cluster.bootstrap(), bench.settings.records(600_000));
+    let address = cluster.bootstrap();
+    let records = bench.settings.records(600_000);
     let load = Load { record_bytes: 1_024, records, ..Load::new(&address, TOPIC) };
-    let (before, is_done) = (epochs()?, AtomicBool::new(false));
+    let before = epochs()?;
+    let is_done = AtomicBool::new(false);
     let threads = std::thread::available_parallelism()?.get() * BUSY_THREADS_PER_CORE;
     std::thread::scope(|scope| {
         for _ in 0..threads {

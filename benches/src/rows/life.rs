@@ -16,7 +16,8 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
         let mut sample = vec![(cost("start, s"), peer.start()?.as_secs_f64())];
         sample.push((cost("idle MiB"), mebibytes(peer.usage()?.resident_bytes)));
         create_topic(&peer, TOPIC, 1)?;
-        let (address, records) = (peer.address(), bench.settings.records(1_000_000));
+        let address = peer.address();
+        let records = bench.settings.records(1_000_000);
         bench.programs.produce(Load { record_bytes: 1_024, records, ..Load::new(&address, TOPIC) })?;
         sample.push((cost("MiB after 1 GB"), mebibytes(peer.usage()?.resident_bytes)));
         sample.push((cost("stop, s"), peer.stop()?.as_secs_f64()));

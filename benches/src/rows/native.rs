@@ -15,7 +15,8 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
             create_topic(broker, TOPIC, 1)?;
             let program =
                 if side == Side::Tidemill { &bench.programs.native } else { &bench.programs.librdkafka };
-            let (address, records) = (broker.address(), bench.settings.records(RECORDS));
+            let address = broker.address();
+            let records = bench.settings.records(RECORDS);
             let load = Load { record_bytes: 100, records, ..Load::new(&address, TOPIC) };
             let produced = bench.programs.work(program, "produce", load)?;
             let consumed = bench.programs.work(program, "consume", load)?;

@@ -74,7 +74,8 @@ fn compare(bench: &Bench, query: &Query, session: &mut Option<Flink>) -> anyhow:
         with_events(bench, query, events / WARM_UP_DIVISOR, PARTITIONS, |input| input.job("warm-up", flink))?;
     }
     with_events(bench, query, events, PARTITIONS, |input| {
-        let (mut runs, mut agreement) = (0, Agreement::default());
+        let mut runs = 0;
+        let mut agreement = Agreement::default();
         bench.compare(Plan::new(&name(query), PEER), |side| {
             runs += 1;
             let id = format!("run-{runs}");
@@ -107,14 +108,16 @@ impl Input<'_> {
         let first = server.mark()?;
         server.execute(&self.query.view())?;
         let last = server.wait_for_view()?;
-        let (ran, topic) = (server.spent(self.records, first, last)?, server.topic("RESULT"));
+        let ran = server.spent(self.records, first, last)?;
+        let topic = server.topic("RESULT");
         drop(server);
         Ok((ran, self.take_outcome(&topic)?))
     }
 
     /// Runs the query in Flink, up to the end of its topics.
     fn job(&self, id: &str, flink: &mut Flink) -> anyhow::Result<(Ran, Outcome)> {
-        let (address, prefix) = (self.broker.address(), format!("sink.transactional-id-prefix={id}"));
+        let address = self.broker.address();
+        let prefix = format!("sink.transactional-id-prefix={id}");
         create_topic(self.broker, id, PARTITIONS)?;
         let guarantee =
             ["sink.delivery-guarantee=exactly-once", &prefix, "properties.transaction.timeout.ms=600000"];

@@ -39,8 +39,8 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
         let pair = warm_pair(bench, durability)?;
         for case in &CASES {
             bench.compare(Plan::new(&name(case), KAFKA).warm_ups(1), |side| {
-                let (broker, records) =
-                    (pair.get(side), bench.settings.records(case.records).max(MIN_RECORDS));
+                let broker = pair.get(side);
+                let records = bench.settings.records(case.records).max(MIN_RECORDS);
                 create_topic(broker, TOPIC, 1)?;
                 let address = broker.address();
                 let load = Load { record_bytes: case.record_bytes, records, ..Load::new(&address, TOPIC) };

@@ -78,7 +78,8 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
 fn run(bench: &Bench, broker: &Peer, case: &Case) -> anyhow::Result<Sample> {
     let Case { acks, codec, partitions, record_bytes, .. } = *case;
     create_topic(broker, TOPIC, partitions)?;
-    let (address, records) = (broker.address(), bench.settings.records(case.records));
+    let address = broker.address();
+    let records = bench.settings.records(case.records);
     let load = Load { acks, codec, partitions, record_bytes, records, ..Load::new(&address, TOPIC) };
     let produce =
         || if case.is_java { bench.programs.java_produce(load) } else { bench.programs.produce(load) };

@@ -44,12 +44,14 @@ fn filters(bench: &Bench) -> anyhow::Result<()> {
     let passing = events.bids().filter(|bid| bid.price >= MIN_PRICE).count() as u64;
     bench.with_broker(|broker, dir| {
         let records = nexmark::produce(broker, events, PARTITIONS, |topic| topic == BID)?;
-        let (listen, bootstrap) = (format!("127.0.0.1:{}", free_port()?), broker.address());
+        let listen = format!("127.0.0.1:{}", free_port()?);
+        let bootstrap = broker.address();
         let arguments = ["registry", "--listen", &listen, "--bootstrap-server", &bootstrap];
         let _registry = start(bench, dir, (&arguments, "READY "))?;
         let servers = Servers { broker, dir, registry: format!("http://{listen}") };
         servers.copy_bids()?;
-        let (mut runs, mut agreement) = (0, Agreement::default());
+        let mut runs = 0;
+        let mut agreement = Agreement::default();
         bench.compare(Plan::new(FILTER, "Tidemill over JSON"), |side| {
             runs += 1;
             let (ran, outcome) = servers.filter(FORMATS[usize::from(side == Side::Peer)], runs)?;

@@ -19,7 +19,8 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
     if !bench.wants(PRODUCE) && !bench.wants(FETCH) {
         return Ok(());
     }
-    let (key_store, authority) = (bench.folder("secured.pem"), bench.folder("secured-ca.pem"));
+    let key_store = bench.folder("secured.pem");
+    let authority = bench.folder("secured-ca.pem");
     let identity = rcgen::generate_simple_self_signed(["localhost".to_owned()])?;
     std::fs::write(&key_store, identity.signing_key.serialize_pem() + &identity.cert.pem())?;
     std::fs::write(&authority, identity.cert.pem())?;
@@ -34,8 +35,8 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
     let brokers = [start(bench, Side::Tidemill, &key_store)?, start(bench, Side::Peer, &key_store)?];
     for name in [PRODUCE, FETCH] {
         bench.compare(Plan::new(name, KAFKA).warm_ups(WARM_UP_ROUNDS), |side| {
-            let ((peer, address), records) =
-                (&brokers[usize::from(side == Side::Peer)], bench.settings.records(1_000_000));
+            let (peer, address) = &brokers[usize::from(side == Side::Peer)];
+            let records = bench.settings.records(1_000_000);
             let load = Load {
                 records,
                 record_bytes: RECORD_BYTES,
@@ -56,7 +57,8 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
 
 /// Starts a broker, and returns it with the address of its SASL_SSL listener.
 fn start(bench: &Bench, side: Side, key_store: &Path) -> anyhow::Result<(Peer, String)> {
-    let (secured, controller) = (free_port()?, free_port()?);
+    let secured = free_port()?;
+    let controller = free_port()?;
     let properties = |plain: &str| {
         let client_listeners = format!("PLAINTEXT://{plain},SASL_SSL://localhost:{secured}");
         vec![

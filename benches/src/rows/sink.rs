@@ -51,7 +51,8 @@ fn fill(
     const CONNECTOR: &str = "filling";
     database.make_orders(TABLE, rows)?;
     create_topic(broker, &name(TABLE), PARTITIONS)?;
-    let ((worker, _), admin) = (Worker::start(Side::Tidemill, &broker.address(), dir)?, admin(broker)?);
+    let (worker, _) = Worker::start(Side::Tidemill, &broker.address(), dir)?;
+    let admin = admin(broker)?;
     let mut config = config(database, Side::Tidemill, TABLE);
     config["snapshot.mode"] = "initial_only".into();
     config["transforms"] = "row".into();
@@ -101,7 +102,8 @@ fn write_rows(bench: &Bench, row: &str, database: &mut Database) -> anyhow::Resu
         fill(broker, dir, database, records, true)?;
         bench.compare(Plan::new(row, PEER), |side| {
             database.run("DROP TABLE IF EXISTS copied, __connect_offsets; CREATE TABLE copied (LIKE orders INCLUDING ALL)")?;
-            let ((worker, _), config) = (Worker::start(side, &broker.address(), dir)?, tuned(config.clone(), side, DEBEZIUM_SINK));
+            let (worker, _) = Worker::start(side, &broker.address(), dir)?;
+let config = tuned(config.clone(), side, DEBEZIUM_SINK);
             let ran = run(&worker, &config, records, COUNT_INTERVAL, || database.number("SELECT count(*) FROM copied"))?;
             let copied = database.number("SELECT count(*) FROM orders JOIN copied USING (id, product, price, placed_at)")?;
             ensure!(copied == records, "{copied} of {records} rows are the same");
@@ -114,8 +116,9 @@ fn write_rows(bench: &Bench, row: &str, database: &mut Database) -> anyhow::Resu
 /// Returns the bodies of the bulk requests for all records of the topic, with the document ids that the sink assigns.
 fn bulk_bodies(broker: &Peer, records: u64) -> anyhow::Result<Vec<String>> {
     let config = properties(&[("bootstrap.servers", &broker.address()), ("auto.offset.reset", "earliest")]);
-    let (consumer, topic, mut actions) =
-        (Consumer::connect(ConsumerConfig::from_properties(&config)?)?.blocking(), name(TABLE), Vec::new());
+    let consumer = Consumer::connect(ConsumerConfig::from_properties(&config)?)?.blocking();
+    let topic = name(TABLE);
+    let mut actions = Vec::new();
     consumer.assign(
         (0..PARTITIONS.cast_signed()).map(|partition| TopicPartition::new(&*topic, partition)).collect(),
     )?;
@@ -153,8 +156,9 @@ fn load(address: &str, bodies: &[String]) -> anyhow::Result<()> {
 }
 
 fn write_documents(bench: &Bench, row: &str, database: &mut Database) -> anyhow::Result<()> {
-    let (records, search, index) =
-        (bench.settings.records(DOCUMENTS), Service::start("opensearch", &[])?, format!("/{}", name(TABLE)));
+    let records = bench.settings.records(DOCUMENTS);
+    let search = Service::start("opensearch", &[])?;
+    let index = format!("/{}", name(TABLE));
     let ask = |method: &str, path: &str| ask(&search.address, method, path, None);
     let config = json!({
         "connector.class": "io.aiven.kafka.connect.opensearch.OpenSearchSinkConnector",

@@ -51,7 +51,8 @@ const AFTER: Digest = |_, value| {
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
     with_database(bench, "cdc/snapshot", |name, database| {
-        let (rows, mut agreement) = (bench.settings.records(1_000_000), Agreement::default());
+        let rows = bench.settings.records(1_000_000);
+        let mut agreement = Agreement::default();
         database.make_orders(TABLE, rows)?;
         bench.compare(Plan::new(name, PEER), |side| {
             with_source(bench, database, side, |source, _| source.verified(0, rows, &mut agreement))
@@ -60,7 +61,8 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
         Ok(())
     });
     with_database(bench, "cdc/backlog of changes", |name, database| {
-        let (rows, mut agreement) = (bench.settings.records(500_000), Agreement::default());
+        let rows = bench.settings.records(500_000);
+        let mut agreement = Agreement::default();
         let run = |side| {
             backlog(bench, database, side, [rows, ROWS_PER_TRANSACTION], &mut agreement)
                 .map(|ran| ran.throughput())
@@ -112,8 +114,9 @@ fn backlog(
     agreement: &mut Agreement,
 ) -> anyhow::Result<Ran> {
     let rows = rows - rows % per_transaction;
-    let (first, last, end) =
-        (ROWS_BEFORE + 1, ROWS_BEFORE + rows, format!("start + {}", per_transaction - 1));
+    let first = ROWS_BEFORE + 1;
+    let last = ROWS_BEFORE + rows;
+    let end = format!("start + {}", per_transaction - 1);
     let insert = insert_orders(TABLE, "start", &end);
     let changes = format!(
         "DO $$ BEGIN FOR start IN {first}..{last} BY {per_transaction} LOOP {insert}; \
@@ -133,12 +136,14 @@ fn backlog(
 /// Measures the latency of changes written at a fixed rate.
 fn paced(bench: &Bench, database: &mut Database, side: Side) -> anyhow::Result<Ran> {
     let transactions = bench.settings.records(20 * CHANGES_PER_SECOND) / CHANGES_PER_TRANSACTION / WRITERS;
-    let (rate, script) = (CHANGES_PER_SECOND / CHANGES_PER_TRANSACTION, bench.folder("change.sql"));
+    let rate = CHANGES_PER_SECOND / CHANGES_PER_TRANSACTION;
+    let script = bench.folder("change.sql");
     std::fs::write(&script, CHANGE)?;
     database.make_orders(TABLE, ROWS_BEFORE)?;
     with_source(bench, database, side, |source, database| {
         source.follow(database)?;
-        let (consumer, mut writers) = (source.consumer_at_end()?, database.pgbench());
+        let consumer = source.consumer_at_end()?;
+        let mut writers = database.pgbench();
         writers.args(["--no-vacuum", "--file"]).arg(&script).arg(format!("--client={WRITERS}"));
         writers.args([format!("--transactions={transactions}"), format!("--rate={rate}")]);
         let mut writers = bench.programs.spawn(writers, "pgbench")?;

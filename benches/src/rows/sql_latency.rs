@@ -32,8 +32,9 @@ const RESULT: &str = "result";
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
     bench.compare(Plan::new("sql/latency of a stateless query", PEER), |side| {
         bench.with_broker(|broker, dir| {
-            let (writer, address, query) =
-                (Writer::create(broker, BID, PARTITIONS)?, broker.address(), QUERIES[0].text(side));
+            let writer = Writer::create(broker, BID, PARTITIONS)?;
+            let address = broker.address();
+            let query = QUERIES[0].text(side);
             create_topic(broker, RESULT, PARTITIONS)?;
             if side == Side::Tidemill {
                 let server = SqlServer::start(broker, dir, "latency")?;
@@ -49,9 +50,10 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
                 "sink.delivery-guarantee=at-least-once",
                 "properties.linger.ms=0",
             ];
-            let (sources, sink_options) =
-                (nexmark::flink_tables(&address, &[]), nexmark::with_options(&address, RESULT, &[&sink]));
-            let (mut flink, job) = (Flink::start(dir)?, Job { sources, query, key: None, sink_options });
+            let sources = nexmark::flink_tables(&address, &[]);
+            let sink_options = nexmark::with_options(&address, RESULT, &[&sink]);
+            let mut flink = Flink::start(dir)?;
+            let job = Job { sources, query, key: None, sink_options };
             flink.submit(
                 &job,
                 &["table.exec.mini-batch.enabled=false", "execution.checkpointing.mode=AT_LEAST_ONCE"],
@@ -63,7 +65,8 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
 }
 
 fn latencies(broker: &Peer, mut writer: Writer) -> anyhow::Result<Sample> {
-    let (bids, begun) = (Vec::from_iter(Events::new(EVENTS).bids()), clock::now());
+    let bids = Vec::from_iter(Events::new(EVENTS).bids());
+    let begun = clock::now();
     let arrivals = std::thread::scope(|scope| {
         let writing = scope.spawn(|| write_in_time(&mut writer, &bids, begun));
         let arrivals = arrivals(broker, bids.len());
@@ -102,15 +105,14 @@ struct ResultRow {
 /// Returns the time at which each bid appeared in the result.
 fn arrivals(broker: &Peer, bids: usize) -> anyhow::Result<HashMap<i64, Instant>> {
     let config = properties(&[("bootstrap.servers", &broker.address()), ("auto.offset.reset", "earliest")]);
-    let (consumer, mut arrivals) = (
-        Consumer::connect(ConsumerConfig::from_properties(&config)?)?.blocking(),
-        HashMap::with_capacity(bids),
-    );
+    let consumer = Consumer::connect(ConsumerConfig::from_properties(&config)?)?.blocking();
+    let mut arrivals = HashMap::with_capacity(bids);
     consumer.assign(
         (0..PARTITIONS.cast_signed()).map(|partition| TopicPartition::new(RESULT, partition)).collect(),
     )?;
     while arrivals.len() < bids {
-        let (polled, now) = (consumer.poll(PATIENCE)?, clock::now());
+        let polled = consumer.poll(PATIENCE)?;
+        let now = clock::now();
         ensure!(!polled.is_empty(), "no row for {PATIENCE:?} after {} of {bids} bids", arrivals.len());
         for record in polled.batches().flat_map(|batch| batch.records()) {
             let row: ResultRow = serde_json::from_slice(record?.value.unwrap_or_default())?;

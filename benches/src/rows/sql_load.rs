@@ -53,7 +53,8 @@ fn filters(bench: &Bench, queries: usize) -> anyhow::Result<Sample> {
         let filter = |number| format!("CREATE STREAM f{number} AS SELECT auction, price FROM bid WHERE auction >= 0 AND auction % {queries} = {number};");
         let first = server.mark()?;
         Vec::from_iter((0..queries).map(filter)).chunks(TOGETHER).try_for_each(|statements| server.execute(&statements.concat()))?;
-        let (last, admin) = (server.wait_until_done(queries)?, admin(broker)?);
+        let last = server.wait_until_done(queries)?;
+let admin = admin(broker)?;
         let written = (0..queries).map(|number| record_count(&admin, &server.topic(&format!("F{number}")))).sum::<anyhow::Result<u64>>()?;
         ensure!(written == bids, "the filters have written {written} of {bids} bids");
         Ok(server.spent(bids * queries as u64, first, last)?.unit_cost())
@@ -97,7 +98,8 @@ fn empty_tables(bench: &Bench) -> anyhow::Result<Sample> {
 
 /// Measures key lookups from clients with one connection each, then a full table scan.
 fn lookups(bench: &Bench) -> anyhow::Result<Sample> {
-    let (keys, each) = (bench.settings.records(KEYS), bench.settings.records(LOOKUPS_EACH));
+    let keys = bench.settings.records(KEYS);
+    let each = bench.settings.records(LOOKUPS_EACH);
     bench.with_broker(|broker, dir| {
         number(bench, broker, keys)?;
         let mut server = SqlServer::start(broker, dir, "lookups")?;
@@ -167,7 +169,8 @@ fn ask_many(mut client: SqlClient, keys: u64, numbers: Range<u64>) -> anyhow::Re
 
 /// Counts the table's rows, and returns the rows per second.
 fn scan(server: &SqlServer, keys: u64) -> anyhow::Result<f64> {
-    let (mut client, begun) = (server.client()?, clock::now());
+    let mut client = server.client()?;
+    let begun = clock::now();
     let row = client.lines("SELECT COUNT(*) AS n FROM numbers;")?.pop().unwrap_or_default();
     ensure!(row == format!("[{keys}]"), "there are {keys} rows, the answer is {row}");
     Ok(keys as f64 / begun.elapsed().as_secs_f64())

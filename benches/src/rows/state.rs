@@ -83,8 +83,8 @@ fn pause(bench: &Bench, side: Side) -> anyhow::Result<Sample> {
         let start = |folder, records| {
             bench.programs.start_application(side, job("follow", &address, &state.join(folder), records))
         };
-        let (mut first, mut listener) =
-            (start("first", i64::MAX.unsigned_abs())?, Listener::new(&address, PARTITIONS)?);
+        let mut first = start("first", i64::MAX.unsigned_abs())?;
+        let mut listener = Listener::new(&address, PARTITIONS)?;
         clock::until(MOVED, Duration::ZERO, || {
             listener.step()?;
             first.has_succeeded()?;
@@ -105,7 +105,8 @@ fn pause(bench: &Bench, side: Side) -> anyhow::Result<Sample> {
 fn memory(bench: &Bench) -> anyhow::Result<Sample> {
     bench.with_broker(|broker, state| {
         create_topic(broker, "left", PARTITIONS)?;
-        let (address, records) = (broker.address(), bench.settings.records(RECORDS));
+        let address = broker.address();
+        let records = bench.settings.records(RECORDS);
         generate(bench, &address, "left", records)?;
         let settings = &[TWO_THREADS, "tidemill.state.memory.bytes=268435456"];
         let job = Job { guarantee: "at_least_once", settings, ..job("latest", &address, state, records) };

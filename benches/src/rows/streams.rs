@@ -119,8 +119,9 @@ fn with_input(bench: &Bench, name: &str, case: &Case, act: impl FnOnce(Input<'_>
         return Ok(());
     }
     bench.with_broker(|broker, state| {
-        let (address, records, partitions) =
-            (broker.address(), bench.settings.records(case.records), case.partitions);
+        let address = broker.address();
+        let records = bench.settings.records(case.records);
+        let partitions = case.partitions;
         for topic in case.topics {
             create_topic(broker, topic, partitions)?;
             bench.programs.generate(
@@ -137,7 +138,9 @@ impl Input<'_> {
     /// Runs a new application, and verifies its output.
     fn run(&mut self, side: Side, guarantee: &str) -> anyhow::Result<Ran> {
         self.runs += 1;
-        let (id, address, case) = (format!("run-{}", self.runs), &self.broker.address(), self.case);
+        let id = format!("run-{}", self.runs);
+        let address = &self.broker.address();
+        let case = self.case;
         create_topic(self.broker, OUTPUT, case.partitions)?;
         let records = self.bench.settings.records(case.records) * case.topics.len() as u64;
         let job = Job {

@@ -33,7 +33,8 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
     for partitions in [1, 10, 100] {
         let name = format!("growth/view of q17, PARTITIONS={partitions}");
         if bench.wants(&name) {
-            let (mut runs, mut agreement) = (0, Agreement::default());
+            let mut runs = 0;
+            let mut agreement = Agreement::default();
             with_events(bench, query, EVENTS, partitions, |input| {
                 bench.measure(&name, || {
                     runs += 1;
@@ -70,7 +71,8 @@ fn hot_key(bench: &Bench) {
             (0..HOT_ROWS).try_for_each(|id| writer.send(Some(&id.to_be_bytes()), &json!({ "parent": 1, "version": id }), 1))?;
             writer.flush()?;
             let mut server = SqlServer::start(broker, dir, "views")?;
-            let (first, pairs) = (server.mark()?, HOT_ROWS * HOT_ROWS);
+            let first = server.mark()?;
+let pairs = HOT_ROWS * HOT_ROWS;
             let query = "SELECT COUNT(*) AS n, SUM(a.version - b.version) AS d FROM items a JOIN items b ON a.parent = b.parent";
             server.execute(&format!("{TABLE} CREATE MATERIALIZED VIEW measured AS {query};"))?;
             server.wait_for_view()?;
@@ -85,7 +87,8 @@ fn hot_key(bench: &Bench) {
 /// Loads `keys` rows, and then measures runs that each update [`CHANGES`] scattered rows. The peak includes the load.
 fn changes(bench: &Bench, name: &str, query: &str, keys: u64) -> anyhow::Result<()> {
     bench.with_broker(|broker, dir| {
-        let (mut writer, mut versions) = (Writer::create(broker, "items", 1)?, vec![0; keys.try_into()?]);
+        let mut writer = Writer::create(broker, "items", 1)?;
+        let mut versions = vec![0; keys.try_into()?];
         let mut write = |version: u64, ids: &mut dyn Iterator<Item = u64>| {
             for id in ids {
                 versions[usize::try_from(id)?] = version;
@@ -104,7 +107,9 @@ fn changes(bench: &Bench, name: &str, query: &str, keys: u64) -> anyhow::Result<
         let mut server = SqlServer::start(broker, dir, "views")?;
         server.execute(&format!("{TABLE} CREATE MATERIALIZED VIEW measured AS {query};"))?;
         server.wait_for_view()?;
-        let (changes, mut round, mut total) = (bench.settings.records(CHANGES), 0, 0);
+        let changes = bench.settings.records(CHANGES);
+        let mut round = 0;
+        let mut total = 0;
         bench.measure(name, || {
             round += 1;
             let first = server.mark()?;

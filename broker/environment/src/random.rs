@@ -49,7 +49,8 @@ mod tests {
 
     #[test]
     fn the_same_seed_gives_the_same_numbers() {
-        let (mut one, mut other) = (SeededRandom::new(7), SeededRandom::new(7));
+        let mut one = SeededRandom::new(7);
+        let mut other = SeededRandom::new(7);
         assert!((0..100).all(|_| one.next_u64() == other.next_u64()));
     }
 

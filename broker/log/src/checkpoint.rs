@@ -243,7 +243,8 @@ mod tests {
 
     #[test]
     fn a_truncation_voids_the_tickets_before_it() {
-        let (folder, disk) = (tempfile::tempdir().unwrap(), Disk::default());
+        let folder = tempfile::tempdir().unwrap();
+        let disk = Disk::default();
         let file = CheckpointFile::open(&disk, folder.path().join(NAME)).unwrap();
         let before = file.generation();
         file.truncated_to(&disk, Checkpoint { log_start_offset: 3, recovery_point: 10, verified: None })
@@ -272,7 +273,8 @@ mod tests {
 
     #[test]
     fn a_damaged_or_newer_file_is_refused_by_name() {
-        let (folder, disk) = (tempfile::tempdir().unwrap(), Disk::default());
+        let folder = tempfile::tempdir().unwrap();
+        let disk = Disk::default();
         let path = folder.path().join(NAME);
         let error = |text: &str| {
             std::fs::write(&path, text).unwrap();

@@ -162,7 +162,8 @@ impl<E: Entry> EntryFile<E> {
         }
         let file = self.file.open(storage)?;
         // `is_before` holds for the entry at `low`, unless that is the first one, and not for the one at `high`.
-        let (mut low, mut high) = (0, self.stored);
+        let mut low = 0;
+        let mut high = self.stored;
         let last_found = self.last_found.load(Ordering::Relaxed).min(high - 1);
         let mut start = last_found.saturating_sub(BLOCK / 8);
         loop {

@@ -156,7 +156,8 @@ mod tests {
     use crate::storage::Disk;
 
     fn epochs(starts: &[(i32, i64)]) -> (tempfile::TempDir, Disk, LeaderEpochs) {
-        let (folder, disk) = (tempfile::tempdir().unwrap(), Disk::default());
+        let folder = tempfile::tempdir().unwrap();
+        let disk = Disk::default();
         let path = folder.path().join("leader-epoch-checkpoint");
         let (mut epochs, found) = LeaderEpochs::open(&disk, path).unwrap();
         assert!(!found);

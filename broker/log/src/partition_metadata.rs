@@ -69,7 +69,8 @@ mod tests {
 
     #[test]
     fn the_topic_id_reads_back_and_a_damaged_file_is_refused() {
-        let (folder, disk) = (tempfile::tempdir().unwrap(), Disk::default());
+        let folder = tempfile::tempdir().unwrap();
+        let disk = Disk::default();
         assert_eq!(PartitionMetadata::read(&disk, folder.path()).unwrap(), None);
         let metadata = PartitionMetadata { topic_id: Uuid([7; 16]) };
         metadata.write(&disk, folder.path()).unwrap();

@@ -262,7 +262,8 @@ impl ProducerStates {
         let Some(state) = self.get(producer_id) else {
             return Ok(());
         };
-        let (found, current) = (marker.coordinator_epoch, state.coordinator_epoch);
+        let found = marker.coordinator_epoch;
+        let current = state.coordinator_epoch;
         if found < current {
             return Err(ProducerError::CoordinatorFenced { producer_id, found, current });
         }

@@ -150,7 +150,8 @@ pub(crate) fn recover(
     let mut index = first;
     while index < segments.len() {
         if let Some(reason) = gap_before(segments, index, first, bounds)? {
-            let (position, before) = (segments[index - 1].size_bytes(), index - 1);
+            let position = segments[index - 1].size_bytes();
+            let before = index - 1;
             cut(storage, segments, (before, position), reason, &mut report)?;
             break;
         }
@@ -166,7 +167,8 @@ pub(crate) fn recover(
         if let Some(next_base) = next_base {
             let end_offset = segments[index].end_offset();
             if end_offset > next_base {
-                let (path, next_path) = (segments[index].path().into(), segments[index + 1].path().into());
+                let path = segments[index].path().into();
+                let next_path = segments[index + 1].path().into();
                 return Err(RecoveryError::Overlap { path, end_offset, next_path });
             }
         }
@@ -224,7 +226,8 @@ fn first_after_close(
     bounds: RecoveryBounds,
 ) -> Result<Option<usize>, RecoveryError> {
     let last = &segments[segments.len() - 1];
-    let (end_offset, recovery_point) = (last.end_offset(), bounds.recovery_point);
+    let end_offset = last.end_offset();
+    let recovery_point = bounds.recovery_point;
     // A log written by another program has no recovery point.
     if recovery_point == 0 || end_offset == recovery_point {
         return Ok(None);
@@ -264,7 +267,8 @@ fn gap_before(
     if index == first || bounds.clean {
         return Ok(None);
     }
-    let (end_offset, base_offset) = (segments[index - 1].end_offset(), segments[index].base_offset());
+    let end_offset = segments[index - 1].end_offset();
+    let base_offset = segments[index].base_offset();
     // Below the recovery point compaction may have removed the records in between.
     // A power loss cannot explain a gap that begins there: the caller reports it as a missing segment.
     if base_offset <= end_offset || end_offset < bounds.recovery_point {
@@ -288,8 +292,8 @@ fn rebuild(
         let position = scan.position();
         match scan.next_batch() {
             Ok(Some(batch)) if !may_follow(segment, batch.header()) => {
-                let (base_offset, last_offset_delta) =
-                    (batch.base_offset(), batch.header().last_offset_delta);
+                let base_offset = batch.base_offset();
+                let last_offset_delta = batch.header().last_offset_delta;
                 return Ok(Some((
                     position,
                     BatchError::InvalidOffsetDelta { base_offset, last_offset_delta },
@@ -317,7 +321,8 @@ fn judge(
     damaged: (u64, BatchError),
     bounds: RecoveryBounds,
 ) -> Result<String, RecoveryError> {
-    let (segment, position) = (&segments[index], damaged.0);
+    let segment = &segments[index];
+    let position = damaged.0;
     let file = segment.open_log(storage)?;
     let size = file.size_bytes()?;
     // A batch with a valid checksum but wrong offsets itself counts as intact data.
@@ -340,7 +345,8 @@ fn judge(
     let was_synced = segment.end_offset() < bounds.recovery_point;
     let Some((intact_path, intact_position)) = intact else {
         if was_synced {
-            let (path, recovery_point) = (segment.path().to_path_buf(), bounds.recovery_point);
+            let path = segment.path().to_path_buf();
+            let recovery_point = bounds.recovery_point;
             return Err(RecoveryError::SyncedDamage { path, position, recovery_point, source: damaged.1 });
         }
         return Ok(damaged.1.to_string());
@@ -373,7 +379,8 @@ fn cut(
     let file = segment.open_log(storage)?;
     bytes += file.size_bytes()? - position;
     file.set_len(position)?;
-    let (path, end_offset) = (segment.path().to_path_buf(), segment.end_offset());
+    let path = segment.path().to_path_buf();
+    let end_offset = segment.end_offset();
     tracing::warn!(path = %path.display(), position, bytes, end_offset, reason, "truncated the torn tail of a log");
     report.cut = Some(CutTail { path, position, bytes, end_offset, reason });
     Ok(())

@@ -146,7 +146,8 @@ impl SegmentToScrub {
     /// [`ScrubError`] on an I/O error or cancellation.
     pub fn verify(&self, pace: &mut dyn FnMut(u64) -> bool) -> Result<Vec<DamagedBatch>, ScrubError> {
         let mut damaged = Vec::new();
-        let (mut expected, mut doubtful) = (self.base_offset, None);
+        let mut expected = self.base_offset;
+        let mut doubtful = None;
         let mut scan = BatchScan::new(&self.file, 0, self.size_bytes);
         loop {
             let position = scan.position();
@@ -160,7 +161,8 @@ impl SegmentToScrub {
                         doubtful =
                             (batch.base_offset() > before).then_some((position, scan.position(), before));
                     } else if let Some((position, end_position, offset)) = doubtful.take() {
-                        let (path, end_offset) = (self.file.path().to_path_buf(), self.end_offset);
+                        let path = self.file.path().to_path_buf();
+                        let end_offset = self.end_offset;
                         let reason = "its offsets overlap those of the next batch".to_owned();
                         expected = offset;
                         damaged.push(DamagedBatch {
@@ -185,7 +187,8 @@ impl SegmentToScrub {
             };
             if let Some(reason) = reason {
                 let path = self.file.path().to_path_buf();
-                let (offset, end_offset) = (expected, self.end_offset);
+                let offset = expected;
+                let end_offset = self.end_offset;
                 damaged.push(DamagedBatch { path, position, end_position, offset, end_offset, reason });
             }
             if !pace(end_position - position) {

@@ -57,7 +57,8 @@ impl Segment {
         let path = |ending| directory.join(format!("{}{suffix}", offset_file_name(base_offset, ending)));
         let size = |ending| sizes.get(&offset_file_name(base_offset, ending)).copied().unwrap_or(0);
         let entries = |ending| (path(ending), size(ending));
-        let (offsets, times) = (entries(file_names::OFFSET_INDEX), entries(file_names::TIME_INDEX));
+        let offsets = entries(file_names::OFFSET_INDEX);
+        let times = entries(file_names::TIME_INDEX);
         let transactions = entries(file_names::TRANSACTION_INDEX);
         Self {
             base_offset,
@@ -234,7 +235,8 @@ impl Segment {
             end_offset = self.base_offset;
             while let Some((position, header)) = scan.next_header()? {
                 if header.base_offset < end_offset {
-                    let (base_offset, last_offset_delta) = (header.base_offset, header.last_offset_delta);
+                    let base_offset = header.base_offset;
+                    let last_offset_delta = header.last_offset_delta;
                     let source = BatchError::InvalidOffsetDelta { base_offset, last_offset_delta };
                     return Err(ScanError::Damaged { path: self.path().to_path_buf(), position, source });
                 }

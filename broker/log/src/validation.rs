@@ -148,7 +148,8 @@ fn check_batch(
     if origin == AppendOrigin::Replica {
         return Ok(batch);
     }
-    let (size, limit) = (batch.size_bytes(), config.max_message_bytes);
+    let size = batch.size_bytes();
+    let limit = config.max_message_bytes;
     // Markers are exempt so that a transaction can always end. Only the broker writes them, and they are
     // small.
     if size as u64 > u64::from(limit) && !batch.is_control() {

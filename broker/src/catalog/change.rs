@@ -64,7 +64,8 @@ pub(crate) enum Change {
 impl Change {
     /// Creates the change that sets or removes a SCRAM credential.
     pub(crate) fn scram_credential(user: &str, hash: ScramHash, credential: Option<ScramCredential>) -> Self {
-        let (user, mechanism) = (user.to_owned(), StoredMechanism(hash));
+        let user = user.to_owned();
+        let mechanism = StoredMechanism(hash);
         Self::ScramCredentialChanged { user, mechanism, credential: credential.map(Into::into) }
     }
 

@@ -186,7 +186,8 @@ impl<'a> PartitionChange<'a> {
     /// Drops the old replicas once all new ones are in sync, and enough remain to accept writes.
     fn complete_reassignment(&mut self) {
         let state = &mut self.state;
-        let (target, isr) = (state.target_replicas(), without(&state.isr, &state.removing));
+        let target = state.target_replicas();
+        let isr = without(&state.isr, &state.removing);
         let has_caught_up = state.adding.iter().all(|replica| isr.contains(replica));
         if state.is_reassigning()
             && has_caught_up

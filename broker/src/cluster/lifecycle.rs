@@ -202,8 +202,8 @@ pub(crate) async fn shut_down(broker: &BrokerState, cluster: &Cluster) {
     let epoch = *cluster.epoch.borrow();
     if let Some(epoch) = epoch.filter(|_| cluster.config.has_controlled_shutdown) {
         cluster.is_shutting_down.store(true, Ordering::Release);
-        let (request, limit) =
-            (ControllerRequest::Heartbeat(heartbeat(broker, cluster, epoch)), cluster.config.session_timeout);
+        let request = ControllerRequest::Heartbeat(heartbeat(broker, cluster, epoch));
+        let limit = cluster.config.session_timeout;
         match cluster.client.call_within(request, limit).await {
             Ok(end_offset) => {
                 drop(tokio::time::timeout(limit, broker.metadata.reaches(end_offset)).await);

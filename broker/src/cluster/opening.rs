@@ -47,7 +47,9 @@ pub(crate) fn open(
 ) -> Result<Option<Cluster>, StartError> {
     let Opened { data_dir, disk, metadata } = opened;
     let Some(config) = plan.cluster.clone() else { return Ok(None) };
-    let (path, node_id, storage) = (&plan.data_dir, plan.config.node_id, &environment.storage);
+    let path = &plan.data_dir;
+    let node_id = plan.config.node_id;
+    let storage = &environment.storage;
     let local = metadata.image();
     let has_records = local.end_offset() > i64::from(local.has_moved_to_quorum());
     let is_growing = has_records && data_dir.quorum_id().is_none();
@@ -71,7 +73,8 @@ pub(crate) fn open(
         broker = Some(role.map_err(|error| metadata_error(path, error))?);
     }
     let own = advertised(plan, &config.quorum_listener.name, &config.advertised_controllers);
-    let (controller_address, is_controller) = (config.voter_address(node_id, &own), config.is_controller);
+    let controller_address = config.voter_address(node_id, &own);
+    let is_controller = config.is_controller;
     let mut cluster = Cluster::new(config, controllers, broker, controller_address);
     let fixed = &plan.config.fixed;
     if is_growing {

@@ -32,7 +32,8 @@ struct Applied {
 
 /// Runs for the life of the node, or until its directory cannot be bound to the quorum at startup.
 pub(crate) async fn run(broker: &BrokerState, cluster: &Cluster) {
-    let (mut committed, mut epochs) = (cluster.committed.subscribe(), cluster.epoch.subscribe());
+    let mut committed = cluster.committed.subscribe();
+    let mut epochs = cluster.epoch.subscribe();
     let mut applied = Applied::default();
     loop {
         let image = Arc::clone(&committed.borrow_and_update());

@@ -189,8 +189,8 @@ fn check_topic(overrides: &Properties, broker: BrokerLayers<'_>) -> Result<(), C
         };
         Ok(value.parse().unwrap_or_default())
     };
-    let (lower_value, upper_value) =
-        (compaction_lag("min.compaction.lag.ms")?, compaction_lag("max.compaction.lag.ms")?);
+    let lower_value = compaction_lag("min.compaction.lag.ms")?;
+    let upper_value = compaction_lag("max.compaction.lag.ms")?;
     if lower_value > upper_value {
         return Err(ConfigError::Contradiction {
             lower_key: "min.compaction.lag.ms",

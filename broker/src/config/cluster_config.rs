@@ -69,7 +69,8 @@ impl ClusterConfig {
         if !is_cluster(layers, node_id)? {
             return Ok(None);
         }
-        let (is_broker, is_controller) = (has_role(layers, "broker")?, has_role(layers, "controller")?);
+        let is_broker = has_role(layers, "broker")?;
+        let is_controller = has_role(layers, "controller")?;
         let listeners = Listeners::new(fixed)?;
         let config = Self {
             is_broker,

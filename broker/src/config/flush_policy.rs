@@ -38,7 +38,8 @@ mod tests {
     #[test]
     fn a_topic_override_beats_the_broker_default() {
         let one = |key: &str, value: &str| Properties::from([(key.to_owned(), value.to_owned())]);
-        let (none, fixed) = (Properties::new(), one("log.flush.interval.ms", "1000"));
+        let none = Properties::new();
+        let fixed = one("log.flush.interval.ms", "1000");
         let layers = |fixed| BrokerLayers { dynamic_broker: &none, dynamic_default: &none, fixed };
         assert_eq!(FlushPolicy::of(&none, layers(&none)), FlushPolicy::Unset);
         assert_eq!(FlushPolicy::of(&none, layers(&fixed)), FlushPolicy::EveryWrite);

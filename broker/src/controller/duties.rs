@@ -21,7 +21,8 @@ const SPREAD_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs for the life of the node. `fixed` is its static configuration.
 pub(crate) async fn run(controller: Arc<Controller>, fixed: &Properties) {
-    let (mut leaders_checked_at, mut spread_at) = (controller.now(), controller.now());
+    let mut leaders_checked_at = controller.now();
+    let mut spread_at = controller.now();
     loop {
         let before = controller.now();
         tokio::time::sleep(TICK).await;

@@ -86,7 +86,8 @@ enum Progress {
 
 async fn form(broker: &BrokerState, cluster: &Cluster, controller: &Controller) -> Result<Progress, String> {
     let own = identity(broker, cluster, controller);
-    let (voters, request) = (&cluster.config.voters, PeerRequest::Identify);
+    let voters = &cluster.config.voters;
+    let request = PeerRequest::Identify;
     let asked = voters
         .iter()
         .map(|voter| controller.peers.call(&voter.address, &request, cluster.config.election_timeout));
@@ -159,7 +160,8 @@ fn check<'a>(
     own: &VoterIdentity,
     answers: Vec<(&'a ConfiguredVoter, Result<VoterIdentity, PeerError>)>,
 ) -> Result<Vec<(&'a ConfiguredVoter, VoterIdentity)>, String> {
-    let (mut identities, mut faults) = (Vec::<(_, VoterIdentity)>::new(), Vec::new());
+    let mut identities = Vec::<(_, VoterIdentity)>::new();
+    let mut faults = Vec::new();
     for (voter, answer) in answers {
         let fault = match answer {
             Err(PeerError::Rejected(Rejection::NotController { .. })) => "it is starting".to_owned(),
@@ -203,7 +205,8 @@ async fn announce(
         let form = ControllerRequest::Form { changes: standalone.to_changes() };
         cluster.control.call::<i64>(form, timeout * 5).await?;
     }
-    let (id, address) = (controller.quorum.id(), cluster.controller_address.clone());
+    let id = controller.quorum.id();
+    let address = cluster.controller_address.clone();
     cluster
         .control
         .call(

@@ -99,7 +99,8 @@ pub(super) fn finish_interrupted_change(controller: &Arc<Controller>) {
 /// Describes the voters, and the other nodes that are in contact.
 pub(super) fn status(controller: &Controller) -> QuorumStatus {
     let mut status = controller.quorum.status();
-    let (now, end_offset) = (controller.now(), controller.quorum.metadata().image().end_offset());
+    let now = controller.now();
+    let end_offset = controller.quorum.metadata().image().end_offset();
     let sessions = controller.sessions.lock();
     for (id, _, progress) in &mut status.voters {
         let missed_at = sessions.superseded.get(id).map(|at| millis(now.saturating_sub(*at)));

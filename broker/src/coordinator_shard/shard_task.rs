@@ -141,7 +141,8 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
         let durable = self.log.when_durable(self.log.end_offset());
         let durable = self.refuse_until(durable, ErrorCode::CoordinatorLoadInProgress).await;
         durable.ok_or(Stopped::Closed)?.map_err(Stopped::LogFailed)?;
-        let (log, config) = (Arc::clone(&self.log), self.config.clone());
+        let log = Arc::clone(&self.log);
+        let config = self.config.clone();
         let loading = crate::environment::in_background(move || replay::<S, L>(log.as_ref(), config));
         let loaded =
             self.refuse_until(loading, ErrorCode::CoordinatorLoadInProgress).await.ok_or(Stopped::Closed)?;

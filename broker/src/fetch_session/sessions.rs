@@ -88,7 +88,8 @@ impl FetchSessions {
         request: &FetchRequest,
         by_id: bool,
     ) -> Result<Ticket, ErrorCode> {
-        let (id, epoch) = (request.session_id, request.session_epoch);
+        let id = request.session_id;
+        let epoch = request.session_epoch;
         if epoch == INITIAL_EPOCH || epoch == FINAL_EPOCH {
             if id != NO_SESSION {
                 self.slots.lock().close(id);

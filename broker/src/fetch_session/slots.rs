@@ -98,7 +98,8 @@ impl<S: Clone> SessionSlots<S> {
         self.by_last_use.remove(&(slot.last_used, id));
         self.by_size.remove(&(slot.size, id));
         self.partitions = self.partitions - slot.size + size;
-        (slot.size, slot.last_used) = (size, now);
+        slot.size = size;
+        slot.last_used = now;
         self.by_last_use.insert((now, id));
         if now.saturating_sub(slot.opened) > SAFE_FOR {
             self.by_size.insert((size, id));

@@ -119,7 +119,8 @@ impl OffsetStore {
         for (topic, partitions) in self.topics(group_id) {
             for (partition, offset) in partitions {
                 if choose(topic, offset) {
-                    let (group_id, topic) = (group_id.to_owned(), topic.clone());
+                    let group_id = group_id.to_owned();
+                    let topic = topic.clone();
                     keys.push(OffsetKey { group_id, topic, partition: *partition });
                 }
             }

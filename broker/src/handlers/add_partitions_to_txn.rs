@@ -87,10 +87,12 @@ async fn add(
     }
     let producer = Producer { id: producer_id, epoch: producer_epoch };
     let ask = if verify_only {
-        let (transactional_id, partitions) = (transactional_id.clone(), partitions.clone());
+        let transactional_id = transactional_id.clone();
+        let partitions = partitions.clone();
         TransactionRequest::Verify { transactional_id, producer, partitions }
     } else {
-        let (transactional_id, partitions) = (transactional_id.clone(), partitions.clone());
+        let transactional_id = transactional_id.clone();
+        let partitions = partitions.clone();
         TransactionRequest::Add { transactional_id, producer, partitions }
     };
     match broker.ask_transaction_shard(&transactional_id, ask).await {

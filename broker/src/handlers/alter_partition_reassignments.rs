@@ -55,7 +55,8 @@ pub(super) async fn handle(
             });
         ReassignableTopicResponse { name: topic.name.clone(), partitions: partitions.collect() }
     });
-    let (responses, (error_code, error_message)) = (responses.collect(), code_and_message(allowed));
+    let responses = responses.collect();
+    let (error_code, error_message) = code_and_message(allowed);
     AlterPartitionReassignmentsResponse {
         allow_replication_factor_change,
         error_code,

@@ -50,8 +50,8 @@ async fn grow(
     let assignments: Option<Vec<Vec<i32>>> =
         wanted.assignments.as_ref().map(|all| all.iter().map(|one| one.broker_ids.clone()).collect());
     let grown = commit(broker, |image| {
-        let (topic, brokers) =
-            (image.topic(&wanted.name).ok_or(TopicError::Unknown)?, broker.candidates(image));
+        let topic = image.topic(&wanted.name).ok_or(TopicError::Unknown)?;
+        let brokers = broker.candidates(image);
         let changes =
             topics::grow(image, topic, wanted.count, assignments.as_deref(), broker.placement(&brokers))?;
         broker.check_partition_limit(image, &changes)?;

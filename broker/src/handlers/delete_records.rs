@@ -38,8 +38,8 @@ pub(super) async fn handle(
         let mut partitions = Vec::with_capacity(deleted.len());
         for (wanted, deleted) in topic.partitions.iter().zip(deleted) {
             let start = async { on_followers(&deleted?, deadline).await }.await;
-            let (low_watermark, error_code) =
-                (start.unwrap_or(-1), start.err().unwrap_or(ErrorCode::None).code());
+            let low_watermark = start.unwrap_or(-1);
+            let error_code = start.err().unwrap_or(ErrorCode::None).code();
             partitions.push(DeleteRecordsPartitionResult {
                 partition_index: wanted.partition_index,
                 low_watermark,

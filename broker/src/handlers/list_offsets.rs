@@ -126,7 +126,8 @@ fn partition_response(
         ListOffsetsPartitionResponse { partition_index: index, ..ListOffsetsPartitionResponse::default() };
     match found {
         Ok(Some(Answer { timestamp, offset, leader_epoch })) => {
-            (response.timestamp, response.offset) = (timestamp, offset);
+            response.timestamp = timestamp;
+            response.offset = offset;
             if version >= LEADER_EPOCH_SINCE {
                 response.leader_epoch = leader_epoch;
             }

@@ -262,7 +262,8 @@ fn start_unlisted<'a>(
         return None;
     }
     context.update_permissions(broker);
-    let (context, frame) = (context.clone(), frame.clone());
+    let context = context.clone();
+    let frame = frame.clone();
     Some(Box::pin(async move {
         let response = match is_peer {
             true => Ok(peer::handle(broker, &context, &frame).await),

@@ -50,7 +50,10 @@ fn find(
         if partition.is_current() { Ok(end) } else { Err(ErrorCode::NotLeaderOrFollower) }
     });
     match found {
-        Ok(Some(ours)) => (answer.leader_epoch, answer.end_offset) = (ours.epoch, ours.offset),
+        Ok(Some(ours)) => {
+            answer.leader_epoch = ours.epoch;
+            answer.end_offset = ours.offset;
+        }
         Ok(None) => {}
         Err(error) => answer.error_code = ErrorCode::code(error),
     }

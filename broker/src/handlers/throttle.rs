@@ -42,7 +42,8 @@ impl<'a> Throttle<'a> {
     pub(super) async fn timing<T>(&mut self, handler: impl Future<Output = T>) -> T {
         let mut handler = pin!(handler);
         let Some(quota) = self.quota(QuotaKind::RequestPercentage) else { return handler.await };
-        let (clock, mut busy) = (&self.broker.clock, Duration::ZERO);
+        let clock = &self.broker.clock;
+        let mut busy = Duration::ZERO;
         let output = poll_fn(|task| {
             let started = clock.now().monotonic;
             let polled = handler.as_mut().poll(task);
@@ -83,8 +84,8 @@ impl<'a> Throttle<'a> {
     }
 
     fn quota(&self, kind: QuotaKind) -> Option<Quota> {
-        let (user, client_id) =
-            (self.context.permissions.identity().user(), self.context.client_id.as_deref());
+        let user = self.context.permissions.identity().user();
+        let client_id = self.context.client_id.as_deref();
         self.broker.quotas.find(
             &self.broker.metadata.image().security().quotas,
             kind,

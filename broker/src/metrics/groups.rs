@@ -62,7 +62,8 @@ async fn committed_by(broker: &BrokerState, group_id: &str) -> Vec<Committed> {
     let offsets =
         fetched.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |one| (&topic.name, one)));
     let known = offsets.filter(|(_, one)| one.committed_offset >= 0).filter_map(|(name, one)| {
-        let (topic, index) = (image.topic(name)?, one.partition_index);
+        let topic = image.topic(name)?;
+        let index = one.partition_index;
         Some(Committed {
             labels: [vec![("consumergroup", group_id.to_owned())], labels(name, index)].concat(),
             partition: PartitionId { topic_id: topic.id, index }.into(),
@@ -74,7 +75,8 @@ async fn committed_by(broker: &BrokerState, group_id: &str) -> Vec<Committed> {
 }
 
 pub(crate) async fn collect(broker: &BrokerState, registry: &mut Registry) {
-    let (mut members, mut committed) = (Vec::new(), Vec::new());
+    let mut members = Vec::new();
+    let mut committed = Vec::new();
     for listed in broker.groups.ask_all(GroupRequest::List { states: Vec::new(), types: Vec::new() }).await {
         // A shard that is loading reports its groups at a later scrape.
         let Ok(Reply::List(groups)) = listed else { continue };

@@ -40,8 +40,8 @@ pub(crate) fn collect(broker: &BrokerState, registry: &mut Registry) {
     let count = [(Labels::new(), partitions.len() as f64)];
     gauge(registry, "kafka_server_replicamanager_partitioncount", "Replicas on this broker", count);
     let path = broker.data_dir_path();
-    let (space, of_dir) =
-        (DiskSpace::of(path), |bytes: i64| (vec![("path", path.display().to_string())], bytes as f64));
+    let space = DiskSpace::of(path);
+    let of_dir = |bytes: i64| (vec![("path", path.display().to_string())], bytes as f64);
     gauge(
         registry,
         "tidemill_log_dir_usable_bytes",

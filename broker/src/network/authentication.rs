@@ -171,7 +171,8 @@ impl Authenticator<'_, '_> {
     }
 
     fn step(&self, exchange: &mut Exchange<'_>, message: &[u8]) -> Result<Step, AuthenticationError> {
-        let (image, now) = (self.broker.metadata.image(), self.broker.clock.now());
+        let image = self.broker.metadata.image();
+        let now = self.broker.clock.now();
         let step = crate::environment::blocking(|| exchange.step(message, image.security(), now));
         match step.map_err(AuthenticationError::Rejected)? {
             Step::Done { user, .. } if self.current_user.is_some_and(|current| current != user) => {

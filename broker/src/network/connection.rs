@@ -228,7 +228,8 @@ impl<'a> Connection<'a> {
             return Err(AuthenticationError::Expired.into());
         }
         let overlaps = overlaps(&frame);
-        let (api, begun) = (handlers::api_name(&frame), Instant::now());
+        let api = handlers::api_name(&frame);
+        let begun = Instant::now();
         let span = tracing::debug_span!("request", api);
         let future = handlers::start(self.broker, &mut self.context, frame)
             .instrument(span.clone())

@@ -107,7 +107,8 @@ impl ResponseWriter {
 async fn copy_region(transport: &mut Transport, region: &FileRegion) -> io::Result<()> {
     let mut buffer = vec![0; COPY_PADDING_BYTES + region.len.min(COPY_STEP_BYTES) as usize];
     for start in (0..region.len).step_by(COPY_STEP_BYTES as usize) {
-        let (position, len) = (region.position + u64::from(start), (region.len - start).min(COPY_STEP_BYTES));
+        let position = region.position + u64::from(start);
+        let len = (region.len - start).min(COPY_STEP_BYTES);
         load_into_page_cache(region, position, len.into()).await?;
         let step = &mut buffer[COPY_PADDING_BYTES..][..len as usize];
         region.file.read_exact_at(step, position).map_err(io::Error::other)?;

@@ -143,15 +143,17 @@ impl Cleaner {
     /// Claims the dirtiest log that is due, not in `tried`, and not being compacted by another thread.
     fn take_dirtiest(&self, tried: &HashSet<PartitionId>) -> Option<Work> {
         let mut progress = self.progress.lock();
-        let (now, mut max_dirty, mut dirtiest) = (self.broker.clock.now(), 0.0_f64, None::<Work>);
+        let now = self.broker.clock.now();
+        let mut max_dirty = 0.0_f64;
+        let mut dirtiest = None::<Work>;
         for partition in self.broker.partitions.all() {
             let id = partition.id();
             if progress.busy.contains(&id) || progress.uncleanable.contains(&id) || tried.contains(&id) {
                 continue;
             }
             self.forget_replaced(&partition, &mut progress.cleaned);
-            let (high_watermark, checkpoint) =
-                (partition.high_watermark(), progress.cleaned.get(&id).copied());
+            let high_watermark = partition.high_watermark();
+            let checkpoint = progress.cleaned.get(&id).copied();
             let found = partition.with_log(|log| {
                 let config = log.config();
                 let min_ratio = config.min_cleanable_ratio;
@@ -245,7 +247,8 @@ impl Cleaner {
     /// Records the result of a pass. Returns whether the partition may be selected again without a backoff.
     fn note(&self, work: &Work, result: thread::Result<Result<Option<CompactionReport>, PassError>>) -> bool {
         let partition = &work.partition;
-        let (topic, index) = (partition.topic(), partition.id().index);
+        let topic = partition.topic();
+        let index = partition.id().index;
         let reason = match result {
             Ok(Ok(Some(report))) => {
                 self.note_pass(work, &report);
@@ -270,7 +273,8 @@ impl Cleaner {
     }
 
     fn note_pass(&self, work: &Work, report: &CompactionReport) {
-        let (topic, index) = (work.partition.topic(), work.partition.id().index);
+        let topic = work.partition.topic();
+        let index = work.partition.id().index;
         tracing::info!(%topic, partition = index, end_offset = report.end_offset, bytes_read = report.bytes_read,
             bytes_kept = report.bytes_written, records_read = report.records_read,
             records_kept = report.records_kept, keys = report.keys, map_was_full = report.map_was_full,

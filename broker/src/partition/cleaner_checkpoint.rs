@@ -72,7 +72,8 @@ fn parse(text: &str) -> Option<CleanedOffsets> {
 fn parse_entry(line: &str) -> Option<(PartitionId, i64)> {
     let mut fields = line.split(' ');
     let topic_id = fields.next()?.parse().ok()?;
-    let (index, offset) = (fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
+    let index = fields.next()?.parse().ok()?;
+    let offset = fields.next()?.parse().ok()?;
     fields.next().is_none().then_some((PartitionId { topic_id, index }, offset))
 }
 
@@ -85,7 +86,8 @@ mod tests {
 
     #[test]
     fn a_file_reads_back_and_one_that_is_cut_counts_as_empty() {
-        let (folder, disk) = (tempfile::tempdir().unwrap(), Disk::default());
+        let folder = tempfile::tempdir().unwrap();
+        let disk = Disk::default();
         let path = path(folder.path());
         assert_eq!(load(&disk, &path), CleanedOffsets::new());
         let id = |topic: u8, index| PartitionId { topic_id: Uuid([topic; 16]), index };

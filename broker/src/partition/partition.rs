@@ -273,7 +273,8 @@ impl Partition {
     ) -> Result<(AppendedInfo, MustSync), AppendFailure> {
         let config = self.with_log(|log| log.config().clone());
         let batches = ValidatedBatches::new(records, options.origin, &config, now)?;
-        let (epoch, is_replica) = (options.leader_epoch, options.origin == AppendOrigin::Replica);
+        let epoch = options.leader_epoch;
+        let is_replica = options.origin == AppendOrigin::Replica;
         let mut log = self.write_log();
         if self.role() != if is_replica { Role::Follower { epoch } } else { Role::Leader { epoch } } {
             return Err(AppendFailure::Closed);

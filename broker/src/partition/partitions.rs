@@ -430,7 +430,8 @@ impl Partitions {
 /// Closes one log and returns whether it closed cleanly.
 fn close(partition: Arc<Partition>) -> bool {
     partition.close(Closed::Gone);
-    let (topic, index) = (Arc::clone(partition.topic()), partition.id().index);
+    let topic = Arc::clone(partition.topic());
+    let index = partition.id().index;
     match Arc::into_inner(partition).map(|partition| partition.into_log().close()) {
         Some(Ok(())) => true,
         Some(Err(error)) => {

@@ -94,7 +94,8 @@ impl Shard {
             syncs: SyncList::default(),
             clock,
         });
-        let (for_appends, for_syncs) = (Arc::clone(&lane), Arc::clone(&lane));
+        let for_appends = Arc::clone(&lane);
+        let for_syncs = Arc::clone(&lane);
         let appends = std::thread::Builder::new()
             .name(format!("append-{number}"))
             .spawn(move || for_appends.append_all(queue))?;

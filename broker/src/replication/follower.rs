@@ -120,7 +120,9 @@ fn truncate(
     now: Now,
 ) -> Result<(), MaintenanceError> {
     let partition = &followed.partition;
-    let (topic, index, end_offset) = (partition.topic(), partition.id().index, log.end_offset());
+    let topic = partition.topic();
+    let index = partition.id().index;
+    let end_offset = log.end_offset();
     if offset < partition.high_watermark() {
         tracing::warn!(%topic, partition = index, offset, high_watermark = partition.high_watermark(),
             "truncating committed records that the leader does not have");

@@ -45,7 +45,10 @@ impl ReplicationMetrics {
         let is_active_controller = broker.cluster.as_ref().is_none_or(|cluster| {
             cluster.controller.get().is_some_and(|controller| controller.quorum.active_term().is_ok())
         });
-        let (mut leaders, mut under_replicated, mut under_min_isr, mut offline) = (0, 0, 0, 0);
+        let mut leaders = 0;
+        let mut under_replicated = 0;
+        let mut under_min_isr = 0;
+        let mut offline = 0;
         let image = broker.metadata.image();
         for topic in image.topics() {
             let configured = image.min_isr(topic);

@@ -70,7 +70,8 @@ mod tests {
 
     #[test]
     fn a_transfer_blocks_its_side_until_the_rate_allows_it_less_one_burst() {
-        let (throttles, at) = (Throttles::default(), Duration::from_secs);
+        let throttles = Throttles::default();
+        let at = Duration::from_secs;
         throttles.record(Side::Leader, 5000, 1000, at(100));
         assert!(throttles.is_exceeded(Side::Leader, at(103)));
         assert!(!throttles.is_exceeded(Side::Leader, at(104)));

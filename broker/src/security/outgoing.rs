@@ -57,7 +57,8 @@ impl OutgoingSecurity {
 
     /// Applies changed keys and files. Invalid ones leave the current credentials in use. Blocks on disk I/O.
     pub(crate) fn reload(&self, layers: BrokerLayers<'_>) {
-        let (mut last_read, inputs) = (self.last_read.lock(), Inputs::read(&self.listener, layers));
+        let mut last_read = self.last_read.lock();
+        let inputs = Inputs::read(&self.listener, layers);
         if inputs != *last_read {
             match read(&self.listener, self.mechanism_key, &inputs.keys) {
                 Ok(credentials) => *self.current.write() = Arc::new(credentials),

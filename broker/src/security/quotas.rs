@@ -112,7 +112,8 @@ mod tests {
 
     #[test]
     fn the_most_specific_quota_applies() {
-        let (default, quotas) = (Some("<default>"), Quotas::new(Duration::ZERO));
+        let default = Some("<default>");
+        let quotas = Quotas::new(Duration::ZERO);
         let ordered = [
             (Some("ann"), Some("app"), 1.0),
             (Some("ann"), default, 2.0),
@@ -132,7 +133,8 @@ mod tests {
 
     #[test]
     fn usage_beyond_one_window_is_throttled_across_a_users_client_ids() {
-        let (limits, seconds) = (limits(&[(Some("<default>"), None, 100.0)]), Duration::from_secs);
+        let limits = limits(&[(Some("<default>"), None, 100.0)]);
+        let seconds = Duration::from_secs;
         let quotas = Quotas::new(seconds(10));
         let record = |user, client_id, bytes, now| {
             quotas.record(quotas.find(&limits, KIND, user, client_id).unwrap(), bytes, seconds(now))
@@ -146,8 +148,8 @@ mod tests {
 
     #[test]
     fn idle_clients_are_forgotten() {
-        let (limits, quotas) =
-            (limits(&[(None, Some("<default>"), 100.0)]), Quotas::new(Duration::from_secs(10)));
+        let limits = limits(&[(None, Some("<default>"), 100.0)]);
+        let quotas = Quotas::new(Duration::from_secs(10));
         for second in 0..10_000 {
             let quota = quotas.find(&limits, KIND, "ann", &second.to_string()).unwrap();
             quotas.record(quota, 100.0, Duration::from_secs(second));

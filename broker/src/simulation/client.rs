@@ -229,7 +229,8 @@ impl Client {
             return Ok(fetched);
         };
         while let Some(batch) = RecordBatch::decode_next(&mut bytes).unwrap() {
-            let (offset, records) = (batch.base_offset(), batch.records(1 << 20).unwrap());
+            let offset = batch.base_offset();
+            let records = batch.records(1 << 20).unwrap();
             let record = records.iter().next().unwrap().unwrap();
             let open = aborted
                 .iter()

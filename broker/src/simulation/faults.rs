@@ -114,7 +114,8 @@ impl<'a> Faults<'a> {
             let fault = if self.nodes.syncs { Fault::PowerLoss } else { Fault::Kill };
             return (1..=self.nodes.count()).for_each(|id| self.start(sim, fault, id));
         }
-        let (id, peer) = (self.node(), self.node());
+        let id = self.node();
+        let peer = self.node();
         let all = [
             Fault::Kill,
             Fault::PowerLoss,

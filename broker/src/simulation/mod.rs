@@ -156,7 +156,9 @@ fn seeds_are_clean() {
     }
     let first = variable("FIRST_SEED").unwrap_or(0);
     let end = first + variable("SEEDS").unwrap_or(2);
-    let (next, runs, findings) = (AtomicU64::new(first), Mutex::new(Vec::new()), Mutex::new(Vec::new()));
+    let next = AtomicU64::new(first);
+    let runs = Mutex::new(Vec::new());
+    let findings = Mutex::new(Vec::new());
     let work = || {
         loop {
             let seed = next.fetch_add(1, Ordering::Relaxed);
@@ -171,7 +173,8 @@ fn seeds_are_clean() {
     };
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     std::thread::scope(|scope| (0..threads).for_each(|_| drop(scope.spawn(work))));
-    let (runs, findings) = (runs.into_inner(), findings.into_inner());
+    let runs = runs.into_inner();
+    let findings = findings.into_inner();
     let (acknowledged, faults) = runs.iter().fold((0, 0), |sum, run| (sum.0 + run.0, sum.1 + run.1));
     println!(
         "simulation: {} clean seeds from {first}, {faults} faults, {acknowledged} acknowledged records",

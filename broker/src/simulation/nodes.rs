@@ -157,10 +157,11 @@ impl Node {
 
 impl Nodes {
     pub(super) fn start(sim: &mut Sim<'_>, random: &mut SeededRandom) -> Self {
-        let (count, syncs) = (VOTERS + i32::from(random.below(2) == 0), random.below(4) == 0);
+        let count = VOTERS + i32::from(random.below(2) == 0);
+        let syncs = random.below(4) == 0;
         let all = (1..=count).map(|id| {
-            let (disk, random) =
-                (RefCell::new(empty_disk()), RefCell::new(SeededRandom::new(random.next_u64())));
+            let disk = RefCell::new(empty_disk());
+            let random = RefCell::new(SeededRandom::new(random.next_u64()));
             let node = Rc::new(Node {
                 id,
                 disk,
@@ -207,8 +208,10 @@ impl Nodes {
     pub(super) fn are_in_sync(&self) -> Result<(), String> {
         let latest = self.all[0].broker()?.metadata.image();
         for node in &self.all {
-            let (broker, id) = (node.broker()?, node.id);
-            let (cluster, image) = (broker.cluster.as_ref().unwrap(), broker.metadata.image());
+            let broker = node.broker()?;
+            let id = node.id;
+            let cluster = broker.cluster.as_ref().unwrap();
+            let image = broker.metadata.image();
             let epoch = *cluster.applied_epoch.borrow();
             if image.end_offset() != latest.end_offset()
                 || !epoch.is_some_and(|epoch| image.is_active_in(id, epoch))
@@ -273,7 +276,9 @@ impl Nodes {
 
 fn batches(partition: &Arc<Partition>) -> Result<Vec<bytes::Bytes>, String> {
     partition.with_log(|log| {
-        let (mut offset, end_offset, mut all) = (log.start_offset(), log.end_offset(), Vec::new());
+        let mut offset = log.start_offset();
+        let end_offset = log.end_offset();
+        let mut all = Vec::new();
         if log.last_stable_offset(end_offset) < end_offset {
             return Err(format!("{}-{} has an open transaction", partition.topic(), partition.id().index));
         }

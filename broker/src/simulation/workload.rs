@@ -167,7 +167,8 @@ impl Workload {
                     .producer_id;
                 sequences.clear();
             }
-            let (index, value) = (client.below(PARTITIONS), self.next_value());
+            let index = client.below(PARTITIONS);
+            let value = self.next_value();
             let base_sequence = *sequences.entry(index).and_modify(|last| *last += 1).or_insert(0);
             self.record(process, EventKind::Invoke, Function::Send, vec![send(index, None, value)]);
             match client.produce(index, value, ProducerIdentity { id, epoch: 0, base_sequence }, None).await {
@@ -239,8 +240,8 @@ impl Workload {
 
     /// Polls all partitions from the beginning, and returns the values. It stops at their ends or with the producers.
     async fn consume(&self, process: u64, mut client: Client, to_the_end: bool) -> BTreeSet<u64> {
-        let (mut positions, mut values) =
-            (BTreeMap::from_iter((0..PARTITIONS).map(|index| (index, 0))), BTreeSet::new());
+        let mut positions = BTreeMap::from_iter((0..PARTITIONS).map(|index| (index, 0)));
+        let mut values = BTreeSet::new();
         while !positions.is_empty() && (to_the_end || self.phase.get() == Phase::Working) {
             let Some((&index, &position)) = positions.get_key_value(&client.below(PARTITIONS)) else {
                 continue;
@@ -312,8 +313,10 @@ impl Transactor {
 
     /// Writes the values, each to its partition, and the group's offset. Returns the values' offsets.
     async fn write(&mut self, writes: &[(i32, u64)]) -> Result<Vec<i64>, ErrorCode> {
-        let ((producer_id, producer_epoch), coordinator) = (self.producer, Route::Transaction(self.id));
-        let (transactional_id, group_id) = (self.id.to_owned(), self.id.to_owned());
+        let (producer_id, producer_epoch) = self.producer;
+        let coordinator = Route::Transaction(self.id);
+        let transactional_id = self.id.to_owned();
+        let group_id = self.id.to_owned();
         let mut offsets = Vec::new();
         for &(index, value) in writes {
             if !self.bumps_epoch {

@@ -160,8 +160,8 @@ async fn submit(
         return Ok(InFlight::Offsets { index: *index });
     }
     partition.check_min_isr()?;
-    let (batch, options) =
-        (marker.batch(broker.clock.now().wall_ms), partition.append_options(AppendOrigin::Coordinator));
+    let batch = marker.batch(broker.clock.now().wall_ms);
+    let options = partition.append_options(AppendOrigin::Coordinator);
     let appended = broker.group_commit.submit(&partition, batch, options).await;
     Ok(InFlight::Appending { partition, appended })
 }

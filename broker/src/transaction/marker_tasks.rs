@@ -55,7 +55,8 @@ where
     }
 
     fn begin_after_pause(&mut self, decided: DecidedTransaction) {
-        let (pause, written) = (self.pause, (self.write)(decided.clone()));
+        let pause = self.pause;
+        let written = (self.write)(decided.clone());
         let task = self.tasks.spawn(async move {
             tokio::time::sleep(pause).await;
             written.await;

@@ -99,7 +99,8 @@ impl Writer {
     async fn complete(self: Arc<Self>, decided: DecidedTransaction) {
         let DecidedTransaction { transactional_id, handed, producer, committed, partitions } = decided;
         let marker = Marker { producer, committed, coordinator_epoch: self.shard.epoch };
-        let (mut missing, mut pause) = (partitions, RETRY_BACKOFF);
+        let mut missing = partitions;
+        let mut pause = RETRY_BACKOFF;
         loop {
             let mut images = self.broker.metadata.subscribe();
             let failed = self.write_once(marker, &mut missing).await;
@@ -127,7 +128,8 @@ impl Writer {
         missing: &mut BTreeSet<TopicPartition>,
     ) -> Option<(TopicPartition, ErrorCode)> {
         let image = self.without_deleted(missing).await;
-        let (mut by_leader, mut failed) = (BTreeMap::<i32, Vec<_>>::new(), None);
+        let mut by_leader = BTreeMap::<i32, Vec<_>>::new();
+        let mut failed = None;
         for partition in missing.iter() {
             let state = image.topic(&partition.0).and_then(|topic| topic.partition(partition.1));
             match state.and_then(|state| Some((state.leader?, state.leader_epoch))) {

@@ -115,7 +115,8 @@ pub(crate) fn read(
     let (version, fields) = split_version(value, "value")?;
     let value: TransactionLogValue = decode(fields, version, "value")?;
     let Some(state) = TransactionState::from_id(value.transaction_status) else {
-        let (transactional_id, state) = (key.transactional_id, value.transaction_status);
+        let transactional_id = key.transactional_id;
+        let state = value.transaction_status;
         return Err(RecordError::State { transactional_id, state });
     };
     Ok(Some((key.transactional_id, Some(transaction_of(state, value)))))

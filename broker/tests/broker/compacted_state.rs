@@ -215,7 +215,8 @@ fn life(txn_offset_commit: i16, end_txn: i16) {
     end(&mut wire, end_txn, early, true);
     let mut late = ("late", init(&mut wire, "late"));
     // Every transaction adds a commit and a marker to one topic, and more to the other.
-    let (mut round, mut last_committed) = (0, -1);
+    let mut round = 0;
+    let mut last_committed = -1;
     while round < 30 || ![OFFSETS, TRANSACTIONS].iter().all(|topic| is_compacted(&mut wire, topic, round)) {
         commit(&mut wire, txn_offset_commit, late, round);
         let is_committed = round % 3 == 0;

@@ -152,7 +152,8 @@ impl Probe {
     }
 
     fn has_gaps(&mut self) -> i64 {
-        let (end, mut offset) = (self.end(), 0);
+        let end = self.end();
+        let mut offset = 0;
         while offset < end {
             let found = records(&self.wire.fetch(NAME, offset, 0));
             if found.is_empty() || found.iter().zip(offset..).any(|((found, _), expected)| *found != expected)

@@ -189,7 +189,8 @@ fn limits_codec_and_timestamps_that_are_changed_take_effect_at_once() {
         let Some(Records::Inline(mut bytes)) = data.records else { panic!("no records") };
         RecordBatch::decode_next(&mut bytes).unwrap().unwrap()
     };
-    let (compressed, stamped) = (stored(2), stored(3));
+    let compressed = stored(2);
+    let stamped = stored(3);
     assert_eq!(compressed.compression().unwrap(), Compression::Lz4);
     assert_eq!(compressed.timestamp_type(), TimestampType::CreateTime);
     assert_eq!(stamped.timestamp_type(), TimestampType::LogAppendTime);

@@ -55,8 +55,10 @@ fn a_missing_directory_or_only_segment_stops_the_start_until_it_is_restored() {
         ("__cluster_metadata-0/00000000000000000000.log", "__cluster_metadata-0"),
         ("__cluster_metadata-0", "__cluster_metadata-0"),
     ] {
-        let (mut broker, backup) = (stopped_with_records(), tempfile::tempdir().unwrap());
-        let (path, backup) = (broker.data_dir().join(missing), backup.path().join("backup"));
+        let mut broker = stopped_with_records();
+        let backup = tempfile::tempdir().unwrap();
+        let path = broker.data_dir().join(missing);
+        let backup = backup.path().join("backup");
         fs::rename(&path, &backup).unwrap();
         assert_start_fails(&broker, &[named, "restore"]);
         // A failed start creates an empty metadata log.

@@ -49,8 +49,8 @@ fn no_election_is_needed_for_a_partition_that_exists() {
     let request = ElectLeadersRequest { topic_partitions: Some(topics), ..ElectLeadersRequest::default() };
     let results = wire.newest(&request).replica_election_results;
     let codes: Vec<i16> = results[0].partition_result.iter().map(|one| one.error_code).collect();
-    let (not_needed, unknown) =
-        (ErrorCode::ElectionNotNeeded.code(), ErrorCode::UnknownTopicOrPartition.code());
+    let not_needed = ErrorCode::ElectionNotNeeded.code();
+    let unknown = ErrorCode::UnknownTopicOrPartition.code();
     assert_eq!(codes, [not_needed, not_needed, unknown]);
     // Asked for everything, only partitions that need an election are told.
     let all = ElectLeadersRequest { topic_partitions: None, ..ElectLeadersRequest::default() };
@@ -142,7 +142,8 @@ fn there_are_no_users_with_credentials_and_no_quotas() {
     let users = Some(vec![user("a"), user("b"), user("b")]);
     let results = wire.newest(&DescribeUserScramCredentialsRequest { users }).results;
     let told: Vec<(&str, i16)> = results.iter().map(|one| (one.user.as_str(), one.error_code)).collect();
-    let (missing, twice) = (ErrorCode::ResourceNotFound.code(), ErrorCode::DuplicateResource.code());
+    let missing = ErrorCode::ResourceNotFound.code();
+    let twice = ErrorCode::DuplicateResource.code();
     assert_eq!(told, [("a", missing), ("b", twice)]);
     let all = wire.newest(&DescribeUserScramCredentialsRequest { users: None });
     assert_eq!((all.error_code, all.results.len()), (0, 0));

@@ -122,7 +122,8 @@ fn read_committed(wire: &mut Wire, offset: i64) -> PartitionData {
 /// The first offset of every batch, and whether it is a marker.
 fn batches(data: &PartitionData) -> Vec<(i64, bool)> {
     let Some(Records::Inline(bytes)) = &data.records else { return Vec::new() };
-    let (mut bytes, mut found) = (bytes.clone(), Vec::new());
+    let mut bytes = bytes.clone();
+    let mut found = Vec::new();
     while let Some(batch) = RecordBatch::decode_next(&mut bytes).unwrap() {
         found.push((batch.base_offset(), batch.is_control()));
     }

@@ -76,7 +76,8 @@ fn offsets(wire: &mut Wire) -> (Result<i64, i16>, i64) {
         assert_eq!(response.error_code, 0);
         response.topics.remove(0).partitions.remove(0)
     };
-    let (stable, unstable) = (fetch(true), fetch(false));
+    let stable = fetch(true);
+    let unstable = fetch(false);
     assert_eq!(unstable.error_code, 0);
     let stable = if stable.error_code == 0 { Ok(stable.committed_offset) } else { Err(stable.error_code) };
     (stable, unstable.committed_offset)

@@ -117,11 +117,13 @@ fn candidates(admin: &BlockingAdmin) -> anyhow::Result<Vec<Candidate>> {
 /// Returns the moves that balance the cluster, including those that are in progress.
 fn plan(admin: &BlockingAdmin, brokers: &[Candidate], min_replicas: usize) -> anyhow::Result<Vec<Move>> {
     let moving = admin.list_partition_reassignments()?;
-    let (mut before, mut targets) = (BTreeMap::new(), BTreeMap::<String, TopicAssignment>::new());
+    let mut before = BTreeMap::new();
+    let mut targets = BTreeMap::<String, TopicAssignment>::new();
     for mut topic in admin.list_topics()? {
         topic.partitions.sort_by_key(|partition| partition.partition);
         for partition in topic.partitions {
-            let (mut from, mut to) = (partition.replicas.clone(), partition.replicas);
+            let mut from = partition.replicas.clone();
+            let mut to = partition.replicas;
             if let Some(running) = moving.get(&TopicPartition::new(&*topic.name, partition.partition)) {
                 from = running.replicas.iter().copied().filter(|id| !running.adding.contains(id)).collect();
                 to = running.replicas.iter().copied().filter(|id| !running.removing.contains(id)).collect();

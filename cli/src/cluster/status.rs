@@ -44,9 +44,11 @@ impl Row for NodeRow {
 pub(super) fn print(admin: &BlockingAdmin, format: OutputFormat) -> anyhow::Result<ExitCode> {
     let mut nodes = BTreeMap::new();
     for registered in admin.list_brokers()? {
-        let (known, row) = (&registered.broker, node(&mut nodes, registered.broker.node_id));
+        let known = &registered.broker;
+        let row = node(&mut nodes, registered.broker.node_id);
         row.broker = Some(if registered.is_fenced { "fenced" } else { "active" });
-        (row.address, row.rack) = (Some(format!("{}:{}", known.host, known.port)), known.rack.clone());
+        row.address = Some(format!("{}:{}", known.host, known.port));
+        row.rack = known.rack.clone();
     }
     let topics = admin.list_topics()?;
     for partition in topics.iter().flat_map(|topic| &topic.partitions) {
@@ -109,7 +111,8 @@ fn add_quorum(nodes: &mut BTreeMap<i32, NodeRow>, quorum: &QuorumDescription) {
 }
 
 fn partition_problems(topics: &[TopicMetadata]) -> Vec<String> {
-    let (mut offline, mut behind) = (Vec::new(), Vec::new());
+    let mut offline = Vec::new();
+    let mut behind = Vec::new();
     for topic in topics {
         for partition in &topic.partitions {
             let name = format!("{}-{}", topic.name, partition.partition);

@@ -61,7 +61,8 @@ impl Decoder {
             .map_or(Ok(None), |client| to_json(client, batch.topic(), record, side))
         {
             Err(error) if !error.is_outage() => {
-                let (partition, offset) = (batch.topic_partition(), record.offset);
+                let partition = batch.topic_partition();
+                let offset = record.offset;
                 output::warn(&format_args!(
                     "cannot decode the {side} at offset {offset} of {partition}: {error}"
                 ));

@@ -28,7 +28,8 @@ impl Template {
 
     /// Parses a template, or names the first unknown placeholder or escape.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
-        let (mut parts, mut characters) = (Vec::new(), text.chars());
+        let mut parts = Vec::new();
+        let mut characters = text.chars();
         while let Some(first) = characters.next() {
             if !matches!(first, '%' | '\\') {
                 parts.push(Part::Literal(first));

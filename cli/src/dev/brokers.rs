@@ -60,7 +60,8 @@ pub(super) fn start(
         ]);
         keys.extend(of_first.clone().into_iter().filter(|_| id == 1));
         let mut config = broker_config(data_dir, listen, Properties::new(), keys)?;
-        (config.log_dirs, config.cluster_id) = (vec![directory(data_dir, id)], Some(cluster_id.clone()));
+        config.log_dirs = vec![directory(data_dir, id)];
+        config.cluster_id = Some(cluster_id.clone());
         drop(sockets.next());
         start_configured(data_dir, config)
     };

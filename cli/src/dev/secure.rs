@@ -131,7 +131,8 @@ impl Secured {
         hosts.extend(["localhost", "127.0.0.1", "::1"].map(str::to_owned));
         hosts.sort();
         hosts.dedup();
-        let (mut server, key) = (CertificateParams::new(hosts)?, KeyPair::generate()?);
+        let mut server = CertificateParams::new(hosts)?;
+        let key = KeyPair::generate()?;
         server.distinguished_name.push(DnType::CommonName, "localhost");
         server.use_authority_key_identifier_extension = true;
         self.write("ca.pem", &authority.pem())?;
@@ -144,7 +145,8 @@ impl Secured {
 
     /// Replaces a file atomically.
     fn write(&self, name: &str, text: &str) -> anyhow::Result<()> {
-        let (file, temporary) = (self.file(name), self.file("new"));
+        let file = self.file(name);
+        let temporary = self.file("new");
         let write = || {
             let mut output =
                 OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;

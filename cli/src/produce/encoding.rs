@@ -64,7 +64,8 @@ impl Encoder {
 
     pub(super) fn encode(&self, text: Option<Bytes>) -> anyhow::Result<Option<Bytes>> {
         let (Some(writer), Some(json)) = (&self.writer, &text) else { return Ok(text) };
-        let (side, mut output) = (self.side, wire::header(writer.id).to_vec());
+        let side = self.side;
+        let mut output = wire::header(writer.id).to_vec();
         let json = Json::parse(json.strip_prefix("\u{feff}".as_bytes()).unwrap_or(json));
         let json = json.with_context(|| format!("the {side} is not JSON"))?;
         let encoded = writer.schema.json_to_payload(&json, self.message.as_deref(), &mut output);

@@ -144,7 +144,9 @@ impl Service {
         settings: &Settings,
     ) -> anyhow::Result<Receiver<anyhow::Result<Part>>> {
         let (sender, parts) = sync_channel(PARTS);
-        let (service, statement, request) = (self.clone(), statement.to_owned(), settings.request(statement));
+        let service = self.clone();
+        let request = settings.request(statement);
+        let statement = statement.to_owned();
         let reading = move || {
             if let Err(error) = service.read(&statement, &request, &sender) {
                 // The receiver may have been dropped.

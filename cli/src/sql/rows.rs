@@ -149,7 +149,9 @@ fn object(names: &[String], row: &Row) -> String {
 
 /// Returns the top-level column names in a schema such as `` `ID` STRING KEY, `PLACE` STRUCT<`X` DOUBLE> ``.
 fn column_names(schema: &str) -> Vec<String> {
-    let (mut names, mut depth, mut between) = (Vec::<String>::new(), 0_usize, " ");
+    let mut names = Vec::<String>::new();
+    let mut depth = 0_usize;
+    let mut between = " ";
     for (index, part) in schema.split('`').enumerate() {
         if index % 2 == 0 {
             depth = (depth + part.matches('<').count()).saturating_sub(part.matches('>').count());

@@ -35,7 +35,8 @@ pub(super) fn split(text: &str) -> (Vec<Part<'_>>, &str) {
 /// Fails if a block comment is not closed.
 pub(super) fn normalized(text: &str) -> anyhow::Result<String> {
     let text = if text.contains('\n') { text.to_owned() } else { text.replace('\r', "\n") };
-    let (mut result, mut copied) = (String::with_capacity(text.len()), 0);
+    let mut result = String::with_capacity(text.len());
+    let mut copied = 0;
     for (place, character) in plain(&text) {
         let rest = &text[place..];
         if rest.starts_with("/*") && !rest[2..].contains("*/") {
@@ -103,7 +104,8 @@ fn without_blanks(text: &str) -> &str {
 fn plain(text: &str) -> impl Iterator<Item = (usize, char)> {
     let mut next = 0;
     std::iter::from_fn(move || {
-        let (place, rest) = (next, &text[next..]);
+        let place = next;
+        let rest = &text[next..];
         let first = rest.chars().next()?;
         let enclosed = enclosed_length(rest);
         next += enclosed.unwrap_or(first.len_utf8());

@@ -61,7 +61,8 @@ impl Row for ChangeRow {
 }
 
 pub(super) fn run(arguments: &Reset) -> anyhow::Result<()> {
-    let (admin, application) = (arguments.connection.admin()?, &arguments.application);
+    let admin = arguments.connection.admin()?;
+    let application = &arguments.application;
     let target = arguments.target.target()?;
     let members = members_to_remove(&admin, arguments)?;
     let mut groups: Vec<String> = admin.list_groups()?.into_iter().map(|group| group.group_id).collect();

@@ -28,7 +28,9 @@ fn aggregates_over_change_events_survive_kills_with_default_settings() {
     for round in 0..4 {
         let producer = Producer::connect(ProducerConfig::new(&dev.kafka)).unwrap().blocking();
         for update in 0..400 {
-            let (id, group, value) = (update % 30, random.next_u64() % 3, random.next_u64() % 100);
+            let id = update % 30;
+            let group = random.next_u64() % 3;
+            let value = random.next_u64() % 100;
             rows.insert(id, (group, value));
             let record = ProducerRecord::new("t").key(json!({ "id": id }).to_string());
             let row = json!({ "id": id, "g": group, "v": value });

@@ -89,7 +89,8 @@ fn compaction_under_kill_9_keeps_the_last_value_of_each_key() {
     ];
     Wire::connect(&world.listen).create_topic(TOPIC, 1, &configs);
     let producer = Producer::connect(ProducerConfig::new(&world.listen)).unwrap().blocking();
-    let (mut met, mut cleaned) = (BTreeMap::<Stage, u64>::new(), 0);
+    let mut met = BTreeMap::<Stage, u64>::new();
+    let mut cleaned = 0;
     // Whether a kill hits the cleaner depends on scheduling, so the test adds kills until enough have hit.
     while world.round < rounds || kills_during_compaction(&met) * 2 < rounds {
         assert!(
@@ -186,7 +187,8 @@ impl World {
         self.round += 1;
         let mut written = Vec::new();
         for _ in 0..RECORDS {
-            let (key, tombstone) = (first + self.random.below(KEYS), self.random.below(TOMBSTONES) == 0);
+            let key = first + self.random.below(KEYS);
+            let tombstone = self.random.below(TOMBSTONES) == 0;
             written.push(self.write(key, tombstone));
         }
         for key in first..first + RETIRING {
@@ -238,7 +240,8 @@ impl World {
     /// Writes on until the cleaner has removed what it must; returns how many records are left.
     fn settle(&mut self, producer: &BlockingProducer) -> usize {
         let deleted: BTreeSet<u64> = (0..self.round * RETIRING).filter(|key| is_deleted(*key)).collect();
-        let (mut back, mut kept) = (Vec::new(), 0);
+        let mut back = Vec::new();
+        let mut kept = 0;
         for _ in 0..MAX_LAST_ROUNDS {
             let written = self.draw();
             let places = Places::default();

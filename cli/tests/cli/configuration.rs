@@ -75,7 +75,8 @@ fn config_shows_the_effective_value_of_each_level_and_warns_about_keys_without_e
 
 #[test]
 fn a_profile_and_a_client_file_supply_properties_but_not_the_group() {
-    let (broker, home) = (Broker::start(), tempfile::tempdir().unwrap());
+    let broker = Broker::start();
+    let home = tempfile::tempdir().unwrap();
     let profiles = home.path().join("tidemill/profiles");
     std::fs::create_dir_all(&profiles).unwrap();
     let text = format!("bootstrap.servers=PLAINTEXT://{}\nlinger.ms=1\ngroup.id=billing\n", broker.address());

@@ -40,7 +40,8 @@ impl Worker {
 
 #[test]
 fn a_worker_prints_its_address_and_stops_on_sigterm() {
-    let (broker, files) = (Broker::start(), tempfile::tempdir().unwrap());
+    let broker = Broker::start();
+    let files = tempfile::tempdir().unwrap();
     let mut worker = Worker::start(&broker, files.path());
     assert_eq!(worker.connector(&["list", "-o", "json"]), (true, "[]\n".to_owned()));
     assert!(worker.process.stop(Signal::TERM).success());
@@ -48,7 +49,8 @@ fn a_worker_prints_its_address_and_stops_on_sigterm() {
 
 #[test]
 fn connectors_are_validated_applied_compared_shown_and_deleted() {
-    let (broker, files) = (Broker::start(), tempfile::tempdir().unwrap());
+    let broker = Broker::start();
+    let files = tempfile::tempdir().unwrap();
     let worker = Worker::start(&broker, files.path());
     let file = files.path().join("read.json");
     let write = |topic: &str| {
@@ -117,7 +119,8 @@ fn verify_lists_the_differing_keys_and_fails_until_they_are_repaired() {
 
 #[test]
 fn a_preview_shows_what_would_arrive_and_leaves_nothing_behind() {
-    let (broker, files) = (Broker::start(), tempfile::tempdir().unwrap());
+    let broker = Broker::start();
+    let files = tempfile::tempdir().unwrap();
     let worker = Worker::start(&broker, files.path());
     std::fs::write(files.path().join("in.txt"), "1\ntwo\n3\n").unwrap();
     let file = files.path().join("read.properties");
@@ -135,7 +138,8 @@ fn a_preview_shows_what_would_arrive_and_leaves_nothing_behind() {
 
 #[test]
 fn a_standalone_worker_runs_connectors_from_files_and_resumes_after_a_restart() {
-    let (broker, files) = (Broker::start(), tempfile::tempdir().unwrap());
+    let broker = Broker::start();
+    let files = tempfile::tempdir().unwrap();
     let path = |name: &str| files.path().join(name).to_str().unwrap().to_owned();
     let write = |name: &str, text: &str| std::fs::write(path(name), text).unwrap();
     let offsets = path("offsets");

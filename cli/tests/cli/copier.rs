@@ -56,8 +56,11 @@ fn the_copy_equals_the_input_in_order_whatever_is_killed() {
     };
     let mut copiers: Vec<Process> = (0..PARTITIONS).map(start_copier).collect();
     let seen = || readers.iter().map(|reader| reader.seen.load(Ordering::SeqCst)).sum::<u64>();
-    let (mut next_kill, mut copier_kills, mut broker_kills) = (KILL_EVERY / 4, 0, 0);
-    let (mut last, mut stalled) = (0, 0);
+    let mut next_kill = KILL_EVERY / 4;
+    let mut copier_kills = 0;
+    let mut broker_kills = 0;
+    let mut last = 0;
+    let mut stalled = 0;
     while seen() < records {
         if seen() >= next_kill {
             next_kill += KILL_EVERY / 2 + random.below(KILL_EVERY);
@@ -131,8 +134,10 @@ impl Reader {
         let partition = TopicPartition::new(OUTPUT, partition);
         consumer.assign(vec![partition.clone()]).unwrap();
         consumer.seek_to_beginning(&[partition]).unwrap();
-        let (seen, ending) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicBool::new(false)));
-        let (seen_too, ending_too) = (Arc::clone(&seen), Arc::clone(&ending));
+        let seen = Arc::new(AtomicU64::new(0));
+        let ending = Arc::new(AtomicBool::new(false));
+        let seen_too = Arc::clone(&seen);
+        let ending_too = Arc::clone(&ending);
         let thread = std::thread::spawn(move || {
             let mut next = 0;
             while !ending_too.load(Ordering::SeqCst) {

@@ -50,9 +50,12 @@ fn every_record_counts_once_whoever_is_killed() {
         Process::spawn(&mut program.command(&arguments), &dir.path().join("instances.log"))
     };
     let mut instances: Vec<Process> = (0..INSTANCES).map(start_instance).collect();
-    let (mut counted, mut sent) = (Counted::read(&listen), HashMap::new());
+    let mut counted = Counted::read(&listen);
+    let mut sent = HashMap::new();
     let keys = (rounds * RECORDS_A_ROUND / 10).min(MAX_KEYS);
-    let (mut kills, mut pauses, mut broker_kills) = (0, 0, 0);
+    let mut kills = 0;
+    let mut pauses = 0;
+    let mut broker_kills = 0;
     for round in 0..rounds {
         produce(&listen, keys, &mut random, &mut sent);
         let number = usize::try_from(random.below(INSTANCES as u64)).unwrap();

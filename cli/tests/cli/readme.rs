@@ -100,7 +100,8 @@ fn every_command_of_the_readme_works() {
 #[test]
 fn every_command_of_the_command_line_page_works() {
     let dir = tempfile::tempdir().unwrap();
-    let (mut broker, mut worker) = (None, None);
+    let mut broker = None;
+    let mut worker = None;
     for line in &commands("docs/command-line.md") {
         let words: Vec<&str> = line.split_whitespace().collect();
         // Servers start as the page says, but on free ports.

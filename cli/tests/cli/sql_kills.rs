@@ -68,7 +68,8 @@ fn kill_servers(count: usize, rounds: u64, seed: u64) {
     servers[0].execute(STATEMENTS);
     servers[0].execute(&batch::airlines(&lines));
     let mut outputs = Outputs::read(broker.address());
-    let (share, mut kills) = (lines.len().div_ceil(usize::try_from(rounds).unwrap()), 0);
+    let share = lines.len().div_ceil(usize::try_from(rounds).unwrap());
+    let mut kills = 0;
     for part in lines.chunks(share) {
         produce(broker.address(), part);
         outputs.follow(Duration::from_millis(random.below(MAX_WORK_MS)));

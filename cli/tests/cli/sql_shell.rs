@@ -100,7 +100,8 @@ fn tables_persist_and_queries_resume_when_the_shell_restarts() {
 
 #[test]
 fn a_shell_on_another_cluster_has_a_server_but_no_broker_of_its_own() {
-    let (broker, folder) = (Broker::start(), tempfile::tempdir().unwrap());
+    let broker = Broker::start();
+    let folder = tempfile::tempdir().unwrap();
     let arguments = ["--bootstrap-server", broker.address(), "-e", ORDERS];
     shell(folder.path(), &arguments, "").succeeded();
     assert_eq!(broker.rows(&["consume", "orders"]).len(), 2);

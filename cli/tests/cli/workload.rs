@@ -121,7 +121,8 @@ fn histories_of_transactions_polls_and_kills_hold_what_is_promised() {
     });
     let clients: Vec<_> = (0..CLIENTS)
         .map(|slot| {
-            let (world, random) = (Arc::clone(&world), SeededRandom::new(seed * 1_000 + slot));
+            let world = Arc::clone(&world);
+            let random = SeededRandom::new(seed * 1_000 + slot);
             std::thread::spawn(move || client::run(&world, slot, random))
         })
         .collect();

@@ -241,7 +241,8 @@ impl Settings {
     /// # Errors
     /// One problem for each missing or invalid key, with Kafka's messages.
     pub fn read(keys: &[ConfigKey], config: &Config) -> Result<Self, Vec<ConfigProblem>> {
-        let (mut values, mut problems) = (BTreeMap::new(), Vec::new());
+        let mut values = BTreeMap::new();
+        let mut problems = Vec::new();
         for key in keys {
             match key.read(config) {
                 Ok(value) => drop(values.insert(key.name, value)),

@@ -61,7 +61,8 @@ impl Fields {
         };
         let hour = self.hour.unwrap_or(0);
         let hour = if self.is_afternoon && hour < 12 { hour + 12 } else { hour };
-        let (minute, second) = (self.minute.unwrap_or(0), self.second.unwrap_or(0));
+        let minute = self.minute.unwrap_or(0);
+        let second = self.second.unwrap_or(0);
         let nanosecond = self.nanosecond.unwrap_or(0);
         DateTime::new(date.year(), date.month(), date.day(), hour, minute, second, nanosecond).ok()
     }

@@ -51,7 +51,8 @@ fn digits(elements: &[Element], dialect: Dialect, text: &str) -> Option<usize> {
         Element::Field(letter, width) if !is_name(*letter, *width) => Some(*width),
         _ => None,
     });
-    let (width, following) = (widths.clone().next()?, widths.skip(1).sum::<usize>());
+    let width = widths.clone().next()?;
+    let following = widths.skip(1).sum::<usize>();
     let available = text.bytes().take_while(u8::is_ascii_digit).count();
     let is_year = matches!(elements.first(), Some(Element::Field('y' | 'Y' | 'u', _)));
     let (min, max) = match dialect {

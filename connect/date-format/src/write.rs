@@ -64,7 +64,8 @@ fn offset(time: &Zoned, letter: char, width: usize) -> String {
         return "Z".to_owned();
     }
     let sign = if seconds < 0 { '-' } else { '+' };
-    let (hours, minutes) = (seconds.abs() / 3_600, seconds.abs() / 60 % 60);
+    let hours = seconds.abs() / 3_600;
+    let minutes = seconds.abs() / 60 % 60;
     match (letter, width) {
         ('X' | 'x', 1) if minutes == 0 => format!("{sign}{hours:02}"),
         ('X' | 'x', 3..) | (_, 5) => format!("{sign}{hours:02}:{minutes:02}"),

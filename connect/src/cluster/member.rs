@@ -136,7 +136,8 @@ impl Member {
             let mut state = self.shared.state.lock();
             let held: BTreeSet<TaskId> = state.assigned.union(&running).cloned().collect();
             let has_released = state.held.iter().any(|task| !held.contains(task) && all.contains(task));
-            (state.held, state.all) = (held, all);
+            state.held = held;
+            state.all = all;
             has_released || (is_leader && state.all != state.last_assigned)
         };
         if needs_rebalance {
@@ -189,7 +190,8 @@ impl Shared {
                 "no response from the group coordinator; stopping all tasks until the worker has rejoined"
             );
             state.assigned.clear();
-            (state.leader, state.is_cut_off) = (None, true);
+            state.leader = None;
+            state.is_cut_off = true;
             self.changed.notify_one();
             return true;
         }
@@ -229,7 +231,8 @@ impl Assignor for Shared {
         _metadata: &Metadata,
         members: &[MemberSubscription],
     ) -> Result<BTreeMap<String, MemberAssignment>, AssignError> {
-        let (mut running, mut member_ids) = (Tasks::new(), BTreeMap::new());
+        let mut running = Tasks::new();
+        let mut member_ids = BTreeMap::new();
         for member in members {
             let subscription: Subscription =
                 message::decode(member.user_data.as_ref()).ok_or_else(|| AssignError {
@@ -272,8 +275,10 @@ impl Assignor for Shared {
                 state.last_assigned.clear();
             }
             state.held.extend(tasks.iter().cloned());
-            (state.leader, state.assigned) = (Some(leader), tasks);
-            (state.unassigned, state.is_cut_off) = (unassigned, false);
+            state.leader = Some(leader);
+            state.assigned = tasks;
+            state.unassigned = unassigned;
+            state.is_cut_off = false;
         }
         self.changed.notify_one();
     }

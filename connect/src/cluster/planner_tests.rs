@@ -27,7 +27,8 @@ fn sizes(tasks: &Tasks) -> Vec<usize> {
 
 #[test]
 fn a_new_worker_gets_its_share_after_the_tasks_are_revoked() {
-    let (mut planner, all) = (Planner::new(DELAY), tasks("a", 6));
+    let mut planner = Planner::new(DELAY);
+    let all = tasks("a", 6);
     let mut running = planner.plan(&all, &workers(&["one", "two"]), Duration::ZERO);
     assert_eq!(sizes(&running), [3, 3]);
     running.insert("three".to_owned(), BTreeSet::new());
@@ -40,7 +41,8 @@ fn a_new_worker_gets_its_share_after_the_tasks_are_revoked() {
 
 #[test]
 fn tasks_of_a_departed_worker_are_delayed_but_new_tasks_are_not() {
-    let (mut planner, mut all) = (Planner::new(DELAY), tasks("a", 4));
+    let mut planner = Planner::new(DELAY);
+    let mut all = tasks("a", 4);
     let mut running = planner.plan(&all, &workers(&["one", "two"]), Duration::ZERO);
     running.remove("one");
     all.extend(tasks("b", 1));
@@ -54,7 +56,8 @@ fn tasks_of_a_departed_worker_are_delayed_but_new_tasks_are_not() {
 
 #[test]
 fn a_worker_that_dropped_its_tasks_or_returns_gets_them_without_delay() {
-    let (mut planner, all) = (Planner::new(DELAY), tasks("a", 4));
+    let mut planner = Planner::new(DELAY);
+    let all = tasks("a", 4);
     planner.plan(&all, &workers(&["one", "two"]), Duration::ZERO);
     let mut running = planner.plan(&all, &workers(&["one", "two"]), Duration::from_secs(15));
     assert_eq!((sizes(&running), planner.waits_until()), (vec![2, 2], None));
@@ -67,7 +70,8 @@ fn a_worker_that_dropped_its_tasks_or_returns_gets_them_without_delay() {
 
 #[test]
 fn a_task_running_on_two_workers_stays_on_only_one() {
-    let (mut planner, all) = (Planner::new(DELAY), tasks("a", 1));
+    let mut planner = Planner::new(DELAY);
+    let all = tasks("a", 1);
     let running = [("one".to_owned(), all.clone()), ("two".to_owned(), all.clone())].into();
     assert_eq!(sizes(&planner.plan(&all, &running, Duration::ZERO)), [0, 1]);
 }
@@ -98,8 +102,10 @@ fn event() -> impl Strategy<Value = Event> {
 proptest! {
     #[test]
     fn no_task_ever_runs_twice_and_all_are_shared_in_the_end(events in prop::collection::vec(event(), 1..40)) {
-        let (mut planner, mut now) = (Planner::new(DELAY), Duration::ZERO);
-        let (mut all, mut running) = (BTreeSet::new(), workers(&["0"]));
+        let mut planner = Planner::new(DELAY);
+        let mut now = Duration::ZERO;
+        let mut all = BTreeSet::new();
+        let mut running = workers(&["0"]);
         for event in events {
             match event {
                 Event::Join(name) => {

@@ -55,7 +55,8 @@ pub(super) async fn check(
 
 /// Returns whether the caller may see a connector in listings.
 pub(super) fn may_describe(herder: &Herder, caller: &Caller, connector: &str) -> bool {
-    let (operation, resource) = (Operation::Describe, Resource::Connector(connector));
+    let operation = Operation::Describe;
+    let resource = Resource::Connector(connector);
     caller.may_describe(&server_name(herder), resource)
         && herder
             .authorizer
@@ -71,7 +72,8 @@ pub(super) fn authorize_config(
 ) -> Result<(), ErrorResponse> {
     authorize_topics(herder, caller, config)?;
     authorize_resources(herder, caller, config)?;
-    let (principal, name) = (caller.permissions().identity().principal(), config.get("name"));
+    let principal = caller.permissions().identity().principal();
+    let name = config.get("name");
     tracing::info!(target: "tidemill::authorizer", ?principal, connector = ?name, "authorized a connector configuration");
     Ok(())
 }

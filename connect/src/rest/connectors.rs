@@ -222,7 +222,8 @@ pub(super) async fn restart(
 ) -> RestResult {
     let query = query.unwrap_or_default();
     let is_set = |what: &str| query.split('&').any(|part| part.eq_ignore_ascii_case(&format!("{what}=true")));
-    let (includes_tasks, only_failed) = (is_set("includeTasks"), is_set("onlyFailed"));
+    let includes_tasks = is_set("includeTasks");
+    let only_failed = is_set("onlyFailed");
     let connector = herder.connector(&name)?;
     let mut status = status_of(&herder, &name, &connector);
     let mark = |part: &mut Json| {

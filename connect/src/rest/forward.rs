@@ -58,7 +58,8 @@ async fn forward(herder: &Herder, caller: &Caller, leader: String, request: Requ
     let (head, body) = request.into_parts();
     let body = axum::body::to_bytes(body, super::MAX_BODY_BYTES).await;
     let body = body.map_err(|error| ErrorResponse::bad_request(error.to_string()))?;
-    let (http, path) = (herder.config().http(), head.uri.path_and_query().map_or("/", |path| path.as_str()));
+    let http = herder.config().http();
+    let path = head.uri.path_and_query().map_or("/", |path| path.as_str());
     let client = caller.client(http.peer_client(Timeouts::total(TIMEOUT)));
     let request = client.request(head.method.clone(), &(http.url(&leader) + path));
     let request = request.header(FORWARDED, "true").body("application/json", body);

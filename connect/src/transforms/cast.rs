@@ -70,7 +70,8 @@ struct Cast {
 
 impl Cast {
     fn new(settings: &Settings) -> Result<Self, ConfigProblem> {
-        let (mut whole, mut fields) = (None, BTreeMap::new());
+        let mut whole = None;
+        let mut fields = BTreeMap::new();
         for spec in settings.list("spec") {
             match spec.rsplit_once(':') {
                 Some((field, name)) => drop(fields.insert(field.trim().to_owned(), Target::named(name)?)),
@@ -116,7 +117,8 @@ impl Change for Cast {
         if datum.value.is_null() {
             return Ok(datum);
         }
-        let (whole, fields) = (self.whole, &self.fields);
+        let whole = self.whole;
+        let fields = &self.fields;
         let mut new_schema =
             |schema: &Arc<Schema>| self.schemas.get(schema, |schema| Self::new_schema(whole, fields, schema));
         if let Some(target) = whole {

@@ -37,7 +37,8 @@ impl Chain {
     /// # Errors
     /// All problems found in their keys.
     pub(crate) fn new(config: &Config) -> Result<Self, Vec<ConfigProblem>> {
-        let (mut links, mut problems) = (Vec::new(), Vec::new());
+        let mut links = Vec::new();
+        let mut problems = Vec::new();
         let names = names(config, "transforms");
         for (index, name) in names.iter().enumerate() {
             if names[..index].contains(name) {

@@ -114,7 +114,9 @@ const MAX_CACHED: usize = 256;
 
 fn placed(text: &str) -> Result<PlacedColumn, ConfigProblem> {
     let mut parts = text.split(':').map(str::trim);
-    let (column, place, alias) = (parts.next().unwrap_or_default(), parts.next(), parts.next());
+    let column = parts.next().unwrap_or_default();
+    let place = parts.next();
+    let alias = parts.next();
     let place = match place.map(str::to_ascii_lowercase).as_deref() {
         Some("header") => Placement::Header,
         Some("envelope") => Placement::Envelope,
@@ -279,7 +281,8 @@ impl Transform for EventRouter {
                 let behavior = self.settings.text("table.op.invalid.behavior").trim().to_ascii_lowercase();
                 match behavior.as_str() {
                     "fatal" => {
-                        let (what, expected) = ("EventRouter", "an insert");
+                        let what = "EventRouter";
+                        let expected = "an insert";
                         return Err(DataError::Unfit { what, expected, found: "an update".to_owned() });
                     }
                     "error" => {

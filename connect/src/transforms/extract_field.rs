@@ -17,8 +17,8 @@ const REPLACE_NULL: ConfigKey = ConfigKey::new(
 pub(super) const KIND: TransformKind =
     TransformKind::of_parts("ExtractField", &[FIELD, SYNTAX, REPLACE_NULL], |part, settings| {
         let path = FieldPath::read(settings, FIELD.name)?;
-        let (field, replaces_null) =
-            (settings.text(FIELD.name).to_owned(), settings.is_set(REPLACE_NULL.name));
+        let field = settings.text(FIELD.name).to_owned();
+        let replaces_null = settings.is_set(REPLACE_NULL.name);
         on_part(part, ExtractField { path, field, replaces_null })
     });
 

@@ -100,7 +100,8 @@ struct DroppedFields {
 }
 
 fn mode(settings: &Settings) -> (Deletes, bool) {
-    let (old, drops_tombstones) = (settings.text("delete.handling.mode"), settings.is_set("drop.tombstones"));
+    let old = settings.text("delete.handling.mode");
+    let drops_tombstones = settings.is_set("drop.tombstones");
     let old = match old.trim().to_ascii_lowercase().as_str() {
         "drop" => Deletes::Drop,
         "rewrite" => Deletes::Rewrite,
@@ -194,7 +195,8 @@ impl Transform for Unwrap {
         let event = std::mem::replace(&mut record.value, Datum::NULL);
         let row =
             |name| part(&event, name).ok_or_else(|| DataError::MissingField { field: String::from(name) });
-        let (before, after) = (row("before")?, row("after")?);
+        let before = row("before")?;
+        let after = row("after")?;
         let is_deleted = after.value.is_null();
         if is_deleted && (before.value.is_null() || self.deletes == Deletes::Drop) {
             // An event with neither row, such as a truncate, is always dropped.

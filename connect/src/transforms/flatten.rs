@@ -63,7 +63,8 @@ fn flat_fields(
         match schema.kind {
             SchemaKind::Struct(_) => flat_fields(schema, &name, delimiter, is_optional, flat)?,
             SchemaKind::Map(..) => {
-                let (expected, found) = ("a schema without map fields", format!("the map {name}"));
+                let expected = "a schema without map fields";
+                let found = format!("the map {name}");
                 return Err(DataError::Unfit { what: "Flatten", expected, found });
             }
             _ => flat.push(Field::new(&name, Schema { is_optional, ..(**schema).clone() })),

@@ -31,7 +31,8 @@ struct HeaderFrom {
 
 impl HeaderFrom {
     fn new(part: Part, settings: &Settings) -> Result<Self, ConfigProblem> {
-        let (fields, headers) = (settings.list("fields"), settings.list("headers"));
+        let fields = settings.list("fields");
+        let headers = settings.list("headers");
         if fields.len() != headers.len() {
             return Err(ConfigProblem::new(
                 "headers",

@@ -205,7 +205,8 @@ mod tests {
     #[test]
     fn schemas_are_named_after_the_new_topic() {
         let routed = apply(&[], "db.t_shard1", event("c", &["id"], None, Some(&["1"])));
-        let (key, value) = (routed.key.schema.unwrap(), routed.value.schema.unwrap());
+        let key = routed.key.schema.unwrap();
+        let value = routed.value.schema.unwrap();
         assert!(key.is_named("db.t.Key") && value.is_named("db.t.Envelope"));
         assert!(value.fields()[1].schema.is_named("db.t.Value"));
     }

@@ -92,7 +92,8 @@ fn replaced(value: &Value, replacement: &str) -> Result<Value, DataError> {
         Value::Float32(_) => replacement.parse().ok().map(Value::Float32),
         Value::Float64(_) => replacement.parse().ok().map(Value::Float64),
         _ => {
-            let (what, expected) = ("MaskField with a replacement", "a string or a number");
+            let what = "MaskField with a replacement";
+            let expected = "a string or a number";
             return Err(DataError::Unfit { what, expected, found: value.kind_name().to_owned() });
         }
     };

@@ -32,7 +32,8 @@ impl Change for SetSchemaMetadata {
             if datum.value.is_null() {
                 return Ok(datum);
             }
-            let (expected, found) = ("a value with a schema", "a schemaless value".to_owned());
+            let expected = "a value with a schema";
+            let found = "a schemaless value".to_owned();
             return Err(DataError::Unfit { what: "SetSchemaMetadata", expected, found });
         };
         let changed = self.schemas.get(schema, |schema| {

@@ -31,7 +31,8 @@ const KEYS: &[ConfigKey] = &[
 
 pub(super) const KIND: TransformKind =
     TransformKind::of_parts("TimestampConverter", KEYS, |part, settings| {
-        let (forms, field) = (Forms::new(settings)?, settings.text("field").to_owned());
+        let forms = Forms::new(settings)?;
+        let field = settings.text("field").to_owned();
         on_part(part, TimestampConverter { forms, field, schemas: SchemaCache::new() })
     });
 

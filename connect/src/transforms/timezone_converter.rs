@@ -200,7 +200,8 @@ mod tests {
 
     #[test]
     fn the_lists_choose_the_fields_to_convert() {
-        let (utc, zoned) = ("2024-01-01T00:00:00.5Z", "2024-01-01T02:00:00.5+02:00");
+        let utc = "2024-01-01T00:00:00.5Z";
+        let zoned = "2024-01-01T02:00:00.5+02:00";
         for (list, (zoned, local, time)) in [
             (("include.list", ""), (zoned, 1, "01:00:00+02:00")),
             (("include.list", "source:orders:zoned"), (zoned, 7_200_001, "23:00:00Z")),

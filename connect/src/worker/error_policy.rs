@@ -150,7 +150,8 @@ impl ErrorPolicy {
     ) -> Result<(), TaskError> {
         self.job.metrics.count(|counts| counts.skipped += 1);
         if self.logs {
-            let (connector, stage) = (&self.job.id.connector, stage.name());
+            let connector = &self.job.id.connector;
+            let stage = stage.name();
             let reason = self.job.masked.hide(&super::explain(error));
             tracing::error!(connector, stage, record = place(), "skipped a record: {reason}");
             self.job.metrics.count(|counts| counts.logged += 1);

@@ -267,7 +267,8 @@ impl Herder {
             self.member.as_ref().zip(id).is_some_and(|(member, id)| member.is_unassigned(&id));
         let outage = self.outage();
         if is_unassigned || outage.is_some() {
-            (status.state, status.trace) = (TaskState::Unassigned, outage.map(str::to_owned));
+            status.state = TaskState::Unassigned;
+            status.trace = outage.map(str::to_owned);
         }
         status
     }

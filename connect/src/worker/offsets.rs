@@ -87,7 +87,8 @@ impl Herder {
         let of_sink = |(TopicPartition { topic, partition }, offset): &(TopicPartition, Option<i64>)| {
             (SinkPartition { topic: Arc::clone(topic), partition: *partition }, *offset)
         };
-        let (admin, group) = (self.admin(name)?, group(name, &self.connector(name)?.config));
+        let admin = self.admin(name)?;
+        let group = group(name, &self.connector(name)?.config);
         // Change the group last: a full reset reads its list of partitions from the group, and must be safe
         // to retry.
         self.alter_kept_offsets(name, connector, changes.iter().map(of_sink).collect()).await?;

@@ -61,7 +61,8 @@ impl Herder {
             reason: masked.hide(&explain(&error)),
         };
         let job = job.with_secrets().map_err(|error| failed(error, &Masked::default()))?;
-        let (masked, clock) = (job.masked.clone(), Arc::clone(&self.shared.clock));
+        let masked = job.masked.clone();
+        let clock = Arc::clone(&self.shared.clock);
         let found = Arc::new(Mutex::new(Vec::new()));
         let (_stop, stopped) = watch::channel(false);
         let seen = Seen { records: Arc::clone(&found), limit: limit.min(MAX_RECORDS) };

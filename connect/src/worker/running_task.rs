@@ -45,7 +45,8 @@ impl RunningTask {
     /// Starts a task. A paused task does not run.
     pub(super) fn start(job: TaskJob, version: TaskVersion) -> Self {
         let (stop, stopped) = watch::channel(false);
-        let (metrics, since) = (Arc::clone(&job.metrics), job.shared.configs.end());
+        let metrics = Arc::clone(&job.metrics);
+        let since = job.shared.configs.end();
         let supervisor =
             if version.is_paused { tokio::spawn(async {}) } else { tokio::spawn(supervise(job, stopped)) };
         Self { version, metrics, since, stop, supervisor }
@@ -115,7 +116,8 @@ impl Retry {
     /// timeout has expired.
     fn next_pause(&mut self, began: Duration, now: Duration) -> Option<Duration> {
         if now.saturating_sub(began) > self.max_pause.max(MIN_PAUSE) {
-            (self.pause, self.since) = (MIN_PAUSE.min(self.max_pause), None);
+            self.pause = MIN_PAUSE.min(self.max_pause);
+            self.since = None;
         }
         let since = *self.since.get_or_insert(now);
         let pause = self.pause;
@@ -125,7 +127,8 @@ impl Retry {
 }
 
 async fn supervise(job: TaskJob, mut stop: watch::Receiver<bool>) {
-    let (shared, id) = (job.shared.clone(), job.id.clone());
+    let shared = job.shared.clone();
+    let id = job.id.clone();
     let health = job.health.subscribe();
     let status = |state, trace| shared.statuses.put_task(&id, state, trace, health.borrow().warnings.clone());
     let mut retry = Retry::new(&job);
@@ -187,9 +190,14 @@ async fn follow_health(job: &TaskJob, mut last_failure: Option<&str>) -> Infalli
 
 /// Runs a task on a thread of its own until it ends.
 async fn run(job: TaskJob, stop: watch::Receiver<bool>) -> Result<(), TaskError> {
-    let (shared, id) = (job.shared.clone(), &job.id);
-    job.metrics.count(|counts| (counts.active, counts.partitions) = (0, 0));
-    let (name, clock) = (format!("connect-{}-{}", id.connector, id.number), shared.clock.clone());
+    let shared = job.shared.clone();
+    let id = &job.id;
+    job.metrics.count(|counts| {
+        counts.active = 0;
+        counts.partitions = 0;
+    });
+    let name = format!("connect-{}-{}", id.connector, id.number);
+    let clock = shared.clock.clone();
     let span = tracing::info_span!("connector_task", connector = ?id.connector, task = id.number);
     let mut thread = TaskThread::start(name, stop, clock, move |calls| {
         span.in_scope(|| match job.plugin.new_task() {

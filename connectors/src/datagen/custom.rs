@@ -94,7 +94,8 @@ impl CustomSchema {
     }
 
     pub(super) fn value(&self, random: &mut Random, count: i64) -> Result<Value, InvalidData> {
-        let (root, mut payload) = (self.avro.root(), Vec::new());
+        let root = self.avro.root();
+        let mut payload = Vec::new();
         let json = Draw { custom: self, random, count, budget: Budget::new(0) }.value(root)?;
         self.avro.write_json(root, &json, &mut payload)?;
         self.decoder.decode(&payload)
@@ -204,10 +205,8 @@ impl Draw<'_> {
     fn fraction(&mut self, arguments: &Json, max: f64) -> f64 {
         let of = |name| number::<f64>(arguments, "iteration", name);
         let Some(start) = of("start") else {
-            let (min, max) = (
-                number(arguments, "range", "min").unwrap_or(0.0),
-                number(arguments, "range", "max").unwrap_or(max),
-            );
+            let min = number(arguments, "range", "min").unwrap_or(0.0);
+            let max = number(arguments, "range", "max").unwrap_or(max);
             return min + (max - min) * self.random.fraction();
         };
         start + (of("step").unwrap_or(1.0) * self.count as f64) % (of("restart").unwrap_or(f64::MAX) - start)

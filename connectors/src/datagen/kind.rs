@@ -61,7 +61,8 @@ impl Generator {
 
     /// Generates the record with the given sequence number.
     pub(super) fn record(&self, place: u64) -> Result<Record, InvalidData> {
-        let (random, count) = (&mut Random::at(self.seed, place), i64::try_from(place).unwrap_or(i64::MAX));
+        let random = &mut Random::at(self.seed, place);
+        let count = i64::try_from(place).unwrap_or(i64::MAX);
         let value = match &self.data {
             DataSet::Quickstart(kind) => Value::Struct((kind.values)(random, count)),
             DataSet::Custom(custom) => custom.value(random, count)?,

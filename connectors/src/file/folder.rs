@@ -37,7 +37,8 @@ impl Folder {
             .parent()
             .zip(path.file_name())
             .ok_or_else(|| refused(format!("{name} is not a file path")))?;
-        let (folder, mut found) = (real(&self.0)?, real(parent)?.join(last));
+        let folder = real(&self.0)?;
+        let mut found = real(parent)?.join(last);
         if found.is_symlink() {
             found = real(&found)?;
         }
@@ -63,7 +64,8 @@ mod tests {
     #[test]
     fn files_outside_of_the_folder_are_refused_however_they_are_named() {
         let dir = tempfile::tempdir().unwrap();
-        let (inside, outside) = (dir.path().join("in"), dir.path().join("out"));
+        let inside = dir.path().join("in");
+        let outside = dir.path().join("out");
         std::fs::create_dir_all(&inside).unwrap();
         std::fs::create_dir_all(&outside).unwrap();
         std::os::unix::fs::symlink(&outside, inside.join("link")).unwrap();

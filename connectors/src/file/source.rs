@@ -214,7 +214,8 @@ mod tests {
     #[test]
     fn only_complete_lines_are_emitted_and_the_offset_follows_them() {
         let mut reader = LineReader::new(Folder(PathBuf::new()));
-        (reader.max_lines, reader.position) = (2, 10);
+        reader.max_lines = 2;
+        reader.position = 10;
         reader.buffer = b"one\r\ntwo\nthree\nfo".to_vec();
         let mut take = || {
             let SourceBatch { records, offsets } = reader.take_lines();

@@ -130,7 +130,8 @@ mod tests {
     #[test]
     fn the_first_subject_alt_name_is_extracted() {
         let name = |name: &str| der(0x82, name.as_bytes());
-        let (mail, address) = (der(0x81, b"a@b"), der(0x87, &[10, 0, 0, 1]));
+        let mail = der(0x81, b"a@b");
+        let address = der(0x87, &[10, 0, 0, 1]);
         let long = "a".repeat(150);
         for (names, expected) in [
             (vec![mail.clone(), name("*.db.example"), address.clone()], Some("any.db.example")),

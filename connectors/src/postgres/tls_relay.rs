@@ -28,7 +28,8 @@ pub(super) async fn connect(
     options: &PgConnectOptions,
     files: &TlsFiles,
 ) -> Result<PgConnection, sqlx::Error> {
-    let (host, port) = (options.get_host().trim_matches(['[', ']']), options.get_port());
+    let host = options.get_host().trim_matches(['[', ']']);
+    let port = options.get_port();
     let config = ReplicationConfig::new(host, "", "", "", "", "").with_port(port);
     let config = config.with_tls(tls::config(host, options.get_ssl_mode(), files));
     let handshake = |config: ReplicationConfig| async move {

@@ -120,7 +120,8 @@ impl Workers {
             let runs = self.runs.0.lock().unwrap().clone();
             let of_worker = |worker: &usize| runs.values().filter(|other| *other == worker).count();
             let counts: Vec<usize> = self.workers.keys().map(of_worker).collect();
-            let (least, most) = (counts.iter().min().unwrap(), counts.iter().max().unwrap());
+            let least = counts.iter().min().unwrap();
+            let most = counts.iter().max().unwrap();
             let is_shared = counts.iter().sum::<usize>() == count && runs.len() == count && most - least <= 1;
             if is_shared { Ok(runs) } else { Err(format!("{runs:?}")) }
         })

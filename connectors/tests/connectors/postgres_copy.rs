@@ -101,8 +101,9 @@ fn unchanged_toast_values_survive_updates_and_key_changes() {
     let schema =
         "CREATE TABLE t (id int PRIMARY KEY, n int, a text, b int[], c float8[], d jsonb, e bytea, f uuid[])";
     let many = |value: &str| format!("ARRAY(SELECT {value} FROM generate_series(1, 3000))");
-    let (integers, floats, uuids) =
-        (many("(random() * 1e9)::int"), many("random()"), many("gen_random_uuid()"));
+    let integers = many("(random() * 1e9)::int");
+    let floats = many("random()");
+    let uuids = many("gen_random_uuid()");
     let rows = format!(
         "INSERT INTO t VALUES (1, 0, {LONG_TEXT}, {integers}, {floats}, to_jsonb({LONG_TEXT}), {LONG_TEXT}::bytea, {uuids})"
     );

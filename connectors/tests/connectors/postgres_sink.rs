@@ -40,7 +40,8 @@ pub(crate) fn with_schema(fields: &[(&str, &str)], payload: &Json) -> String {
 
 #[test]
 fn upserts_and_deletes_by_key_with_auto_create_and_auto_evolve() {
-    let (connect, server) = (Connect::start(), PostgresServer::start());
+    let connect = Connect::start();
+    let server = PostgresServer::start();
     let fields = [("total", "int64"), ("note", "string")];
     let order = |total: i64, note: &str| with_schema(&fields, &json!({ "total": total, "note": note }));
     // Within one batch the last record of a key wins, even if it is a delete or follows one.
@@ -68,7 +69,8 @@ fn upserts_and_deletes_by_key_with_auto_create_and_auto_evolve() {
 
 #[test]
 fn json_without_a_schema_is_written_by_the_types_of_the_columns() {
-    let (connect, server) = (Connect::start(), PostgresServer::start());
+    let connect = Connect::start();
+    let server = PostgresServer::start();
     server.query(
         "CREATE TABLE events (id uuid PRIMARY KEY, at timestamptz, data jsonb, tags text[], numbers int[], raw bytea, price numeric(5, 2),
             kind varchar(3), made text DEFAULT 'here', twice numeric GENERATED ALWAYS AS (price * 2) STORED)",
@@ -94,14 +96,16 @@ fn json_without_a_schema_is_written_by_the_types_of_the_columns() {
 
 #[test]
 fn changes_in_debeziums_envelope_are_applied() {
-    let (connect, server) = (Connect::start(), PostgresServer::start());
+    let connect = Connect::start();
+    let server = PostgresServer::start();
     server.query(
         "CREATE SCHEMA sales; CREATE TABLE sales.orders (id int PRIMARY KEY, note text NOT NULL, total int)",
     );
     let change = |op: &str, after: &Json| {
         json!({ "before": null, "after": after, "source": { "schema": "sales", "table": "orders" }, "op": op }).to_string()
     };
-    let (key, other) = (json!({ "id": 1 }).to_string(), json!({ "id": 2 }).to_string());
+    let key = json!({ "id": 1 }).to_string();
+    let other = json!({ "id": 2 }).to_string();
     let topic = "server1.sales.orders";
     let unchanged = "__debezium_unavailable_value";
     connect.send(
@@ -132,7 +136,8 @@ fn changes_in_debeziums_envelope_are_applied() {
 
 #[test]
 fn update_mode_changes_existing_rows_and_inserts_none() {
-    let (connect, server) = (Connect::start(), PostgresServer::start());
+    let connect = Connect::start();
+    let server = PostgresServer::start();
     server.query("CREATE TABLE items (id int PRIMARY KEY, price int, note text); INSERT INTO items VALUES (1, 1, 'a'), (2, 2, 'b')");
     let price = |id: i32, price: i32| json!({ "id": id, "price": price }).to_string();
     connect.send("prices", &[("", &price(1, 10)), ("", &price(3, 30)), ("", &price(1, 11))]);
@@ -147,7 +152,8 @@ fn update_mode_changes_existing_rows_and_inserts_none() {
 
 #[test]
 fn a_string_value_is_written_to_a_single_column_view() {
-    let (connect, server) = (Connect::start(), PostgresServer::start());
+    let connect = Connect::start();
+    let server = PostgresServer::start();
     server
         .query("CREATE TABLE lines (line text); CREATE VIEW texts AS SELECT line AS record_value FROM lines");
     connect.send("texts", &[("", "one"), ("", "two")]);

@@ -22,7 +22,8 @@ fn upserts(server: &PostgresServer, topic: &str) -> Json {
 
 #[test]
 fn constraints_and_triggers_see_the_records_in_order() {
-    let (connect, server) = (Connect::start(), PostgresServer::start());
+    let connect = Connect::start();
+    let server = PostgresServer::start();
     let v = |v: i64| json!({ "v": v });
     let cases = [
         (
@@ -75,7 +76,8 @@ fn constraints_and_triggers_see_the_records_in_order() {
 
 #[test]
 fn a_domain_or_a_policy_refuses_only_the_offending_record() {
-    let (connect, server) = (Connect::start(), PostgresServer::start());
+    let connect = Connect::start();
+    let server = PostgresServer::start();
     server.query(
         "CREATE DOMAIN code AS varchar(5); CREATE TABLE codes (id int PRIMARY KEY, v code);
          CREATE TABLE secured (id int PRIMARY KEY, v text); ALTER TABLE secured ENABLE ROW LEVEL SECURITY;
@@ -96,7 +98,8 @@ fn a_domain_or_a_policy_refuses_only_the_offending_record() {
 
 #[test]
 fn a_batch_that_exceeds_the_statement_timeout_is_split() {
-    let (connect, server) = (Connect::start(), PostgresServer::start());
+    let connect = Connect::start();
+    let server = PostgresServer::start();
     server.query(
         "CREATE TABLE slow (id int PRIMARY KEY, v int CHECK (pg_sleep(0.02)::text = ''));
          ALTER DATABASE postgres SET statement_timeout = '1s'",
@@ -109,7 +112,8 @@ fn a_batch_that_exceeds_the_statement_timeout_is_split() {
 
 #[test]
 fn the_url_can_turn_off_named_statements_for_a_pooler() {
-    let (connect, server) = (Connect::start(), PostgresServer::start());
+    let connect = Connect::start();
+    let server = PostgresServer::start();
     server.query("CREATE FUNCTION has_named() RETURNS bool LANGUAGE sql AS 'SELECT count(*) > 0 FROM pg_prepared_statements'");
     // `sslmode` also overrides `ssl`, in either order: the server has no TLS.
     for (table, parameters, expected) in [
@@ -128,7 +132,8 @@ fn the_url_can_turn_off_named_statements_for_a_pooler() {
 
 #[test]
 fn dots_and_quotes_in_a_source_table_stay_in_the_name() {
-    let (connect, server) = (Connect::start(), PostgresServer::start());
+    let connect = Connect::start();
+    let server = PostgresServer::start();
     server.query(r#"CREATE TABLE "other.v2" (id int); CREATE TABLE "a""b" (id int)"#);
     let event = |table: &str| ("", json!({ "op": "c", "after": { "id": 1 }, "source": { "table": table } }));
     produce(&connect, "events", &[event("other.v2"), event("a\"b")]);
@@ -200,7 +205,8 @@ fn a_tombstone_in_a_routed_topic_finds_its_table_by_the_key_schema() {
 
 #[test]
 fn keys_of_a_batch_are_compared_by_the_database() {
-    let (connect, server) = (Connect::start(), PostgresServer::start());
+    let connect = Connect::start();
+    let server = PostgresServer::start();
     server.query("CREATE SCHEMA ext; CREATE EXTENSION citext SCHEMA ext");
     server.query(
         "CREATE COLLATION caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false)",

@@ -9,7 +9,8 @@ use crate::worker::Connect;
 
 #[test]
 fn records_that_cannot_be_written_go_to_the_dead_letter_queue_and_all_others_arrive_once() {
-    let (connect, server) = (Connect::start(), PostgresServer::start());
+    let connect = Connect::start();
+    let server = PostgresServer::start();
     server.query("CREATE TABLE numbers (n int NOT NULL CHECK (n <> 13), note varchar(5))");
     let number = |n: i32| match n {
         // The database rejects the first two; the third has a field without a column.
@@ -47,7 +48,8 @@ pub(crate) fn failure(connect: &Connect, name: &str) -> String {
 
 #[test]
 fn a_task_failure_names_the_record_the_cause_and_the_fix() {
-    let (connect, server) = (Connect::start(), PostgresServer::start());
+    let connect = Connect::start();
+    let server = PostgresServer::start();
     server.query("CREATE TABLE a (n int PRIMARY KEY); CREATE TABLE b (n int)");
     let trace = |name: &str| failure(&connect, name);
     let config = |topic: &str| {
@@ -87,7 +89,8 @@ fn noise(length: usize) -> String {
 
 #[test]
 fn invalid_values_are_reported_with_their_field_and_a_fix() {
-    let (connect, server) = (Connect::start(), PostgresServer::start());
+    let connect = Connect::start();
+    let server = PostgresServer::start();
     server.query(
         "CREATE TABLE items (id int, note text, data jsonb); CREATE INDEX ON items (note);
          CREATE ROLE bob LOGIN; GRANT INSERT ON items TO bob",
@@ -135,7 +138,8 @@ pub(crate) fn refusal(connect: &Connect, config: &Json) -> String {
 
 #[test]
 fn a_configuration_that_cannot_work_is_refused_with_the_fix() {
-    let (connect, server) = (Connect::start(), PostgresServer::start());
+    let connect = Connect::start();
+    let server = PostgresServer::start();
     server.query("CREATE TABLE t (id int); CREATE ROLE ann LOGIN PASSWORD 'right'; CREATE ROLE bob LOGIN");
     server.demand_passwords("ann");
     let url = |place: &str| format!("jdbc:postgresql://{place}");

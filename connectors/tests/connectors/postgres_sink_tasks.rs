@@ -26,7 +26,8 @@ fn send(connect: &Connect, numbers: std::ops::Range<usize>) {
 
 /// Starts a sink that has written three numbers.
 fn sink_of_three() -> (Connect, PostgresServer) {
-    let (connect, server) = (Connect::start(), PostgresServer::start());
+    let connect = Connect::start();
+    let server = PostgresServer::start();
     server.query("CREATE TABLE numbers (n int)");
     send(&connect, 0..3);
     let config = json!({ "topics": "numbers", "value.converter.schemas.enable": "false" });
@@ -37,7 +38,8 @@ fn sink_of_three() -> (Connect, PostgresServer) {
 
 #[test]
 fn records_are_written_once_across_worker_and_database_restarts() {
-    let (mut connect, mut server) = (Connect::start(), PostgresServer::start());
+    let mut connect = Connect::start();
+    let mut server = PostgresServer::start();
     // The table has no key, so duplicates would be visible.
     server.query("CREATE TABLE numbers (n int)");
     let config = json!({ "topics": "numbers", "value.converter.schemas.enable": "false", "batch.size": "7" });
@@ -122,7 +124,8 @@ async fn started(server: &PostgresServer, cluster: &str, number: usize) -> Box<d
         config.map(|(key, value)| (key.clone(), value.as_str().unwrap().to_owned())).collect();
     let settings = Settings::read(connector.keys(), &config).unwrap();
     let Task::Sink(mut task) = connector.new_task() else { panic!("it is a sink") };
-    let (id, cluster_id) = (format!("a-b-{number}"), cluster.to_owned());
+    let id = format!("a-b-{number}");
+    let cluster_id = cluster.to_owned();
     let context = TaskContext { id, cluster_id, settings, gauges: Arc::new(Nothing) };
     task.start(context, Arc::new(Nothing)).await.unwrap();
     task

@@ -56,9 +56,11 @@ const TYPES: &[(&str, &str, &str, &str, &str)] = &[
 
 #[test]
 fn auto_create_maps_schemas_to_column_types() {
-    let (connect, server) = (Connect::start(), PostgresServer::start());
+    let connect = Connect::start();
+    let server = PostgresServer::start();
     let name = |index: usize| format!("c{index:02}");
-    let (mut fields, mut payload) = (Vec::new(), serde_json::Map::new());
+    let mut fields = Vec::new();
+    let mut payload = serde_json::Map::new();
     for (index, (kind, meaning, value, ..)) in TYPES.iter().enumerate() {
         let mut field =
             json!({ "field": name(index), "type": kind, "optional": true, "parameters": { "scale": "2" } });

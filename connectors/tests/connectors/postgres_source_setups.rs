@@ -16,7 +16,8 @@ fn validate(source: &Source, sql: &str, more: &Json) -> [String; 2] {
     source.server.query("CREATE DATABASE checked");
     source.server.psql_in("checked", sql).unwrap();
     let mut config = source.config(more);
-    (config["name"], config["database.dbname"]) = ("db".into(), "checked".into());
+    config["name"] = "db".into();
+    config["database.dbname"] = "checked".into();
     let (_, body) =
         source.connect.ask("PUT", "/connector-plugins/PostgresConnector/config/validate", Some(&config));
     let lines = |list: &Json| {
@@ -38,7 +39,8 @@ fn setups_that_lose_changes_or_block_writes_are_refused() {
         "CREATE ROLE ann LOGIN REPLICATION; SELECT pg_create_physical_replication_slot('physical')",
     );
     source.server.query("SELECT pg_create_logical_replication_slot('elsewhere', 'pgoutput')");
-    let (none, only_t) = (json!({}), json!({ "table.include.list": "public.t" }));
+    let none = json!({});
+    let only_t = json!({ "table.include.list": "public.t" });
     let full = |table: &str| format!(r#"ALTER TABLE "public"."{table}" REPLICA IDENTITY FULL;"#);
     let changed = "INSERT INTO t VALUES (1); UPDATE t SET id = 2; SELECT pg_stat_force_next_flush()";
     for (sql, more, expected) in [

@@ -89,7 +89,8 @@ fn an_incremental_snapshot_interleaves_with_changes_without_stale_rows() {
 fn an_incremental_snapshot_can_be_filtered_paused_and_resumed() {
     let source = start(&json!({ "incremental.snapshot.chunk.size": "10" }));
     let condition = r#", "additional-conditions": [{"data-collection": "public.items", "filter": "id % 100 = 0 -- few"}]"#;
-    let (execute, pause) = (signal("execute-snapshot", condition), signal("pause-snapshot", ""));
+    let execute = signal("execute-snapshot", condition);
+    let pause = signal("pause-snapshot", "");
     source.server.query(&format!("BEGIN; {execute} {pause} COMMIT"));
     source.server.query("INSERT INTO items VALUES (5000, 0)");
     let mut topic = source.topic("db.public.items");
@@ -104,7 +105,8 @@ fn an_incremental_snapshot_can_be_filtered_paused_and_resumed() {
 #[test]
 fn a_stopped_or_failed_incremental_snapshot_does_not_affect_streaming() {
     let source = start(&json!({}));
-    let (execute, pause) = (signal("execute-snapshot", ""), signal("pause-snapshot", ""));
+    let execute = signal("execute-snapshot", "");
+    let pause = signal("pause-snapshot", "");
     source.server.query(&format!("BEGIN; {execute} {pause} COMMIT"));
     source.server.query(&format!("{} {}", signal("stop-snapshot", ""), signal("resume-snapshot", "")));
     let escape = r#", "additional-condition": "1 = 1) ) TO PROGRAM ''false'' --""#;

@@ -120,7 +120,8 @@ fn certificate_verification_follows_sslmode() {
 
 #[test]
 fn required_tls_and_a_ca_used_as_server_certificate_are_reported_with_fixes() {
-    let (connect, mut server) = (Connect::start(), PostgresServer::start());
+    let connect = Connect::start();
+    let mut server = PostgresServer::start();
     let certificates = Certificates(connect.dir.path());
     certificates.authority("ca");
     server.encrypt(&certificates.path("ca.crt"), &certificates.path("ca.key"));

@@ -76,7 +76,8 @@ fn a_password_in_the_registry_url_is_hidden() {
 fn an_outage_is_retried_although_errors_are_tolerated_and_bad_records_are_not() {
     let connect = Connect::start();
     let stopped = registry(&connect, "127.0.0.1:0");
-    let (url, address) = (stopped.url().to_owned(), stopped.address().to_string());
+    let url = stopped.url().to_owned();
+    let address = stopped.address().to_string();
     create(&connect, "first", CONVERTERS[0], &url, generator("visits"));
     consume(&connect, "visits", 2);
     drop(stopped);

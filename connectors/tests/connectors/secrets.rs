@@ -49,7 +49,8 @@ impl SourceTask for Talkative {
         context: TaskContext,
         _offsets: Arc<dyn StoredOffsets>,
     ) -> BoxFuture<'_, Result<(), ConnectorError>> {
-        let (user, password) = (context.settings.text("user"), context.settings.text("password"));
+        let user = context.settings.text("user");
+        let password = context.settings.text("password");
         let error = ConnectorError::failed("log in", format!("refused {user}:{password}@host"));
         Box::pin(std::future::ready(Err(error)))
     }

@@ -20,7 +20,8 @@ fn quorum_json(quorum: &QuorumDescription) -> Json {
 /// The disks and the quorum need `Describe` on the cluster. Without it, the rest is still shown.
 pub(super) async fn describe(Session(user): Session) -> ApiResult {
     let admin = &user.admin;
-    let (cluster, topics) = (admin.describe_cluster().await?, admin.list_topics().await?);
+    let cluster = admin.describe_cluster().await?;
+    let topics = admin.list_topics().await?;
     let ids: Vec<i32> = cluster.brokers.iter().map(|broker| broker.node_id).collect();
     let (dirs, quorum, registered) =
         tokio::join!(admin.describe_log_dirs(&ids), admin.describe_quorum(), admin.list_brokers());

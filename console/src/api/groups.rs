@@ -49,7 +49,8 @@ fn lag(partition: &TopicPartition, committed: Option<i64>, ends: &Offsets) -> Op
 }
 
 pub(super) async fn list(Session(user): Session) -> ApiResult {
-    let (admin, mut groups) = (&user.admin, Vec::new());
+    let admin = &user.admin;
+    let mut groups = Vec::new();
     let listed = admin.list_groups().await?;
     for listed in listed.chunks(CONCURRENT_GROUPS) {
         let described =

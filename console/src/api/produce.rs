@@ -50,10 +50,8 @@ fn encode(part: Part, side: Side, topic: &str, registry: Option<&RegistryClient>
             let writer = latest
                 .and_then(|latest| registry.schema_of(&latest)?.for_writing())
                 .map_err(|error| invalid(&error))?;
-            let (json, mut output) = (
-                Json::parse(text.as_bytes()).map_err(|error| invalid(&error))?,
-                wire::header(writer.id).to_vec(),
-            );
+            let json = Json::parse(text.as_bytes()).map_err(|error| invalid(&error))?;
+            let mut output = wire::header(writer.id).to_vec();
             writer.schema.json_to_payload(&json, None, &mut output).map_err(|error| invalid(&error))?;
             output.into()
         }
@@ -71,8 +69,9 @@ pub(super) async fn produce(Session(user): Session, Path(topic): Path<String>, b
         let mut record = headers
             .into_iter()
             .fold(ProducerRecord::new(&*topic), |record, (key, value)| record.header(key, value));
-        (record.key, record.value, record.partition) =
-            (part(key, Side::Key)?, part(value, Side::Value)?, partition);
+        record.key = part(key, Side::Key)?;
+        record.value = part(value, Side::Value)?;
+        record.partition = partition;
         let producer =
             ProducerConfig::from_properties(&user.properties(&SETTINGS)).and_then(Producer::connect);
         Ok((producer.map_err(ApiError::upstream)?, record))

@@ -97,12 +97,15 @@ pub(super) async fn add_acl(Session(user): Session, body: Bytes) -> ApiResult {
 }
 
 pub(super) async fn delete_acl(Session(user): Session, body: Bytes) -> ApiResult {
-    let (AclBinding { pattern, entry }, mut filter) =
-        (parse::<Acl>(&body)?.into_binding()?, AclFilter::default());
-    (filter.resource_type, filter.name) = (Some(pattern.resource_type), Some(pattern.name));
+    let AclBinding { pattern, entry } = parse::<Acl>(&body)?.into_binding()?;
+    let mut filter = AclFilter::default();
+    filter.resource_type = Some(pattern.resource_type);
+    filter.name = Some(pattern.name);
     filter.pattern = PatternFilter::Only(pattern.pattern_type);
-    (filter.principal, filter.host) = (Some(entry.principal), Some(entry.host));
-    (filter.operation, filter.permission) = (Some(entry.operation), Some(entry.permission));
+    filter.principal = Some(entry.principal);
+    filter.host = Some(entry.host);
+    filter.operation = Some(entry.operation);
+    filter.permission = Some(entry.permission);
     user.admin.delete_acls(&[filter]).await?;
     ok(&json!({}))
 }

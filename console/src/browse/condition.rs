@@ -50,7 +50,8 @@ fn unsupported<T>(expression: &Expr) -> Result<T, String> {
 }
 
 fn like(pattern: &str, ignores_case: bool) -> Result<Regex, String> {
-    let (mut regex, mut symbols) = (r"\A".to_owned(), pattern.chars());
+    let mut regex = r"\A".to_owned();
+    let mut symbols = pattern.chars();
     while let Some(symbol) = symbols.next() {
         regex.push_str(&match symbol {
             '%' => ".*".to_owned(),
@@ -85,7 +86,8 @@ impl Condition {
     }
 
     fn compare(left: &Expr, right: &Expr, test: fn(Ordering) -> bool) -> Result<Self, String> {
-        let (left, right) = (Self::of(left)?, Self::of(right)?);
+        let left = Self::of(left)?;
+        let right = Self::of(right)?;
         let right = right.compared_with(&left)?;
         Ok(Self::Compare(Box::new([left.compared_with(&right)?, right]), test))
     }

@@ -12,7 +12,8 @@ const MAX_DECIMAL_BYTES: usize = 1024;
 
 /// Returns the payload, with its decimals as numbers, if `json` is an envelope.
 pub(super) fn payload(json: &Json) -> Option<Json> {
-    let (schema, payload) = (json.get("schema")?, json.get("payload")?);
+    let schema = json.get("schema")?;
+    let payload = json.get("payload")?;
     (json.members().len() == 2 && schema.text("type").is_some()).then(|| decoded(schema, payload))
 }
 

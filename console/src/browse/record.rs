@@ -63,7 +63,8 @@ impl Part {
     fn unwrapped(self) -> Self {
         match envelope::payload(&self.json) {
             Some(json) => {
-                let (format, text) = ("connect".to_owned(), json.to_string());
+                let format = "connect".to_owned();
+                let text = json.to_string();
                 Self { format, text, envelope: Some(self.text), json, ..self }
             }
             None => self,
@@ -86,8 +87,8 @@ impl Part {
             let prefixed = wire::prefixed(schema_header, bytes)?;
             let (writer, payload) = registry.writer_in(Some(subject), &prefixed, None)?;
             let json = writer.schema.payload_to_json(payload)?;
-            let (format, schema_id) =
-                (writer.schema.schema_type().to_string().to_lowercase(), Some(writer.id));
+            let format = writer.schema.schema_type().to_string().to_lowercase();
+            let schema_id = Some(writer.id);
             Ok(Self {
                 format,
                 text: json.to_string(),
@@ -148,7 +149,8 @@ pub(super) struct Selector {
 impl Selector {
     /// Examines the records before the offset `end`. It blocks while it fetches a schema.
     pub(super) fn select(&self, batch: &ConsumedBatch, end: i64, selection: &mut Selection) -> ApiResult<()> {
-        let (mut first, mut last) = (None, None);
+        let mut first = None;
+        let mut last = None;
         for record in batch.records() {
             let record = record
                 .map_err(|error| ApiError::upstream(format_args!("{}: {error}", batch.topic_partition())))?;
@@ -158,7 +160,8 @@ impl Selector {
                     offset: record.offset,
                     timestamp: record.timestamp,
                 };
-                (first, last) = (first.or(Some(position)), Some(position));
+                first = first.or(Some(position));
+                last = Some(position);
                 selection.matches.extend(self.one(batch.topic(), position, record)?);
             }
         }

@@ -61,7 +61,9 @@ impl Scan {
                 .and_then(Consumer::connect)
                 .map_err(ApiError::upstream)
         };
-        let (consumer, selector, now) = (blocking(connect).await?, Arc::new(selector), Instant::now());
+        let consumer = blocking(connect).await?;
+        let selector = Arc::new(selector);
+        let now = Instant::now();
         let left = Ranges::new();
         Ok(Self {
             consumer,
@@ -135,7 +137,8 @@ impl Scan {
             self.send(found.into_iter().map(|record| record.line).collect(), false).await;
             for (partition, range) in &mut self.left {
                 if let Some(lag) = self.consumer.lag(partition).filter(|lag| *lag > MAX_LIVE_LAG) {
-                    (range.start, self.skipped) = (range.start + lag, self.skipped + lag);
+                    range.start += lag;
+                    self.skipped += lag;
                     self.consumer.seek(partition, range.start).map_err(ApiError::upstream)?;
                 }
             }
@@ -150,7 +153,8 @@ impl Scan {
             .iter()
             .try_for_each(|(partition, range)| self.consumer.seek(partition, range.start))
             .map_err(ApiError::upstream)?;
-        (self.left, self.advanced) = (ranges, Instant::now());
+        self.left = ranges;
+        self.advanced = Instant::now();
         self.consumer.resume(&partitions).map_err(ApiError::upstream)
     }
 
@@ -173,7 +177,8 @@ impl Scan {
             batches.iter().try_for_each(|(end, batch)| selector.select(batch, *end, &mut selection))?;
             Ok(selection)
         };
-        let (found, before) = (blocking(select).await?, self.scanned);
+        let found = blocking(select).await?;
+        let before = self.scanned;
         for (partition, range) in &mut self.left {
             // The position also passes transaction markers and compacted offsets.
             let position = self

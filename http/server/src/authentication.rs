@@ -100,8 +100,9 @@ impl Authenticator {
                 passwords.verify(user, password).await.map(|()| user.to_owned())
             }
             ("bearer", _) => {
-                let (config, token, now) =
-                    (Arc::clone(&self.config), credentials.trim().to_owned(), self.clock.now());
+                let config = Arc::clone(&self.config);
+                let token = credentials.trim().to_owned();
+                let now = self.clock.now();
                 let validate = move || Some(config.tokens.as_ref()?.validate(&token, now.monotonic));
                 match tokio::task::spawn_blocking(validate).await.unwrap_or_default() {
                     Some(Ok(token)) => Ok(token.subject),

@@ -62,11 +62,12 @@ pub(crate) async fn observe(
     let method =
         METHODS.iter().find(|known| *known == request.method()).map_or("_OTHER", Method::as_str).to_owned();
     // The query string is left out, because it may hold a statement.
-    let (span, begun) =
-        (tracing::info_span!("request", %method, path = ?request.uri().path()), Instant::now());
+    let span = tracing::info_span!("request", %method, path = ?request.uri().path());
+    let begun = Instant::now();
     request.extensions_mut().insert(metrics.clone());
     let response = next.run(request).instrument(span.clone()).await;
-    let (status, elapsed) = (response.status().as_u16(), begun.elapsed());
+    let status = response.status().as_u16();
+    let elapsed = begun.elapsed();
     span.in_scope(|| tracing::debug!(status, ?elapsed, "responded"));
     let labels = vec![("http_request_method", method), ("http_response_status_code", status.to_string())];
     metrics.durations.get_or_create(&labels).observe(elapsed.as_secs_f64());

@@ -111,7 +111,8 @@ impl Passwords {
             }
             Err(error) => return Err(unavailable(&error)),
         }
-        let (now, mut verified) = (Instant::now(), self.verified.lock());
+        let now = Instant::now();
+        let mut verified = self.verified.lock();
         verified.retain(|_, known| now < known.expires);
         verified
             .insert(user.to_owned(), Verified { password: password.to_owned(), expires: now + CACHE_TIME });

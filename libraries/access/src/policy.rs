@@ -297,7 +297,8 @@ impl Permissions {
     }
 
     fn decide<'a>(&self, operation: AclOperation, entries: impl Iterator<Item = &'a AclEntry>) -> bool {
-        let (mut has_acl, mut is_allowed) = (false, false);
+        let mut has_acl = false;
+        let mut is_allowed = false;
         for entry in entries {
             has_acl = true;
             if self.matches(entry, operation) {

@@ -22,7 +22,8 @@ use crate::{TlsKeys, UnusableKey, VERIFY_CERTIFICATE};
 pub fn client_config(keys: TlsKeys<'_>) -> Result<ClientConfig, UnusableKey> {
     let provider = Arc::new(keys.provider()?);
     let verifier = Verifier::read(keys, &provider)?;
-    let (versions, identity) = (keys.versions(&provider)?, keys.identity(&provider)?);
+    let versions = keys.versions(&provider)?;
+    let identity = keys.identity(&provider)?;
     let builder = ClientConfig::builder_with_provider(provider).with_protocol_versions(&versions);
     let builder = builder.map_err(|error| UnusableKey::new("ssl.enabled.protocols", error))?;
     let builder = builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier));

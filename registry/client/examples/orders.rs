@@ -51,8 +51,8 @@ fn produce(servers: &str, topic: &str, serde: &SchemaSerde<Order>) -> Result<(),
 }
 
 fn consume(servers: &str, topic: &str, serde: &SchemaSerde<Order>) -> Result<(), Box<dyn Error>> {
-    let (consumer, partitions) =
-        (Consumer::connect(ConsumerConfig::new(servers))?.blocking(), [TopicPartition::new(topic, 0)]);
+    let consumer = Consumer::connect(ConsumerConfig::new(servers))?.blocking();
+    let partitions = [TopicPartition::new(topic, 0)];
     consumer.assign(partitions.to_vec())?;
     consumer.seek_to_beginning(&partitions)?;
     let end = consumer.end_offsets(&partitions)?[&partitions[0]];

@@ -114,7 +114,9 @@ impl Transport {
         path: &str,
         body: Option<&str>,
     ) -> Result<T, RegistryError> {
-        let (first, mut attempt, mut wait) = (self.preferred.load(Ordering::Relaxed), 0, self.first_wait);
+        let first = self.preferred.load(Ordering::Relaxed);
+        let mut attempt = 0;
+        let mut wait = self.first_wait;
         loop {
             let index = (first + attempt) % self.urls.len();
             let error = match self.send(&self.urls[index], method, path, body) {
@@ -164,8 +166,8 @@ impl Transport {
             request = request.body(CONTENT_TYPE, body.to_owned());
         }
         let mut response = request.send().map_err(|error| unavailable(error.to_string()))?;
-        let (text, status) =
-            (response.text().map_err(|error| unavailable(error.to_string()))?, response.status);
+        let text = response.text().map_err(|error| unavailable(error.to_string()))?;
+        let status = response.status;
         if status.is_success() {
             return serde_json::from_str(&text)
                 .map_err(|error| unavailable(format!("its response is invalid: {error}")));
@@ -198,7 +200,8 @@ mod tests {
     /// Answers one request, and returns its head in lower case and its body.
     fn answer(listener: &TcpListener, body: &str) -> String {
         let (mut stream, _) = listener.accept().unwrap();
-        let (mut reader, mut request) = (BufReader::new(stream.try_clone().unwrap()), String::new());
+        let mut reader = BufReader::new(stream.try_clone().unwrap());
+        let mut request = String::new();
         while !request.ends_with("\r\n\r\n") {
             reader.read_line(&mut request).unwrap();
         }

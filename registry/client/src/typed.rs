@@ -175,8 +175,8 @@ impl<T> SchemaSerde<T> {
         if !FORMATS.contains(&definition.schema_type) {
             return Err(definition.schema_type.missing_feature().into());
         }
-        let (schema, writers) =
-            (config.client.parse(&definition)?, Arc::new(Mutex::new(SchemaCache::new(MAX_TOPICS))));
+        let schema = config.client.parse(&definition)?;
+        let writers = Arc::new(Mutex::new(SchemaCache::new(MAX_TOPICS)));
         Ok(Self {
             config,
             side,
@@ -281,7 +281,8 @@ impl<T> SchemaSerde<T> {
     /// Returns the message in a payload, if it has the expected type.
     #[cfg(feature = "protobuf")]
     fn message_bytes<'a>(&self, writer: &ProtobufSchema, payload: &'a [u8]) -> Result<&'a [u8], InvalidData> {
-        let ((message, bytes), expected) = (writer.split(payload)?, self.record_name().unwrap_or_default());
+        let (message, bytes) = writer.split(payload)?;
+        let expected = self.record_name().unwrap_or_default();
         // In a file with one message, another name is a renaming and not another type.
         let is_only = writer.file().messages().len() == 1 && message.parent_message().is_none();
         if is_only || expected.rsplit('.').next() == Some(message.name()) {

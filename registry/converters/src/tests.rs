@@ -18,7 +18,8 @@ fn exported(schema: &Schema, schema_type: SchemaType) -> ParsedSchema {
 
 /// Decodes the payload of a JSON value, and checks that encoding the result gives the same value.
 fn imported(schema_type: SchemaType, text: &str, json: &str) -> Datum {
-    let (parsed, mut payload) = (ParsedSchema::parse(schema_type, text, &[]).unwrap(), Vec::new());
+    let parsed = ParsedSchema::parse(schema_type, text, &[]).unwrap();
+    let mut payload = Vec::new();
     parsed.json_to_payload(&Json::parse(json.as_bytes()).unwrap(), None, &mut payload).unwrap();
     let decoder = Decoder::new(&parsed, None, Options::default()).unwrap();
     let encoder = Encoder::new(Arc::clone(decoder.schema()), &parsed, None, Options::default()).unwrap();
@@ -62,7 +63,8 @@ fn values_of_every_type_survive_each_format() {
     let schema = Arc::new(of(SchemaKind::Struct(named.collect())).named("a.Row"));
     let value = Value::Struct(fields.into_iter().map(|(_, value)| value).collect());
     for schema_type in SchemaType::ALL {
-        let (parsed, mut payload) = (exported(&schema, schema_type), Vec::new());
+        let parsed = exported(&schema, schema_type);
+        let mut payload = Vec::new();
         Encoder::new(Arc::clone(&schema), &parsed, None, Options::default())
             .unwrap()
             .encode(&value, &mut payload)

@@ -128,7 +128,8 @@ impl ParsedSchema {
             #[cfg(feature = "protobuf")]
             (Self::Protobuf(reader), Self::Protobuf(writer)) => reader.incompatibilities(writer),
             _ => {
-                let (reader, writer) = (self.schema_type(), writer.schema_type());
+                let reader = self.schema_type();
+                let writer = writer.schema_type();
                 let reason = format!("the reader has type {reader}, but the writer has type {writer}");
                 vec![Incompatibility::new("SCHEMA_TYPE_CHANGED", reason)]
             }

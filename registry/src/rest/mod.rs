@@ -83,7 +83,8 @@ async fn metrics(requests: RequestMetrics, call: Call) -> Response {
     if let Err(denied) = call.authorize(None, tidemill_access::Operation::Describe) {
         return respond(Err(denied));
     }
-    let (state, mut registry) = (call.service.store.cached(), Registry::default());
+    let state = call.service.store.cached();
+    let mut registry = Registry::default();
     let versions = single(state.in_scope(None).count() as f64);
     gauge(
         &mut registry,

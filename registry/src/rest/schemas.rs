@@ -30,8 +30,9 @@ fn content_json(call: &Call, state: &State, content: &Content) -> Result<Json, A
 
 pub(super) fn entry_json(call: &Call, state: &State, entry: &Entry) -> Result<Json, ApiError> {
     let mut json = content_json(call, state, &entry.content)?;
-    (json["subject"], json["version"], json["id"]) =
-        (entry.subject.as_str().into(), entry.version.into(), entry.id.into());
+    json["subject"] = entry.subject.as_str().into();
+    json["version"] = entry.version.into();
+    json["id"] = entry.id.into();
     json["guid"] = entry.guid().to_string().into();
     if entry.deleted {
         json["deleted"] = true.into();

@@ -13,7 +13,8 @@ fn kind(call: &Call) -> SettingKind {
 }
 
 pub(super) fn get(call: &Call) -> Result<Json, ApiError> {
-    let (subject, service) = (call.scope(Describe)?, &call.service);
+    let subject = call.scope(Describe)?;
+    let service = &call.service;
     settings::get(
         &*service.store.current()?,
         service.rules,
@@ -24,12 +25,14 @@ pub(super) fn get(call: &Call) -> Result<Json, ApiError> {
 }
 
 pub(super) fn set_config(call: &Call) -> Result<Json, ApiError> {
-    let (subject, request): (_, Map<String, Json>) = (call.scope(Alter)?, call.body()?);
+    let subject = call.scope(Alter)?;
+    let request: Map<String, Json> = call.body()?;
     call.service.store.update(|state| settings::set_config(state, call.service.rules, subject, &request))
 }
 
 pub(super) fn set_mode(call: &Call) -> Result<Json, ApiError> {
-    let (subject, request): (_, Map<String, Json>) = (call.scope(Alter)?, call.body()?);
+    let subject = call.scope(Alter)?;
+    let request: Map<String, Json> = call.body()?;
     let mode = request.get("mode").and_then(Json::as_str).unwrap_or_default();
     call.service
         .store

@@ -75,7 +75,8 @@ pub(super) fn look_up(call: &Call) -> Result<Json, ApiError> {
 
 pub(super) fn register(call: &Call) -> Result<Json, ApiError> {
     call.scope(Alter)?;
-    let (service, submission) = (&call.service, submission(call)?);
+    let service = &call.service;
+    let submission = submission(call)?;
     let entry = service.store.update(|state| {
         registration::register(
             state,
@@ -90,7 +91,8 @@ pub(super) fn register(call: &Call) -> Result<Json, ApiError> {
 
 pub(super) fn check(call: &Call) -> Result<Json, ApiError> {
     let state = call.service.store.current()?;
-    let (subject, rules) = (call.subject(&state, Describe)?, call.service.rules);
+    let subject = call.subject(&state, Describe)?;
+    let rules = call.service.rules;
     let candidate = Candidate::new(&state, subject, &submission(call)?, call.flag("normalize"))?;
     let messages = match call.version()? {
         None => candidate.violations(rules, state.live(subject))?,

@@ -81,7 +81,8 @@ pub(crate) fn query(case: &Case, expected: &BTreeMap<String, Json>, body: &str) 
         found = readable(&found)?;
     }
     let expected = expected.get("query").or(expected.get("queryProto")).ok_or("no rows are expected")?;
-    let (expected, mut left) = (elements(expected), elements(&found).to_vec());
+    let expected = elements(expected);
+    let mut left = elements(&found).to_vec();
     let is_ordered = case
         .output_conditions
         .as_ref()

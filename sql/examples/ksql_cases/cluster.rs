@@ -98,8 +98,8 @@ impl Cluster {
     /// Creates the source topics of a case.
     pub(crate) fn create_topics(&self, case: &Case) -> Result<(), String> {
         let pattern = |text: &str| Regex::new(text).map_err(|error| error.to_string());
-        let (topic, partitions) =
-            (pattern(r"(?i)kafka_topic\s*=\s*'([^']+)'")?, pattern(r"(?i)partitions\s*=\s*(\d+)")?);
+        let topic = pattern(r"(?i)kafka_topic\s*=\s*'([^']+)'")?;
+        let partitions = pattern(r"(?i)partitions\s*=\s*(\d+)")?;
         let mut topics: BTreeMap<String, i32> = BTreeMap::new();
         for statement in
             case.statements.iter().filter(|statement| !statement.to_uppercase().contains(" AS SELECT"))
@@ -127,7 +127,8 @@ impl Cluster {
         let mut deliveries = Vec::new();
         for (topic, record) in inputs {
             let mut sent = ProducerRecord::new(topic.as_str()).timestamp(record.timestamp);
-            (sent.key, sent.value) = (record.key.clone(), record.value.clone());
+            sent.key = record.key.clone();
+            sent.value = record.value.clone();
             let headers = record.headers.as_slice().iter();
             sent.headers = headers
                 .map(|header| tidemill_client::Header {
@@ -184,7 +185,8 @@ impl Cluster {
         let partitions: Vec<TopicPartition> = ends.keys().cloned().collect();
         consumer.assign(partitions.clone()).map_err(|error| error.to_string())?;
         consumer.seek_to_beginning(&partitions).map_err(|error| error.to_string())?;
-        let (mut left, mut records) = (ends.values().sum::<i64>(), Vec::new());
+        let mut left = ends.values().sum::<i64>();
+        let mut records = Vec::new();
         while left > 0 {
             for batch in consumer.poll(TIMEOUT).map_err(|error| error.to_string())?.batches() {
                 for record in batch.records() {

@@ -118,7 +118,8 @@ fn outcome(case: &Case, arguments: &Arguments) -> Result<(), String> {
 
 /// Runs cases concurrently and returns the outcome of each.
 fn outcomes(cases: &[Case], arguments: &Arguments) -> Vec<Result<(), String>> {
-    let (next, outcomes) = (AtomicUsize::new(0), Mutex::new(vec![Ok(()); cases.len()]));
+    let next = AtomicUsize::new(0);
+    let outcomes = Mutex::new(vec![Ok(()); cases.len()]);
     let run = || {
         while let Some((index, case)) =
             Some(next.fetch_add(1, Ordering::Relaxed)).and_then(|index| Some((index, cases.get(index)?)))
@@ -134,8 +135,10 @@ fn outcomes(cases: &[Case], arguments: &Arguments) -> Vec<Result<(), String>> {
 fn all(arguments: &Arguments) -> Result<bool, String> {
     let text =
         std::fs::read_to_string(&arguments.file).map_err(|error| format!("{}: {error}", arguments.file))?;
-    let (mut passed, mut total) = (0, 0);
-    let (mut reasons, mut cases): (BTreeMap<&str, usize>, _) = (BTreeMap::new(), Vec::new());
+    let mut passed = 0;
+    let mut total = 0;
+    let mut reasons: BTreeMap<&str, usize> = BTreeMap::new();
+    let mut cases = Vec::new();
     for (line, text) in (1..).zip(text.lines()) {
         let case: Case =
             serde_json::from_str(text).map_err(|error| format!("{}:{line}: {error}", arguments.file))?;
@@ -152,7 +155,8 @@ fn all(arguments: &Arguments) -> Result<bool, String> {
     }
     let expected =
         arguments.expected.as_deref().map(|path| expected::read(path, arguments.mode())).transpose()?;
-    let (mut results, mut surprises) = (Vec::new(), 0);
+    let mut results = Vec::new();
+    let mut surprises = 0;
     for (case, outcome) in cases.iter().zip(outcomes(&cases, arguments)) {
         let is_listed = expected.as_ref().is_some_and(|expected| expected.contains(&case.id));
         match (&outcome, is_listed) {

@@ -14,7 +14,8 @@ use std::collections::BTreeMap;
 type Fields<'a> = BTreeMap<(&'a str, u64), (&'a str, &'a str)>;
 
 fn fields(declaration: &str) -> Fields<'_> {
-    let (mut open, mut fields) = (Vec::new(), Fields::new());
+    let mut open = Vec::new();
+    let mut fields = Fields::new();
     for line in declaration.lines() {
         let words: Vec<&str> = line.trim().trim_end_matches(';').split_whitespace().collect();
         match words[..] {

@@ -23,7 +23,8 @@ pub(crate) fn applies(case: &Case) -> bool {
 }
 
 pub(crate) fn run(case: &Case) -> Result<(), String> {
-    let (mut setup, statements) = (Setup::new(case)?, case.statements.join("\n"));
+    let mut setup = Setup::new(case)?;
+    let statements = case.statements.join("\n");
     setup.session.execute(&statements).map_err(|error| error.to_string())?;
     let sources = setup.session.sources();
     let queries = setup.session.queries().map_err(|error| error.to_string())?;

@@ -91,7 +91,8 @@ enum Feeding {
 
 /// Executes the statements; only the last one may fail.
 fn executed(case: &Case) -> Result<(Setup<'_>, Topics), String> {
-    let (mut setup, mut topics) = (Setup::new(case)?, Topics::new());
+    let mut setup = Setup::new(case)?;
+    let mut topics = Topics::new();
     for (index, statement) in case.statements.iter().enumerate() {
         // Line numbers in errors count the preceding statements.
         let statement = "\n".repeat(index) + statement;
@@ -140,7 +141,8 @@ pub(crate) fn input(record: &CaseRecord, sources: &[SourceDescription]) -> Resul
 
 /// Feeds each query its inputs, and returns the resulting contents of all topics.
 fn fed(case: &Case, setup: &Setup<'_>, mut topics: Topics, feeding: Feeding) -> Result<Topics, String> {
-    let (session, sources) = (&setup.session, setup.session.sources());
+    let session = &setup.session;
+    let sources = setup.session.sources();
     let mut inputs: Vec<(String, TopicRecord)> = Vec::new();
     for record in &case.inputs {
         let mut written = input(record, &sources)?;

@@ -66,7 +66,9 @@ fn given(topic: &CaseTopic, side: Side) -> Option<Given<'_>> {
 
 fn options() -> Options {
     let mut options = Options::default();
-    (options.wrapper_for_nullables, options.decimals_as_text, options.numeric_decimals) = (true, true, true);
+    options.wrapper_for_nullables = true;
+    options.decimals_as_text = true;
+    options.numeric_decimals = true;
     options
 }
 
@@ -141,7 +143,8 @@ impl Schemas {
         let mut message = None;
         if let ParsedSchema::Protobuf(schema) = &writer.schema {
             let (found, rest) = schema.split(payload)?;
-            (message, payload) = (Some(found.full_name().to_owned()), rest);
+            message = Some(found.full_name().to_owned());
+            payload = rest;
         }
         let decoder = Decoder::new(&writer.schema, message.as_deref(), options())?;
         Ok(json_of(&decoder.decode(payload)?, decoder.schema()).to_string().into_bytes())
@@ -159,7 +162,8 @@ impl Schemas {
                 _ => tree(&found.schema)? == tree(&expected.to_string())?,
             };
             if !is_same {
-                let (name, found) = (&topic.name, found.schema);
+                let name = &topic.name;
+                let found = found.schema;
                 return Err(format!("the {side} schema of {name} is {found}, expected {expected}").into());
             }
         }

@@ -41,7 +41,9 @@ fn between<'a>(text: &'a str, start: &str, end: &str) -> Option<&'a str> {
 
 /// Returns the last token of each selected expression, which is its name if it has one.
 fn selected_names(text: &str) -> Vec<String> {
-    let (mut names, mut depth, mut last) = (Vec::new(), 0, "");
+    let mut names = Vec::new();
+    let mut depth = 0;
+    let mut last = "";
     for (_, token) in token_texts(text) {
         if depth == 0 && [",", "FROM"].contains(&token) {
             names.push(last.trim_matches('"').to_owned());
@@ -49,7 +51,8 @@ fn selected_names(text: &str) -> Vec<String> {
                 break;
             }
         }
-        (depth, last) = (depth + i32::from(token == "(") - i32::from(token == ")"), token);
+        depth = depth + i32::from(token == "(") - i32::from(token == ")");
+        last = token;
     }
     names
 }
@@ -64,8 +67,9 @@ fn sources<'a>(text: &str, catalog: &'a Catalog) -> Result<Vec<&'a Source>> {
         Regex::new(&pattern)
             .map_err(|error| Error::new(INVALID_VALUE, format!("invalid pattern {written}: {error}")))
     };
-    let (name, schema, kinds) =
-        (pattern("c.relname")?, pattern("n.nspname")?, between(text, "WHERE c.relkind IN (", ")"));
+    let name = pattern("c.relname")?;
+    let schema = pattern("n.nspname")?;
+    let kinds = between(text, "WHERE c.relkind IN (", ")");
     let id = ["WHERE c.oid = '", "WHERE a.attrelid = '", "pg_get_viewdef('"]
         .iter()
         .find_map(|start| between(text, start, "'"));
@@ -80,7 +84,8 @@ fn sources<'a>(text: &str, catalog: &'a Catalog) -> Result<Vec<&'a Source>> {
 
 pub(super) fn answer(query: &str, catalog: &Catalog) -> Result<Portal> {
     let text = query.split_whitespace().collect::<Vec<_>>().join(" ");
-    let (mut names, sources) = (selected_names(&text), sources(&text, catalog)?);
+    let mut names = selected_names(&text);
+    let sources = sources(&text, catalog)?;
     let row = |cells: &[&str]| cells.iter().map(|cell| (*cell).to_owned()).collect::<Vec<_>>();
     let each = |cells: &dyn Fn(&Source) -> Vec<String>| {
         sources.iter().map(|source| cells(source)).collect::<Vec<_>>()

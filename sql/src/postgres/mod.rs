@@ -52,9 +52,11 @@ pub(crate) async fn serve(listener: TcpListener, instance: Arc<Instance>, logins
         sessions: Semaphore::new(MAX_SESSIONS),
         cancellations: Mutex::default(),
     });
-    let (mut listener, slots) = (without_delay(listener), Arc::new(Semaphore::new(MAX_CONNECTIONS)));
+    let mut listener = without_delay(listener);
+    let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     while let Ok(slot) = Arc::clone(&slots).acquire_owned().await {
-        let ((socket, peer), server) = (listener.accept().await, Arc::clone(&server));
+        let (socket, peer) = listener.accept().await;
+        let server = Arc::clone(&server);
         tokio::spawn(async move {
             if let Err(error) = converse(&server, Box::new(socket), peer.ip()).await {
                 tracing::debug!(%peer, %error, "a Postgres connection failed");

@@ -85,7 +85,8 @@ fn numeric_text(bytes: &[u8]) -> Option<String> {
     else {
         return None;
     };
-    let (weight, groups) = (i32::from(weight.cast_signed()), i32::from(scale.div_ceil(4)));
+    let weight = i32::from(weight.cast_signed());
+    let groups = i32::from(scale.div_ceil(4));
     if usize::from(count) != digits.len() || weight.max(groups) > MAX_NUMERIC_DIGITS {
         return None;
     }

@@ -140,7 +140,8 @@ impl Portal {
                 vec![0; self.kinds.len()],
             )))?;
         }
-        let (mut count, is_query) = (0, self.query.is_some());
+        let mut count = 0;
+        let is_query = self.query.is_some();
         let mut warning_times =
             tokio::time::interval_at(tokio::time::Instant::now() + WARNING_INTERVAL, WARNING_INTERVAL);
         loop {

@@ -122,7 +122,8 @@ fn command_tag(words: &[&str]) -> String {
             .take_while(|word| OF_TAGS.contains(word));
         return words[..1].iter().chain(object).copied().collect::<Vec<_>>().join(" ");
     }
-    let (mut depth, mut rows) = (0, 0);
+    let mut depth = 0;
+    let mut rows = 0;
     for word in words.iter().skip_while(|word| **word != "VALUES") {
         rows += i32::from(*word == "(" && depth == 0);
         depth += i32::from(*word == "(") - i32::from(*word == ")");
@@ -146,7 +147,9 @@ fn rewrite(text: &str, tokens: &[(usize, &str)], parameters: &[String], folds_na
     let is_folded = |name: &&str| {
         name.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_')
     };
-    let (mut result, mut copied, mut rest) = (String::new(), tokens[0].0, tokens);
+    let mut result = String::new();
+    let mut copied = tokens[0].0;
+    let mut rest = tokens;
     while let [(start, token), ..] = rest {
         result.push_str(&text[copied..*start]);
         let name = token

@@ -118,7 +118,8 @@ impl Inserts {
         let written = match records {
             Ok(records) if records.is_empty() => return (self.end().to_owned(), true),
             Ok(records) => {
-                let (instance, caller) = (Arc::clone(&self.instance), self.caller.clone());
+                let instance = Arc::clone(&self.instance);
+                let caller = self.caller.clone();
                 let target = self.target.clone();
                 blocking(move || Ok(instance.inserts.insert_objects(&caller, &target, &records))).await
             }

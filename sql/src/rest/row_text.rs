@@ -71,7 +71,8 @@ impl RowText {
     /// [`RequestError::BadRequest`] if Protobuf cannot represent the type of a column.
     pub(super) fn new(answer: &RowStream, form: Form) -> Result<Self, RequestError> {
         let columns = &answer.columns;
-        let (mut head, mut messages) = (json!({ "queryId": answer.id }), None);
+        let mut head = json!({ "queryId": answer.id });
+        let mut messages = None;
         if matches!(form, Form::Objects | Form::Messages) {
             head["schema"] = schema(answer).into();
             if answer.is_table && !answer.shows_keys {
@@ -191,7 +192,9 @@ mod tests {
     #[test]
     fn a_failure_after_rows_is_encoded_as_an_error() {
         let written = |form| {
-            let (head, end, kinds) = (Json::Null, ResponseEnd::LastRow, Vec::new());
+            let head = Json::Null;
+            let end = ResponseEnd::LastRow;
+            let kinds = Vec::new();
             let mut text = String::new();
             let rows = RowText { form, head, end, kinds, messages: None };
             rows.row(&AnswerRow::Failed("{\"message\":\"m\"}".to_owned()), &mut text);

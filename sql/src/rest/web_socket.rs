@@ -79,7 +79,8 @@ async fn frames(instance: Arc<Instance>, caller: Caller, query: &str) -> Result<
     request.client_token = Some(Arc::downgrade(&client_token));
     Ok(match blocking(move || instance.queries.query(&request)).await? {
         QueryOutput::Rows(answer) => {
-            let (schema, text) = (fields(&answer), RowText::new(&answer, Form::Objects)?);
+            let schema = fields(&answer);
+            let text = RowText::new(&answer, Form::Objects)?;
             Frames::Rows(Box::new(Rows::of(*answer)), text, Some(schema))
         }
         QueryOutput::Lines(lines) => Frames::Lines(lines),

@@ -83,7 +83,8 @@ fn create(topic: &str, replicas: i16, admin: &BlockingAdmin) -> Result<(), Admin
 
 fn start(topic: &str, producer: &BlockingProducer) -> std::io::Result<SyncSender<Problem>> {
     let (queue, problems) = sync_channel(QUEUE);
-    let (topic, producer) = (Arc::from(topic), producer.clone());
+    let topic = Arc::from(topic);
+    let producer = producer.clone();
     let thread = std::thread::Builder::new().name("processing log".to_owned());
     thread.spawn(move || write(&problems, &topic, &producer))?;
     Ok(queue)
@@ -138,7 +139,8 @@ fn entry(problem: &Problem) -> Json {
 
 /// Returns the statement that creates the processing log stream, or `None` if it is disabled.
 pub(super) fn stream(config: &SqlServerConfig) -> Option<String> {
-    let (topic, stream) = (config.log_topic.as_ref()?, config.log_stream.as_ref()?);
+    let topic = config.log_topic.as_ref()?;
+    let stream = config.log_stream.as_ref()?;
     let place = "`topic` VARCHAR, `partition` INT, `offset` BIGINT";
     Some(format!(
         "CREATE STREAM {stream} (logger VARCHAR, level VARCHAR, time BIGINT, message STRUCT<type INT, \

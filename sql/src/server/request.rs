@@ -146,7 +146,8 @@ impl Request {
         let text = json["ksql"].as_str().or_else(|| json["sql"].as_str());
         let missing = || RequestError::BadRequest("Missing required creator property 'ksql'".to_owned());
         let given = texts(&json["streamsProperties"]).chain(texts(&json["properties"]));
-        let (mut properties, mut warnings) = (Properties::new(), Vec::new());
+        let mut properties = Properties::new();
+        let mut warnings = Vec::new();
         for (name, value) in given {
             warnings.extend(settings::set(&mut properties, name, &value)?);
         }

@@ -147,7 +147,8 @@ impl SqlServer {
             rest: None,
             follower: Some(follower),
         };
-        let (config, router) = (&server.instance.context.config, rest::router(Arc::clone(&server.instance)));
+        let config = &server.instance.context.config;
+        let router = rest::router(Arc::clone(&server.instance));
         let http = config.http_server().with_streaming_path("/inserts-stream");
         let serving = http.serve(Connections::new(listener, config.max_idle), router, super::MAX_BODY_BYTES);
         let served =

@@ -91,7 +91,8 @@ impl Session {
         create: &CreateSourceAs,
         text: &Arc<str>,
     ) -> Result<(), AnalysisError> {
-        let (name, properties): (_, &Properties) = (&create.name, &create.properties);
+        let name = &create.name;
+        let properties: &Properties = &create.properties;
         let existing = self.catalog.source(name).cloned();
         if let Some(existing) = existing.as_ref().filter(|_| !create.or_replace) {
             if create.if_not_exists {
@@ -281,7 +282,8 @@ impl Session {
             let meant = self.catalog.suggestion(name);
             AnalysisError::at(span, format!("Source {name} does not exist.{meant}"))
         })?;
-        let (own, asked) = (word(existing.kind), word(kind));
+        let own = word(existing.kind);
+        let asked = word(kind);
         if existing.is_read_only {
             return Err(AnalysisError::new(format!(
                 "Cannot alter {asked} '{name}': ALTER operations are not supported on source {asked}s."
@@ -339,7 +341,8 @@ impl Session {
             }
             Some(_) => {}
         }
-        let (readers, writers) = (self.readers(name), self.writers(name));
+        let readers = self.readers(name);
+        let writers = self.writers(name);
         // The query that created the source is terminated with it.
         let writers = writers.into_iter().map(|id| &**id).filter(|id| id.starts_with(INSERT_ID_PREFIX));
         let writers: Vec<&str> = writers.collect();

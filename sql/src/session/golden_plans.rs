@@ -164,7 +164,8 @@ fn text(bytes: Option<Bytes>) -> Option<String> {
 
 /// Extracts the topics and stores from a topology description.
 fn layout(description: &str) -> BTreeSet<String> {
-    let (mut number, mut found) = ("", BTreeSet::new());
+    let mut number = "";
+    let mut found = BTreeSet::new();
     for line in description.lines() {
         if let Some((_, rest)) = line.split_once("Sub-topology: ") {
             number = rest;
@@ -226,7 +227,8 @@ fn planned(statements: String, inputs: Vec<TopicRecord>, found: &mut BTreeSet<&'
         };
         records.into_iter().map(record).collect()
     };
-    let (topics, mut outputs) = (started.query.plan.topics(), Vec::new());
+    let topics = started.query.plan.topics();
+    let mut outputs = Vec::new();
     for TopicRecord { topic, timestamp, key, value } in &inputs {
         if topics.contains(&topic.as_str()) {
             let record =

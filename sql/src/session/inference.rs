@@ -49,8 +49,8 @@ pub(crate) fn declaration(text: &mut String, create: &CreateSource, columns: &[C
             if column.namespace == Namespace::Key { constraint } else { "" }
         )
     };
-    let (list, properties) =
-        (Vec::from_iter(columns.iter().map(declared)).join(", "), create.properties[0].1.span.start);
+    let list = Vec::from_iter(columns.iter().map(declared)).join(", ");
+    let properties = create.properties[0].1.span.start;
     if !types.is_empty() && property(create, "COLUMN_TYPES").is_none() {
         text.insert_str(properties, &format!("COLUMN_TYPES='{types}', "));
     }
@@ -121,7 +121,8 @@ impl Session {
         permit: &dyn Fn(&CreateSource) -> Result<(), E>,
     ) -> Result<Script, E> {
         // A statement may read a topic whose schema an earlier one has yet to register.
-        let (mut scratch, mut executed) = (self.clone(), 0);
+        let mut scratch = self.clone();
+        let mut executed = 0;
         for index in 0..statements.len() {
             let Statement::CreateSource(create) = &statements[index].statement else { continue };
             for earlier in &statements[executed..index] {
@@ -212,7 +213,8 @@ impl Session {
 
     fn of_side(&self, registry: &RegistryClient, wanted: &Wanted<'_>) -> Result<Vec<Column>, AnalysisError> {
         let Wanted { create, side, info, .. } = *wanted;
-        let (declared, has_id) = (Vec::from_iter(declared_columns(create, side)), wanted.id().is_some());
+        let declared = Vec::from_iter(declared_columns(create, side));
+        let has_id = wanted.id().is_some();
         if !declared.is_empty() && !has_id {
             return Ok(Vec::new());
         }

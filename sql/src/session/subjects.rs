@@ -223,8 +223,8 @@ fn definition(
     let Some(id) = info.properties.get(registered::SCHEMA_ID).and_then(|id| id.parse().ok()) else {
         return Ok(registered::definition(columns, info, wrapping)?);
     };
-    let (definition, parsed): (_, ParsedSchema) =
-        (registry.definition(id).map_err(rejected)?, registry.schema(id).map_err(rejected)?.schema);
+    let definition = registry.definition(id).map_err(rejected)?;
+    let parsed: ParsedSchema = registry.schema(id).map_err(rejected)?.schema;
     if Some(definition.schema_type) != registered::schema_type(&info.name) {
         return Err(AnalysisError::new(format!(
             "Schema {id} has type {}, which the format {} cannot write.",

@@ -350,7 +350,8 @@ mod tests {
 
     #[test]
     fn other_arrow_types_are_cast_to_the_closest_sql_type() {
-        let (small, large) = (UInt64Array::from(vec![7]), UInt64Array::from(vec![u64::MAX]));
+        let small = UInt64Array::from(vec![7]);
+        let large = UInt64Array::from(vec![u64::MAX]);
         let kinds = [sql_type(&DataType::UInt64).unwrap()];
         let found = |array: UInt64Array| {
             let schema = Arc::new(Schema::new(vec![Field::new("N", DataType::UInt64, true)]));

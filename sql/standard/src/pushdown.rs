@@ -46,7 +46,8 @@ impl Bound {
     pub(super) fn of(condition: &Expr) -> Option<Self> {
         match condition {
             Expr::BinaryExpr(BinaryExpr { left, op: Operator::Or, right }) => {
-                let (mut one, other) = (Self::of(left)?, Self::of(right)?);
+                let mut one = Self::of(left)?;
+                let other = Self::of(right)?;
                 let is_list = one.column == other.column
                     && [one.operator, other.operator] == [Operator::Eq; 2]
                     && one.values.len() + other.values.len() <= MAX_VALUES;
@@ -102,7 +103,8 @@ impl Bound {
             Constant::Text(_) => None,
         };
         let numbers = self.values.iter().map(number).collect::<Option<Vec<i64>>>()?;
-        let (min, max) = (*numbers.iter().min()?, *numbers.iter().max()?);
+        let min = *numbers.iter().min()?;
+        let max = *numbers.iter().max()?;
         Some(match self.operator {
             Operator::Lt => i64::MIN..min,
             Operator::LtEq => i64::MIN..min.saturating_add(1),

@@ -95,7 +95,8 @@ impl BatchEngine {
     /// Returns a function that reserves batch memory for rows that are read outside DataFusion. Its argument
     /// is the new total in bytes. Dropping the function releases the memory.
     pub fn memory(&self) -> impl Fn(usize) -> Result<(), QueryError> + Send + use<> {
-        let (limits, pool) = (self.limits, &self.environment.memory_pool);
+        let limits = self.limits;
+        let pool = &self.environment.memory_pool;
         let taken = MemoryConsumer::new("rows").register(pool);
         move |bytes| taken.try_resize(bytes).map_err(|error| limits.explain(&error))
     }

@@ -170,7 +170,8 @@ impl PartitionStream for SourceScan {
     }
 
     fn execute(&self, _context: Arc<TaskContext>) -> SendableRecordBatchStream {
-        let (scan, beginning) = (self.clone(), self.clone());
+        let scan = self.clone();
+        let beginning = self.clone();
         let batches = async move {
             let begun = tokio::task::spawn_blocking(move || beginning.begin()).await;
             let rows = begun.map_err(|error| failed(error.to_string()))?.map_err(failed)?;

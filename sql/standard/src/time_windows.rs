@@ -72,7 +72,8 @@ struct Starts {
 
 /// Returns the slide and the size, which are the arguments after the time.
 fn slide_and_size(constants: &[Option<&ScalarValue>]) -> Result<(i64, i64)> {
-    let (slide_ms, size_ms) = (length_ms(constants[1])?, length_ms(constants[constants.len() - 1])?);
+    let slide_ms = length_ms(constants[1])?;
+    let size_ms = length_ms(constants[constants.len() - 1])?;
     if size_ms / slide_ms > MAX_WINDOWS_PER_ROW {
         return plan_err!("a row would be in more than {MAX_WINDOWS_PER_ROW} windows; increase the slide");
     }

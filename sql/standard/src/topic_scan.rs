@@ -21,7 +21,8 @@ pub(super) fn start(bounds: &[Bound], source: &Source) -> OffsetSpec {
 
 /// Returns the offset range of each partition that can hold matching records.
 pub(super) fn ranges(bounds: &[Bound], starts: &Offsets, ends: &Offsets) -> Ranges {
-    let (partitions, offsets) = (pushdown::range(bounds, ROWPARTITION), pushdown::range(bounds, ROWOFFSET));
+    let partitions = pushdown::range(bounds, ROWPARTITION);
+    let offsets = pushdown::range(bounds, ROWOFFSET);
     let mut ranges = Ranges::new();
     for (partition, start) in starts {
         let range =
@@ -48,14 +49,16 @@ mod tests {
             let partition = |(number, offset): (i32, &i64)| (TopicPartition::new("t", number), *offset);
             (0..).zip(list).map(partition).collect()
         };
-        let (starts, ends) = (offsets(&[5, 0, 0, 7]), offsets(&[100, 100, 8, 7]));
+        let starts = offsets(&[5, 0, 0, 7]);
+        let ends = offsets(&[100, 100, 8, 7]);
         let read = |conditions: &[Expr]| {
             let bounds: Vec<Bound> = conditions.iter().filter_map(Bound::of).collect();
             let found = ranges(&bounds, &starts, &ends).into_iter();
             found.map(|(partition, range)| (partition.partition, range)).collect::<Vec<_>>()
         };
         assert_eq!(read(&[]), [(0, 5..100), (1, 0..100), (2, 0..8)]);
-        let (from, to) = (column(ROWOFFSET).gt_eq(lit(10_i64)), column(ROWOFFSET).lt(lit(20_i64)));
+        let from = column(ROWOFFSET).gt_eq(lit(10_i64));
+        let to = column(ROWOFFSET).lt(lit(20_i64));
         assert_eq!(read(&[from, to]), [(0, 10..20), (1, 10..20)]);
         assert_eq!(read(&[column(ROWPARTITION).eq(lit(2))]), [(2, 0..8)]);
     }

@@ -65,7 +65,8 @@ impl UserFunction {
     ) -> Result<Self, SqlError> {
         let refused =
             |reason: &dyn fmt::Display| SqlError(format!("cannot define the function {name}: {reason}"));
-        let (upper, lower) = (name.to_uppercase(), name.to_lowercase());
+        let upper = name.to_uppercase();
+        let lower = name.to_lowercase();
         let known = SessionContext::new().state();
         if tidemill_sql_ksql::functions::find(&upper).is_some()
             || tidemill_sql_ksql::aggregates::find(&upper).is_some()

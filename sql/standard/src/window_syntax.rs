@@ -23,7 +23,9 @@ fn call<'a>(tokens: Tokens<'a>, name: &str) -> Option<(Vec<Tokens<'a>>, Tokens<'
     if !is(tokens.first()?, name) || tokens.get(1)?.token != Token::LParen {
         return None;
     }
-    let (mut arguments, mut start, mut depth) = (Vec::new(), 2, 0);
+    let mut arguments = Vec::new();
+    let mut start = 2;
+    let mut depth = 0;
     for (position, token) in tokens.iter().enumerate().skip(2) {
         match token.token {
             Token::RParen | Token::Comma if depth == 0 => {
@@ -103,7 +105,8 @@ fn subquery(tokens: Tokens<'_>) -> Option<Result<Subquery<'_>, String>> {
 
 /// Rewrites tokens that contain no white space.
 pub(super) fn with_windows(tokens: Tokens<'_>) -> Result<Vec<TokenWithSpan>, String> {
-    let (mut result, mut rest) = (Vec::<TokenWithSpan>::new(), tokens);
+    let mut result = Vec::<TokenWithSpan>::new();
+    let mut rest = tokens;
     while let [first, after @ ..] = rest {
         let is_relation = result
             .last()

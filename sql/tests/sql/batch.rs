@@ -51,7 +51,8 @@ fn batch_queries_return_the_results_in_the_case_files() {
 #[test]
 fn batch_queries_see_the_rows_of_all_servers() {
     let cluster = Cluster::start();
-    let (one, other) = (cluster.server("one"), cluster.server("other"));
+    let one = cluster.server("one");
+    let other = cluster.server("other");
     one.execute(
         "CREATE STREAM ORDERS (ID STRING KEY, AMOUNT INT) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='JSON', PARTITIONS=2);
          CREATE TABLE TOTALS AS SELECT ID, SUM(AMOUNT) AS TOTAL FROM ORDERS GROUP BY ID;",

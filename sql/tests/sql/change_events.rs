@@ -21,7 +21,8 @@ pub(crate) fn event(
         let row: Json = fields.iter().map(|(name, _, value)| (*name, value.clone())).collect();
         (json!({ "type": "struct", "field": "after", "fields": schemas.collect::<Json>() }), row)
     };
-    let ((key_schema, key), (row_schema, row)) = (typed(&fields[..keys]), typed(fields));
+    let (key_schema, key) = typed(&fields[..keys]);
+    let (row_schema, row) = typed(fields);
     let payload =
         if is_live { json!({ "op": "u", "after": row }) } else { json!({ "op": "d", "after": null }) };
     let value = json!({ "schema": { "type": "struct", "name": "t.Envelope", "fields": [row_schema] }, "payload": payload });

@@ -171,7 +171,8 @@ fn streams_in_a_cycle_can_be_dropped_after_their_queries_are_terminated() {
 #[test]
 fn one_of_two_concurrent_definitions_of_a_name_is_rejected() {
     let cluster = Cluster::start();
-    let (one, other) = (cluster.server("one"), cluster.server("other"));
+    let one = cluster.server("one");
+    let other = cluster.server("other");
     let define = |server: &Server, column: &str| {
         let statement = format!(
             "CREATE STREAM S ({column} INT) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);"

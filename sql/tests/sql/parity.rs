@@ -48,7 +48,8 @@ fn differences(server: &Server, expressions: &[String]) -> Vec<String> {
 }
 
 fn argument(function: &str, parameter: &Json, position: usize) -> String {
-    let (name, kind) = (parameter["name"].as_str().unwrap(), parameter["type"].as_str().unwrap());
+    let name = parameter["name"].as_str().unwrap();
+    let kind = parameter["type"].as_str().unwrap();
     if let Some(inputs) = kind.strip_prefix("LAMBDA (") {
         let names = ["p", "q", "r"][..=inputs.split(')').next().unwrap().matches(',').count()].join(", ");
         return format!("({names}) => {}", if kind.ends_with("BOOLEAN") { "p IS NOT NULL" } else { "p" });

@@ -156,7 +156,8 @@ fn print_lists_formats_then_records_from_the_beginning_or_the_end() {
 #[test]
 fn shutdown_waits_for_a_closed_push_query_to_delete_its_internal_topics() {
     let cluster = Cluster::start();
-    let (server, observer) = (cluster.server("a"), cluster.server("b"));
+    let server = cluster.server("a");
+    let observer = cluster.server("b");
     server.execute(
         "CREATE STREAM S (ID INT KEY, V STRING) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);",
     );

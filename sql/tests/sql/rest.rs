@@ -28,7 +28,8 @@ struct OpenRequest {
 
 impl OpenRequest {
     fn post(server: &Server, path: &str) -> Self {
-        let (runtime, address) = (Runtime::new().unwrap(), server.address());
+        let runtime = Runtime::new().unwrap();
+        let address = server.address();
         let (begins, request) = runtime.block_on(async {
             let stream = tokio::net::TcpStream::connect(address).await.unwrap();
             let (mut requests, connection) = h2::client::handshake(stream).await.unwrap();
@@ -126,7 +127,8 @@ fn a_web_socket_sends_the_schema_and_then_the_rows() {
 fn rows_are_encoded_as_protobuf_on_request() {
     const FORM: &str = "application/vnd.ksql.v1+protobuf";
     let cluster = Cluster::start();
-    let (one, other) = (cluster.server("one"), cluster.server("other"));
+    let one = cluster.server("one");
+    let other = cluster.server("other");
     one.execute(
         "CREATE STREAM S (ID STRING KEY, V INT) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=2);
          CREATE TABLE T AS SELECT ID, SUM(V) AS TOTAL FROM S GROUP BY ID;",
@@ -188,7 +190,8 @@ fn an_idle_connection_is_closed() {
 #[test]
 fn a_server_reports_its_cluster_ids_and_its_peers() {
     let cluster = Cluster::start();
-    let (one, other) = (cluster.server("one"), cluster.server("other"));
+    let one = cluster.server("one");
+    let other = cluster.server("other");
     let id = one.get("/v1/metadata/id");
     assert_eq!(id["scope"]["clusters"]["ksql-cluster"], "default_");
     assert_eq!(one.get("/v1/metadata")["clusterId"], id);

@@ -26,7 +26,8 @@ fn queries_resume_after_a_restart() {
 #[test]
 fn servers_of_one_service_know_the_same_statements() {
     let cluster = Cluster::start();
-    let (one, other) = (cluster.server("one"), cluster.server("other"));
+    let one = cluster.server("one");
+    let other = cluster.server("other");
     let created = one.execute(ORDERS);
     let number = created[1]["commandSequenceNumber"].clone();
     let (status, body) =
@@ -61,7 +62,8 @@ fn a_command_of_a_later_version_makes_a_server_unhealthy_and_reject_statements()
 #[test]
 fn every_server_returns_all_rows_of_a_distributed_table() {
     let cluster = Cluster::start();
-    let (one, other) = (cluster.server("one"), cluster.server("other"));
+    let one = cluster.server("one");
+    let other = cluster.server("other");
     one.execute(ORDERS);
     let names: Vec<String> = (0..20).map(|number| format!("order-{number}")).collect();
     one.execute(

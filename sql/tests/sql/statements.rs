@@ -89,7 +89,8 @@ fn unreadable_keys_and_missing_timestamps_are_in_the_processing_log() {
 
 #[test]
 fn connector_statements_are_executed_by_the_worker() {
-    let (cluster, worker) = (Cluster::start(), Worker::start());
+    let cluster = Cluster::start();
+    let worker = Worker::start();
     let server = cluster.server_with("a", &[("ksql.connect.url", worker.url.as_str())]);
     server.execute(
         "CREATE STREAM FLIGHTS (ID STRING) WITH (KAFKA_TOPIC='flights', VALUE_FORMAT='JSON', PARTITIONS=1);",
@@ -171,8 +172,8 @@ fn alter_system_applies_to_later_statements() {
     assert_eq!(shown[0]["sourceDescription"]["topic"], "out-PARTS");
     assert_eq!(shown[1]["overwrittenProperties"], json!(["ksql.output.topic.name.prefix"]));
     assert_eq!(server.refused("ALTER SYSTEM 'listeners'='x';").0, 400);
-    let (set, unset) =
-        ("SET 'ksql.output.topic.name.prefix'='x-';", "UNSET 'ksql.output.topic.name.prefix';");
+    let set = "SET 'ksql.output.topic.name.prefix'='x-';";
+    let unset = "UNSET 'ksql.output.topic.name.prefix';";
     server.execute(&format!("{set} {unset} CREATE STREAM MORE AS SELECT * FROM NUMBERS;"));
     assert_eq!(server.execute("DESCRIBE MORE;")[0]["sourceDescription"]["topic"], "out-MORE");
 }

@@ -29,7 +29,8 @@ fn run(statements: &str, inputs: &[(&str, &str, &str, i64)]) -> Vec<String> {
     let text =
         |bytes: &Option<Bytes>| bytes.as_deref().map(|bytes| String::from_utf8_lossy(bytes).into_owned());
     let line = |record: &Record<Option<Bytes>, Option<Bytes>>| {
-        let (key, value) = (text(&record.key), text(&record.value));
+        let key = text(&record.key);
+        let value = text(&record.value);
         format!("{} {} @{}", key.unwrap_or_default(), value.unwrap_or_default(), record.timestamp)
     };
     written.iter().map(line).collect()

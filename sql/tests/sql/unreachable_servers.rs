@@ -44,7 +44,8 @@ fn share_tables(servers: &[&Server]) {
 #[test]
 fn a_server_serves_its_own_keys_while_another_is_unreachable() {
     let cluster = Cluster::start();
-    let (one, gone) = (cluster.server("one"), cluster.server_with("gone", &[NOWHERE]));
+    let one = cluster.server("one");
+    let gone = cluster.server_with("gone", &[NOWHERE]);
     share_tables(&[&one, &gone]);
     assert_eq!(one.get("/clusterStatus")["clusterStatus"]["127.0.0.1:1"]["hostAlive"], false);
     let own = one.local_rows("TOTALS");
@@ -74,7 +75,8 @@ fn a_server_serves_its_own_keys_while_another_is_unreachable() {
 fn standby_replicas_serve_an_unreachable_servers_partitions_if_enabled() {
     let cluster = Cluster::start();
     let replicas = ("ksql.streams.num.standby.replicas", "1");
-    let (one, other) = (cluster.server_with("one", &[replicas]), cluster.server_with("other", &[replicas]));
+    let one = cluster.server_with("one", &[replicas]);
+    let other = cluster.server_with("other", &[replicas]);
     let gone = cluster.server_with("gone", &[replicas, NOWHERE]);
     share_tables(&[&one, &other, &gone]);
     let mut all: Vec<Json> = (0..KEYS).map(|number| json!([format!("order-{number}"), number])).collect();

@@ -116,7 +116,8 @@ impl<V: Data> Serde<Buffered<V>> for BufferedSerde<V> {
 
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<Buffered<V>, SerdeError> {
         let mut reader = Reader(bytes.unwrap_or_default());
-        let (timestamp, offset) = (reader.i64()?, reader.i64()?);
+        let timestamp = reader.i64()?;
+        let offset = reader.i64()?;
         let topic = reader.text()?.into();
         let partition = reader.i32()?;
         let mut headers = Vec::new();

@@ -178,7 +178,8 @@ impl StreamsBuilder {
         };
         let source_name = graph.suffix_or_generate(consumed.name.as_deref(), "-source", "KSTREAM-SOURCE-");
         let table_name = graph.name_or_generate(consumed.name.as_deref(), "KTABLE-SOURCE-");
-        let (key, value) = (Arc::clone(&consumed.key), Arc::clone(&consumed.value));
+        let key = Arc::clone(&consumed.key);
+        let value = Arc::clone(&consumed.value);
         let topics = vec![TopicName::External(topic.to_owned())];
         let source_serdes = table_serdes(consumed);
         let materialized = if graph.optimization().reuse_source_topics {

@@ -116,7 +116,8 @@ impl<K: Data, V: Data> KStream<K, V> {
         node: usize,
         value: Option<Arc<dyn Serde<V2>>>,
     ) -> KStream<K, V2> {
-        let (graph, sources) = (Rc::clone(&self.graph), Rc::clone(&self.sources));
+        let graph = Rc::clone(&self.graph);
+        let sources = Rc::clone(&self.sources);
         let stream = KStream::new(graph, node, (self.key.clone(), value), sources);
         KStream { key_changed: self.key_changed, ..stream }
     }
@@ -127,7 +128,8 @@ impl<K: Data, V: Data> KStream<K, V> {
         node: usize,
         value: Option<Arc<dyn Serde<V2>>>,
     ) -> KStream<K2, V2> {
-        let (graph, sources) = (Rc::clone(&self.graph), Rc::clone(&self.sources));
+        let graph = Rc::clone(&self.graph);
+        let sources = Rc::clone(&self.sources);
         graph.borrow_mut().note_new_keys(node);
         KStream { key_changed: true, ..KStream::new(graph, node, (None, value), sources) }
     }

@@ -67,7 +67,8 @@ impl<K: Data, V: Data> Repartition<K, V> {
             return parent;
         };
         let passes = Arc::new(AtomicBool::new(false));
-        let (node_passes, keys) = (Arc::clone(&passes), Arc::clone(&key));
+        let node_passes = Arc::clone(&passes);
+        let keys = Arc::clone(&key);
         let role = stateless_role(move |mut run: Vec<Record<K, V>>| {
             run.retain(|record| node_passes.load(Ordering::Relaxed) || !keys.is_null(&record.key));
             run

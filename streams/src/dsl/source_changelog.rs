@@ -69,7 +69,8 @@ mod tests {
 
     #[test]
     fn a_record_becomes_the_row_that_the_table_stored() {
-        let (changelog, pier) = (changelog(), Some(b"pier".as_slice()));
+        let changelog = changelog();
+        let pier = Some(b"pier".as_slice());
         let read = |record| (changelog.read)(&record, 9).unwrap();
         let row =
             SourceRow { key: b"pier".to_vec(), value: Some(7_i64.to_be_bytes().to_vec()), timestamp: 10 };

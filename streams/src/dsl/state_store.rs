@@ -105,7 +105,8 @@ impl<K: Data, V: Data> StoreBuilder<K, V> {
     /// Describes a persistent, logged key-value store.
     pub fn key_value(name: &str, key: impl Serde<K>, value: impl Serde<V>) -> Self {
         let serdes = StoreSerdes { key: Arc::new(key), value: Arc::new(value) };
-        let (kind, name) = (StoreKind::KeyValue, name.to_owned());
+        let kind = StoreKind::KeyValue;
+        let name = name.to_owned();
         Self {
             name,
             kind,
@@ -218,7 +219,9 @@ impl<K: Data, V: Data> StoreBuilder<K, V> {
             }
             _ => StoreSpec::new(self.name, self.kind, self.serdes, TableStore::new),
         };
-        let (persistent, logged, window_size_ms) = (self.persistent, self.logged, self.window_size_ms);
+        let persistent = self.persistent;
+        let logged = self.logged;
+        let window_size_ms = self.window_size_ms;
         let factory = self.custom.unwrap_or_else(|| Arc::clone(&spec.factory));
         StoreSpec {
             persistent,

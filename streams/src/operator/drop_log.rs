@@ -56,7 +56,8 @@ impl DropLog {
         let is_late = matches!(reason, DropReason::Late { .. });
         metrics.late_records += u64::from(is_late);
         if let (Some(listener), Some(partition)) = (&self.listener, self.partition) {
-            let (topic, offset) = (self.topic.clone(), (offset >= 0).then_some(offset));
+            let topic = self.topic.clone();
+            let offset = (offset >= 0).then_some(offset);
             listener(&DroppedRecord { topic, partition, offset, is_late, reason: reason.to_string() });
         }
         self.warn(reason, offset);
@@ -81,7 +82,8 @@ impl DropLog {
                 return None;
             }
             Some(recent) => {
-                (recent.at_ms, suppressed) = (self.wall_ms, std::mem::take(&mut recent.suppressed))
+                recent.at_ms = self.wall_ms;
+                suppressed = std::mem::take(&mut recent.suppressed);
             }
             None => self.recent.push(RecentWarning { reason: kind, at_ms: self.wall_ms, suppressed: 0 }),
         }

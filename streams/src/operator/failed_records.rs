@@ -176,7 +176,8 @@ impl FailedRecords {
             // A flushed update has no topic, but it can be inferred if the task reads only one.
             let only = || self.kept.keys().next().filter(|_| self.kept.len() == 1).cloned();
             let topic = topic.or_else(only);
-            let (name, partition) = (topic.as_deref(), task.partition);
+            let name = topic.as_deref();
+            let partition = task.partition;
             let wall_ms = drops.wall_ms;
             drops.topic.clone_from(&topic);
             drops.add(metrics, DropReason::Unprocessable(error.to_string()), offset);

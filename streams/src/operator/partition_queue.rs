@@ -340,7 +340,8 @@ mod tests {
 
     #[test]
     fn dropped_records_are_counted_and_advance_the_offset() {
-        let (mut queue, mut dropped) = (queue(), Vec::new());
+        let mut queue = queue();
+        let mut dropped = Vec::new();
         queue.push(&[record(4, 5, None)], 9, &mut |_, offset| dropped.push(offset)).unwrap();
         assert_eq!((queue.records.len(), queue.next_offset(), dropped), (0, Some(9), vec![4]));
     }

@@ -201,7 +201,8 @@ pub(super) fn write_response(found: &Found) -> String {
         let mut json =
             serde_json::json!({ "timestamp": entry.timestamp, "value": hex::encode(&entry.value) });
         if let Some(Window { start_ms, end_ms }) = entry.window {
-            (json["start"], json["end"]) = (start_ms.into(), end_ms.into());
+            json["start"] = start_ms.into();
+            json["end"] = end_ms.into();
         }
         json
     };

@@ -87,7 +87,8 @@ impl Locations {
 
     /// Finds the instances that host each partition, in partition order.
     pub(crate) fn of_partitions(&self, store: &str) -> Result<Vec<KeyLocation>, StateError> {
-        let (place, hosts) = (self.place(store)?, self.group.hosts());
+        let place = self.place(store)?;
+        let hosts = self.group.hosts();
         Ok((0..place.partitions).map(|partition| place.location(partition, &hosts)).collect())
     }
 }

@@ -349,7 +349,8 @@ impl StreamsConfig {
 
     /// Returns the processing and production exception handlers.
     pub(super) fn failure_handlers(&self) -> FailureHandlers {
-        let (processing, production) = (&self.processing_exceptions, &self.production_exceptions);
+        let processing = &self.processing_exceptions;
+        let production = &self.production_exceptions;
         FailureHandlers { processing: processing.clone(), production: production.clone() }
     }
 

@@ -238,7 +238,8 @@ impl Status {
     ) {
         let mut threads = self.threads.lock();
         let thread = &mut threads.all[thread];
-        (thread.metrics, thread.restoring) = (metrics, restoring);
+        thread.metrics = metrics;
+        thread.restoring = restoring;
         thread.is_recovering &= metrics.commits == 0;
         if thread.phase != phase {
             thread.phase = phase;

@@ -37,7 +37,8 @@ impl<'a> BackendRange<'a> {
     }
 
     fn read_portion(&mut self, min: &[u8]) -> Result<(), StateError> {
-        let (portion, read) = (self.portion, &mut self.read);
+        let portion = self.portion;
+        let read = &mut self.read;
         self.backend.scan(self.store, min, self.end.as_deref(), &mut |key, value| {
             read.push_back((Bytes::copy_from_slice(key), Bytes::copy_from_slice(value)));
             if read.len() < portion { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }

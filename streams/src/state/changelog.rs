@@ -22,7 +22,9 @@ const BUFFER_HEADERS: &[HeaderRef<'static>] = &[HeaderRef { key: b"v", value: So
 
 /// Returns the changelog record for a change, or `None` if the change is not logged.
 pub(crate) fn logged_change(kind: StoreKind, change: StoredChange<'_>) -> Option<RunRecord<'_>> {
-    let (key, value, timestamp) = (change.key, change.value(), Some(change.timestamp));
+    let key = change.key;
+    let value = change.value();
+    let timestamp = Some(change.timestamp);
     let record = RunRecord { key: Some(key), value, headers: &[], timestamp };
     match kind {
         StoreKind::Versioned { .. } => {

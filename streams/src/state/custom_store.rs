@@ -61,7 +61,8 @@ impl<S: CustomStore> CustomStateStore<S> {
     }
 
     fn load(&mut self) -> Result<(), StateError> {
-        let (store, mut failure) = (&mut self.store, None);
+        let store = &mut self.store;
+        let mut failure = None;
         self.backend.scan(self.index, &[], None, &mut |key, stored| {
             let value = stored.get(TIMESTAMP_BYTES..).unwrap_or_default();
             match store.load(key, value) {

@@ -81,7 +81,9 @@ impl StateDirectory {
         }
         check_format(&path.join("format"))?;
         let process_id = process_id(&path.join("process-id"))?;
-        let (open_tasks, positions, current) = (Mutex::default(), Mutex::default(), Mutex::default());
+        let open_tasks = Mutex::default();
+        let positions = Mutex::default();
+        let current = Mutex::default();
         let directory = Self { path, process_id, open_tasks, positions, current, _lock: lock };
         for task in directory.tasks_with_state()? {
             let written = read_if_present(&directory.position_path(task))?;

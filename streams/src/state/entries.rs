@@ -185,7 +185,9 @@ impl<V: Clone + 'static> Entries<V> {
     pub(super) fn fill(&mut self, position: usize, stored: &[u8]) -> Result<(), StateError> {
         let (value, timestamp) = self.read(stored)?;
         let entry = &mut self.entries[position];
-        (entry.value, entry.timestamp, entry.is_stored) = (Some(value), timestamp, true);
+        entry.value = Some(value);
+        entry.timestamp = timestamp;
+        entry.is_stored = true;
         entry.weigh(&mut self.size_bytes, self.values.as_ref(), stored.len());
         Ok(())
     }
@@ -245,7 +247,8 @@ impl<V: Clone + 'static> Entries<V> {
         let value = if rule.is_guarded { entry.value.clone() } else { entry.value.take() };
         let (value, timestamp) = change(value, old_timestamp);
         // A null value is a deletion.
-        (entry.value, entry.timestamp) = (value.filter(|value| !self.values.is_null(value)), timestamp);
+        entry.value = value.filter(|value| !self.values.is_null(value));
+        entry.timestamp = timestamp;
         if !entry.dirty {
             entry.dirty = true;
             self.dirty.push(position);
@@ -262,7 +265,8 @@ impl<V: Clone + 'static> Entries<V> {
                 held_back.origin = origin.clone();
             } else {
                 entry.held_back = Some(self.held_back.len());
-                let (old, origin) = (old.take(), origin.clone());
+                let old = old.take();
+                let origin = origin.clone();
                 self.held_back.push(HeldBack { position, sequence, existed, old, origin });
             }
         }

@@ -97,7 +97,8 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
     /// # Errors
     /// [`StateError::Serde`] if a stored key cannot be read back.
     pub(crate) fn take_held_back(&mut self) -> Result<Vec<Record<K, Change<V>>>, StateError> {
-        let (keys, name) = (&self.keys, &self.name);
+        let keys = &self.keys;
+        let name = &self.name;
         let mut records = Vec::with_capacity(self.overlay.held_back_count());
         self.overlay.take_held_back(|update| {
             let key = keys
@@ -229,7 +230,8 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
         min: &[u8],
         end: Option<&[u8]>,
     ) -> impl Iterator<Item = Result<StoreEntry<K, V>, StateError>> + use<'_, K, V> {
-        let (keys, name) = (&self.keys, &self.name);
+        let keys = &self.keys;
+        let name = &self.name;
         self.overlay.range(min, end).map(move |entry| {
             let (key, value, timestamp) = entry?;
             let key = keys

@@ -31,7 +31,8 @@ impl LazyDatabase {
         memory: &StateMemory,
     ) -> Result<Self, StateError> {
         let is_there = path.exists();
-        let (database, is_restoring) = (OnceLock::new(), AtomicBool::new(false));
+        let database = OnceLock::new();
+        let is_restoring = AtomicBool::new(false);
         let database = Self { path, layouts, memory: memory.clone(), database, is_restoring };
         if is_there {
             database.for_writing()?;

@@ -229,7 +229,8 @@ impl<V: Clone + 'static> Overlay<V> {
 
     /// Evicts the least recently used entries down to `limit_bytes`. Call it only right after a commit.
     pub(super) fn evict(&mut self, limit_bytes: usize) {
-        let (positions, hasher) = (&mut self.positions, &self.hasher);
+        let positions = &mut self.positions;
+        let hasher = &self.hasher;
         self.entries.evict(limit_bytes, |key, position| {
             let is_sought = |slot: &Slot| slot.position() == position;
             if let Ok(found) = positions.find_entry(Slot::of(key, hasher).table_hash(), is_sought) {

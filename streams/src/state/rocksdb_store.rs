@@ -312,7 +312,8 @@ impl StateBackend for RocksDbBackend {
         for (store, checkpoint) in checkpoints {
             batch.put(self.name(*store).as_bytes(), checkpoint.encode());
         }
-        let (records, bytes) = (changes.len() as u64, batch.size_in_bytes() as u64);
+        let records = changes.len() as u64;
+        let bytes = batch.size_in_bytes() as u64;
         let mut options = WriteOptions::default();
         options.disable_wal(true);
         self.database.write_opt(batch, &options).map_err(|source| self.failed_commit(source))?;

@@ -246,7 +246,8 @@ impl<V: Clone + 'static> Rows<'_, V> {
             self.format.write((time.max(0), 0), &mut bytes);
             bytes
         };
-        let (min, end) = (bound(min_ms), bound(series.complete_from_ms));
+        let min = bound(min_ms);
+        let end = bound(series.complete_from_ms);
         for entry in BackendRange::new(self.backend, self.entries.store(), &min, Some(&end)) {
             let (stored_key, stored) = entry?;
             // Longer keys with this key as prefix can sort between its rows. Cached rows are newer than

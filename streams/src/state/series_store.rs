@@ -194,7 +194,9 @@ impl<K: Data, V: Data> SeriesStore<K, V> {
         min_ms: i64,
         last_ms: i64,
     ) -> impl Iterator<Item = Result<(K, RowTime, V, i64), StateError>> {
-        let (format, keys, serde_error) = (self.format, &self.keys, self.serde_error());
+        let format = self.format;
+        let keys = &self.keys;
+        let serde_error = self.serde_error();
         let times = min_ms.max(self.min_live_ms())..=last_ms;
         self.rows.all().filter_map(move |entry| {
             let (stored_key, value, timestamp) = match entry {
@@ -295,7 +297,9 @@ impl<K: Data, V: Data> SeriesStore<K, V> {
         &mut self,
         window: impl Fn(RowTime) -> Window,
     ) -> Result<WindowUpdates<K, V>, StateError> {
-        let (serde_error, keys, format) = (self.serde_error(), &self.keys, self.format);
+        let serde_error = self.serde_error();
+        let keys = &self.keys;
+        let format = self.format;
         let mut records = Vec::with_capacity(self.rows.held_back_count());
         self.rows.take_held_back(|update| {
             let (key, row) = format.read(update.key).expect("rows were written by this store");

@@ -255,7 +255,8 @@ mod tests {
 
     #[test]
     fn each_time_has_the_value_that_was_valid_then() {
-        let (mut store, key) = (store(100), "tea".to_owned());
+        let mut store = store(100);
+        let key = "tea".to_owned();
         assert_eq!(store.put(&key, Some(3), 30).unwrap(), Put::Stored { old: None, is_latest: true });
         assert_eq!(store.put(&key, None, 50).unwrap(), Put::Stored { old: Some(3), is_latest: true });
         assert_eq!(store.put(&key, Some(1), 10).unwrap(), Put::Stored { old: None, is_latest: false });
@@ -269,7 +270,8 @@ mod tests {
 
     #[test]
     fn versions_past_history_retention_expire_except_the_latest() {
-        let (mut store, key) = (store(10), "tea".to_owned());
+        let mut store = store(10);
+        let key = "tea".to_owned();
         for (value, time) in [(1, 10), (2, 20), (3, 40)] {
             store.put(&key, Some(value), time).unwrap();
         }

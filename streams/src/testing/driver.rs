@@ -368,7 +368,8 @@ impl Driven {
         if let Some(reader) = reader {
             return Ok(self.tasks[reader].push(topic, &fetched, end_offset)?);
         }
-        let (partition, wall_ms) = (TopicPartition::new(topic, 0), self.clock.now().wall_ms);
+        let partition = TopicPartition::new(topic, 0);
+        let wall_ms = self.clock.now().wall_ms;
         Ok(self.globals.apply(&partition, &fetched, end_offset, wall_ms)?)
     }
 

@@ -128,7 +128,8 @@ impl TopologyGraph {
     /// Returns whether any node downstream of `node`, including across repartition topics, processes null
     /// keys.
     fn leads_to_null_key_user(&self, node: usize) -> bool {
-        let (mut next, mut seen) = (vec![node], BTreeSet::new());
+        let mut next = vec![node];
+        let mut seen = BTreeSet::new();
         while let Some(node) = next.pop() {
             if self.null_key_users.contains(&node) {
                 return true;

@@ -57,8 +57,10 @@ fn groups(nodes: &[Node]) -> Vec<usize> {
         let by_store: Vec<usize> =
             node.stores().iter().map(|store| *first_user.entry(*store).or_insert(position)).collect();
         for other in node.parents.iter().copied().chain(by_store) {
-            let (one, two) = (groups[position], groups[other]);
-            let (kept, replaced) = (one.min(two), one.max(two));
+            let one = groups[position];
+            let two = groups[other];
+            let kept = one.min(two);
+            let replaced = one.max(two);
             for group in &mut groups {
                 if *group == replaced {
                     *group = kept;

@@ -104,12 +104,14 @@ fn tables(test: &str, builder: &StreamsBuilder) -> Option<Stream> {
 
 /// Reads the joins of a test's name: `InnerLeft` is two.
 fn kinds(name: &str) -> Option<Vec<Kind>> {
-    let (mut rest, mut kinds) = (name, Vec::new());
+    let mut rest = name;
+    let mut kinds = Vec::new();
     while !rest.is_empty() {
         let known = [("Inner", Kind::Inner), ("Left", Kind::Left), ("Outer", Kind::Outer)];
         let found = known.into_iter().find_map(|(name, kind)| Some((rest.strip_prefix(name)?, kind)));
         let (behind, kind) = found?;
-        (rest, kinds) = (behind, [kinds, vec![kind]].concat());
+        rest = behind;
+        kinds = [kinds, vec![kind]].concat();
     }
     Some(kinds)
 }

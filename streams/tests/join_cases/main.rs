@@ -33,7 +33,8 @@ type Error = Box<dyn std::error::Error>;
 fn main() -> Result<ExitCode, Error> {
     let path = std::env::var(FILE_VARIABLE).unwrap_or_else(|_| FILE.to_owned());
     let cases = case::read(&path)?;
-    let (mut run, mut failed) = (0, 0);
+    let mut run = 0;
+    let mut failed = 0;
     for case in &cases {
         for emission in [Emission::EveryUpdate, Emission::Coalesced] {
             let ways = [
@@ -80,7 +81,8 @@ fn compare(
     // With caching, Kafka's tests check only the last update of a table.
     let is_cached = emission == Emission::Coalesced && case.name.starts_with("TableTable");
     if is_cached {
-        let (emitted, expected) = (emitted.concat(), expected.concat());
+        let emitted = emitted.concat();
+        let expected = expected.concat();
         return equal("the last update", &emitted.last(), &expected.last());
     }
     emitted

@@ -69,8 +69,10 @@ pub(crate) fn topology() -> Topology {
     let longs = |topic: &str, store: &str| {
         builder.table(topic, Consumed::with(string(), i64()), Materialized::named(store))
     };
-    let (min, max) = (ints("min", "minStoreName"), ints("max", "maxStoreName"));
-    let (sum, count) = (longs("sum", "sumStoreName"), longs("cnt", "cntStoreName"));
+    let min = ints("min", "minStoreName");
+    let max = ints("max", "maxStoreName");
+    let sum = longs("sum", "sumStoreName");
+    let count = longs("cnt", "cntStoreName");
     max.join(&min, |max, min| max - min)
         .to_stream()
         .filter_not(|key, _| key == "flush")

@@ -21,7 +21,8 @@ fn article_of(comment: &Bytes) -> i32 {
 pub(crate) fn topology() -> Topology {
     let builder = StreamsBuilder::new();
     let table = |topic: &str| builder.table(topic, Consumed::with(i32(), bytes()), Materialized::default());
-    let (articles, comments) = (table("in-article"), table("in-comment"));
+    let articles = table("in-article");
+    let comments = table("in-comment");
     let counts = comments
         .group_by(|_, comment| (article_of(comment), 1), Grouped::with(i32(), i32()))
         .count(Materialized::default());

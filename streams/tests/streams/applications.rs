@@ -197,7 +197,8 @@ fn a_panic_ends_the_application_and_not_the_process_and_its_work_is_done_again()
     let config = cluster.config("counting", &cluster.state_dir("one"));
     let poisoned = Arc::new(AtomicBool::new(true));
     let topology = {
-        let (builder, poisoned) = (StreamsBuilder::new(), Arc::clone(&poisoned));
+        let builder = StreamsBuilder::new();
+        let poisoned = Arc::clone(&poisoned);
         builder
             .stream("words", Consumed::with(nullable(string()), string()))
             .named("poison")

@@ -80,7 +80,8 @@ fn answers(cluster: &Cluster) -> Vec<String> {
 
 #[test]
 fn calls_overlap_but_those_of_a_key_do_not_and_results_keep_their_order() {
-    let (cluster, calls) = (cluster(), Arc::new(Mutex::new(Calls::default())));
+    let cluster = cluster();
+    let calls = Arc::new(Mutex::new(Calls::default()));
     let application = start(&cluster, &asking(&calls));
     let expected = ask(&cluster);
     wait_for("all answers", || answers(&cluster).len(), |count| *count >= RECORDS);
@@ -93,7 +94,8 @@ fn calls_overlap_but_those_of_a_key_do_not_and_results_keep_their_order() {
 
 #[test]
 fn failed_call_fails_the_task_and_uncommitted_calls_are_repeated() {
-    let (cluster, calls) = (cluster(), Arc::new(Mutex::new(Calls::default())));
+    let cluster = cluster();
+    let calls = Arc::new(Mutex::new(Calls::default()));
     let application = start(&cluster, &asking(&calls));
     let mut expected = ask(&cluster);
     cluster.produce_keyed("questions", [(Some("key-1"), "why", 1)]);

@@ -116,7 +116,8 @@ fn truncated(mut bytes: Vec<u8>) -> Option<Vec<u8>> {
 #[test]
 fn state_that_does_not_open_is_restored_from_the_changelog() {
     let counted = Counted::new(Materialized::named("counts"));
-    let (deleted, emptied) = (|_| None, |_| Some(Vec::new()));
+    let deleted = |_| None;
+    let emptied = |_| Some(Vec::new());
     for (name, edit) in [
         (".sst", truncated as fn(_) -> _),
         (".sst", deleted),
@@ -155,7 +156,8 @@ fn corrupt_state_without_a_changelog_is_kept_and_named() {
 fn a_flipped_bit_in_the_state_directory_never_gives_a_wrong_answer() {
     let flips = setting("TIDEMILL_STATE_FLIPS", FLIPS);
     let counted = Counted::new(Materialized::named("counts"));
-    let (Counted { cluster, expected, .. }, good) = (&counted, counted.good());
+    let Counted { cluster, expected, .. } = &counted;
+    let good = counted.good();
     let mut refused = 0;
     for flip in 0..flips {
         let state_dir = cluster.state_dir(&format!("flip-{flip}"));

@@ -72,12 +72,14 @@ fn unified(expected: &str, got: &str) -> String {
             };
         }
     }
-    let (mut left, mut right) = (0, 0);
+    let mut left = 0;
+    let mut right = 0;
     let mut lines = Vec::new();
     while left < expected.len() || right < got.len() {
         if left < expected.len() && right < got.len() && expected[left] == got[right] {
             lines.push(format!("  {}", expected[left]));
-            (left, right) = (left + 1, right + 1);
+            left += 1;
+            right += 1;
         } else if right == got.len()
             || (left < expected.len() && common[left + 1][right] >= common[left][right + 1])
         {

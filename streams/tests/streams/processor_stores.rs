@@ -21,13 +21,16 @@ impl Processor<String, i64, String, String> for Keeper {
         record: Record<String, i64>,
         context: &mut ProcessorContext<'_, '_, String, String>,
     ) -> Result<(), ProcessError> {
-        let (key, time, value) = (&record.key, record.timestamp, record.value);
+        let key = &record.key;
+        let time = record.timestamp;
+        let value = record.value;
         let mut windows = context.window_store::<String, i64>("windows")?;
         let is_live = windows.put(key, time / 10 * 10, value, time)?;
         let windows = windows.fetch_all(0, i64::MAX).collect::<Result<Vec<_>, _>>()?.len();
 
         let mut sessions = context.session_store::<String, i64>("sessions")?;
-        let (mut window, mut sum) = (Window { start_ms: time, end_ms: time }, value);
+        let mut window = Window { start_ms: time, end_ms: time };
+        let mut sum = value;
         let near: Vec<_> = sessions.find_sessions(key, time - GAP_MS, time + GAP_MS)?.collect();
         for session in near {
             window.start_ms = window.start_ms.min(session.key.window.start_ms);

@@ -119,7 +119,8 @@ fn each_partition_is_read_alone_and_by_ranges_of_keys() {
         let all = counts().with_partition(partition).all(KEYS).unwrap();
         assert_eq!(all.into_iter().map(|entry| entry.key).collect::<Vec<_>>(), own);
         let some: Vec<String> = own.into_iter().filter(|key| key.starts_with("key-2")).collect();
-        let (min, end) = (b"key-2".as_slice(), Some(b"key-3".as_slice()));
+        let min = b"key-2".as_slice();
+        let end = Some(b"key-3".as_slice());
         let found = counts().with_partition(partition).scan(min, end).unwrap();
         assert_eq!(found.map(|entry| entry.unwrap().key).collect::<Vec<_>>(), some);
         for found in [

@@ -42,7 +42,8 @@ fn a_record_with_a_new_schema_waits_for_the_end_of_a_registry_outage() {
         Registry::start(RegistryConfig::new(&cluster.bootstrap_servers(), listen).unwrap()).unwrap()
     };
     let registry = start("127.0.0.1:0");
-    let (url, address) = (registry.url().to_owned(), registry.address().to_string());
+    let url = registry.url().to_owned();
+    let address = registry.address().to_string();
     let builder = StreamsBuilder::new();
     builder
         .stream("orders", Consumed::with(string(), registered(serde(&url, ""), "orders")))
@@ -57,7 +58,8 @@ fn a_record_with_a_new_schema_waits_for_the_end_of_a_registry_outage() {
         serde(&url, more_fields).write("orders", &order, &mut bytes).unwrap();
         ProducerRecord::new("orders").key("k").value(bytes)
     };
-    let (old, new) = (record("", "tea"), record(r#",{"name":"note","type":"string","default":""}"#, "rice"));
+    let old = record("", "tea");
+    let new = record(r#",{"name":"note","type":"string","default":""}"#, "rice");
     let producer = Producer::connect(ProducerConfig::new(&cluster.bootstrap_servers())).unwrap().blocking();
     let items = || Vec::from_iter(cluster.read_all("items").into_iter().filter_map(|row| row.1));
     producer.send(old).unwrap().wait().unwrap();

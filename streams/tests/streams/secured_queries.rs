@@ -64,7 +64,8 @@ fn prepare(kafka: &Properties) {
     let name = "visits-counts-changelog".to_owned();
     let pattern =
         ResourcePattern { resource_type: ResourceType::Topic, pattern_type: PatternType::Literal, name };
-    let (principal, host) = ("User:ann".to_owned(), "*".to_owned());
+    let principal = "User:ann".to_owned();
+    let host = "*".to_owned();
     let entry = AclEntry { principal, host, operation: AclOperation::Read, permission: Permission::Allow };
     admin.create_acls(vec![AclBinding { pattern, entry }]).unwrap();
     let producer = Producer::connect(ProducerConfig::from_properties(kafka).unwrap()).unwrap().blocking();
@@ -77,8 +78,8 @@ fn prepare(kafka: &Properties) {
 fn each_route_is_authorized_as_its_caller_on_any_instance() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();
-    let (store, identity) =
-        (path("store.pem"), rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap());
+    let store = path("store.pem");
+    let identity = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     std::fs::write(&store, identity.signing_key.serialize_pem() + &identity.cert.pem()).unwrap();
     let broker = TestBroker::with(&[
         ("listeners", "SASL_PLAINTEXT://127.0.0.1:0"),

@@ -37,7 +37,8 @@ proptest! {
     ) {
         // With one store, a record exactly at the retention boundary does not join itself, as in Kafka
         // Streams.
-        let (mut records, mut time) = (records, 0);
+        let mut records = records;
+        let mut time = 0;
         records.retain(|(_, _, timestamp)| {
             time = time.max(*timestamp);
             *timestamp != time - RETENTION_MS + 1

@@ -42,7 +42,8 @@ fn decoded(set: &RecordSet) -> Vec<RecordRef<'_>> {
 }
 
 fn check_marker(record: &RecordRef<'_>) {
-    let (key, value) = (record.key.unwrap_or_default(), record.value.unwrap_or_default());
+    let key = record.key.unwrap_or_default();
+    let value = record.value.unwrap_or_default();
     if let Ok(marker) = EndTransactionMarker::decode(key, value) {
         assert_eq!(EndTransactionMarker::decode(&marker.key(), &marker.value()), Ok(marker));
     }
@@ -86,7 +87,8 @@ pub fn seeds() -> Vec<Vec<u8>> {
         for count in [1, 3, 12] {
             let mut builder = BatchBuilder::new(BatchOptions { compression, ..options.clone() });
             for (index, timestamp) in (0..count).zip(1_700_000_000_000..) {
-                let (key, value) = (noise(index, 4), noise(index, index).repeat(3));
+                let key = noise(index, 4);
+                let value = noise(index, index).repeat(3);
                 let key = (index % 2 == 0).then_some(&key[..]);
                 builder.try_append(timestamp, key, Some(&value), &headers[..index % 3]);
             }

@@ -29,7 +29,8 @@ pub fn check_response(input: &[u8]) {
     let Some(case) = CASES.get(usize::from(*index)).filter(|case| !case.name.ends_with("Request")) else {
         return;
     };
-    let (body, version) = (Bytes::copy_from_slice(body), i16::from(*version));
+    let body = Bytes::copy_from_slice(body);
+    let version = i16::from(*version);
     let _ = ResponseHeader::decode(&mut Reader::new(body.clone()), ApiKey::Fetch, version);
     settles(case, body, version);
 }

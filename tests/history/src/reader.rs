@@ -70,7 +70,8 @@ pub enum ReadError {
 pub fn read(mut input: impl BufRead, limits: Limits) -> Result<History, ReadError> {
     let mut pairing = Pairing::default();
     let mut bytes = Vec::new();
-    let (mut line, mut events) = (0, 0);
+    let mut line = 0;
+    let mut events = 0;
     loop {
         line += 1;
         bytes.clear();

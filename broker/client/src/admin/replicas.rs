@@ -85,7 +85,9 @@ impl Admin {
         AdminError::check(SUBJECT, answer.error_code, answer.error_message)?;
         let moving = answer.topics.into_iter().flat_map(|topic| {
             topic.partitions.into_iter().map(move |one| {
-                let (replicas, adding, removing) = (one.replicas, one.adding_replicas, one.removing_replicas);
+                let replicas = one.replicas;
+                let adding = one.adding_replicas;
+                let removing = one.removing_replicas;
                 (
                     TopicPartition::new(topic.name.as_str(), one.partition_index),
                     Reassignment { replicas, adding, removing },

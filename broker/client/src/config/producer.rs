@@ -232,7 +232,8 @@ mod tests {
 
     #[test]
     fn the_defaults_of_properties_equal_the_defaults_of_code() {
-        let (read, made) = (read(&[]).unwrap(), ProducerConfig::new("localhost:9092"));
+        let read = read(&[]).unwrap();
+        let made = ProducerConfig::new("localhost:9092");
         let comparable = |config: ProducerConfig| format!("{:?}", ProducerConfig { retries: 0, ..config });
         assert_eq!(comparable(read), comparable(made));
     }

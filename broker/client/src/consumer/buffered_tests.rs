@@ -158,7 +158,8 @@ fn a_batch_is_handed_out_in_parts_from_any_position_and_each_part_holds_its_own_
     buffered.push(log.answer(), Vec::new(), 10);
     let partition = TopicPartition::new("t", 0);
     let options = ReadOptions { check_crcs: true, isolation_level: IsolationLevel::ReadUncommitted };
-    let (mut position, mut parts) = (3, Vec::new());
+    let mut position = 3;
+    let mut parts = Vec::new();
     while let Some(batch) = buffered.take(&partition, position, 3, options).unwrap() {
         let offsets: Vec<i64> = batch.records().map(|record| record.unwrap().offset).collect();
         assert_eq!(batch.len(), offsets.len());

@@ -56,7 +56,8 @@ async fn commit(
     }
     let Some(identity) = identity else {
         // The coordinator would reject it too, because other members may have committed later offsets.
-        let (group_id, code) = (group.key.clone(), ErrorCode::UnknownMemberId);
+        let group_id = group.key.clone();
+        let code = ErrorCode::UnknownMemberId;
         return Err(CommitError::Fenced { group_id, code });
     };
     let started = network::now().monotonic;

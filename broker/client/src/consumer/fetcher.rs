@@ -300,7 +300,8 @@ impl Fetcher {
                         // Return the valid records first. The next poll reports the corruption.
                         return Ok(());
                     }
-                    let (partition, offset) = (partition.clone(), position.offset);
+                    let partition = partition.clone();
+                    let offset = position.offset;
                     return Err(PollError::Corrupt { partition, offset, source });
                 }
             }

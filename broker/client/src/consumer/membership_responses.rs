@@ -27,7 +27,8 @@ impl Membership {
                 if joined.is_leader && !joined.skip_assignment {
                     self.phase = Phase::Leading;
                     self.number += 1;
-                    let (protocol, members) = (joined.protocol, joined.members);
+                    let protocol = joined.protocol;
+                    let members = joined.members;
                     self.work = Some(OwnerWork::Assign { number: self.number, protocol, members });
                 } else {
                     self.unassigned_members = joined.is_leader.then_some(joined.members);

@@ -195,7 +195,8 @@ impl Consumer {
             else {
                 return Err(Attempt::Again(format!("{partition} has no known leader")));
             };
-            let (partition, timestamp) = (partition.clone(), *timestamp);
+            let partition = partition.clone();
+            let timestamp = *timestamp;
             by_leader.entry(leader).or_default().push(list_offsets::Wanted {
                 partition,
                 timestamp,

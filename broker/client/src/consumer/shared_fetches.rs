@@ -282,7 +282,8 @@ mod tests {
 
     #[test]
     fn concurrent_identical_fetches_share_one_request() {
-        let (fetches, asked) = (SharedFetches::default(), AtomicUsize::new(0));
+        let fetches = SharedFetches::default();
+        let asked = AtomicUsize::new(0);
         let fetch = |topic_id, offset| fetches.fetch(fetch_key(topic_id, offset), ask(&asked, false));
         let answers =
             network::block_on(async { tokio::join!(fetch(1, 5), fetch(1, 5), fetch(1, 6), fetch(2, 5)) });
@@ -293,7 +294,8 @@ mod tests {
 
     #[test]
     fn responses_with_records_are_cached_and_empty_ones_are_not() {
-        let (fetches, asked) = (SharedFetches::default(), AtomicUsize::new(0));
+        let fetches = SharedFetches::default();
+        let asked = AtomicUsize::new(0);
         let _readers = [(); 2].map(|()| fetches.reader());
         for (offset, has_record, expected) in [(5, true, 1), (5, true, 1), (6, false, 2), (6, false, 3)] {
             let fetched = fetches.fetch(fetch_key(1, offset), ask(&asked, has_record));
@@ -305,7 +307,8 @@ mod tests {
 
     #[test]
     fn nothing_is_cached_for_a_single_consumer() {
-        let (fetches, asked) = (SharedFetches::default(), AtomicUsize::new(0));
+        let fetches = SharedFetches::default();
+        let asked = AtomicUsize::new(0);
         let fetch = || network::block_on(fetches.fetch(fetch_key(1, 5), ask(&asked, true))).is_ok();
         let _one = fetches.reader();
         assert!(fetch() && fetch());

@@ -233,7 +233,9 @@ impl Accumulator {
         deliveries: &mut Vec<Delivery>,
         now: impl Fn() -> Duration,
     ) -> (usize, Result<(), NotAppended>) {
-        let (mut count, mut wakes_sender, mut outcome) = (0, false, Ok(()));
+        let mut count = 0;
+        let mut wakes_sender = false;
+        let mut outcome = Ok(());
         let mut queue = slot.queue.lock();
         for record in records {
             let appended = self.append_to_open(&mut queue, &record).and_then(|in_open| match in_open {
@@ -242,7 +244,8 @@ impl Accumulator {
             });
             match appended {
                 Ok((delivery, news)) => {
-                    (count, wakes_sender) = (count + 1, wakes_sender || news);
+                    count += 1;
+                    wakes_sender = wakes_sender || news;
                     match deliveries.last_mut() {
                         Some(last) if last.shares_batch(&delivery) => *last = delivery,
                         _ => deliveries.push(delivery),

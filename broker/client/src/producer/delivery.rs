@@ -82,7 +82,8 @@ impl BatchDelivery {
     pub(super) fn divide(self: &Arc<Self>, first_records: i32) -> Option<[Arc<Self>; 2]> {
         let mut outcome = self.outcome.lock();
         let Outcome::Pending { wakers, callbacks } = &mut *outcome else { return None };
-        let (wakers, callbacks) = (std::mem::take(wakers), std::mem::take(callbacks));
+        let wakers = std::mem::take(wakers);
+        let callbacks = std::mem::take(callbacks);
         let parts = [0, 1].map(|_| Arc::new(Self::part(self.partition.clone(), Arc::downgrade(self))));
         for (place, callback) in callbacks {
             let (part, place) = part_of(&parts, first_records, place);
@@ -119,7 +120,8 @@ impl BatchDelivery {
         let callbacks = {
             let mut outcome = self.outcome.lock();
             let Outcome::Pending { wakers, callbacks } = &mut *outcome else { return };
-            let (wakers, callbacks) = (std::mem::take(wakers), std::mem::take(callbacks));
+            let wakers = std::mem::take(wakers);
+            let callbacks = std::mem::take(callbacks);
             *outcome = Outcome::RunningCallbacks { wakers, result: result.clone() };
             callbacks
         };
@@ -341,7 +343,8 @@ mod tests {
         let batch = Arc::new(BatchDelivery::new(TopicPartition::new("t", 3)));
         let place = Place { offset_delta: 0, timestamp: 7 };
         batch.on_finish(place, Box::new(|_| panic!("a callback of the user's")));
-        let (inside, was_pending) = (Arc::clone(&batch), Arc::new(Mutex::new(None)));
+        let inside = Arc::clone(&batch);
+        let was_pending = Arc::new(Mutex::new(None));
         let sink = Arc::clone(&was_pending);
         batch.on_finish(
             place,

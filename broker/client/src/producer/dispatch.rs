@@ -142,7 +142,8 @@ impl Dispatch {
             Effect::Finish { payload, outcome } => self.finish(&payload, outcome),
             Effect::RefreshMetadata => drop(self.cluster.request_refresh()),
             Effect::AcquireIdentity => {
-                let (cluster, identities) = (self.cluster.clone(), queues.identities.clone());
+                let cluster = self.cluster.clone();
+                let identities = queues.identities.clone();
                 network::spawn(async move {
                     let acquired = acquire(&cluster).await;
                     // The receiver is dropped only with the producer.
@@ -158,7 +159,8 @@ impl Dispatch {
                 });
                 let link = queues.links.entry(node).or_insert_with(|| {
                     let (jobs, queue) = mpsc::channel(OUTCOME_QUEUE);
-                    let (cluster, outcomes) = (self.cluster.clone(), queues.outcomes.clone());
+                    let cluster = self.cluster.clone();
+                    let outcomes = queues.outcomes.clone();
                     network::spawn(node_link::run(cluster, node, self.link.clone(), queue, outcomes));
                     jobs
                 });

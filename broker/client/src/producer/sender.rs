@@ -226,7 +226,8 @@ impl<B: Clone + Divisible> Sender<B> {
             if next == Next::Wait || (next == Next::New && !may_begin) {
                 continue;
             }
-            let (not_before, leader) = (partition.not_before, partition.leader);
+            let not_before = partition.not_before;
+            let leader = partition.leader;
             if not_before > now {
                 self.wake_no_later_than(not_before);
                 continue;
@@ -270,7 +271,8 @@ impl<B: Clone + Divisible> Sender<B> {
             return false;
         }
         let state = self.nodes.entry(node).or_default();
-        let (not_before, first) = (state.not_before, state.first_slot);
+        let not_before = state.not_before;
+        let first = state.first_slot;
         if state.in_flight >= self.settings.max_in_flight {
             return false;
         }

@@ -17,7 +17,8 @@ fn a_split_batch_keeps_its_sequence_range() {
     world.add(0, 1_008..1_009);
     world.add(0, 1..2);
     world.drain();
-    let (large, behind) = (world.next_request(), world.next_request());
+    let large = world.next_request();
+    let behind = world.next_request();
     assert_eq!((sequences(&large), sequences(&behind)), (vec![(0, 1)], vec![(0, 9)]));
     world.error(&large, ErrorCode::MessageTooLarge);
     world.drain();

@@ -91,7 +91,9 @@ impl World {
         let mut sender = Sender::new(settings, SeededRandom::new(1));
         (0..slots).for_each(|slot| sender.set_leader(slot, Some(1)));
         sender.set_identity(Some((7, 0)));
-        let (source, requests, finished) = (Source::default(), VecDeque::new(), Vec::new());
+        let source = Source::default();
+        let requests = VecDeque::new();
+        let finished = Vec::new();
         Self { sender, source, now: ms(1_000), requests, finished }
     }
 
@@ -198,7 +200,8 @@ fn a_lost_sequence_restarts_under_the_next_epoch() {
     let first = world.next_request();
     world.answer(&first, written(0));
     world.drain();
-    let (second, third) = (world.next_request(), world.next_request());
+    let second = world.next_request();
+    let third = world.next_request();
     world.error(&third, ErrorCode::OutOfOrderSequenceNumber);
     world.error(&second, ErrorCode::OutOfOrderSequenceNumber);
     world.pass(ms(500));
@@ -381,7 +384,8 @@ proptest! {
 
 #[test]
 fn a_producer_id_is_not_asked_for_when_nothing_waits_for_it() {
-    let (mut sender, mut source) = (Sender::new(settings(), SeededRandom::new(1)), Source::default());
+    let mut sender = Sender::new(settings(), SeededRandom::new(1));
+    let mut source = Source::default();
     source.add(0, 1, ms(0));
     sender.wake(0);
     let (effects, _) = sender.drain(ms(0), &mut source);

@@ -98,7 +98,9 @@ impl<B: Divisible> TrackedPartition<B> {
         let Some(halves) = batch.payload.divide() else {
             return false;
         };
-        let (created, attempts, mut identity) = (batch.created, batch.attempts, batch.identity);
+        let created = batch.created;
+        let attempts = batch.attempts;
+        let mut identity = batch.identity;
         self.batches.remove(index);
         for (place, (payload, records)) in (index..).zip(halves) {
             let half = Tracked {
@@ -149,7 +151,9 @@ impl<B> TrackedPartition<B> {
             return;
         };
         if let Some(numbering) = &mut self.numbering {
-            let (id, epoch, base_sequence) = (numbering.id, numbering.epoch, numbering.next_sequence);
+            let id = numbering.id;
+            let epoch = numbering.epoch;
+            let base_sequence = numbering.next_sequence;
             batch.identity = Some(ProducerIdentity { id, epoch, base_sequence });
             numbering.next_sequence = sequence_after(base_sequence, batch.records);
         }

@@ -139,7 +139,8 @@ fn offsets_are_listed_by_end_and_time() {
 #[test]
 fn groups_are_listed_described_and_deleted_with_their_offsets() {
     let admin = admin();
-    let (name, group) = (topic("groups", 2), fresh("group"));
+    let name = topic("groups", 2);
+    let group = fresh("group");
     fill(&name, 2, 5);
     let consumer = consumer(|config| config.group_id = Some(group.clone()));
     consumer.subscribe(&[&name]).unwrap();

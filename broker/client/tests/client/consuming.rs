@@ -182,7 +182,10 @@ fn a_small_fetch_limit_does_not_starve_later_partitions() {
         let record = tidemill_client::ProducerRecord::new(topic.as_str()).partition(number % 2).value("x");
         producer.send(record).unwrap().wait().unwrap();
     }
-    let consumer = consumer(|config| (config.fetch_max_bytes, config.max_poll_records) = (1, 1));
+    let consumer = consumer(|config| {
+        config.fetch_max_bytes = 1;
+        config.max_poll_records = 1;
+    });
     consumer.assign(partitions(&topic, 2)).unwrap();
     assert_eq!(read(&consumer, 90).len(), 2);
 }

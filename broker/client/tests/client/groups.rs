@@ -52,7 +52,8 @@ fn settle(members: &[&BlockingConsumer], wanted: &[TopicPartition], most: usize)
 #[test]
 fn with_every_assignor_members_join_and_leave_and_share_everything() {
     for assignor in ASSIGNORS {
-        let (name, group) = (topic("share", 6), fresh("group"));
+        let name = topic("share", 6);
+        let group = fresh("group");
         let all = partitions(&name, 6);
         let one = member(&group, assignor);
         one.subscribe(&[&name]).unwrap();
@@ -101,7 +102,8 @@ fn a_static_member_leaves_during_its_first_join() {
 
 #[test]
 fn a_surplus_member_is_idle() {
-    let (name, group) = (topic("surplus", 2), fresh("group"));
+    let name = topic("surplus", 2);
+    let group = fresh("group");
     let members: Vec<BlockingConsumer> = (0..3).map(|_| member(&group, AssignorChoice::Range)).collect();
     members.iter().for_each(|member| member.subscribe(&[&name]).unwrap());
     settle(&members.iter().collect::<Vec<_>>(), &partitions(&name, 2), 1);
@@ -133,7 +135,8 @@ fn records_are_read_once_by_a_group_and_again_by_another() {
 
 #[test]
 fn a_member_that_dies_loses_its_partitions_to_the_others() {
-    let (name, group) = (topic("dies", 4), fresh("group"));
+    let name = topic("dies", 4);
+    let group = fresh("group");
     let survivor = member(&group, AssignorChoice::Range);
     survivor.subscribe(&[&name]).unwrap();
     let victim = member(&group, AssignorChoice::Range);
@@ -146,7 +149,8 @@ fn a_member_that_dies_loses_its_partitions_to_the_others() {
 
 #[test]
 fn exceeding_max_poll_interval_calls_on_lost() {
-    let (name, group) = (topic("absent", 2), fresh("group"));
+    let name = topic("absent", 2);
+    let group = fresh("group");
     let events = Arc::new(Events::default());
     let sleepy = consumer(|config| {
         config.group_id = Some(group.clone());
@@ -186,7 +190,8 @@ impl RebalanceListener for Events {
 
 #[test]
 fn cooperative_members_give_up_only_what_moves() {
-    let (name, group) = (topic("moves", 4), fresh("group"));
+    let name = topic("moves", 4);
+    let group = fresh("group");
     let events = Arc::new(Events::default());
     let one = member(&group, AssignorChoice::CooperativeSticky);
     one.subscribe_with(&[&name], Arc::clone(&events) as Arc<dyn RebalanceListener>).unwrap();
@@ -200,7 +205,8 @@ fn cooperative_members_give_up_only_what_moves() {
 
 #[test]
 fn added_partitions_are_noticed_and_assigned() {
-    let (name, group) = (topic("added", 2), fresh("group"));
+    let name = topic("added", 2);
+    let group = fresh("group");
     let members = [member(&group, AssignorChoice::Range), member(&group, AssignorChoice::Range)];
     members.iter().for_each(|member| member.subscribe(&[&name]).unwrap());
     let all: Vec<&BlockingConsumer> = members.iter().collect();
@@ -212,7 +218,8 @@ fn added_partitions_are_noticed_and_assigned() {
 
 #[test]
 fn a_static_member_restarts_without_a_rebalance() {
-    let (name, group) = (topic("static", 4), fresh("group"));
+    let name = topic("static", 4);
+    let group = fresh("group");
     let named = |instance: &str| {
         consumer(|config| {
             config.group_id = Some(group.clone());
@@ -227,7 +234,8 @@ fn a_static_member_restarts_without_a_rebalance() {
     two.subscribe(&[&name]).unwrap();
     settle(&[&one, &two], &partitions(&name, 4), 2);
     let revoked = *events.revoked.lock().unwrap();
-    let (generation, had) = (one.group_metadata().unwrap().generation_id, two.assignment());
+    let generation = one.group_metadata().unwrap().generation_id;
+    let had = two.assignment();
     two.close(TIMEOUT);
     let two = named("two");
     two.subscribe(&[&name]).unwrap();
@@ -285,7 +293,8 @@ fn a_pattern_finds_topics_that_exist_and_those_that_come() {
         drop(admin().create_topics(vec![NewTopic::new(&name, 1)]).unwrap());
         name
     };
-    let (first, other) = (create("a"), create("b-not"));
+    let first = create("a");
+    let other = create("b-not");
     let consumer = member(&fresh("group"), AssignorChoice::Range);
     consumer.subscribe_pattern(&format!("{prefix}\\.[a-c]")).unwrap();
     settle(&[&consumer], &partitions(&first, 1), 1);
@@ -297,7 +306,8 @@ fn a_pattern_finds_topics_that_exist_and_those_that_come() {
 #[test]
 fn a_commit_skips_a_deleted_topic_of_a_pattern_subscription() {
     let prefix = fresh("gone");
-    let (left, gone) = (topic(&prefix, 1), topic(&prefix, 1));
+    let left = topic(&prefix, 1);
+    let gone = topic(&prefix, 1);
     let both = [partitions(&left, 1), partitions(&gone, 1)].concat();
     let consumer = member(&fresh("group"), AssignorChoice::Range);
     consumer.subscribe_pattern(&format!("{prefix}.*")).unwrap();
@@ -311,7 +321,8 @@ fn a_commit_skips_a_deleted_topic_of_a_pattern_subscription() {
 
 #[test]
 fn positions_survive_in_commits_and_closing_commits_what_was_polled() {
-    let (name, group) = (topic("commits", 1), fresh("group"));
+    let name = topic("commits", 1);
+    let group = fresh("group");
     fill(&name, 1, 100);
     let first = member(&group, AssignorChoice::Range);
     first.subscribe(&[&name]).unwrap();
@@ -330,7 +341,8 @@ fn positions_survive_in_commits_and_closing_commits_what_was_polled() {
 
 #[test]
 fn a_non_member_cannot_commit_to_an_active_group() {
-    let (name, group) = (topic("fenced", 1), fresh("group"));
+    let name = topic("fenced", 1);
+    let group = fresh("group");
     let consumer = member(&group, AssignorChoice::Range);
     consumer.subscribe(&[&name]).unwrap();
     settle(&[&consumer], &partitions(&name, 1), 1);

@@ -132,7 +132,8 @@ fn clones_send_from_many_threads_and_nothing_is_lost() {
     let producer = producer(|config| config.buffer_memory = 256 * 1024);
     thread::scope(|scope| {
         for worker in 0..4 {
-            let (producer, name) = (producer.clone(), name.as_str());
+            let producer = producer.clone();
+            let name = name.as_str();
             scope.spawn(move || {
                 for number in 0..2_500 {
                     let value = format!("{worker}:{number}");

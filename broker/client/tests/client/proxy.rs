@@ -21,9 +21,11 @@ impl Proxy {
     pub(crate) fn start(upstream: &str) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
-        let (cutting, cuts) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU32::new(0)));
+        let cutting = Arc::new(AtomicBool::new(false));
+        let cuts = Arc::new(AtomicU32::new(0));
         let upstream = upstream.to_owned();
-        let (cutting_too, cuts_too) = (Arc::clone(&cutting), Arc::clone(&cuts));
+        let cutting_too = Arc::clone(&cutting);
+        let cuts_too = Arc::clone(&cuts);
         thread::spawn(move || {
             for client in listener.incoming().flatten() {
                 let Ok(server) = TcpStream::connect(&upstream) else {
@@ -61,14 +63,16 @@ fn forward(
     (real, own): (u16, u16),
     (cutting, cuts): (Arc<AtomicBool>, Arc<AtomicU32>),
 ) {
-    let (mut from_client, mut to_server) = (client.try_clone().unwrap(), server.try_clone().unwrap());
+    let mut from_client = client.try_clone().unwrap();
+    let mut to_server = server.try_clone().unwrap();
     thread::spawn(move || {
         // Ends when either side does; the other direction notices by itself.
         drop(std::io::copy(&mut from_client, &mut to_server));
         drop(to_server.shutdown(Shutdown::Both));
     });
     thread::spawn(move || {
-        let (mut from_server, mut to_client) = (server, client);
+        let mut from_server = server;
+        let mut to_client = client;
         let mut answers = 0_u32;
         while let Some(mut frame) = read_frame(&mut from_server) {
             rewrite_port(&mut frame, real, own);
@@ -101,7 +105,8 @@ fn read_frame(socket: &mut TcpStream) -> Option<Vec<u8>> {
 /// Replaces the broker's port (an `i32` behind the text of its host) by the proxy's.
 fn rewrite_port(frame: &mut [u8], real: u16, own: u16) {
     let host = b"127.0.0.1";
-    let (real, own) = (i32::from(real).to_be_bytes(), i32::from(own).to_be_bytes());
+    let real = i32::from(real).to_be_bytes();
+    let own = i32::from(own).to_be_bytes();
     for at in 0..frame.len().saturating_sub(host.len() + 4) {
         let port = at + host.len();
         if frame[at..port] == *host && frame[port..port + 4] == real {

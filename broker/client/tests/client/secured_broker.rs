@@ -102,7 +102,8 @@ fn users_acls_and_quotas_are_enforced_and_survive_a_restart() {
     admin.alter_client_quotas(&entity, &[("producer_byte_rate".to_owned(), Some(1e6))].into()).unwrap();
 
     let secured = secured.restart();
-    let (admin, ann) = (secured.admin("admin"), secured.admin("ann"));
+    let admin = secured.admin("admin");
+    let ann = secured.admin("ann");
     assert_eq!(admin.describe_acls(&AclFilter::default()).unwrap(), acls[..2]);
     assert_eq!(
         admin.list_client_quotas().unwrap()[&entity],

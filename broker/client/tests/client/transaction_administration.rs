@@ -10,8 +10,10 @@ use crate::transactions::{commit_one, committed_only, send, transactional};
 
 #[test]
 fn the_admin_describes_fences_and_aborts_transactions() {
-    let (name, id) = (topic("admin", 1), fresh("id"));
-    let (admin, partition) = (crate::cluster::admin(), TopicPartition::new(name.as_str(), 0));
+    let name = topic("admin", 1);
+    let id = fresh("id");
+    let admin = crate::cluster::admin();
+    let partition = TopicPartition::new(name.as_str(), 0);
     let producer = transactional(&id, 2, |config| config.transaction_timeout = Duration::from_secs(50));
     producer.begin_transaction().unwrap();
     send(&producer, &name, 0, "open");
@@ -28,7 +30,8 @@ fn the_admin_describes_fences_and_aborts_transactions() {
     let others = TransactionFilter { producer_ids: vec![described.producer_id + 1], ..filter };
     assert!(admin.list_transactions(&others).unwrap().iter().all(|row| row.transactional_id != id));
     let writers = admin.describe_producers(std::slice::from_ref(&partition)).unwrap().remove(0).1.unwrap();
-    let (of, start) = (described.producer_id, Some(0));
+    let of = described.producer_id;
+    let start = Some(0);
     assert_eq!((writers[0].producer_id, writers[0].transaction_start_offset), (of, start));
     let unknown = admin.describe_transactions(&["nobody's"]).unwrap().remove(0).1.unwrap_err();
     assert_eq!(unknown.code(), Some(ErrorCode::TransactionalIdNotFound));
@@ -43,7 +46,8 @@ fn the_admin_describes_fences_and_aborts_transactions() {
 
 #[test]
 fn a_transaction_that_hangs_in_one_partition_is_aborted_there() {
-    let (name, admin) = (topic("hanging", 1), crate::cluster::admin());
+    let name = topic("hanging", 1);
+    let admin = crate::cluster::admin();
     let partition = TopicPartition::new(name.as_str(), 0);
     let producer =
         transactional(&fresh("id"), 2, |config| config.transaction_timeout = Duration::from_secs(600));

@@ -85,7 +85,8 @@ fn read_committed_sees_only_committed_transactions() {
 #[test]
 fn records_and_offsets_are_visible_only_after_the_commit() {
     for version in VERSIONS {
-        let (name, group) = (topic("visible", 1), fresh("group"));
+        let name = topic("visible", 1);
+        let group = fresh("group");
         let producer = transactional(&fresh("id"), version, |_| ());
         let reader = committed_only(&name, 1);
         let everything = consumer(|_| ());
@@ -154,7 +155,8 @@ fn read_committed_position_and_lag_skip_markers_and_stop_at_open_transactions() 
 #[test]
 fn a_zombie_is_fenced_and_what_it_left_open_is_aborted() {
     for version in VERSIONS {
-        let (name, id) = (topic("zombie", 1), fresh("id"));
+        let name = topic("zombie", 1);
+        let id = fresh("id");
         let zombie = transactional(&id, version, |_| ());
         zombie.begin_transaction().unwrap();
         send(&zombie, &name, 0, "zombie");
@@ -251,7 +253,8 @@ fn an_abort_drops_what_was_not_sent_and_a_close_aborts_what_is_open() {
 
 #[test]
 fn a_member_that_lost_its_partitions_commits_no_offsets() {
-    let (name, group) = (topic("generation", 1), fresh("group"));
+    let name = topic("generation", 1);
+    let group = fresh("group");
     let member = consumer(|config| config.group_id = Some(group.clone()));
     member.subscribe(&[&name]).unwrap();
     wait_until("the member has joined", || {
@@ -274,7 +277,9 @@ fn a_member_that_lost_its_partitions_commits_no_offsets() {
 
 /// Copies `input` to `output` in transactions until `count` records are through, over connections that are cut.
 fn copy(input: &str, output: &str, count: usize, version: i16) {
-    let (proxy, group, id) = (Proxy::start(&bootstrap()), fresh("group"), fresh("id"));
+    let proxy = Proxy::start(&bootstrap());
+    let group = fresh("group");
+    let id = fresh("id");
     let through_proxy = |connection: &mut tidemill_client::ConnectionConfig| {
         connection.bootstrap_servers = vec![proxy.address()];
         connection.retry_backoff = Duration::from_millis(10);
@@ -293,7 +298,8 @@ fn copy(input: &str, output: &str, count: usize, version: i16) {
         config.batch_size = 1_000;
     });
     proxy.cut(true);
-    let (mut copied, mut rounds) = (0, 0);
+    let mut copied = 0;
+    let mut rounds = 0;
     while copied < count {
         let polled = consumer.poll(POLL).unwrap();
         if polled.is_empty() {
@@ -346,7 +352,8 @@ fn rewind(consumer: &BlockingConsumer) {
 #[test]
 fn copying_in_transactions_over_cut_connections_is_exactly_once() {
     for version in VERSIONS {
-        let (input, output) = (topic("input", 2), topic("output", 2));
+        let input = topic("input", 2);
+        let output = topic("output", 2);
         crate::cluster::fill(&input, 2, 1_500);
         copy(&input, &output, 3_000, version);
         let reader = committed_only(&output, 2);

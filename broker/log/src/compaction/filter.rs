@@ -91,7 +91,8 @@ impl Filter<'_> {
             let is_last = self.keys.last_offset(key).is_none_or(|last| record.offset >= last);
             is_last && (record.value.is_some() || !is_past_horizon)
         };
-        let (mut staying, mut tombstones) = (0, 0);
+        let mut staying = 0;
+        let mut tombstones = 0;
         for record in &batch.records(MAX_UNCOMPRESSED_BYTES)? {
             let record = record?;
             if stays(&record) {

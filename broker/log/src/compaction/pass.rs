@@ -250,7 +250,9 @@ impl Compaction {
     fn group_segments(&self, covered: usize) -> Vec<Range<usize>> {
         let Settings { segment_bytes, segment_index_bytes, .. } = self.settings;
         let mut groups: Vec<Range<usize>> = Vec::new();
-        let (mut size, mut offset_index, mut time_index) = (0, 0, 0);
+        let mut size = 0;
+        let mut offset_index = 0;
+        let mut time_index = 0;
         for (index, segment) in self.segments[..covered].iter().enumerate() {
             size += segment.size_bytes;
             offset_index += segment.offset_index_bytes;
@@ -266,8 +268,9 @@ impl Compaction {
                 group.end = index + 1;
             } else {
                 groups.push(index..index + 1);
-                (size, offset_index, time_index) =
-                    (segment.size_bytes, segment.offset_index_bytes, segment.time_index_bytes);
+                size = segment.size_bytes;
+                offset_index = segment.offset_index_bytes;
+                time_index = segment.time_index_bytes;
             }
         }
         groups
@@ -311,8 +314,10 @@ impl Compaction {
         pace: &mut Pace<'_>,
     ) -> Result<Option<CleanedGroup>, CompactionError> {
         let members = &self.segments[group.clone()];
-        let (first, last) = (&members[0], &members[members.len() - 1]);
-        let (base_offset, end_offset) = (first.base_offset, last.end_offset);
+        let first = &members[0];
+        let last = &members[members.len() - 1];
+        let base_offset = first.base_offset;
+        let end_offset = last.end_offset;
         let replaced: Vec<_> = members.iter().map(|member| (member.base_offset, member.size_bytes)).collect();
         let mut copy = Copy::create(&self.storage, &self.settings, base_offset)?;
         let mut changed = group.len() > 1;
@@ -346,7 +351,8 @@ impl Compaction {
         let file = self.storage.open(&segment.path, OpenMode::Existing)?;
         let scan = BatchScan::new(&file, 0, segment.size_bytes);
         let mut scan = scan.with_batch_window(self.settings.options.io_buffer_bytes);
-        let (mut changed, mut expected) = (false, segment.base_offset);
+        let mut changed = false;
+        let mut expected = segment.base_offset;
         while let Some(batch) = scan.next_batch()? {
             let header = *batch.header();
             if header.base_offset < expected || header.end_offset() > segment.end_offset {

@@ -89,7 +89,8 @@ impl PartitionLog {
 
     fn swap(&mut self, first: usize, group: &CleanedGroup) -> Result<(), MaintenanceError> {
         let storage = Arc::clone(self.shared_storage());
-        let (storage, directory) = (&*storage, self.directory().to_path_buf());
+        let storage = &*storage;
+        let directory = self.directory().to_path_buf();
         let manifest = Manifest {
             base_offset: group.base_offset,
             end_offset: group.end_offset,
@@ -161,7 +162,8 @@ pub(crate) fn finish_swap(storage: &dyn Storage, directory: &Path) -> Result<(),
             io::Error::new(io::ErrorKind::InvalidData, "the file is corrupt or from a newer version");
         StorageError::new("read", &path, source)
     })?;
-    let (base_offset, end_offset) = (manifest.base_offset, manifest.end_offset);
+    let base_offset = manifest.base_offset;
+    let end_offset = manifest.end_offset;
     tracing::info!(directory = %directory.display(), base_offset, end_offset, "finishing an interrupted compaction");
     put_in_place(storage, directory, &manifest)
 }
@@ -193,8 +195,8 @@ impl Manifest {
         if first.next()? != MANIFEST {
             return None;
         }
-        let (_version, oldest_reader): (u32, u32) =
-            (first.next()?.parse().ok()?, first.next()?.parse().ok()?);
+        let _version: u32 = first.next()?.parse().ok()?;
+        let oldest_reader: u32 = first.next()?.parse().ok()?;
         let (base_offset, end_offset) = lines.next()?.strip_prefix("offsets ")?.split_once(' ')?;
         let has_transactions = lines.next()?.strip_prefix("transaction_index ")? == "1";
         let manifest = Self {

@@ -78,7 +78,8 @@ impl PassedTransactions {
         while let Some(transaction) = self.ahead.pop_front_if(|next| next.first_offset <= offset) {
             let (current, met) = self.aborted.entry(transaction.producer_id).or_insert((transaction, false));
             if current.last_offset < transaction.first_offset {
-                (*current, *met) = (transaction, false);
+                *current = transaction;
+                *met = false;
             }
         }
     }

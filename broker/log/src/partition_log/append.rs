@@ -107,7 +107,8 @@ impl ValidatedBatches {
             }
             let options = BatchOptions { compression: codec, level, ..BatchOptions::default() };
             let batch = recompress(&batch, options)?;
-            let (size, limit) = (batch.size_bytes(), config.max_message_bytes);
+            let size = batch.size_bytes();
+            let limit = config.max_message_bytes;
             if size as u64 > u64::from(limit) {
                 return Err(ValidationError::TooLarge { size, limit }.into());
             }
@@ -445,7 +446,8 @@ pub(crate) fn marker_of(batch: &RecordBatch) -> Result<Option<EndTransactionMark
         return Ok(None);
     };
     let record = record.map_err(ValidationError::Malformed)?;
-    let (key, value) = (record.key.unwrap_or_default(), record.value.unwrap_or_default());
+    let key = record.key.unwrap_or_default();
+    let value = record.value.unwrap_or_default();
     Ok(EndTransactionMarker::decode(key, value).ok())
 }
 

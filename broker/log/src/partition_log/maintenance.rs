@@ -152,7 +152,9 @@ impl PartitionLog {
     /// checks it against the high watermark.
     pub fn delete_records_before(&mut self, offset: i64) -> Result<(), MaintenanceError> {
         if offset > self.end_offset() || offset < 0 {
-            let (requested, log_start, limit) = (offset, self.log_start_offset, self.end_offset());
+            let requested = offset;
+            let log_start = self.log_start_offset;
+            let limit = self.end_offset();
             let directory = self.directory.clone();
             return Err(MaintenanceError::OffsetOutOfRange { directory, requested, log_start, limit });
         }

@@ -140,7 +140,8 @@ impl PartitionLog {
             let error = std::io::Error::other("the log was deleted");
             return Err(StorageError::new("read", &self.directory, error).into());
         }
-        let (log_start, log_end) = (self.log_start_offset, self.end_offset());
+        let log_start = self.log_start_offset;
+        let log_end = self.end_offset();
         if fetch_offset < log_start || fetch_offset > log_end {
             let directory = self.directory.clone();
             return Err(ReadError::OffsetOutOfRange {

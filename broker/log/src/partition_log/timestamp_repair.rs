@@ -59,8 +59,11 @@ fn repair(
 ) -> Result<Option<i64>, ScanError> {
     let file = segment.open_log(storage)?;
     let mut scan = BatchScan::new(&file, 0, segment.size_bytes());
-    let (mut entries, mut unindexed) = (Vec::new(), None);
-    let (mut largest, mut indexed_position, mut wrong_until) = (NO_TIMESTAMP, 0, None);
+    let mut entries = Vec::new();
+    let mut unindexed = None;
+    let mut largest = NO_TIMESTAMP;
+    let mut indexed_position = 0;
+    let mut wrong_until = None;
     while let Some(batch) = scan.next_batch()? {
         let header = batch.header();
         // A batch that compaction has emptied keeps its header's timestamp.

@@ -106,8 +106,10 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<ProducerStates, SnapshotError> {
 fn decode_producer(input: &mut &[u8]) -> Result<(i64, ProducerState), SnapshotError> {
     let producer_id = input.try_get_i64()?;
     let mut state = ProducerState::new(input.try_get_i16()?);
-    let (last_sequence, last_offset) = (input.try_get_i32()?, input.try_get_i64()?);
-    let (offset_delta, timestamp) = (input.try_get_i32()?, input.try_get_i64()?);
+    let last_sequence = input.try_get_i32()?;
+    let last_offset = input.try_get_i64()?;
+    let offset_delta = input.try_get_i32()?;
+    let timestamp = input.try_get_i64()?;
     state.last_written_ms = timestamp;
     state.coordinator_epoch = input.try_get_i32()?;
     state.transaction_start = Some(input.try_get_i64()?).filter(|offset| *offset >= 0);
@@ -123,7 +125,8 @@ fn decode_addition(input: &[u8], producers: &mut [(i64, ProducerState)]) -> Resu
     let Some(mut input) = input.strip_prefix(ADDITION) else {
         return Ok(());
     };
-    let (_version, oldest_reader) = (input.try_get_i16()?, input.try_get_i16()?);
+    let _version = input.try_get_i16()?;
+    let oldest_reader = input.try_get_i16()?;
     if oldest_reader > ADDITION_VERSION {
         return Ok(());
     }
@@ -131,8 +134,10 @@ fn decode_addition(input: &[u8], producers: &mut [(i64, ProducerState)]) -> Resu
         let count = usize::from(input.try_get_u8()?);
         state.batches.clear();
         for _ in 0..count {
-            let (last_sequence, last_offset) = (input.try_get_i32()?, input.try_get_i64()?);
-            let (offset_delta, timestamp) = (input.try_get_i32()?, input.try_get_i64()?);
+            let last_sequence = input.try_get_i32()?;
+            let last_offset = input.try_get_i64()?;
+            let offset_delta = input.try_get_i32()?;
+            let timestamp = input.try_get_i64()?;
             if state.batches.len() < MAX_BATCHES {
                 state.batches.push(StoredBatch { last_sequence, last_offset, offset_delta, timestamp });
             }

@@ -124,7 +124,8 @@ mod tests {
 
     #[test]
     fn the_oldest_file_is_evicted_and_a_closed_one_is_released_immediately() {
-        let (folder, disk) = (tempfile::tempdir().unwrap(), Disk::new(2));
+        let folder = tempfile::tempdir().unwrap();
+        let disk = Disk::new(2);
         let files: Vec<_> = ["a", "b", "c"].map(|name| LazyFile::new(folder.path().join(name))).into();
         let is_open = |file: &LazyFile| file.opened().file.upgrade().is_some();
         for file in &files {

@@ -80,7 +80,8 @@ impl SimulatedDisk {
         let linked = |inode: &u64| names.inodes().any(|linked| linked == *inode);
         let inodes = state.inodes.iter().filter(|(id, _)| linked(id));
         let inodes = inodes.map(|(id, inode)| (*id, inode.after_crash(&mut survives))).collect();
-        let (faults, next_inode) = (state.faults, state.next_inode);
+        let faults = state.faults;
+        let next_inode = state.next_inode;
         let faults = SimulatedFaults { stops_after: None, ..faults };
         let random = SeededRandom::new(seed);
         Self::with_state(State { random, faults, names, inodes, next_inode, performed: 0 })

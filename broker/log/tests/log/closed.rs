@@ -27,7 +27,9 @@ fn segments(path: &Path) -> Vec<std::path::PathBuf> {
 
 /// Closes a log, opens it as closed, and sees the same.
 fn assert_reopens(folder: &LogFolder, log: PartitionLog) -> PartitionLog {
-    let (start, end, values) = (log.start_offset(), log.end_offset(), read_all(&log));
+    let start = log.start_offset();
+    let end = log.end_offset();
+    let values = read_all(&log);
     log.close().unwrap();
     let (log, report) = folder.try_open(true).unwrap();
     assert_eq!((log.start_offset(), log.end_offset()), (start, end));

@@ -74,7 +74,8 @@ pub(crate) fn compact(log: &mut PartitionLog) -> CompactionReport {
 
 /// All batches from `start` up to `end`, read as a consumer does.
 pub(crate) fn batches_from(log: &PartitionLog, start: i64, end: i64) -> Result<Vec<RecordBatch>, String> {
-    let (mut offset, mut batches) = (start, Vec::new());
+    let mut offset = start;
+    let mut batches = Vec::new();
     while offset < end {
         let read = log.read(offset, 2_000, end, true).map_err(|error| error.to_string())?;
         if read.end_offset <= offset {
@@ -108,7 +109,8 @@ pub(crate) fn records_of(batch: &RecordBatch) -> Vec<Seen> {
     let records = batch.records(1 << 20).unwrap();
     let seen = records.iter().map(|record| {
         let record = record.unwrap();
-        let (offset, timestamp) = (record.offset, record.timestamp);
+        let offset = record.offset;
+        let timestamp = record.timestamp;
         Seen { offset, timestamp, key: text(record.key.unwrap()), value: record.value.map(text) }
     });
     seen.collect()

@@ -259,10 +259,12 @@ fn a_small_map_covers_a_prefix_and_the_next_pass_goes_on_there() {
     close_segment(&mut log);
     let key_map = KeyMapOptions { memory_bytes: 24 * 8, ..ROOMY.key_map };
     let small = CompactionOptions { key_map, ..ROOMY };
-    let (mut checkpoint, mut passes) = (None, 0);
+    let mut checkpoint = None;
+    let mut passes = 0;
     while let Some(report) = try_compact(&mut log, checkpoint, small, now()).unwrap() {
         assert!(report.keys <= 8 && report.end_offset > checkpoint.unwrap_or(0));
-        (checkpoint, passes) = (Some(report.end_offset), passes + 1);
+        checkpoint = Some(report.end_offset);
+        passes += 1;
         assert_eq!(table(&read_committed(&log, 0, 40).unwrap()).len(), 20);
     }
     assert!(passes > 2, "{passes} passes");

@@ -68,7 +68,8 @@ impl Model {
             };
             assert_eq!(id, producer_id);
             if turn.epoch != epoch {
-                (turn.epoch, turn.sequence) = (epoch, 0);
+                turn.epoch = epoch;
+                turn.sequence = 0;
             }
             match &event.kind {
                 Kind::Data { transactional, records } => {
@@ -203,7 +204,8 @@ impl Life {
         let append = AppendOptions { origin: AppendOrigin::Coordinator, leader_epoch: 0 };
         let now = self.now();
         let info = self.log().append(marker(producer_id, epoch, committed), append, now).unwrap();
-        let (base_offset, producer) = (info.base_offset, Some((producer_id, epoch)));
+        let base_offset = info.base_offset;
+        let producer = Some((producer_id, epoch));
         self.model.events.push(Event { base_offset, producer, kind: Kind::Marker { committed } });
     }
 
@@ -218,7 +220,9 @@ impl Life {
     }
 
     fn compact(&mut self) {
-        let (options, now, checkpoint) = (self.options(), self.now(), self.checkpoint);
+        let options = self.options();
+        let now = self.now();
+        let checkpoint = self.checkpoint;
         let log = self.log.as_mut().unwrap();
         if let Some(report) = try_compact(log, checkpoint, options, now).unwrap() {
             self.checkpoint = Some(report.end_offset);
@@ -363,7 +367,8 @@ fn a_crash_at_any_storage_operation_of_a_compaction_loses_nothing_and_brings_not
             let end_offset = life.log().end_offset();
             let before = read_committed(life.log.as_ref().unwrap(), 0, end_offset).unwrap();
             life.disk.set_faults(SimulatedFaults { stops_after: Some(operations), ..Default::default() });
-            let (now, checkpoint) = (life.now(), life.checkpoint);
+            let now = life.now();
+            let checkpoint = life.checkpoint;
             let result = try_compact(life.log.as_mut().unwrap(), checkpoint, ROOMY, now);
             for crash in 0..6 {
                 let disk = Arc::clone(&life.disk);
@@ -379,7 +384,8 @@ fn a_crash_at_any_storage_operation_of_a_compaction_loses_nothing_and_brings_not
                 life.check();
                 life.restart(false);
                 life.check();
-                (life.disk, life.checkpoint) = (disk, checkpoint);
+                life.disk = disk;
+                life.checkpoint = checkpoint;
             }
             match result {
                 Ok(report) => {

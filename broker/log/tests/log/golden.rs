@@ -51,7 +51,8 @@ fn golden_files(versions: &[&str]) -> BTreeMap<String, Vec<u8>> {
 fn a_log_written_today_has_the_bytes_of_the_golden_one() {
     let folder = LogFolder::new(config());
     written_today(&folder);
-    let (today, golden) = (files(&folder.path()), golden_files(&["v1", "v2"]));
+    let today = files(&folder.path());
+    let golden = golden_files(&["v1", "v2"]);
     assert_eq!(today.keys().collect::<Vec<_>>(), golden.keys().collect::<Vec<_>>());
     for (name, content) in &today {
         assert!(

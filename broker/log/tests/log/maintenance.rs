@@ -138,7 +138,8 @@ fn after_a_failed_sync_the_log_refuses_writes_until_it_is_opened_again() {
     let disk = Arc::new(SimulatedDisk::new(1, SimulatedFaults::default()));
     let mut log = on_simulated(&disk);
     append(&mut log, batch(&[b"a"])).unwrap();
-    let (first, second) = (log.begin_sync(), log.begin_sync());
+    let first = log.begin_sync();
+    let second = log.begin_sync();
     disk.set_faults(SimulatedFaults { failing_syncs_one_in: Some(1), ..SimulatedFaults::default() });
     let failed = first.run();
     disk.set_faults(SimulatedFaults::default());

@@ -24,7 +24,8 @@ fn segment(offset: i64) -> String {
 }
 
 fn open(folder: &LogFolder, clean: bool) -> Result<PartitionLog, String> {
-    let (storage, config) = (Arc::new(Disk::default()), folder.config.clone());
+    let storage = Arc::new(Disk::default());
+    let config = folder.config.clone();
     let opened = PartitionLog::open_existing(storage, &folder.path(), config, OpenOptions { clean }, now());
     let with_cause = |error: &dyn Error| format!("{error}: {:?}", error.source().map(ToString::to_string));
     opened.map(|(log, _)| log).map_err(|error| with_cause(&error))
@@ -43,7 +44,8 @@ fn offsets(log: &PartitionLog) -> Vec<i64> {
 fn a_missing_segment_fails_the_open_until_it_is_restored() {
     for (missing, clean) in [(1, true), (1, false), (2, true), (2, false)] {
         let folder = three_segments();
-        let (path, backup) = (folder.path().join(segment(missing)), folder.folder.path().join("backup"));
+        let path = folder.path().join(segment(missing));
+        let backup = folder.folder.path().join("backup");
         fs::rename(&path, &backup).unwrap();
         for _ in 0..2 {
             let error = open(&folder, clean).unwrap_err();

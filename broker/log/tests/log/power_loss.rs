@@ -61,7 +61,8 @@ impl Life {
         disk.create_directory(Path::new("/data")).unwrap();
         disk.set_faults(SimulatedFaults::default());
         disk.sync_directory(Path::new("/")).unwrap();
-        let (model, tickets) = (Model::default(), Vec::new());
+        let model = Model::default();
+        let tickets = Vec::new();
         Self { random, disk, config, faults, model, log: None, tickets, next_value: 0 }
     }
 
@@ -86,7 +87,8 @@ impl Life {
         if !(model.start..=model.start.max(model.attempted_start)).contains(&log.start_offset()) {
             return Err(format!("starts at {}, not at {}", log.start_offset(), model.start));
         }
-        (model.start, model.attempted_start) = (log.start_offset(), 0);
+        model.start = log.start_offset();
+        model.attempted_start = 0;
         let expected = (0i64..).zip(&model.records).skip(usize::try_from(model.start).unwrap());
         let end_offset = log.end_offset();
         let expected: Vec<_> = expected.take_while(|(offset, _)| *offset < end_offset).collect();
@@ -189,7 +191,8 @@ impl Life {
     }
 
     fn truncate(&mut self) -> Result<(), String> {
-        let (start, end) = (self.model.start, self.log().end_offset());
+        let start = self.model.start;
+        let end = self.log().end_offset();
         let offset =
             start + i64::try_from(self.random.below(u64::try_from(end - start + 1).unwrap())).unwrap();
         if self.log().truncate_to(offset, Now::at_ms(NOON)).is_ok() {

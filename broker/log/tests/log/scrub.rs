@@ -11,7 +11,8 @@ use tidemill_protocol::records::{BatchOptions, Compression, RecordBatch};
 
 /// Reads all segments again. Returns position, offset and end of each damaged batch.
 fn scrub(log: &mut PartitionLog) -> Vec<(PathBuf, u64, i64)> {
-    let (mut offset, mut all) = (0, Vec::new());
+    let mut offset = 0;
+    let mut all = Vec::new();
     while let Some(segment) = log.segment_to_scrub(offset).unwrap() {
         let found = segment.verify(&mut |_| true).unwrap();
         offset = segment.end_offset();
@@ -128,7 +129,10 @@ fn flipped_bits_are_never_served_nor_skipped_and_the_scrub_finds_every_one() {
     logs.sort();
     let mut random = SeededRandom::new(1);
     let mut pick = |below: u64| random.below(below);
-    let (mut found, mut refused_to_open, mut end_moved, mut at_risk) = (0, 0, 0, 0);
+    let mut found = 0;
+    let mut refused_to_open = 0;
+    let mut end_moved = 0;
+    let mut at_risk = 0;
     for round in 0..count {
         let file = usize::try_from(pick(logs.len() as u64)).unwrap();
         let byte = pick(std::fs::metadata(logs[file]).unwrap().len());

@@ -55,13 +55,19 @@ fn a_batch_that_breaks_a_rule_is_an_invalid_record() {
         reheaded(|header| {
             header.attributes = header.attributes.with_timestamp_type(TimestampType::LogAppendTime)
         }),
-        reheaded(|header| (header.producer_id, header.producer_epoch) = (5, 0)),
+        reheaded(|header| {
+            header.producer_id = 5;
+            header.producer_epoch = 0;
+        }),
     ];
     for records in broken {
         let error = refusal(LogConfig::default(), records);
         assert!(matches!(error, AppendError::Invalid(ValidationError::InvalidRecord { .. })), "{error}");
     }
-    let lying = reheaded(|header| (header.record_count, header.last_offset_delta) = (3, 2));
+    let lying = reheaded(|header| {
+        header.record_count = 3;
+        header.last_offset_delta = 2;
+    });
     assert!(matches!(
         refusal(LogConfig::default(), lying),
         AppendError::Invalid(ValidationError::Malformed(_))

@@ -35,7 +35,8 @@ impl Versions {
     /// The versions that are in both.
     #[must_use]
     pub fn intersection(self, other: Self) -> Option<Self> {
-        let (first, last) = (self.first.max(other.first), self.last.min(other.last));
+        let first = self.first.max(other.first);
+        let last = self.last.min(other.last);
         (first <= last).then_some(Self { first, last })
     }
 

@@ -81,7 +81,8 @@ impl Reader {
         if versions.contains(&version) {
             return Ok(());
         }
-        let (first, last) = (*versions.start(), *versions.end());
+        let first = *versions.start();
+        let last = *versions.end();
         Err(self.error(message, DecodeErrorKind::UnsupportedVersion { version, first, last }))
     }
 

@@ -96,7 +96,8 @@ impl Writer {
         if versions.contains(&version) {
             return Ok(());
         }
-        let (first, last) = (*versions.start(), *versions.end());
+        let first = *versions.start();
+        let last = *versions.end();
         Err(EncodeError {
             field: message,
             kind: EncodeErrorKind::UnsupportedVersion { version, first, last },

@@ -49,7 +49,8 @@ impl ControlType {
             Self::Commit => 1,
             Self::Other(id) => id,
         };
-        let ([a, b], [c, d]) = (Self::VERSION.to_be_bytes(), i16::to_be_bytes(id));
+        let [a, b] = Self::VERSION.to_be_bytes();
+        let [c, d] = i16::to_be_bytes(id);
         [a, b, c, d]
     }
 }
@@ -128,7 +129,8 @@ impl EndTransactionMarker {
     /// The value of the marker's record.
     #[must_use]
     pub fn value(&self) -> [u8; 6] {
-        let ([a, b], [c, d, e, f]) = (Self::VERSION.to_be_bytes(), self.coordinator_epoch.to_be_bytes());
+        let [a, b] = Self::VERSION.to_be_bytes();
+        let [c, d, e, f] = self.coordinator_epoch.to_be_bytes();
         [a, b, c, d, e, f]
     }
 }

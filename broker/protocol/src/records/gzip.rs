@@ -87,7 +87,8 @@ fn inflate<'a>(
     limit: usize,
 ) -> io::Result<Option<&'a [u8]>> {
     loop {
-        let (read, written) = (inflater.total_in(), inflater.total_out());
+        let read = inflater.total_in();
+        let written = inflater.total_out();
         let status = inflater.decompress_vec(input, output, FlushDecompress::None)?;
         let consumed = usize::try_from(inflater.total_in() - read).map_err(io::Error::other)?;
         input = input.get(consumed..).unwrap_or_default();

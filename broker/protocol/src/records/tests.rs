@@ -67,7 +67,8 @@ fn read(batch: &RecordBatch) -> Vec<(i64, OwnedRecord)> {
     let read = records.iter().map(|record| {
         let record = record.unwrap();
         let headers = record.headers.map(|header| (header.key.to_vec(), header.value.map(owned))).collect();
-        let (key, value) = (record.key.map(owned), record.value.map(owned));
+        let key = record.key.map(owned);
+        let value = record.value.map(owned);
         (record.offset, OwnedRecord { timestamp: record.timestamp, key, value, headers })
     });
     read.collect()

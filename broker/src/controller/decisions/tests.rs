@@ -226,7 +226,8 @@ fn lowering_min_isr_ends_the_eligibility_of_replicas_outside_the_isr() {
     let mut cluster = Cluster::new();
     cluster.fence(&[2, 3]);
     assert_eq!(cluster.state().elr, [3]);
-    let (resource, key) = (Resource::Topic(KEY.topic), MIN_ISR.to_owned());
+    let resource = Resource::Topic(KEY.topic);
+    let key = MIN_ISR.to_owned();
     cluster.commit(|_| vec![Change::ConfigChanged { resource, key, value: Some("1".to_owned()) }]);
     assert!(cluster.state().elr.is_empty());
 }

@@ -30,7 +30,8 @@ pub async fn handle(
     version: i16,
     client: ClientIdentity,
 ) -> JoinGroupResponse {
-    let (group_id, member_id) = (request.group_id.clone(), request.member_id.clone());
+    let group_id = request.group_id.clone();
+    let member_id = request.member_id.clone();
     let ClientIdentity { client_id, host: client_host } = client;
     let mut response =
         match groups.ask(&group_id, GroupRequest::Join { request, version, client_id, client_host }).await {

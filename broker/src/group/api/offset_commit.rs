@@ -36,7 +36,8 @@ pub async fn handle(
     if request.topics.is_empty() {
         return response;
     }
-    let (group_id, known) = (request.group_id.clone(), request.topics.clone());
+    let group_id = request.group_id.clone();
+    let known = request.topics.clone();
     let codes = match groups.ask(&group_id, GroupRequest::CommitOffsets { request, version }).await {
         Ok(Reply::OffsetCommit(committed)) => codes_of(&committed),
         Ok(other) => unreachable!("unexpected reply to commit: {other:?}"),

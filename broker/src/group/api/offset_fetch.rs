@@ -64,7 +64,8 @@ async fn fetch_group(
     group: OffsetFetchRequestGroup,
     require_stable: bool,
 ) -> OffsetFetchResponseGroup {
-    let (group_id, topics) = (group.group_id.clone(), group.topics.clone());
+    let group_id = group.group_id.clone();
+    let topics = group.topics.clone();
     match groups.ask(&group_id, GroupRequest::FetchOffsets { group, require_stable }).await {
         Ok(Reply::OffsetFetch(mut fetched)) if topics.is_none() => {
             fetched.topics.retain(|topic| view.is_listed(&topic.name));

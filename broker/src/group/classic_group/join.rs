@@ -91,7 +91,8 @@ fn distinct(protocols: &[JoinGroupRequestProtocol]) -> Vec<JoinGroupRequestProto
 
 /// Generates a member id: the instance or client id, a dash, and a random UUID.
 fn new_member_id(prefix: &str, random: &mut dyn Random) -> String {
-    let (high, low) = (random.next_u64(), random.next_u64());
+    let high = random.next_u64();
+    let low = random.next_u64();
     let version_4 = (high & !0xF000) | 0x4000;
     let variant_1 = (low & !(0b11 << 62)) | (0b10 << 62);
     format!(

@@ -149,7 +149,8 @@ impl ConsumerGroup {
             .map(|(id, one)| (one.metadata.instance_id.as_ref().unwrap_or(id), id, one))
             .collect();
         members.sort_by_key(|(name, ..)| *name);
-        let (assignor, mut hasher) = (self.assignor(config), DefaultHasher::new());
+        let assignor = self.assignor(config);
+        let mut hasher = DefaultHasher::new();
         (assignor, &sizes).hash(&mut hasher);
         let mut subscribers = Vec::new();
         for (name, _, member) in &members {
@@ -165,7 +166,8 @@ impl ConsumerGroup {
         let ids = members.iter().map(|(_, id, _)| String::clone(id));
         let mut targets: BTreeMap<String, _> = ids.zip(assignor.assign(&subscribers, &sizes)).collect();
         // The epoch is written first and the target epoch last, so that a partly written assignment is computed again.
-        (self.epoch, self.input_hash) = (self.target_epoch.max(self.epoch - 1) + 1, input_hash);
+        self.epoch = self.target_epoch.max(self.epoch - 1) + 1;
+        self.input_hash = input_hash;
         turn.append(records::epoch(self));
         for (id, member) in &mut self.members {
             if let Some(target) = targets.remove(id).filter(|target| *target != member.target) {
@@ -177,7 +179,8 @@ impl ConsumerGroup {
     }
 
     fn finish_target(&mut self, turn: &mut Turn<'_>) {
-        (self.target_epoch, self.target_ms) = (self.epoch, turn.now.wall_ms);
+        self.target_epoch = self.epoch;
+        self.target_ms = turn.now.wall_ms;
         turn.append(records::target_epoch(self));
     }
 

@@ -100,14 +100,16 @@ pub(in crate::group) fn replay(
         EpochKey::RECORD_TYPE => match decode_pair::<EpochKey, EpochValue>(record)? {
             (key, Some(value)) => {
                 let group = group_of(groups, key.group_id);
-                (group.epoch, group.input_hash) = (value.epoch, value.metadata_hash);
+                group.epoch = value.epoch;
+                group.input_hash = value.metadata_hash;
             }
             (key, None) => drop(groups.remove(&key.group_id)),
         },
         TargetEpochKey::RECORD_TYPE => {
             if let (key, Some(value)) = decode_pair::<TargetEpochKey, TargetEpochValue>(record)? {
                 let group = group_of(groups, key.group_id);
-                (group.target_epoch, group.target_ms) = (value.assignment_epoch, value.assignment_timestamp);
+                group.target_epoch = value.assignment_epoch;
+                group.target_ms = value.assignment_timestamp;
             }
         }
         MatchesKey::RECORD_TYPE => match decode_pair::<MatchesKey, MatchesValue>(record)? {

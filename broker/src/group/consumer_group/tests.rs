@@ -117,7 +117,8 @@ fn leave_group_removes_members_by_instance_id_and_by_member_id() {
 
 #[test]
 fn a_member_is_removed_when_its_session_or_its_time_to_revoke_ends() {
-    let (mut coordinator, mut clients) = (Coordinator::new(), ["x", "y"].map(client));
+    let mut coordinator = Coordinator::new();
+    let mut clients = ["x", "y"].map(client);
     assert_eq!(coordinator.settle(&mut clients), [3, 3]);
     for _ in 0..2 {
         coordinator.wait(Duration::from_secs(23));
@@ -137,8 +138,9 @@ fn a_member_is_removed_when_its_session_or_its_time_to_revoke_ends() {
 #[test]
 fn a_static_member_restarts_without_a_rebalance_and_fences_duplicates() {
     let instance = |id| changed(&client(id), |request| request.instance_id = Some("one".to_owned()));
-    let (mut coordinator, mut clients, mut successor) =
-        (Coordinator::new(), [instance("x"), client("y")], instance("z"));
+    let mut coordinator = Coordinator::new();
+    let mut clients = [instance("x"), client("y")];
+    let mut successor = instance("z");
     coordinator.settle(&mut clients);
     assert_eq!(coordinator.beat(&mut successor), ErrorCode::UnreleasedInstanceId);
     assert_eq!(coordinator.send(&changed(&clients[0], |request| request.member_epoch = -2)).member_epoch, -2);
@@ -153,7 +155,8 @@ fn a_static_member_restarts_without_a_rebalance_and_fences_duplicates() {
 
 #[test]
 fn an_old_epoch_commits_only_partitions_that_the_member_has_owned_since() {
-    let (mut coordinator, mut clients) = (Coordinator::new(), ["x", "y"].map(client));
+    let mut coordinator = Coordinator::new();
+    let mut clients = ["x", "y"].map(client);
     coordinator.settle(&mut clients[..1]);
     let outdated = clients[0].clone();
     coordinator.settle(&mut clients);
@@ -169,8 +172,9 @@ fn an_old_epoch_commits_only_partitions_that_the_member_has_owned_since() {
 
 #[test]
 fn the_offsets_and_the_group_expire_a_week_after_the_last_member() {
-    let (mut coordinator, mut member, day) =
-        (Coordinator::new(), client("x"), Duration::from_secs(24 * 3600));
+    let mut coordinator = Coordinator::new();
+    let mut member = client("x");
+    let day = Duration::from_secs(24 * 3600);
     coordinator.beat(&mut member);
     coordinator.commit(&member, 0);
     coordinator.wait(5 * day);
@@ -184,7 +188,8 @@ fn the_offsets_and_the_group_expire_a_week_after_the_last_member() {
 
 #[test]
 fn a_bad_request_gets_its_error_and_creates_no_group() {
-    let (mut coordinator, good) = (Coordinator::new(), client("x"));
+    let mut coordinator = Coordinator::new();
+    let good = client("x");
     for (bad, error) in [
         (client(""), ErrorCode::InvalidRequest),
         (client(&"x".repeat(40_000)), ErrorCode::InvalidRequest),
@@ -234,7 +239,8 @@ proptest! {
 
 #[test]
 fn range_assigns_co_partitioned_topics_alike() {
-    let (sizes, previous) = (BTreeMap::from([(topic_id("a"), 5), (topic_id("b"), 5)]), Partitions::new());
+    let sizes = BTreeMap::from([(topic_id("a"), 5), (topic_id("b"), 5)]);
+    let previous = Partitions::new();
     let members =
         [(); 2].map(|()| Subscriber { topics: sizes.keys().copied().collect(), previous: &previous });
     let assigned = Assignor::Range.assign(&members, &sizes);

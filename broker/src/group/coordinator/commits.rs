@@ -47,7 +47,8 @@ impl GroupShard {
                     error_code: error.unwrap_or(ErrorCode::None).code(),
                 });
             }
-            let (name, topic_id) = (topic.name.clone(), topic.topic_id);
+            let name = topic.name.clone();
+            let topic_id = topic.topic_id;
             topics.push(OffsetCommitResponseTopic { name, topic_id, partitions });
         }
         OffsetCommitResponse { topics, ..OffsetCommitResponse::default() }
@@ -219,12 +220,14 @@ impl GroupShard {
             let error = if is_subscribed { ErrorCode::GroupSubscribedToTopic } else { ErrorCode::None };
             let mut partitions = Vec::with_capacity(topic.partitions.len());
             for partition in &topic.partitions {
-                let (partition_index, error_code) = (partition.partition_index, error.code());
+                let partition_index = partition.partition_index;
+                let error_code = error.code();
                 partitions.push(OffsetDeleteResponsePartition { partition_index, error_code });
                 let is_known = self.offsets.get(&request.group_id, &topic.name, partition_index).is_some()
                     || self.pending.contains(&request.group_id, &topic.name, partition_index);
                 if is_known && !is_subscribed {
-                    let (group_id, topic) = (request.group_id.clone(), topic.name.clone());
+                    let group_id = request.group_id.clone();
+                    let topic = topic.name.clone();
                     self.delete_offset(turn, OffsetKey { group_id, topic, partition: partition_index });
                 }
             }

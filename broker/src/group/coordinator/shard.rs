@@ -163,7 +163,8 @@ impl GroupShard {
         let mut turn = Turn::new(now, &config, self.next_offset);
         match request {
             GroupRequest::Join { request, version, client_id, client_host } => {
-                let (client_id, client_host) = (client_id.as_str(), client_host.as_str());
+                let client_id = client_id.as_str();
+                let client_host = client_host.as_str();
                 let join = Join { request: &request, version, client_id, client_host, token };
                 self.join(&mut turn, &join, image, random);
             }

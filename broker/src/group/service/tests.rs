@@ -131,7 +131,8 @@ impl ShardLog for MemoryLog {
     fn read_from(&self, offset: i64) -> Result<Option<StoredBatches>, ShardLogError> {
         let (closed, changed) = &*self.closed_to_readers;
         changed.wait_while(&mut closed.lock(), |closed| *closed);
-        let (high_watermark, stored) = (self.high_watermark(), self.stored.lock());
+        let high_watermark = self.high_watermark();
+        let stored = self.stored.lock();
         let is_visible =
             |batch: &&Bytes| RecordBatch::peek_header(batch).unwrap().end_offset() <= high_watermark;
         let bytes: Vec<u8> = stored.batches.iter().filter(is_visible).flatten().copied().collect();
@@ -205,7 +206,8 @@ async fn join(service: &GroupService, member_id: &str) -> Result<JoinGroupRespon
         protocols: vec![JoinGroupRequestProtocol { name: "range".to_owned(), metadata: Bytes::new() }],
         ..JoinGroupRequest::default()
     };
-    let (client_id, client_host) = ("client".to_owned(), "/127.0.0.1".to_owned());
+    let client_id = "client".to_owned();
+    let client_host = "/127.0.0.1".to_owned();
     match service.ask("group", GroupRequest::Join { request, version: 9, client_id, client_host }).await? {
         Reply::Join(response) => Ok(response),
         other => panic!("{other:?}"),

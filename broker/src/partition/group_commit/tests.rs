@@ -64,7 +64,8 @@ fn submit(
 
 #[test]
 fn a_batch_is_appended_inline_when_the_shard_is_idle() {
-    let (commit, partition) = (started(1), partition(disk(), 0));
+    let commit = started(1);
+    let partition = partition(disk(), 0);
     let mut answered = submit(&commit, &partition, batch(10));
     // The result is already available, because the append ran inline.
     assert_eq!(answered.try_recv().unwrap().unwrap().base_offset, 0);
@@ -73,7 +74,8 @@ fn a_batch_is_appended_inline_when_the_shard_is_idle() {
 
 #[test]
 fn no_batch_overtakes_one_that_waits_for_the_append_thread() {
-    let (commit, partition) = (started(1), partition(disk(), 0));
+    let commit = started(1);
+    let partition = partition(disk(), 0);
     let mut answers = Vec::new();
     for _ in 0..20 {
         // Too large for the caller's thread, then one that is not.
@@ -88,7 +90,8 @@ fn no_batch_overtakes_one_that_waits_for_the_append_thread() {
 
 #[test]
 fn without_callers_every_batch_goes_to_the_append_thread() {
-    let (commit, partition) = (started(0), partition(disk(), 0));
+    let commit = started(0);
+    let partition = partition(disk(), 0);
     let answered = submit(&commit, &partition, batch(10));
     assert_eq!(answered.blocking_recv().unwrap().unwrap().base_offset, 0);
     commit.stop();
@@ -98,7 +101,8 @@ fn without_callers_every_batch_goes_to_the_append_thread() {
 
 #[test]
 fn after_the_stop_nothing_is_appended() {
-    let (commit, partition) = (started(1), partition(disk(), 0));
+    let commit = started(1);
+    let partition = partition(disk(), 0);
     commit.stop();
     let refused = submit(&commit, &partition, batch(10)).blocking_recv().unwrap();
     assert!(matches!(refused, Err(AppendFailure::Closed)));
@@ -108,7 +112,8 @@ fn after_the_stop_nothing_is_appended() {
 #[test]
 fn a_panic_while_syncing_closes_its_partition_and_no_other() {
     let faulty = partition(Arc::new(PanickingDisk(SimulatedDisk::new(1, SimulatedFaults::default()))), 0);
-    let (commit, sound) = (started(1), partition(disk(), 1));
+    let commit = started(1);
+    let sound = partition(disk(), 1);
     let durable = Leader::of(Arc::clone(&faulty)).unwrap().when_durable(1);
     submit(&commit, &faulty, batch(10)).blocking_recv().unwrap().unwrap();
     assert_eq!(durable.blocking_recv().unwrap(), Err(Closed::SyncFailed));
@@ -196,7 +201,8 @@ impl FileHandle for PanickingFile {
 
 #[tokio::test]
 async fn a_write_that_a_marker_overtook_after_its_verification_is_retriable() {
-    let (commit, partition) = (Arc::new(started(0)), partition(disk(), 0));
+    let commit = Arc::new(started(0));
+    let partition = partition(disk(), 0);
     let shard_log = PartitionShardLog::new(Leader::of(Arc::clone(&partition)).unwrap(), Arc::clone(&commit));
     let producer = ProducerIdentity { id: 4, epoch: 0, base_sequence: 0 };
     let marker = EndTransactionMarker { committed: true, coordinator_epoch: 0 };

@@ -78,7 +78,8 @@ impl Marking {
             let Some(committed) = transaction.state.preparing() else { continue };
             let handed = Handed(writer);
             self.handed.insert(transactional_id.clone(), handed);
-            let (producer, partitions) = (transaction.producer, transaction.partitions.clone());
+            let producer = transaction.producer;
+            let partitions = transaction.partitions.clone();
             handed_out.push(DecidedTransaction { transactional_id, handed, producer, committed, partitions });
         }
         let decided = Decided { shard_life, transactions: handed_out };

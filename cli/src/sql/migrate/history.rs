@@ -157,7 +157,8 @@ impl History {
             let migration = migrations.iter().find(|migration| migration.version == version);
             let migration = migration
                 .with_context(|| format!("version {version} was applied, but its file is missing"))?;
-            let (checksum, path) = (migration.checksum()?, migration.path.display());
+            let checksum = migration.checksum()?;
+            let path = migration.path.display();
             ensure!(
                 checksum == event.checksum,
                 "{path} was changed after it was applied: its checksum was {}, and is {checksum}",
@@ -224,7 +225,8 @@ impl History {
 impl Event {
     /// Returns the event shown for a migration that has not been applied.
     pub(super) fn pending(migration: &Migration) -> Self {
-        let (version, name) = (migration.version.to_string(), migration.name.clone());
+        let version = migration.version.to_string();
+        let name = migration.name.clone();
         Self { version, name, state: "PENDING".to_owned(), ..Self::default() }
     }
 

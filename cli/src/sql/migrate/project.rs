@@ -101,8 +101,10 @@ impl Project {
         }
         migrations.sort_by_key(|migration| migration.version);
         for pair in migrations.windows(2) {
-            let (first, second) = (&pair[0], &pair[1]);
-            let (path, other) = (first.path.display(), second.path.display());
+            let first = &pair[0];
+            let second = &pair[1];
+            let path = first.path.display();
+            let other = second.path.display();
             ensure!(first.version != second.version, "{path} and {other} have the same version");
         }
         Ok(migrations)

@@ -82,7 +82,9 @@ impl Copier {
     /// One transaction.
     fn copy(&mut self) -> Result<(), TransactionError> {
         self.producer.begin_transaction()?;
-        let (mut copied, mut silent, mut position) = (0, 0, self.position);
+        let mut copied = 0;
+        let mut silent = 0;
+        let mut position = self.position;
         while copied < RECORDS_A_TRANSACTION && silent < PATIENCE {
             let polled = self.consumer.poll(POLL_TIMEOUT).unwrap();
             silent = if polled.is_empty() { silent + 1 } else { 0 };

@@ -146,7 +146,8 @@ impl Line {
             let stamp = Stamp { producer: self.number, sequence };
             let partition = i32::try_from(sequence % u64::from(self.partitions.unsigned_abs())).unwrap();
             let record = ProducerRecord::new(self.topic).partition(partition).value(stamp.to_bytes());
-            let (ledger, answered) = (Arc::clone(&self.ledger), Arc::clone(&answered));
+            let ledger = Arc::clone(&self.ledger);
+            let answered = Arc::clone(&answered);
             self.sent.fetch_add(1, Ordering::SeqCst);
             let sent = self.producer.send_with(record, move |result| {
                 answered.fetch_add(1, Ordering::SeqCst);

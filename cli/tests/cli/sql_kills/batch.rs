@@ -39,8 +39,10 @@ pub(super) fn airlines(lines: &[String]) -> String {
 
 /// Returns what is in each topic in the end.
 pub(super) fn outputs(lines: &[String]) -> BTreeMap<&'static str, Contents> {
-    let (mut late, mut named) = (BTreeMap::new(), BTreeMap::new());
-    let (mut carriers, mut busy) = (BTreeMap::new(), BTreeMap::new());
+    let mut late = BTreeMap::new();
+    let mut named = BTreeMap::new();
+    let mut carriers = BTreeMap::new();
+    let mut busy = BTreeMap::new();
     let count = |rows: &mut BTreeMap<String, u64>, row: String| *rows.entry(row).or_default() += 1;
     for line in lines {
         let cells: Vec<&str> = line.split(',').collect();

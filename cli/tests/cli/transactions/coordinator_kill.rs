@@ -142,7 +142,8 @@ impl World {
 
     /// When the end is complete, or at a random moment of it.
     fn kill_when_ending(&mut self, broker: Broker, round: u64, wanted: &str) -> Broker {
-        let (commits, version) = (wanted.ends_with("Commit"), Protocol::of_round(round).end_version());
+        let commits = wanted.ends_with("Commit");
+        let version = Protocol::of_round(round).end_version();
         let mut wire = Wire::connect(&self.listen);
         let mut producer = Incarnation::begin(&mut wire, ID, Protocol::of_round(round));
         assert_eq!(self.write_all(&mut producer, &mut wire), ErrorCode::None, "{}", self.seed);

@@ -23,13 +23,17 @@ fn a_delayed_end_leaves_later_transactions_untouched() {
     let seed = seed(47);
     let mut random = SeededRandom::new(seed);
     let broker = Broker::start();
-    let (mut wire, mut late_wire) = (Wire::connect(broker.address()), Wire::connect(broker.address()));
+    let mut wire = Wire::connect(broker.address());
+    let mut late_wire = Wire::connect(broker.address());
     wire.create_topic(TOPIC, 2, &[]);
     wire.create_topic(INPUT, 1, &[]);
     wire.find_group_coordinator(GROUP);
     let mut producer = Incarnation::begin(&mut wire, ID, Protocol::V2);
-    let (mut expected, mut offset) = (vec![Vec::new(), Vec::new()], -1);
-    let (mut late_ends, mut late_writes, mut next_value) = (0, 0, 1_u64);
+    let mut expected = [Vec::new(), Vec::new()];
+    let mut offset = -1;
+    let mut late_ends = 0;
+    let mut late_writes = 0;
+    let mut next_value = 1_u64;
     for round in 0..rounds {
         let story = format!("seed {seed} round {round}");
         // The first transaction: its end is sent twice, the first time into a slow network.

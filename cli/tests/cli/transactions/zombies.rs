@@ -19,12 +19,14 @@ fn a_replaced_producer_writes_commits_and_ends_nothing() {
     let seed = seed(31);
     let mut random = SeededRandom::new(seed);
     let broker = Broker::start();
-    let (mut old_wire, mut new_wire) = (Wire::connect(broker.address()), Wire::connect(broker.address()));
+    let mut old_wire = Wire::connect(broker.address());
+    let mut new_wire = Wire::connect(broker.address());
     new_wire.create_topic(TOPIC, PARTITIONS, &[]);
     new_wire.create_topic(INPUT, 1, &[]);
     new_wire.find_group_coordinator(GROUP);
     let mut expected: Vec<Vec<u64>> = vec![Vec::new(); 3];
-    let (mut refused, mut next_value) = (0, 1);
+    let mut refused = 0;
+    let mut next_value = 1;
     for round in 0..rounds {
         let story = format!("seed {seed} round {round}");
         // Each id keeps to its protocol: after a change of protocol Kafka takes the end of a zombie that has nothing

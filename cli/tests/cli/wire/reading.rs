@@ -47,7 +47,8 @@ fn read_committed(wire: &mut Wire, topic: &str, partition: i32, from: i64) -> Se
     loop {
         let data = fetch(wire, topic, partition, offset);
         assert_eq!(data.error_code, 0, "{topic}-{partition} at {offset}: {data:?}");
-        (seen.last_stable_offset, seen.high_watermark) = (data.last_stable_offset, data.high_watermark);
+        seen.last_stable_offset = data.last_stable_offset;
+        seen.high_watermark = data.high_watermark;
         let next = take_visible(&data, offset, &mut seen.records);
         if next >= data.last_stable_offset || next == offset {
             assert!(

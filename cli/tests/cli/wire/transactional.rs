@@ -256,7 +256,8 @@ impl Incarnation {
             if (response.producer_id, response.producer_epoch) != (self.producer_id, self.epoch) {
                 self.sequences.clear();
             }
-            (self.producer_id, self.epoch) = (response.producer_id, response.producer_epoch);
+            self.producer_id = response.producer_id;
+            self.epoch = response.producer_epoch;
         }
     }
 }

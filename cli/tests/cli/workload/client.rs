@@ -193,7 +193,9 @@ fn do_each(
     producer: &BlockingProducer,
     planned: Vec<MicroOperation>,
 ) -> (Vec<MicroOperation>, Vec<Pending>, Option<String>) {
-    let (mut done, mut sent, mut problem) = (Vec::new(), Vec::new(), None);
+    let mut done = Vec::new();
+    let mut sent = Vec::new();
+    let mut problem = None;
     for operation in planned {
         let result = match &operation {
             MicroOperation::Send { key, value, .. } => {

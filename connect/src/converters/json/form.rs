@@ -84,7 +84,8 @@ impl LastStruct {
         }
         let begin = json.len();
         write(json);
-        let (written, changes) = (&json[begin..], self.changes + 1);
+        let written = &json[begin..];
+        let changes = self.changes + 1;
         *self = if changes < MAX_CHANGES && written.len() <= MAX_BYTES {
             Self { values: values.to_vec(), json: written.to_vec(), changes }
         } else {

@@ -268,7 +268,8 @@ mod tests {
     fn the_struct_cache_follows_repeated_and_changed_values() {
         let source = [("name", Schema::new(SchemaKind::String)), ("at", Schema::new(SchemaKind::Int64))];
         let schema = Arc::new(Schema::of_fields([("source", Schema::of_fields(source))]));
-        let (name, mut converter) = (Value::from("a"), converter("false"));
+        let name = Value::from("a");
+        let mut converter = converter("false");
         for at in [1, 1, 1, 2, 1].into_iter().chain(3..40).chain([39, 39]) {
             let source = Value::Struct(vec![name.clone(), Value::Int64(at)]);
             let datum = Datum::new(Arc::clone(&schema), Value::Struct(vec![source]));

@@ -41,7 +41,8 @@ impl TopicRules {
         if !config.keys().any(|key| key.starts_with(PREFIX)) {
             return Ok(None);
         }
-        let (mut groups, mut problems) = (Vec::new(), Vec::new());
+        let mut groups = Vec::new();
+        let mut problems = Vec::new();
         let default = keys_with_prefix(config, "topic.creation.default.");
         for name in names(config, GROUPS).into_iter().chain(["default".to_owned()]) {
             let prefix = format!("{PREFIX}{name}.");
@@ -80,7 +81,8 @@ impl Group {
                 )
             })
         };
-        let (partitions, replicas) = (number("partitions")?.into(), number("replication.factor")?);
+        let partitions = number("partitions")?.into();
+        let replicas = number("replication.factor")?;
         let mut patterns = |name: &str| {
             let key = format!("{prefix}{name}");
             let texts = config.remove(name).unwrap_or_default();
@@ -89,7 +91,8 @@ impl Group {
                 |text| full_match_regex(text).map_err(|error| ConfigProblem::new(&key, error.to_string()));
             texts.map(pattern).collect::<Result<Vec<Regex>, _>>()
         };
-        let (mut include, exclude) = (patterns("include")?, patterns("exclude")?);
+        let mut include = patterns("include")?;
+        let exclude = patterns("exclude")?;
         if is_default {
             include.extend(full_match_regex(".*"));
         } else if include.is_empty() {

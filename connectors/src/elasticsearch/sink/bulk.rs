@@ -108,7 +108,8 @@ mod tests {
         };
         let error = |kind: &str| json!({ "type": kind, "reason": "why" });
         let again = |kind: &str| Verdict::Again(format!("{kind}: why"));
-        let (versioned, update) = (operation(true), operation(false));
+        let versioned = operation(true);
+        let update = operation(false);
         let cases = [
             (&versioned, 201, Json::Null, Verdict::Done),
             (&versioned, 404, Json::Null, Verdict::Done),

@@ -107,7 +107,8 @@ fn read(settings: &Settings) -> Result<SinkConfig, ConfigProblem> {
 
 fn target(settings: &Settings) -> Result<Target, ConfigProblem> {
     let text = |key: &str| settings.text(key).trim().to_lowercase();
-    let (kind, dataset) = (text("data.stream.type"), text("data.stream.dataset"));
+    let kind = text("data.stream.type");
+    let dataset = text("data.stream.dataset");
     let is_stream = kind != "none" && !kind.is_empty();
     if is_stream == dataset.is_empty() {
         let message = "data.stream.type and data.stream.dataset depend on each other: set both or neither";

@@ -135,7 +135,9 @@ fn members(json: &Json) -> usize {
 
 /// Counts the colons outside the strings of a JSON text.
 fn separators(text: &str) -> usize {
-    let (mut bytes, mut is_in_string, mut count) = (text.bytes(), false, 0);
+    let mut bytes = text.bytes();
+    let mut is_in_string = false;
+    let mut count = 0;
     while let Some(byte) = bytes.next() {
         match byte {
             b'\\' => _ = bytes.next(),

@@ -215,7 +215,8 @@ fn connection(settings: &Settings, tls: Tls) -> Result<ConnectionConfig, ConfigP
 
 fn credentials(settings: &Settings) -> Result<Option<Credentials>, ConfigProblem> {
     let given = |key: &str| Some(settings.text(key).to_owned()).filter(|text| !text.is_empty());
-    let (user, password) = (given("connection.username"), given("connection.password"));
+    let user = given("connection.username");
+    let password = given("connection.password");
     let ways = (given("connection.api.key"), given("connection.bearer.token"), user, password);
     match ways {
         (None, None, None, None) => Ok(None),
@@ -256,7 +257,8 @@ pub(super) fn existing(
 ) -> Result<Option<BTreeMap<String, String>>, ConfigProblem> {
     let pair = |text: &String| {
         let (topic, name) = text.split_once(':').unwrap_or_default();
-        let (topic, name) = (topic.trim(), name.trim());
+        let topic = topic.trim();
+        let name = name.trim();
         let is_pair = !topic.is_empty() && !name.is_empty();
         let problem = || ConfigProblem::new(key, format!("invalid entry {text}: expected topic:name"));
         is_pair.then(|| (topic.to_owned(), name.to_owned())).ok_or_else(problem)

@@ -75,7 +75,8 @@ impl Lane {
     /// Applies the outcome of each in-flight operation.
     pub(super) fn settle(&mut self, verdicts: Vec<Verdict>) -> Progress {
         let mut progress = Progress::default();
-        let (mut kept, mut unsettled) = (Vec::new(), HashSet::new());
+        let mut kept = Vec::new();
+        let mut unsettled = HashSet::new();
         for (operation, verdict) in self.waiting.drain(..self.sent).zip(verdicts) {
             match verdict {
                 Verdict::Done | Verdict::Outdated(_) if unsettled.contains(&operation.document) => {
@@ -154,7 +155,8 @@ mod tests {
     #[test]
     fn a_rejected_request_is_bisected_to_isolate_the_bad_operation() {
         let mut lane = lane(&[1, 2, 3, 4, 5, 6]);
-        let (mut requests, mut malformed) = (Vec::new(), Vec::new());
+        let mut requests = Vec::new();
+        let mut malformed = Vec::new();
         while !lane.is_empty() {
             let request = body(&mut lane);
             let progress = if request.contains('2') {

@@ -90,11 +90,13 @@ pub(super) fn read(settings: &Settings) -> Result<SourceConfig, ConfigProblem> {
     let paths = |key: &str| {
         text(key).split(';').map(str::trim).filter(|path| !path.is_empty()).map(str::to_owned).collect()
     };
-    let (scheme, port) = (text("es.scheme").to_lowercase(), settings.integer("es.port"));
+    let scheme = text("es.scheme").to_lowercase();
+    let port = settings.integer("es.port");
     let hosts = text("es.host");
     let hosts = hosts.split(';').map(str::trim).filter(|host| !host.is_empty());
     let nodes: Vec<String> = hosts.map(|host| format!("{scheme}://{host}:{port}")).collect();
-    let (user, api_key) = (given("es.user"), given("es.api.key"));
+    let user = given("es.user");
+    let api_key = given("es.api.key");
     let user =
         user.map(|user| Credentials::Basic { user, password: settings.text("es.password").to_owned() });
     let names = settings.list("index.names");

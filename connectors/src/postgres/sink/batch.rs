@@ -95,7 +95,9 @@ impl Batch {
 
     /// Adds all records of another batch.
     pub(super) fn append(&mut self, other: Self) {
-        let (partitions, statements, bytes) = (self.partitions.len(), self.statements.len(), self.text.len());
+        let partitions = self.partitions.len();
+        let statements = self.statements.len();
+        let bytes = self.text.len();
         self.partitions.extend(other.partitions);
         self.statements.extend(other.statements);
         self.text.extend_from_slice(&other.text);

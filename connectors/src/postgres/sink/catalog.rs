@@ -231,7 +231,8 @@ fn check_columns(
     for field in row {
         let Some(column) = column_of(field) else { continue };
         if let Some(other) = fields.insert(column.clone(), field.name) {
-            let (field, other) = (field.name.to_owned(), other.to_owned());
+            let field = field.name.to_owned();
+            let other = other.to_owned();
             return Err(CatalogProblem::SameColumn { table: table.clone(), column, field, other });
         }
     }

@@ -323,7 +323,8 @@ mod tests {
 
     #[test]
     fn key_fields_come_first_and_are_not_repeated() {
-        let (id, note) = (("id", Value::Int32(1)), ("note", Value::Boolean(true)));
+        let id = ("id", Value::Int32(1));
+        let note = ("note", Value::Boolean(true));
         let whole = record(map(std::slice::from_ref(&id)), map(&[note.clone(), id.clone()]));
         assert_eq!(names(&whole, &options(&[])).unwrap(), "Write 1 id note");
         let chosen = options(&[("fields.whitelist", "other")]);

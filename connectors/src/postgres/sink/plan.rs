@@ -100,7 +100,8 @@ mod tests {
 
     /// The statements are an upsert of both columns, one of the first, and a delete.
     fn apply(rows: &mut Rows, statements: &[Statement], change: &Change<'_>) {
-        let (key, number) = (change.key[0], Some(change.row.start));
+        let key = change.key[0];
+        let number = Some(change.row.start);
         if change.statement.action == Action::Delete {
             rows.remove(&key);
         } else if ptr::eq(change.statement, &statements[0]) {
@@ -128,7 +129,8 @@ mod tests {
                 }
             };
             let changes: Vec<Change<'_>> = (0..CHANGES).map(change).collect();
-            let (mut expected, mut rows) = (Rows::new(), Rows::new());
+            let mut expected = Rows::new();
+            let mut rows = Rows::new();
             changes.iter().for_each(|change| apply(&mut expected, &statements, change));
             for step in steps(changes.iter().cloned()) {
                 let planned = step.rows.iter().map(|row| &changes[row.start]);

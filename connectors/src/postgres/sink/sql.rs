@@ -146,7 +146,9 @@ impl Sql<'_> {
     }
 
     pub(super) fn insert(&self, condition: &str) -> String {
-        let (table, names, rows) = (self.table, self.names(""), self.rows());
+        let table = self.table;
+        let names = self.names("");
+        let rows = self.rows();
         format!(
             "INSERT INTO {table} ({names}) OVERRIDING SYSTEM VALUE SELECT {} FROM {rows}{condition}",
             self.names("r.")

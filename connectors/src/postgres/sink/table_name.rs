@@ -131,7 +131,8 @@ impl TableNames {
             }
         }
         let mut parts = parts.into_iter().map(|part| self.cased(&part).into_owned());
-        let (table, schema) = (parts.next_back().unwrap_or_default(), parts.next_back());
+        let table = parts.next_back().unwrap_or_default();
+        let schema = parts.next_back();
         let database = parts.collect::<Vec<_>>().join(".");
         if !database.is_empty() && self.database.as_ref() != Some(&database) {
             return Err(NameProblem::OtherDatabase { name: text.to_owned(), database });

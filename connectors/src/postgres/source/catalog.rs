@@ -146,7 +146,8 @@ impl Catalog {
         let mut files: HashMap<u32, Vec<TableFile>> = HashMap::new();
         for (table, relation, schema, name, id, blocks, has_toast) in rows {
             let name = TableName { schema, table: name };
-            let (relation, blocks) = (object_id(relation), blocks.cast_unsigned());
+            let relation = object_id(relation);
+            let blocks = blocks.cast_unsigned();
             let file = TableFile { name, relation, id, blocks, has_toast };
             files.entry(object_id(table)).or_default().push(file);
         }

@@ -249,7 +249,8 @@ impl Running {
             Phase::Rest => Use::None,
         };
         if self.guard.is_due(self.clock.now().monotonic, &self.options) {
-            let (catalog, gauges) = (&mut self.catalog, self.gauges.as_ref());
+            let catalog = &mut self.catalog;
+            let gauges = self.gauges.as_ref();
             self.guard.look(catalog, &self.options, use_of_slot, gauges).await?;
         }
         Ok(())
@@ -265,7 +266,8 @@ impl Running {
             return Ok(SourceBatch::default());
         };
         let opened = opened.map_err(|error| ConnectorError::failed("create a replication slot", error))?;
-        let (lsn, Opened { lsn: slot_lsn, snapshot }) = (*lsn, opened?);
+        let lsn = *lsn;
+        let Opened { lsn: slot_lsn, snapshot } = opened?;
         let begin = lsn.unwrap_or(slot_lsn);
         if lsn.is_none() {
             self.stored_lsn = slot_lsn;
@@ -303,7 +305,8 @@ impl Running {
         else {
             return Ok(SourceBatch::default());
         };
-        let (read, now) = (read?, self.clock.now().monotonic);
+        let read = read?;
+        let now = self.clock.now().monotonic;
         self.gauges.set("RemainingTableCount", rows.progress.remaining_tables as f64);
         self.gauges.set("RowsScanned", rows.count() as f64);
         self.gauges.set("SnapshotDurationInSeconds", rows.progress.duration(now).as_secs_f64());

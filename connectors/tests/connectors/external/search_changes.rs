@@ -84,7 +84,8 @@ fn truncate_deletes_earlier_documents_only_also_when_replayed() {
 
 #[test]
 fn a_closed_index_loses_no_record() {
-    let (connect, server) = (Connect::start(), SearchServer::shared());
+    let connect = Connect::start();
+    let server = SearchServer::shared();
     // The index name must not begin with an underscore.
     let config = with(
         sink(&server.url(), "__closed"),

@@ -87,7 +87,8 @@ fn a_data_stream_has_every_record_once_with_its_time() {
             "behavior.on.null.values": "ignore",
         }),
     );
-    let (server, mut expected) = (SearchServer::shared(), json!({}));
+    let server = SearchServer::shared();
+    let mut expected = json!({});
     // The test archives of Elasticsearch 8 and 9 lack the data stream API; there a first document creates the stream.
     if !server.ask("GET", "/_data_stream", &Json::Null)["data_streams"].is_array() {
         server.ask(

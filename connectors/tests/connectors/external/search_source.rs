@@ -103,7 +103,8 @@ fn wait_for_trace(connect: &Connect, text: &str) {
 
 #[test]
 fn documents_with_the_same_id_and_version_are_distinct() {
-    let (connect, server) = (Connect::start(), SearchServer::shared());
+    let connect = Connect::start();
+    let server = SearchServer::shared();
     for (n, index) in [(0, "twin-a"), (1, "twin-b")] {
         create(index, "long", &json!({ "gc_deletes": "0s" }));
         put(index, "1", &json!({ "at": n, "n": n }));
@@ -143,7 +144,8 @@ fn half_a_surrogate_pair_becomes_the_replacement_character() {
 
 #[test]
 fn an_unavailable_shard_is_waited_for() {
-    let (connect, server) = (Connect::start(), SearchServer::shared());
+    let connect = Connect::start();
+    let server = SearchServer::shared();
     let limit = |shards: i32| json!({ "routing.allocation.total_shards_per_node": shards });
     create("sharded", "long", &with(limit(1), json!({ "number_of_shards": 2, "number_of_replicas": 0 })));
     connect.create("read", &source("sharded"));
@@ -164,7 +166,8 @@ fn a_failed_search_is_reported_with_its_root_cause() {
 
 #[test]
 fn a_prefix_finds_data_streams() {
-    let (connect, server) = (Connect::start(), SearchServer::shared());
+    let connect = Connect::start();
+    let server = SearchServer::shared();
     server.ask(
         "PUT",
         "/_index_template/streamed",

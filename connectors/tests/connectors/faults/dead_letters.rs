@@ -14,7 +14,8 @@ use crate::worker::Connect;
 
 /// Returns a record's key and value, and the stage at which it fails. Every tenth record fails.
 fn record(number: usize) -> (String, String, Option<&'static str>) {
-    let (key, value) = (number.to_string(), json!({ "n": number }).to_string());
+    let key = number.to_string();
+    let value = json!({ "n": number }).to_string();
     match number % 30 {
         3 => (key, "{".to_owned(), Some("VALUE_CONVERTER")),
         13 => (format!("no number {number}"), value, Some("TRANSFORMATION")),
@@ -36,7 +37,8 @@ fn each_record_that_cannot_be_written_is_in_the_dead_letter_queue_once() {
     });
     config.as_object_mut().unwrap().extend(keys.as_object().unwrap().clone());
     connect.create("search", &config);
-    let (mut poison, mut documents) = (BTreeMap::new(), json!({}));
+    let mut poison = BTreeMap::new();
+    let mut documents = json!({});
     for half in [0..count / 2, count / 2..count] {
         let records: Vec<_> = half.map(record).collect();
         let sent: Vec<(&str, &str)> = records.iter().map(|(key, value, _)| (&**key, &**value)).collect();
@@ -51,7 +53,8 @@ fn each_record_that_cannot_be_written_is_in_the_dead_letter_queue_once() {
         connect.restart();
     }
     eventually(|| {
-        let (found, expected) = (server.documents(), &documents);
+        let found = server.documents();
+        let expected = &documents;
         let count = |documents: &Json| documents.as_object().map_or(0, serde_json::Map::len);
         if found == *expected { Ok(()) } else { Err(format!("{} of {}", count(&found), count(expected))) }
     });

@@ -62,7 +62,8 @@ impl Replica {
     }
 
     fn apply(&mut self, id: u64, change: &Json) {
-        let (source, version) = (&change["source"], change["after"]["version"].as_u64());
+        let source = &change["source"];
+        let version = change["after"]["version"].as_u64();
         let lsn = source["lsn"].as_u64().unwrap();
         assert!(lsn >= self.lsn, "row {id} has LSN {lsn}, but follows LSN {}", self.lsn);
         self.lsn = lsn;

@@ -23,9 +23,12 @@ fn maker(tail_number: &str) -> Option<&'static str> {
 #[test]
 fn late_departures_count_for_the_airline_and_the_maker_of_the_plane() -> anyhow::Result<()> {
     let text = january()?;
-    let (mut planes, mut expected) = (BTreeSet::new(), BTreeMap::new());
+    let mut planes = BTreeSet::new();
+    let mut expected = BTreeMap::new();
     for columns in text.lines().map(|line| line.split(',').collect::<Vec<&str>>()) {
-        let (minutes, airline, plane) = (columns[5].parse::<i64>(), columns[9], columns[11]);
+        let minutes = columns[5].parse::<i64>();
+        let airline = columns[9];
+        let plane = columns[11];
         let Some(maker) = maker(plane) else { continue };
         planes.insert((plane, maker));
         let name = NAMES.iter().find(|(code, _)| *code == airline).map(|(_, name)| name);

@@ -40,7 +40,8 @@ impl ScramRequest {
             let value = attributes.next().and_then(|text| text.strip_prefix(name));
             value.filter(|value| !value.is_empty()).ok_or(SaslError::Malformed)
         };
-        let (user, nonce) = (unescape_name(next("n=")?)?, next("r=")?.to_owned());
+        let user = unescape_name(next("n=")?)?;
+        let nonce = next("r=")?.to_owned();
         if attributes.any(|extension| extension == "tokenauth=true") {
             return Err(SaslError::DelegationToken);
         }

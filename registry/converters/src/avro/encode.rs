@@ -108,7 +108,8 @@ impl Writer<'_> {
     }
 
     fn record(&mut self, fields: &[Field], schema: &Schema, values: &[Value]) -> Result<(), InvalidData> {
-        let (own, mut written) = (schema.fields(), 0);
+        let own = schema.fields();
+        let mut written = 0;
         for (index, field) in fields.iter().enumerate() {
             let is_in_place = own.get(index).is_some_and(|own| *own.name == *field.name);
             let position = if is_in_place { Some(index) } else { schema.position(&field.name) };
@@ -155,7 +156,8 @@ impl Writer<'_> {
             None if is_union(schema) => (schema, &Value::Null),
             None => (schema, value),
         };
-        let (target, options) = (self.target, self.options);
+        let target = self.target;
+        let options = self.options;
         let is_named = |branch: &NodeId| {
             member.is_some_and(|(field, _)| {
                 member_name(target, branches, *branch, options).eq_ignore_ascii_case(&field.name)
@@ -169,7 +171,8 @@ impl Writer<'_> {
                 matches!(target.node(*branch).kind, Kind::Null) == value.is_null()
             }
         };
-        let (start, mut first_error) = (self.output.len(), None);
+        let start = self.output.len();
+        let mut first_error = None;
         for (index, branch) in (0..).zip(branches).filter(|(_, branch)| is_candidate(branch)) {
             write_long(index, self.output);
             let Err(error) = self.write(*branch, schema, value) else { return Ok(()) };

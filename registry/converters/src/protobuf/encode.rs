@@ -109,7 +109,8 @@ fn elements(
     options: &Options,
     output: &mut Vec<u8>,
 ) -> Result<(), InvalidData> {
-    let (kind, number) = (target.kind(), target.number());
+    let kind = target.kind();
+    let number = target.number();
     let invalid = |value: &Value| mismatch(value, &format!("{kind:?}"));
     macro_rules! scalars {
         ($encoding:ident, $convert:expr) => {{

@@ -131,7 +131,9 @@ impl Exporter {
         fields: &[Field],
         has_optionals: bool,
     ) -> Result<String, InvalidSchema> {
-        let (mut own, mut nested, mut last_number) = (String::new(), Nested::new(), 0);
+        let mut own = String::new();
+        let mut nested = Nested::new();
+        let mut last_number = 0;
         for field in fields {
             match field.schema.name.as_deref().and_then(|name| name.strip_prefix(PROTOBUF_UNION)) {
                 Some(oneof) => {
@@ -208,7 +210,8 @@ impl Exporter {
                 Ok(name)
             }
             _ if schema.parameters.contains_key(ENUM) => {
-                let (name, mut constants) = (self.name(schema), Vec::from_iter(symbols(schema, ENUM)));
+                let name = self.name(schema);
+                let mut constants = Vec::from_iter(symbols(schema, ENUM));
                 constants
                     .sort_by_key(|(_, number)| number.parse::<i32>().map_or(u32::MAX, i32::unsigned_abs));
                 let body: String =

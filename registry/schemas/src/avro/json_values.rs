@@ -210,7 +210,8 @@ impl Writer<'_> {
             _ => None,
         });
         let bare = (0..).zip(branches).map(|(index, branch)| (index, *branch, value));
-        let (start, mut first_error) = (self.output.len(), None);
+        let start = self.output.len();
+        let mut first_error = None;
         for (index, branch, value) in named.chain(bare) {
             write_long(index, self.output);
             let Err(error) = self.write(branch, value) else { return Ok(()) };

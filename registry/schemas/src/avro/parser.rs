@@ -147,7 +147,9 @@ impl Parser {
         };
         let aliases = strings(json.get("aliases"))?.iter().map(|alias| qualified(alias, namespace)).collect();
         let node = &mut self.nodes[id];
-        (node.kind, node.aliases, node.name) = (kind, aliases, Some(name));
+        node.kind = kind;
+        node.aliases = aliases;
+        node.name = Some(name);
         Ok(id)
     }
 

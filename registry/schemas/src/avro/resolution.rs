@@ -31,7 +31,8 @@ pub(super) fn has_same_name(reader: &Node, writer: &Node) -> bool {
 }
 
 fn name_mismatch(reader: &Node, writer: &Node) -> Option<Incompatibility> {
-    let (own, other) = (reader.full_name(), writer.full_name());
+    let own = reader.full_name();
+    let other = writer.full_name();
     let reason = || format!("the reader names the type {own}, but the writer names it {other}; add an alias");
     (!has_same_name(reader, writer)).then(|| Incompatibility::new("NAME_MISMATCH", reason()))
 }
@@ -51,7 +52,8 @@ impl Comparison<'_> {
     }
 
     fn types(&mut self, reader_id: NodeId, writer_id: NodeId) -> Vec<Incompatibility> {
-        let (reader, writer) = (&self.reader.nodes[reader_id], &self.writer.nodes[writer_id]);
+        let reader = &self.reader.nodes[reader_id];
+        let writer = &self.writer.nodes[writer_id];
         let contents = match (&reader.kind, &writer.kind) {
             (_, Kind::Union(branches)) => {
                 return branches.iter().flat_map(|branch| self.compare(reader_id, *branch)).collect();
@@ -72,7 +74,8 @@ impl Comparison<'_> {
             (own, other) if is_promoted(own, other) => return Vec::new(),
             (own, other) if own.name() == other.name() => Vec::new(),
             _ => {
-                let (own, other) = (reader.full_name(), writer.full_name());
+                let own = reader.full_name();
+                let other = writer.full_name();
                 let reason = format!("type {own} of the reader cannot read type {other} of the writer");
                 return vec![Incompatibility::new("TYPE_MISMATCH", reason)];
             }

@@ -111,7 +111,8 @@ fn violations_name_the_nested_field_and_the_direction() {
             r#"{{"name":"home","type":["null",{{"type":"record","name":"A","fields":[{inner}]}}]}}"#
         ))
     };
-    let (old, new) = (nested(""), nested(r#"{"name":"zip","type":"int"}"#));
+    let old = nested("");
+    let new = nested(r#"{"name":"zip","type":"int"}"#);
     assert_eq!(
         CompatibilityLevel::Full.violations(&new, &old),
         [
@@ -179,7 +180,8 @@ proptest! {
     fn payloads_agree_with_apache_avro(i: i32, l: i64, d in -1e30..1e30, s: String, cut: usize) {
         let schema = record(EVERY_TYPE);
         let ParsedSchema::Avro(avro) = &schema else { unreachable!() };
-        let (d, s) = (Json::float(d), Json::String(s));
+        let d = Json::float(d);
+        let s = Json::String(s);
         let json = format!(r#"{{"b":true,"i":{i},"l":{l},"f":1.5,"d":{d},"y":"ÿ","s":{s},"e":"B","x":"ab","a":[],"m":{{"k":{l}}}}}"#);
         let bytes = payload(&schema, &json).unwrap();
         let reader = apache_avro::reader::datum::GenericDatumReader::builder(avro.native()).build().unwrap();

@@ -22,7 +22,8 @@ impl AvroSchema {
     /// # Errors
     /// [`InvalidData`] if the payload is malformed, or its value has no representation in this schema.
     pub fn resolve_payload(&self, writer: &Self, payload: &[u8]) -> Result<Vec<u8>, InvalidData> {
-        let (mut input, mut output) = (Reader::new(payload), Vec::with_capacity(payload.len()));
+        let mut input = Reader::new(payload);
+        let mut output = Vec::with_capacity(payload.len());
         Transcoder { reader: self, writer, room: MAX_GROWTH_BYTES }.value(
             self.root(),
             writer.root(),
@@ -49,7 +50,8 @@ impl Transcoder<'_> {
         input: &mut Reader<'_>,
         output: &mut Vec<u8>,
     ) -> Result<(), InvalidData> {
-        let (own, other) = (self.reader.node(own_id), self.writer.node(other_id));
+        let own = self.reader.node(own_id);
+        let other = self.writer.node(other_id);
         match (&own.kind, &other.kind) {
             (_, Kind::Union(branches)) => self.value(own_id, *input.choice(branches)?, input, output)?,
             (Kind::Union(branches), _) => {
@@ -76,8 +78,8 @@ impl Transcoder<'_> {
                 output.extend(f64::from(f32::from_le_bytes(input.array()?)).to_le_bytes())
             }
             (Kind::Enum(symbols), Kind::Enum(written)) => {
-                let (symbol, index) =
-                    (input.choice(written)?, |symbol: &str| symbols.iter().position(|known| known == symbol));
+                let symbol = input.choice(written)?;
+                let index = |symbol: &str| symbols.iter().position(|known| known == symbol);
                 let index = index(symbol).or_else(|| index(own.attributes.text("default")?));
                 write_long(
                     index.ok_or_else(|| InvalidData::new(format!("the enum has no symbol {symbol}")))? as i64,

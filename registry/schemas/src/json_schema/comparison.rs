@@ -79,7 +79,8 @@ impl Comparison {
     }
 
     fn constraints(&mut self, reader: Part<'_>, writer: Part<'_>) -> Findings {
-        let (own, other) = (reader.schema, writer.schema);
+        let own = reader.schema;
+        let other = writer.schema;
         let is_bytes = |schema: Subschema<'_>| schema.json.text("connect.type") == Some("bytes");
         match (reader.facet, writer.facet) {
             (Facet::Type("integer"), Facet::Type("number")) => {
@@ -114,7 +115,8 @@ impl Comparison {
             // Connect's converter reads a decimal both as a number and as base64.
             _ if is_bytes(own) && is_bytes(other) => Vec::new(),
             _ => {
-                let (own, other) = (reader.describe(), writer.describe());
+                let own = reader.describe();
+                let other = writer.describe();
                 finding("TYPE_CHANGED", format!("the reader has {own}, but the writer has {other}"))
             }
         }

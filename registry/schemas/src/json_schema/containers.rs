@@ -105,7 +105,8 @@ pub(super) fn objects(comparison: &mut Comparison, reader: Subschema<'_>, writer
     let by_name = |schema| -> HashMap<_, _> {
         members(schema, "properties").iter().map(|(name, json)| (name, json)).collect()
     };
-    let (declared, written) = (by_name(reader), by_name(writer));
+    let declared = by_name(reader);
+    let written = by_name(writer);
     let requires = |schema: Subschema<'_>, name: &str| {
         schema
             .json
@@ -189,7 +190,8 @@ impl<'a> Items<'a> {
 }
 
 pub(super) fn arrays(comparison: &mut Comparison, reader: Subschema<'_>, writer: Subschema<'_>) -> Findings {
-    let (own, other) = (Items::of(reader), Items::of(writer));
+    let own = Items::of(reader);
+    let other = Items::of(writer);
     let mut findings = match (own.each, other.each) {
         (Some(own), Some(other)) => comparison.schemas(own, other),
         (Some(_), None) => vec![Incompatibility::new("SCHEMA_ADDED", "only the reader restricts all items")],

@@ -30,7 +30,8 @@ struct References(HashMap<String, serde_json::Value>);
 
 /// Returns whether a URL, which may be absolute or relative, denotes the reference `name`.
 fn denotes(url: &str, name: &str) -> bool {
-    let (url, name) = (url.trim_start_matches(['.', '/']), name.trim_start_matches(['.', '/']));
+    let url = url.trim_start_matches(['.', '/']);
+    let name = name.trim_start_matches(['.', '/']);
     let ends_with =
         |long: &str, short: &str| long.strip_suffix(short).is_some_and(|rest| rest.ends_with('/'));
     !name.is_empty() && (url == name || ends_with(url, name) || ends_with(name, url))

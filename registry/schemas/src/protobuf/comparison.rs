@@ -18,7 +18,8 @@ struct Comparison {
 }
 
 pub(super) fn incompatibilities(reader: &FileDescriptor, writer: &FileDescriptor) -> Findings {
-    let (own, other) = (reader.package_name(), writer.package_name());
+    let own = reader.package_name();
+    let other = writer.package_name();
     let reason = format!("the package is '{own}' in the reader, but '{other}' in the writer");
     let mut findings =
         Vec::from_iter((own != other).then(|| Incompatibility::new("PACKAGE_CHANGED", reason)));
@@ -133,7 +134,8 @@ impl Comparison {
     }
 
     fn fields(&mut self, reader: &FieldDescriptor, writer: &FieldDescriptor) -> Findings {
-        let (own, other) = (reader.kind(), writer.kind());
+        let own = reader.kind();
+        let other = writer.kind();
         let code = match (&own, &other) {
             (Kind::Message(own), Kind::Message(other)) if is_entry(own) != is_entry(other) => {
                 "FIELD_KIND_CHANGED"

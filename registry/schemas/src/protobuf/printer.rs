@@ -44,7 +44,8 @@ pub(super) fn print(file: &FileDescriptor, is_normalized: bool) -> String {
         declares_entries: has_leading_entries(file),
         symbols: symbols(file),
     };
-    let (proto, package) = (file.file_descriptor_proto(), file.package_name());
+    let proto = file.file_descriptor_proto();
+    let package = file.package_name();
     let mut head = format!("syntax = \"{}\";\n", if printer.is_proto3 { "proto3" } else { "proto2" });
     if !package.is_empty() {
         head.push_str(&format!("package {package};\n"));

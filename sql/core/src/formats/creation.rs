@@ -12,7 +12,8 @@ use crate::suggestion::word_suggestion;
 pub fn find(name: &str) -> Result<&'static Format, SchemaError> {
     let found = ALL.into_iter().find(|format| format.name.eq_ignore_ascii_case(name));
     found.ok_or_else(|| {
-        let (name, known) = (name.to_uppercase(), ALL.map(|format| format.name));
+        let name = name.to_uppercase();
+        let known = ALL.map(|format| format.name);
         let meant = word_suggestion(&name, known);
         SchemaError::UnknownFormat { name, meant, known: known.join(", ") }
     })

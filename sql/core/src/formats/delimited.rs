@@ -68,7 +68,8 @@ impl RowFormat for DelimitedRows {
         let text = str::from_utf8(bytes)
             .map_err(|error| FormatError::Data(format!("the record is not UTF-8: {error}")))?;
         let fields = fields(text.trim_start_matches('\u{feff}'), self.delimiter)?;
-        let (expected, got) = (self.kinds.len(), fields.len());
+        let expected = self.kinds.len();
+        let got = fields.len();
         if expected != got {
             let message =
                 format!("Column count mismatch on deserialization. expected: {expected}, got: {got}");
@@ -208,7 +209,8 @@ mod tests {
             (SqlType::String, Value::Null),
         ];
         let (kinds, values): (Vec<SqlType>, Vec<Value>) = kinds.into_iter().unzip();
-        let (format, mut output) = (rows(&kinds, ","), Vec::new());
+        let format = rows(&kinds, ",");
+        let mut output = Vec::new();
         format.write(&values, &mut output).unwrap();
         assert_eq!(output, b"true,-5,7,1.0E10,1.50,IQ==,1000,-10,12,");
         assert_eq!(format.read(Some(&output)).unwrap(), Some(values));

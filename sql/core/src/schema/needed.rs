@@ -71,7 +71,8 @@ mod tests {
             needed.add(path, &Needed::Whole);
             needed
         };
-        let (of_price, of_url) = (needed(&[&bid, &price]), needed(&[&bid, &url]));
+        let of_price = needed(&[&bid, &price]);
+        let of_url = needed(&[&bid, &url]);
         assert!(!of_price.contains(&of_url) && !of_url.contains(&of_price));
         let mut both = of_price.clone();
         both.unite(&of_url);

@@ -155,7 +155,8 @@ impl Decimal {
 }
 
 fn divide(dividend: i128, divisor: i128, rounding: Rounding) -> Result<i128, DecimalError> {
-    let (quotient, rest) = (dividend / divisor, dividend % divisor);
+    let quotient = dividend / divisor;
+    let rest = dividend % divisor;
     if rest == 0 {
         return Ok(quotient);
     }
@@ -166,7 +167,8 @@ fn divide(dividend: i128, divisor: i128, rounding: Rounding) -> Result<i128, Dec
         Rounding::Floor => quotient - i128::from(sign < 0),
         Rounding::Ceiling => quotient + i128::from(sign > 0),
         Rounding::HalfUp => {
-            let (rest, divisor) = (rest.unsigned_abs(), divisor.unsigned_abs());
+            let rest = rest.unsigned_abs();
+            let divisor = divisor.unsigned_abs();
             if rest >= divisor - rest { quotient + sign } else { quotient }
         }
     })
@@ -204,9 +206,11 @@ impl Eq for Decimal {}
 
 impl Hash for Decimal {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        let (mut unscaled, mut scale) = (self.unscaled(), self.scale);
+        let mut unscaled = self.unscaled();
+        let mut scale = self.scale;
         while scale > 0 && unscaled % 10 == 0 {
-            (unscaled, scale) = (unscaled / 10, scale - 1);
+            unscaled /= 10;
+            scale -= 1;
         }
         (unscaled, scale).hash(state);
     }
@@ -215,7 +219,8 @@ impl Hash for Decimal {
 /// Prints all digits, never an exponent.
 impl fmt::Display for Decimal {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (number, scale) = (self.unsigned(), self.scale as usize);
+        let number = self.unsigned();
+        let scale = self.scale as usize;
         let sign = if self.is_negative { "-" } else { "" };
         if scale == 0 {
             return write!(formatter, "{sign}{number}");

@@ -49,7 +49,8 @@ pub fn time_text(value: &Value) -> Option<String> {
         Value::Timestamp(milliseconds) => TIMESTAMP_FORMAT.format(*milliseconds, &TimeZone::UTC),
         Value::Date(days) => Some(Moment::of_days((*days).into()).iso_text(false)),
         Value::Time(milliseconds) => {
-            let (minutes, seconds) = (milliseconds / 60_000, milliseconds / 1_000 % 60);
+            let minutes = milliseconds / 60_000;
+            let seconds = milliseconds / 1_000 % 60;
             let text = format!("{:02}:{:02}", minutes / 60, minutes % 60);
             Some(if seconds == 0 { text } else { format!("{text}:{seconds:02}") })
         }

@@ -299,7 +299,8 @@ fn aggregated(
     }
     let is_keyed = !is_other_key(&input.schema, &group_by) && !is_table;
     let (functions, arguments) = prepared(needs, &input.schema)?;
-    let (taken, mut types) = (prepared_columns(&arguments, &input.schema)?, Vec::new());
+    let taken = prepared_columns(&arguments, &input.schema)?;
+    let mut types = Vec::new();
     for function in &functions {
         types.push(aggregate_type(function, &taken)?);
     }

@@ -91,7 +91,9 @@ pub(super) fn filter(input: Node, condition: Expression, clause: &str) -> Result
             ),
         ));
     }
-    let (schema, kind, key_format) = (input.schema.clone(), input.kind, input.key_format.clone());
+    let schema = input.schema.clone();
+    let kind = input.kind;
+    let key_format = input.key_format.clone();
     Ok(Node { step: Step::Filter { input: Box::new(input), condition }, schema, kind, key_format })
 }
 
@@ -140,7 +142,8 @@ pub(super) fn table_functions(
         let SqlType::Array(element) = type_of(call, &input.schema)? else { continue };
         columns.push(Column::value(format!("KSQL_SYNTH_{index}"), *element));
     }
-    let (kind, key_format) = (input.kind, input.key_format.clone());
+    let kind = input.kind;
+    let key_format = input.key_format.clone();
     let step = Step::FlatMap { input: Box::new(input), functions: calls };
     Ok((Node { step, schema: Schema { columns }, kind, key_format }, rewritten))
 }

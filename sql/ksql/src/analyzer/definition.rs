@@ -97,7 +97,8 @@ fn formats_of(with: &With, defaults: &Defaults) -> Result<[FormatInfo; 2], Analy
 /// cannot be replaced.
 fn check_replaced(statement: &CreateSource, catalog: &Catalog) -> Result<(), AnalysisError> {
     let kind = kind_name(statement.kind);
-    let (name, existing) = (&statement.name, catalog.source(&statement.name));
+    let name = &statement.name;
+    let existing = catalog.source(&statement.name);
     if let Some(existing) = existing.filter(|_| !statement.or_replace && !statement.if_not_exists) {
         let message = format!(
             "Cannot add {kind} '{name}': A {} with the same name already exists",

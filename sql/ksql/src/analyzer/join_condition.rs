@@ -52,7 +52,8 @@ impl Condition {
             };
             Ok(Arc::clone(source))
         };
-        let (left_source, right_source) = (of(left)?, of(right)?);
+        let left_source = of(left)?;
+        let right_source = of(right)?;
         if left_source == right_source {
             return Err(failed(format!(
                 "Each side of the join must reference exactly one source and not the same source. Left side references \
@@ -138,7 +139,8 @@ impl Condition {
         kind: JoinKind,
         sources: &Sources,
     ) -> Result<bool, AnalysisError> {
-        let (failed, texts) = (|message: String| Err(AnalysisError::new(message)), &self.texts);
+        let failed = |message: String| Err(AnalysisError::new(message));
+        let texts = &self.texts;
         if !is_key(&self.right, &self.right_source, sources) {
             return failed(format!(
                 "Invalid join condition: table-table joins require to join on the primary key of the right input table. Got {} = {}.",
@@ -213,7 +215,8 @@ fn check_windows(sources: &Sources, left: &str, right: &str) -> Result<(), Analy
         Some(WindowType::Hopping) => "HOPPING",
         Some(WindowType::Session) => "SESSION",
     };
-    let (left_window, right_window) = (window(left), window(right));
+    let left_window = window(left);
+    let right_window = window(right);
     let is_session = |window| window == Some(WindowType::Session);
     if left_window.is_some() != right_window.is_some() {
         return Err(AnalysisError::new(format!(

@@ -123,14 +123,16 @@ impl Joined {
         let first = &self.aliases[0];
         let keys: Vec<Expression> =
             sources.list[0].source.schema.key().map(|key| qualified(first, &key.name)).collect();
-        let (left, right) = (prefixed(self.node, first)?, prefixed(source(known), &known.alias)?);
+        let left = prefixed(self.node, first)?;
+        let right = prefixed(source(known), &known.alias)?;
         let right = if known.source.has_schema_in_keys() {
             partitioned(right, sources.plain(&condition.right))?
         } else {
             right
         };
         let columns = left.schema.columns.iter().chain(right.schema.value()).cloned().collect();
-        let (schema, key_format) = (Schema { columns }, left.key_format.clone());
+        let schema = Schema { columns };
+        let key_format = left.key_format.clone();
         let method = JoinMethod::ForeignKey(sources.plain(&condition.left));
         let step = Step::Join(Join {
             left: Box::new(left),
@@ -209,7 +211,8 @@ fn joined(left: Node, right: Node, join: &JoinedSource, key: Arc<str>) -> Result
             _ => Err(AnalysisError::new("JOINs are not supported with multiple key columns")),
         }
     };
-    let (key_type, right_type) = (single(&left)?, single(&right)?);
+    let key_type = single(&left)?;
+    let right_type = single(&right)?;
     if key_type != right_type {
         return Err(AnalysisError::new(format!(
             "Invalid join. Key types differ: {key_type} vs {right_type}"

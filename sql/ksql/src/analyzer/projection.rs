@@ -193,7 +193,8 @@ pub(super) fn select(input: Node, keys: Vec<Column>, values: Vec<Selected>) -> R
         return Err(AnalysisError::new("The projection contains no value columns."));
     }
     let schema = Schema { columns: keys.into_iter().chain(columns).collect() };
-    let (kind, key_format) = (input.kind, input.key_format.clone());
+    let kind = input.kind;
+    let key_format = input.key_format.clone();
     let values = values.into_iter().map(|selected| selected.expression).collect();
     Ok(Node { step: Step::Select { input: Box::new(input), values }, schema, kind, key_format })
 }

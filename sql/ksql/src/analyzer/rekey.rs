@@ -85,7 +85,8 @@ fn rekeyed(input: Node, keys: Vec<Expression>) -> Result<Node, AnalysisError> {
         return Err(not_for_tables(&input, &keys));
     }
     let mut aliases = Aliases::new([&input.schema]);
-    let (mut columns, mut appended) = (Vec::new(), Vec::new());
+    let mut columns = Vec::new();
+    let mut appended = Vec::new();
     for (index, key) in keys.iter().enumerate() {
         let name = match &key.kind {
             ExpressionKind::Column { name, .. } => Arc::clone(name),

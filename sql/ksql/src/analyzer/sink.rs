@@ -112,7 +112,8 @@ pub(super) fn new_sink(
     defaults: &Defaults,
 ) -> Result<Source, AnalysisError> {
     if let Some(created) = target.created.filter(|created| *created != plan.kind) {
-        let (created, result) = (kind_name(created).to_uppercase(), kind_name(plan.kind).to_uppercase());
+        let created = kind_name(created).to_uppercase();
+        let result = kind_name(plan.kind).to_uppercase();
         return Err(AnalysisError::new(format!(
             "Invalid result type. Your SELECT query produces a {result}. Please use CREATE {result} AS SELECT statement instead of CREATE \
              {created} AS SELECT."

@@ -75,7 +75,8 @@ fn kind(source: &Source) -> String {
 }
 
 fn topic(source: &Source) -> String {
-    let (key, value) = (&source.topic.key, &source.topic.value);
+    let key = &source.topic.key;
+    let value = &source.topic.value;
     let format = |info: &FormatInfo, is_unwrapped: bool| {
         let properties = info.properties.iter().map(|(name, value)| format!(" {name}='{value}'"));
         let unwrapped = is_unwrapped.then(|| " unwrapped".to_owned());
@@ -108,7 +109,8 @@ fn changed_columns(existing: &Schema, new: &Schema) -> Option<String> {
         let columns = old.iter().enumerate().filter(is_missing).map(|(_, column)| (*column).clone());
         Schema { columns: columns.collect() }
     };
-    let (old_keys, new_keys): (Vec<&Column>, Vec<&Column>) = (existing.key().collect(), new.key().collect());
+    let old_keys: Vec<&Column> = existing.key().collect();
+    let new_keys: Vec<&Column> = new.key().collect();
     if old_keys != new_keys {
         let changed = if old_keys.len() < new_keys.len() {
             missing(&new_keys, &old_keys)
@@ -119,7 +121,8 @@ fn changed_columns(existing: &Schema, new: &Schema) -> Option<String> {
             "Key columns must be identical. The following key columns are changed, missing or reordered: [{changed}]"
         ));
     }
-    let (old, new): (Vec<&Column>, Vec<&Column>) = (existing.value().collect(), new.value().collect());
+    let old: Vec<&Column> = existing.value().collect();
+    let new: Vec<&Column> = new.value().collect();
     let changed = missing(&old, &new);
     (!changed.columns.is_empty())
         .then(|| format!("The following columns are changed, missing or reordered: [{changed}]"))
@@ -133,7 +136,8 @@ type StatefulStep = (&'static str, Vec<(&'static str, String)>);
 /// # Errors
 /// [`AnalysisError`] naming the first step that differs.
 pub fn check_query_upgrade(existing: &PersistentQuery, new: &PersistentQuery) -> Result<(), AnalysisError> {
-    let (old, new) = (stateful_steps(&existing.plan)?, stateful_steps(&new.plan)?);
+    let old = stateful_steps(&existing.plan)?;
+    let new = stateful_steps(&new.plan)?;
     let differ = |step: &str, property: &str, old: &str, new: &str| {
         Err(AnalysisError::new(format!(
             "Query is not upgradeable. Plan step of type {step} must have matching {property}. Values differ: {old} vs. {new}"
@@ -158,7 +162,8 @@ fn stateful_steps(plan: &Node) -> Result<Vec<StatefulStep>, AnalysisError> {
     let list = |expressions: &[Expression]| {
         format!("[{}]", expressions.iter().map(Expression::sql).collect::<Vec<_>>().join(", "))
     };
-    let (mut kept, mut node) = (Vec::new(), plan);
+    let mut kept = Vec::new();
+    let mut node = plan;
     loop {
         node = match &node.step {
             Step::Filter { input, .. } | Step::Select { input, .. } | Step::FlatMap { input, .. } => input,

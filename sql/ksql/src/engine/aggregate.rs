@@ -218,7 +218,8 @@ fn of_stream(
         let rows = keyed_rows(&stream, Some(aggregator.problems.clone()));
         rows.group_by_key(grouped)
     } else {
-        let (keys, problems) = (Arc::new(keys), aggregator.problems.clone());
+        let keys = Arc::new(keys);
+        let problems = aggregator.problems.clone();
         let pre_aggregator = pre_aggregates.then(|| Arc::clone(&aggregator));
         let grouper = move || Grouper {
             keys: Arc::clone(&keys),

@@ -63,7 +63,8 @@ const BOUND_BYTES: usize = size_of::<i64>();
 impl KeySerde {
     /// Creates the serde for the key columns of a schema.
     pub fn new(schema: &Schema, format: &KeyFormat) -> Result<Self, LoweringError> {
-        let (mut columns, is_of_view) = (schema.record_key(), schema.view_key().is_some());
+        let mut columns = schema.record_key();
+        let is_of_view = schema.view_key().is_some();
         // An unwrapped null would be no key.
         let wrapping =
             if is_of_view { (columns.len() == 1).then_some(Wrapping::Wrapped) } else { format.wrapping };

@@ -35,7 +35,8 @@ fn alternatives(condition: &Expression) -> Vec<Vec<&Expression>> {
     let ExpressionKind::Logical { operator, left, right } = &condition.kind else {
         return vec![vec![condition]];
     };
-    let (left, right) = (alternatives(left), alternatives(right));
+    let left = alternatives(left);
+    let right = alternatives(right);
     match operator {
         LogicalOperator::Or => [left, right].concat(),
         LogicalOperator::And if left.len() * right.len() > MAX_ALTERNATIVES => vec![vec![condition]],
@@ -133,7 +134,9 @@ pub(super) fn check(
     const SCAN: &str = "Query requires table scan to be enabled. Table scans can be enabled by setting ksql.query.pull.table.scan.enabled=true";
     let condition = condition.ok_or_else(|| AnalysisError::new("Missing WHERE clause."))?;
     for parts in alternatives(condition) {
-        let (mut known, mut ranges, mut is_clear) = (vec![false; columns.len()], 0, true);
+        let mut known = vec![false; columns.len()];
+        let mut ranges = 0;
+        let mut is_clear = true;
         for part in &parts {
             match bound(part, columns) {
                 Bound::Values(index, _) => known[index] = true,

@@ -260,7 +260,8 @@ impl Lowering {
 
     fn flat_map(&self, node: &Node, input: &Node, functions: &[Expression]) -> Result<Flow, LoweringError> {
         let columns: Vec<Column> = input.schema.value().cloned().collect();
-        let (functions, problems) = (self.compiled(functions, &columns)?, self.problems.at(node));
+        let functions = self.compiled(functions, &columns)?;
+        let problems = self.problems.at(node);
         let Flow::Stream(stream) = self.lower(input)? else {
             return Err(LoweringError::InvalidPlan("table functions require a stream"));
         };

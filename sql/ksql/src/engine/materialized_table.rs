@@ -184,7 +184,8 @@ impl MaterializedTable {
         let is_standby = !standbys.is_empty();
         let asked: Vec<i32> =
             if is_standby { standbys.iter().copied().collect() } else { application.open_partitions(STORE) };
-        let (mut parts, mut partitions) = (Vec::new(), Vec::new());
+        let mut parts = Vec::new();
+        let mut partitions = Vec::new();
         for partition in asked {
             match self.entries(application, (partition, is_standby), wanted) {
                 // The partition has just moved to another server.

@@ -140,7 +140,8 @@ impl PartialAggregator {
         if self.groups.len() * 4 > self.rows * 3 {
             self.bypass = self.rows * BYPASS_ROWS;
         }
-        (self.rows, self.size_bytes) = (0, 0);
+        self.rows = 0;
+        self.size_bytes = 0;
         self.count_bytes();
         // Replacing the map frees its memory.
         self.places = HashMap::new();

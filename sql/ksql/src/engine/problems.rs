@@ -314,7 +314,8 @@ impl Problems {
     fn log(&self, kind: ProblemKind, place: Option<RecordPlace>, message: String) {
         tracing::debug!(target: "tidemill_sql::processing", query = %self.query, ?place, "{message}");
         if let Some(log) = &self.log {
-            let (query, step) = (Arc::clone(&self.query), self.step);
+            let query = Arc::clone(&self.query);
+            let step = self.step;
             log.add(Problem { query, step, kind, message, place, time_ms: 0 });
         }
     }
@@ -389,7 +390,9 @@ fn place_columns(input: &Node) -> Vec<PlaceColumns> {
         let columns = input.schema.value().enumerate();
         columns.filter(|(_, column)| is_meant(&column.name)).map(|(index, _)| index).collect()
     };
-    let (sources, partitions, offsets) = (input.sources(), positions(ROWPARTITION), positions(ROWOFFSET));
+    let sources = input.sources();
+    let partitions = positions(ROWPARTITION);
+    let offsets = positions(ROWOFFSET);
     if partitions.len() != sources.len() || offsets.len() != sources.len() {
         return Vec::new();
     }

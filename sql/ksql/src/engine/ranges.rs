@@ -144,7 +144,8 @@ impl<'a> OrderedKey<'a> {
         let is_key = |side: &Expression| column_name(side) == Some(&*self.column.name);
         let ranges = match &condition.kind {
             ExpressionKind::Logical { operator, left, right } => {
-                let (left, right) = (self.ranges(left), self.ranges(right));
+                let left = self.ranges(left);
+                let right = self.ranges(right);
                 match operator {
                     LogicalOperator::And => intersect(&left, &right),
                     LogicalOperator::Or => merge_overlapping([left, right].concat()),
@@ -194,7 +195,8 @@ impl<'a> OrderedKey<'a> {
         if self.order == ByteOrder::OfValues {
             return Some(vec![range]);
         }
-        let (others, negatives) = (KeyRange::up_to(&[NEGATIVE]), KeyRange::from(&[NEGATIVE]));
+        let others = KeyRange::up_to(&[NEGATIVE]);
+        let negatives = KeyRange::from(&[NEGATIVE]);
         Some(match (side, is_negative) {
             (Side::Above, true) => vec![others, range],
             (Side::Above, false) => intersect(&[range], &[others]),
@@ -217,7 +219,8 @@ impl<'a> OrderedKey<'a> {
 /// `size_ms` is the window size.
 pub(super) fn window_starts(condition: &Expression, size_ms: i64) -> (i64, i64) {
     if let ExpressionKind::Logical { operator, left, right } = &condition.kind {
-        let (left, right) = (window_starts(left, size_ms), window_starts(right, size_ms));
+        let left = window_starts(left, size_ms);
+        let right = window_starts(right, size_ms);
         return match operator {
             LogicalOperator::And => (left.0.max(right.0), left.1.min(right.1)),
             LogicalOperator::Or => (left.0.min(right.0), left.1.max(right.1)),
@@ -271,7 +274,8 @@ mod tests {
 
     /// Returns a sample value of a type, and its SQL literal.
     fn sample(kind: &SqlType, index: usize) -> (Value, String) {
-        let (number, text) = (NUMBERS[index % NUMBERS.len()], TEXTS[index % TEXTS.len()]);
+        let number = NUMBERS[index % NUMBERS.len()];
+        let text = TEXTS[index % TEXTS.len()];
         match kind {
             SqlType::Integer => (Value::Integer(number), number.to_string()),
             SqlType::Bigint => (Value::Bigint(number.into()), number.to_string()),
@@ -290,7 +294,8 @@ mod tests {
     fn text(kind: &SqlType, parts: &[Part]) -> String {
         let mut text = String::new();
         for (form, one, other, is_and) in parts {
-            let ((_, one), (_, other)) = (sample(kind, *one), sample(kind, *other));
+            let (_, one) = sample(kind, *one);
+            let (_, other) = sample(kind, *other);
             let part = match form {
                 0 => format!("ID > {one}"),
                 1 => format!("{one} >= ID"),
@@ -311,7 +316,8 @@ mod tests {
     }
 
     fn expect_each_key_once(format: &str, kind: &SqlType, parts: &[Part]) {
-        let (columns, text) = ([Column::key("ID", kind.clone())], text(kind, parts));
+        let columns = [Column::key("ID", kind.clone())];
+        let text = text(kind, parts);
         let condition = condition(&text);
         let compiled = compile(&condition, &Scope::new(&columns)).unwrap();
         for start_ms in [None, Some(0), Some(1_767_225_600_000)] {

@@ -27,7 +27,8 @@ impl RowSteps {
     /// # Errors
     /// [`LoweringError`] if the plan is invalid; the analyzer should have rejected it.
     pub(super) fn of(plan: &Node, problems: &Problems) -> Result<Option<Self>, LoweringError> {
-        let (mut steps, mut node) = (Vec::new(), plan);
+        let mut steps = Vec::new();
+        let mut node = plan;
         loop {
             let input = match &node.step {
                 Step::Source(_) => break,

@@ -74,7 +74,8 @@ pub(super) struct SourceSerde {
 impl SharedRows {
     /// Returns a reading of `source` that decodes at least `needed`, reusing an existing one if possible.
     fn reading(&self, source: &Source, columns: Vec<Column>, mut needed: Needed) -> Arc<Reading> {
-        let (format, places) = (&source.topic.value, places(source));
+        let format = &source.topic.value;
+        let places = places(source);
         let mut readings = self.readings.lock();
         readings.retain(|known| known.strong_count() > 0);
         let is_alike = |known: &Arc<Reading>| {

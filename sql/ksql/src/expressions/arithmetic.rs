@@ -30,7 +30,8 @@ pub(super) fn binary(
         return Ok(concatenation(left, right));
     }
     if !left_type.is_number() || !right_type.is_number() {
-        let (left, right) = (left_type.base_name(), right_type.base_name());
+        let left = left_type.base_name();
+        let right = right_type.base_name();
         return Err(AnalysisError::new(format!("Unsupported arithmetic types. {left} {right}")));
     }
     let types = [left_type, right_type];
@@ -46,7 +47,8 @@ pub(super) fn binary(
     };
     let calculate = calculation(operator, &kind);
     Ok(Compiled::new(kind, move |frame: &Frame<'_>| {
-        let (left, right) = (left.look(frame)?, right.look(frame)?);
+        let left = left.look(frame)?;
+        let right = right.look(frame)?;
         if !left.is_null() && !right.is_null() {
             return calculate(&left, &right);
         }

@@ -147,7 +147,8 @@ fn evaluated(
             let arguments = Arc::new(arguments);
             let same_arguments = Arc::clone(&arguments);
             let element: FindElement = Box::new(move |frame: &Frame<'_>, position: usize| {
-                let (first, second) = (same_arguments[0].look(frame)?, same_arguments[1].look(frame)?);
+                let first = same_arguments[0].look(frame)?;
+                let second = same_arguments[1].look(frame)?;
                 if first.is_null() || second.is_null() {
                     return Ok(Value::Null);
                 }

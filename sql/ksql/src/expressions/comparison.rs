@@ -68,14 +68,18 @@ pub(super) fn comparison(
         )));
     };
     if !can_compare(&left_type, operator, &right_type) {
-        let (operator, left, right) = (name(operator), left_type, right_type);
+        let operator = name(operator);
+        let left = left_type;
+        let right = right_type;
         return Err(AnalysisError::new(format!(
             "Cannot compare {left_source} ({left}) to {right_source} ({right}) with {operator}."
         )));
     }
-    let (left, right) = (converted(left, &right_type)?, converted(right, &left_type)?);
+    let left = converted(left, &right_type)?;
+    let right = converted(right, &left_type)?;
     Ok(Compiled::new(SqlType::Boolean, move |frame: &Frame<'_>| {
-        let (left, right) = (left.look(frame)?, right.look(frame)?);
+        let left = left.look(frame)?;
+        let right = right.look(frame)?;
         Ok(Value::Boolean(holds(operator, &left, &right)))
     }))
 }
@@ -126,7 +130,8 @@ pub(super) fn equal(left: &Value, right: &Value) -> bool {
         // Faster than ordering: strings of different lengths are not scanned.
         (Value::String(left), Value::String(right)) => left == right,
         (Value::Array(_), Value::Array(_)) | (Value::Struct(_), Value::Struct(_)) => {
-            let (left, right) = (left.elements(), right.elements());
+            let left = left.elements();
+            let right = right.elements();
             left.len() == right.len() && left.iter().zip(right).all(|(left, right)| equal(left, right))
         }
         (Value::Map(left), Value::Map(right)) => {

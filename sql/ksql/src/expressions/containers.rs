@@ -48,7 +48,8 @@ pub(super) fn map(keys: Vec<Item<'_>>, values: Vec<Item<'_>>) -> Result<Compiled
     let map = Compiled::new(SqlType::Map(Box::new(key), Box::new(value)), move |frame: &Frame<'_>| {
         let mut entries: Vec<(Value, Value)> = Vec::with_capacity(keys.len());
         for (key, value) in keys.iter().zip(&values) {
-            let (key, value) = ((key.evaluate)(frame)?, (value.evaluate)(frame)?);
+            let key = (key.evaluate)(frame)?;
+            let value = (value.evaluate)(frame)?;
             match entries.iter_mut().find(|(known, _)| equal(known, &key)) {
                 Some(known) => known.1 = value,
                 None => entries.push((key, value)),

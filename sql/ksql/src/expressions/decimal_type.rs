@@ -31,7 +31,8 @@ pub(crate) fn widened(left: (u32, u32), right: (u32, u32)) -> SqlType {
 
 /// Returns the type that holds all of these values, if they are decimals or a mix of decimals and integers.
 pub(super) fn common_decimal<'a>(values: impl Iterator<Item = &'a Compiled>) -> Option<SqlType> {
-    let (mut common, mut has_decimal) = (None, false);
+    let mut common = None;
+    let mut has_decimal = false;
     for value in values {
         let Some(kind) = &value.kind else { continue };
         has_decimal |= matches!(kind, SqlType::Decimal { .. });
@@ -46,7 +47,8 @@ pub(super) fn common_decimal<'a>(values: impl Iterator<Item = &'a Compiled>) -> 
 
 /// Returns the result type of a decimal operation.
 pub(super) fn result(operator: ArithmeticOperator, left: (u32, u32), right: (u32, u32)) -> SqlType {
-    let ((left_precision, left_scale), (right_precision, right_scale)) = (left, right);
+    let (left_precision, left_scale) = left;
+    let (right_precision, right_scale) = right;
     let wholes = (left_precision - left_scale, right_precision - right_scale);
     let (precision, scale) = match operator {
         ArithmeticOperator::Add | ArithmeticOperator::Subtract => {

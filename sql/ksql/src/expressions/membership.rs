@@ -34,7 +34,8 @@ pub(super) fn in_list(operand: Item<'_>, list: Vec<Item<'_>>) -> Result<Compiled
 /// Compiles `operand LIKE pattern ESCAPE escape`.
 pub(super) fn like(operand: Compiled, pattern: Compiled, escape: Option<char>) -> Compiled {
     Compiled::new(SqlType::Boolean, move |frame: &Frame<'_>| {
-        let (text, pattern) = (operand.look(frame)?, pattern.look(frame)?);
+        let text = operand.look(frame)?;
+        let pattern = pattern.look(frame)?;
         let (Value::String(text), Value::String(pattern)) = (&*text, &*pattern) else {
             return Ok(Value::Boolean(false));
         };
@@ -74,7 +75,8 @@ fn parts(pattern: &str, escape: Option<char>) -> Result<Vec<Part>, EvaluationErr
 
 /// Matches in time proportional to the product of the lengths, whatever the pattern.
 fn matches(parts: &[Part], text: &[char]) -> bool {
-    let (mut part, mut position) = (0, 0);
+    let mut part = 0;
+    let mut position = 0;
     let mut retry = None;
     while position < text.len() {
         match parts.get(part) {
@@ -82,15 +84,20 @@ fn matches(parts: &[Part], text: &[char]) -> bool {
                 retry = Some((part, position));
                 part += 1;
             }
-            Some(Part::Any) if text[position] != '\n' => (part, position) = (part + 1, position + 1),
+            Some(Part::Any) if text[position] != '\n' => {
+                part += 1;
+                position += 1;
+            }
             Some(Part::One(character)) if *character == text[position] => {
-                (part, position) = (part + 1, position + 1);
+                part += 1;
+                position += 1;
             }
             _ => match &mut retry {
                 // Backtrack: the last % consumes one more character.
                 Some((rest, from)) => {
                     *from += 1;
-                    (part, position) = (*rest + 1, *from);
+                    part = *rest + 1;
+                    position = *from;
                 }
                 None => return false,
             },

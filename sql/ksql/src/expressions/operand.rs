@@ -22,7 +22,8 @@ pub(super) fn compared(
         // Columns, fields and literals are no more expensive than a parameter lookup.
         return compare(&|| compile(operand, scope), scope);
     }
-    let (kind, position) = (compiled.kind.clone(), scope.parameters.len());
+    let kind = compiled.kind.clone();
+    let position = scope.parameters.len();
     // Bind the value to a synthetic lambda parameter. Its empty name cannot collide with a real one.
     let mut inner = scope.clone();
     inner.parameters.push(("".into(), kind.clone()));

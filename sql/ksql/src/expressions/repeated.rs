@@ -110,7 +110,8 @@ mod tests {
         let columns = [Column::value("A", SqlType::String)];
         let repeated = RepeatedCalls::of(&parsed);
         let scope = Scope::new(&columns).with_repeated(&repeated);
-        let (known, failed) = (empty_call_cache(repeated.count()), Cell::new(0));
+        let known = empty_call_cache(repeated.count());
+        let failed = Cell::new(0);
         let value = |(expression, (_, text)): (&Expression, &(&str, &str))| {
             let row = [Value::text(*text)];
             let compiled = compile(expression, &scope).unwrap();

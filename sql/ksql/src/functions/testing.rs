@@ -119,7 +119,8 @@ impl<'a> Reader<'a> {
     }
 
     fn container(&mut self, is_map: bool) -> Result<Typed, EvaluationError> {
-        let (mut fields, mut entries) = (Vec::new(), Vec::new());
+        let mut fields = Vec::new();
+        let mut entries = Vec::new();
         while !self.take(")") {
             let (_, name) = self.expression()?;
             assert!(self.take(":="));

@@ -103,7 +103,8 @@ impl Parser<'_> {
     fn columns(&mut self) -> Parsed<Vec<ColumnDefinition>> {
         let columns = self.list(|parser| {
             let start = parser.token().span.start;
-            let (name, kind) = (parser.name()?, parser.sql_type()?);
+            let name = parser.name()?;
+            let kind = parser.sql_type()?;
             let constraint = parser.constraint()?;
             let span = parser.span_from(start);
             parser.check_headers(&kind, constraint.as_ref(), span)?;

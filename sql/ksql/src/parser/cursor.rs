@@ -287,6 +287,7 @@ impl<'a> Parser<'a> {
 
 /// Strips the surrounding quotes and unescapes doubled ones.
 pub(super) fn unquoted(text: &str) -> String {
-    let (quote, inside) = (&text[..1], &text[1..text.len() - 1]);
+    let quote = &text[..1];
+    let inside = &text[1..text.len() - 1];
     inside.replace(&quote.repeat(2), quote)
 }

@@ -117,7 +117,8 @@ impl Parser<'_> {
                 _ => self.syntax_error("", &["the end of the statement"]),
             });
         }
-        let (sources, qualifiers) = (std::mem::take(&mut self.sources), std::mem::take(&mut self.qualifiers));
+        let sources = std::mem::take(&mut self.sources);
+        let qualifiers = std::mem::take(&mut self.qualifiers);
         match qualifiers.into_iter().find(|(name, _)| !sources.contains(name)) {
             Some((name, span)) => {
                 Err(self.invalid(span, format_args!("'{name}' is not a valid stream/table name or alias.")))

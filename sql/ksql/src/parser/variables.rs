@@ -20,7 +20,8 @@ pub fn substitute(text: &str, variables: &HashMap<String, String>) -> Result<Str
     let mut variables = variables.clone();
     let tokens = tokens(text);
     let text_of = |token: Token| &text[token.span.start..token.span.end];
-    let (mut result, mut copied) = (String::with_capacity(text.len()), 0);
+    let mut result = String::with_capacity(text.len());
+    let mut copied = 0;
     for (index, token) in tokens.iter().enumerate() {
         let written = text_of(*token);
         let value = match token.kind {

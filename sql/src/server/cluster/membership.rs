@@ -54,7 +54,8 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Returns the status of every server of the service, by address.
     pub(crate) fn cluster_status(&self, caller: &Caller) -> Json {
-        let (own, now_ms) = (self.context.advertised_address(), SystemClock::new().now().wall_ms);
+        let own = self.context.advertised_address();
+        let now_ms = SystemClock::new().now().wall_ms;
         let mut hosts: BTreeMap<String, Map<String, Json>> = BTreeMap::from([(own.to_owned(), Map::new())]);
         for (id, query) in self.persistent.running() {
             for host in query.hosts() {

@@ -275,7 +275,8 @@ impl TopicWriter {
 
 impl TopicReader {
     fn failed(&self, error: &dyn std::fmt::Display) -> CommandLogError {
-        let (topic, reason) = (self.topic.clone(), error.to_string());
+        let topic = self.topic.clone();
+        let reason = error.to_string();
         CommandLogError { action: "read", topic, reason, is_retriable: false }
     }
 

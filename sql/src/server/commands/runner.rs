@@ -94,7 +94,8 @@ impl CommandRunner {
 
     /// Executes new commands until the server stops or a read fails permanently.
     pub(crate) fn follow(&self, reader: &mut CommandReader, on_session: impl Fn(&Session)) {
-        let (mut polls, mut pause) = (0, POLL_TIMEOUT);
+        let mut polls = 0;
+        let mut pause = POLL_TIMEOUT;
         while !self.context.is_stopping.load(Ordering::Acquire) {
             let commands = match reader.read(POLL_TIMEOUT) {
                 Ok(commands) => commands,
@@ -144,7 +145,10 @@ impl CommandRunner {
     fn execute_commands(&self, commands: Vec<LoggedCommand>, on_session: impl Fn(&Session)) {
         // Only this thread changes the session, so it can work on a copy without the lock.
         let mut session = Session::clone(&self.progress.lock().session);
-        let (mut next, mut failures, mut statuses, mut cutovers) = (None, Vec::new(), Vec::new(), 0);
+        let mut next = None;
+        let mut failures = Vec::new();
+        let mut statuses = Vec::new();
+        let mut cutovers = 0;
         for LoggedCommand { offset, id, time_ms, command } in commands {
             let is_end = command.statement == TERMINATE;
             session = if is_end {

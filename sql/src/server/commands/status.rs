@@ -18,7 +18,8 @@ pub(crate) struct CommandStatus {
 
 /// Returns the id of the query that the statement at `offset` started.
 fn started(statement: &Statement, session: &Session, offset: i64) -> Option<Arc<str>> {
-    let (queries, ends) = (session.started(), format!("_{offset}"));
+    let queries = session.started();
+    let ends = format!("_{offset}");
     let is_new = |(id, query): &(&Arc<str>, &StartedQuery)| id.ends_with(&ends) && !query.only_materializes;
     let found = queries.iter().find(is_new).or_else(|| match statement {
         // A query that is replaced in place keeps its id.

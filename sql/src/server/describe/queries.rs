@@ -87,11 +87,9 @@ impl QueryDescriber {
         let query = &started.query;
         let (topology, _) = queryable_topology(Problems::of(id), query, started.only_materializes, None)?;
         let sink = (!started.only_materializes).then_some(&query.sink);
-        let (state, address, shared) = (
-            self.persistent.query_state(id),
-            self.context.advertised_address(),
-            self.context.config.shared(),
-        );
+        let state = self.persistent.query_state(id);
+        let address = self.context.advertised_address();
+        let shared = self.context.config.shared();
         let is_running = |running: &Arc<RunningQuery>| Arc::ptr_eq(&running.started.query, query);
         let errors =
             Disclosure::of(&self.context, caller, &query.plan).query_errors(self.persistent.query_errors(id));

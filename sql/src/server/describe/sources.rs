@@ -57,7 +57,9 @@ impl SourceDescriber {
             .map(|(_, started)| &started.query.sink.name)
             .filter(|sink| session.definition(sink).is_some_and(|definition| definition.is_of_query));
         let topic = topics::find(&self.context.admin, &source.topic.name)?;
-        let (mut statistics, mut errors, mut summaries) = (String::new(), String::new(), Vec::new());
+        let mut statistics = String::new();
+        let mut errors = String::new();
+        let mut summaries = Vec::new();
         if is_extended {
             let running = self.persistent.running();
             let counts =

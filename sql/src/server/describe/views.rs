@@ -35,11 +35,13 @@ struct Progress {
 
 impl ViewListing {
     pub(crate) fn show(&self, caller: &Caller, session: &Session, text: &str) -> Result<Json, RequestError> {
-        let (mut views, mut notes) = (Vec::new(), Vec::new());
+        let mut views = Vec::new();
+        let mut notes = Vec::new();
         for (id, started) in session.started().iter().filter(|(id, started)| {
             started.query.sink.is_view() && session.revision(&started.query.sink.name) == ***id
         }) {
-            let (sink, group) = (&started.query.sink, application_id(&self.context.config, id));
+            let sink = &started.query.sink;
+            let group = application_id(&self.context.config, id);
             let internal = internal_topics(&self.context.admin, &group)?;
             let repartition: Vec<&str> = internal
                 .iter()
@@ -47,8 +49,8 @@ impl ViewListing {
                 .filter(|topic| topic.ends_with("-repartition"))
                 .collect();
             // The upstream offsets come first, so that a record is counted at one stage or the other.
-            let (sources, in_flight) =
-                (self.progress(&group, &started.query.plan.topics())?, self.progress(&group, &repartition)?);
+            let sources = self.progress(&group, &started.query.plan.topics())?;
+            let in_flight = self.progress(&group, &repartition)?;
             let percent = (100 * sources.done).checked_div(sources.done + sources.left).unwrap_or(100);
             let disclosure = Disclosure::of(&self.context, caller, &started.query.plan);
             let mut state = self.persistent.query_state(id);
@@ -113,7 +115,9 @@ impl ViewListing {
     }
 
     fn progress(&self, group: &str, topics: &[&str]) -> Result<Progress, RequestError> {
-        let (admin, mut left, mut total) = (&self.context.admin, Ranges::new(), 0);
+        let admin = &self.context.admin;
+        let mut left = Ranges::new();
+        let mut total = 0;
         // A deleted topic is reported as the error of its view.
         let described = admin.describe_topics(topics)?;
         let existing = described.iter().filter(|(_, topic)| topic.is_ok());
@@ -121,8 +125,8 @@ impl ViewListing {
         if topics.is_empty() {
             return Ok(Progress::default());
         }
-        let (committed, starts) =
-            (admin.list_group_offsets(group, None)?, admin.topic_offsets(topics, OffsetSpec::Earliest)?);
+        let committed = admin.list_group_offsets(group, None)?;
+        let starts = admin.topic_offsets(topics, OffsetSpec::Earliest)?;
         for (partition, end) in ends(admin, topics)? {
             let start = starts.get(&partition).copied().unwrap_or(0);
             let position = committed.get(&partition).map_or(start, |committed| committed.offset.max(start));

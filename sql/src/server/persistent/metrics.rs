@@ -35,7 +35,8 @@ fn topic_records(query: &RunningQuery) -> TopicRecords {
 
 /// The totals have the names that ksqlDB's dashboards use.
 pub(crate) fn collect(queries: &PersistentQueries) -> Registry {
-    let (running, mut registry) = (queries.running(), Registry::default());
+    let running = queries.running();
+    let mut registry = Registry::default();
     for (name, help, read) in OF_QUERIES {
         let series = running.iter().map(|(id, query)| (vec![("query", id.to_string())], read(query) as f64));
         counter(&mut registry, &format!("tidemill_sql_query_{name}"), help, series);
@@ -56,7 +57,8 @@ pub(crate) fn collect(queries: &PersistentQueries) -> Registry {
 
 /// Returns the output of each line of a query's plan in `EXPLAIN`. Steps that are fused with their neighbours have no count.
 pub(crate) fn row_counts(query: &RunningQuery) -> Option<Vec<Option<u64>>> {
-    let (application, plan) = (query.application().ok()?, &query.started.query.plan);
+    let application = query.application().ok()?;
+    let plan = &query.started.query.plan;
     let TopicRecords { read, written, .. } = application.topic_records();
     let mut counts = Vec::from_iter((!query.started.only_materializes).then_some(Some(written)));
     match View::of(plan) {

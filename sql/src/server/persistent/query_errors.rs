@@ -74,7 +74,9 @@ impl QueryErrors {
         topic: &Arc<str>,
         fails_on_production_error: bool,
     ) {
-        let (errors, log, sink) = (self.clone(), problems.clone(), Arc::clone(topic));
+        let errors = self.clone();
+        let log = problems.clone();
+        let sink = Arc::clone(topic);
         let thread = streams.application_id.clone();
         streams.thread_failures = ThreadFailureHandler::new(move |error| {
             errors.note(error, (&sink, &thread), &log, fails_on_production_error);
@@ -83,7 +85,8 @@ impl QueryErrors {
         if fails_on_production_error {
             return;
         }
-        let (log, sink) = (problems.clone(), Arc::clone(topic));
+        let log = problems.clone();
+        let sink = Arc::clone(topic);
         let leave_out = RecordFailureHandler::new(move |error| {
             // A serialization failure is not a rejection by the topic.
             let Some(error) = error.downcast_ref::<ThreadError>() else { return RecordFailureResponse::Fail };

@@ -327,7 +327,8 @@ fn run(
     started: &StartedQuery,
     topics: &Arc<QueryTopics>,
 ) -> Result<Application, QueryError> {
-    let (plan, sink) = (&started.query.plan, &started.query.sink);
+    let plan = &started.query.plan;
+    let sink = &started.query.sink;
     let admin = host.admin;
     let history = QueryHistory::read(host, streams, started)?;
     let is_new = !history.has_offsets();

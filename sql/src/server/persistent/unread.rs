@@ -28,7 +28,8 @@ pub(crate) fn retain_unread(
     let mut config = config.consumer(&BTreeMap::new())?;
     config.isolation_level = IsolationLevel::ReadCommitted;
     config.fetch_max_bytes = FETCH_BYTES;
-    let (consumer, mut undecided) = (Consumer::connect(config)?.blocking(), ranges.clone());
+    let consumer = Consumer::connect(config)?.blocking();
+    let mut undecided = ranges.clone();
     consumer.assign(ranges.keys().cloned().collect())?;
     for (partition, range) in &undecided {
         consumer.seek(partition, range.start)?;

@@ -174,7 +174,8 @@ impl SharedTable<'_> {
             return Err(reason);
         }
         let available = self.available_partitions();
-        let (mut here, mut elsewhere) = (BTreeSet::new(), Parts::new());
+        let mut here = BTreeSet::new();
+        let mut elsewhere = Parts::new();
         let lost = locations.iter().filter(|location| partitions.contains(&location.partition));
         for KeyLocation { partition, standby_hosts, .. } in lost {
             let follower = standby_hosts.iter().find(|follower| **follower != self.own);

@@ -358,8 +358,8 @@ impl PullQueries {
         source: &Source,
         request: &Request,
     ) -> Result<mpsc::Receiver<AnswerRow>, QueryError> {
-        let ((scan, consumer, ends), (sender, rows)) =
-            (self.topic_scan(query, source, request)?, mpsc::channel(ROWS));
+        let (scan, consumer, ends) = self.topic_scan(query, source, request)?;
+        let (sender, rows) = mpsc::channel(ROWS);
         tokio::spawn(scan.run(consumer, Some(ends), sender));
         Ok(rows)
     }

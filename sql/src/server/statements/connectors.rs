@@ -220,7 +220,8 @@ impl ConnectorStatements {
             let answer = worker.request(Method::GET, &format!("{path}{part}"), None);
             answer.map_err(|error| error.of(&format!("Failed to query connector {what}")))
         };
-        let (status, info) = (request("/status", "status")?, request("", "info")?);
+        let status = request("/status", "status")?;
+        let info = request("", "info")?;
         let (topics, warning) = match request("/topics", "topics") {
             Ok(topics) => (topics[name]["topics"].as_array().cloned().unwrap_or_default(), None),
             Err(error) => (Vec::new(), Some(format!("Could not list related topics due to error: {error}"))),

@@ -163,8 +163,10 @@ impl NeededTopic {
     }
 
     fn check(&self, found: &TopicMetadata) -> Result<(), AnalysisError> {
-        let (partitions, replicas) = (partitions(found), replicas(found));
-        let (wanted, copies) = (self.partitions.unwrap_or(partitions), self.replicas.unwrap_or(replicas));
+        let partitions = partitions(found);
+        let replicas = replicas(found);
+        let wanted = self.partitions.unwrap_or(partitions);
+        let copies = self.replicas.unwrap_or(replicas);
         if (wanted, copies) == (partitions, replicas) {
             return Ok(());
         }
@@ -217,7 +219,8 @@ pub(super) fn needed_topic(
         // The query of an existing view has its topic, or publishes to it later.
         Statement::CreateView(create) if before.catalog().source(&create.name).is_some() => return None,
         Statement::CreateView(create) => {
-            let (plan, catalog) = (session.plan_of(&create.name)?, session.catalog());
+            let plan = session.plan_of(&create.name)?;
+            let catalog = session.catalog();
             let first = plan.scans().next().and_then(|(name, _)| catalog.source(name));
             return Some(
                 NeededTopic::of(catalog.source(&create.name)?, &create.properties, first)

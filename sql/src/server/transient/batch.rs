@@ -107,7 +107,8 @@ impl BatchQueries {
         session: Arc<Session>,
         request: &Request,
     ) -> Result<QueryOutput, QueryError> {
-        let (catalog, open) = (session.catalog().clone(), OpenQuery::of(request));
+        let catalog = session.catalog().clone();
+        let open = OpenQuery::of(request);
         let requester = Requester {
             functions: session.functions().clone(),
             tally: Arc::clone(&request.tally),

@@ -145,7 +145,8 @@ impl OpenQueries {
         rows: mpsc::Receiver<AnswerRow>,
         open: OpenQuery,
     ) -> RowStream {
-        let (closed, tally) = (Arc::clone(&open.closed), Arc::clone(&open.tally));
+        let closed = Arc::clone(&open.closed);
+        let tally = Arc::clone(&open.tally);
         self.open.lock().insert(id.clone(), Arc::new(open));
         RowStream {
             columns,

@@ -142,7 +142,8 @@ async fn print_records(
     mut schemas: Schemas,
     lines: mpsc::Sender<String>,
 ) {
-    let (mut seen, mut printed) = (0_u64, 0_u32);
+    let mut seen = 0_u64;
+    let mut printed = 0_u32;
     loop {
         let polled = tokio::select! {
             polled = consumer.poll(POLL) => polled,

@@ -62,8 +62,8 @@ impl PushQueries {
         let number = rand::random::<u64>();
         let (sender, receiver) = mpsc::channel(query.plan.batch_limit().unwrap_or(ROWS));
         let mut id = format!("transient_{}_{number}", query.plan.sources()[0].name);
-        let (problems, mut scanned) =
-            (self.persistent.problems_of(&id, &query.plan, request), Arc::default());
+        let problems = self.persistent.problems_of(&id, &query.plan, request);
+        let mut scanned = Arc::default();
         let application = match TopicScan::of(&problems, query)?.filter(|_| !needs_store) {
             Some(scan) => {
                 scanned = scan.counts();

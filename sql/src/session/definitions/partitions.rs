@@ -43,7 +43,8 @@ fn partitioned<'a>(node: &'a Node, count: Count<'_>) -> Result<Option<(&'a Arc<s
         Step::SelectKey { input, .. } => partitioned(input, count).map(|_| None),
         Step::Aggregate(step) => Ok(partitioned(&step.input, count)?.filter(|_| step.is_keyed)),
         Step::Join(join) => {
-            let (left, right) = (partitioned(&join.left, count)?, partitioned(&join.right, count)?);
+            let left = partitioned(&join.left, count)?;
+            let right = partitioned(&join.right, count)?;
             match (left, right) {
                 (Some((left, ours)), Some((right, theirs)))
                     if ours != theirs && !matches!(join.method, JoinMethod::ForeignKey(_)) =>

@@ -55,7 +55,8 @@ impl Session {
         }
         let readers = self.readers(name);
         if !readers.is_empty() {
-            let (kind, new) = (word(create.kind).to_uppercase(), quoted(&format!("{name}_NEW")));
+            let kind = word(create.kind).to_uppercase();
+            let new = quoted(&format!("{name}_NEW"));
             return Err(AnalysisError::new(format!(
                 "Cannot rebuild {name}.\nThe following queries read from this source, and would keep reading \
                  its old topic: [{}].\nMove them to a new source first:\n1. Run SET 'auto.offset.reset' = \
@@ -70,7 +71,8 @@ impl Session {
         if !names_topic || existing == Some(&query.sink.topic.name) {
             query.sink.topic.name = self.new_topic(definition.requested_topic.as_deref().unwrap_or(name));
         }
-        let (id, is_paused) = (self.new_id(create), self.queries[&replaced].is_paused);
+        let id = self.new_id(create);
+        let is_paused = self.queries[&replaced].is_paused;
         self.start(&id, query, &definition.text)?;
         if let Some(started) = Arc::make_mut(&mut self.queries).get_mut(&id) {
             let properties = Arc::make_mut(&mut started.properties);

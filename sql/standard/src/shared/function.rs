@@ -112,7 +112,8 @@ impl TemplateFunction {
         } else {
             Signature::any(arguments.len(), volatility)
         };
-        let (name, resources) = (template.to_string(), resources.clone());
+        let name = template.to_string();
+        let resources = resources.clone();
         ScalarUDF::new_from_impl(Self { name, template, mode, signature, resources, last: Mutex::default() })
             .call(arguments)
     }
@@ -206,7 +207,9 @@ impl ScalarUDFImpl for TemplateFunction {
     /// planned, which needs the parts.
     fn simplify(&self, arguments: Vec<Expr>, context: &SimplifyContext) -> Result<ExprSimplifyResult> {
         let own = self.typed(&types_of(&arguments, context)?)?;
-        let (mut fused, mut parts, mut is_changed) = (Vec::new(), Vec::new(), false);
+        let mut fused = Vec::new();
+        let mut parts = Vec::new();
+        let mut is_changed = false;
         for argument in &arguments {
             let first = fused.len();
             if let Some((inner, nested)) = fusable(argument) {
@@ -251,8 +254,9 @@ impl ScalarUDFImpl for TemplateFunction {
             columns.push(values_as(&argument.to_array(rows)?, kind)?);
         }
         let reservation = MemoryConsumer::new("computed values").register(&self.resources.pool);
-        let (mut row, mut results, mut bytes) =
-            (Vec::with_capacity(columns.len()), Vec::with_capacity(given.number_rows), 0);
+        let mut row = Vec::with_capacity(columns.len());
+        let mut results = Vec::with_capacity(given.number_rows);
+        let mut bytes = 0;
         for index in 0..given.number_rows {
             row.clear();
             row.extend(columns.iter().map(|column| column[index.min(column.len() - 1)].clone()));

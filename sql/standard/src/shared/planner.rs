@@ -82,7 +82,9 @@ impl Planner {
         arguments: &[Expr],
         schema: &DFSchema,
     ) -> Result<Result<Expr, AnalysisError>> {
-        let (mut variables, mut types, mut parts) = (Vec::new(), Vec::new(), Vec::new());
+        let mut variables = Vec::new();
+        let mut types = Vec::new();
+        let mut parts = Vec::new();
         for argument in arguments {
             let data_type = argument.get_type(schema)?;
             let constant = if data_type == DataType::Null {

@@ -15,7 +15,8 @@ use super::CARRIER;
 /// # Errors
 /// The syntax error of a lambda or a constructor.
 pub(crate) fn with_templates(tokens: &[TokenWithSpan]) -> Result<Vec<TokenWithSpan>, AnalysisError> {
-    let (mut result, mut rest) = (Vec::with_capacity(tokens.len()), tokens);
+    let mut result = Vec::with_capacity(tokens.len());
+    let mut rest = tokens;
     while let [first, after @ ..] = rest {
         let Some((length, template, arguments)) = call(rest)? else {
             result.push(first.clone());
@@ -79,7 +80,8 @@ fn call(tokens: &[TokenWithSpan]) -> Result<Option<Call>, AnalysisError> {
 
 /// Returns the position of the bracket that closes a call, and those of the tokens directly inside.
 fn bracketed(tokens: &[TokenWithSpan]) -> Option<(usize, Vec<usize>)> {
-    let (mut depth, mut outer) = (0, Vec::new());
+    let mut depth = 0;
+    let mut outer = Vec::new();
     for (position, token) in tokens.iter().enumerate().skip(1) {
         match token.token {
             Token::LParen | Token::LBracket => depth += 1,

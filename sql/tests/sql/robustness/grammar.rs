@@ -23,7 +23,8 @@ const JOINS: [&str; 4] = [
 /// Returns a random statement.
 pub(super) fn statement(random: &mut SeededRandom) -> String {
     let [number, other] = [number(0, random), number(0, random)];
-    let (text, condition) = (text(0, random), condition(0, random));
+    let text = text(0, random);
+    let condition = condition(0, random);
     match random.below(6) {
         0 | 1 => format!(
             "CREATE STREAM o AS SELECT id, {number} AS n, {text} AS t, {condition} AS b FROM parcels WHERE {condition};"
@@ -67,7 +68,8 @@ fn number(depth: u64, random: &mut SeededRandom) -> String {
         2 => format!("-{}", number(deeper, random)).replace("--", "- -"),
         3 => format!("CAST(LEN({}) AS DOUBLE)", text(deeper, random)),
         4 => {
-            let (then, otherwise) = (number(deeper, random), number(deeper, random));
+            let then = number(deeper, random);
+            let otherwise = number(deeper, random);
             format!("(CASE WHEN {} THEN {then} ELSE {otherwise} END)", condition(deeper, random))
         }
         5 => format!("COALESCE({}, {})", number(deeper, random), number(deeper, random)),

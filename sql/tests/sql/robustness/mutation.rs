@@ -76,7 +76,8 @@ pub(super) fn one_of<'a>(texts: &[&'a str], random: &mut SeededRandom) -> &'a st
 /// Splits SQL into words, quoted strings and single characters.
 fn tokens(text: &str) -> Vec<&str> {
     let is_of_word = |character: char| character.is_alphanumeric() || character == '_';
-    let (mut tokens, mut rest) = (Vec::new(), text);
+    let mut tokens = Vec::new();
+    let mut rest = text;
     while let Some(first) = rest.chars().next() {
         let length = match first {
             '\'' => rest[1..].find('\'').map_or(1, |end| end + 2),
@@ -91,11 +92,13 @@ fn tokens(text: &str) -> Vec<&str> {
 }
 
 fn with_other_tokens(text: &str, other: &str, random: &mut SeededRandom) -> String {
-    let (mut tokens, others) = (tokens(text), tokens(other));
+    let others = tokens(other);
+    let mut tokens = tokens(text);
     if tokens.is_empty() || others.is_empty() {
         return other.to_owned();
     }
-    let (place, second) = (index(tokens.len(), random), index(tokens.len(), random));
+    let place = index(tokens.len(), random);
+    let second = index(tokens.len(), random);
     match random.below(7) {
         0 => drop(tokens.remove(place)),
         1 => tokens.insert(second, tokens[place]),
@@ -118,7 +121,8 @@ fn with_other_characters(text: &str, random: &mut SeededRandom) -> String {
     if characters.is_empty() {
         return one_of(&ODD, random).to_owned();
     }
-    let (place, second) = (index(characters.len(), random), index(characters.len(), random));
+    let place = index(characters.len(), random);
+    let second = index(characters.len(), random);
     match random.below(4) {
         0 => drop(characters.remove(place)),
         1 => characters.insert(place, characters[place]),

@@ -67,7 +67,8 @@ impl Accumulator {
             built.create_accumulator()?;
             recomputed = Some((Arc::new(built), batcher));
         }
-        let (order, width) = (call.keeps_arguments(is_append_only).then_some(order), compiler.fields.len());
+        let order = call.keeps_arguments(is_append_only).then_some(order);
+        let width = compiler.fields.len();
         Ok(Self {
             call: call.clone(),
             columns,
@@ -159,7 +160,8 @@ impl Accumulator {
         prefix: &[u8],
         state: &mut State<'_>,
     ) -> Outcome<Arguments<'a>> {
-        let (mut sums, mut key) = (HashMap::<Vec<u8>, _>::new(), prefix.to_vec());
+        let mut sums = HashMap::<Vec<u8>, _>::new();
+        let mut key = prefix.to_vec();
         for (row, weight) in rows {
             key.truncate(prefix.len());
             encoding::write_order(row, order, &mut key);
@@ -227,7 +229,8 @@ impl Accumulator {
         if let Value::Struct(parts) = own
             && let Some([own_count, own_sum]) = Arc::get_mut(parts)
         {
-            (*own_count, *own_sum) = (Value::Bigint(count), sum);
+            *own_count = Value::Bigint(count);
+            *own_sum = sum;
         } else {
             *own = Value::Struct([Value::Bigint(count), sum].into());
         }
@@ -246,8 +249,8 @@ impl Accumulator {
         state: &mut State<'_>,
     ) -> Outcome<Value> {
         // A better value spares the search for the successor of a retracted one.
-        let (inserted, retracted) =
-            (rows.iter().filter(|(_, weight)| *weight > 0), rows.iter().filter(|(_, weight)| *weight < 0));
+        let inserted = rows.iter().filter(|(_, weight)| *weight > 0);
+        let retracted = rows.iter().filter(|(_, weight)| *weight < 0);
         for (row, weight) in inserted.chain(retracted) {
             let value = &row[self.columns[0]];
             let order = if own.is_null() { Ordering::Less } else { self.compare(value, own) };
@@ -265,9 +268,11 @@ impl Accumulator {
     }
 
     fn single(&self, prefix: &[u8], state: &mut State<'_>) -> Outcome<Result<Value, String>> {
-        let (mut value, mut total) = (None, 0);
+        let mut value = None;
+        let mut total = 0;
         Self::visit(prefix, state, |mut arguments, count, _| {
-            (value, total) = (arguments.pop(), total + count);
+            value = arguments.pop();
+            total += count;
             Ok(total <= 1)
         })?;
         Ok(if total > 1 {
@@ -279,7 +284,8 @@ impl Accumulator {
 
     fn recompute(&self, prefix: &[u8], state: &mut State<'_>) -> Outcome<Result<Value, String>> {
         let (function, batcher) = self.recomputed.as_ref().expect("the function was compiled");
-        let (mut rows, mut bytes) = (Vec::new(), 0_usize);
+        let mut rows = Vec::new();
+        let mut bytes = 0_usize;
         Self::visit(prefix, state, |arguments, count, size_bytes| {
             let count = if self.call.is_distinct { 1 } else { usize::try_from(count).unwrap_or(0) };
             bytes = bytes.saturating_add(count.saturating_mul(size_bytes + size_of::<Value>() * self.width));

@@ -26,7 +26,8 @@ pub(crate) struct Sum<'a> {
 /// Adds up the weights of equal rows, and removes the rows that cancel out. The order of first occurrences is kept. The rows
 /// are encoded into `bytes`.
 pub(crate) fn sums<'a>(changes: &'a [Change], bytes: &mut Vec<u8>) -> Vec<Sum<'a>> {
-    let (hasher, mut sums) = (DefaultHashBuilder::default(), Vec::<Sum<'a>>::with_capacity(changes.len()));
+    let hasher = DefaultHashBuilder::default();
+    let mut sums = Vec::<Sum<'a>>::with_capacity(changes.len());
     let mut positions = HashTable::<(u64, usize)>::with_capacity(changes.len());
     for Change { row, weight } in changes {
         let start = bytes.len();
@@ -65,7 +66,8 @@ pub(crate) fn grouped<'a>(
     prefix: &[u8],
     columns: &[usize],
 ) -> Vec<(Vec<u8>, Vec<&'a Change>)> {
-    let (mut groups, mut key) = (HashMap::<Vec<u8>, Vec<&Change>>::new(), prefix.to_vec());
+    let mut groups = HashMap::<Vec<u8>, Vec<&Change>>::new();
+    let mut key = prefix.to_vec();
     for change in changes {
         key.truncate(prefix.len());
         encoding::write_all(columns.iter().map(|column| &change.row[*column]), &mut key);

@@ -31,10 +31,12 @@ fn grow(parts: &mut Vec<f64>, mut value: f64) {
 
 /// Rounds the sum of the parts to the nearest double.
 fn rounded(parts: &[f64]) -> f64 {
-    let (mut sum, mut rest) = (0.0, parts);
+    let mut sum = 0.0;
+    let mut rest = parts;
     while let [lower @ .., part] = rest {
         let error;
-        ((sum, error), rest) = (two_sum(sum, *part), lower);
+        (sum, error) = two_sum(sum, *part);
+        rest = lower;
         if error != 0.0 {
             // A tie is broken by the next part.
             let is_tie = (sum + error * 2.0) - sum == error * 2.0;

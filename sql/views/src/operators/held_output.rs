@@ -35,7 +35,8 @@ impl HeldOutput {
     pub(super) fn release(&mut self, step: &mut Step<'_>) {
         for [emitted, current] in std::mem::take(&mut self.0).into_values() {
             for index in 0..emitted.len().max(current.len()) {
-                let (old, new) = (emitted.get(index), current.get(index));
+                let old = emitted.get(index);
+                let new = current.get(index);
                 if !old.zip(new).is_some_and(|(old, new)| are_equal(old, new)) {
                     old.into_iter().for_each(|row| step.emit(row.clone(), -1));
                     new.into_iter().for_each(|row| step.emit(row.clone(), 1));

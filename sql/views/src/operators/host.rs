@@ -54,7 +54,8 @@ impl Sweeper {
     fn sweep(&mut self, state: &mut State<'_>, watermark: i64) -> Outcome {
         self.checks = MAX_CHECKS.min(self.checks + state.writes * CHECKS_PER_WRITE);
         if self.cursor.is_done && watermark > self.round_watermark {
-            (self.cursor, self.round_watermark) = (Cursor::new(&[]), watermark);
+            self.cursor = Cursor::new(&[]);
+            self.round_watermark = watermark;
         }
         // An entry and its dependants go together, so that a restart leaves none behind.
         while !self.cursor.is_done && (self.checks > 0 || self.expired.is_some()) {
@@ -101,8 +102,9 @@ impl Host {
         context: &mut Context<'_, '_>,
         call: impl FnOnce(&mut dyn Operator, &mut Step<'_>) -> Outcome,
     ) -> Outcome {
-        let (now_ms, partition, is_caught_up) =
-            (context.current_system_time_ms(), context.task_id().partition, context.is_caught_up());
+        let now_ms = context.current_system_time_ms();
+        let partition = context.task_id().partition;
+        let is_caught_up = context.is_caught_up();
         let store =
             if self.operator.is_stateful() { Some(context.key_value_store(&self.store)?) } else { None };
         let watermark = self.watermarks.iter().copied().min().unwrap_or(i64::MIN);

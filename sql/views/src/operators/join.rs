@@ -153,7 +153,8 @@ impl Join {
             ranges.iter().enumerate().flat_map(|(job, range)| range.clone().map(move |found| (job, found)))
         };
         let pair = |(job, found): (usize, usize)| -> Row {
-            let (own, found) = (jobs[job].change.row.iter(), stored[found].row.iter());
+            let own = jobs[job].change.row.iter();
+            let found = stored[found].row.iter();
             if jobs[job].side == 0 { own.chain(found) } else { found.chain(own) }.cloned().collect()
         };
         let pairs: Vec<Row> = candidates().map(pair).collect();
@@ -164,8 +165,11 @@ impl Join {
             _ => vec![true; pairs.len()],
         };
         for (((job, found), pair), _) in candidates().zip(pairs).zip(holds).filter(|(_, holds)| *holds) {
-            let (job, Stored { key, entry, row }) = (&mut jobs[job], &mut stored[found]);
-            let (other, weight, count) = (1 - job.side, job.change.weight, entry.count);
+            let job = &mut jobs[job];
+            let Stored { key, entry, row } = &mut stored[found];
+            let other = 1 - job.side;
+            let weight = job.change.weight;
+            let count = entry.count;
             job.matches += count;
             if self.plan.kind.counts_matches(other) {
                 let before = entry.values.first().and_then(Value::as_bigint).ok_or_else(corrupt)?;
@@ -185,7 +189,8 @@ impl Join {
 
     /// Stores the row of a job that has seen all its matches.
     fn complete(&self, job: &Job, step: &mut Step<'_>) -> Outcome {
-        let (side, Change { row, weight }) = (job.side, &job.change);
+        let side = job.side;
+        let Change { row, weight } = &job.change;
         if let Some(mut key) = self.prefix(side, side, row) {
             encoding::write_all(row.iter(), &mut key);
             let values =
@@ -203,7 +208,9 @@ impl Join {
         stored: &mut Vec<Stored>,
         step: &mut Step<'_>,
     ) -> Outcome<Option<Range<usize>>> {
-        let (start, mut bytes, mut is_few) = (stored.len(), 0, true);
+        let start = stored.len();
+        let mut bytes = 0;
+        let mut is_few = true;
         step.state.scan(Cursor::new(prefix), |key, entry| {
             bytes += key.len();
             stored.push(Stored::new(prefix, key, entry)?);
@@ -216,9 +223,11 @@ impl Join {
 
     /// Completes the jobs of one input whose keys have few stored rows, and returns the others. The jobs of a key keep their order.
     fn run_together(&self, jobs: Vec<Job>, budget: &mut usize, step: &mut Step<'_>) -> Outcome<Vec<Job>> {
-        let (mut together, mut others, mut ranges) =
-            (Vec::with_capacity(jobs.len()), Vec::new(), Vec::with_capacity(jobs.len()));
-        let (mut stored, mut read) = (Vec::new(), HashMap::<Vec<u8>, Option<Range<usize>>>::new());
+        let mut together = Vec::with_capacity(jobs.len());
+        let mut others = Vec::new();
+        let mut ranges = Vec::with_capacity(jobs.len());
+        let mut stored = Vec::new();
+        let mut read = HashMap::<Vec<u8>, Option<Range<usize>>>::new();
         for job in jobs {
             let range = match self.prefix(1 - job.side, job.side, &job.change.row) {
                 _ if *budget == 0 => None,

@@ -98,8 +98,8 @@ impl Over {
             .flat_map(Scalar::used_columns);
         let batcher = compiler.batcher(used.chain(calls.iter().filter_map(|call| call.filter)).collect())?;
         let compile = |call: &WindowCall| {
-            let (properties, context) =
-                (compiler.functions.state.execution_props(), PhysicalPlanningContext::default());
+            let properties = compiler.functions.state.execution_props();
+            let context = PhysicalPlanningContext::default();
             Ok((
                 create_window_expr(
                     &logical(call, ordering, compiler)?,
@@ -123,7 +123,8 @@ impl Over {
     /// Returns a test of whether the next row away from `edge` is needed.
     fn within_reach(&self, edge: &SortedRow) -> impl FnMut(&SortedRow) -> bool {
         let time = |sorted: &SortedRow| time_ms(&sorted.row[self.ordering.order.first()?.column]);
-        let (mut taken, mut last_time) = (0, time(edge));
+        let mut taken = 0;
+        let mut last_time = time(edge);
         move |next| {
             taken += 1;
             match self.reach {
@@ -145,7 +146,8 @@ impl Over {
         last: &SortedRow,
         state: &mut State<'_>,
     ) -> Outcome<Slice> {
-        let (mut slice, mut bytes) = (Slice::new(), 0_usize);
+        let mut slice = Slice::new();
+        let mut bytes = 0_usize;
         let mut keep = |found: SortedRow| {
             bytes = bytes
                 .saturating_add(found.size_bytes().saturating_mul(usize::try_from(found.count).unwrap_or(0)));
@@ -154,7 +156,8 @@ impl Over {
         };
         let mut cursor = Cursor::new(prefix);
         if self.reach != Reach::Partition {
-            let (start, mut is_needed) = (reversed_key(prefix, &first.position), self.within_reach(first));
+            let start = reversed_key(prefix, &first.position);
+            let mut is_needed = self.within_reach(first);
             state.scan(
                 Cursor::starting_at(&start[..prefix.len()], [&*start, &[0]].concat().into()),
                 |key, entry| {
@@ -200,7 +203,8 @@ impl Over {
     /// Applies changes that are sorted by position.
     fn apply(&self, prefix: &[u8], changes: &[SortedRow], step: &mut Step<'_>) -> Outcome {
         let (Some(first), Some(last)) = (changes.first(), changes.last()) else { return Ok(()) };
-        let (mut slice, mut difference) = (self.load(prefix, first, last, &mut step.state)?, Vec::new());
+        let mut slice = self.load(prefix, first, last, &mut step.state)?;
+        let mut difference = Vec::new();
         self.evaluate(&slice, -1, &mut difference);
         for change in changes {
             let before =

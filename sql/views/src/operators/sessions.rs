@@ -54,7 +54,8 @@ impl Sessions {
 
     /// Returns the stored sessions that are within the gap of a new one.
     fn touched(&self, prefix: &[u8], new: &Session, step: &mut Step<'_>) -> Outcome<Vec<Session>> {
-        let (gap_ms, mut found) = (self.plan.gap_ms, Vec::new());
+        let gap_ms = self.plan.gap_ms;
+        let mut found = Vec::new();
         let latest = key(prefix, new.last_ms.saturating_add(gap_ms));
         step.state.scan(Cursor::starting_at(prefix, latest.into()), |key, entry| {
             let first_ms = !Reader(&key[prefix.len()..]).integer::<i64>().ok_or_else(corrupt)?;
@@ -67,22 +68,26 @@ impl Sessions {
 
     /// Adds rows that are in time order, and have no gap between them.
     fn add(&mut self, prefix: &[u8], run: &[&Change], step: &mut Step<'_>) -> Outcome {
-        let (member, count) = (&run[0].row, self.calls.len());
+        let member = &run[0].row;
+        let count = self.calls.len();
         let mut new = Session {
             first_ms: self.time_of(run[0]),
             last_ms: self.time_of(run[run.len() - 1]),
             values: nulls(2 * count),
         };
         for old in self.touched(prefix, &new, step)? {
-            let (key, emitted) = (key(prefix, old.first_ms), self.output(&old, member));
+            let key = key(prefix, old.first_ms);
+            let emitted = self.output(&old, member);
             self.held.replace(&key, || [emitted].into(), Rows::new(), step);
             step.state.delete(&key)?;
-            (new.first_ms, new.last_ms) = (new.first_ms.min(old.first_ms), new.last_ms.max(old.last_ms));
+            new.first_ms = new.first_ms.min(old.first_ms);
+            new.last_ms = new.last_ms.max(old.last_ms);
             let states = new.values[count..].iter_mut().zip(&old.values[count..]);
             self.calls.iter().zip(states).for_each(|(call, (own, other))| call.merge(own, other));
         }
         update_all(&self.calls, &mut new.values, run, &[], &mut step.state)?;
-        let (key, row) = (key(prefix, new.first_ms), self.output(&new, member));
+        let key = key(prefix, new.first_ms);
+        let row = self.output(&new, member);
         let needed_until = needed_until(self.plan.deadline, &row);
         self.held.replace(&key, Rows::new, [row].into(), step);
         step.state.put(&key, Entry { count: new.last_ms, needed_until, values: new.values })

@@ -65,7 +65,10 @@ impl SmallTopN {
     fn inserted(&self, stored: &[Value], changes: &[&Change]) -> Option<Vec<Value>> {
         let write_order =
             |row: &[Value], bytes: &mut Vec<u8>| encoding::write_order(row, &self.ordering.order, bytes);
-        let (mut top, mut is_changed, mut new, mut known) = (stored.to_vec(), false, Vec::new(), Vec::new());
+        let mut top = stored.to_vec();
+        let mut is_changed = false;
+        let mut new = Vec::new();
+        let mut known = Vec::new();
         for Change { row, weight } in changes {
             new.clear();
             write_order(row, &mut new);

@@ -149,7 +149,8 @@ impl State<'_> {
 
     /// Returns the next entries, which are none only at the end.
     pub(super) fn page(&mut self, cursor: &mut Cursor) -> Outcome<Vec<(Bytes, Entry)>> {
-        let (mut page, mut bytes) = (Vec::<(Bytes, Entry)>::new(), 0);
+        let mut page = Vec::<(Bytes, Entry)>::new();
+        let mut bytes = 0;
         if cursor.is_done {
             return Ok(page);
         }
@@ -158,7 +159,8 @@ impl State<'_> {
         for found in self.store().range(&first, &cursor.last)? {
             let found = found?;
             if page.len() == cursor.page_entries || bytes >= PAGE_BYTES {
-                (cursor.next, cursor.is_done) = (found.key, false);
+                cursor.next = found.key;
+                cursor.is_done = false;
                 break;
             }
             bytes += found.key.len();
@@ -174,7 +176,8 @@ impl State<'_> {
         mut cursor: Cursor,
         mut visit: impl FnMut(Bytes, Entry) -> Outcome<bool>,
     ) -> Outcome {
-        let (next, last) = (std::mem::take(&mut cursor.next), cursor.last);
+        let next = std::mem::take(&mut cursor.next);
+        let last = cursor.last;
         for found in self.store().range(&next, &last)? {
             let found = found?;
             if !visit(found.key, found.value)? {

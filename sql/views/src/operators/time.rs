@@ -48,7 +48,8 @@ impl Watermark {
 impl Operator for Watermark {
     fn start(&mut self, step: &mut Step<'_>) -> Outcome {
         self.current = step.state.get(Self::KEY)?.map_or(i64::MIN, |entry| entry.count);
-        (self.active_at_ms, step.watermark) = (step.now_ms, self.current);
+        self.active_at_ms = step.now_ms;
+        step.watermark = self.current;
         Ok(())
     }
 
@@ -57,7 +58,8 @@ impl Operator for Watermark {
         for change in changes {
             let time = time_ms(&change.row[self.time]).unwrap_or(self.current);
             if time < self.current {
-                let (late_ms, partition) = (self.current - time, step.partition);
+                let late_ms = self.current - time;
+                let partition = step.partition;
                 (self.reporter)(
                     Report::Late,
                     format!(

@@ -22,7 +22,11 @@ impl TopN {
     /// Emits the top rows of a partition with `sign`, and returns the key of the first row below them.
     fn emit_top(&self, prefix: &[u8], sign: i64, step: &mut Step<'_>) -> Outcome<Option<Bytes>> {
         let limit = i64::try_from(self.limit).unwrap_or(i64::MAX);
-        let (mut rows, mut rank, mut previous, mut bytes, mut below) = (0_i64, 0, None::<SortedRow>, 0, None);
+        let mut rows = 0_i64;
+        let mut rank = 0;
+        let mut previous = None::<SortedRow>;
+        let mut bytes = 0;
+        let mut below = None;
         step.state.scan(Cursor::new(prefix), |key, entry| {
             let found = SortedRow::read(key[prefix.len()..].to_vec(), &entry)?;
             let ties = previous.as_ref().is_some_and(|previous| previous.sort_keys() == found.sort_keys());

@@ -75,7 +75,9 @@ impl Inputs<'_> {
         let Expr::AggregateFunction(call) = expression else {
             return internal_err!("{expression} is not an aggregate");
         };
-        let (name, given, result) = (call.func.name(), &call.params, self.result(expression)?);
+        let name = call.func.name();
+        let given = &call.params;
+        let result = self.result(expression)?;
         check_order_free(name)?;
         if given.null_treatment == Some(NullTreatment::IgnoreNulls) {
             return unsupported("IGNORE NULLS in an aggregate; use FILTER", "IGNORE");
@@ -187,7 +189,8 @@ pub(super) fn count(value: &ScalarValue) -> Option<i64> {
 }
 
 fn reach_of(call: &WindowFunction) -> Option<Reach> {
-    let (given, frame) = (&call.params, &call.params.window_frame);
+    let given = &call.params;
+    let frame = &call.params.window_frame;
     let rows = |value: &ScalarValue| {
         usize::try_from(count(value)?.unsigned_abs()).ok().filter(|rows| *rows <= MAX_REACH_ROWS)
     };

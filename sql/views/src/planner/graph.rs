@@ -121,7 +121,8 @@ impl<'a> Graph<'a> {
         keeps_null: bool,
         keeps_empty: bool,
     ) -> NodeId {
-        let (mut fields, mut properties) = (self.fields(input).to_vec(), self.properties[input].clone());
+        let mut fields = self.fields(input).to_vec();
+        let mut properties = self.properties[input].clone();
         for column in &columns {
             if let SqlType::Array(element) = &fields[*column].kind {
                 fields[*column].kind = SqlType::clone(element);
@@ -207,7 +208,8 @@ impl<'a> Graph<'a> {
             return Ok(sessions);
         }
         let input = self.cluster_by(input, &keys);
-        let (known, fields) = (&self.properties[input], self.fields(input));
+        let known = &self.properties[input];
+        let fields = self.fields(input);
         let mut properties = known.projected(&groups, fields).with_keys([(0..keys.len()).collect()]);
         properties.is_append_only &= calls.is_empty();
         let fields = keys
@@ -304,7 +306,8 @@ impl<'a> Graph<'a> {
             return Some(input);
         }
         Some(self.add_after(input, Operator::Finalize { deadline }, |properties| {
-            (properties.is_append_only, properties.times) = (true, BTreeMap::new());
+            properties.is_append_only = true;
+            properties.times = BTreeMap::new();
         }))
     }
 

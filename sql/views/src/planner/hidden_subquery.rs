@@ -135,7 +135,8 @@ fn hide(expression: Expr, schema: &DFSchema, budget: &PlanningBudget) -> Result<
 /// Hides the subqueries in the expressions of a plan, each optimized on its own.
 pub(super) fn hide_all(plan: LogicalPlan, budget: &PlanningBudget) -> Result<LogicalPlan> {
     let hidden = plan.transform_up(|node| {
-        let (schema, names) = (merge_schema(&node.inputs()), NamePreserver::new(&node));
+        let schema = merge_schema(&node.inputs());
+        let names = NamePreserver::new(&node);
         node.map_expressions(|expression| {
             let name = names.save(&expression);
             Ok(expression

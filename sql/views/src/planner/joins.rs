@@ -50,7 +50,8 @@ pub(super) fn join(
     let mut times = time_bounds(graph, inputs, conditions);
     let [mut left, mut right] =
         inputs.map(|node| Side { node, values: Scalar::columns(0..graph.width(node)), keys: Vec::new() });
-    let (mut matches_null, mut others) = (Vec::new(), Vec::new());
+    let mut matches_null = Vec::new();
+    let mut others = Vec::new();
     for condition in conditions {
         match as_key(condition, widths[0]) {
             Some(([left_key, right_key], is_null_safe)) => {
@@ -94,8 +95,8 @@ pub(super) fn join(
     };
     let kept = (0..widths[0])
         .chain(left_width..left_width + if kind.emits_pairs() { widths[1] } else { added.len() });
-    let (fields, properties) =
-        ([graph.fields(left.node), &added].concat(), properties(graph, kind, [&left, &right], &times));
+    let fields = [graph.fields(left.node), &added].concat();
+    let properties = properties(graph, kind, [&left, &right], &times);
     let joined = graph.add(
         Operator::Join(Join { kind, keys, condition, deadlines }),
         vec![left.node, right.node],
@@ -111,10 +112,12 @@ fn properties(
     [left, right]: [&Side; 2],
     times: &[BTreeMap<usize, i64>; 2],
 ) -> Properties {
-    let (of_left, of_right, width) =
-        (graph.properties(left.node), graph.properties(right.node), graph.width(left.node));
+    let of_left = graph.properties(left.node);
+    let of_right = graph.properties(right.node);
+    let width = graph.width(left.node);
     // The columns of a side that may be padded with nulls keep none of their properties.
-    let (keeps_left, keeps_right) = (!kind.counts_matches(1), kind.emits_pairs() && !kind.counts_matches(0));
+    let keeps_left = !kind.counts_matches(1);
+    let keeps_right = kind.emits_pairs() && !kind.counts_matches(0);
     let distribution = match (keeps_left, keeps_right) {
         (true, _) => Distribution::Hash(left.keys.clone()),
         (false, true) => Distribution::Hash(right.keys.iter().map(|key| key + width).collect()),
@@ -147,12 +150,15 @@ fn properties(
 /// Returns, for each input, the time columns that bound its stored rows. A row is needed until it can neither be retracted
 /// nor be matched by a later change of the other input.
 fn time_bounds(graph: &Graph<'_>, inputs: [NodeId; 2], conditions: &[Scalar]) -> [BTreeMap<usize, i64>; 2] {
-    let (fields, left_width) = (inputs.map(|input| graph.fields(input)).concat(), graph.width(inputs[0]));
+    let fields = inputs.map(|input| graph.fields(input)).concat();
+    let left_width = graph.width(inputs[0]);
     let locate = |column: usize| if column < left_width { (0, column) } else { (1, column - left_width) };
     let mut bounds = [BTreeMap::new(), BTreeMap::new()];
     let mut note_at_most = |lower: &Scalar, upper: &Scalar| {
-        let (lower, upper) = (Shift::of(lower, &fields)?, Shift::of(upper, &fields)?);
-        let ((other_side, other), (side, own)) = (locate(lower.column), locate(upper.column));
+        let lower = Shift::of(lower, &fields)?;
+        let upper = Shift::of(upper, &fields)?;
+        let (other_side, other) = locate(lower.column);
+        let (side, own) = locate(upper.column);
         let offset = |side: usize, column: usize| graph.properties(inputs[side]).times.get(&column).copied();
         let matched = offset(other_side, other)?.checked_add(lower.min_ms)?.checked_sub(upper.max_ms)?;
         (side != other_side).then_some(bounds.get_mut(side)?)?.insert(own, matched.min(offset(side, own)?))

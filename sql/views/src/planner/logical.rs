@@ -79,10 +79,13 @@ fn check_deterministic(expression: &Expr) -> Result<TreeNodeRecursion> {
 pub(super) fn optimize(plan: LogicalPlan, budget: &PlanningBudget) -> Result<LogicalPlan> {
     let mut plan = hidden_subquery::hide_all(plan, budget)?;
     let config = OptimizerContext::new();
-    let (simplify, distinct) = (SimplifyExpressions::new(), ReplaceDistinctWithAggregate::new());
-    let (equijoin, cross, outer) =
-        (ExtractEquijoinPredicate::new(), EliminateCrossJoin::new(), EliminateOuterJoin::new());
-    let (filters, projections) = (PushDownFilter::new(), OptimizeProjections::new());
+    let simplify = SimplifyExpressions::new();
+    let distinct = ReplaceDistinctWithAggregate::new();
+    let equijoin = ExtractEquijoinPredicate::new();
+    let cross = EliminateCrossJoin::new();
+    let outer = EliminateOuterJoin::new();
+    let filters = PushDownFilter::new();
+    let projections = OptimizeProjections::new();
     let rules: [&dyn OptimizerRule; 7] =
         [&simplify, &distinct, &equijoin, &cross, &outer, &filters, &projections];
     // The rules that move or prune columns do not see the references of a LATERAL subquery.

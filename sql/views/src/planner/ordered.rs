@@ -40,8 +40,10 @@ pub(super) fn window(
     window: &logical::Window,
     conditions: &[&Expr],
 ) -> Result<Relation> {
-    let (mut relation, schema) = (translator.relation(&window.input)?, window.input.schema());
-    let (calls, results) = (window_calls(window)?, window.schema.columns().split_off(relation.width));
+    let mut relation = translator.relation(&window.input)?;
+    let schema = window.input.schema();
+    let calls = window_calls(window)?;
+    let results = window.schema.columns().split_off(relation.width);
     let limit = conditions.iter().filter_map(|condition| upper_bound(condition, &results[0])).min();
     let top = limit.zip(calls::ranking(calls[0])).filter(|_| calls.len() == 1);
     let have_one_order = |one: &&WindowFunction, other: &&WindowFunction| {
@@ -49,7 +51,8 @@ pub(super) fn window(
             == (&other.params.partition_by, &other.params.order_by)
     };
     for group in calls.chunk_by(have_one_order) {
-        let (width, first) = (relation.width, &group[0].params);
+        let width = relation.width;
+        let first = &group[0].params;
         let operands =
             group.iter().flat_map(|call| calls::operands(&WindowFunction::clone(call).into())).collect();
         let (input, inputs) = translator.inputs(relation, width, operands, schema)?;

@@ -166,7 +166,8 @@ impl Relation {
         let binds =
             kind != JoinKind::Inner && (is_correlated || (self.is_correlated() && kind.counts_matches(1)));
         if binds {
-            (self, right) = (self.bind(graph)?, right.bind(graph)?);
+            self = self.bind(graph)?;
+            right = right.bind(graph)?;
         }
         let start = graph.width(self.node);
         let of_right = right.correlation.moving(|column| column + start);
@@ -230,7 +231,8 @@ impl Relation {
         calls: Vec<AggregateCall>,
     ) -> Result<Self> {
         let input = self.settle(graph)?;
-        let (key_count, results) = (keys.len(), keys.len() + input.bound_columns().len());
+        let key_count = keys.len();
+        let results = keys.len() + input.bound_columns().len();
         let are_counts: Vec<bool> =
             calls.iter().map(|call| call.function == AggregateFunction::Count).collect();
         let node = graph.aggregate(input.node, [keys, input.bound_columns()].concat(), calls)?;

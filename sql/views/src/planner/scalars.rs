@@ -106,8 +106,9 @@ impl Scope<'_> {
             Expr::IsFalse(operand) => test(Function::IsFalse, operand, false),
             Expr::IsNotFalse(operand) => test(Function::IsFalse, operand, true),
             Expr::Between(range) => {
-                let (value, low, high) =
-                    (self.scalar(&range.expr)?, self.scalar(&range.low)?, self.scalar(&range.high)?);
+                let value = self.scalar(&range.expr)?;
+                let low = self.scalar(&range.low)?;
+                let high = self.scalar(&range.high)?;
                 Ok(negated_if(
                     range.negated,
                     value.clone().binary(">=", low).binary(Scalar::AND, value.binary("<=", high)),

@@ -108,7 +108,8 @@ impl<'a> Scans<'a> {
         }
         if let Some(ttl) = self.options.state_ttl {
             node = graph.add_after(node, Operator::Expire { time: 0, ttl_ms: millis(ttl) }, |properties| {
-                (properties.is_append_only, properties.times) = (false, BTreeMap::new());
+                properties.is_append_only = false;
+                properties.times = BTreeMap::new();
             });
         }
         node

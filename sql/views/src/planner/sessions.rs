@@ -34,7 +34,9 @@ fn unassigned(
     let Operator::Over { ordering, calls: bounds, reach: Reach::Session { gap_ms } } = &over.operator else {
         return None;
     };
-    let (node, time, partition) = (over.inputs[0], ordering.order.first()?.column, &ordering.partition);
+    let node = over.inputs[0];
+    let time = ordering.order.first()?.column;
+    let partition = &ordering.partition;
     let group = |key: &usize| {
         let column = values[*key].as_column()?;
         let Some(bound) = column.checked_sub(graph.width(node)) else {
@@ -84,7 +86,8 @@ pub(super) fn aggregate(
     let Some(Unassigned { node, values, sessions, groups }) = unassigned(graph, input, keys, calls) else {
         return Ok(None);
     };
-    let (input, start) = (graph.project(node, values)?, sessions.keys.len());
+    let input = graph.project(node, values)?;
+    let start = sessions.keys.len();
     let known = graph
         .properties(input)
         .projected(&Scalar::columns(sessions.keys.iter().copied()), graph.fields(input));

@@ -112,7 +112,8 @@ impl<'a, 'b> Translator<'a, 'b> {
         expressions: impl IntoIterator<Item = &'e Expr>,
         schema: &DFSchema,
     ) -> Result<Extended> {
-        let (mut extended, mut found) = (Extended { relation, subqueries: Vec::new() }, Vec::new());
+        let mut extended = Extended { relation, subqueries: Vec::new() };
+        let mut found = Vec::new();
         for expression in expressions {
             expression.apply(|part| {
                 found.extend(HiddenSubquery::of(part).map(|_| part.clone()));
@@ -167,8 +168,8 @@ impl<'a, 'b> Translator<'a, 'b> {
         arguments: &[Expr],
         schema: &DFSchema,
     ) -> Result<(Application, Option<Comparison>)> {
-        let (scope, (parameters, operand)) =
-            (self.scope(input, schema), arguments.split_at(subquery.outer.len()));
+        let scope = self.scope(input, schema);
+        let (parameters, operand) = arguments.split_at(subquery.outer.len());
         let parameters: Vec<Scalar> =
             parameters.iter().map(|parameter| scope.stored(parameter)).collect::<Result<_>>()?;
         let operand = operand.first().map(|operand| scope.scalar(operand)).transpose()?;
@@ -370,10 +371,8 @@ impl<'a, 'b> Translator<'a, 'b> {
             );
         }
         let input = self.relation(&unnest.input)?;
-        let (columns, nulls) = (
-            unnest.list_type_columns.iter().map(|(column, _)| *column).collect(),
-            unnest.options.null_handling,
-        );
+        let columns = unnest.list_type_columns.iter().map(|(column, _)| *column).collect();
+        let nulls = unnest.options.null_handling;
         let node = self.graph.unnest(
             input.node,
             columns,

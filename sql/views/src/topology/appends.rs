@@ -20,7 +20,8 @@ impl Processor<(), Message, Key, Option<Row>> for Appends {
         context: &mut ProcessorContext<'_, '_, Key, Option<Row>>,
     ) -> Result<(), ProcessError> {
         let Message::Changes(changes) = record.value else { return Ok(()) };
-        let (key, now_ms) = (Bytes::from_static(&[1]), context.current_system_time_ms());
+        let key = Bytes::from_static(&[1]);
+        let now_ms = context.current_system_time_ms();
         let mut next = context.key_value_store::<Bytes, Entry>(NUMBERS)?.get(&key)?.unwrap_or_default();
         let partition = context.task_id().partition;
         for Change { row, weight } in changes.iter() {

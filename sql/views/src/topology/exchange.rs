@@ -42,7 +42,8 @@ impl Topic {
         let addresses: Arc<[Bytes]> = addresses(self.partitions).into();
         let repartitioned =
             Repartitioned::with(bytes(), bytes()).named(&self.name).partitions(self.partitions);
-        let (name, topic) = (Arc::clone(&self.name), self.clone());
+        let name = Arc::clone(&self.name);
+        let topic = self.clone();
         let stores = Vec::from_iter(self.senders.map(|_| &*name));
         let sent = input.process(
             move || Sender { topic: topic.clone(), addresses: Arc::clone(&addresses), watermark: None },
@@ -105,7 +106,8 @@ impl Processor<(), Message, Bytes, Bytes> for Sender {
             }
         };
         let mut pending = std::collections::BTreeMap::<usize, Vec<u8>>::new();
-        let (mut encoded, mut key) = (Vec::new(), Vec::new());
+        let mut encoded = Vec::new();
+        let mut key = Vec::new();
         for sum in sums(&changes, &mut encoded) {
             let partition = self.topic.partition_of(sum.row, context.task_id().partition, &mut key);
             let partition = usize::try_from(partition).unwrap_or_default();
@@ -147,7 +149,8 @@ impl Receiver {
         time: i64,
         context: &mut Context<'_, '_>,
     ) -> Result<(), ProcessError> {
-        let (now_ms, key) = (context.current_system_time_ms(), Bytes::from_static(&[1]));
+        let now_ms = context.current_system_time_ms();
+        let key = Bytes::from_static(&[1]);
         let store = context.key_value_store::<Bytes, Entry>(&self.topic.name)?;
         let mut entry = store.get(&key)?.unwrap_or_default();
         entry.values.resize(

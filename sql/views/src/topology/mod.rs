@@ -45,7 +45,9 @@ fn rejected(error: DataFusionError) -> LoweringError {
 
 /// Adds a view to the topology, and returns the upserts of its rows.
 pub(super) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flow, LoweringError> {
-    let (builder, plan, reporter) = (&lowering.builder, &view.plan, reporter(&lowering.problems));
+    let builder = &lowering.builder;
+    let plan = &view.plan;
+    let reporter = reporter(&lowering.problems);
     let functions =
         Functions::new(&view.functions, plan.version, lowering.problems.shared_tally()).map_err(rejected)?;
     view.warn_of_skipped_tombstones(lowering.problems.tally());
@@ -68,10 +70,8 @@ pub(super) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flo
                 topic.lower(&outputs[node.inputs[0]], Batch::new(emitted))
             }
             _ => {
-                let (create, count) = (
-                    operators::compile(plan, id, &functions, &reporter).map_err(rejected)?,
-                    node.inputs.len(),
-                );
+                let create = operators::compile(plan, id, &functions, &reporter).map_err(rejected)?;
+                let count = node.inputs.len();
                 let tagged =
                     node.inputs.iter().enumerate().map(|(port, input)| {
                         outputs[*input].map_values(move |message| Input { port, message })
@@ -94,7 +94,8 @@ pub(super) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flo
         add_store(appends::NUMBERS);
         return Ok(Flow::Stream(root.process(|| appends::Appends, &[appends::NUMBERS])));
     }
-    let (keys, key) = (KeySerde::new(&step.schema, &step.key_format)?, plan.key.clone());
+    let keys = KeySerde::new(&step.schema, &step.key_format)?;
+    let key = plan.key.clone();
     builder.add_state_store(StoreBuilder::<Key, Row>::key_value(STORE, keys.clone(), RowSerde));
     add_store(result::DUPLICATES);
     lowering.keep(MaterializedTable::of_rows(keys));

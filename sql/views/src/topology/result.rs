@@ -42,8 +42,8 @@ fn write(key: Key, row: Option<Row>, context: &mut Context<'_, '_>) -> Result<()
 fn apply_copies(row: &Row, weight: i64, context: &mut Context<'_, '_>) -> Result<(), ProcessError> {
     let digest = Bytes::copy_from_slice(&Sha256::digest(encoded(row))[..16]);
     let prefix = format!("{}-{}", hex::encode(&digest), context.task_id().partition);
-    let (now_ms, store) =
-        (context.current_system_time_ms(), context.key_value_store::<Bytes, Entry>(DUPLICATES)?);
+    let now_ms = context.current_system_time_ms();
+    let store = context.key_value_store::<Bytes, Entry>(DUPLICATES)?;
     let before = store.get(&digest)?.map_or(0, |entry| entry.count);
     let after = (before + weight).max(0);
     match after {
@@ -66,8 +66,8 @@ impl Upserts {
         key: &Bytes,
         context: &mut Context<'_, '_>,
     ) -> Result<Vec<Value>, ProcessError> {
-        let (now_ms, store) =
-            (context.current_system_time_ms(), context.key_value_store::<Bytes, Entry>(DUPLICATES)?);
+        let now_ms = context.current_system_time_ms();
+        let store = context.key_value_store::<Bytes, Entry>(DUPLICATES)?;
         if self.contested_keys == 0 || store.get(key)?.is_none() {
             return Ok(Vec::new());
         }
@@ -101,8 +101,8 @@ impl Upserts {
         }
         let next = if let Some(Value::Struct(row)) = rows.pop() { Some(row) } else { None };
         if !rows.is_empty() {
-            let (now_ms, store) =
-                (context.current_system_time_ms(), context.key_value_store::<Bytes, Entry>(DUPLICATES)?);
+            let now_ms = context.current_system_time_ms();
+            let store = context.key_value_store::<Bytes, Entry>(DUPLICATES)?;
             store.put(bytes, Entry { values: rows, ..Entry::default() }, now_ms)?;
             self.contested_keys += 1;
         }

@@ -126,7 +126,8 @@ impl<K: Data, V: Data> KGroupedStream<K, V> {
         let role = aggregate_role(state.clone(), aggregation.over(self.value.clone()));
         let node = graph.add_node(names.node, role, &[parent]);
         drop(graph);
-        let (key, value) = (self.key.clone(), materialized.value.clone());
+        let key = self.key.clone();
+        let value = materialized.value.clone();
         let serdes = key.clone().zip(value.clone()).map(|(key, value)| StoreSerdes { key, value });
         let storage = TableStorage::new(&self.graph, node, state, (names.store, serdes), &materialized);
         storage.materialize();

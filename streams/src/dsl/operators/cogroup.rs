@@ -90,7 +90,8 @@ impl<K: Data, V: Data> KGroupedStream<K, V> {
         A: Data,
         F: Fn(&K, &V, A) -> A + Send + Sync + 'static,
     {
-        let (graph, key) = (Rc::clone(&self.graph), self.key.clone());
+        let graph = Rc::clone(&self.graph);
+        let key = self.key.clone();
         CogroupedKStream { graph, key, inputs: Vec::new(), next_name: None }.cogroup(self, aggregator)
     }
 }
@@ -103,12 +104,14 @@ impl<K: Data, A: Data> CogroupedKStream<K, A> {
         F: Fn(&K, &V, A) -> A + Send + Sync + 'static,
     {
         let aggregator = Arc::new(aggregator);
-        let (stream, values) = (grouped.clone(), grouped.value.clone());
+        let stream = grouped.clone();
+        let values = grouped.value.clone();
         let repartition = Box::new(move |graph: &mut TopologyGraph, store: &str| {
             stream.repartition_if_needed(graph, store)
         });
         let role = Box::new(move |initializer: &Initializer<A>, target: &Target<K, A>| {
-            let (initializer, aggregator) = (Arc::clone(initializer), Arc::clone(&aggregator));
+            let initializer = Arc::clone(initializer);
+            let aggregator = Arc::clone(&aggregator);
             let aggregation = Aggregation::aggregate(
                 move || initializer(),
                 move |key: &K, value: &V, old| aggregator(key, value, old),
@@ -139,7 +142,8 @@ impl<K: Data, A: Data> CogroupedKStream<K, A> {
         let store_name = self.store_name(&materialized);
         let state = TableState::default();
         let added = self.add_nodes::<K>(&store_name, Arc::new(initializer), &Target::Table(state.clone()));
-        let (key, value) = (self.key.clone(), materialized.value.clone());
+        let key = self.key.clone();
+        let value = materialized.value.clone();
         let serdes = key.clone().zip(value.clone()).map(|(key, value)| StoreSerdes { key, value });
         let storage =
             TableStorage::new(&self.graph, added.aggregators[0], state, (store_name, serdes), &materialized);

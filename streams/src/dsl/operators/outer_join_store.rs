@@ -201,8 +201,10 @@ impl<K: Data, VL: Data, VR: Data> OuterJoinStore<K, VL, VR> {
             return Ok(Vec::new());
         }
         min_ms = i64::MAX;
-        let (mut left_is_open, mut right_is_open) = (false, false);
-        let (mut closed, mut removed) = (Vec::new(), Vec::new());
+        let mut left_is_open = false;
+        let mut right_is_open = false;
+        let mut closed = Vec::new();
+        let mut removed = Vec::new();
         for entry in self.records.all() {
             let entry = entry?;
             min_ms = entry.key.timestamp;
@@ -218,7 +220,8 @@ impl<K: Data, VL: Data, VR: Data> OuterJoinStore<K, VL, VR> {
                 *side_is_open = true;
                 continue;
             }
-            let (key, timestamp) = (&entry.key.key, entry.key.timestamp);
+            let key = &entry.key.key;
+            let timestamp = entry.key.timestamp;
             closed.extend(entry.value.into_iter().map(|value| (key.clone(), timestamp, value)));
             removed.push(entry.key);
         }

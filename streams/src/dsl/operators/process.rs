@@ -109,7 +109,8 @@ where
     P: Processor<K, V, K2, V2>,
     S: Fn() -> P + Send + Sync + 'static,
 {
-    let (mut positions, mut stores) = (Vec::new(), HashMap::new());
+    let mut positions = Vec::new();
+    let mut stores = HashMap::new();
     for store in store_names {
         let Some(index) = graph.find_store(store) else {
             graph.report(TopologyError::UnknownStore { node: node.to_owned(), store: (*store).to_owned() });

@@ -64,7 +64,8 @@ impl<K: Data, V: Data, V2: Data, R: Data> Operator for SelfJoin<K, V, V2, R> {
         run: Vec<Record<K, V>>,
         context: &mut OperatorContext<'_>,
     ) -> Result<(), ProcessError> {
-        let (before_ms, after_ms) = (self.windows.before_ms(), self.windows.after_ms());
+        let before_ms = self.windows.before_ms();
+        let after_ms = self.windows.after_ms();
         let store = context.stores.get::<SeriesStore<K, V>>(self.store);
         let mut results = Vec::new();
         for record in run {

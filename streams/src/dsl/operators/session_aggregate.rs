@@ -199,7 +199,8 @@ impl<K: Data, V: Data, A: Data> SessionAggregate<K, V, A> {
             .map(|((end_ms, start_ms), aggregate, _)| (Window { start_ms, end_ms }, aggregate.clone()))
             .collect();
         let own = Window { start_ms: timestamp, end_ms: timestamp };
-        let (mut session, mut aggregate) = (own, self.aggregation.initial());
+        let mut session = own;
+        let mut aggregate = self.aggregation.initial();
         for (window, other) in &merged {
             session.start_ms = session.start_ms.min(window.start_ms);
             session.end_ms = session.end_ms.max(window.end_ms);

@@ -154,7 +154,8 @@ impl<K: Data, V: Data, A: Data> Operator for SlidingAggregate<K, V, A> {
 
 impl<K: Data, V: Data, A: Data> Entering<'_, K, V, A> {
     fn enter(&mut self) -> Result<(), ProcessError> {
-        let (timestamp, difference_ms) = (self.timestamp, self.operator.windows.difference_ms());
+        let timestamp = self.timestamp;
+        let difference_ms = self.operator.windows.difference_ms();
         let is_early = timestamp < difference_ms;
         let Some(found) = (if is_early { self.enter_early()? } else { self.enter_existing()? }) else {
             return Ok(());
@@ -193,7 +194,8 @@ impl<K: Data, V: Data, A: Data> Entering<'_, K, V, A> {
     /// Updates the windows that cover the record, latest first. Returns `None` if a record with the same
     /// timestamp exists, because all its windows exist too.
     fn enter_existing(&mut self) -> Result<Option<NearbyWindows<A>>, ProcessError> {
-        let (timestamp, difference_ms) = (self.timestamp, self.operator.windows.difference_ms());
+        let timestamp = self.timestamp;
+        let difference_ms = self.operator.windows.difference_ms();
         let mut found =
             NearbyWindows { starts: Vec::new(), previous_ms: None, before: None, around: None, left: None };
         for (start_ms, aggregated) in self.rows(timestamp - 2 * difference_ms)?.into_iter().rev() {

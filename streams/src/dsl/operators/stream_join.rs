@@ -420,7 +420,8 @@ where
                 let store = context.stores.get::<OuterJoinStore<K, VL, VR>>(unmatched);
                 stream_time_ms = store.observe(timestamp);
             }
-            let (no_key, no_value) = (self.keys.is_null(&key), self.values.is_null(&value));
+            let no_key = self.keys.is_null(&key);
+            let no_value = self.values.is_null(&value);
             if no_key && !no_value && self.is_outer {
                 // A null key can never match, so emit the record immediately.
                 results.extend(self.alone(&value, (key, timestamp), origin));
@@ -438,7 +439,8 @@ where
             }
             let others = context.stores.get::<SeriesStore<K, S::Other>>(self.other_store);
             others.select(&key)?;
-            let (mut is_alone, mut matched) = (true, Vec::new());
+            let mut is_alone = true;
+            let mut matched = Vec::new();
             for (row, other, _) in others
                 .fetch(timestamp.saturating_sub(before_ms).max(0), timestamp.saturating_add(after_ms))?
             {

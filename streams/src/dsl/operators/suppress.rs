@@ -206,7 +206,8 @@ impl<K: Data, V: Data> Operator for Suppress<K, V> {
                 let is_due = buffer.first_ms().is_some_and(|time_ms| time_ms <= due_ms);
                 let is_full = buffer.waiting.len() > max_records || buffer.bytes > max_bytes;
                 if !is_due && is_full && when_full == WhenFull::Fail {
-                    let (records, bytes) = (buffer.waiting.len(), buffer.bytes);
+                    let records = buffer.waiting.len();
+                    let bytes = buffer.bytes;
                     return Err(ProcessError::BufferFull { records, bytes });
                 }
                 if !is_due && !is_full {

@@ -259,7 +259,8 @@ where
                 let bytes = self.serialized(&group)?;
                 Some((group, value, bytes))
             };
-            let (old, new) = (select(old), select(new));
+            let old = select(old);
+            let new = select(new);
             let mut forward = |group: K2, change: Change<V2>| {
                 selected.push(Record::caused_by(
                     origin.clone(),
@@ -309,7 +310,8 @@ struct GroupSteps<K, V, A> {
 
 impl<K, V, A> Clone for GroupSteps<K, V, A> {
     fn clone(&self) -> Self {
-        let (first, adder) = (Arc::clone(&self.first), Arc::clone(&self.adder));
+        let first = Arc::clone(&self.first);
+        let adder = Arc::clone(&self.adder);
         Self { first, adder, subtractor: Arc::clone(&self.subtractor), adds_first: self.adds_first }
     }
 }

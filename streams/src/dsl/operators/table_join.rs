@@ -180,7 +180,8 @@ impl<K: Data, V: Data> KTable<K, V> {
             other.view.send_old_values(true);
         }
         let state = TableState::default();
-        let (own, others) = (self.view.values(), other.view.values());
+        let own = self.view.values();
+        let others = other.view.values();
         let reversed: Joiner<V2, V, R> = {
             let joiner = Arc::clone(&joiner);
             Arc::new(move |right, left| joiner(left, right))
@@ -261,7 +262,8 @@ struct Joined<K, V, V2, R> {
 
 impl<K: Data, V: Data, V2: Data, R: Data> TableView<K, R> for Joined<K, V, V2, R> {
     fn values(&self) -> TableValues<K, R> {
-        let (left, right) = (self.left.values(), self.right.values());
+        let left = self.left.values();
+        let right = self.right.values();
         let mut stores = left.stores;
         stores.extend(right.stores);
         let joiner = Arc::clone(&self.joiner);
@@ -305,7 +307,8 @@ fn side_role<K: Data, V: Data, V2: Data, R: Data>(
     needs_other: bool,
     (state, is_versioned): (&TableState, bool),
 ) -> NodeRole {
-    let (lookup, old_values) = (other.lookup, state.old_values.clone());
+    let lookup = other.lookup;
+    let old_values = state.old_values.clone();
     operator_role(other.stores, move |_| JoinSide {
         other: Arc::clone(&lookup),
         joiner: Arc::clone(&joiner),

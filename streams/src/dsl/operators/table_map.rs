@@ -192,7 +192,8 @@ impl<K: Data, V: Data> KTable<K, V> {
         }
         let name = graph.name_or_generate(self.next_name.as_deref(), kind.prefix());
         let state = TableState::default();
-        let (node_state, node_mapper) = (state.clone(), Arc::clone(&mapper));
+        let node_state = state.clone();
+        let node_mapper = Arc::clone(&mapper);
         let is_versioned = self.view.is_versioned();
         let role = operator_role(Vec::new(), move |_| TableMap {
             mapper: Arc::clone(&node_mapper),

@@ -167,7 +167,8 @@ impl<K: Data, V: Data> Sink<K, V> {
         match (&self.partitioner, key) {
             (Some(partitioner), _) => {
                 let partitioner = Arc::clone(partitioner);
-                let (key, value) = (record.key.clone(), record.value.clone());
+                let key = record.key.clone();
+                let value = record.value.clone();
                 Placement::Chosen(Box::new(move |partitions| partitioner(&key, &value, partitions)))
             }
             (None, Some(key)) => Placement::ByKey(key.slice_ref(self.key.partitioning_part(key))),

@@ -43,7 +43,8 @@ impl<K: Data, V: Data> KStream<K, Option<V>> {
         let name = graph.name_or_generate(self.next_name.as_deref(), "KSTREAM-TOTABLE-");
         let store_name =
             materialized.name.clone().unwrap_or_else(|| graph.generate_store_name("KSTREAM-TOTABLE-"));
-        let (mut parent, mut sources) = (self.node, Rc::clone(&self.sources));
+        let mut parent = self.node;
+        let mut sources = Rc::clone(&self.sources);
         if self.key_changed {
             let value = materialized
                 .value
@@ -69,7 +70,8 @@ pub(in crate::dsl) fn add_table_source<K: Data, V: Data>(
     (key, value): KnownSerdes<K, V>,
 ) -> KTable<K, V> {
     let state = TableState::default();
-    let (node_state, keys) = (state.clone(), key.clone());
+    let node_state = state.clone();
+    let keys = key.clone();
     let role = operator_role(Vec::new(), move |_| TableSource {
         state: node_state.clone(),
         keys: keys.clone(),

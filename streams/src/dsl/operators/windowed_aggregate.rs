@@ -158,7 +158,8 @@ pub(super) fn time_role<K: Data, V: Data, A: Data>(
     aggregation: Aggregation<K, V, A>,
     emits_on_close: bool,
 ) -> NodeRole {
-    let (store, old_values) = (storage.store, storage.old_values.clone());
+    let store = storage.store;
+    let old_values = storage.old_values.clone();
     match windows {
         TimeOrSliding::Time(windows) => operator_role(Vec::new(), move |_| WindowedAggregate {
             windows,

@@ -227,7 +227,8 @@ impl Alignment {
         let ends = found.into_iter().map(|(partition, end)| Some((partition, end.ok()??.offset)));
         // After a failure the stages wait for the next checkpoint.
         if let Some(ends) = ends.collect() {
-            (self.ends, self.has_written) = (ends, false);
+            self.ends = ends;
+            self.has_written = false;
             gated.into_iter().for_each(|number| self.settle(number, tasks, consumer));
         }
         Ok(())
@@ -271,7 +272,8 @@ impl Alignment {
     fn settle(&mut self, sub_topology: usize, tasks: &Tasks, consumer: &BlockingConsumer) {
         let mut frontier = CAUGHT_UP;
         for number in &self.stages[&sub_topology].upstream {
-            let (stage, inputs) = (&self.stages[number], inputs_of(*number, tasks, consumer));
+            let stage = &self.stages[number];
+            let inputs = inputs_of(*number, tasks, consumer);
             let local = inputs.iter().map(|input| match input.frontier() {
                 CAUGHT_UP if stage.is_repartition(input) && !self.is_read_to_checkpoint(input, consumer) => {
                     input.queue.taken_time_ms()

@@ -120,7 +120,8 @@ pub(super) fn plan(
 }
 
 fn ancestors(stage: usize, edges: &BTreeSet<(usize, usize)>) -> BTreeSet<usize> {
-    let (mut found, mut open) = (BTreeSet::new(), vec![stage]);
+    let mut found = BTreeSet::new();
+    let mut open = vec![stage];
     while let Some(next) = open.pop() {
         let writers = edges.iter().filter(|(_, reader)| *reader == next).map(|(writer, _)| *writer);
         open.extend(writers.filter(|writer| found.insert(*writer)));
@@ -161,7 +162,9 @@ impl Stage {
         now: Now,
     ) -> Option<i64> {
         let Some(next_ms) = inputs.iter().filter_map(|input| input.queue.head_timestamp()).min() else {
-            (self.blocked_since, self.waits_for_peer, self.is_replaying) = (None, false, false);
+            self.blocked_since = None;
+            self.waits_for_peer = false;
+            self.is_replaying = false;
             self.settled_ms = i64::MIN;
             return None;
         };

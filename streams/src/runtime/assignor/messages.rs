@@ -111,7 +111,8 @@ fn read_deployment(bytes: &mut &[u8]) -> Option<Deployment> {
 
 /// Reads version and flags.
 fn read_flags(bytes: &mut &[u8]) -> Option<u8> {
-    let (_version, oldest_reader) = (bytes.try_get_u8().ok()?, bytes.try_get_u8().ok()?);
+    let _version = bytes.try_get_u8().ok()?;
+    let oldest_reader = bytes.try_get_u8().ok()?;
     (oldest_reader <= VERSION).then_some(())?;
     bytes.try_get_u8().ok()
 }
@@ -152,7 +153,8 @@ impl Report {
     pub(super) fn decode(mut bytes: &[u8]) -> Option<Self> {
         let bytes = &mut bytes;
         let stops_all = read_flags(bytes)? & STOPS_ALL != 0;
-        let (process, endpoint) = (read_text(bytes)?, read_text(bytes)?);
+        let process = read_text(bytes)?;
+        let endpoint = read_text(bytes)?;
         let positions = read_list(bytes, |bytes| Some((read_task(bytes)?, bytes.try_get_i64().ok()?)))?;
         Some(Self {
             stops_all,
@@ -188,7 +190,8 @@ impl Notice {
     pub(super) fn decode(mut bytes: &[u8]) -> Option<Self> {
         let bytes = &mut bytes;
         let flags = read_flags(bytes)?;
-        let (standbys, warm_ups) = (read_list(bytes, read_task)?, read_list(bytes, read_task)?);
+        let standbys = read_list(bytes, read_task)?;
+        let warm_ups = read_list(bytes, read_task)?;
         let host = |bytes: &mut &[u8]| {
             let endpoint = read_text(bytes)?;
             Some(StateHost {

@@ -96,8 +96,8 @@ impl SentRecords {
         let RecordFailureResponse::Continue { dead_letter_topic } = response else {
             return Err(error);
         };
-        (self.drops.topic, self.drops.wall_ms) =
-            (Some(record.topic.clone()), SystemClock::new().now().wall_ms);
+        self.drops.topic = Some(record.topic.clone());
+        self.drops.wall_ms = SystemClock::new().now().wall_ms;
         self.drops.warn(DropReason::Unsendable(error.to_string()), -1);
         self.dropped_records += 1;
         // A rejected dead-letter record is not dead-lettered again.

@@ -99,8 +99,11 @@ impl MetricsCollector {
 
     fn threads(&self, registry: &mut Registry) {
         let counter = Family::<ThreadLabels, Counter>::default;
-        let (processed, dropped, restored) = (counter(), counter(), counter());
-        let (committed, punctuated) = (counter(), counter());
+        let processed = counter();
+        let dropped = counter();
+        let restored = counter();
+        let committed = counter();
+        let punctuated = counter();
         let remaining = Family::<ThreadLabels, Gauge>::default();
         for (number, (metrics, restoring)) in (1..).zip(self.status.thread_metrics()) {
             let labels = ThreadLabels { application_id: self.application_id.clone(), thread_id: number };

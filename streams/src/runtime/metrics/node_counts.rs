@@ -102,7 +102,8 @@ mod tests {
 
     #[test]
     fn totals_keep_the_counts_of_closed_and_restarted_tasks() {
-        let (all, task) = (AllNodeCounts::default(), TaskId { sub_topology: 0, partition: 0 });
+        let all = AllNodeCounts::default();
+        let task = TaskId { sub_topology: 0, partition: 0 };
         let start = |records| {
             let counts = Arc::new(NodeCounts::new(1));
             all.add_task(task, &counts);

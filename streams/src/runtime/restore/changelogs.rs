@@ -98,7 +98,8 @@ impl Changelogs {
             let found = results.into_iter().next().map(|(_, result)| result).transpose()?.flatten();
             Ok::<i64, AdminError>(found.map_or(0, |found| found.offset))
         };
-        let (start_offset, end_offset) = (offset(OffsetSpec::Earliest)?, offset(OffsetSpec::Latest)?);
+        let start_offset = offset(OffsetSpec::Earliest)?;
+        let end_offset = offset(OffsetSpec::Latest)?;
         Ok(match committed {
             Some(committed) => LogRange::of_source(start_offset, end_offset, committed),
             None => LogRange {
@@ -130,8 +131,10 @@ impl Changelogs {
         &self,
         tasks: impl Iterator<Item = TaskId>,
     ) -> Result<BTreeMap<TaskId, i64>, AdminError> {
-        let (mut ends, mut owners) = (BTreeMap::new(), BTreeMap::new());
-        let (mut logs, mut sources) = (BTreeMap::new(), Vec::new());
+        let mut ends = BTreeMap::new();
+        let mut owners = BTreeMap::new();
+        let mut logs = BTreeMap::new();
+        let mut sources = Vec::new();
         for task in tasks {
             for changelog in self.all.iter().filter(|changelog| changelog.sub_topology == task.sub_topology) {
                 let partition = TopicPartition::new(Arc::clone(&changelog.topic), task.partition);

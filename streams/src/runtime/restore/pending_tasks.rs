@@ -87,7 +87,8 @@ impl PendingTasks {
         }
         // Report caught-up warm-ups again: the leader computed this assignment before it knew about them.
         self.caught_up.retain(|task| standbys.contains(task) && !warm_ups.contains(task));
-        (self.standbys, self.warm_ups) = (standbys, warm_ups);
+        self.standbys = standbys;
+        self.warm_ups = warm_ups;
         Ok(())
     }
 

@@ -108,7 +108,9 @@ impl SourceTable<'_> {
     }
 
     fn failed(&self, batch: &ConsumedBatch, error: QueueError) -> TaskError {
-        let (task, topic, partition) = (self.task, batch.topic().to_string(), batch.partition());
+        let task = self.task;
+        let topic = batch.topic().to_string();
+        let partition = batch.partition();
         match error {
             QueueError::Deserialize { offset, source } => {
                 TaskError::Deserialize { task, topic, partition, offset, source }

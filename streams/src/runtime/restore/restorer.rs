@@ -106,7 +106,8 @@ impl Restorer {
         state: TaskState,
         purpose: Purpose,
     ) -> Result<Accepted, ThreadError> {
-        let (mut changelogs, mut done) = (HashMap::new(), HashMap::new());
+        let mut changelogs = HashMap::new();
+        let mut done = HashMap::new();
         let mut positions = Vec::new();
         for (store, position) in state.changelog_positions() {
             let (partition, is_source) = self.changelogs.of_store(store, task.partition);
@@ -368,7 +369,8 @@ impl Restorer {
 
     /// Unassigns the changelogs that were read to their end offsets.
     fn finish_changelogs(&mut self) -> Result<(), ThreadError> {
-        let (consumer, mut any) = (&self.consumer, false);
+        let consumer = &self.consumer;
+        let mut any = false;
         for RestoringTask { state, changelogs, done, unwritten, .. } in self.tasks.values_mut() {
             changelogs.retain(|partition, changelog| {
                 if unwritten.contains_key(partition) {
@@ -439,7 +441,8 @@ impl Restorer {
         match &spec.source {
             None => rows.add_changelog((store, spec.kind), batches)?,
             Some(source) => {
-                let (task, undecodable) = (task.state.task(), &self.context.undecodable);
+                let task = task.state.task();
+                let undecodable = &self.context.undecodable;
                 SourceTable { task, store: (store, spec.kind), source, end_offset, undecodable }
                     .read(batches, rows)?;
             }

@@ -77,7 +77,8 @@ impl GlobalTables {
         } else {
             open(tables.iter().map(|table| layout(topology, table.store)).collect())?
         };
-        let (topology, application_id) = (topology.clone(), application_id.to_owned());
+        let topology = topology.clone();
+        let application_id = application_id.to_owned();
         Ok(Self { topology, application_id, undecodable, tables, backend })
     }
 
@@ -125,7 +126,8 @@ impl GlobalTables {
         if !self.topology.stores()[table.store].is_processed {
             let mut changes = Changes::default();
             let mut drops = table.drops.lock();
-            (drops.topic, drops.partition) = (Some(Arc::clone(&partition.topic)), Some(partition.partition));
+            drops.topic = Some(Arc::clone(&partition.topic));
+            drops.partition = Some(partition.partition);
             drops.wall_ms = wall_ms;
             for record in records {
                 let Some(key) = record.key else {

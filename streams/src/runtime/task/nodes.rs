@@ -150,7 +150,8 @@ impl Nodes {
         self.drops.topic.clone_from(&self.topic);
         self.counts.add(source, taken.run.len());
         self.guarded(|nodes| nodes.forward(source, taken.run))?;
-        (self.topic, self.drops.topic) = (None, None);
+        self.topic = None;
+        self.drops.topic = None;
         Ok(())
     }
 

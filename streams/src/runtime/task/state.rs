@@ -386,13 +386,15 @@ mod tests {
         let words = builder.stream("words", Consumed::with(string(), string()));
         words.group_by_key(Grouped::inherited()).count(Materialized::named("counts"));
         let topology = builder.build().unwrap();
-        let (task, memory) = (TaskId { sub_topology: 0, partition: 0 }, StateMemory::new(1024 * 1024));
+        let task = TaskId { sub_topology: 0, partition: 0 };
+        let memory = StateMemory::new(1024 * 1024);
         let open = |folder: &Path| {
             let directory = Arc::new(StateDirectory::open(folder, "counting").unwrap());
             let location = StateLocation::Disk { directory: directory.claim(task).unwrap(), memory: &memory };
             TaskState::open(&topology, task, location).unwrap()
         };
-        let (folder, crashed) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let folder = tempfile::tempdir().unwrap();
+        let crashed = tempfile::tempdir().unwrap();
         let mut state = open(folder.path());
         state.restore(0, &Changes::of(0, [(b"ebb", Some(b"1"))]), 7, StoreTimes::default()).unwrap();
         state.save_position().unwrap();

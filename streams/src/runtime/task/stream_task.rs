@@ -173,13 +173,15 @@ impl Task {
         records: &[SourceRecord<'_>],
         end_offset: i64,
     ) -> Result<(), TaskError> {
-        let (task, partition) = (self.id, self.id.partition);
+        let task = self.id;
+        let partition = self.id.partition;
         let source = self.queues.iter_mut().find(|source| *source.topic == *topic);
         let source = source.expect("only the task's own topics are fetched for it");
         self.needs_commit = true;
         source.check_key(records);
         self.nodes.failed_records.keep(&source.topic, records);
-        let (queue, mut rest) = (&mut source.queue, records);
+        let queue = &mut source.queue;
+        let mut rest = records;
         loop {
             let Nodes { metrics, drops, .. } = &mut self.nodes;
             let mut dropped = |reason, offset| {
@@ -350,7 +352,8 @@ impl Task {
         self.nodes.flush()?;
         self.nodes.report_failed_records();
         let mut changes = Changes::default();
-        let (mut times, mut source_offsets) = (Vec::new(), Vec::new());
+        let mut times = Vec::new();
+        let mut source_offsets = Vec::new();
         for (index, store) in self.nodes.stores.iter_mut() {
             store.stage(&mut changes).map_err(|source| TaskError::State { task: self.id, source })?;
             let mut reached = store.times();

@@ -41,7 +41,8 @@ mod tests {
     #[test]
     fn a_member_rejoins_after_each_assignment_that_makes_progress() {
         let [first, second] = [0, 1].map(|partition| TaskId { sub_topology: 0, partition });
-        let (mut awaited, now) = (AwaitedTasks::default(), Duration::ZERO);
+        let mut awaited = AwaitedTasks::default();
+        let now = Duration::ZERO;
         assert!(!awaited.note(false, &[first, second].into(), now));
         assert!(awaited.note(true, &[first, second].into(), now));
         assert!(awaited.note(true, &[second].into(), now));

@@ -28,7 +28,8 @@ impl CommitPace {
 
     /// Records a finished commit and its duration.
     pub(crate) fn note(&mut self, now: Duration, took: Duration) {
-        (self.last, self.took) = (now, took);
+        self.last = now;
+        self.took = took;
     }
 
     /// Returns the time until the next commit. `is_behind` is called only if it affects the result.

@@ -83,7 +83,8 @@ impl GlobalThread {
     fn poll(&self) -> Result<(), ThreadError> {
         let polled: Polled = self.consumer.poll(POLL).map_err(ThreadError::Poll)?;
         for batch in polled.batches() {
-            let (records, wall_ms) = (records_of(batch)?, self.clock.now().wall_ms);
+            let records = records_of(batch)?;
+            let wall_ms = self.clock.now().wall_ms;
             self.tables
                 .apply(batch.topic_partition(), &records, batch.next_offset(), wall_ms)
                 .map_err(ThreadError::Task)?;
@@ -115,7 +116,8 @@ mod tests {
         let consumer = Consumer::connect(config).unwrap().blocking();
         let partition = TopicPartition::new("places", 0);
         consumer.assign(vec![partition.clone()]).unwrap();
-        let (tables, ends) = (Arc::new(tables), BTreeMap::from([(partition, 7)]));
+        let tables = Arc::new(tables);
+        let ends = BTreeMap::from([(partition, 7)]);
         let mut thread = GlobalThread { tables, consumer, clock: SystemClock::new(), ends };
         let refused = thread.catch_up().unwrap_err().to_string();
         assert!(

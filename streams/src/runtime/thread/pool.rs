@@ -218,7 +218,8 @@ impl StreamThreads {
     /// Creates a thread with its own clients. `after_refusal` is set if its predecessor failed on a rejected
     /// record.
     fn connect(&self, number: usize, after_refusal: bool) -> Result<StreamThread, ConfigError> {
-        let (config, context) = (&self.config, &self.context);
+        let config = &self.config;
+        let context = &self.context;
         let process_id = context.directory.process_id();
         let handler = config.production_exceptions.clone();
         let handler = if after_refusal { handler.without_deferral() } else { handler };

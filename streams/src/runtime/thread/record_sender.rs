@@ -112,7 +112,8 @@ impl RecordSender {
         self.has_output |= !records.is_empty();
         let mut records = records.into_iter();
         while let Some(first) = records.as_slice().first() {
-            let (topic, chosen) = (Arc::clone(&first.topic), is_chosen(first));
+            let topic = Arc::clone(&first.topic);
+            let chosen = is_chosen(first);
             let is_alike = |next: &&OutgoingRecord| next.topic == topic && is_chosen(next) == chosen;
             let count = records.as_slice().iter().take_while(is_alike).count();
             let is_run = count >= MIN_RUN_RECORDS && !chosen && !self.sent.are_kept();
@@ -207,7 +208,9 @@ impl RecordSender {
         partition: i32,
         changes: impl Iterator<Item = (usize, RunRecord<'a>)>,
     ) -> Result<HashMap<usize, Delivery>, ThreadError> {
-        let (mut changes, mut run, mut last) = (changes.peekable(), Vec::new(), HashMap::new());
+        let mut changes = changes.peekable();
+        let mut run = Vec::new();
+        let mut last = HashMap::new();
         while let Some((store, record)) = changes.next() {
             run.push(record);
             if run.len() < RUN_RECORDS && changes.peek().is_some_and(|(next, _)| *next == store) {

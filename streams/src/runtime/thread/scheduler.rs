@@ -54,7 +54,8 @@ impl Scheduler {
         time_left: Duration,
     ) -> Result<bool, ThreadError> {
         let began = self.context.clock.now().monotonic;
-        let (mut any, mut now) = (false, began);
+        let mut any = false;
+        let mut now = began;
         let aligned = self.alignment.aligned();
         let is_aligned = |id: &TaskId| aligned.contains(&id.sub_topology);
         let mut turns: Vec<TaskId> = tasks.keys().copied().filter(|id| !is_aligned(id)).collect();
@@ -103,7 +104,8 @@ impl Scheduler {
         consumer: &BlockingConsumer,
         portion: usize,
     ) -> Result<Served, ThreadError> {
-        let (max_idle, now) = (self.context.max_task_idle, self.context.clock.now().monotonic);
+        let max_idle = self.context.max_task_idle;
+        let now = self.context.clock.now().monotonic;
         let lag = |topic: &str| consumer.lag(&TopicPartition::new(topic, id.partition));
         let Some(task) = tasks.get_mut(&id) else { return Ok(Served::default()) };
         if max_idle.is_some_and(|max_idle| !task.knows_next(now, max_idle, lag)) {
@@ -135,7 +137,8 @@ impl Scheduler {
         let Some(horizon) = self.alignment.horizon(sub_topology, (tasks, consumer), portion, now) else {
             return Ok(Served::default());
         };
-        let (mut records, mut outputs) = (0, Vec::new());
+        let mut records = 0;
+        let mut outputs = Vec::new();
         for (_, task) in tasks.iter_mut().filter(|(id, _)| id.sub_topology == sub_topology) {
             // Only equal or out-of-order timestamps put more than a portion of each queue below the horizon.
             let limit = records + portion * task.queues().count();

@@ -137,9 +137,11 @@ impl RebalanceListener for OwnedTasks {
 impl StreamThread {
     /// Creates a thread that has no tasks yet.
     pub(crate) fn new(options: ThreadOptions, consumer: BlockingConsumer, tasks: ThreadTasks) -> Self {
-        let (config, now) = (&options.config, options.clock.now().monotonic);
+        let config = &options.config;
+        let now = options.clock.now().monotonic;
         let commits = CommitPace::new(config.commit_interval, config.behind_commit_interval, now);
-        let (status, tasks) = (Arc::clone(&options.status), Mutex::new(Some(tasks)));
+        let status = Arc::clone(&options.status);
+        let tasks = Mutex::new(Some(tasks));
         let owned = OwnedTasks { status, tasks, assignment: Mutex::default() };
         Self {
             sends_when_drained: config.sends_when_drained(),
@@ -165,7 +167,8 @@ impl StreamThread {
         let listener: Arc<dyn RebalanceListener> = Arc::clone(&self.owned) as _;
         let subscribed = self.options.sources.subscribe(&self.consumer, listener);
         subscribed.map_err(consumer_error("subscribe to the source topics"))?;
-        let (status, number) = (Arc::clone(&self.options.status), self.options.number);
+        let status = Arc::clone(&self.options.status);
+        let number = self.options.number;
         loop {
             // Created before the status check, so that no later wake-up is missed.
             let woken = status.woken();
@@ -320,7 +323,8 @@ impl StreamThread {
                 (true, true) => ThreadPhase::Running,
                 (true, false) => ThreadPhase::Idle,
             };
-            let (metrics, mut restoring) = (tasks.metrics(), tasks.restore_progress());
+            let metrics = tasks.metrics();
+            let mut restoring = tasks.restore_progress();
             tasks.save_positions(received)?;
             self.restore_watch.note(self.options.clock.now().monotonic, &mut restoring);
             if restoring.tasks > 0 {

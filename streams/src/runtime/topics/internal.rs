@@ -173,7 +173,8 @@ fn plan_repartition_topics(topology: &Topology, application_id: &str, planned: &
                 else {
                     continue;
                 };
-                let (name, partitions) = (topic.resolve(application_id), partitions.unwrap_or(tasks));
+                let name = topic.resolve(application_id);
+                let partitions = partitions.unwrap_or(tasks);
                 if partitions > 0 && !planned.source_partitions.contains_key(&name) {
                     planned.source_partitions.insert(name.clone(), partitions);
                     planned.internal.push(InternalTopic {

@@ -174,7 +174,8 @@ impl PublishedState {
         let store = stores.get(&(name.to_owned(), partition)).filter(|store| store.is_in_use());
         let store = store.ok_or_else(|| StateError::NotOpen { store: name.to_owned() })?;
         let (min, end) = format.span(span.key, span.min_ms, span.last_ms);
-        let (mut rows, mut size_bytes) = (Vec::new(), 0);
+        let mut rows = Vec::new();
+        let mut size_bytes = 0;
         store.backend.scan(store.index, &min, Some(&end), &mut |stored_key, stored| {
             if rows.len() >= span.limit || size_bytes >= MAX_RESPONSE_BYTES {
                 return ControlFlow::Break(());
@@ -285,7 +286,8 @@ pub(crate) struct StoreReader<K, V> {
 
 impl<K, V> Clone for StoreReader<K, V> {
     fn clone(&self) -> Self {
-        let (name, state) = (self.name.clone(), Arc::clone(&self.state));
+        let name = self.name.clone();
+        let state = Arc::clone(&self.state);
         Self { name, state, serdes: self.serdes.clone(), ..*self }
     }
 }

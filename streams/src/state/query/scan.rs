@@ -80,7 +80,9 @@ impl<E> StoreScan<E> {
         let store = stores.get(&(name.clone(), *partition));
         let held = store.and_then(|store| Some((store, view.upgrade()?)));
         let (store, held) = held.ok_or_else(|| StateError::NotOpen { store: name.clone() })?;
-        let (mut count, mut last, mut failure) = (0, None, None);
+        let mut count = 0;
+        let mut last = None;
+        let mut failure = None;
         held.scan(next_min, end.as_deref(), &mut |key, stored| {
             match read(store, key, stored) {
                 Ok(entry) => entries.extend(entry),
@@ -174,7 +176,8 @@ mod tests {
     }
 
     fn publish(state: &PublishedState, backend: &Arc<dyn StateBackend>) {
-        let (backend, views) = (Arc::clone(backend), Views::default());
+        let backend = Arc::clone(backend);
+        let views = Views::default();
         state.publish("names", 0, PublishedStore { index: 0, backend, expiry: None, lag: None, views });
     }
 

@@ -50,7 +50,8 @@ impl<K: Data, V: Data> ReadOnlyVersionedStore<K, V> {
             RowFormat::Version.write((time_ms, 0), &mut bytes);
             bytes
         };
-        let (min, end) = (bound(0), bound(as_of_ms.saturating_add(1)));
+        let min = bound(0);
+        let end = bound(as_of_ms.saturating_add(1));
         let mut latest = None;
         self.0.read::<()>((&min, Some(&end)), usize::MAX, |_, stored_key, stored| {
             // Longer keys with this key as prefix can sort between its versions.

@@ -21,7 +21,8 @@ pub(super) fn ingest(
     drop(std::fs::remove_file(&path));
     let mut writer = SstFileWriter::create(options);
     writer.open(&path)?;
-    let (mut sorted, mut group) = (changes.latest_in_order().peekable(), Vec::with_capacity(GROUP));
+    let mut sorted = changes.latest_in_order().peekable();
+    let mut group = Vec::with_capacity(GROUP);
     while sorted.peek().is_some() {
         group.extend(sorted.by_ref().take(GROUP));
         for change in group.drain(..) {

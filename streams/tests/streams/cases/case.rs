@@ -38,7 +38,8 @@ pub(super) struct TextRecord {
 impl fmt::Display for TextRecord {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { topic, key, value, timestamp } = self;
-        let (key, value) = (key.as_deref().unwrap_or("~"), value.as_deref().unwrap_or("~"));
+        let key = key.as_deref().unwrap_or("~");
+        let value = value.as_deref().unwrap_or("~");
         write!(formatter, "{topic}/{key}:{value}@{timestamp}")
     }
 }

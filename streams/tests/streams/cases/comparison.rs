@@ -73,7 +73,8 @@ fn differences(case: &Case, build: Build, topics: &BTreeSet<&str>) -> Vec<String
             _ => false,
         };
         if !is_same {
-            let (expected, got) = (shown(expected), shown(&got));
+            let expected = shown(expected);
+            let got = shown(&got);
             differences
                 .push(format!("record {number}, {record}\n    expected {expected}\n    got      {got}"));
         }

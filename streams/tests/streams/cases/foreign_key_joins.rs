@@ -9,7 +9,8 @@ use super::shorthand::{aggregated, out_table, table, texts, versioned_table};
 
 /// Adds the named topology, or returns false if the name is unknown.
 pub(super) fn build(name: &str, params: &Params, builder: &StreamsBuilder) -> bool {
-    let (left, right) = (|| table(builder, "left"), || table(builder, "right"));
+    let left = || table(builder, "left");
+    let right = || table(builder, "right");
     let versioned = |topic: &str| versioned_table(builder, topic, params);
     let values = || Materialized::with(string());
     match name {

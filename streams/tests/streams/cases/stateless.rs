@@ -73,7 +73,8 @@ impl Processor<Text, Text, Text, Text> for Twice {
         record: Record<Text, Text>,
         context: &mut ProcessorContext<'_, '_, Text, Text>,
     ) -> Result<(), ProcessError> {
-        let (key, timestamp) = (letter(&record.value), record.timestamp + 1);
+        let key = letter(&record.value);
+        let timestamp = record.timestamp + 1;
         context.forward(record.clone());
         context.forward(record.with_key(key).with_timestamp(timestamp));
         Ok(())

@@ -8,7 +8,8 @@ use super::shorthand::{join_windows, out, stream, texts};
 
 /// Adds the named topology, or returns false if the name is unknown.
 pub(super) fn build(name: &str, params: &Params, builder: &StreamsBuilder) -> bool {
-    let (left, right) = (|| stream(builder, "left"), || stream(builder, "right"));
+    let left = || stream(builder, "left");
+    let right = || stream(builder, "right");
     let windows = join_windows(params);
     match name {
         "stream_join" => {

@@ -20,7 +20,8 @@ pub(super) fn build(name: &str, params: &Params, builder: &StreamsBuilder) -> bo
             out(&input().left_join_table(&table, |left, right| pair(left, right), Joined::inherited()));
         }
         "stream_table_left_join_new_keys" => {
-            let (table, joined) = (table(builder, "table"), Joined::with(texts(), texts()));
+            let table = table(builder, "table");
+            let joined = Joined::with(texts(), texts());
             let by_letter = input().select_key(|_, value| letter(value));
             let pairs = by_letter.left_join_table(&table, |left, right| pair(left, right), joined);
             // Joiners are not given the key.

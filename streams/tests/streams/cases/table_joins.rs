@@ -9,7 +9,8 @@ use super::shorthand::{aggregated, by_letter, out_table, table};
 
 /// Adds the named topology, or returns false if the name is unknown.
 pub(super) fn build(name: &str, _params: &Params, builder: &StreamsBuilder) -> bool {
-    let (left, right) = (|| table(builder, "left"), || table(builder, "right"));
+    let left = || table(builder, "left");
+    let right = || table(builder, "right");
     let store = || Materialized::named("store").value_serde(string());
     match name {
         "table_join" => out_table(&left().join(&right(), |left, right| pair(left, right))),
@@ -44,7 +45,9 @@ pub(super) fn build(name: &str, _params: &Params, builder: &StreamsBuilder) -> b
 
 /// Adds a join with the result of another.
 fn build_chain(name: &str, builder: &StreamsBuilder) -> bool {
-    let (left, right, third) = (table(builder, "left"), table(builder, "right"), table(builder, "third"));
+    let left = table(builder, "left");
+    let right = table(builder, "right");
+    let third = table(builder, "third");
     match name {
         "chain_join_join" => {
             let pairs = left.join(&right, |left, right| pair(left, right));

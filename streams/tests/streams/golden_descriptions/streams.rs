@@ -84,7 +84,8 @@ pub(super) const DESCRIBED: &[(&str, Dsl)] = &[
         to_z(&stream(b, "a").outer_join(&stream(b, "b"), |left, _| left.cloned(), windows(), stores()));
     }),
     ("stream_join_new_keys", |b| {
-        let (left, right) = (by_value(b, "a"), by_value(b, "b"));
+        let left = by_value(b, "a");
+        let right = by_value(b, "b");
         to_z(&left.join(&right, |left, _| left.clone(), windows(), StreamJoined::with(Idle, Idle, Idle)));
     }),
     ("stream_join_new_keys_named", |b| {

@@ -174,7 +174,8 @@ pub(super) const DESCRIBED: &[(&str, Dsl)] = &[
         table_to_z(&table.join(&table, |left, _| left.clone()));
     }),
     ("foreign_key_join", |b| {
-        let (left, right) = (table(b, "a"), table(b, "b"));
+        let left = table(b, "a");
+        let right = table(b, "b");
         let materialized = Materialized::default();
         table_to_z(&left.join_by_foreign_key(
             &right,
@@ -184,7 +185,8 @@ pub(super) const DESCRIBED: &[(&str, Dsl)] = &[
         ));
     }),
     ("foreign_key_left_join", |b| {
-        let (left, right) = (table(b, "a"), table(b, "b"));
+        let left = table(b, "a");
+        let right = table(b, "b");
         let materialized = Materialized::default();
         table_to_z(&left.left_join_by_foreign_key(
             &right,
@@ -194,7 +196,8 @@ pub(super) const DESCRIBED: &[(&str, Dsl)] = &[
         ));
     }),
     ("foreign_key_join_named", |b| {
-        let (left, right) = (table(b, "a").named("my-join"), table(b, "b"));
+        let left = table(b, "a").named("my-join");
+        let right = table(b, "b");
         table_to_z(&left.join_by_foreign_key(
             &right,
             |_, value| Some(value.clone()),

@@ -116,7 +116,8 @@ fn path(derivation: &Derivation<'_>, cycle: &[usize]) -> String {
         let read = derivation.operations[to].polls().find(|(key, _, value)| {
             derivation.sent.get(value).is_some_and(|sent| sent.operation == from && sent.key == *key)
         });
-        let (began, ended) = (derivation.operations[to].invoked, derivation.operations[from].invoked);
+        let began = derivation.operations[to].invoked;
+        let ended = derivation.operations[from].invoked;
         match read {
             Some((key, _, value)) => {
                 format!("event {ended} wrote {key} value {value}, which event {began} read")

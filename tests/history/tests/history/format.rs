@@ -12,7 +12,8 @@ use super::model;
 #[test]
 fn an_event_round_trips_as_one_line() {
     let mut event = Event::new(3, EventKind::Ok, Function::Txn);
-    (event.index, event.time_ns) = (7, 120);
+    event.index = 7;
+    event.time_ns = 120;
     event.micro_operations = vec![
         MicroOperation::Send { key: "t-0".to_owned(), offset: Some(12), value: 41 },
         MicroOperation::Send { key: "t-1".to_owned(), offset: None, value: 42 },

@@ -115,7 +115,8 @@ impl Model {
     fn emit(&mut self, process: u64, kind: EventKind, function: Function) -> &mut Event {
         let index = self.events.len() as u64;
         let mut event = Event::new(process, kind, function);
-        (event.index, event.time_ns) = (index, index * 1_000);
+        event.index = index;
+        event.time_ns = index * 1_000;
         self.events.push(event);
         self.events.last_mut().unwrap()
     }

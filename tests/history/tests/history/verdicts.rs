@@ -26,7 +26,10 @@ fn judge_text(text: &str, options: Options) -> Report {
 
 #[test]
 fn valid_histories_give_no_finding() {
-    let (mut read, mut unknown, mut failed, mut allowed) = (0, 0, 0, BTreeSet::new());
+    let mut read = 0;
+    let mut unknown = 0;
+    let mut failed = 0;
+    let mut allowed = BTreeSet::new();
     for seed in 0..VALID_SEEDS {
         let (report, history) = judge(model::history(seed));
         assert!(report.is_clean(), "seed {seed}:\n{}", report.text(&history));

@@ -11,6 +11,7 @@
 mod architecture;
 mod features;
 mod packages;
+mod packing;
 mod registries;
 mod sources;
 mod tree;

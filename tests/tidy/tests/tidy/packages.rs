@@ -184,7 +184,8 @@ fn manifests() -> Vec<Manifest> {
     paths
         .map(|path| {
             let text = tree::read(&path);
-            let (mut section, mut name) = (String::new(), String::new());
+            let mut section = String::new();
+            let mut name = String::new();
             let mut sections: BTreeMap<String, Vec<String>> = BTreeMap::new();
             for line in text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'))
             {

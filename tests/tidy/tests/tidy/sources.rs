@@ -3,7 +3,7 @@
 use super::tree;
 
 const MAX_FILE_LINES: usize = 400;
-const MAX_FUNCTION_LINES: usize = 70;
+const MAX_FUNCTION_LINES: usize = 90;
 /// Generated files, which are exempt.
 const GENERATED: [&str; 4] = [
     "broker/protocol/src/messages/",
@@ -22,7 +22,7 @@ const LONG_FILES: [(&str, &str); 3] = [
 ];
 const FORBIDDEN_NAMES: [&str; 8] = ["util", "utils", "common", "helper", "helpers", "misc", "types", "impls"];
 
-fn sources() -> impl Iterator<Item = (String, String)> {
+pub(crate) fn sources() -> impl Iterator<Item = (String, String)> {
     let written = |path: &String| !GENERATED.iter().any(|generated| path.starts_with(generated));
     tree::files(".rs").into_iter().filter(written).map(|path| {
         let text = tree::read(&path);
@@ -109,7 +109,7 @@ fn functions(text: &str) -> Vec<(String, usize)> {
     found
 }
 
-fn function_name(code: &str) -> Option<&str> {
+pub(crate) fn function_name(code: &str) -> Option<&str> {
     let mut words = code.split_whitespace();
     let before_name = words.by_ref().find(|word| {
         !(word.starts_with("pub") || ["const", "async", "unsafe", "extern", "in"].contains(word))

@@ -110,7 +110,8 @@ fn trim(readers: &mut [Reader<'_>], unassigned: &mut BTreeSet<TopicPartition>) {
         return;
     }
     let total = unassigned.len() + readers.iter().map(|reader| reader.partitions.len()).sum::<usize>();
-    let (least, mut may_have_more) = (total / readers.len(), total % readers.len());
+    let least = total / readers.len();
+    let mut may_have_more = total % readers.len();
     for reader in readers {
         let share = if reader.partitions.len() > least && may_have_more > 0 {
             may_have_more -= 1;

@@ -31,7 +31,8 @@ impl Assignor for RangeAssignor {
         for (topic, count) in subscribed_topics(metadata, members) {
             let readers: Vec<_> = ordered.iter().filter(|member| member.topics.contains(&topic)).collect();
             let number = i32::try_from(readers.len()).unwrap_or(i32::MAX);
-            let (each, more) = (count / number, count % number);
+            let each = count / number;
+            let more = count % number;
             let mut next = 0;
             for (index, reader) in (0_i32..).zip(readers) {
                 let end = next + each + i32::from(index < more);

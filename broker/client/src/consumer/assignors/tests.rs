@@ -57,7 +57,8 @@ fn round_robin_passes_over_members_without_the_topic() {
 
 #[test]
 fn sticky_keeps_what_members_had_when_one_joins() {
-    let (one, two) = (StickyAssignor::default(), StickyAssignor::default());
+    let one = StickyAssignor::default();
+    let two = StickyAssignor::default();
     let view = cluster(&[("t", 6)]);
     let first = one.assign(&view, &[member("a", &["t"]), member("b", &["t"])]).unwrap();
     let group = |member_id: &str| ConsumerGroupMetadata {

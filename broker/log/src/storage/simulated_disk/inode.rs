@@ -67,7 +67,8 @@ impl Inode {
         let size = self.size_after(version(survives));
         let mut durable = Vec::with_capacity(size);
         for page in (0..size).step_by(PAGE) {
-            let (whole, torn) = (survives(), survives());
+            let whole = survives();
+            let torn = survives();
             for sector in (page..size.min(page + PAGE)).step_by(SECTOR) {
                 let changes = match (whole, torn) {
                     (true, _) => count,
@@ -93,7 +94,8 @@ impl Inode {
     fn bytes_after(&self, count: usize, start: usize, end: usize) -> Vec<u8> {
         let mut piece = vec![0; end - start];
         let mut copy = |from: usize, bytes: &[u8]| {
-            let (first, last) = (from.max(start), (from + bytes.len()).min(end));
+            let first = from.max(start);
+            let last = (from + bytes.len()).min(end);
             if first < last {
                 piece[first - start..last - start].copy_from_slice(&bytes[first - from..last - from]);
             }
@@ -110,7 +112,8 @@ impl Inode {
 }
 
 fn write(content: &mut Vec<u8>, position: u64, bytes: &[u8]) {
-    let (start, end) = (index(position), index(position) + bytes.len());
+    let start = index(position);
+    let end = index(position) + bytes.len();
     if content.len() < end {
         content.resize(end, 0);
     }

@@ -23,7 +23,9 @@ fn disk() -> SimulatedDisk {
 
 #[test]
 fn synced_bytes_survive_every_crash_and_unsynced_ones_are_lost_in_every_way() {
-    let (mut whole, mut none, mut holes) = (0, 0, 0);
+    let mut whole = 0;
+    let mut none = 0;
+    let mut holes = 0;
     for seed in 0..300 {
         let content = read_file(&disk().crash(seed), Path::new(FILE)).unwrap().unwrap();
         assert!(content[..10_000].iter().all(|byte| *byte == 1));

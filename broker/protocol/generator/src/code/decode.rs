@@ -42,7 +42,8 @@ pub(crate) fn write_decode(lines: &mut Lines, message: &Message, owner: &Struct)
 fn write_built(lines: &mut Lines, owner: &Struct) {
     let fields: Vec<String> = (owner.fields.iter())
         .map(|field| {
-            let (name, local) = (field.rust_name(), field.local_name());
+            let name = field.rust_name();
+            let local = field.local_name();
             if name == local { name } else { format!("{name}: {local}") }
         })
         .collect();

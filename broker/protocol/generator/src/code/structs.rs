@@ -111,7 +111,8 @@ fn write_functions(lines: &mut Lines, message: &Message, owner: &Struct, is_mess
     let version = if is_message || message.depends_on_version(owner) { ", version: i16" } else { "" };
     if is_message {
         lines.open(format!("impl Message for {} {{", owner.name));
-        let (first, last) = (owner.versions.first, owner.versions.last);
+        let first = owner.versions.first;
+        let last = owner.versions.last;
         lines.line(format!("const VERSIONS: RangeInclusive<i16> = {first}..={last};"));
         lines.line("");
     } else {

@@ -77,8 +77,8 @@ impl Coordinator {
     }
 
     pub(super) fn add_partitions(&mut self, name: &str, count: i32) {
-        let (topic, known) =
-            (TopicId(topic_id(name)), self.image.topic(name).map(|topic| topic.partition_count()));
+        let topic = TopicId(topic_id(name));
+        let known = self.image.topic(name).map(|topic| topic.partition_count());
         let created = known.is_none().then(|| Change::TopicCreated { name: name.to_owned(), id: topic });
         let added = (0..count).map(|index| Change::PartitionAdded {
             topic,

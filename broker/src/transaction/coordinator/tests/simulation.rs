@@ -177,7 +177,8 @@ impl World {
             return;
         }
         if let Some((partition, asked_at)) = client.writing.take() {
-            let (producer, number) = (client.producer.unwrap(), client.number.unwrap());
+            let producer = client.producer.unwrap();
+            let number = client.number.unwrap();
             if self.partitions[partition].write(producer, number, asked_at) {
                 client.writes_left -= 1;
             } else {
@@ -209,7 +210,8 @@ impl World {
     }
 
     fn next_question(&mut self, index: usize) -> Asked {
-        let (writes, partition) = (1 + self.random.below(3), self.below(PARTITIONS));
+        let writes = 1 + self.random.below(3);
+        let partition = self.below(PARTITIONS);
         let committed = self.chance(60);
         let client = &mut self.clients[index];
         if client.producer.is_none() {

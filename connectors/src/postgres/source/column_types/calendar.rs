@@ -73,7 +73,9 @@ impl ParsedTime {
 pub(super) fn clock_micros(text: &str) -> Option<i128> {
     let mut parts = text.split(':');
     let mut next = || parts.next();
-    let (hours, minutes, seconds): (u32, u8, &str) = (next()?.parse().ok()?, next()?.parse().ok()?, next()?);
+    let hours: u32 = next()?.parse().ok()?;
+    let minutes: u8 = next()?.parse().ok()?;
+    let seconds: &str = next()?;
     let (whole, fraction) = seconds.split_once('.').unwrap_or((seconds, ""));
     let mut micros =
         (i128::from(hours) * 60 + i128::from(minutes)) * 60 + i128::from(whole.parse::<u8>().ok()?);
@@ -91,7 +93,9 @@ fn without_era(text: &str) -> (&str, bool) {
 fn days_of(date: &str, is_before_christ: bool) -> Option<i64> {
     let mut parts = date.split('-');
     let mut next = || parts.next()?.parse::<i64>().ok();
-    let (year, month, day) = (next()?, next()?, next()?);
+    let year = next()?;
+    let month = next()?;
+    let day = next()?;
     // Postgres has no year 0: 1 BC precedes 1 AD.
     days_of_date(if is_before_christ { 1 - year } else { year }, month, day).filter(|_| year <= 6_000_000)
 }
@@ -122,8 +126,11 @@ pub(super) fn write_date(text: &mut String, days: i64) {
 
 /// Writes a time.
 pub(super) fn write_time(text: &mut String, micros: i64, fraction: Fraction) {
-    let (seconds, micros) = (micros / MICROS_PER_SECOND, micros % MICROS_PER_SECOND);
-    let (hours, minutes, seconds) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
+    let seconds = micros / MICROS_PER_SECOND;
+    let micros = micros % MICROS_PER_SECOND;
+    let hours = seconds / 3600;
+    let minutes = seconds / 60 % 60;
+    let seconds = seconds % 60;
     write!(text, "{hours:02}:{minutes:02}:{seconds:02}").expect("writing to a String cannot fail");
     let digits = format!("{micros:06}");
     let digits = match fraction {

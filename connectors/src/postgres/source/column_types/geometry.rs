@@ -140,7 +140,8 @@ impl Shape {
     fn read_postgis(self, text: &str) -> Option<Value> {
         const HAS_SRID: u32 = 0x2000_0000;
         let bytes = hexadecimal(text)?;
-        let (order, number) = (*bytes.first()?, |at: usize| bytes.get(at..at + 4)?.first_chunk::<4>());
+        let order = *bytes.first()?;
+        let number = |at: usize| bytes.get(at..at + 4)?.first_chunk::<4>();
         let read = |bytes: &[u8; 4]| {
             if order == 0 { u32::from_be_bytes(*bytes) } else { u32::from_le_bytes(*bytes) }
         };

@@ -48,7 +48,8 @@ impl Interval {
     /// Returns its parts by their names.
     pub(crate) fn parts(self) -> [(&'static str, i64); 7] {
         let Self { years, months, days, micros } = self;
-        let (seconds, nanos) = (micros / MICROS_PER_SECOND, micros % MICROS_PER_SECOND * 1000);
+        let seconds = micros / MICROS_PER_SECOND;
+        let nanos = micros % MICROS_PER_SECOND * 1000;
         [
             ("years", years),
             ("months", months),
@@ -64,7 +65,9 @@ impl Interval {
     pub(super) fn iso_text(self) -> String {
         let Self { years, months, days, micros } = self;
         let seconds = micros / MICROS_PER_SECOND;
-        let (hours, minutes, seconds) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
+        let hours = seconds / 3600;
+        let minutes = seconds / 60 % 60;
+        let seconds = seconds % 60;
         let fraction = format!("{:06}", (micros % MICROS_PER_SECOND).abs());
         let fraction = fraction.trim_end_matches('0');
         let sign = if micros < 0 && seconds == 0 && !fraction.is_empty() { "-" } else { "" };

@@ -31,7 +31,8 @@ pub(crate) fn array(text: &str, delimiter: char) -> Option<Vec<Option<String>>> 
 
 /// Parses the pairs of an `hstore`, in the server's order.
 pub(crate) fn pairs(text: &str) -> Option<Vec<(String, Option<String>)>> {
-    let (mut rest, mut pairs) = (text.trim(), Vec::new());
+    let mut rest = text.trim();
+    let mut pairs = Vec::new();
     while !rest.is_empty() {
         let (key, behind) = quoted(rest)?;
         let behind = behind.strip_prefix("=>")?;

@@ -91,7 +91,8 @@ impl Structured {
             }
             Self::Timestamp | Self::ZonedTimestamp => {
                 let micros = ParsedTime::moment(text)?.epoch_micros()?;
-                let (days, micros) = (micros.div_euclid(DAY), micros.rem_euclid(DAY));
+                let days = micros.div_euclid(DAY);
+                let micros = micros.rem_euclid(DAY);
                 [&date(days)[..], &clock(micros), &[("offsetSeconds", 0)]].concat()
             }
             Self::Duration => Interval::read(text)?.parts().into(),

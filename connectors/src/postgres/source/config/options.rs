@@ -394,7 +394,8 @@ impl RecordOptions {
     }
 
     fn read(settings: &Settings) -> Result<Self, ConfigProblem> {
-        let (include, exclude) = ("message.prefix.include.list", "message.prefix.exclude.list");
+        let include = "message.prefix.include.list";
+        let exclude = "message.prefix.exclude.list";
         let messages = match (settings.list(include), settings.list(exclude)) {
             ([], []) => None,
             (only, []) => Some((patterns(include, only)?, true)),
@@ -404,7 +405,8 @@ impl RecordOptions {
                 return Err(ConfigProblem::new(include, message));
             }
         };
-        let (prefix, delimiter) = (settings.text("topic.prefix"), settings.text("topic.delimiter"));
+        let prefix = settings.text("topic.prefix");
+        let delimiter = settings.text("topic.delimiter");
         let heartbeat_interval = settings.milliseconds("heartbeat.interval.ms");
         Ok(Self {
             delimiter: delimiter.to_owned(),

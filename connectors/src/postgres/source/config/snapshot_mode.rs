@@ -27,7 +27,8 @@ impl SnapshotMode {
             return Ok(Self::named(&name));
         }
         let is_set = |key: &str| settings.is_set(&format!("{KEY}.configuration.based.{key}"));
-        let (has_rows, has_changes) = (is_set("snapshot.data"), is_set("start.stream"));
+        let has_rows = is_set("snapshot.data");
+        let has_changes = is_set("start.stream");
         if !has_rows && !has_changes {
             let message = format!(
                 "both snapshot and streaming are disabled: set {KEY}.configuration.based.start.stream=true"

@@ -188,7 +188,8 @@ impl Records {
         let parts = |row: Option<Row>| {
             row.map_or((None, Value::Null), |row| (Some(row.key), Value::Struct(row.fields)))
         };
-        let ((old_key, before), (new_key, after)) = (parts(before), parts(after));
+        let (old_key, before) = parts(before);
+        let (new_key, after) = parts(after);
         let key = new_key.or(old_key).zip(table.key_schema.as_ref());
         let key = key.map_or(Datum::NULL, |(key, schema)| Datum::new(Arc::clone(schema), Value::Struct(key)));
         let value = Value::Struct(vec![
@@ -308,7 +309,8 @@ mod tests {
     #[test]
     fn a_delete_has_a_tombstone_also_in_a_table_without_a_key() {
         let options = Options::read(&settings(&[])).unwrap();
-        let (table, mut records) = (table(&[("name", 25)], false, &options), Records::new(&options));
+        let table = table(&[("name", 25)], false, &options);
+        let mut records = Records::new(&options);
         records.change(&table, &Origin::default(), Change::Delete(Row::default()));
         let topic = || "x.public.people".to_owned();
         assert_eq!(topics(&mut records), [(topic(), false), (topic(), true)]);

@@ -98,7 +98,8 @@ impl Table {
     ) -> Self {
         let TableDefinition { name, columns, key } = definition;
         let key = options.custom_key(&name).map_or(key, <[String]>::to_vec);
-        let (mut key_fields, mut row_fields) = (vec![None; key.len()], Vec::new());
+        let mut key_fields = vec![None; key.len()];
+        let mut row_fields = Vec::new();
         let mut plans = Vec::with_capacity(columns.len());
         for definition in columns {
             let key_index = key.iter().position(|column| *column == definition.name);

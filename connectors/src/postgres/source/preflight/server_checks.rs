@@ -171,7 +171,8 @@ fn publication_problem(options: &Options, facts: &Facts) -> Option<ConfigProblem
             format!("Only a superuser can create a publication for all tables: {remedy}")
         }
         (None, _) if !facts.may_create && !facts.is_superuser => {
-            let (database, user) = (quoted(&options.server.database), quoted(&options.server.user));
+            let database = quoted(&options.server.database);
+            let user = quoted(&options.server.user);
             let grant = format!("GRANT CREATE ON DATABASE {database} TO {user};");
             format!("The user lacks the privilege to create a publication: run {grant} or {create}")
         }

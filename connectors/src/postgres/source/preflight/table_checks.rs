@@ -152,7 +152,8 @@ impl<'a> Tables<'a> {
             }
             _ => false,
         };
-        let (name, sql_name) = (table.name(), table.name().quoted());
+        let name = table.name();
+        let sql_name = table.name().quoted();
         let (cause, identity) = match self.identity(table).as_str() {
             _ if !will_be_published || table.flag("is_partitioned") => return None,
             "f" if self.version >= 18 && !self.options.is_exact && table.flag("has_generated") => {
@@ -188,7 +189,8 @@ impl<'a> Tables<'a> {
             }
             messages.extend(self.lost_rows(table));
             messages.extend(self.lost_changes(table));
-            let (name, topic) = (table.name(), self.options.topics.of(&table.name()));
+            let name = table.name();
+            let topic = self.options.topics.of(&table.name());
             if self.has_own_topic(table)
                 && let Some(other) = topics.insert(collision_form(&topic), name.clone())
             {
@@ -204,7 +206,8 @@ impl<'a> Tables<'a> {
 
     /// Returns why a snapshot cannot read every row of a table.
     fn lost_rows(&self, table: KnownTable<'_>) -> Option<String> {
-        let (name, user) = (table.name(), quoted(&self.options.server.user));
+        let name = table.name();
+        let user = quoted(&self.options.server.user);
         if !self.has_own_topic(table) {
             return None;
         }
@@ -231,7 +234,9 @@ impl<'a> Tables<'a> {
 
     /// Returns why changes of a table would be lost or would lack their keys.
     fn lost_changes(&self, table: KnownTable<'_>) -> Option<String> {
-        let (name, root, publication) = (table.name(), table.root(), quoted(&self.options.publication.name));
+        let name = table.name();
+        let root = table.root();
+        let publication = quoted(&self.options.publication.name);
         if !self.options.snapshot.mode.has_changes || table.flag("is_partitioned") {
             return None;
         }
@@ -284,7 +289,8 @@ impl<'a> Tables<'a> {
 
     /// Returns the set-ups that work as Debezium documents them but may lose data, each with its remedy.
     pub(crate) fn warnings(&self) -> Vec<String> {
-        let (options, selection) = (self.options, &self.options.selection);
+        let options = self.options;
+        let selection = &self.options.selection;
         let selected = || self.all().filter(|table| self.is_selected(*table));
         let blocked =
             selected().filter_map(|table| self.blocked_writes(table).filter(|_| self.may_be_a_log(table)));
@@ -314,7 +320,8 @@ impl<'a> Tables<'a> {
         );
         about(
             &|table| {
-                let (sent, key) = (table.columns("identity_columns"), options.custom_key(&table.root()));
+                let sent = table.columns("identity_columns");
+                let key = options.custom_key(&table.root());
                 lacks_old_rows(table) && key.unwrap_or_default().iter().any(|column| !sent.contains(column))
             },
             "the replica identity lacks a column of message.key.columns, so a delete has no key: the \

@@ -127,7 +127,8 @@ impl Changes {
 
     /// Advances the position without emitting changes.
     pub(crate) fn skip_to(&mut self, lsn: u64) {
-        (self.lsn, self.is_in_transaction) = (self.lsn.max(lsn), false);
+        self.lsn = self.lsn.max(lsn);
+        self.is_in_transaction = false;
         self.reach(self.lsn);
     }
 
@@ -271,7 +272,8 @@ impl Changes {
                 }
                 self.known.push_back(xid);
                 self.origin.timestamp_us = commit_time_micros.saturating_add(EPOCH_MICROS);
-                (self.origin.transaction, self.origin.server) = (Some(xid), None);
+                self.origin.transaction = Some(xid);
+                self.origin.server = None;
             }
             ReplicationEvent::XLogData { wal_start, data, .. } => {
                 self.origin.lsn = wal_start.as_u64();
@@ -309,7 +311,8 @@ impl Changes {
         if is_transactional {
             self.records.begin_transaction(&self.origin);
         } else {
-            (self.origin.timestamp_us, self.origin.last_commit_lsn) = (self.records.now_ms * 1000, Some(lsn));
+            self.origin.timestamp_us = self.records.now_ms * 1000;
+            self.origin.last_commit_lsn = Some(lsn);
         }
         self.records.message(&self.origin, prefix, content);
         if !self.is_in_transaction {

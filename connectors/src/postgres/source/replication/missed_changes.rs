@@ -40,7 +40,8 @@ impl MissedChanges {
             // The next start of the task takes a new snapshot.
             return ConnectorError::retriable("continue without a new snapshot", self);
         }
-        let (slot, publication) = (&options.slot, &options.publication.name);
+        let slot = &options.slot;
+        let publication = &options.publication.name;
         let first = match self {
             Self::NoSlot => {
                 "To survive a failover, the slot must be synchronised to the standby (slot.failover=true, \

@@ -128,7 +128,8 @@ pub(crate) fn decode(message: &[u8]) -> Result<Message<'_>, DecodeError> {
             Message::Update { relation, old, new: reader.tuple()? }
         }
         b'D' => {
-            let (relation, tag) = (reader.u32()?, reader.u8()?);
+            let relation = reader.u32()?;
+            let tag = reader.u8()?;
             Message::Delete { relation, old: reader.old_row(tag)? }
         }
         b'T' => {
@@ -205,12 +206,15 @@ impl<'a> Reader<'a> {
     }
 
     fn relation(&mut self) -> Result<Relation, DecodeError> {
-        let (id, schema, table) = (self.u32()?, self.text()?, self.text()?);
+        let id = self.u32()?;
+        let schema = self.text()?;
+        let table = self.text()?;
         let is_identified_by_key = self.u8()? == b'd';
         let count = self.u16()?;
         let column = |_| {
             let is_identity = self.u8()? & 1 == 1;
-            let (name, type_id) = (self.text()?, self.u32()?);
+            let name = self.text()?;
+            let type_id = self.u32()?;
             let type_modifier = self.array().map(i32::from_be_bytes)?;
             Ok(RelationColumn { name, type_id, type_modifier, is_identity })
         };
@@ -232,7 +236,8 @@ impl<'a> Reader<'a> {
 
     /// Finds the end of a row.
     fn tuple(&mut self) -> Result<Tuple<'a>, DecodeError> {
-        let (columns, bytes) = (self.u16()?, self.0);
+        let columns = self.u16()?;
+        let bytes = self.0;
         for _ in 0..columns {
             match self.u8()? {
                 b'n' | b'u' => {}

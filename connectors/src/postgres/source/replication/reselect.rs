@@ -126,9 +126,12 @@ impl Reselection {
         let CapturedTable { table, columns, comparisons, rows, .. } = captured;
         let new: Vec<Cell<'_>> = new.cells().collect::<Result<_, _>>().ok()?;
         let old: Vec<Cell<'_>> = old.iter().flat_map(|old| old.cells()).collect::<Result<_, _>>().ok()?;
-        let (mut names, mut values, mut changes_key) = (Vec::new(), Vec::new(), false);
+        let mut names = Vec::new();
+        let mut values = Vec::new();
+        let mut changes_key = false;
         for (position, column) in columns.iter().enumerate().filter(|(_, column)| column.is_identity) {
-            let (old, new) = (old.get(position), new.get(position)?);
+            let old = old.get(position);
+            let new = new.get(position)?;
             let Cell::Text(value) = (if *new == Cell::Unchanged { old? } else { new }) else { return None };
             changes_key |= *new != Cell::Unchanged && old.is_some_and(|old| old != new);
             names.push(column.name.clone());

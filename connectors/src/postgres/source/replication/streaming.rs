@@ -59,7 +59,8 @@ impl Running {
         // one.
         let emits_offset = self.is_offset_due && !self.changes.is_window_begun();
         if emits_offset {
-            (self.told, self.is_offset_due) = ((lsn, now), false);
+            self.told = (lsn, now);
+            self.is_offset_due = false;
         }
         self.events += records.len();
         self.gauges.set("TotalNumberOfEventsSeen", self.events as f64);
@@ -78,9 +79,11 @@ impl Running {
         let timeout = tokio::time::sleep(poll_timeout);
         tokio::pin!(timeout);
         for taken in 1_usize.. {
-            let (is_emitted, known) = (!self.changes.has_window(), self.changes.known_transactions());
+            let is_emitted = !self.changes.has_window();
+            let known = self.changes.known_transactions();
             self.incremental.advance(is_emitted, known, &mut self.catalog).await?;
-            let (count, is_whole) = (self.changes.records.count(), self.changes.position().is_some());
+            let count = self.changes.records.count();
+            let is_whole = self.changes.position().is_some();
             let is_enough = count >= self.options.max_queue || is_whole && count >= self.options.max_batch;
             if is_enough
                 || taken.is_multiple_of(DEADLINE_CHECK_EVENTS) && self.clock.now().monotonic > deadline
@@ -89,7 +92,9 @@ impl Running {
             }
             let Phase::Changes { stream, next } = &mut self.phase else { return Ok(false) };
             let awaits_chunk = self.held.as_ref().is_some_and(|event| self.incremental.holds(event));
-            let (is_reading, held, options) = (self.incremental.is_reading(), &mut self.held, &self.options);
+            let is_reading = self.incremental.is_reading();
+            let held = &mut self.held;
+            let options = &self.options;
             let event = tokio::select! {
                 biased;
                 chunk = self.incremental.arrival(), if is_reading => {

@@ -112,7 +112,8 @@ impl ChunkReader {
         let marked = execute(&mut self.catalog.connection, mark).await;
         marked.map_err(|error| failure("write a watermark to the WAL", error))?;
         let is_last = count < chunk_size && lines.len() == count;
-        let (mut rows, mut last) = (Vec::with_capacity(lines.len()), None);
+        let mut rows = Vec::with_capacity(lines.len());
+        let mut last = None;
         for line in lines {
             let key = texts(&line, places.iter().copied())?;
             last = Some(key.clone());

@@ -28,7 +28,8 @@ pub(crate) async fn copy(
     let failed = |error| failure(format!("read rows with {query}"), error);
     let copy = format!("COPY ({query}) TO STDOUT");
     let mut lines = connection.copy_out_raw(&copy).await.map_err(failed)?;
-    let (mut copied, mut size) = (Copied::default(), 0);
+    let mut copied = Copied::default();
+    let mut size = 0;
     while let Some(line) = poll_fn(|context| lines.as_mut().poll_next(context)).await {
         let line = line.map_err(failed)?;
         copied.count += 1;
@@ -47,7 +48,9 @@ pub(crate) fn cells(line: &[u8]) -> impl Iterator<Item = Result<Cell<'_>, Decode
     let cells = (!line.is_empty()).then(|| line.split(|byte| *byte == b'\t')).into_iter().flatten();
     // Validating the whole line is faster than validating each cell. An invalid line may still have valid
     // cells.
-    let (whole, has_escapes, mut begin) = (std::str::from_utf8(line).ok(), line.contains(&b'\\'), 0);
+    let whole = std::str::from_utf8(line).ok();
+    let has_escapes = line.contains(&b'\\');
+    let mut begin = 0;
     cells.map(move |cell| {
         let place = begin..begin + cell.len();
         begin = place.end + 1;
@@ -64,7 +67,8 @@ pub(crate) fn cells(line: &[u8]) -> impl Iterator<Item = Result<Cell<'_>, Decode
 }
 
 fn plain(text: &str) -> String {
-    let (mut plain, mut letters) = (String::with_capacity(text.len()), text.chars());
+    let mut plain = String::with_capacity(text.len());
+    let mut letters = text.chars();
     while let Some(letter) = letters.next() {
         plain.push(match letter {
             '\\' => match letters.next() {

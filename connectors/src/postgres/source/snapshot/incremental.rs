@@ -120,7 +120,8 @@ impl Incremental {
         };
         let keys = self.position.keys.clone();
         let request = ChunkRequest { table, asked, keys, known: known.collect() };
-        let (options, reader) = (Arc::clone(&self.options), self.reader.take());
+        let options = Arc::clone(&self.options);
+        let reader = self.reader.take();
         self.chunk = State::Reading(tokio::spawn(async move {
             let mut reader = match reader {
                 Some(reader) => reader,
@@ -199,10 +200,13 @@ impl Incremental {
                 self.ended_repairs.push((table.name, outcome));
             }
         }
-        (self.position.keys, self.table, self.rows) = (None, None, 0);
+        self.position.keys = None;
+        self.table = None;
+        self.rows = 0;
         if self.position.tables.is_empty() {
             // A pause does not carry over to the next snapshot.
-            (self.reader, self.position.is_paused) = (None, false);
+            self.reader = None;
+            self.position.is_paused = false;
         }
     }
 

@@ -80,7 +80,8 @@ mod tests {
         let mut progress = Progress::new(3, 1000, second(5));
         assert_eq!(progress.report(second(6)).to_string(), "0 of 3 tables, 0 rows, 0 rows/s");
         progress.add_blocks(250);
-        (progress.rows, progress.remaining_tables) = (4000, 2);
+        progress.rows = 4000;
+        progress.remaining_tables = 2;
         assert!(!progress.is_due(second(14)) && progress.is_due(second(15)) && !progress.is_due(second(16)));
         let expected = "1 of 3 tables, 4000 rows, 400 rows/s, 25 %, about 30 s left";
         assert_eq!(progress.report(second(15)).to_string(), expected);

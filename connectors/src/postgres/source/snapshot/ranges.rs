@@ -109,7 +109,8 @@ impl Iterator for Ranges {
         }
         let StoredTable { published, files } = self.tables.get(self.table)?;
         let whole = self.whole_reads.get(&published.name.to_string());
-        let (file, end) = (&files[self.file], self.block + BLOCKS);
+        let file = &files[self.file];
+        let end = self.block + BLOCKS;
         let is_whole_file = end >= file.blocks;
         let next_file = files.get(self.file + 1).filter(|_| whole.is_none());
         let at =

@@ -96,7 +96,8 @@ impl Snapshot {
         let overrides = options.snapshot.statements.iter();
         let overrides = overrides.map(|(table, statement)| (table.clone(), format!("({statement}) AS rows")));
         let ranges = Ranges::new(tables, restricted.into_iter().chain(overrides).collect(), from);
-        let (tables, blocks) = (ranges.tables().len(), ranges.blocks());
+        let tables = ranges.tables().len();
+        let blocks = ranges.blocks();
         let count = options.snapshot.readers;
         tracing::info!(tables, blocks, readers = count, lsn = exported.lsn, "starting snapshot");
         let mut readers = vec![first];
@@ -321,7 +322,8 @@ impl Reader {
         };
         let skips_failures = self.options.records.skips_failures;
         let mut copied = self.catalog.connection.copy_out_raw(&sql).await.map_err(failed)?;
-        let (mut lines, mut size) = (Vec::new(), 0);
+        let mut lines = Vec::new();
+        let mut size = 0;
         while let Some(line) = poll_fn(|context| copied.as_mut().poll_next(context)).await {
             let line = line.map_err(failed)?;
             size += line.len();

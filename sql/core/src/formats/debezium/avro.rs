@@ -86,7 +86,8 @@ impl ChangeReader {
                 return Ok(true);
             }
             Layout::Envelope(wanted) => {
-                let (mut after, mut operation) = (ConnectValue::Null, ConnectValue::Null);
+                let mut after = ConnectValue::Null;
+                let mut operation = ConnectValue::Null;
                 let is_present = decoder.decode_fields(payload, wanted, |is_after, value| {
                     *(if *is_after { &mut after } else { &mut operation }) = value;
                     Ok::<_, FormatError>(())

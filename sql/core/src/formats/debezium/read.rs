@@ -187,7 +187,8 @@ fn scalar(
     kind: &SqlType,
 ) -> Option<Result<Value, FormatError>> {
     let logical = schema.and_then(ConnectSchema::logical);
-    let (string, number) = (parsed::<String>(json), json.get().parse::<i64>().ok());
+    let string = parsed::<String>(json);
+    let number = json.get().parse::<i64>().ok();
     let digits = decimal_digits(json, string.as_deref(), schema);
     let is_text = string.is_some();
     let text = digits.clone().or(string).unwrap_or_else(|| json.get().to_owned());

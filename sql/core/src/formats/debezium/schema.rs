@@ -115,7 +115,8 @@ impl ConnectSchema {
     fn decimal_type(&self) -> SqlType {
         let precision =
             self.parameters.get("connect.decimal.precision").and_then(|digits| digits.parse().ok());
-        let (precision, scale): (u32, _) = (precision.unwrap_or(MAX_DIGITS), self.scale());
+        let precision: u32 = precision.unwrap_or(MAX_DIGITS);
+        let scale = self.scale();
         let precision = if scale < 0 { precision.saturating_add(scale.unsigned_abs()) } else { precision };
         let scale = scale.max(0).unsigned_abs();
         match precision.max(scale) {

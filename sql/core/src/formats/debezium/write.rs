@@ -17,15 +17,17 @@ pub(super) fn head(columns: &[Column], types: &ColumnTypes, is_key: bool) -> Str
     for (position, column) in columns.iter().enumerate() {
         if let Some(logical) = types.get(&column.name) {
             let field = &mut row["fields"][position];
-            (field["type"], field["name"], field["version"]) =
-                ("string".into(), logical.name().into(), 1.into());
+            field["type"] = "string".into();
+            field["name"] = logical.name().into();
+            field["version"] = 1.into();
         }
     }
     if is_key {
         row["name"] = "tidemill.Key".into();
         return format!(r#"{{"schema":{row},"payload":"#);
     }
-    (row["name"], row["field"]) = ("tidemill.Value".into(), "after".into());
+    row["name"] = "tidemill.Value".into();
+    row["field"] = "after".into();
     let text = |field: &str| json!({ "type": "string", "optional": false, "field": field });
     let source =
         json!({ "type": "struct", "optional": false, "field": "source", "fields": [text("connector")] });

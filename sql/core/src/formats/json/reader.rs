@@ -179,7 +179,8 @@ impl<'a> Reader<'a> {
     /// Fast path for short positive integers. Other numbers are left to [`number`](Self::number).
     pub(super) fn short_whole(&mut self) -> Option<i64> {
         let rest = &self.text.as_bytes()[self.position..];
-        let (mut number, mut count) = (0, 0);
+        let mut number = 0;
+        let mut count = 0;
         while let Some(digit @ b'0'..=b'9') = rest.get(count).copied()
             && count < SHORT_DIGITS
         {

@@ -135,7 +135,8 @@ fn rows_are_written_and_read_again() {
         Value::Timestamp(5),
         Value::Array(vec![Value::Date(1), Value::Null].into()),
     ];
-    let (format, mut output) = (rows(&columns, false), Vec::new());
+    let format = rows(&columns, false);
+    let mut output = Vec::new();
     assert!(format.write(&values, &mut output).unwrap());
     let expected = r#"{"S":"a\"\u0001é","D":1.500,"M":{"k":{"x":0.5}},"B":"AQ==","T":5,"N":[1,null]}"#;
     assert_eq!(String::from_utf8(output.clone()).unwrap(), expected);
@@ -145,7 +146,8 @@ fn rows_are_written_and_read_again() {
 
 #[test]
 fn a_single_column_can_be_unwrapped() {
-    let (format, mut output) = (rows(&[("V", SqlType::String)], true), Vec::new());
+    let format = rows(&[("V", SqlType::String)], true);
+    let mut output = Vec::new();
     assert!(format.write(&[Value::text("a")], &mut output).unwrap());
     assert_eq!(output, b"\"a\"");
     assert!(!format.write(&[Value::Null], &mut output).unwrap(), "a null has no bytes");

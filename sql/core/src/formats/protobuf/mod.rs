@@ -80,10 +80,12 @@ pub fn messages(columns: &[Column]) -> Result<(String, Box<dyn RowFormat>), Sche
 
 /// Returns the options with which SQL writes values.
 pub(super) fn writing(format: &FormatOptions) -> Options {
-    let (mut options, nulls) = (Options::default(), format.properties.get(NULLS).map(String::as_str));
-    (options.optional_for_nullables, options.wrapper_for_nullables) =
-        (nulls == Some("optional"), nulls == Some("wrapper"));
-    (options.ignores_defaults, options.numeric_decimals) = (true, true);
+    let mut options = Options::default();
+    let nulls = format.properties.get(NULLS).map(String::as_str);
+    options.optional_for_nullables = nulls == Some("optional");
+    options.wrapper_for_nullables = nulls == Some("wrapper");
+    options.ignores_defaults = true;
+    options.numeric_decimals = true;
     options
 }
 

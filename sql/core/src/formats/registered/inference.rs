@@ -33,7 +33,8 @@ pub fn infer_columns(schema: &ParsedSchema, inference: Inference<'_>) -> Result<
         let names: Vec<String> =
             schema.file().messages().map(|message| format!("- {}", message.full_name())).collect();
         if names.len() > 1 && message.is_none() {
-            let (names, key) = (names.join("\n"), side.to_string().to_uppercase());
+            let names = names.join("\n");
+            let key = side.to_string().to_uppercase();
             let side = if side == Side::Key { "Key" } else { "Value" };
             return failed(format!(
                 "{side} schema has multiple schema definitions. \n\n{names}\n\nPlease specify a schema full name in the WITH clause using {key}_SCHEMA_FULL_NAME"

@@ -111,7 +111,9 @@ pub fn definition(
 /// Returns the options with which SQL decodes values.
 pub fn reading() -> Options {
     let mut options = Options::default();
-    (options.wrapper_for_nullables, options.decimals_as_text, options.names_time_units) = (true, true, true);
+    options.wrapper_for_nullables = true;
+    options.decimals_as_text = true;
+    options.names_time_units = true;
     options.large_unsigned_as_text = true;
     options.keeps_other_properties = true;
     options.lists_aliases = true;

@@ -168,7 +168,8 @@ impl Reader {
         let mut message = None;
         if let ParsedSchema::Protobuf(schema) = &writer.schema {
             let (found, rest) = schema.split(payload)?;
-            (message, payload) = (Some(found.full_name().to_owned()), rest);
+            message = Some(found.full_name().to_owned());
+            payload = rest;
         }
         let header = &bytes[..bytes.len() - payload.len()];
         if let Some(plan) = self.plans.lock().recent.get(header) {

@@ -45,9 +45,10 @@ impl Writer {
         columns: &[Column],
         options: &FormatOptions,
     ) -> Result<Self, SchemaError> {
-        let (schema_type, name) =
-            (schema_type(format.name).unwrap_or_default(), options.properties.get(FULL_NAME));
-        let (kind, has_change_events) = (row_type(columns, options), format.name == debezium::AVRO_NAME);
+        let schema_type = schema_type(format.name).unwrap_or_default();
+        let name = options.properties.get(FULL_NAME);
+        let kind = row_type(columns, options);
+        let has_change_events = format.name == debezium::AVRO_NAME;
         let kind = if schema_type == SchemaType::Json { kind } else { without_dots(&kind) };
         let mut schema = match schema_type {
             _ if has_change_events => debezium::connect_schema(columns, options)?,
@@ -83,7 +84,8 @@ impl Writer {
             }
         };
         output.extend_from_slice(&target.header);
-        let (schema, is_protobuf) = (&target.schema, self.definition.schema_type == SchemaType::Protobuf);
+        let schema = &target.schema;
+        let is_protobuf = self.definition.schema_type == SchemaType::Protobuf;
         let value = match values {
             [only] if self.format.is_unwrapped => connect_value(only, schema, is_protobuf)?,
             _ if self.has_envelope => connect_value(&debezium::envelope(values), schema, is_protobuf)?,
@@ -144,7 +146,9 @@ impl Writer {
     }
 
     fn adapted_to(&self, registered: &RegisteredSchema) -> Result<Target, InvalidSchema> {
-        let (id, found, own) = (registered.id, registered.schema.schema_type(), self.definition.schema_type);
+        let id = registered.id;
+        let found = registered.schema.schema_type();
+        let own = self.definition.schema_type;
         if found != own {
             return Err(InvalidSchema::new(format!("schema {id} has type {found}, not {own}")));
         }

@@ -16,7 +16,8 @@ pub(super) const CONVERT_TZ: Function = Function {
         &[TIMESTAMP, string("fromTimeZone"), string("toTimeZone")],
         ParameterKind::Timestamp,
         |_| {
-            let (from_zones, to_zones) = (ArgumentCache::new(find_zone), ArgumentCache::new(find_zone));
+            let from_zones = ArgumentCache::new(find_zone);
+            let to_zones = ArgumentCache::new(find_zone);
             Box::new(move |arguments| {
                 let [Value::Timestamp(milliseconds), Value::String(from), Value::String(to)] = arguments
                 else {

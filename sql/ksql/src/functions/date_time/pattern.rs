@@ -39,7 +39,8 @@ fn with_dialect(
     compile: fn(&str) -> Result<DateFormat, EvaluationError>,
     call: fn(&Value, &DateFormat, &TimeZone) -> Option<Value>,
 ) -> Made {
-    let (patterns, zones) = (ArgumentCache::new(compile), ArgumentCache::new(find_zone));
+    let patterns = ArgumentCache::new(compile);
+    let zones = ArgumentCache::new(find_zone);
     let utc = Arc::from("UTC");
     Box::new(move |arguments| {
         let (value, pattern, zone) = match arguments {

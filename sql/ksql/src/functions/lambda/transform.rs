@@ -49,7 +49,8 @@ fn transform_map(entries: &[(Value, Value)], lambdas: &[Lambda<'_>]) -> Outcome 
     let mut transformed: Vec<(Value, Value)> = Vec::with_capacity(entries.len());
     for (key, value) in entries {
         let entry = [key.clone(), value.clone()];
-        let (key, value) = (lambdas[0](&entry)?, lambdas[1](&entry)?);
+        let key = lambdas[0](&entry)?;
+        let value = lambdas[1](&entry)?;
         if transformed.iter().any(|(known, _)| *known == key) {
             return failure(format!("Duplicate key {}", simple_text(&key).unwrap_or_default()));
         }

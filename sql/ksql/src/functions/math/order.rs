@@ -39,10 +39,12 @@ pub(super) const fn overloads(body: fn(&[Value]) -> Outcome) -> [Overload; 9] {
 
 /// Returns the decimal type that all arguments fit into.
 fn widest(arguments: &[SqlType]) -> Result<SqlType, AnalysisError> {
-    let (mut whole, mut scale) = (0, 0);
+    let mut whole = 0;
+    let mut scale = 0;
     for argument in arguments {
         if let SqlType::Decimal { precision, scale: digits } = argument {
-            (whole, scale) = (whole.max(precision - digits), scale.max(*digits));
+            whole = whole.max(precision - digits);
+            scale = scale.max(*digits);
         }
     }
     Ok(SqlType::Decimal { precision: whole + scale, scale })

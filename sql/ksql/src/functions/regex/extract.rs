@@ -13,7 +13,8 @@ pub(super) fn first(pattern: &Pattern, values: &[Value]) -> Outcome {
 
 pub(super) fn all(pattern: &Pattern, values: &[Value]) -> Outcome {
     extract(pattern, values, |matches| {
-        let (mut elements, mut bytes) = (Vec::new(), 0);
+        let mut elements = Vec::new();
+        let mut bytes = 0;
         for found in matches {
             let found = found?;
             bytes += size_of::<Value>() + found.size_up_to(usize::MAX);

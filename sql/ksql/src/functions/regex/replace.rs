@@ -9,7 +9,8 @@ use super::pattern::Pattern;
 
 pub(super) fn replace(pattern: &Pattern, values: &[Value]) -> Outcome {
     let [Value::String(text), _, Value::String(replacement)] = values else { return mismatch(values) };
-    let (mut result, mut end) = (String::new(), 0);
+    let mut result = String::new();
+    let mut end = 0;
     for found in pattern.matches(text, pattern.groups()) {
         let (whole, covered) = found?;
         result.push_str(&text[end..whole.start]);

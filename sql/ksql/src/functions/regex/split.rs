@@ -13,7 +13,8 @@ pub(super) fn split(pattern: &Pattern, values: &[Value]) -> Outcome {
     let [Value::String(text), _] = values else { return mismatch(values) };
     // A pattern that matches the empty string splits as in Java; any other splits as in Guava.
     let matches_nothing = pattern.matches("", 0).next().transpose()?.is_some();
-    let (mut parts, mut start) = (Vec::new(), 0);
+    let mut parts = Vec::new();
+    let mut start = 0;
     for found in pattern.matches(text, 0) {
         let (delimiter, _) = found?;
         let is_between = delimiter.end > if matches_nothing { 0 } else { start };

@@ -85,7 +85,8 @@ pub(super) fn split_to_map(values: &[Value]) -> Outcome {
     for entry in text.split(&**between_entries) {
         let mut parts = entry.split(&**within_entry);
         let (Some(key), Some(value)) = (parts.next(), parts.next()) else { continue };
-        let (key, value) = (Value::text(key), Value::text(value));
+        let key = Value::text(key);
+        let value = Value::text(value);
         match entries.iter_mut().find(|(known, _)| *known == key) {
             Some((_, known)) => *known = value,
             None => entries.push((key, value)),

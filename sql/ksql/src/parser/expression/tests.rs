@@ -123,7 +123,8 @@ fn parse_deep_expressions() {
         let error = expression(&text).unwrap_err();
         assert!(error.message.contains("Statement is too large to parse"), "{}", error.message);
     }
-    let (longest, most) = (MAX_DEPTH as usize - 2, MAX_NESTING as usize - 2);
+    let longest = MAX_DEPTH as usize - 2;
+    let most = MAX_NESTING as usize - 2;
     assert!(expression(&format!("a{}", " + a".repeat(longest))).unwrap().to_string().len() > longest);
     assert!(expression(&format!("{}1{}", "(".repeat(most), ")".repeat(most))).is_ok());
 }

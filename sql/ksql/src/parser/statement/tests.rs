@@ -48,7 +48,8 @@ fn a_query_has_all_its_clauses() {
     assert_eq!((&*query.from.name, &*query.from.alias), ("X", "A"));
     assert_eq!((query.joins[0].kind, &*query.joins[0].source.alias), (JoinKind::Left, "PARTITION"));
     let window = query.window.unwrap();
-    let (size, advance) = (Duration::from_mins(1), Duration::from_millis(500));
+    let size = Duration::from_mins(1);
+    let advance = Duration::from_millis(500);
     assert_eq!((window.kind, window.grace), (WindowKind::Hopping { size, advance }, Some(Duration::ZERO)));
     assert_eq!((query.group_by.len(), query.partition_by.len()), (2, 1));
     assert_eq!((query.emit, query.limit), (Some(Emit::Final), Some(5)));

@@ -285,7 +285,9 @@ fn add_response_topic<K: Data, V: Data, KO: Data, VO: Data>(
     let key = Arc::clone(&serdes.key);
     let value: Arc<dyn Serde<Response<VO>>> = Arc::new(ResponseSerde(Arc::clone(&serdes.foreign_value)));
     let topic = TopicName::Repartition { name: names.response_topic.clone(), partitions: None };
-    let (sink_topic, sink_key, sink_value) = (topic.clone(), Arc::clone(&key), Arc::clone(&value));
+    let sink_topic = topic.clone();
+    let sink_key = Arc::clone(&key);
+    let sink_value = Arc::clone(&value);
     let processor = Arc::new(move |setup: &NodeSetup<'_>| {
         let topic = sink_topic.resolve(setup.application_id);
         let sink = Sink::new(topic, Arc::clone(&sink_key), Arc::clone(&sink_value));

@@ -63,7 +63,8 @@ impl<K: Data, V: Data, KO: Data> Subscribe<K, V, KO> {
     /// Returns the subscriptions to send for a change, and whether a required foreign key is missing.
     fn instructions(&self, key: &K, change: &Change<V>) -> Result<(Instructions<KO>, bool), ProcessError> {
         let foreign_key = |value: Option<&V>| value.and_then(|value| (self.extractor)(key, value));
-        let (old_key, new_key) = (foreign_key(change.old.as_ref()), foreign_key(change.new.as_ref()));
+        let old_key = foreign_key(change.old.as_ref());
+        let new_key = foreign_key(change.new.as_ref());
         let moves = old_key.is_some() && !self.is_same(old_key.as_ref(), new_key.as_ref())?;
         if self.is_left {
             let mut instructions = Vec::new();

@@ -44,7 +44,8 @@ impl<KO: Data, K: Data> Operator for Receive<KO, K> {
             let Some(foreign_key) = record.key.clone() else {
                 continue;
             };
-            let (subscription, timestamp) = (&record.value, record.timestamp);
+            let subscription = &record.value;
+            let timestamp = record.timestamp;
             if let Some(place) = store.place(&(foreign_key, subscription.key.clone()))? {
                 let is_deletion =
                     matches!(subscription.instruction, Instruction::Delete | Instruction::DeleteAndPropagate);

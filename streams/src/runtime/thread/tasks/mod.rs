@@ -240,7 +240,8 @@ impl ThreadTasks {
         }
         let is_transactional = self.sender.is_transactional();
         let restored = {
-            let (assigned, committed) = (&self.assigned, &mut self.committed);
+            let assigned = &self.assigned;
+            let committed = &mut self.committed;
             self.pending.open_and_restore(timeout, |task| {
                 // The lookup blocks until no open transaction holds offsets of this task, so its changelogs
                 // are complete afterwards.
