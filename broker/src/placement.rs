@@ -93,6 +93,15 @@ impl Load {
     }
 }
 
+/// The number of replicas or preferred leaders on one broker. The order compares the topic first, then the cluster.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct BrokerLoad {
+    /// In the topic that is being placed.
+    topic: i64,
+    /// In all topics.
+    cluster: i64,
+}
+
 /// Chooses brokers, and keeps count of their load.
 pub(crate) struct Placer<'a> {
     /// The brokers that accept replicas.
@@ -143,7 +152,7 @@ impl<'a> Placer<'a> {
                 self.brokers.iter().cycle().skip(leader + 1 + index / count % (count - 1).max(1)).take(count);
             let unused = rotated.filter(|broker| !replicas.contains(&broker.id));
             let rank = |broker: &&&Candidate| {
-                let load = if factor == count { (0, 0) } else { self.replicas(broker.id) };
+                let load = if factor == count { BrokerLoad::default() } else { self.replicas(broker.id) };
                 (!broker.is_active, self.rack_mates(broker.id, &replicas), load)
             };
             let Some(best) = unused.min_by_key(rank) else { break };
@@ -230,19 +239,21 @@ impl<'a> Placer<'a> {
     }
 
     /// Returns a broker's replicas of the topic, and of all topics.
-    fn replicas(&self, id: i32) -> (i64, i64) {
+    fn replicas(&self, id: i32) -> BrokerLoad {
         let of = |load: &Load| load.replicas.get(&id).copied().unwrap_or(0);
-        (of(&self.topic), of(&self.cluster))
+        BrokerLoad { topic: of(&self.topic), cluster: of(&self.cluster) }
     }
 
     /// Returns a broker's preferred leaderships in the topic, and in all topics.
-    fn leaders(&self, id: i32) -> (i64, i64) {
+    fn leaders(&self, id: i32) -> BrokerLoad {
         let of = |load: &Load| load.leaders.get(&id).copied().unwrap_or(0);
-        (of(&self.topic), of(&self.cluster))
+        BrokerLoad { topic: of(&self.topic), cluster: of(&self.cluster) }
     }
 }
 
 /// Returns whether moving one unit between two brokers evens out the topic or, without harming it, the cluster.
-fn is_more_even(from: (i64, i64), to: (i64, i64)) -> bool {
-    (from.0 - to.0, from.1 - to.1) >= (1, 2)
+fn is_more_even(from: BrokerLoad, to: BrokerLoad) -> bool {
+    let topic_gap = from.topic - to.topic;
+    let cluster_gap = from.cluster - to.cluster;
+    topic_gap >= 2 || (topic_gap == 1 && cluster_gap >= 2)
 }

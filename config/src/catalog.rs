@@ -61,7 +61,7 @@ pub struct Warning {
 }
 
 /// A declaration and the prefix under which it was found.
-struct Found<'a> {
+struct Declaration<'a> {
     key: &'a Key,
     prefix: String,
     empty_is_unset: bool,
@@ -167,15 +167,15 @@ impl Catalog {
         self.look_up(name).map(|found| found.key)
     }
 
-    fn look_up(&self, name: &str) -> Option<Found<'_>> {
+    fn look_up(&self, name: &str) -> Option<Declaration<'_>> {
         let covers = |key: &&Key| key.name.strip_suffix('*').is_some_and(|prefix| name.starts_with(prefix));
         let wildcard = || self.keys().filter(covers).max_by_key(|key| key.name.len());
         if let Some(key) = self.keys.get(name).or_else(wildcard) {
-            return Some(Found { key, prefix: String::new(), empty_is_unset: self.empty_is_unset });
+            return Some(Declaration { key, prefix: String::new(), empty_is_unset: self.empty_is_unset });
         }
         self.included.iter().find_map(|(prefix, other)| {
             let found = other.look_up(name.strip_prefix(prefix)?)?;
-            Some(Found { prefix: format!("{prefix}{}", found.prefix), ..found })
+            Some(Declaration { prefix: format!("{prefix}{}", found.prefix), ..found })
         })
     }
 
@@ -198,7 +198,7 @@ impl Catalog {
         let mut values = Properties::new();
         let mut warnings = Vec::new();
         for (name, value) in properties {
-            let Some(Found { key, prefix, empty_is_unset }) = self.look_up(name) else {
+            let Some(Declaration { key, prefix, empty_is_unset }) = self.look_up(name) else {
                 self.reject_misspelt_restriction(name, value)?;
                 warnings.push(Warning::unknown(name, self.names()));
                 continue;

@@ -38,7 +38,7 @@ pub struct ProviderError {
 /// The providers that a configuration declares.
 #[derive(Debug, Clone)]
 pub struct Providers {
-    by_name: BTreeMap<String, Source>,
+    by_name: BTreeMap<String, ProviderKind>,
 }
 
 /// Resolves the references in a process's own configuration, using the providers that it names in `config.providers`.
@@ -75,14 +75,14 @@ pub(crate) fn unknown_parameter(key: &str) -> Option<Warning> {
 }
 
 #[derive(Debug, Clone)]
-enum Source {
+enum ProviderKind {
     Environment { allowed: Option<Regex> },
     File { allowed: Vec<PathBuf> },
     Directory { allowed: Vec<PathBuf> },
 }
 
 /// The result of a provider lookup.
-enum Found {
+enum ProviderLookup {
     Secret(String),
     Missing,
     NotAllowed,
@@ -102,7 +102,7 @@ impl Providers {
     fn new(properties: &Properties, default_names: &str, is_trusted: bool) -> Result<Self, InvalidSetting> {
         let names = properties.get("config.providers").map_or(default_names, String::as_str);
         let names = names.split(',').map(str::trim).filter(|name| !name.is_empty());
-        let source = |name: &str| Ok((name.to_owned(), Source::new(name, properties, is_trusted)?));
+        let source = |name: &str| Ok((name.to_owned(), ProviderKind::new(name, properties, is_trusted)?));
         Ok(Self { by_name: names.map(source).collect::<Result<_, InvalidSetting>>()? })
     }
 
@@ -114,7 +114,7 @@ impl Providers {
 
     /// Finds the first reference. Returns the text before it, its provider with the reference, and the text
     /// after it.
-    fn next<'a>(&'a self, text: &'a str) -> Option<(&'a str, (&'a Source, &'a str), &'a str)> {
+    fn next<'a>(&'a self, text: &'a str) -> Option<(&'a str, (&'a ProviderKind, &'a str), &'a str)> {
         let mut from = 0;
         loop {
             let start = from + text.get(from..)?.find("${")?;
@@ -143,20 +143,20 @@ impl Providers {
         while let Some((before, (source, reference), behind)) = self.next(rest) {
             let (name, wanted) = reference[2..reference.len() - 1].split_once(':').unwrap_or_default();
             let problem = match source.find(wanted) {
-                Found::Secret(secret) => {
+                ProviderLookup::Secret(secret) => {
                     resolved.extend([before, &secret]);
                     secrets.push(secret);
                     rest = behind;
                     continue;
                 }
-                Found::Missing => "does not exist".to_owned(),
-                Found::NotAllowed => {
+                ProviderLookup::Missing => "does not exist".to_owned(),
+                ProviderLookup::NotAllowed => {
                     format!(
                         "is not allowed: name it in config.providers.{name}.param.{}",
                         source.allowed_by()
                     )
                 }
-                Found::Unreadable(error) => format!("cannot be read: {error}"),
+                ProviderLookup::Unreadable(error) => format!("cannot be read: {error}"),
             };
             return Err(ProviderError { key: key.to_owned(), reference: reference.to_owned(), problem });
         }
@@ -165,7 +165,7 @@ impl Providers {
     }
 }
 
-impl Source {
+impl ProviderKind {
     fn new(name: &str, properties: &Properties, is_trusted: bool) -> Result<Self, InvalidSetting> {
         let class_key = format!("config.providers.{name}.class");
         let usual = KINDS.iter().find(|(kind, _)| *kind == name).map_or("", |(_, class)| class);
@@ -208,46 +208,53 @@ impl Source {
         }
     }
 
-    fn find(&self, wanted: &str) -> Found {
+    fn find(&self, wanted: &str) -> ProviderLookup {
         let (path, name) = wanted.split_once(':').unwrap_or(("", wanted));
         match self {
             Self::Environment { allowed } => match allowed {
                 Some(allowed) if allowed.is_match(name) => {
-                    std::env::var(name).map_or(Found::Missing, Found::Secret)
+                    std::env::var(name).map_or(ProviderLookup::Missing, ProviderLookup::Secret)
                 }
-                _ => Found::NotAllowed,
+                _ => ProviderLookup::NotAllowed,
             },
             Self::File { allowed } => {
                 read(allowed, Path::new(path), |bytes| match parse_properties(&decode(&bytes)) {
-                    Ok(mut properties) => properties.remove(name).map_or(Found::Missing, Found::Secret),
-                    // Omit the escape sequence, which is part of a secret.
-                    Err(error) => {
-                        Found::Unreadable(io::Error::other(format!("invalid escape in line {}", error.line)))
+                    Ok(mut properties) => {
+                        properties.remove(name).map_or(ProviderLookup::Missing, ProviderLookup::Secret)
                     }
+                    // Omit the escape sequence, which is part of a secret.
+                    Err(error) => ProviderLookup::Unreadable(io::Error::other(format!(
+                        "invalid escape in line {}",
+                        error.line
+                    ))),
                 })
             }
             Self::Directory { allowed } => read(allowed, &Path::new(path).join(name), |bytes| {
                 let secret = String::from_utf8(bytes).map_err(io::Error::other);
-                secret.map_or_else(Found::Unreadable, Found::Secret)
+                secret.map_or_else(ProviderLookup::Unreadable, ProviderLookup::Secret)
             }),
         }
     }
 }
 
 /// Reads a file under one of the allowed paths. Symbolic links that lead outside them are rejected.
-fn read(allowed: &[PathBuf], path: &Path, find: impl FnOnce(Vec<u8>) -> Found) -> Found {
+fn read(allowed: &[PathBuf], path: &Path, find: impl FnOnce(Vec<u8>) -> ProviderLookup) -> ProviderLookup {
     let is_below = |real: &Path| {
         let mut allowed = allowed.iter().filter_map(|allowed| allowed.canonicalize().ok());
         allowed.any(|allowed| real.starts_with(allowed))
     };
     let is_plain = path.components().all(|part| part != Component::ParentDir);
     match path.canonicalize() {
-        Ok(real) if is_below(&real) => std::fs::read(&real).map_or_else(Found::Unreadable, find),
+        Ok(real) if is_below(&real) => std::fs::read(&real).map_or_else(ProviderLookup::Unreadable, find),
         Err(error) if is_plain && allowed.iter().any(|allowed| path.starts_with(allowed)) => {
-            if error.kind() == io::ErrorKind::NotFound { Found::Missing } else { Found::Unreadable(error) }
+            if error.kind() == io::ErrorKind::NotFound {
+                ProviderLookup::Missing
+            } else {
+                ProviderLookup::Unreadable(error)
+            }
         }
         // Do not reveal whether a file outside the allowed paths exists.
-        _ => Found::NotAllowed,
+        _ => ProviderLookup::NotAllowed,
     }
 }
 

@@ -43,8 +43,12 @@ fn description(key: &Key) -> String {
     }
     let broker_key = key.flag_arguments("from").next();
     sentences.extend(broker_key.map(|name| format!("Broker default: `{name}`.")));
-    sentences.extend(key.has_flag("dynamic").then(|| "*Dynamic.*".to_owned()));
-    sentences.extend(key.has_flag("query").then(|| "*Per query.*".to_owned()));
+    if key.has_flag("dynamic") {
+        sentences.push("*Dynamic.*".to_owned());
+    }
+    if key.has_flag("query") {
+        sentences.push("*Per query.*".to_owned());
+    }
     sentences.join(" ")
 }
 

@@ -54,7 +54,7 @@ pub struct TokenValidator {
     refresh_interval: Duration,
     keys: RwLock<Vec<SigningKey>>,
     /// Locked during a download.
-    last_fetch: Mutex<Option<Fetch>>,
+    last_fetch: Mutex<Option<KeyFetch>>,
 }
 
 struct SigningKey {
@@ -103,7 +103,7 @@ impl SigningKey {
     }
 }
 
-struct Fetch {
+struct KeyFetch {
     time: Duration,
     result: Result<(), TokenError>,
 }
@@ -174,7 +174,12 @@ impl TokenValidator {
     }
 
     /// Downloads the key set, unless the last attempt is more recent than `max_age`.
-    fn refresh(&self, last: &mut Option<Fetch>, now: Duration, max_age: Duration) -> Result<(), TokenError> {
+    fn refresh(
+        &self,
+        last: &mut Option<KeyFetch>,
+        now: Duration,
+        max_age: Duration,
+    ) -> Result<(), TokenError> {
         if let Some(last) = last
             && now.saturating_sub(last.time) < if last.result.is_ok() { max_age } else { FETCH_PAUSE * 2 }
         {
@@ -184,7 +189,7 @@ impl TokenValidator {
         if let Err(error) = &result {
             tidemill_config::warn(error);
         }
-        last.insert(Fetch { time: now, result }).result.clone()
+        last.insert(KeyFetch { time: now, result }).result.clone()
     }
 
     fn fetch(&self) -> Result<Vec<SigningKey>, TokenError> {

@@ -18,7 +18,7 @@ pub(crate) const EARLIEST: i64 = -2;
 
 /// The lookup for one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Wanted {
+pub(crate) struct OffsetLookup {
     pub(crate) partition: TopicPartition,
     /// Milliseconds since the Unix epoch, or one of Kafka's special values.
     pub(crate) timestamp: i64,
@@ -35,7 +35,7 @@ pub(crate) fn isolation_code(level: IsolationLevel) -> i8 {
 }
 
 /// Builds the request for one leader.
-pub(crate) fn request(wanted: &[Wanted], isolation_level: IsolationLevel) -> ListOffsetsRequest {
+pub(crate) fn request(wanted: &[OffsetLookup], isolation_level: IsolationLevel) -> ListOffsetsRequest {
     let mut topics: BTreeMap<&str, Vec<ListOffsetsPartition>> = BTreeMap::new();
     for row in wanted {
         topics.entry(&row.partition.topic).or_default().push(ListOffsetsPartition {

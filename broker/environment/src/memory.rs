@@ -9,11 +9,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 /// A limit on the total bytes reserved at any time. Clones share the budget.
 #[derive(Debug, Clone)]
 pub struct MemoryBudget {
-    shared: Arc<Shared>,
+    shared: Arc<MemoryUsage>,
 }
 
 #[derive(Debug)]
-struct Shared {
+struct MemoryUsage {
     limit_bytes: usize,
     used_bytes: AtomicUsize,
 }
@@ -21,7 +21,7 @@ struct Shared {
 /// Bytes reserved from a [`MemoryBudget`], which are released on drop.
 #[derive(Debug)]
 pub struct Reservation {
-    shared: Arc<Shared>,
+    shared: Arc<MemoryUsage>,
     size_bytes: usize,
 }
 
@@ -29,7 +29,7 @@ impl MemoryBudget {
     /// Creates a budget of `limit_bytes`.
     #[must_use]
     pub fn new(limit_bytes: usize) -> Self {
-        Self { shared: Arc::new(Shared { limit_bytes, used_bytes: AtomicUsize::new(0) }) }
+        Self { shared: Arc::new(MemoryUsage { limit_bytes, used_bytes: AtomicUsize::new(0) }) }
     }
 
     /// Reserves `size_bytes`, or returns `None` if that would exceed the limit.

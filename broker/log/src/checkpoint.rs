@@ -72,11 +72,11 @@ pub(crate) struct Verified {
 #[derive(Debug)]
 pub(crate) struct CheckpointFile {
     path: PathBuf,
-    state: Mutex<State>,
+    state: Mutex<CheckpointState>,
 }
 
 #[derive(Debug)]
-struct State {
+struct CheckpointState {
     written: Checkpoint,
     /// Whether the file is known to equal `written`. After a failed write it may hold the new content.
     is_certain: bool,
@@ -92,7 +92,7 @@ impl CheckpointFile {
             Some(content) => parse(&path, &String::from_utf8_lossy(&content))?,
             None => Checkpoint::default(),
         };
-        let state = State { written, is_certain: true, is_start_deferred: false, generation: 0 };
+        let state = CheckpointState { written, is_certain: true, is_start_deferred: false, generation: 0 };
         Ok(Self { path, state: Mutex::new(state) })
     }
 
@@ -177,7 +177,7 @@ impl CheckpointFile {
     fn write(
         &self,
         storage: &dyn Storage,
-        state: &mut MutexGuard<'_, State>,
+        state: &mut MutexGuard<'_, CheckpointState>,
         checkpoint: Checkpoint,
     ) -> Result<(), StorageError> {
         if checkpoint == state.written && state.is_certain {
@@ -199,7 +199,7 @@ impl CheckpointFile {
         Ok(())
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, CheckpointState> {
         self.state.lock().expect("nothing panics under this lock")
     }
 }

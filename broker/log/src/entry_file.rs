@@ -16,7 +16,7 @@ const MAX_PENDING: usize = 512;
 const BLOCK: u64 = 256;
 
 /// One entry of an index file.
-pub(crate) trait Entry: Copy {
+pub(crate) trait IndexEntry: Copy {
     /// Bytes of the entry in the file.
     const SIZE: usize;
 
@@ -39,7 +39,7 @@ pub(crate) struct EntryFile<E> {
     last_found: AtomicU64,
 }
 
-impl<E: Entry> EntryFile<E> {
+impl<E: IndexEntry> EntryFile<E> {
     /// Wraps the file at `path`, of `size_bytes`. A trailing partial entry is ignored.
     pub(crate) fn new(path: PathBuf, base_offset: i64, size_bytes: u64) -> Self {
         Self {

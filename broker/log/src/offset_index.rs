@@ -6,7 +6,7 @@
 //! position                                 i32   where that batch begins in the .log file
 //! ```
 
-use crate::entry_file::{Entry, EntryFile};
+use crate::entry_file::{EntryFile, IndexEntry};
 use crate::storage::{Storage, StorageError};
 use bytes::{Buf, BufMut};
 
@@ -19,7 +19,7 @@ pub(crate) struct OffsetEntry {
     pub(crate) position: u32,
 }
 
-impl Entry for OffsetEntry {
+impl IndexEntry for OffsetEntry {
     const SIZE: usize = 8;
 
     fn encode(&self, base_offset: i64, output: &mut Vec<u8>) {

@@ -17,7 +17,7 @@
 mod damage;
 
 use crate::batch_scan::{BatchScan, ScanError};
-use crate::entry_file::Entry;
+use crate::entry_file::IndexEntry;
 use crate::file_names::{LOG, OFFSET_INDEX, TIME_INDEX, TRANSACTION_INDEX, offset_file_name};
 use crate::offset_index::OffsetEntry;
 use crate::segment::{FileSizes, Segment};
@@ -136,6 +136,13 @@ pub(crate) struct RecoveryBounds {
     pub(crate) clean: bool,
 }
 
+/// The first invalid batch of a segment.
+struct CorruptBatch {
+    /// The byte position of the batch in the segment file.
+    position: u64,
+    error: BatchError,
+}
+
 /// Recovers the segments. Returns a report and the index of the first segment that was verified.
 pub(crate) fn recover(
     storage: &dyn Storage,
@@ -151,17 +158,16 @@ pub(crate) fn recover(
     while index < segments.len() {
         if let Some(reason) = gap_before(segments, index, first, bounds)? {
             let position = segments[index - 1].size_bytes();
-            let before = index - 1;
-            cut(storage, segments, (before, position), reason, &mut report)?;
+            report.cut = Some(truncate(storage, segments, index - 1, position, reason)?);
             break;
         }
         report.segments_read += 1;
         report.bytes_read += segments[index].size_bytes();
         let next_base = segments.get(index + 1).map(Segment::base_offset);
-        if let Some(damaged) = rebuild(storage, &mut segments[index], bounds)? {
-            let position = damaged.0;
-            let reason = judge(storage, segments, index, damaged, bounds)?;
-            cut(storage, segments, (index, position), reason, &mut report)?;
+        if let Some(corrupt) = rebuild(storage, &mut segments[index], bounds)? {
+            let position = corrupt.position;
+            let reason = check_torn_tail(storage, segments, index, corrupt, bounds)?;
+            report.cut = Some(truncate(storage, segments, index, position, reason)?);
             break;
         }
         if let Some(next_base) = next_base {
@@ -277,13 +283,12 @@ fn gap_before(
     Ok(Some(format!("the next segment begins at offset {base_offset}")))
 }
 
-/// Reads all batches of a segment and rebuilds its indexes. Returns the position and error of the first
-/// invalid batch.
+/// Reads all batches of a segment and rebuilds its indexes. Stops at the first invalid batch and returns it.
 fn rebuild(
     storage: &dyn Storage,
     segment: &mut Segment,
     bounds: RecoveryBounds,
-) -> Result<Option<(u64, BatchError)>, StorageError> {
+) -> Result<Option<CorruptBatch>, StorageError> {
     let size = segment.size_bytes();
     segment.begin_rebuild(storage)?;
     let file = segment.open_log(storage)?;
@@ -294,14 +299,14 @@ fn rebuild(
             Ok(Some(batch)) if !may_follow(segment, batch.header()) => {
                 let base_offset = batch.base_offset();
                 let last_offset_delta = batch.header().last_offset_delta;
-                return Ok(Some((
-                    position,
-                    BatchError::InvalidOffsetDelta { base_offset, last_offset_delta },
-                )));
+                let error = BatchError::InvalidOffsetDelta { base_offset, last_offset_delta };
+                return Ok(Some(CorruptBatch { position, error }));
             }
             Ok(Some(batch)) => segment.note_batch(storage, batch.header(), bounds.index_interval_bytes)?,
             Ok(None) => return Ok(None),
-            Err(ScanError::Damaged { position, source, .. }) => return Ok(Some((position, source))),
+            Err(ScanError::Damaged { position, source, .. }) => {
+                return Ok(Some(CorruptBatch { position, error: source }));
+            }
             Err(ScanError::Storage(error)) => return Err(error),
         }
     }
@@ -314,19 +319,19 @@ fn may_follow(segment: &Segment, header: &BatchHeader) -> bool {
 }
 
 /// Checks that the log may be truncated at the corrupt position, and returns the reason to report.
-fn judge(
+fn check_torn_tail(
     storage: &dyn Storage,
     segments: &[Segment],
     index: usize,
-    damaged: (u64, BatchError),
+    corrupt: CorruptBatch,
     bounds: RecoveryBounds,
 ) -> Result<String, RecoveryError> {
     let segment = &segments[index];
-    let position = damaged.0;
+    let CorruptBatch { position, error } = corrupt;
     let file = segment.open_log(storage)?;
     let size = file.size_bytes()?;
     // A batch with a valid checksum but wrong offsets itself counts as intact data.
-    let has_wrong_offsets = matches!(damaged.1, BatchError::InvalidOffsetDelta { .. })
+    let has_wrong_offsets = matches!(error, BatchError::InvalidOffsetDelta { .. })
         && matches!(BatchScan::new(&file, position, size).next_batch(), Ok(Some(_)));
     let behind = match has_wrong_offsets {
         true => Some(position),
@@ -347,28 +352,27 @@ fn judge(
         if was_synced {
             let path = segment.path().to_path_buf();
             let recovery_point = bounds.recovery_point;
-            return Err(RecoveryError::SyncedDamage { path, position, recovery_point, source: damaged.1 });
+            return Err(RecoveryError::SyncedDamage { path, position, recovery_point, source: error });
         }
-        return Ok(damaged.1.to_string());
+        return Ok(error.to_string());
     };
     let end = if has_wrong_offsets { position + PREFIX_BYTES as u64 } else { behind.unwrap_or(size) };
-    let ends_early = behind.is_none() && matches!(damaged.1, BatchError::Incomplete { .. });
+    let ends_early = behind.is_none() && matches!(error, BatchError::Incomplete { .. });
     if !was_synced && (ends_early || looks_unwritten(&file, position, end, segment.end_offset())?) {
-        return Ok(damaged.1.to_string());
+        return Ok(error.to_string());
     }
     let path = segment.path().to_path_buf();
-    Err(RecoveryError::InteriorDamage { path, position, intact_path, intact_position, source: damaged.1 })
+    Err(RecoveryError::InteriorDamage { path, position, intact_path, intact_position, source: error })
 }
 
-/// Truncates segment `at.0` at byte `at.1` and deletes the later segments, newest first.
-fn cut(
+/// Truncates segment `index` at byte `position` and deletes the later segments, newest first.
+fn truncate(
     storage: &dyn Storage,
     segments: &mut Vec<Segment>,
-    at: (usize, u64),
+    index: usize,
+    position: u64,
     reason: String,
-    report: &mut RecoveryReport,
-) -> Result<(), StorageError> {
-    let (index, position) = at;
+) -> Result<CutTail, StorageError> {
     let mut bytes = 0;
     while segments.len() > index + 1 {
         let segment = segments.pop().expect("the loop condition requires a later segment");
@@ -382,6 +386,5 @@ fn cut(
     let path = segment.path().to_path_buf();
     let end_offset = segment.end_offset();
     tracing::warn!(path = %path.display(), position, bytes, end_offset, reason, "truncated the torn tail of a log");
-    report.cut = Some(CutTail { path, position, bytes, end_offset, reason });
-    Ok(())
+    Ok(CutTail { path, position, bytes, end_offset, reason })
 }

@@ -27,6 +27,15 @@ pub(crate) struct WriteFailure {
     pub(crate) undone: bool,
 }
 
+/// The beginning or the end of a batch in a segment file.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct BatchBoundary {
+    /// The byte position in the file.
+    pub(crate) position: u64,
+    /// The offset at which reading continues from this position.
+    pub(crate) offset: i64,
+}
+
 /// One segment of a log.
 #[derive(Debug)]
 pub(crate) struct Segment {
@@ -284,18 +293,17 @@ impl Segment {
         Ok(None)
     }
 
-    /// Finds how far whole batches from `start` on stay within `limit` (a position in the file) and below
-    /// `end_offset`. Returns the position after the last one and the offset that follows it; `start` itself if
-    /// not even the first one does. `start` must be the beginning of a batch.
+    /// Returns the end of the last whole batch from `start` on that is within `limit` (a position in the file) and
+    /// below `end_offset`, or `start` if not even the first batch is.
     pub(crate) fn find_end(
         &self,
         storage: &dyn Storage,
-        start: (u64, i64),
+        start: BatchBoundary,
         limit: u64,
         end_offset: i64,
-    ) -> Result<(u64, i64), ScanError> {
+    ) -> Result<BatchBoundary, ScanError> {
         if limit >= self.size_bytes && end_offset >= self.end_offset {
-            return Ok((self.size_bytes, self.end_offset));
+            return Ok(BatchBoundary { position: self.size_bytes, offset: self.end_offset });
         }
         // If an indexed batch is within both bounds, so are all batches before it.
         let by_offset = if end_offset < self.end_offset {
@@ -305,13 +313,13 @@ impl Segment {
         };
         let by_size = self.offsets.batch_before(storage, limit)?;
         let file = self.open_log(storage)?;
-        let mut scan = BatchScan::new(&file, by_offset.min(by_size).max(start.0), self.size_bytes);
-        let mut end = (scan.position(), start.1);
+        let mut scan = BatchScan::new(&file, by_offset.min(by_size).max(start.position), self.size_bytes);
+        let mut end = BatchBoundary { position: scan.position(), offset: start.offset };
         while let Some((position, header)) = scan.next_header()? {
             if scan.position() > limit || header.end_offset() > end_offset {
-                return Ok((position, header.base_offset));
+                return Ok(BatchBoundary { position, offset: header.base_offset });
             }
-            end = (scan.position(), header.end_offset());
+            end = BatchBoundary { position: scan.position(), offset: header.end_offset() };
         }
         Ok(end)
     }

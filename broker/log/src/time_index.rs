@@ -8,7 +8,7 @@
 //!
 //! Everything before that batch is older than the entry's timestamp.
 
-use crate::entry_file::{Entry, EntryFile};
+use crate::entry_file::{EntryFile, IndexEntry};
 use crate::storage::{Storage, StorageError};
 use bytes::{Buf, BufMut};
 
@@ -21,7 +21,7 @@ pub struct TimestampOffset {
     pub offset: i64,
 }
 
-impl Entry for TimestampOffset {
+impl IndexEntry for TimestampOffset {
     const SIZE: usize = 12;
 
     fn encode(&self, base_offset: i64, output: &mut Vec<u8>) {

@@ -9,7 +9,7 @@
 //! last_stable_offset   i64   when the marker was appended
 //! ```
 
-use crate::entry_file::{Entry, EntryFile};
+use crate::entry_file::{EntryFile, IndexEntry};
 use crate::storage::{Storage, StorageError};
 use bytes::{Buf, BufMut};
 
@@ -28,7 +28,7 @@ pub struct AbortedTransaction {
 
 const VERSION: i16 = 0;
 
-impl Entry for AbortedTransaction {
+impl IndexEntry for AbortedTransaction {
     const SIZE: usize = 34;
 
     fn encode(&self, _base_offset: i64, output: &mut Vec<u8>) {

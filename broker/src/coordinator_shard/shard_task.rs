@@ -23,17 +23,17 @@ use super::step::{Output, ProducerCheck, ReplyToken};
 const MAX_REQUESTS_PER_APPEND: usize = 64;
 
 /// The result of a request.
-pub(super) type Answer<S> = Result<<S as Shard>::Reply, ErrorCode>;
+pub(super) type ShardResult<S> = Result<<S as Shard>::Reply, ErrorCode>;
 
 /// An item in a shard's queue.
-pub(super) enum Job<S: Shard> {
+pub(super) enum ShardMessage<S: Shard> {
     /// A request and the channel for its reply.
-    Request { request: S::Request, answer: oneshot::Sender<Answer<S>> },
+    Request { request: S::Request, answer: oneshot::Sender<ShardResult<S>> },
     /// Topics that were deleted.
     TopicsDeleted(Vec<String>),
 }
 
-impl<S: Shard> Job<S> {
+impl<S: Shard> ShardMessage<S> {
     fn producer_check(&self) -> Option<ProducerCheck> {
         match self {
             Self::Request { request, .. } => S::producer_check(request),
@@ -60,10 +60,10 @@ pub(super) struct ShardTask<S: Shard, L> {
     clock: Arc<dyn Clock>,
     random: SeededRandom,
     reload_pause: Duration,
-    jobs: mpsc::Receiver<Job<S>>,
+    jobs: mpsc::Receiver<ShardMessage<S>>,
     /// A dequeued job that must be handled in its own step.
-    next_job: Option<Job<S>>,
-    waiting: BTreeMap<ReplyToken, oneshot::Sender<Answer<S>>>,
+    next_job: Option<ShardMessage<S>>,
+    waiting: BTreeMap<ReplyToken, oneshot::Sender<ShardResult<S>>>,
     next_token: u64,
     /// Topics deleted while the shard was not loaded.
     deleted_topics: Vec<String>,
@@ -87,7 +87,7 @@ struct Serving<S: Shard> {
 }
 
 impl<S: Shard, L: ShardLog> ShardTask<S, L> {
-    pub(super) fn new(options: ShardOptions<S, L>, jobs: mpsc::Receiver<Job<S>>) -> Self {
+    pub(super) fn new(options: ShardOptions<S, L>, jobs: mpsc::Receiver<ShardMessage<S>>) -> Self {
         let ShardOptions { log, config, clock, seed, reload_pause } = options;
         let random = SeededRandom::new(seed);
         Self {
@@ -167,8 +167,8 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
             tokio::select! {
                 result = &mut done => return Some(result),
                 job = self.jobs.recv() => match job? {
-                    Job::Request { answer, .. } => send(answer, Err(error)),
-                    Job::TopicsDeleted(topics) => self.deleted_topics.extend(topics),
+                    ShardMessage::Request { answer, .. } => send(answer, Err(error)),
+                    ShardMessage::TopicsDeleted(topics) => self.deleted_topics.extend(topics),
                 },
             }
         }
@@ -216,7 +216,7 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
     /// Handles `job` and the jobs already queued after it.
     ///
     /// A job with a producer check runs in its own step, because the check must see all earlier appends.
-    fn handle_queued(&mut self, shard: &mut S, job: Job<S>) -> Output<S::Reply, S::Entry> {
+    fn handle_queued(&mut self, shard: &mut S, job: ShardMessage<S>) -> Output<S::Reply, S::Entry> {
         let now = self.clock.now();
         let is_alone = job.producer_check().is_some();
         let mut all = self.handle(shard, now, job);
@@ -234,10 +234,10 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
         all
     }
 
-    fn handle(&mut self, shard: &mut S, now: Now, job: Job<S>) -> Output<S::Reply, S::Entry> {
+    fn handle(&mut self, shard: &mut S, now: Now, job: ShardMessage<S>) -> Output<S::Reply, S::Entry> {
         let check = job.producer_check();
         match job {
-            Job::Request { request, answer } => {
+            ShardMessage::Request { request, answer } => {
                 if let Some(Err(error)) = check.map(|check| self.log.check(check)) {
                     send(answer, Err(error));
                     return Output::default();
@@ -255,7 +255,7 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
                     }
                 }
             }
-            Job::TopicsDeleted(topics) => shard.on_topics_deleted(now, &topics),
+            ShardMessage::TopicsDeleted(topics) => shard.on_topics_deleted(now, &topics),
         }
     }
 
@@ -309,7 +309,10 @@ async fn when(durable: Option<&mut WhenDurable>) -> Result<(), ShardLogError> {
     }
 }
 
-async fn next_job<S: Shard>(next: &mut Option<Job<S>>, queue: &mut mpsc::Receiver<Job<S>>) -> Option<Job<S>> {
+async fn next_job<S: Shard>(
+    next: &mut Option<ShardMessage<S>>,
+    queue: &mut mpsc::Receiver<ShardMessage<S>>,
+) -> Option<ShardMessage<S>> {
     match next.take() {
         Some(job) => Some(job),
         None => queue.recv().await,

@@ -13,7 +13,7 @@ use tokio::task::JoinHandle;
 use super::partitioning::partition_of;
 use super::shard::Shard;
 use super::shard_log::ShardLog;
-use super::shard_task::{Answer, Job, ShardOptions, ShardTask};
+use super::shard_task::{ShardMessage, ShardOptions, ShardResult, ShardTask};
 
 /// Capacity of a shard's queue. When it is full, connections stop reading requests.
 const QUEUE_LENGTH: usize = 1024;
@@ -33,14 +33,14 @@ struct Queues<S: Shard> {
     /// The number of partitions, on all brokers; 0 until the topic exists.
     count: i32,
     /// By partition: the leader epoch and the queue. A shard ends when its queue is dropped.
-    running: BTreeMap<i32, (i32, mpsc::Sender<Job<S>>)>,
+    running: BTreeMap<i32, (i32, mpsc::Sender<ShardMessage<S>>)>,
     is_stopped: bool,
 }
 
 /// The shard of one partition in one leader epoch. Requests never reach the shard of a later epoch.
 pub(crate) struct ShardHandle<S: Shard> {
     pub(crate) epoch: i32,
-    queue: mpsc::WeakSender<Job<S>>,
+    queue: mpsc::WeakSender<ShardMessage<S>>,
 }
 
 impl<S: Shard> Clone for ShardHandle<S> {
@@ -51,7 +51,7 @@ impl<S: Shard> Clone for ShardHandle<S> {
 
 impl<S: Shard> ShardHandle<S> {
     /// As [`Shards::ask`]; NOT_COORDINATOR once the epoch has ended.
-    pub(crate) async fn ask(&self, request: S::Request) -> Answer<S> {
+    pub(crate) async fn ask(&self, request: S::Request) -> ShardResult<S> {
         ask_shard(self.queue.upgrade().ok_or(ErrorCode::NotCoordinator)?, request).await
     }
 }
@@ -120,7 +120,7 @@ impl<S: Shard> Shards<S> {
 
     /// Returns the running shards, by partition.
     pub(crate) fn handles(&self) -> BTreeMap<i32, ShardHandle<S>> {
-        let handle = |(epoch, queue): &(i32, mpsc::Sender<Job<S>>)| ShardHandle {
+        let handle = |(epoch, queue): &(i32, mpsc::Sender<ShardMessage<S>>)| ShardHandle {
             epoch: *epoch,
             queue: queue.downgrade(),
         };
@@ -143,7 +143,7 @@ impl<S: Shard> Shards<S> {
     ///
     /// # Errors
     /// COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR, or an error from [`Shard::handle`].
-    pub async fn ask(&self, id: &str, request: S::Request) -> Answer<S> {
+    pub async fn ask(&self, id: &str, request: S::Request) -> ShardResult<S> {
         self.ask_at(partition_of(id, self.count()), request).await
     }
 
@@ -151,7 +151,7 @@ impl<S: Shard> Shards<S> {
     ///
     /// # Errors
     /// As [`Self::ask`].
-    pub async fn ask_at(&self, index: i32, request: S::Request) -> Answer<S> {
+    pub async fn ask_at(&self, index: i32, request: S::Request) -> ShardResult<S> {
         let queue = {
             let queues = self.queues.read();
             let missing = if (0..queues.count).contains(&index) {
@@ -165,7 +165,7 @@ impl<S: Shard> Shards<S> {
     }
 
     /// Sends a request to every shard on this broker, sequentially.
-    pub async fn ask_all(&self, request: S::Request) -> Vec<Answer<S>>
+    pub async fn ask_all(&self, request: S::Request) -> Vec<ShardResult<S>>
     where
         S::Request: Clone,
     {
@@ -183,7 +183,7 @@ impl<S: Shard> Shards<S> {
     pub async fn forget_topics(&self, topics: &[String]) {
         for queue in self.handles().into_values().filter_map(|shard| shard.queue.upgrade()) {
             // A closed queue means that the broker is shutting down.
-            let _ = queue.send(Job::TopicsDeleted(topics.to_vec())).await;
+            let _ = queue.send(ShardMessage::TopicsDeleted(topics.to_vec())).await;
         }
     }
 
@@ -198,9 +198,9 @@ impl<S: Shard> Shards<S> {
     }
 }
 
-async fn ask_shard<S: Shard>(queue: mpsc::Sender<Job<S>>, request: S::Request) -> Answer<S> {
+async fn ask_shard<S: Shard>(queue: mpsc::Sender<ShardMessage<S>>, request: S::Request) -> ShardResult<S> {
     let (answer, answered) = oneshot::channel();
-    let sent = queue.send(Job::Request { request, answer }).await;
+    let sent = queue.send(ShardMessage::Request { request, answer }).await;
     sent.map_err(|_| ErrorCode::CoordinatorNotAvailable)?;
     // Drop the sender so that the queue can close while this request is parked.
     drop(queue);

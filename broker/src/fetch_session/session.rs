@@ -1,4 +1,7 @@
 //! One fetch session: the partitions that a client fetches and the offsets last sent for each.
+//!
+//! A full request opens the session (KIP-227). Each later request lists only the partitions that are added, changed
+//! or removed. It must carry the next epoch, and identify topics as the first request did: by name or by id.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -56,7 +59,7 @@ pub struct FetchSession {
     waiter: Arc<FetchWaiter>,
 }
 
-/// The moment at which all partitions were marked.
+/// The time at which all partitions were marked.
 #[derive(Debug, Clone, Copy)]
 struct FullRead {
     at: Duration,

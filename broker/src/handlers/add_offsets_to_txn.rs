@@ -12,7 +12,7 @@ use crate::broker_state::BrokerState;
 use crate::coordinators;
 use crate::group::api::find_coordinator::CoordinatorKind;
 use crate::transaction::coordinator::TransactionRequest;
-use crate::transaction::transactional_id::Producer;
+use crate::transaction::transactional_id::{Producer, TopicPartition};
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=4;
 /// First version that supports PRODUCER_FENCED.
@@ -38,11 +38,12 @@ async fn add(
     context.authorize_transaction(AclOperation::Write, &request.transactional_id)?;
     context.authorize_group(AclOperation::Read, &request.group_id)?;
     coordinators::ensure_topic(broker, CoordinatorKind::Group).await?;
+    let (topic, index) = broker.offsets_partition(&request.group_id)?;
     let transactional_id = request.transactional_id;
     let ask = TransactionRequest::Add {
         transactional_id: transactional_id.clone(),
         producer: Producer { id: request.producer_id, epoch: request.producer_epoch },
-        partitions: BTreeSet::from([broker.offsets_partition(&request.group_id)?]),
+        partitions: BTreeSet::from([TopicPartition { topic, index }]),
     };
     broker.ask_transaction_shard(&transactional_id, ask).await.map(|_| ())
 }

@@ -113,7 +113,7 @@ async fn add(
 fn partitions_of(topics: Vec<AddPartitionsToTxnTopic>) -> BTreeSet<TopicPartition> {
     let partitions = topics.into_iter().flat_map(|topic| {
         let name: Arc<str> = topic.name.into();
-        topic.partitions.into_iter().map(move |index| (Arc::clone(&name), index))
+        topic.partitions.into_iter().map(move |index| TopicPartition { topic: Arc::clone(&name), index })
     });
     partitions.collect()
 }
@@ -121,8 +121,9 @@ fn partitions_of(topics: Vec<AddPartitionsToTxnTopic>) -> BTreeSet<TopicPartitio
 fn check(
     broker: &BrokerState,
     context: &RequestContext,
-    (topic, index): &TopicPartition,
+    partition: &TopicPartition,
 ) -> Result<(), ErrorCode> {
+    let TopicPartition { topic, index } = partition;
     if context.version < SEVERAL_SINCE {
         context.authorize_topic(AclOperation::Write, topic)?;
         if is_internal(topic) {
@@ -140,8 +141,9 @@ fn results(
     let mut by_topic: BTreeMap<Arc<str>, Vec<AddPartitionsToTxnPartitionResult>> = BTreeMap::new();
     for partition in partitions {
         let partition_error_code = error(&partition).code();
-        let result = AddPartitionsToTxnPartitionResult { partition_index: partition.1, partition_error_code };
-        by_topic.entry(partition.0).or_default().push(result);
+        let result =
+            AddPartitionsToTxnPartitionResult { partition_index: partition.index, partition_error_code };
+        by_topic.entry(partition.topic).or_default().push(result);
     }
     let by_topic = by_topic.into_iter().map(|(name, results_by_partition)| AddPartitionsToTxnTopicResult {
         name: name.to_string(),

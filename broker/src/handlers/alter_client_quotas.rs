@@ -13,7 +13,7 @@ use tidemill_protocol::messages::alter_client_quotas::{
 };
 
 use super::RequestContext;
-use super::refusal::{Refusal, code_and_message, commit_entries};
+use super::refusal::{ApiError, code_and_message, commit_entries};
 use crate::broker_state::BrokerState;
 use crate::catalog::change::Change;
 use crate::catalog::security::{EntityName, QuotaEntity, QuotaKind};
@@ -42,7 +42,7 @@ pub(super) async fn handle(
         let entity = entity(&entry.entity)?;
         let keys: BTreeSet<&str> = entry.ops.iter().map(|operation| operation.key.as_str()).collect();
         if mentions[&entity] > 1 || keys.len() < entry.ops.len() {
-            return Err(Refusal::invalid("a request may name each entity, and each of its keys, only once"));
+            return Err(ApiError::invalid("a request may name each entity, and each of its keys, only once"));
         }
         let changes =
             entry.ops.iter().map(|operation| change(&entity, operation)).collect::<Result<_, _>>()?;
@@ -57,9 +57,9 @@ pub(super) async fn handle(
     AlterClientQuotasResponse { entries: entries.collect(), ..AlterClientQuotasResponse::default() }
 }
 
-fn entity(parts: &[RequestEntity]) -> Result<QuotaEntity, Refusal> {
+fn entity(parts: &[RequestEntity]) -> Result<QuotaEntity, ApiError> {
     let invalid =
-        || Refusal::invalid("expected a user, a client-id or one of each, with names that are not empty");
+        || ApiError::invalid("expected a user, a client-id or one of each, with names that are not empty");
     let mut entity = QuotaEntity::default();
     for part in parts {
         let slot = match part.entity_type.as_str() {
@@ -75,16 +75,16 @@ fn entity(parts: &[RequestEntity]) -> Result<QuotaEntity, Refusal> {
     if parts.is_empty() { Err(invalid()) } else { Ok(entity) }
 }
 
-fn change(entity: &QuotaEntity, OpData { key, value, remove }: &OpData) -> Result<Change, Refusal> {
+fn change(entity: &QuotaEntity, OpData { key, value, remove }: &OpData) -> Result<Change, ApiError> {
     let kind = QuotaKind::ALL.into_iter().find(|kind| kind.key() == key).ok_or_else(|| {
         let supported = QuotaKind::ALL.map(QuotaKind::key).join(", ");
-        Refusal::invalid(format!("the quota {key:?} is not supported; expected one of {supported}"))
+        ApiError::invalid(format!("the quota {key:?} is not supported; expected one of {supported}"))
     })?;
     let is_rate = kind != QuotaKind::RequestPercentage;
     let is_valid = *value > 0.0 && *value <= i64::MAX as f64 && (!is_rate || value.fract() == 0.0);
     if !remove && !is_valid {
         let expected = if is_rate { "a positive integer" } else { "a positive number" };
-        return Err(Refusal::invalid(format!("{key}={value}: expected {expected}")));
+        return Err(ApiError::invalid(format!("{key}={value}: expected {expected}")));
     }
     Ok(Change::QuotaChanged { entity: entity.clone(), key: kind, limit: (!remove).then_some(*value) })
 }

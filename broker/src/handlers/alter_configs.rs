@@ -8,7 +8,7 @@ use tidemill_protocol::messages::alter_configs::{
 };
 
 use super::RequestContext;
-use super::configs::{BROKER_LOGGER, Target, unsupported_resource};
+use super::configs::{BROKER_LOGGER, ConfigTarget, unsupported_resource};
 use super::refusal::code_and_message;
 use crate::broker_state::BrokerState;
 use crate::config::alter;
@@ -39,7 +39,7 @@ async fn replace(
     let target = match resource.resource_type {
         // As in Kafka, this request rejects loggers before it checks permissions.
         BROKER_LOGGER => Err(unsupported_resource(BROKER_LOGGER, &resource.resource_name)),
-        _ => Target::authorized(
+        _ => ConfigTarget::authorized(
             broker,
             context,
             AclOperation::AlterConfigs,
@@ -50,9 +50,9 @@ async fn replace(
     let result = async {
         let target = target?;
         let changed = target.change(broker, validate_only, |_, layers| match target {
-            Target::Topic(_) => alter::replace_topic(wanted(), layers),
-            Target::ThisBroker => alter::replace_broker(BrokerResource::ThisBroker, wanted()),
-            Target::ClusterDefault => alter::replace_broker(BrokerResource::ClusterDefault, wanted()),
+            ConfigTarget::Topic(_) => alter::replace_topic(wanted(), layers),
+            ConfigTarget::ThisBroker => alter::replace_broker(BrokerResource::ThisBroker, wanted()),
+            ConfigTarget::ClusterDefault => alter::replace_broker(BrokerResource::ClusterDefault, wanted()),
         });
         changed.await
     };

@@ -11,7 +11,7 @@ use tidemill_protocol::messages::alter_partition_reassignments::{
 };
 
 use super::RequestContext;
-use super::refusal::{Refusal, code_and_message, commit_entries};
+use super::refusal::{ApiError, code_and_message, commit_entries};
 use crate::broker_state::BrokerState;
 use crate::catalog::change::Change;
 use crate::catalog::image::MetadataImage;
@@ -25,7 +25,7 @@ pub(super) async fn handle(
     context: &RequestContext,
     request: AlterPartitionReassignmentsRequest,
 ) -> AlterPartitionReassignmentsResponse {
-    let allowed = context.authorize_cluster(AclOperation::Alter).map_err(Refusal::from);
+    let allowed = context.authorize_cluster(AclOperation::Alter).map_err(ApiError::from);
     let AlterPartitionReassignmentsRequest { allow_replication_factor_change, topics, .. } = request;
     let entries: Vec<_> = topics
         .iter()
@@ -36,7 +36,7 @@ pub(super) async fn handle(
     let results = commit_entries(broker, &entries, |image, (topic, wanted)| {
         allowed.clone()?;
         if distinct.len() < entries.len() {
-            return Err(Refusal::invalid("a request may name each partition only once"));
+            return Err(ApiError::invalid("a request may name each partition only once"));
         }
         Ok((
             reassign(broker, image, topic, wanted, allow_replication_factor_change)?.into_iter().collect(),
@@ -73,7 +73,7 @@ fn reassign(
     topic: &str,
     wanted: &ReassignablePartition,
     allows_factor_change: bool,
-) -> Result<Option<Change>, Refusal> {
+) -> Result<Option<Change>, ApiError> {
     let change =
         image.topic(topic).and_then(|topic| PartitionChange::new(image, topic, wanted.partition_index));
     let mut change = change.ok_or(ErrorCode::UnknownTopicOrPartition)?;
@@ -85,7 +85,7 @@ fn reassign(
             if !allows_factor_change && replicas.len() != current {
                 let message =
                     format!("the replication factor would change from {current} to {}", replicas.len());
-                return Err(Refusal::new(ErrorCode::InvalidReplicationFactor, message));
+                return Err(ApiError::new(ErrorCode::InvalidReplicationFactor, message));
             }
             change.reassign(replicas);
         }

@@ -13,7 +13,7 @@ use tidemill_protocol::messages::alter_user_scram_credentials::{
 };
 
 use super::RequestContext;
-use super::refusal::{Refusal, code_and_message, commit_entries};
+use super::refusal::{ApiError, code_and_message, commit_entries};
 use crate::broker_state::BrokerState;
 use crate::catalog::change::Change;
 use crate::catalog::image::MetadataImage;
@@ -41,13 +41,13 @@ pub(super) async fn handle(
     let altered = commit_entries(broker, &users, |image, (user, alterations)| {
         allowed?;
         if user.is_empty() {
-            return Err(Refusal::new(ErrorCode::UnacceptableCredential, "the user name is empty"));
+            return Err(ApiError::new(ErrorCode::UnacceptableCredential, "the user name is empty"));
         }
         let deletions = alterations.deletions.iter().map(|deletion| delete(broker, image, deletion));
         let changes: Vec<Change> =
             deletions.chain(alterations.upsertions.iter().copied().map(upsert)).collect::<Result<_, _>>()?;
         if changes.len() > 1 {
-            return Err(Refusal::new(
+            return Err(ApiError::new(
                 ErrorCode::DuplicateResource,
                 "a request may alter each user only once",
             ));
@@ -69,10 +69,10 @@ fn delete(
     broker: &BrokerState,
     image: &MetadataImage,
     deletion: &ScramCredentialDeletion,
-) -> Result<Change, Refusal> {
+) -> Result<Change, ApiError> {
     let hash = ScramHash::from_code(deletion.mechanism).ok_or(ErrorCode::UnsupportedSaslMechanism)?;
     if !image.security().credentials.get(&deletion.name).is_some_and(|own| own.contains_key(&hash)) {
-        return Err(Refusal::new(
+        return Err(ApiError::new(
             ErrorCode::ResourceNotFound,
             format!("the user has no {} credential", hash.mechanism()),
         ));
@@ -83,18 +83,18 @@ fn delete(
             "node {} logs in to other nodes as this user; first restart all nodes with another user in sasl.jaas.config",
             broker.node_id
         );
-        return Err(Refusal::new(ErrorCode::InvalidRequest, message));
+        return Err(ApiError::new(ErrorCode::InvalidRequest, message));
     }
     Ok(Change::scram_credential(&deletion.name, hash, None))
 }
 
-fn upsert(upsertion: &ScramCredentialUpsertion) -> Result<Change, Refusal> {
+fn upsert(upsertion: &ScramCredentialUpsertion) -> Result<Change, ApiError> {
     let hash = ScramHash::from_code(upsertion.mechanism).ok_or(ErrorCode::UnsupportedSaslMechanism)?;
     let iterations =
         u32::try_from(upsertion.iterations).ok().filter(|count| ScramHash::ITERATIONS.contains(count));
     let iterations = iterations.and_then(NonZeroU32::new).ok_or_else(|| {
         let (min, max) = ScramHash::ITERATIONS.into_inner();
-        Refusal::new(ErrorCode::UnacceptableCredential, format!("expected {min} to {max} iterations"))
+        ApiError::new(ErrorCode::UnacceptableCredential, format!("expected {min} to {max} iterations"))
     })?;
     let password = SaltedPassword {
         hash,

@@ -13,7 +13,7 @@ use crate::config::error::{ConfigError, ConfigScope};
 use crate::config::layers::BrokerLayers;
 use crate::environment::blocking;
 
-use super::refusal::{Refusal, commit};
+use super::refusal::{ApiError, commit};
 use super::{RequestContext, errors};
 
 pub(super) const TOPIC: i8 = 2;
@@ -23,13 +23,13 @@ pub(super) const CLIENT_METRICS: i8 = 16;
 pub(super) const GROUP: i8 = 32;
 
 /// The resource that a config request targets.
-pub(super) enum Target<'a> {
+pub(super) enum ConfigTarget<'a> {
     Topic(&'a str),
     ThisBroker,
     ClusterDefault,
 }
 
-impl<'a> Target<'a> {
+impl<'a> ConfigTarget<'a> {
     /// Resolves a request's `resource_type` and `name`, if the client may perform `operation` on the resource.
     pub(super) fn authorized(
         broker: &BrokerState,
@@ -37,7 +37,7 @@ impl<'a> Target<'a> {
         operation: AclOperation,
         resource_type: i8,
         name: &'a str,
-    ) -> Result<Self, Refusal> {
+    ) -> Result<Self, ApiError> {
         match resource_type {
             TOPIC => context.authorize_topic(operation, name)?,
             GROUP => context.authorize_group(operation, name)?,
@@ -47,7 +47,7 @@ impl<'a> Target<'a> {
             TOPIC => Ok(Self::Topic(name)),
             BROKER if name.is_empty() => Ok(Self::ClusterDefault),
             BROKER if name.parse() == Ok(broker.node_id) => Ok(Self::ThisBroker),
-            BROKER => Err(Refusal::invalid(format!(
+            BROKER => Err(ApiError::invalid(format!(
                 "broker {name:?} is not this broker, which is {}",
                 broker.node_id
             ))),
@@ -60,7 +60,7 @@ impl<'a> Target<'a> {
         &self,
         broker: &BrokerState,
         names: Option<&[String]>,
-    ) -> Result<Vec<DescribedConfig>, Refusal> {
+    ) -> Result<Vec<DescribedConfig>, ApiError> {
         let image = broker.metadata.image();
         let layers = broker.layers(&image);
         match self {
@@ -81,7 +81,7 @@ impl<'a> Target<'a> {
         broker: &BrokerState,
         validate_only: bool,
         decide: impl Fn(&Overrides, BrokerLayers<'_>) -> Result<Overrides, ConfigError>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         let scope = match self {
             Self::Topic(_) => ConfigScope::Topic,
             Self::ThisBroker | Self::ClusterDefault => ConfigScope::Broker,
@@ -105,13 +105,13 @@ impl<'a> Target<'a> {
 
     /// The controller and all leaders must agree on `min.insync.replicas` (KIP-966), so a cluster always has a default, and
     /// a broker has none of its own.
-    fn keep_min_isr_cluster_wide(&self, current: &Overrides, replaced: &Overrides) -> Result<(), Refusal> {
+    fn keep_min_isr_cluster_wide(&self, current: &Overrides, replaced: &Overrides) -> Result<(), ApiError> {
         match (self, current.get(MIN_ISR), replaced.get(MIN_ISR)) {
-            (Self::ThisBroker, before, Some(value)) if before != Some(value) => Err(Refusal::new(
+            (Self::ThisBroker, before, Some(value)) if before != Some(value) => Err(ApiError::new(
                 ErrorCode::InvalidConfig,
                 format!("set {MIN_ISR} for a topic or as the cluster-wide default"),
             )),
-            (Self::ClusterDefault, Some(value), None) => Err(Refusal::new(
+            (Self::ClusterDefault, Some(value), None) => Err(ApiError::new(
                 ErrorCode::InvalidConfig,
                 format!("the cluster-wide {MIN_ISR} cannot be removed; keep {value} or set another value"),
             )),
@@ -125,20 +125,20 @@ impl<'a> Target<'a> {
         broker: &BrokerState,
         image: &MetadataImage,
         replaced: &Overrides,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         let layers = match self {
             Self::Topic(_) => return Ok(()),
             Self::ThisBroker => BrokerLayers { dynamic_broker: replaced, ..broker.layers(image) },
             Self::ClusterDefault => BrokerLayers { dynamic_default: replaced, ..broker.layers(image) },
         };
-        broker.listeners.iter().try_for_each(|listener| listener.validate(layers)).map_err(Refusal::invalid)
+        broker.listeners.iter().try_for_each(|listener| listener.validate(layers)).map_err(ApiError::invalid)
     }
 
     fn current<'b>(
         &self,
         broker: &BrokerState,
         image: &'b MetadataImage,
-    ) -> Result<(Resource, &'b Overrides), Refusal> {
+    ) -> Result<(Resource, &'b Overrides), ApiError> {
         match self {
             Self::Topic(name) => {
                 let topic = image.topic(name).ok_or_else(|| unknown_topic(name))?;
@@ -153,8 +153,8 @@ impl<'a> Target<'a> {
 }
 
 /// Rejects a resource that has no configuration in this broker, and names the alternative.
-pub(super) fn unsupported_resource(resource_type: i8, name: &str) -> Refusal {
-    Refusal::invalid(match resource_type {
+pub(super) fn unsupported_resource(resource_type: i8, name: &str) -> ApiError {
+    ApiError::invalid(match resource_type {
         GROUP => format!(
             "group configurations are not supported (group {name:?}); set group.consumer.session.timeout.ms and \
              group.consumer.heartbeat.interval.ms in the broker's configuration file, for all groups"
@@ -178,12 +178,12 @@ pub(super) fn unsupported_resource(resource_type: i8, name: &str) -> Refusal {
 pub(super) fn checked_topic_overrides(
     broker: &BrokerState,
     configs: &[CreatableTopicConfig],
-) -> Result<Overrides, Refusal> {
+) -> Result<Overrides, ApiError> {
     let image = broker.metadata.image();
     let pairs = configs.iter().map(|config| (config.name.as_str(), config.value.as_deref()));
     alter::replace_topic(pairs, broker.layers(&image)).map_err(|error| match error {
         // Kafka treats a null value as a malformed request only in the requests that alter a configuration.
-        ConfigError::NullValue { .. } => Refusal::new(ErrorCode::InvalidConfig, error.to_string()),
+        ConfigError::NullValue { .. } => ApiError::new(ErrorCode::InvalidConfig, error.to_string()),
         _ => refused(&error, ConfigScope::Topic),
     })
 }
@@ -205,14 +205,14 @@ fn differences(resource: &Resource, current: &Overrides, replaced: &Overrides) -
     set.map(|(key, value)| changed(key, Some(value))).chain(removed.map(|key| changed(key, None))).collect()
 }
 
-fn refused(error: &ConfigError, scope: ConfigScope) -> Refusal {
-    Refusal { error: error.error_code(scope), message: error.to_string() }
+fn refused(error: &ConfigError, scope: ConfigScope) -> ApiError {
+    ApiError { error: error.error_code(scope), message: error.to_string() }
 }
 
-fn unknown_topic(name: &str) -> Refusal {
+fn unknown_topic(name: &str) -> ApiError {
     match crate::catalog::topics::check_name(name) {
-        Err(error) => Refusal { error: errors::of_topic(&error), message: error.to_string() },
-        Ok(()) => Refusal {
+        Err(error) => ApiError { error: errors::of_topic(&error), message: error.to_string() },
+        Ok(()) => ApiError {
             error: ErrorCode::UnknownTopicOrPartition,
             message: format!("topic {name:?} does not exist"),
         },

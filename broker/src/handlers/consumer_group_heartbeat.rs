@@ -11,7 +11,7 @@ use super::RequestContext;
 use crate::broker_state::BrokerState;
 use crate::coordinators;
 use crate::group::api::find_coordinator::CoordinatorKind;
-use crate::group::consumer_group::{Heartbeat, Refusal};
+use crate::group::consumer_group::{Heartbeat, HeartbeatError};
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=1;
 /// First version in which the client generates its member id (KIP-1082).
@@ -29,7 +29,7 @@ async fn heartbeat(
     broker: &BrokerState,
     context: &RequestContext,
     mut request: ConsumerGroupHeartbeatRequest,
-) -> Result<ConsumerGroupHeartbeatResponse, Refusal> {
+) -> Result<ConsumerGroupHeartbeatResponse, HeartbeatError> {
     context.authorize_group(AclOperation::Read, &request.group_id)?;
     for name in request.subscribed_topic_names.iter().flatten() {
         context.authorize_topic(AclOperation::Describe, name)?;

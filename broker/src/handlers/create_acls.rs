@@ -13,7 +13,7 @@ use tidemill_protocol::messages::create_acls::{
 };
 
 use super::RequestContext;
-use super::refusal::{Refusal, code_and_message, commit_entries};
+use super::refusal::{ApiError, code_and_message, commit_entries};
 use crate::broker_state::BrokerState;
 use crate::catalog::change::Change;
 
@@ -24,8 +24,10 @@ pub(super) async fn handle(
     context: &RequestContext,
     request: CreateAclsRequest,
 ) -> CreateAclsResponse {
-    let allowed =
-        context.authorize_cluster(AclOperation::Alter).map_err(Refusal::from).and(require_authorizer(broker));
+    let allowed = context
+        .authorize_cluster(AclOperation::Alter)
+        .map_err(ApiError::from)
+        .and(require_authorizer(broker));
     let created = commit_entries(broker, &request.creations, |_, creation| {
         allowed.clone()?;
         Ok((vec![Change::AclCreated { acl: binding(creation)? }], ()))
@@ -36,33 +38,33 @@ pub(super) async fn handle(
     CreateAclsResponse { results: results.collect(), ..CreateAclsResponse::default() }
 }
 
-pub(super) fn require_authorizer(broker: &BrokerState) -> Result<(), Refusal> {
+pub(super) fn require_authorizer(broker: &BrokerState) -> Result<(), ApiError> {
     let missing = || {
-        Refusal::new(ErrorCode::SecurityDisabled, "the broker has no authorizer; set authorizer.class.name")
+        ApiError::new(ErrorCode::SecurityDisabled, "the broker has no authorizer; set authorizer.class.name")
     };
     broker.policy.as_ref().map(drop).ok_or_else(missing)
 }
 
-fn binding(creation: &AclCreation) -> Result<AclBinding, Refusal> {
+fn binding(creation: &AclCreation) -> Result<AclBinding, ApiError> {
     let pattern = ResourcePattern {
-        resource_type: ResourceType::from_code(creation.resource_type).map_err(Refusal::invalid)?,
-        pattern_type: PatternType::from_code(creation.resource_pattern_type).map_err(Refusal::invalid)?,
+        resource_type: ResourceType::from_code(creation.resource_type).map_err(ApiError::invalid)?,
+        pattern_type: PatternType::from_code(creation.resource_pattern_type).map_err(ApiError::invalid)?,
         name: creation.resource_name.clone(),
     };
     let entry = AclEntry {
         principal: creation.principal.clone(),
         host: creation.host.clone(),
-        operation: AclOperation::from_code(creation.operation).map_err(Refusal::invalid)?,
-        permission: Permission::from_code(creation.permission_type).map_err(Refusal::invalid)?,
+        operation: AclOperation::from_code(creation.operation).map_err(ApiError::invalid)?,
+        permission: Permission::from_code(creation.permission_type).map_err(ApiError::invalid)?,
     };
     if pattern.name.is_empty() {
-        return Err(Refusal::invalid("the resource name is empty"));
+        return Err(ApiError::invalid("the resource name is empty"));
     }
     if pattern.resource_type == ResourceType::Cluster && pattern.name != CLUSTER_NAME {
-        return Err(Refusal::invalid(format!("the name of the cluster resource must be {CLUSTER_NAME}")));
+        return Err(ApiError::invalid(format!("the name of the cluster resource must be {CLUSTER_NAME}")));
     }
     if !entry.principal.contains(':') {
-        return Err(Refusal::invalid(format!(
+        return Err(ApiError::invalid(format!(
             "the principal {:?} has no type; write User:name",
             entry.principal
         )));
@@ -70,7 +72,7 @@ fn binding(creation: &AclCreation) -> Result<AclBinding, Refusal> {
     // Kafka stores any host, but a DENY for a host name or a network would silently deny nothing.
     if entry.permission == Permission::Deny && entry.host != WILDCARD && entry.host.parse::<IpAddr>().is_err()
     {
-        return Err(Refusal::invalid(format!("the host {:?} is neither an IP address nor *", entry.host)));
+        return Err(ApiError::invalid(format!("the host {:?} is neither an IP address nor *", entry.host)));
     }
     Ok(AclBinding { pattern, entry })
 }

@@ -9,7 +9,7 @@ use tidemill_protocol::messages::create_partitions::{
 };
 
 use super::RequestContext;
-use super::refusal::{Refusal, code_and_message, commit};
+use super::refusal::{ApiError, code_and_message, commit};
 use crate::broker_state::BrokerState;
 use crate::catalog::topics::{self, TopicError};
 
@@ -27,7 +27,7 @@ pub(super) async fn handle(
         let grown = match mentions.remove(&topic.name) {
             None => continue,
             Some(1) => grow(broker, context, &topic, request.validate_only).await,
-            Some(_) => Err(Refusal::invalid("the topic is named more than once in this request")),
+            Some(_) => Err(ApiError::invalid("the topic is named more than once in this request")),
         };
         let (error_code, error_message) = code_and_message(grown);
         results.push(CreatePartitionsTopicResult { name: topic.name, error_code, error_message });
@@ -40,10 +40,10 @@ async fn grow(
     context: &RequestContext,
     wanted: &CreatePartitionsTopic,
     validate_only: bool,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     context.authorize_topic(AclOperation::Alter, &wanted.name)?;
     if broker.cluster.is_some() && topics::is_internal(&wanted.name) {
-        return Err(Refusal::invalid(
+        return Err(ApiError::invalid(
             "a coordinator's topic cannot grow, because ids would move to partitions without their state",
         ));
     }

@@ -9,7 +9,7 @@ use tidemill_protocol::messages::delete_acls::{
 
 use super::RequestContext;
 use super::create_acls::require_authorizer;
-use super::refusal::{Refusal, commit_entries};
+use super::refusal::{ApiError, commit_entries};
 use crate::broker_state::BrokerState;
 use crate::catalog::change::Change;
 
@@ -20,8 +20,10 @@ pub(super) async fn handle(
     context: &RequestContext,
     request: DeleteAclsRequest,
 ) -> DeleteAclsResponse {
-    let allowed =
-        context.authorize_cluster(AclOperation::Alter).map_err(Refusal::from).and(require_authorizer(broker));
+    let allowed = context
+        .authorize_cluster(AclOperation::Alter)
+        .map_err(ApiError::from)
+        .and(require_authorizer(broker));
     let deleted = commit_entries(broker, &request.filters, |image, wanted| {
         allowed.clone()?;
         let filter = filter(wanted)?;
@@ -44,14 +46,14 @@ pub(super) async fn handle(
     DeleteAclsResponse { filter_results: filter_results.collect(), ..DeleteAclsResponse::default() }
 }
 
-fn filter(wanted: &DeleteAclsFilter) -> Result<AclFilter, Refusal> {
+fn filter(wanted: &DeleteAclsFilter) -> Result<AclFilter, ApiError> {
     let codes = FilterCodes {
         resource_type: wanted.resource_type_filter,
         pattern_type: wanted.pattern_type_filter,
         operation: wanted.operation,
         permission: wanted.permission_type,
     };
-    let mut filter = AclFilter::from_codes(codes).map_err(Refusal::invalid)?;
+    let mut filter = AclFilter::from_codes(codes).map_err(ApiError::invalid)?;
     filter.name.clone_from(&wanted.resource_name_filter);
     filter.principal.clone_from(&wanted.principal_filter);
     filter.host.clone_from(&wanted.host_filter);

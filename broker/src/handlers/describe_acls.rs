@@ -9,7 +9,7 @@ use tidemill_protocol::messages::describe_acls::{
 
 use super::RequestContext;
 use super::create_acls::require_authorizer;
-use super::refusal::Refusal;
+use super::refusal::ApiError;
 use crate::broker_state::BrokerState;
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 1..=3;
@@ -37,7 +37,7 @@ fn find(
     broker: &BrokerState,
     context: &RequestContext,
     request: DescribeAclsRequest,
-) -> Result<Vec<AclBinding>, Refusal> {
+) -> Result<Vec<AclBinding>, ApiError> {
     context.authorize_cluster(AclOperation::Describe)?;
     require_authorizer(broker)?;
     let codes = FilterCodes {

@@ -11,7 +11,7 @@ use tidemill_protocol::messages::describe_client_quotas::{
 };
 
 use super::RequestContext;
-use super::refusal::Refusal;
+use super::refusal::ApiError;
 use crate::broker_state::BrokerState;
 use crate::catalog::security::QuotaEntity;
 
@@ -27,7 +27,7 @@ pub(super) async fn handle(
     context: &RequestContext,
     request: DescribeClientQuotasRequest,
 ) -> DescribeClientQuotasResponse {
-    let allowed = context.authorize_cluster(AclOperation::DescribeConfigs).map_err(Refusal::from);
+    let allowed = context.authorize_cluster(AclOperation::DescribeConfigs).map_err(ApiError::from);
     if let Err(refusal) = allowed.and_then(|()| validate(&request.components)) {
         return DescribeClientQuotasResponse {
             error_code: refusal.error.code(),
@@ -54,24 +54,26 @@ pub(super) async fn handle(
     }
 }
 
-fn validate(components: &[ComponentData]) -> Result<(), Refusal> {
+fn validate(components: &[ComponentData]) -> Result<(), ApiError> {
     let mut types = BTreeSet::new();
     for ComponentData { entity_type, match_type, r#match: name } in components {
         if entity_type.is_empty() || !types.insert(entity_type.as_str()) {
-            return Err(Refusal::invalid("each filter component needs its own entity type"));
+            return Err(ApiError::invalid("each filter component needs its own entity type"));
         }
         if ![QuotaEntity::USER, QuotaEntity::CLIENT_ID, IP].contains(&entity_type.as_str()) {
-            return Err(Refusal::new(
+            return Err(ApiError::new(
                 ErrorCode::UnsupportedVersion,
                 format!("unknown entity type {entity_type:?}"),
             ));
         }
         if !matches!((*match_type, name), (MATCH_EXACT, Some(_)) | (MATCH_DEFAULT | MATCH_ANY, None)) {
-            return Err(Refusal::invalid("an exact match needs a name, and the other match types take none"));
+            return Err(ApiError::invalid(
+                "an exact match needs a name, and the other match types take none",
+            ));
         }
     }
     if types.contains(IP) && types.len() > 1 {
-        return Err(Refusal::invalid("an ip filter cannot be combined with others"));
+        return Err(ApiError::invalid("an ip filter cannot be combined with others"));
     }
     Ok(())
 }

@@ -9,7 +9,7 @@ use tidemill_protocol::messages::describe_cluster::{
 
 use super::RequestContext;
 use super::describe_quorum::quorum_status;
-use super::refusal::Refusal;
+use super::refusal::ApiError;
 use crate::broker_state::{Advertised, BrokerState};
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=2;
@@ -29,7 +29,7 @@ pub(super) async fn handle(
     };
     let mut response = match described {
         Ok(response) => DescribeClusterResponse { cluster_id: broker.cluster_id().to_owned(), ..response },
-        Err(Refusal { error, message }) => DescribeClusterResponse {
+        Err(ApiError { error, message }) => DescribeClusterResponse {
             error_code: error.code(),
             error_message: Some(message),
             ..Default::default()
@@ -60,7 +60,7 @@ fn brokers(broker: &BrokerState, context: &RequestContext, include_fenced: bool)
 async fn controllers(
     broker: &BrokerState,
     context: &RequestContext,
-) -> Result<DescribeClusterResponse, Refusal> {
+) -> Result<DescribeClusterResponse, ApiError> {
     let status = quorum_status(broker, context).await?;
     let voters = status.voters.into_iter().map(|(id, voter, _)| DescribeClusterBroker {
         broker_id: id.node_id,

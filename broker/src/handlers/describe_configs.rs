@@ -11,7 +11,7 @@ use tidemill_protocol::messages::describe_configs::{
 };
 
 use super::RequestContext;
-use super::configs::{TOPIC, Target};
+use super::configs::{ConfigTarget, TOPIC};
 use crate::broker_state::BrokerState;
 use crate::config::describe::DescribedConfig;
 use crate::config::registry;
@@ -45,7 +45,7 @@ fn describe(
     resource: DescribeConfigsResource,
     synonyms: bool,
 ) -> DescribeConfigsResult {
-    let target = Target::authorized(
+    let target = ConfigTarget::authorized(
         broker,
         context,
         AclOperation::DescribeConfigs,

@@ -10,7 +10,7 @@ use tidemill_protocol::messages::describe_quorum::{
 use tidemill_protocol::{ErrorCode, Uuid};
 
 use super::RequestContext;
-use super::refusal::Refusal;
+use super::refusal::ApiError;
 use crate::broker_state::BrokerState;
 use crate::catalog::cluster::Address;
 use crate::catalog::topics::RESERVED_NAME;
@@ -28,7 +28,7 @@ pub(super) async fn handle(
 ) -> DescribeQuorumResponse {
     let status = match quorum_status(broker, context).await {
         Ok(status) => status,
-        Err(Refusal { error, message }) => {
+        Err(ApiError { error, message }) => {
             return DescribeQuorumResponse {
                 error_code: error.code(),
                 error_message: Some(message),
@@ -65,7 +65,7 @@ pub(super) async fn handle(
 pub(super) async fn quorum_status(
     broker: &BrokerState,
     context: &RequestContext,
-) -> Result<QuorumStatus, Refusal> {
+) -> Result<QuorumStatus, ApiError> {
     context.authorize_cluster(AclOperation::Describe)?;
     if let Some(cluster) = &broker.cluster {
         let mut status: QuorumStatus = cluster

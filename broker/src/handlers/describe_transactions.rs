@@ -12,7 +12,7 @@ use tidemill_protocol::messages::describe_transactions::{
 use super::{RequestContext, errors};
 use crate::broker_state::BrokerState;
 use crate::transaction::coordinator::{TransactionReply, TransactionRequest};
-use crate::transaction::transactional_id::Transaction;
+use crate::transaction::transactional_id::{TopicPartition, Transaction};
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=0;
 
@@ -47,7 +47,7 @@ fn failed(transactional_id: String, error: ErrorCode) -> TransactionState {
 
 fn state(context: &RequestContext, transactional_id: String, transaction: &Transaction) -> TransactionState {
     let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
-    for (topic, index) in &transaction.partitions {
+    for TopicPartition { topic, index } in &transaction.partitions {
         topics.entry(topic).or_default().push(*index);
     }
     topics.retain(|topic, _| context.may_describe(ResourceType::Topic, topic));

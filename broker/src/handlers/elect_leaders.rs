@@ -10,7 +10,7 @@ use tidemill_protocol::messages::elect_leaders::{
 };
 
 use super::RequestContext;
-use super::refusal::{Refusal, code_and_message, commit_entries};
+use super::refusal::{ApiError, code_and_message, commit_entries};
 use crate::broker_state::BrokerState;
 use crate::catalog::change::TopicId;
 use crate::catalog::partition_change::PartitionChange;
@@ -68,7 +68,7 @@ pub(super) async fn handle(
     }
 }
 
-async fn elect_preferred(broker: &BrokerState, partitions: &[(&str, i32)]) -> Vec<Result<(), Refusal>> {
+async fn elect_preferred(broker: &BrokerState, partitions: &[(&str, i32)]) -> Vec<Result<(), ApiError>> {
     let elected = commit_entries(broker, partitions, |image, (topic, index)| {
         let change = image.topic(topic).and_then(|topic| PartitionChange::new(image, topic, *index));
         let mut change = change.ok_or(ErrorCode::UnknownTopicOrPartition)?;
@@ -79,7 +79,7 @@ async fn elect_preferred(broker: &BrokerState, partitions: &[(&str, i32)]) -> Ve
 }
 
 /// Only the controller knows the length of the replicas' logs, so it decides.
-async fn elect_unclean(broker: &BrokerState, partitions: &[(&str, i32)]) -> Vec<Result<(), Refusal>> {
+async fn elect_unclean(broker: &BrokerState, partitions: &[(&str, i32)]) -> Vec<Result<(), ApiError>> {
     let offline = commit_entries(broker, partitions, |image, &(topic, index)| {
         let topic = image.topic(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
         match topic.partition(index).ok_or(ErrorCode::UnknownTopicOrPartition)?.leader {
@@ -111,7 +111,7 @@ async fn elect_unclean(broker: &BrokerState, partitions: &[(&str, i32)]) -> Vec<
                  that case, upgrade the controllers"
             }
         };
-        Err(Refusal::new(ErrorCode::EligibleLeadersNotAvailable, reason))
+        Err(ApiError::new(ErrorCode::EligibleLeadersNotAvailable, reason))
     };
     offline.into_iter().map(|key| key.and_then(outcome)).collect()
 }
@@ -125,7 +125,7 @@ async fn describe_obstacles(broker: &BrokerState) -> Option<BTreeMap<PartitionKe
 }
 
 /// A replica reports its log with a heartbeat, so the request is repeated for a few heartbeat intervals.
-async fn ask_controller(broker: &BrokerState, mut partitions: Vec<PartitionKey>) -> Result<(), Refusal> {
+async fn ask_controller(broker: &BrokerState, mut partitions: Vec<PartitionKey>) -> Result<(), ApiError> {
     let Some(cluster) = &broker.cluster else { return Ok(()) };
     for _ in 0..UNCLEAN_ATTEMPTS {
         let request = ControllerRequest::ElectUnclean { partitions: partitions.clone() };

@@ -19,8 +19,8 @@ use tidemill_protocol::messages::fetch::{
 use tidemill_protocol::{ErrorCode, Records};
 
 use super::RequestContext;
-use super::fetch_reader::{Budget, FetchReader, Found};
-use super::fetch_selection::{Selection, Target, TopicTargets};
+use super::fetch_reader::{Budget, FetchReader, FetchedPartition};
+use super::fetch_selection::{SelectedPartition, Selection, TopicTargets};
 use super::leader_hints::{Hint, LeaderHints};
 use super::throttle::Throttle;
 use crate::broker_state::{Advertised, BrokerState};
@@ -173,7 +173,9 @@ async fn may_find_more(broker: &BrokerState, waiter: &FetchWaiter, deadline: tok
 async fn confirm_out_of_range(broker: &BrokerState, topics: &[TopicTargets], response: &mut FetchResponse) {
     let mut is_caught_up = None;
     for (topic, answers) in topics.iter().zip(&mut response.responses) {
-        for (Target { wanted, partition, .. }, answer) in topic.targets.iter().zip(&mut answers.partitions) {
+        for (SelectedPartition { wanted, partition, .. }, answer) in
+            topic.targets.iter().zip(&mut answers.partitions)
+        {
             if answer.error_code != ErrorCode::OffsetOutOfRange.code()
                 || wanted.fetch_offset < answer.log_start_offset
             {
@@ -183,7 +185,7 @@ async fn confirm_out_of_range(broker: &BrokerState, topics: &[TopicTargets], res
                 is_caught_up = Some(read_barrier::catch_up(broker).await);
             }
             if is_caught_up != Some(true) || !partition.as_ref().is_ok_and(Leader::is_current) {
-                *answer = Found::refused(wanted.partition, ErrorCode::NotLeaderOrFollower).data;
+                *answer = FetchedPartition::refused(wanted.partition, ErrorCode::NotLeaderOrFollower).data;
             }
         }
     }
@@ -213,7 +215,7 @@ fn read_all(reader: &FetchReader<'_>, limit: u32, topics: &mut [TopicTargets]) -
     let mut round = Round::default();
     for topic in topics {
         let mut partitions = Vec::with_capacity(topic.targets.len());
-        for Target { wanted, partition, is_checked } in &mut topic.targets {
+        for SelectedPartition { wanted, partition, is_checked } in &mut topic.targets {
             let left = u32::try_from(u64::from(limit).saturating_sub(round.size_bytes)).unwrap_or(u32::MAX);
             let budget = Budget { left, first: round.size_bytes == 0 };
             let found = match partition {
@@ -226,7 +228,7 @@ fn read_all(reader: &FetchReader<'_>, limit: u32, topics: &mut [TopicTargets]) -
                     }
                     found
                 }
-                Err(error) => Found::refused(wanted.partition, *error),
+                Err(error) => FetchedPartition::refused(wanted.partition, *error),
             };
             round.size_bytes += u64::from(found.size_bytes);
             if found.size_bytes > 0 {

@@ -34,7 +34,7 @@ pub(super) struct Budget {
 }
 
 /// The answer for one partition.
-pub(super) struct Found {
+pub(super) struct FetchedPartition {
     pub(super) data: PartitionData,
     pub(super) chunks: Vec<Chunk>,
     pub(super) size_bytes: u32,
@@ -44,7 +44,7 @@ pub(super) struct Found {
     pub(super) is_behind: bool,
 }
 
-impl Found {
+impl FetchedPartition {
     pub(super) fn refused(partition_index: i32, error: ErrorCode) -> Self {
         let records = Some(Records::Deferred(0));
         Self::urgent(PartitionData {
@@ -78,8 +78,12 @@ impl<'a> FetchReader<'a> {
     }
 
     /// Checks the reader's position, and records that of a follower. Returns the answer if there is nothing to read from it.
-    pub(super) fn check_position(&self, partition: &Leader, wanted: &FetchPartition) -> Option<Found> {
-        let refuse = |error| Some(Found::refused(wanted.partition, error));
+    pub(super) fn check_position(
+        &self,
+        partition: &Leader,
+        wanted: &FetchPartition,
+    ) -> Option<FetchedPartition> {
+        let refuse = |error| Some(FetchedPartition::refused(wanted.partition, error));
         if let Err(error) = partition.check_epoch(wanted.current_leader_epoch) {
             return refuse(error);
         }
@@ -93,7 +97,7 @@ impl<'a> FetchReader<'a> {
         if let Some(diverging_epoch) = diverging {
             let data = PartitionData { diverging_epoch, ..empty(partition, wanted.partition) };
             return if partition.is_current() {
-                Some(Found::urgent(data))
+                Some(FetchedPartition::urgent(data))
             } else {
                 refuse(ErrorCode::NotLeaderOrFollower)
             };
@@ -123,7 +127,12 @@ impl<'a> FetchReader<'a> {
     }
 
     /// Reads from a position that [`Self::check_position`] has accepted.
-    pub(super) fn read(&self, partition: &Leader, wanted: &FetchPartition, budget: Budget) -> Found {
+    pub(super) fn read(
+        &self,
+        partition: &Leader,
+        wanted: &FetchPartition,
+        budget: Budget,
+    ) -> FetchedPartition {
         let now = self.broker.clock.now().monotonic;
         let throttle = self.follower.as_ref().and_then(|(cluster, replica)| {
             let rate = Side::Leader.rate(
@@ -147,7 +156,7 @@ impl<'a> FetchReader<'a> {
         });
         let read = read.map_err(|error| (empty(partition, wanted.partition), error));
         if !partition.is_current() || partition.is_closed() {
-            return Found::refused(wanted.partition, ErrorCode::NotLeaderOrFollower);
+            return FetchedPartition::refused(wanted.partition, ErrorCode::NotLeaderOrFollower);
         }
         let PartitionRead {
             read,
@@ -160,7 +169,10 @@ impl<'a> FetchReader<'a> {
             Ok(read) => read,
             Err((data, error)) => {
                 log_read_error(partition, &error);
-                return Found::urgent(PartitionData { error_code: errors::of_read(&error).code(), ..data });
+                return FetchedPartition::urgent(PartitionData {
+                    error_code: errors::of_read(&error).code(),
+                    ..data
+                });
             }
         };
         let size_bytes = read.size_bytes;
@@ -188,7 +200,7 @@ impl<'a> FetchReader<'a> {
         // DeleteRecords waits for the followers to learn the new start.
         let is_urgent = self.follower.is_some() && wanted.log_start_offset < log_start_offset;
         let is_behind = wanted.fetch_offset < visible_end_offset;
-        Found { data, chunks: read.chunks, size_bytes, is_urgent, is_behind }
+        FetchedPartition { data, chunks: read.chunks, size_bytes, is_urgent, is_behind }
     }
 }
 

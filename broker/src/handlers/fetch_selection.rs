@@ -26,7 +26,7 @@ use crate::partition::waiters::FetchWaiter;
 const FULL_READ_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A partition to read.
-pub(super) struct Target {
+pub(super) struct SelectedPartition {
     pub(super) wanted: FetchPartition,
     pub(super) partition: Result<Leader, ErrorCode>,
     /// Whether this request has checked the reader's position.
@@ -37,7 +37,7 @@ pub(super) struct Target {
 pub(super) struct TopicTargets {
     pub(super) name: String,
     pub(super) id: Uuid,
-    pub(super) targets: Vec<Target>,
+    pub(super) targets: Vec<SelectedPartition>,
 }
 
 /// The partitions that one request reads.
@@ -113,7 +113,7 @@ impl<'a> Selection<'a> {
                 continue;
             }
             let partition = id.and_then(|id| self.broker.leader(id));
-            targets.push(Target { wanted: wanted.clone(), partition, is_checked: false });
+            targets.push(SelectedPartition { wanted: wanted.clone(), partition, is_checked: false });
         }
         self.topics.push(TopicTargets { name: topic.topic.clone(), id: topic.topic_id, targets });
     }

@@ -9,7 +9,7 @@ use tidemill_protocol::messages::incremental_alter_configs::{
 };
 
 use super::RequestContext;
-use super::configs::Target;
+use super::configs::ConfigTarget;
 use super::refusal::code_and_message;
 use crate::broker_state::BrokerState;
 use crate::config::alter::{self, Alteration};
@@ -45,7 +45,7 @@ async fn alter(
             value: config.value,
         })
         .collect();
-    let target = Target::authorized(
+    let target = ConfigTarget::authorized(
         broker,
         context,
         AclOperation::AlterConfigs,
@@ -55,9 +55,11 @@ async fn alter(
     let result = async {
         let target = target?;
         let changed = target.change(broker, validate_only, |current, layers| match target {
-            Target::Topic(_) => alter::alter_topic(current, &alterations, layers),
-            Target::ThisBroker => alter::alter_broker(BrokerResource::ThisBroker, current, &alterations),
-            Target::ClusterDefault => {
+            ConfigTarget::Topic(_) => alter::alter_topic(current, &alterations, layers),
+            ConfigTarget::ThisBroker => {
+                alter::alter_broker(BrokerResource::ThisBroker, current, &alterations)
+            }
+            ConfigTarget::ClusterDefault => {
                 alter::alter_broker(BrokerResource::ClusterDefault, current, &alterations)
             }
         });

@@ -36,7 +36,7 @@ const SPECIAL_SINCE: [(i64, i16); 4] =
     [(MAX_TIMESTAMP, 7), (EARLIEST_LOCAL, 8), (LATEST_TIERED, 9), (EARLIEST_PENDING_UPLOAD, 11)];
 
 /// The result of a lookup.
-struct Answer {
+struct ListedOffset {
     timestamp: i64,
     offset: i64,
     leader_epoch: i32,
@@ -74,13 +74,13 @@ fn find(
     wanted: &ListOffsetsPartition,
     committed: bool,
     version: i16,
-) -> Result<Option<Answer>, ErrorCode> {
+) -> Result<Option<ListedOffset>, ErrorCode> {
     partition.check_epoch(wanted.current_leader_epoch)?;
     if SPECIAL_SINCE.iter().any(|(special, since)| *special == wanted.timestamp && version < *since) {
         return Err(ErrorCode::UnsupportedVersion);
     }
     let leader_epoch = partition.leader_epoch();
-    let without_time = |offset| Some(Answer { timestamp: -1, offset, leader_epoch });
+    let without_time = |offset| Some(ListedOffset { timestamp: -1, offset, leader_epoch });
     let is_catching_up = partition.is_catching_up()?;
     let found = partition.with_log(|log| {
         let visible_end = match committed {
@@ -91,7 +91,7 @@ fn find(
             LATEST => return Ok(without_time(visible_end)),
             EARLIEST | EARLIEST_LOCAL => {
                 let leader_epoch = log.epoch_of(log.start_offset()).unwrap_or(leader_epoch);
-                return Ok(Some(Answer { timestamp: -1, offset: log.start_offset(), leader_epoch }));
+                return Ok(Some(ListedOffset { timestamp: -1, offset: log.start_offset(), leader_epoch }));
             }
             LATEST_TIERED | EARLIEST_PENDING_UPLOAD => return Ok(None),
             MAX_TIMESTAMP => log.max_timestamp_offset(),
@@ -100,7 +100,7 @@ fn find(
         };
         let found = found.inspect_err(|error| partition.note_failed_read(error, log.end_offset() - 1));
         let found = found.map_err(|error: ReadError| errors::of_read(&error))?;
-        Ok(found.filter(|found| found.offset < visible_end).map(|found| Answer {
+        Ok(found.filter(|found| found.offset < visible_end).map(|found| ListedOffset {
             timestamp: found.timestamp,
             offset: found.offset,
             leader_epoch: found.leader_epoch,
@@ -120,12 +120,12 @@ fn find(
 fn partition_response(
     index: i32,
     version: i16,
-    found: Result<Option<Answer>, ErrorCode>,
+    found: Result<Option<ListedOffset>, ErrorCode>,
 ) -> ListOffsetsPartitionResponse {
     let mut response =
         ListOffsetsPartitionResponse { partition_index: index, ..ListOffsetsPartitionResponse::default() };
     match found {
-        Ok(Some(Answer { timestamp, offset, leader_epoch })) => {
+        Ok(Some(ListedOffset { timestamp, offset, leader_epoch })) => {
             response.timestamp = timestamp;
             response.offset = offset;
             if version >= LEADER_EPOCH_SINCE {

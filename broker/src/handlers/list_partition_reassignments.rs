@@ -9,7 +9,7 @@ use tidemill_protocol::messages::list_partition_reassignments::{
 };
 
 use super::RequestContext;
-use super::refusal::{Refusal, commit};
+use super::refusal::{ApiError, commit};
 use crate::broker_state::BrokerState;
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=0;
@@ -21,7 +21,7 @@ pub(super) async fn handle(
 ) -> ListPartitionReassignmentsResponse {
     match list(broker, context, &request).await {
         Ok(topics) => ListPartitionReassignmentsResponse { topics, ..Default::default() },
-        Err(Refusal { error, message }) => ListPartitionReassignmentsResponse {
+        Err(ApiError { error, message }) => ListPartitionReassignmentsResponse {
             error_code: error.code(),
             error_message: Some(message),
             ..Default::default()
@@ -33,7 +33,7 @@ async fn list(
     broker: &BrokerState,
     context: &RequestContext,
     request: &ListPartitionReassignmentsRequest,
-) -> Result<Vec<OngoingTopicReassignment>, Refusal> {
+) -> Result<Vec<OngoingTopicReassignment>, ApiError> {
     context.authorize_cluster(AclOperation::Describe)?;
     // An image from before a reassignment would show it as complete.
     commit(broker, |_| Ok((Vec::new(), ()))).await?;

@@ -238,9 +238,9 @@ pub(crate) async fn start<'a>(
             call.forget_body();
             Ok(Box::pin(async move {
                 match submitted.answer(broker, throttle_time_ms).await {
-                    produce::Answer::Respond(response) => outcome(call.encode(&response, Vec::new())),
-                    produce::Answer::Silence => Outcome::Silence,
-                    produce::Answer::Close => Outcome::Close(RequestError::UnacknowledgedProduce),
+                    produce::ProduceOutcome::Respond(response) => outcome(call.encode(&response, Vec::new())),
+                    produce::ProduceOutcome::NoResponse => Outcome::Silence,
+                    produce::ProduceOutcome::Close => Outcome::Close(RequestError::UnacknowledgedProduce),
                 }
             }))
         }

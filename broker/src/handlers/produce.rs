@@ -43,14 +43,14 @@ const HINTS_SINCE: i16 = 10;
 const ZSTD_SINCE: i16 = 7;
 
 /// How to complete a Produce request.
-pub(super) enum Answer {
+pub(super) enum ProduceOutcome {
     Respond(ProduceResponse),
-    Silence,
+    NoResponse,
     Close,
 }
 
 /// A request whose batches have been submitted, which fixes their append order.
-pub(super) struct Submitted {
+pub(super) struct SubmittedProduce {
     acks: Acks,
     timeout: Duration,
     /// `None` if the response cannot have leader hints.
@@ -68,23 +68,23 @@ enum Acks {
 struct SubmittedTopic {
     name: String,
     topic_id: Uuid,
-    partitions: Vec<(i32, Result<Appending, Refusal>)>,
+    partitions: Vec<(i32, Result<SubmittedBatch, PartitionError>)>,
 }
 
 /// A batch that has not been submitted yet.
-struct Target {
+struct PendingBatch {
     partition: Leader,
     records: Bytes,
     /// `None` until the transaction coordinator has admitted the batch.
     origin: Option<AppendOrigin>,
 }
 
-impl Target {
+impl PendingBatch {
     /// Resolves the batch's origin. `admitted` holds the coordinator's results, in batch order.
     fn admit(
         self,
         admitted: &mut Result<std::vec::IntoIter<AppendOrigin>, ErrorCode>,
-    ) -> Result<(Self, AppendOrigin), Refusal> {
+    ) -> Result<(Self, AppendOrigin), PartitionError> {
         let origin = match (self.origin, admitted) {
             (Some(origin), _) => origin,
             (None, Ok(origins)) => origins.next().unwrap_or(AppendOrigin::Client),
@@ -94,20 +94,20 @@ impl Target {
     }
 }
 
-struct Appending {
+struct SubmittedBatch {
     partition: Leader,
     size_bytes: usize,
     appended: oneshot::Receiver<Result<AppendedInfo, AppendFailure>>,
 }
 
 /// The error for one partition of the request.
-struct Refusal {
+struct PartitionError {
     error: ErrorCode,
     message: Option<String>,
     record_errors: Vec<BatchIndexAndErrorMessage>,
 }
 
-impl From<ErrorCode> for Refusal {
+impl From<ErrorCode> for PartitionError {
     fn from(error: ErrorCode) -> Self {
         Self { error, message: None, record_errors: Vec::new() }
     }
@@ -118,7 +118,7 @@ pub(super) async fn submit(
     broker: &BrokerState,
     context: &RequestContext,
     request: ProduceRequest,
-) -> Submitted {
+) -> SubmittedProduce {
     let version = context.version;
     let may_transact = authorize_transaction(context, &request);
     let acks = match request.acks {
@@ -138,11 +138,11 @@ pub(super) async fn submit(
             let mut partitions = Vec::with_capacity(topic.partition_data.len());
             for data in topic.partition_data {
                 let index = data.index;
-                let target =
-                    id.map_err(Refusal::from).and_then(|id| find_partition(broker, id, data, version, acks?));
+                let target = id
+                    .map_err(PartitionError::from)
+                    .and_then(|id| find_partition(broker, id, data, version, acks?));
                 let target = target.and_then(|target| {
-                    let transaction = (&mut transaction, version, &request.transactional_id);
-                    note_transaction(target, transaction)
+                    note_transaction(target, &mut transaction, version, request.transactional_id.as_deref())
                 });
                 partitions.push((index, target));
             }
@@ -168,7 +168,7 @@ pub(super) async fn submit(
     }
     let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
     let endpoint = (version >= HINTS_SINCE && broker.cluster.is_some()).then(|| context.endpoint.clone());
-    Submitted { acks: acks.unwrap_or(Acks::Leader), timeout, endpoint, topics }
+    SubmittedProduce { acks: acks.unwrap_or(Acks::Leader), timeout, endpoint, topics }
 }
 
 /// Authorizes the transactional id if any batch is transactional.
@@ -186,9 +186,11 @@ fn authorize_transaction(context: &RequestContext, request: &ProduceRequest) -> 
 
 /// Registers a transactional batch for verification. Other batches pass through unchanged.
 fn note_transaction(
-    target: Target,
-    (transaction, version, transactional_id): (&mut Option<TransactionalProduce>, i16, &Option<String>),
-) -> Result<Target, Refusal> {
+    target: PendingBatch,
+    transaction: &mut Option<TransactionalProduce>,
+    version: i16,
+    transactional_id: Option<&str>,
+) -> Result<PendingBatch, PartitionError> {
     let Ok(header) = RecordBatch::peek_header(&target.records) else {
         // The log's validation will report the error.
         return Ok(target);
@@ -196,18 +198,18 @@ fn note_transaction(
     if !header.attributes.is_transactional() || !header.has_producer_id() {
         return Ok(target);
     }
-    let transaction =
-        transaction.get_or_insert_with(|| TransactionalProduce::new(version, transactional_id.clone()));
+    let transaction = transaction
+        .get_or_insert_with(|| TransactionalProduce::new(version, transactional_id.map(str::to_owned)));
     let origin = transaction.note(&header, &target.partition)?;
-    Ok(Target { origin, ..target })
+    Ok(PendingBatch { origin, ..target })
 }
 
-async fn append(broker: &BrokerState, target: Target, origin: AppendOrigin) -> Appending {
-    let Target { partition, records, .. } = target;
+async fn append(broker: &BrokerState, target: PendingBatch, origin: AppendOrigin) -> SubmittedBatch {
+    let PendingBatch { partition, records, .. } = target;
     let size_bytes = records.len();
     let options = partition.append_options(origin);
     let appended = broker.group_commit.submit(&partition, records, options).await;
-    Appending { partition, size_bytes, appended }
+    SubmittedBatch { partition, size_bytes, appended }
 }
 
 /// Returns the topic's id, or the reason why clients may not write to it.
@@ -237,7 +239,7 @@ fn find_partition(
     data: PartitionProduceData,
     version: i16,
     acks: Acks,
-) -> Result<Target, Refusal> {
+) -> Result<PendingBatch, PartitionError> {
     let id = PartitionId { topic_id, index: data.index };
     let partition = broker.leader(id)?;
     if acks == Acks::All {
@@ -245,17 +247,17 @@ fn find_partition(
     }
     let Some(Records::Inline(records)) = data.records else {
         let message = Some("the request contains no records for this partition".to_owned());
-        return Err(Refusal { error: ErrorCode::InvalidRecord, message, record_errors: Vec::new() });
+        return Err(PartitionError { error: ErrorCode::InvalidRecord, message, record_errors: Vec::new() });
     };
     if version < ZSTD_SINCE && is_zstd(&records) {
         return Err(ErrorCode::UnsupportedCompressionType.into());
     }
-    Ok(Target { partition, records, origin: Some(AppendOrigin::Client) })
+    Ok(PendingBatch { partition, records, origin: Some(AppendOrigin::Client) })
 }
 
-impl Submitted {
+impl SubmittedProduce {
     /// Waits as `acks` requires and builds the response.
-    pub(super) async fn answer(self, broker: &BrokerState, throttle_time_ms: i32) -> Answer {
+    pub(super) async fn answer(self, broker: &BrokerState, throttle_time_ms: i32) -> ProduceOutcome {
         let deadline = tokio::time::Instant::now() + self.timeout;
         let mut failed = false;
         let mut responses = Vec::with_capacity(self.topics.len());
@@ -285,15 +287,15 @@ impl Submitted {
             });
         }
         match self.acks {
-            Acks::None if failed => Answer::Close,
-            Acks::None => Answer::Silence,
+            Acks::None if failed => ProduceOutcome::Close,
+            Acks::None => ProduceOutcome::NoResponse,
             Acks::Leader | Acks::All => {
                 let mut response =
                     ProduceResponse { responses, throttle_time_ms, ..ProduceResponse::default() };
                 if let Some(endpoint) = self.endpoint.filter(|_| failed) {
                     add_hints(LeaderHints::new(broker, &endpoint), &mut response);
                 }
-                Answer::Respond(response)
+                ProduceOutcome::Respond(response)
             }
         }
     }
@@ -315,11 +317,11 @@ fn add_hints(mut hints: LeaderHints<'_>, response: &mut ProduceResponse) {
 /// Waits for one batch.
 async fn finish(
     broker: &BrokerState,
-    appending: Appending,
+    appending: SubmittedBatch,
     acks: Acks,
     deadline: tokio::time::Instant,
-) -> Result<AppendedInfo, Refusal> {
-    let Appending { partition, size_bytes, appended } = appending;
+) -> Result<AppendedInfo, PartitionError> {
+    let SubmittedBatch { partition, size_bytes, appended } = appending;
     let appended = match appended.await.unwrap_or(Err(AppendFailure::Closed)) {
         Ok(appended) => appended,
         Err(failure) => {
@@ -352,7 +354,7 @@ fn is_zstd(records: &Bytes) -> bool {
         .is_ok_and(|header| header.attributes.compression() == Ok(Compression::Zstd))
 }
 
-fn refusal_of(failure: &AppendFailure) -> Refusal {
+fn refusal_of(failure: &AppendFailure) -> PartitionError {
     let faults = match failure {
         AppendFailure::Refused(AppendError::Invalid(
             ValidationError::InvalidRecord { faults, .. } | ValidationError::InvalidTimestamp { faults, .. },
@@ -366,10 +368,10 @@ fn refusal_of(failure: &AppendFailure) -> Refusal {
             batch_index_error_message: Some(fault.message.clone()),
         })
         .collect();
-    Refusal { error: errors::of_append(failure), message: Some(chain(failure)), record_errors }
+    PartitionError { error: errors::of_append(failure), message: Some(chain(failure)), record_errors }
 }
 
-fn partition_response(index: i32, result: Result<AppendedInfo, Refusal>) -> PartitionProduceResponse {
+fn partition_response(index: i32, result: Result<AppendedInfo, PartitionError>) -> PartitionProduceResponse {
     match result {
         Ok(appended) => PartitionProduceResponse {
             index,

@@ -12,7 +12,7 @@ use tidemill_protocol::messages::raft_voter::{
 use tidemill_protocol::unlisted::{self, ADD_RAFT_VOTER, REMOVE_RAFT_VOTER};
 use tidemill_protocol::{ErrorCode, Message, Reader};
 
-use super::refusal::{Refusal, code_and_message};
+use super::refusal::{ApiError, code_and_message};
 use super::{RequestContext, RequestError};
 use crate::broker_state::BrokerState;
 use crate::peer::messages::ControllerRequest;
@@ -55,12 +55,12 @@ async fn change(
     context: &RequestContext,
     cluster_id: Option<String>,
     request: ControllerRequest,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     context.authorize_cluster(AclOperation::Alter)?;
     if cluster_id.is_some_and(|id| id != broker.cluster_id()) {
         return Err(ErrorCode::InconsistentClusterId.into());
     }
     let cluster =
-        broker.cluster.as_ref().ok_or_else(|| Refusal::invalid("a standalone broker has no quorum"))?;
+        broker.cluster.as_ref().ok_or_else(|| ApiError::invalid("a standalone broker has no quorum"))?;
     Ok(cluster.client.call(request, TIMEOUT).await?)
 }

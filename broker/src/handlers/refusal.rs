@@ -14,12 +14,12 @@ use crate::peer::messages::Rejection;
 
 /// Why an entry of a request has failed.
 #[derive(Debug, Clone)]
-pub(super) struct Refusal {
+pub(super) struct ApiError {
     pub(super) error: ErrorCode,
     pub(super) message: String,
 }
 
-impl Refusal {
+impl ApiError {
     pub(super) fn new(error: ErrorCode, message: impl ToString) -> Self {
         Self { error, message: message.to_string() }
     }
@@ -29,25 +29,25 @@ impl Refusal {
     }
 }
 
-impl From<ErrorCode> for Refusal {
+impl From<ErrorCode> for ApiError {
     fn from(error: ErrorCode) -> Self {
         Self::new(error, error.message())
     }
 }
 
-impl From<CommitError> for Refusal {
+impl From<CommitError> for ApiError {
     fn from(error: CommitError) -> Self {
         Self::new(errors::of_commit(&error), chain(&error))
     }
 }
 
-impl From<TopicError> for Refusal {
+impl From<TopicError> for ApiError {
     fn from(error: TopicError) -> Self {
         Self::new(errors::of_topic(&error), error)
     }
 }
 
-impl From<ControllerError> for Refusal {
+impl From<ControllerError> for ApiError {
     fn from(error: ControllerError) -> Self {
         match error {
             ControllerError::Rejected(Rejection::Refused { code, message }) => {
@@ -59,7 +59,7 @@ impl From<ControllerError> for Refusal {
 }
 
 /// Converts a result into a response's error code and message.
-pub(super) fn code_and_message<T>(result: Result<T, Refusal>) -> (i16, Option<String>) {
+pub(super) fn code_and_message<T>(result: Result<T, ApiError>) -> (i16, Option<String>) {
     match result {
         Ok(_) => (ErrorCode::None.code(), None),
         Err(refusal) => (refusal.error.code(), Some(refusal.message)),
@@ -72,8 +72,8 @@ pub(super) fn code_and_message<T>(result: Result<T, Refusal>) -> (i16, Option<St
 pub(super) async fn commit_entries<E, T>(
     broker: &BrokerState,
     entries: &[E],
-    decide: impl Fn(&MetadataImage, &E) -> Result<(Vec<Change>, T), Refusal>,
-) -> Vec<Result<T, Refusal>> {
+    decide: impl Fn(&MetadataImage, &E) -> Result<(Vec<Change>, T), ApiError>,
+) -> Vec<Result<T, ApiError>> {
     let committed = broker.change_metadata(|image| {
         let mut all = Vec::new();
         let results = entries.iter().map(|entry| {
@@ -86,14 +86,14 @@ pub(super) async fn commit_entries<E, T>(
     });
     committed
         .await
-        .map_err(Refusal::from)
+        .map_err(ApiError::from)
         .unwrap_or_else(|refusal| entries.iter().map(|_| Err(refusal.clone())).collect())
 }
 
 /// Stores the changes of `decide` in one metadata record, and returns its result.
 pub(super) async fn commit<T>(
     broker: &BrokerState,
-    decide: impl Fn(&MetadataImage) -> Result<(Vec<Change>, T), Refusal>,
-) -> Result<T, Refusal> {
+    decide: impl Fn(&MetadataImage) -> Result<(Vec<Change>, T), ApiError>,
+) -> Result<T, ApiError> {
     commit_entries(broker, &[()], |image, ()| decide(image)).await.pop().expect("each entry has a result")
 }

@@ -11,6 +11,7 @@ use crate::broker_state::BrokerState;
 use crate::group::api::txn_offset_commit;
 use crate::transaction::admission::admit_noting;
 use crate::transaction::service::{Admission, AdmissionMode};
+use crate::transaction::transactional_id::TopicPartition;
 
 pub(super) use crate::group::api::txn_offset_commit::VERSIONS;
 
@@ -48,7 +49,7 @@ async fn admit(
         transactional_id: request.transactional_id.clone(),
         producer_id: request.producer_id,
         producer_epoch: request.producer_epoch,
-        partitions: vec![(topic, index)],
+        partitions: vec![TopicPartition { topic, index }],
         mode,
     };
     let asked_at = admit_noting(broker, admission, || partition.with_log(|log| log.end_offset())).await;

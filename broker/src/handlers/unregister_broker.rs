@@ -7,7 +7,7 @@ use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 
 use super::RequestContext;
-use super::refusal::{Refusal, code_and_message, commit};
+use super::refusal::{ApiError, code_and_message, commit};
 use crate::broker_state::BrokerState;
 use crate::catalog::change::Change;
 
@@ -22,11 +22,11 @@ pub(super) async fn handle(
     UnregisterBrokerResponse { error_code, error_message, ..UnregisterBrokerResponse::default() }
 }
 
-async fn unregister(broker: &BrokerState, context: &RequestContext, id: i32) -> Result<(), Refusal> {
+async fn unregister(broker: &BrokerState, context: &RequestContext, id: i32) -> Result<(), ApiError> {
     context.authorize_cluster(AclOperation::Alter)?;
     let unregistered = commit(broker, |image| {
         if !image.brokers().contains_key(&id) {
-            return Err(Refusal::new(
+            return Err(ApiError::new(
                 ErrorCode::BrokerIdNotRegistered,
                 format!("broker {id} is not registered"),
             ));
@@ -38,7 +38,7 @@ async fn unregister(broker: &BrokerState, context: &RequestContext, id: i32) -> 
             .count()
         {
             0 => Ok((vec![Change::BrokerChanged { id, broker: None }], ())),
-            count => Err(Refusal::invalid(format!(
+            count => Err(ApiError::invalid(format!(
                 "broker {id} has {count} replicas; move them with `tidemill cluster decommission {id}`"
             ))),
         }

@@ -15,7 +15,7 @@ use super::RequestContext;
 use crate::broker_state::BrokerState;
 use crate::transaction::marker_log::{self, Marker};
 use crate::transaction::records;
-use crate::transaction::transactional_id::Producer;
+use crate::transaction::transactional_id::{Producer, TopicPartition};
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 1..=2;
 
@@ -54,8 +54,11 @@ async fn write(
     let mut topics = Vec::with_capacity(request.topics.len());
     for topic in request.topics {
         let name: Arc<str> = topic.name.as_str().into();
-        let targets: Vec<_> =
-            topic.partition_indexes.iter().map(|index| ((Arc::clone(&name), *index), -1)).collect();
+        let targets: Vec<_> = topic
+            .partition_indexes
+            .iter()
+            .map(|index| (TopicPartition { topic: Arc::clone(&name), index: *index }, -1))
+            .collect();
         let errors = match allowed {
             Ok(()) => marker_log::write(broker, marker, &targets).await,
             Err(error) => vec![error; targets.len()],

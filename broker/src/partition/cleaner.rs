@@ -56,7 +56,7 @@ struct Progress {
 }
 
 /// A log that is due for compaction.
-struct Work {
+struct DirtyLog {
     partition: Arc<Partition>,
     state: CompactionState,
 }
@@ -141,11 +141,11 @@ impl Cleaner {
     }
 
     /// Claims the dirtiest log that is due, not in `tried`, and not being compacted by another thread.
-    fn take_dirtiest(&self, tried: &HashSet<PartitionId>) -> Option<Work> {
+    fn take_dirtiest(&self, tried: &HashSet<PartitionId>) -> Option<DirtyLog> {
         let mut progress = self.progress.lock();
         let now = self.broker.clock.now();
         let mut max_dirty = 0.0_f64;
-        let mut dirtiest = None::<Work>;
+        let mut dirtiest = None::<DirtyLog>;
         for partition in self.broker.partitions.all() {
             let id = partition.id();
             if progress.busy.contains(&id) || progress.uncleanable.contains(&id) || tried.contains(&id) {
@@ -169,7 +169,7 @@ impl Cleaner {
                     if state.is_due(min_ratio)
                         && dirtiest.as_ref().is_none_or(|other| rank(&state) > rank(&other.state))
                     {
-                        dirtiest = Some(Work { partition, state });
+                        dirtiest = Some(DirtyLog { partition, state });
                     }
                 }
                 Some(Err(error)) => {
@@ -205,7 +205,11 @@ impl Cleaner {
     }
 
     /// Runs one compaction pass. Returns `None` if it was interrupted and can be retried later.
-    fn compact(&self, work: &Work, config: &CleanerConfig) -> Result<Option<CompactionReport>, PassError> {
+    fn compact(
+        &self,
+        work: &DirtyLog,
+        config: &CleanerConfig,
+    ) -> Result<Option<CompactionReport>, PassError> {
         let partition = &work.partition;
         // Deleting the partition's directory waits for this guard.
         let _gate = partition.background_gate();
@@ -245,7 +249,11 @@ impl Cleaner {
     }
 
     /// Records the result of a pass. Returns whether the partition may be selected again without a backoff.
-    fn note(&self, work: &Work, result: thread::Result<Result<Option<CompactionReport>, PassError>>) -> bool {
+    fn note(
+        &self,
+        work: &DirtyLog,
+        result: thread::Result<Result<Option<CompactionReport>, PassError>>,
+    ) -> bool {
         let partition = &work.partition;
         let topic = partition.topic();
         let index = partition.id().index;
@@ -272,7 +280,7 @@ impl Cleaner {
         false
     }
 
-    fn note_pass(&self, work: &Work, report: &CompactionReport) {
+    fn note_pass(&self, work: &DirtyLog, report: &CompactionReport) {
         let topic = work.partition.topic();
         let index = work.partition.id().index;
         tracing::info!(%topic, partition = index, end_offset = report.end_offset, bytes_read = report.bytes_read,

@@ -18,12 +18,12 @@ const MIN_WAIT: Duration = Duration::from_millis(10);
 /// A rate limit shared by several threads.
 pub(crate) struct IoPace {
     clock: Arc<dyn Clock>,
-    state: Mutex<State>,
+    state: Mutex<PaceState>,
     stopped: Condvar,
 }
 
 #[derive(Default)]
-struct State {
+struct PaceState {
     stopping: bool,
     /// The time at which the I/O done so far is within the limit.
     paid_at: Duration,

@@ -37,13 +37,13 @@ pub(super) struct AppendJob {
 
 /// A shard's threads and their job queue.
 pub(super) struct Shard {
-    jobs: mpsc::Sender<Job>,
+    jobs: mpsc::Sender<AppendThreadMessage>,
     lane: Arc<Lane>,
     threads: Mutex<Vec<JoinHandle<()>>>,
 }
 
 /// A message to the append thread.
-enum Job {
+enum AppendThreadMessage {
     Append(AppendJob, Waiting),
     /// Exit after the jobs queued before this one.
     Stop,
@@ -124,8 +124,8 @@ impl Shard {
     /// Hands a job to the append thread, waiting while its queue is full.
     pub(super) async fn enqueue(&self, job: AppendJob) {
         let waiting = Waiting::new(&self.lane);
-        if let Err(mpsc::error::SendError(Job::Append(refused, _))) =
-            self.jobs.send(Job::Append(job, waiting)).await
+        if let Err(mpsc::error::SendError(AppendThreadMessage::Append(refused, _))) =
+            self.jobs.send(AppendThreadMessage::Append(job, waiting)).await
         {
             // The caller may have dropped the receiver.
             let _ = refused.answer.send(Err(AppendFailure::Closed));
@@ -135,7 +135,7 @@ impl Shard {
     /// Drains the queue, syncs and stops the threads.
     pub(super) fn stop(&self) {
         // A closed queue means that the thread has already exited.
-        let _ = self.jobs.blocking_send(Job::Stop);
+        let _ = self.jobs.blocking_send(AppendThreadMessage::Stop);
         // Join the append thread first, so that its last appends are still synced.
         for thread in self.threads.lock().drain(..) {
             if thread.join().is_err() {
@@ -155,8 +155,8 @@ fn is_compressed(records: &[u8]) -> bool {
 }
 
 impl Lane {
-    fn append_all(&self, mut queue: mpsc::Receiver<Job>) {
-        while let Some(Job::Append(job, waiting)) = queue.blocking_recv() {
+    fn append_all(&self, mut queue: mpsc::Receiver<AppendThreadMessage>) {
+        while let Some(AppendThreadMessage::Append(job, waiting)) = queue.blocking_recv() {
             let turn = self.turn.lock();
             self.append(job);
             drop((waiting, turn));

@@ -46,7 +46,7 @@ impl PartialEq for Followed {
 
 /// The assignment of a fetcher.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Work {
+pub(super) struct FetcherAssignment {
     pub(super) address: Address,
     pub(super) broker_epoch: i64,
     /// Sorted by id.
@@ -72,7 +72,7 @@ struct Fetcher<'a> {
     broker: &'a BrokerState,
     cluster: &'a Cluster,
     leader: i32,
-    work: Work,
+    work: FetcherAssignment,
     connection: Option<PeerConnection>,
     backoff: Backoff,
     backoffs: BTreeMap<PartitionId, Backoff>,
@@ -82,7 +82,7 @@ struct Fetcher<'a> {
 }
 
 /// Runs until the sender of `work` is dropped.
-pub(super) async fn run(broker: Arc<BrokerState>, leader: i32, mut work: watch::Receiver<Work>) {
+pub(super) async fn run(broker: Arc<BrokerState>, leader: i32, mut work: watch::Receiver<FetcherAssignment>) {
     let Some(cluster) = &broker.cluster else { return };
     let mut session = FollowerSession::default();
     loop {

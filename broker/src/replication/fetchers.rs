@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use super::fetcher::{self, Followed, Work};
+use super::fetcher::{self, FetcherAssignment, Followed};
 use crate::broker_state::BrokerState;
 use crate::catalog::image::MetadataImage;
 use crate::partition::partition::{PartitionId, Role};
@@ -16,7 +16,7 @@ pub(crate) async fn run(broker: Arc<BrokerState>) {
     let Some(cluster) = &broker.cluster else { return };
     let mut withdrawn = cluster.withdrawn.subscribe();
     let mut images = broker.metadata.subscribe();
-    let mut fetchers: BTreeMap<i32, watch::Sender<Work>> = BTreeMap::new();
+    let mut fetchers: BTreeMap<i32, watch::Sender<FetcherAssignment>> = BTreeMap::new();
     let mut tasks = JoinSet::new();
     loop {
         let image = Arc::clone(&images.borrow_and_update());
@@ -51,7 +51,7 @@ fn work_by_leader(
     broker: &BrokerState,
     image: &MetadataImage,
     withdrawn: &BTreeSet<PartitionId>,
-) -> BTreeMap<i32, Work> {
+) -> BTreeMap<i32, FetcherAssignment> {
     let mut work = BTreeMap::new();
     let Some(own) = image.brokers().get(&broker.node_id) else { return work };
     for partition in broker.partitions.all() {
@@ -67,7 +67,7 @@ fn work_by_leader(
             .and_then(|state| state.leader);
         if let Some((leader, known)) = leader.and_then(|leader| image.brokers().get_key_value(&leader)) {
             let address = known.registration.inter_broker.clone();
-            let work = work.entry(*leader).or_insert(Work {
+            let work = work.entry(*leader).or_insert(FetcherAssignment {
                 address,
                 broker_epoch: own.epoch,
                 partitions: Vec::new(),

@@ -1,4 +1,14 @@
 //! The server side of one SASL exchange, as a state machine over the client's messages.
+//!
+//! ```text
+//! PLAIN        Initial --user and password--> done
+//! SCRAM        Initial --client-first--> AwaitingProof --client-final--> done
+//! OAUTHBEARER  Initial --valid token--> done
+//!              Initial --invalid token--> Rejected --any message--> error
+//! ```
+//!
+//! Only an invalid token gets an error challenge (RFC 7628); every other failure is an immediate error. An unknown
+//! SCRAM user still gets a challenge, so the first response does not report whether the user exists.
 
 use std::time::Duration;
 
@@ -39,10 +49,10 @@ pub(crate) enum Step {
 /// An exchange in progress.
 pub(crate) struct Exchange<'a> {
     mechanism: &'a Mechanism,
-    state: State,
+    state: ExchangeState,
 }
 
-enum State {
+enum ExchangeState {
     Initial,
     AwaitingProof(Box<ScramServer>),
     /// The client has been sent an error challenge, and must acknowledge it.
@@ -51,12 +61,12 @@ enum State {
 
 impl<'a> Exchange<'a> {
     pub(crate) fn new(mechanism: &'a Mechanism) -> Self {
-        Self { mechanism, state: State::Initial }
+        Self { mechanism, state: ExchangeState::Initial }
     }
 
     /// Returns the reason if the client has already been told that it is rejected.
     pub(crate) fn rejection(&self) -> Option<&Rejection> {
-        if let State::Rejected(rejection) = &self.state { Some(rejection) } else { None }
+        if let ExchangeState::Rejected(rejection) = &self.state { Some(rejection) } else { None }
     }
 
     /// Processes a message. Blocks while an identity provider's keys are downloaded.
@@ -72,9 +82,9 @@ impl<'a> Exchange<'a> {
             Err(error) => Err(Rejection::Credentials { user: user.chars().take(100).collect(), error }),
         };
         match (&self.state, &self.mechanism.verifier) {
-            (State::Rejected(rejection), _) => Err(rejection.clone()),
-            (State::AwaitingProof(server), _) => done(server.user(), server.finish(message)),
-            (State::Initial, Verifier::Plain(users)) => {
+            (ExchangeState::Rejected(rejection), _) => Err(rejection.clone()),
+            (ExchangeState::AwaitingProof(server), _) => done(server.user(), server.finish(message)),
+            (ExchangeState::Initial, Verifier::Plain(users)) => {
                 let PlainRequest { user, password } = PlainRequest::parse(message)?;
                 let expected = users.get(user);
                 let is_same = is_same_secret(expected.map_or(&[], String::as_bytes), password.as_bytes());
@@ -82,15 +92,17 @@ impl<'a> Exchange<'a> {
                     if expected.is_some() { SaslError::WrongPassword } else { SaslError::UnknownUser };
                 done(user, is_same.then(String::new).ok_or(error))
             }
-            (State::Initial, Verifier::Scram(hash)) => {
+            (ExchangeState::Initial, Verifier::Scram(hash)) => {
                 let request = ScramRequest::parse(message)?;
                 let credential = image.credentials.get(&request.user).and_then(|own| own.get(hash)).cloned();
                 let server = ScramServer::new(*hash, request, credential);
                 let challenge = server.challenge().to_owned();
-                self.state = State::AwaitingProof(Box::new(server));
+                self.state = ExchangeState::AwaitingProof(Box::new(server));
                 Ok(Step::Challenge(challenge))
             }
-            (State::Initial, Verifier::OAuthBearer(validator)) => self.check_token(validator, message, now),
+            (ExchangeState::Initial, Verifier::OAuthBearer(validator)) => {
+                self.check_token(validator, message, now)
+            }
         }
     }
 
@@ -104,7 +116,7 @@ impl<'a> Exchange<'a> {
         let token = match validator.validate(request.token, now.monotonic) {
             Ok(token) => token,
             Err(error) => {
-                self.state = State::Rejected(error.into());
+                self.state = ExchangeState::Rejected(error.into());
                 return Ok(Step::Challenge(INVALID_TOKEN.to_owned()));
             }
         };

@@ -16,7 +16,7 @@ use tidemill_protocol::ErrorCode;
 use tidemill_protocol::records::BatchHeader;
 
 use super::service::{self, AdmissionMode};
-use super::transactional_id::Producer;
+use super::transactional_id::{Producer, TopicPartition};
 use crate::broker_state::BrokerState;
 use crate::coordinators;
 use crate::group::api::find_coordinator::CoordinatorKind;
@@ -82,8 +82,10 @@ impl TransactionalProduce {
         else {
             return Ok(Vec::new());
         };
-        let partitions =
-            unknown.iter().map(|partition| (Arc::clone(partition.topic()), partition.id().index));
+        let partitions = unknown.iter().map(|partition| TopicPartition {
+            topic: Arc::clone(partition.topic()),
+            index: partition.id().index,
+        });
         let partitions = partitions.collect();
         let begins_at_zero = version >= ADDS_SINCE;
         let mode = if begins_at_zero { AdmissionMode::Add } else { AdmissionMode::Verify };

@@ -151,9 +151,10 @@ enum InFlight {
 async fn submit(
     broker: &BrokerState,
     marker: Marker,
-    (topic, index): &TopicPartition,
+    partition: &TopicPartition,
     leader_epoch: i32,
 ) -> Result<InFlight, ErrorCode> {
+    let TopicPartition { topic, index } = partition;
     let partition = broker.leader_by_name(topic, *index)?;
     partition.check_epoch(leader_epoch)?;
     if **topic == *offsets_topic::TOPIC {

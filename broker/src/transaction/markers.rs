@@ -32,7 +32,7 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(20);
 const MAX_RETRY_BACKOFF: Duration = Duration::from_secs(3);
 
 /// The marker writer of one shard in one coordinator epoch.
-struct Writer {
+struct MarkerWriter {
     broker: Arc<BrokerState>,
     shard: ShardHandle<TransactionShard>,
     attempts: AtomicU64,
@@ -52,8 +52,12 @@ pub(crate) async fn write_all(broker: Arc<BrokerState>) {
         for (index, shard) in shards {
             writers.entry((index, shard.epoch)).or_insert_with(|| {
                 tasks.spawn(
-                    Arc::new(Writer { broker: Arc::clone(&broker), shard, attempts: AtomicU64::new(0) })
-                        .run(),
+                    Arc::new(MarkerWriter {
+                        broker: Arc::clone(&broker),
+                        shard,
+                        attempts: AtomicU64::new(0),
+                    })
+                    .run(),
                 )
             });
         }
@@ -64,7 +68,7 @@ pub(crate) async fn write_all(broker: Arc<BrokerState>) {
     }
 }
 
-impl Writer {
+impl MarkerWriter {
     /// Never returns.
     async fn run(self: Arc<Self>) {
         let mut tasks = MarkerTasks::new(|decided| Arc::clone(&self).complete(decided), RETRY_BACKOFF);
@@ -107,7 +111,9 @@ impl Writer {
             if missing.is_empty() {
                 break;
             }
-            if let Some(((topic, index), error)) = failed.filter(|_| pause == MAX_RETRY_BACKOFF) {
+            if let Some((TopicPartition { topic, index }, error)) =
+                failed.filter(|_| pause == MAX_RETRY_BACKOFF)
+            {
                 tracing::warn!(%topic, partition = index, transactional_id, error = error.name(), "retrying a marker write");
             }
             tokio::time::sleep(RETRY_BACKOFF).await;
@@ -131,7 +137,7 @@ impl Writer {
         let mut by_leader = BTreeMap::<i32, Vec<_>>::new();
         let mut failed = None;
         for partition in missing.iter() {
-            let state = image.topic(&partition.0).and_then(|topic| topic.partition(partition.1));
+            let state = image.topic(&partition.topic).and_then(|topic| topic.partition(partition.index));
             match state.and_then(|state| Some((state.leader?, state.leader_epoch))) {
                 Some((leader, epoch)) => {
                     by_leader.entry(leader).or_default().push((partition.clone(), epoch))
@@ -155,7 +161,8 @@ impl Writer {
         failed
     }
 
-    fn is_settled(&self, (topic, index): &TopicPartition, marker: Marker, error: ErrorCode) -> bool {
+    fn is_settled(&self, partition: &TopicPartition, marker: Marker, error: ErrorCode) -> bool {
+        let TopicPartition { topic, index } = partition;
         let is_outdated = match error {
             // The producer has a later epoch, so this transaction has ended in the partition.
             ErrorCode::InvalidProducerEpoch => true,
@@ -172,8 +179,8 @@ impl Writer {
     /// Removes the deleted partitions, and returns the current image. A partition that this broker has not heard of yet is
     /// not deleted, so the controller must confirm the image.
     async fn without_deleted(&self, partitions: &mut BTreeSet<TopicPartition>) -> Arc<MetadataImage> {
-        let exists = |image: &MetadataImage, (topic, index): &TopicPartition| {
-            image.topic(topic).is_some_and(|topic| topic.partition(*index).is_some())
+        let exists = |image: &MetadataImage, partition: &TopicPartition| {
+            image.topic(&partition.topic).is_some_and(|topic| topic.partition(partition.index).is_some())
         };
         let image = self.broker.metadata.image();
         if partitions.iter().all(|partition| exists(&image, partition))
@@ -182,7 +189,9 @@ impl Writer {
             return image;
         }
         let image = self.broker.metadata.image();
-        for (topic, index) in partitions.extract_if(.., |partition| !exists(&image, partition)) {
+        for TopicPartition { topic, index } in
+            partitions.extract_if(.., |partition| !exists(&image, partition))
+        {
             tracing::info!(%topic, partition = index, "skipped the marker of a partition that was deleted");
         }
         image

@@ -18,7 +18,7 @@ use tidemill_protocol::messages::transaction_log_record::{
 use tidemill_protocol::{DecodeError, Message, Reader};
 
 use super::state::TransactionState;
-use super::transactional_id::{EPOCH_PER_TRANSACTION, Producer, Transaction};
+use super::transactional_id::{EPOCH_PER_TRANSACTION, Producer, TopicPartition, Transaction};
 use crate::catalog::topics::NewTopic;
 use crate::config::broker_config::TransactionConfig;
 use crate::coordinator_shard::record_bytes::encode;
@@ -72,7 +72,7 @@ pub(crate) fn write(transactional_id: &str, transaction: Option<&Transaction>) -
 
 fn value_of(transaction: &Transaction) -> TransactionLogValue {
     let mut by_topic: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
-    for (topic, index) in &transaction.partitions {
+    for TopicPartition { topic, index } in &transaction.partitions {
         by_topic.entry(topic).or_default().push(*index);
     }
     let partitions = by_topic
@@ -142,9 +142,9 @@ fn transaction_of(state: TransactionState, value: TransactionLogValue) -> Transa
     }
     for topic in value.transaction_partitions.unwrap_or_default() {
         let name: Arc<str> = topic.topic.into();
-        transaction
-            .partitions
-            .extend(topic.partition_ids.into_iter().map(|index| (Arc::clone(&name), index)));
+        for index in topic.partition_ids {
+            transaction.partitions.insert(TopicPartition { topic: Arc::clone(&name), index });
+        }
     }
     transaction
 }

@@ -1,6 +1,22 @@
 //! The state machine of one transactional id: producer epochs, fencing and transaction state transitions.
 //!
-//! It performs no I/O. The caller appends a record after a transition changes the state.
+//! ```text
+//!                      add partitions             EndTxn                   markers written
+//! Empty or Complete* ------------------> Ongoing --------> PrepareCommit -----------------> CompleteCommit
+//!                                           |
+//!                                           +------------> PrepareAbort ------------------> CompleteAbort
+//!                                    EndTxn, timeout or InitProducerId
+//! ```
+//!
+//! Only the current producer id and epoch can add partitions or decide a transaction. A decision is final: in a
+//! Prepare state, no partition is added and no producer is initialised until the markers are written. An abort
+//! by timeout or InitProducerId bumps the epoch, which fences the transaction's producer.
+//!
+//! Under transaction protocol 2 (KIP-890), every EndTxn that decides a transaction bumps the epoch. An abort
+//! then does so even without an open transaction, because writes may still be in flight. A producer whose
+//! epochs are exhausted continues with a new producer id at epoch 0.
+//!
+//! The state machine performs no I/O. The caller appends a record after a transition changes the state.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,8 +30,25 @@ const LAST_GIVEN_EPOCH: i16 = i16::MAX - 1;
 /// The transaction protocol version in which every EndTxn bumps the epoch (KIP-890).
 pub(crate) const EPOCH_PER_TRANSACTION: i16 = 2;
 
-/// A partition by its topic's name.
-pub(crate) type TopicPartition = (Arc<str>, i32);
+/// A partition by its topic's name. Requests between nodes carry it as the array `[topic, index]`.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct TopicPartition {
+    pub(crate) topic: Arc<str>,
+    pub(crate) index: i32,
+}
+
+impl serde::Serialize for TopicPartition {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serde::Serialize::serialize(&(&self.topic, self.index), serializer)
+    }
+}
+
+impl<'de> serde::Deserialize<'de> for TopicPartition {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let (topic, index): (Arc<str>, i32) = serde::Deserialize::deserialize(deserializer)?;
+        Ok(Self { topic, index })
+    }
+}
 
 /// A producer id and one of its epochs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -35,14 +68,14 @@ impl Producer {
 
 /// The reason why a request was not applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Refusal {
+pub(crate) enum TransitionError {
     /// The error code for the client.
     Error(ErrorCode),
     /// The caller must retry with a newly allocated producer id.
     NeedsProducerId,
 }
 
-impl From<ErrorCode> for Refusal {
+impl From<ErrorCode> for TransitionError {
     fn from(error: ErrorCode) -> Self {
         Self::Error(error)
     }
@@ -131,7 +164,11 @@ impl Transaction {
     /// # Errors
     /// PRODUCER_FENCED if the caller's id or epoch is stale, CONCURRENT_TRANSACTIONS while markers are being
     /// written.
-    pub(crate) fn initialize(&mut self, request: &Initialize, now_ms: i64) -> Result<Initialized, Refusal> {
+    pub(crate) fn initialize(
+        &mut self,
+        request: &Initialize,
+        now_ms: i64,
+    ) -> Result<Initialized, TransitionError> {
         if !request.current.is_none_or(|current| self.knows(current)) {
             return Err(ErrorCode::ProducerFenced.into());
         }
@@ -174,11 +211,11 @@ impl Transaction {
             || (current.id == self.previous_id && current.is_exhausted())
     }
 
-    fn next_producer(&mut self, request: &Initialize) -> Result<(), Refusal> {
+    fn next_producer(&mut self, request: &Initialize) -> Result<(), TransitionError> {
         let Producer { id, epoch } = self.producer;
         let same_epoch = request.current.is_none_or(|current| current.epoch == epoch);
         if self.producer.is_exhausted() && same_epoch {
-            let fresh_id = request.fresh_id.ok_or(Refusal::NeedsProducerId)?;
+            let fresh_id = request.fresh_id.ok_or(TransitionError::NeedsProducerId)?;
             self.previous_id = id;
             self.producer = Producer { id: fresh_id, epoch: 0 };
             self.last_epoch = if request.current.is_some() { epoch } else { -1 };
@@ -265,7 +302,7 @@ impl Transaction {
     /// # Errors
     /// INVALID_TXN_STATE if the state does not allow this outcome, CONCURRENT_TRANSACTIONS while markers are
     /// being written, or an error from [`Self::check_producer`].
-    pub(crate) fn end(&mut self, request: &End, now_ms: i64) -> Result<Change, Refusal> {
+    pub(crate) fn end(&mut self, request: &End, now_ms: i64) -> Result<Change, TransitionError> {
         if request.raises_epoch && self.was_ended_by(request.producer) {
             return Ok(self.repeat(request.committed)?);
         }
@@ -308,10 +345,10 @@ impl Transaction {
         }
     }
 
-    fn decide(&mut self, request: &End, now_ms: i64) -> Result<Change, Refusal> {
+    fn decide(&mut self, request: &End, now_ms: i64) -> Result<Change, TransitionError> {
         if request.raises_epoch {
             if self.producer.is_exhausted() {
-                self.next_id = request.fresh_id.ok_or(Refusal::NeedsProducerId)?;
+                self.next_id = request.fresh_id.ok_or(TransitionError::NeedsProducerId)?;
             }
             self.last_epoch = self.producer.epoch;
             // This reaches at most `i16::MAX`, which is never assigned to a producer.
@@ -354,5 +391,17 @@ impl Transaction {
         }
         self.partitions.clear();
         self.updated_ms = now_ms;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_partition_is_an_array_between_nodes() {
+        let partition = TopicPartition { topic: "orders".into(), index: 3 };
+        assert_eq!(serde_json::to_string(&partition).unwrap(), r#"["orders",3]"#);
+        assert_eq!(serde_json::from_str::<TopicPartition>(r#"["orders",3]"#).unwrap(), partition);
     }
 }

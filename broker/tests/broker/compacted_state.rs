@@ -78,7 +78,7 @@ fn init(wire: &mut Wire, transactional_id: &str) -> Producer {
     })
 }
 
-fn commit(wire: &mut Wire, version: i16, (transactional_id, producer): (&str, Producer), offset: i64) {
+fn commit(wire: &mut Wire, version: i16, transactional_id: &str, producer: Producer, offset: i64) {
     if version < 5 {
         let request = AddOffsetsToTxnRequest {
             transactional_id: transactional_id.to_owned(),
@@ -108,11 +108,12 @@ fn commit(wire: &mut Wire, version: i16, (transactional_id, producer): (&str, Pr
     when_ready(|| (wire.call(&request, version).topics[0].partitions[0].error_code, ()));
 }
 
-/// Ends a transaction; returns who writes the next one.
+/// Ends a transaction; returns the producer id and epoch of the next one.
 fn end(
     wire: &mut Wire,
     version: i16,
-    (transactional_id, producer): (&str, Producer),
+    transactional_id: &str,
+    producer: Producer,
     committed: bool,
 ) -> Producer {
     let request = EndTxnRequest {
@@ -210,17 +211,17 @@ fn life(txn_offset_commit: i16, end_txn: i16) {
     wire.create_topic(TOPIC, 1, &[]);
     find_coordinators(&mut wire);
     // Its only commit is superseded: what stays of it is an empty batch, with the producer's last sequence number.
-    let early = ("early", init(&mut wire, "early"));
-    commit(&mut wire, txn_offset_commit, early, 7);
-    end(&mut wire, end_txn, early, true);
-    let mut late = ("late", init(&mut wire, "late"));
+    let early = init(&mut wire, "early");
+    commit(&mut wire, txn_offset_commit, "early", early, 7);
+    end(&mut wire, end_txn, "early", early, true);
+    let mut late = init(&mut wire, "late");
     // Every transaction adds a commit and a marker to one topic, and more to the other.
     let mut round = 0;
     let mut last_committed = -1;
     while round < 30 || ![OFFSETS, TRANSACTIONS].iter().all(|topic| is_compacted(&mut wire, topic, round)) {
-        commit(&mut wire, txn_offset_commit, late, round);
+        commit(&mut wire, txn_offset_commit, "late", late, round);
         let is_committed = round % 3 == 0;
-        late.1 = end(&mut wire, end_txn, late, is_committed);
+        late = end(&mut wire, end_txn, "late", late, is_committed);
         last_committed = if is_committed { round } else { last_committed };
         round += 1;
         assert!(round < 1_000, "nothing is compacted");
@@ -239,10 +240,10 @@ fn life(txn_offset_commit: i16, end_txn: i16) {
         }
     }
     // The transaction log has kept the producer, so its next transaction succeeds.
-    commit(&mut wire, txn_offset_commit, late, 5_000);
-    end(&mut wire, end_txn, late, true);
+    commit(&mut wire, txn_offset_commit, "late", late, 5_000);
+    end(&mut wire, end_txn, "late", late, true);
     assert_eq!(stable_offset(&mut wire), 5_000);
-    assert_eq!(init(&mut wire, "early").id, early.1.id);
+    assert_eq!(init(&mut wire, "early").id, early.id);
 }
 
 #[test]

@@ -33,13 +33,16 @@ fn value(described: &DescribeConfigsResult, key: &str) -> (Option<String>, i8) {
     (config.value.clone(), config.config_source)
 }
 
+pub(crate) fn change(key: &str, operation: i8, value: Option<&str>) -> AlterableConfig {
+    AlterableConfig { name: key.into(), config_operation: operation, value: value.map(Into::into) }
+}
+
 pub(crate) fn alter(
     wire: &mut Wire,
-    (resource_type, name): (i8, &str),
-    (key, operation, value): (&str, i8, Option<&str>),
+    resource_type: i8,
+    name: &str,
+    config: AlterableConfig,
 ) -> AlterConfigsResourceResponse {
-    let config =
-        AlterableConfig { name: key.into(), config_operation: operation, value: value.map(Into::into) };
     let resource = AlterConfigsResource { resource_type, resource_name: name.into(), configs: vec![config] };
     let request = IncrementalAlterConfigsRequest { resources: vec![resource], ..Default::default() };
     wire.newest(&request).responses.remove(0)
@@ -67,9 +70,12 @@ fn a_set_value_takes_effect_and_a_deleted_one_goes_back_to_the_default() {
     wire.create_topic("orders", 1, &[]);
     let large = batch(&[&"x".repeat(500)]);
     assert_eq!(wire.produce("orders", large.clone(), -1).error_code, 0);
-    assert_eq!(alter(&mut wire, (TOPIC, "orders"), ("max.message.bytes", SET, Some("200"))).error_code, 0);
+    assert_eq!(
+        alter(&mut wire, TOPIC, "orders", change("max.message.bytes", SET, Some("200"))).error_code,
+        0
+    );
     assert_eq!(wire.produce("orders", large.clone(), -1).error_code, ErrorCode::MessageTooLarge.code());
-    assert_eq!(alter(&mut wire, (TOPIC, "orders"), ("max.message.bytes", DELETE, None)).error_code, 0);
+    assert_eq!(alter(&mut wire, TOPIC, "orders", change("max.message.bytes", DELETE, None)).error_code, 0);
     assert_eq!(wire.produce("orders", large, -1).error_code, 0);
 }
 
@@ -78,7 +84,7 @@ fn a_broker_wide_value_reaches_topics_that_have_none_of_their_own() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);
-    assert_eq!(alter(&mut wire, (BROKER, ""), ("message.max.bytes", SET, Some("200"))).error_code, 0);
+    assert_eq!(alter(&mut wire, BROKER, "", change("message.max.bytes", SET, Some("200"))).error_code, 0);
     let refused = wire.produce("orders", batch(&[&"x".repeat(500)]), -1);
     assert_eq!(refused.error_code, ErrorCode::MessageTooLarge.code());
 }
@@ -98,10 +104,10 @@ fn wrong_keys_and_values_are_refused_by_name() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);
-    let refused = alter(&mut wire, (TOPIC, "orders"), ("no.such.key", SET, Some("1")));
+    let refused = alter(&mut wire, TOPIC, "orders", change("no.such.key", SET, Some("1")));
     assert_eq!(refused.error_code, ErrorCode::InvalidConfig.code());
     assert!(refused.error_message.unwrap().contains("no.such.key"));
-    let refused = alter(&mut wire, (TOPIC, "orders"), ("retention.ms", SET, Some("soon")));
+    let refused = alter(&mut wire, TOPIC, "orders", change("retention.ms", SET, Some("soon")));
     assert_eq!(refused.error_code, ErrorCode::InvalidConfig.code());
     let message = refused.error_message.unwrap();
     assert!(message.contains("retention.ms") && message.contains("soon"), "{message}");
@@ -140,9 +146,12 @@ fn a_broker_default_reaches_existing_partitions_at_either_level() {
         let mut wire = broker.connect();
         wire.create_topic("orders", 1, &[]);
         let produce = |wire: &mut Wire| wire.produce("orders", batch(&[&"x".repeat(500)]), -1).error_code;
-        assert_eq!(alter(&mut wire, (BROKER, level), ("message.max.bytes", SET, Some("200"))).error_code, 0);
+        assert_eq!(
+            alter(&mut wire, BROKER, level, change("message.max.bytes", SET, Some("200"))).error_code,
+            0
+        );
         assert_eq!(produce(&mut wire), ErrorCode::MessageTooLarge.code());
-        assert_eq!(alter(&mut wire, (BROKER, level), ("message.max.bytes", DELETE, None)).error_code, 0);
+        assert_eq!(alter(&mut wire, BROKER, level, change("message.max.bytes", DELETE, None)).error_code, 0);
         assert_eq!(produce(&mut wire), 0);
     }
 }
@@ -170,7 +179,7 @@ fn an_unsupported_resource_is_named_with_its_alternative_in_every_request() {
         (64, "resource type 64", "a topic (2) or a broker (4)"),
     ] {
         let described = describe(&mut wire, resource_type, "1");
-        let altered = alter(&mut wire, (resource_type, "1"), ("key", SET, Some("value")));
+        let altered = alter(&mut wire, resource_type, "1", change("key", SET, Some("value")));
         let resource = alter_configs::AlterConfigsResource {
             resource_type,
             resource_name: "1".into(),
@@ -204,6 +213,6 @@ fn a_null_value_is_an_invalid_config_in_a_new_topic_and_an_invalid_request_in_an
     let created = wire.newest(&CreateTopicsRequest { topics: vec![topic], ..Default::default() });
     assert_eq!(created.topics[0].error_code, ErrorCode::InvalidConfig.code());
     wire.create_topic("orders", 1, &[]);
-    let altered = alter(&mut wire, (TOPIC, "orders"), ("retention.ms", SET, None));
+    let altered = alter(&mut wire, TOPIC, "orders", change("retention.ms", SET, None));
     assert_eq!(altered.error_code, ErrorCode::InvalidRequest.code());
 }

@@ -10,7 +10,7 @@ use tidemill_protocol::records::{BatchBuilder, BatchOptions, ProducerIdentity};
 use tidemill_testkit::{TestBroker, Wire};
 
 use crate::batches::records;
-use crate::configs::alter;
+use crate::configs::{alter, change};
 
 const NAME: &str = "orders";
 const DAY_MS: i64 = 86_400_000;
@@ -219,7 +219,7 @@ fn broker_key(name: &str) -> &str {
     TOPIC.find(name).and_then(|key| key.flag_arguments("from").next()).unwrap_or(name)
 }
 
-fn observe(case: &Case, resource: (i8, &str), key: &str) {
+fn observe(case: &Case, resource_type: i8, name: &str, key: &str) {
     let Case(_, [before, after], topic_keys, _) = case;
     let broker = TestBroker::with(BUSY);
     let start_ms = SystemClock::new().now().wall_ms - 4 * DAY_MS;
@@ -228,9 +228,10 @@ fn observe(case: &Case, resource: (i8, &str), key: &str) {
     probe.wire.create_topic("idle", 1, &[]);
     probe.wire.create_topic(NAME, 1, topic_keys);
     let set = |probe: &mut Probe, value: &str| {
-        let altered = alter(&mut probe.wire, resource, (key, 0, Some(value)));
+        let altered = alter(&mut probe.wire, resource_type, name, change(key, 0, Some(value)));
         assert_eq!(altered.error_code, 0, "{altered:?}");
     };
+    let resource = (resource_type, name);
     set(&mut probe, before);
     // A pass that began under the previous value finds the topic empty.
     probe.wire.fetch("idle", 0, 100);
@@ -246,18 +247,18 @@ fn observe(case: &Case, resource: (i8, &str), key: &str) {
 #[test]
 fn at_topic_level() {
     for case in CASES.iter().filter(|case| TOPIC.find(case.0).is_some()) {
-        observe(case, (2, NAME), case.0);
+        observe(case, 2, NAME, case.0);
     }
 }
 
 #[test]
 fn at_broker_level() {
-    CASES.iter().for_each(|case| observe(case, (4, "1"), broker_key(case.0)));
+    CASES.iter().for_each(|case| observe(case, 4, "1", broker_key(case.0)));
 }
 
 #[test]
 fn at_cluster_level() {
-    CASES.iter().for_each(|case| observe(case, (4, ""), broker_key(case.0)));
+    CASES.iter().for_each(|case| observe(case, 4, "", broker_key(case.0)));
 }
 
 #[test]

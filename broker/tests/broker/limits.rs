@@ -11,7 +11,7 @@ use tidemill_protocol::messages::metadata::MetadataRequest;
 use tidemill_testkit::{TestBroker, encode_request, produce_request};
 
 use crate::batches::batch;
-use crate::configs::alter;
+use crate::configs::{alter, change};
 
 const MIB: usize = 1 << 20;
 /// A request that is not answered in this time counts as waiting.
@@ -27,7 +27,8 @@ fn is_answered(stream: &mut TcpStream, within: Duration) -> bool {
 fn max_connections_can_be_lowered_and_raised_while_the_broker_runs() {
     let broker = TestBroker::start();
     let mut first = broker.connect();
-    let mut set_limit = |limit| alter(&mut first, (4, "1"), ("max.connections", 0, Some(limit))).error_code;
+    let mut set_limit =
+        |limit| alter(&mut first, 4, "1", change("max.connections", 0, Some(limit))).error_code;
     assert_eq!(set_limit("1"), 0);
     let mut second = TcpStream::connect(broker.address()).unwrap();
     second.write_all(&encode_request(&MetadataRequest::default(), 12, 1)).unwrap();

@@ -23,10 +23,10 @@ pub(crate) struct Passwords {
     /// Connection keys without credentials.
     kafka: Properties,
     logins: Semaphore,
-    verified: Mutex<HashMap<String, Verified>>,
+    verified: Mutex<HashMap<String, VerifiedPassword>>,
 }
 
-struct Verified {
+struct VerifiedPassword {
     password: String,
     expires: Instant,
 }
@@ -114,8 +114,10 @@ impl Passwords {
         let now = Instant::now();
         let mut verified = self.verified.lock();
         verified.retain(|_, known| now < known.expires);
-        verified
-            .insert(user.to_owned(), Verified { password: password.to_owned(), expires: now + CACHE_TIME });
+        verified.insert(
+            user.to_owned(),
+            VerifiedPassword { password: password.to_owned(), expires: now + CACHE_TIME },
+        );
         Ok(())
     }
 }

@@ -10,8 +10,8 @@ use tidemill_protocol::messages::offset_delete::{
 };
 use tidemill_protocol::messages::offset_fetch::OffsetFetchRequest;
 
+use super::handle::CoordinatorKey;
 use super::{Admin, AdminError, ItemResults};
-use crate::cluster::CoordinatorOf;
 use crate::committed::{self, CommitIdentity};
 use crate::network::within;
 use crate::{OffsetAndMetadata, TopicPartition};
@@ -29,7 +29,7 @@ impl Admin {
         let build = |version| committed::offset_fetch_request(group, partitions, version, false);
         let code = |answer: &<OffsetFetchRequest as Request>::Response| committed::fetch_error(answer).code();
         let answer = within(self.request_coordinator_of(
-            (CoordinatorOf::Group, group),
+            CoordinatorKey::Group(group),
             committed::OFFSET_FETCH_LIMIT,
             build,
             code,
@@ -62,7 +62,7 @@ impl Admin {
             answer.topics.first().and_then(|topic| topic.partitions.first()).map_or(0, |row| row.error_code)
         };
         let answer = within(self.request_coordinator_of(
-            (CoordinatorOf::Group, group),
+            CoordinatorKey::Group(group),
             committed::OFFSET_COMMIT_LIMIT,
             build,
             code,

@@ -22,6 +22,13 @@ const PROPAGATION_POLL: Duration = Duration::from_millis(20);
 /// The per-item results of an admin call.
 pub type ItemResults<K, T> = Vec<(K, Result<T, AdminError>)>;
 
+/// The group or transactional id whose coordinator receives a request.
+#[derive(Clone, Copy)]
+pub(super) enum CoordinatorKey<'a> {
+    Group(&'a str),
+    TransactionalId(&'a str),
+}
+
 /// A Kafka admin client. Clones share connections.
 #[derive(Debug, Clone)]
 pub struct Admin {
@@ -162,25 +169,25 @@ impl Admin {
         build: impl Fn(i16) -> R,
         code_of: impl Fn(&R::Response) -> i16,
     ) -> Result<R::Response, AdminError> {
-        self.request_coordinator_of((CoordinatorOf::Group, group), i16::MAX, build, code_of).await
+        self.request_coordinator_of(CoordinatorKey::Group(group), i16::MAX, build, code_of).await
     }
 
     /// Like [`Admin::request_coordinator`], for a group or a transactional id, with a request version of at most
     /// `limit`.
     pub(super) async fn request_coordinator_of<R: Request>(
         &self,
-        coordinated: (CoordinatorOf, &str),
+        key: CoordinatorKey<'_>,
         limit: i16,
         build: impl Fn(i16) -> R,
         code_of: impl Fn(&R::Response) -> i16,
     ) -> Result<R::Response, AdminError> {
-        let subject = match coordinated {
-            (CoordinatorOf::Group, group) => format!("group {group}"),
-            (CoordinatorOf::Transactions, id) => format!("transactional id {id}"),
+        let subject = match key {
+            CoordinatorKey::Group(group) => format!("group {group}"),
+            CoordinatorKey::TransactionalId(id) => format!("transactional id {id}"),
         };
         let mut retry = self.retry(&subject);
         loop {
-            let error = match self.try_coordinator(&subject, (coordinated, limit), &build).await {
+            let error = match self.try_coordinator(&subject, key, limit, &build).await {
                 Ok(answer) => match ErrorCode::from_code(code_of(&answer)) {
                     code if is_busy(code) => {
                         AdminError::Refused { subject: subject.clone(), code, message: None }
@@ -196,10 +203,14 @@ impl Admin {
     async fn try_coordinator<R: Request>(
         &self,
         subject: &str,
-        ((of, key), limit): ((CoordinatorOf, &str), i16),
+        key: CoordinatorKey<'_>,
+        limit: i16,
         build: impl Fn(i16) -> R,
     ) -> Result<R::Response, AdminError> {
-        let build_find = |version| find_coordinator(of, key, version);
+        let build_find = |version| match key {
+            CoordinatorKey::Group(group) => find_coordinator(CoordinatorOf::Group, group, version),
+            CoordinatorKey::TransactionalId(id) => find_coordinator(CoordinatorOf::Transactions, id, version),
+        };
         let found = self.cluster.call_any(build_find).await;
         let node = coordinator_node(subject, found.map_err(|error| call_error(subject, error))?)?;
         self.ensure_node_known(node).await;

@@ -16,10 +16,9 @@ use tidemill_protocol::messages::write_txn_markers::{
     WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
 };
 
-use super::handle::call_error;
+use super::handle::{CoordinatorKey, call_error};
 use super::{Admin, AdminError, ItemResults};
 use crate::TopicPartition;
-use crate::cluster::CoordinatorOf;
 use crate::network::within;
 
 /// The filters of [`Admin::list_transactions`]. A transaction must match all of them.
@@ -155,8 +154,8 @@ impl Admin {
                 let first_code = |answer: &DescribeTransactionsResponse| {
                     answer.transaction_states.first().map_or(0, |row| row.error_code)
                 };
-                let coordinated = (CoordinatorOf::Transactions, *id);
-                let answer = self.request_coordinator_of(coordinated, i16::MAX, build, first_code).await?;
+                let key = CoordinatorKey::TransactionalId(id);
+                let answer = self.request_coordinator_of(key, i16::MAX, build, first_code).await?;
                 let rows = answer.transaction_states.into_iter();
                 results.extend(rows.map(|row| (row.transactional_id.clone(), described(row))));
             }
@@ -184,8 +183,8 @@ impl Admin {
                     producer_epoch: -1,
                 };
                 let code = |answer: &InitProducerIdResponse| answer.error_code;
-                let coordinated = (CoordinatorOf::Transactions, *id);
-                let answer = self.request_coordinator_of(coordinated, i16::MAX, build, code).await?;
+                let key = CoordinatorKey::TransactionalId(id);
+                let answer = self.request_coordinator_of(key, i16::MAX, build, code).await?;
                 let result = AdminError::check(&format!("transactional id {id}"), answer.error_code, None);
                 let identity = (answer.producer_id, answer.producer_epoch);
                 results.push(((*id).to_owned(), result.map(|()| identity)));

@@ -35,7 +35,7 @@ struct SlotKey {
 
 /// A connection, or its reconnect state.
 #[derive(Debug)]
-struct Slot {
+struct ConnectionSlot {
     channel: Option<Arc<Channel>>,
     failures: u32,
     /// The last failed attempt: when it ended, and its error.
@@ -49,7 +49,7 @@ struct Slot {
 #[derive(Debug)]
 pub(super) struct Brokers {
     config: ConnectionConfig,
-    slots: Mutex<HashMap<SlotKey, Arc<tokio::sync::Mutex<Slot>>>>,
+    slots: Mutex<HashMap<SlotKey, Arc<tokio::sync::Mutex<ConnectionSlot>>>>,
 }
 
 impl Brokers {
@@ -125,11 +125,11 @@ impl Brokers {
         Backoff { first: self.config.reconnect_backoff, max: self.config.reconnect_backoff_max }
     }
 
-    fn slot(&self, address: &BrokerAddress, lane: Lane) -> Arc<tokio::sync::Mutex<Slot>> {
+    fn slot(&self, address: &BrokerAddress, lane: Lane) -> Arc<tokio::sync::Mutex<ConnectionSlot>> {
         let key = SlotKey { address: address.clone(), lane };
         let mut slots = self.slots.lock();
         let slot = slots.entry(key).or_insert_with(|| {
-            Arc::new(tokio::sync::Mutex::new(Slot {
+            Arc::new(tokio::sync::Mutex::new(ConnectionSlot {
                 channel: None,
                 failures: 0,
                 last_failure: None,

@@ -28,12 +28,12 @@ const REGISTRATION_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// A cluster: its metadata and connections. Clones share both.
 #[derive(Debug, Clone)]
 pub(crate) struct Cluster {
-    shared: Arc<Shared>,
+    shared: Arc<ClusterState>,
 }
 
 /// State shared by the handle and the metadata refresh task.
 #[derive(Debug)]
-pub(super) struct Shared {
+pub(super) struct ClusterState {
     config: ConnectionConfig,
     bootstrap: Vec<BrokerAddress>,
     /// The connections of this client alone.
@@ -50,7 +50,7 @@ pub(super) struct Shared {
     pub(super) unanswered_since: Mutex<Option<Duration>>,
 }
 
-impl Drop for Shared {
+impl Drop for ClusterState {
     fn drop(&mut self) {
         self.brokers.close();
         self.wanted.notify_one();
@@ -63,7 +63,7 @@ impl Cluster {
         network::handle()?;
         config.validate()?;
         let bootstrap = config.bootstrap_addresses().filter_map(BrokerAddress::parse);
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(ClusterState {
             bootstrap: bootstrap.collect(),
             brokers: Brokers::new(config.clone()),
             share: config.shared.as_ref().and_then(|shared| shared.join(&config)),
@@ -280,7 +280,7 @@ impl Cluster {
     }
 }
 
-impl Shared {
+impl ClusterState {
     async fn channel(&self, node_id: i32, lane: Lane) -> Result<Arc<Channel>, CallError> {
         let address = self.address(node_id).ok_or(CallError::UnknownNode { node_id })?;
         self.brokers(lane).channel(&address, lane).await

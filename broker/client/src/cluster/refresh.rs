@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tidemill_protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse};
 
-use super::calls::Shared;
+use super::calls::ClusterState;
 use crate::connection::{Backoff, CallError};
 use crate::network;
 
@@ -27,7 +27,7 @@ pub(super) struct Interest {
 }
 
 /// Runs until the client is dropped.
-pub(super) async fn keep_fresh(shared: Weak<Shared>, max_age: Duration, backoff: Backoff) {
+pub(super) async fn keep_fresh(shared: Weak<ClusterState>, max_age: Duration, backoff: Backoff) {
     let mut failures = 0;
     let mut random = network::random();
     loop {
@@ -56,7 +56,7 @@ pub(super) async fn keep_fresh(shared: Weak<Shared>, max_age: Duration, backoff:
 }
 
 /// Fetches the metadata once and publishes it. Returns whether that succeeded.
-async fn refresh(client: &Shared) -> bool {
+async fn refresh(client: &ClusterState) -> bool {
     let (request, number) = {
         let interest = client.interest.lock();
         (metadata_request(&interest), interest.requests)

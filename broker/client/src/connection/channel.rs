@@ -36,15 +36,15 @@ pub(crate) struct Channel {
     client_id: String,
     versions: SupportedVersions,
     next_correlation_id: AtomicI32,
-    outgoing: mpsc::Sender<Outgoing>,
+    outgoing: mpsc::Sender<QueuedRequest>,
     permits: Arc<Semaphore>,
     session: Option<Session>,
-    shared: Arc<Shared>,
+    shared: Arc<ChannelState>,
 }
 
 #[derive(Debug, Default)]
-struct Shared {
-    awaiting: Mutex<VecDeque<Awaiting>>,
+struct ChannelState {
+    awaiting: Mutex<VecDeque<InFlightRequest>>,
     closed: AtomicBool,
     closing: Notify,
     /// The TLS problem that closed the connection.
@@ -52,16 +52,16 @@ struct Shared {
 }
 
 #[derive(Debug)]
-struct Awaiting {
+struct InFlightRequest {
     correlation_id: i32,
     reply: oneshot::Sender<Bytes>,
     _permit: OwnedSemaphorePermit,
 }
 
 #[derive(Debug)]
-struct Outgoing {
+struct QueuedRequest {
     frame: Unsent,
-    awaiting: Option<Awaiting>,
+    awaiting: Option<InFlightRequest>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -76,7 +76,7 @@ pub(crate) struct PendingCall {
     reply: oneshot::Receiver<Bytes>,
 }
 
-impl Shared {
+impl ChannelState {
     /// Closes the connection, which stops both tasks and fails all in-flight requests.
     fn close(&self) {
         self.closed.store(true, Ordering::Release);
@@ -101,7 +101,7 @@ impl Channel {
         max_response_bytes: usize,
     ) -> Self {
         let (outgoing, requests) = mpsc::channel(MAX_PIPELINED);
-        let shared = Arc::new(Shared::default());
+        let shared = Arc::new(ChannelState::default());
         network::spawn(write_frames(transport.writer, requests, Arc::clone(&shared)));
         network::spawn(read_frames(
             transport.reader,
@@ -244,8 +244,8 @@ impl Channel {
         let disconnected = || self.disconnected(api);
         let permit = Arc::clone(&self.permits).acquire_owned().await.map_err(|_| disconnected())?;
         let (reply, received) = oneshot::channel();
-        let awaiting = Some(Awaiting { correlation_id, reply, _permit: permit });
-        self.hand_over(Outgoing { frame, awaiting }, api).await?;
+        let awaiting = Some(InFlightRequest { correlation_id, reply, _permit: permit });
+        self.hand_over(QueuedRequest { frame, awaiting }, api).await?;
         Ok(PendingCall { version, api, reply: received })
     }
 
@@ -257,7 +257,7 @@ impl Channel {
     ) -> Result<(), CallError> {
         let _session = self.enter_session().await?;
         let (frame, _) = self.encode(request, version)?;
-        self.hand_over(Outgoing { frame, awaiting: None }, R::API_KEY).await
+        self.hand_over(QueuedRequest { frame, awaiting: None }, R::API_KEY).await
     }
 
     /// Waits for the response to a sent request.
@@ -280,7 +280,7 @@ impl Channel {
             .map_err(|source| CallError::Decode { address: self.address.clone(), api: R::API_KEY, source })
     }
 
-    async fn hand_over(&self, outgoing: Outgoing, api: ApiKey) -> Result<(), CallError> {
+    async fn hand_over(&self, outgoing: QueuedRequest, api: ApiKey) -> Result<(), CallError> {
         if self.is_closed() {
             return Err(self.disconnected(api));
         }
@@ -313,7 +313,11 @@ impl Channel {
 }
 
 /// Writes requests until the connection ends.
-async fn write_frames(mut socket: WriteHalf, mut requests: mpsc::Receiver<Outgoing>, shared: Arc<Shared>) {
+async fn write_frames(
+    mut socket: WriteHalf,
+    mut requests: mpsc::Receiver<QueuedRequest>,
+    shared: Arc<ChannelState>,
+) {
     loop {
         let closing = shared.closing.notified();
         if shared.closed.load(Ordering::Acquire) {
@@ -323,7 +327,7 @@ async fn write_frames(mut socket: WriteHalf, mut requests: mpsc::Receiver<Outgoi
             outgoing = requests.recv() => outgoing,
             () = closing => None,
         };
-        let Some(Outgoing { mut frame, awaiting }) = outgoing else {
+        let Some(QueuedRequest { mut frame, awaiting }) = outgoing else {
             break;
         };
         if let Some(awaiting) = awaiting {
@@ -344,7 +348,7 @@ async fn write_frames(mut socket: WriteHalf, mut requests: mpsc::Receiver<Outgoi
 }
 
 /// Reads responses until the connection ends.
-async fn read_frames(socket: ReadHalf, shared: Arc<Shared>, max_bytes: usize, address: String) {
+async fn read_frames(socket: ReadHalf, shared: Arc<ChannelState>, max_bytes: usize, address: String) {
     let mut socket = BufReader::with_capacity(READ_AHEAD_BYTES, socket);
     loop {
         let closing = shared.closing.notified();
@@ -381,7 +385,7 @@ async fn read_frames(socket: ReadHalf, shared: Arc<Shared>, max_bytes: usize, ad
 }
 
 /// Delivers a response to the oldest in-flight request. Returns false if the broker has broken that order.
-fn deliver(shared: &Shared, frame: &Bytes) -> bool {
+fn deliver(shared: &ChannelState, frame: &Bytes) -> bool {
     let Some(id) = frame.first_chunk::<4>().map(|bytes| i32::from_be_bytes(*bytes)) else {
         return false;
     };
@@ -420,7 +424,7 @@ mod tests {
 
     #[test]
     fn a_response_without_a_request_is_an_error_only_on_an_open_connection() {
-        let shared = Shared::default();
+        let shared = ChannelState::default();
         let response = Bytes::copy_from_slice(&7_i32.to_be_bytes());
         assert!(!deliver(&shared, &response));
         shared.close();

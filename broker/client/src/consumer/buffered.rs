@@ -21,7 +21,7 @@ pub(super) struct Aborted {
 
 /// The records of one Fetch response.
 #[derive(Debug)]
-struct Fetched {
+struct FetchedRecords {
     rest: Bytes,
     /// Aborted transactions that begin at or after the next batch, in order of their first offset.
     aborted: VecDeque<Aborted>,
@@ -48,7 +48,7 @@ pub(super) struct ReadOptions {
 /// Fetched bytes of one partition, in offset order.
 #[derive(Debug, Default)]
 pub(super) struct Buffered {
-    fetched: VecDeque<Fetched>,
+    fetched: VecDeque<FetchedRecords>,
     partial: Option<PartialBatch>,
     size_bytes: usize,
     /// Producers whose current transaction is known to be aborted.
@@ -112,7 +112,7 @@ impl Buffered {
         self.size_bytes += records.len();
         let mut aborted = aborted;
         aborted.sort_unstable_by_key(|transaction| transaction.first_offset);
-        self.fetched.push_back(Fetched { rest: records, aborted: aborted.into(), high_watermark });
+        self.fetched.push_back(FetchedRecords { rest: records, aborted: aborted.into(), high_watermark });
     }
 
     /// Takes the next batch from `position` on with at most `max_records` records (at least 1).

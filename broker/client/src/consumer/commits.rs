@@ -10,7 +10,7 @@ use tokio::sync::{mpsc, oneshot};
 use super::errors::CommitError;
 use super::handle::Consumer;
 use super::membership::Membership;
-use super::state::{Shared, Subscription};
+use super::state::{ConsumerCore, Subscription};
 use crate::cluster::{CoordinatorError, CoordinatorLink};
 use crate::committed::{self, CommitIdentity};
 use crate::network;
@@ -33,7 +33,7 @@ pub(super) struct CommitJob {
 }
 
 /// Executes queued commits until the consumer is closed.
-pub(super) async fn run(shared: Arc<Shared>, mut jobs: mpsc::Receiver<CommitJob>) {
+pub(super) async fn run(shared: Arc<ConsumerCore>, mut jobs: mpsc::Receiver<CommitJob>) {
     while let Some(CommitJob { offsets, identity, timeout, done }) = jobs.recv().await {
         done(commit(&shared, offsets, identity.as_ref(), timeout).await);
         if shared.is_closed() && jobs.is_empty() {
@@ -43,7 +43,7 @@ pub(super) async fn run(shared: Arc<Shared>, mut jobs: mpsc::Receiver<CommitJob>
 }
 
 async fn commit(
-    shared: &Shared,
+    shared: &ConsumerCore,
     mut offsets: Offsets,
     identity: Option<&CommitIdentity>,
     timeout: Duration,
@@ -67,13 +67,13 @@ async fn commit(
     while !offsets.is_empty() {
         let error = match try_commit(group, identity, &offsets).await {
             Ok(()) => return Ok(()),
-            Err(Attempt::Final(error)) => return Err(error),
-            Err(Attempt::Again(last)) => last,
-            Err(Attempt::UnknownTopic(topic)) if is_gone(shared, &topic) => {
+            Err(CommitFailure::Permanent(error)) => return Err(error),
+            Err(CommitFailure::Retriable(last)) => last,
+            Err(CommitFailure::UnknownTopic(topic)) if is_gone(shared, &topic) => {
                 offsets.retain(|partition, _| partition.topic != topic);
                 continue;
             }
-            Err(Attempt::UnknownTopic(_)) => {
+            Err(CommitFailure::UnknownTopic(_)) => {
                 shared.cluster.request_refresh();
                 ErrorCode::UnknownTopicOrPartition.name().to_owned()
             }
@@ -89,34 +89,35 @@ async fn commit(
 }
 
 /// Whether a topic has dropped out of a pattern subscription, so that its offsets can be skipped.
-fn is_gone(shared: &Shared, topic: &str) -> bool {
+fn is_gone(shared: &ConsumerCore, topic: &str) -> bool {
     let state = shared.state.lock();
     let reads_others = |member: &Membership| !member.topics().contains(topic);
     matches!(state.subscription, Subscription::Pattern { .. })
         && state.membership.as_ref().is_some_and(reads_others)
 }
 
-enum Attempt {
-    Again(String),
+/// The failure of one attempt to commit.
+enum CommitFailure {
+    Retriable(String),
     /// The topic was deleted, or is not yet in the coordinator's metadata.
     UnknownTopic(Arc<str>),
-    Final(CommitError),
+    Permanent(CommitError),
 }
 
 async fn try_commit(
     group: &CoordinatorLink,
     identity: &CommitIdentity,
     offsets: &Offsets,
-) -> Result<(), Attempt> {
+) -> Result<(), CommitFailure> {
     let call = group.ordinary(committed::OFFSET_COMMIT_LIMIT);
     let answer = group.call(call, |_| committed::offset_commit_request(identity, offsets)).await;
     let answer = match answer {
         Ok(answer) => answer,
-        Err(error) if error.is_retriable() => return Err(Attempt::Again(error.to_string())),
+        Err(error) if error.is_retriable() => return Err(CommitFailure::Retriable(error.to_string())),
         Err(CoordinatorError::Call(source)) => {
-            return Err(Attempt::Final(CommitError::Call { source }));
+            return Err(CommitFailure::Permanent(CommitError::Call { source }));
         }
-        Err(error) => return Err(Attempt::Again(error.to_string())),
+        Err(error) => return Err(CommitFailure::Retriable(error.to_string())),
     };
     let group_id = || group.key.clone();
     for (partition, code) in committed::commit_results(answer) {
@@ -124,20 +125,20 @@ async fn try_commit(
         match code {
             ErrorCode::None => {}
             ErrorCode::RebalanceInProgress => {
-                return Err(Attempt::Final(CommitError::Rebalancing { group_id: group_id() }));
+                return Err(CommitFailure::Permanent(CommitError::Rebalancing { group_id: group_id() }));
             }
             ErrorCode::UnknownMemberId | ErrorCode::IllegalGeneration | ErrorCode::FencedInstanceId => {
-                return Err(Attempt::Final(CommitError::Fenced { group_id: group_id(), code }));
+                return Err(CommitFailure::Permanent(CommitError::Fenced { group_id: group_id(), code }));
             }
-            ErrorCode::UnknownTopicOrPartition => return Err(Attempt::UnknownTopic(partition.topic)),
-            code if code.is_retriable() => return Err(Attempt::Again(code.name().to_owned())),
-            code => return Err(Attempt::Final(CommitError::Refused { partition, code })),
+            ErrorCode::UnknownTopicOrPartition => return Err(CommitFailure::UnknownTopic(partition.topic)),
+            code if code.is_retriable() => return Err(CommitFailure::Retriable(code.name().to_owned())),
+            code => return Err(CommitFailure::Permanent(CommitError::Refused { partition, code })),
         }
     }
     Ok(())
 }
 
-impl Shared {
+impl ConsumerCore {
     /// Creates a commit with the consumer's current identity, which is `None` if it is subscribed but not a
     /// member.
     fn commit_job(

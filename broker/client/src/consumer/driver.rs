@@ -10,7 +10,7 @@ use tidemill_protocol::messages::offset_fetch::OffsetFetchRequest;
 use super::fetch_call;
 use super::fetch_plan::{FetchEffect, FetchTarget, ResetTarget};
 use super::membership_calls;
-use super::state::Shared;
+use super::state::ConsumerCore;
 use crate::committed;
 use crate::connection::CallError;
 use crate::list_offsets;
@@ -18,7 +18,7 @@ use crate::network;
 use crate::{OffsetAndMetadata, OffsetAndTimestamp, TopicPartition};
 
 /// Runs until the consumer is closed.
-pub(super) async fn run(shared: Arc<Shared>) {
+pub(super) async fn run(shared: Arc<ConsumerCore>) {
     let mut views = shared.cluster.subscribe();
     while !shared.is_closed() {
         let view = views.borrow_and_update().clone();
@@ -62,7 +62,7 @@ pub(super) async fn run(shared: Arc<Shared>) {
     }
 }
 
-async fn fetch(shared: Arc<Shared>, node: i32, targets: Vec<FetchTarget>, max_wait: Duration) {
+async fn fetch(shared: Arc<ConsumerCore>, node: i32, targets: Vec<FetchTarget>, max_wait: Duration) {
     let answers = match fetch_call::fetch(&shared.cluster, &shared.config, node, &targets, max_wait).await {
         Ok(answers) => Some(answers),
         Err(error) if error.is_retriable() => {
@@ -76,10 +76,10 @@ async fn fetch(shared: Arc<Shared>, node: i32, targets: Vec<FetchTarget>, max_wa
     shared.ready.notify_one();
 }
 
-async fn reset(shared: Arc<Shared>, node: i32, targets: Vec<ResetTarget>) {
-    let wanted: Vec<list_offsets::Wanted> = targets
+async fn reset(shared: Arc<ConsumerCore>, node: i32, targets: Vec<ResetTarget>) {
+    let wanted: Vec<list_offsets::OffsetLookup> = targets
         .iter()
-        .map(|target| list_offsets::Wanted {
+        .map(|target| list_offsets::OffsetLookup {
             partition: target.partition.clone(),
             timestamp: target.timestamp,
             leader_epoch: target.leader_epoch,
@@ -96,7 +96,7 @@ async fn reset(shared: Arc<Shared>, node: i32, targets: Vec<ResetTarget>) {
                 let code = permanent_code(node, &error);
                 targets.iter().map(|target| (target.partition.clone(), Err(code))).collect()
             }
-            Ok(answer) => list_offsets::answers(answer).into_iter().map(by_partition).collect(),
+            Ok(answer) => by_partition(list_offsets::answers(answer)),
         };
     let now = network::now().monotonic;
     shared.change(|state| {
@@ -108,7 +108,7 @@ async fn reset(shared: Arc<Shared>, node: i32, targets: Vec<ResetTarget>) {
     shared.ready.notify_one();
 }
 
-async fn read_committed(shared: Arc<Shared>, partitions: Vec<(TopicPartition, u64)>) {
+async fn read_committed(shared: Arc<ConsumerCore>, partitions: Vec<(TopicPartition, u64)>) {
     let Some(group) = &shared.group else { return };
     let asked: Vec<TopicPartition> = partitions.iter().map(|(partition, _)| partition.clone()).collect();
     let build = |version| -> OffsetFetchRequest {
@@ -131,7 +131,7 @@ async fn read_committed(shared: Arc<Shared>, partitions: Vec<(TopicPartition, u6
     };
     group.notice(whole);
     let mut answers: HashMap<TopicPartition, Result<Option<OffsetAndMetadata>, ErrorCode>> =
-        rows.into_iter().map(by_partition).collect();
+        by_partition(rows);
     let now = network::now().monotonic;
     shared.change(|state| {
         for (partition, generation) in &partitions {
@@ -139,7 +139,7 @@ async fn read_committed(shared: Arc<Shared>, partitions: Vec<(TopicPartition, u6
                 ErrorCode::None => answers.remove(partition).unwrap_or(Ok(None)),
                 code => Err(code),
             };
-            state.fetcher.on_committed((partition, *generation), answer, now);
+            state.fetcher.on_committed(partition, *generation, answer, now);
         }
     });
     shared.ready.notify_one();
@@ -156,7 +156,13 @@ fn permanent_code(node: i32, error: &CallError) -> ErrorCode {
     ErrorCode::UnsupportedVersion
 }
 
-fn by_partition<T>(row: (TopicPartition, ErrorCode, T)) -> (TopicPartition, Result<T, ErrorCode>) {
-    let (partition, code, found) = row;
-    (partition, if code == ErrorCode::None { Ok(found) } else { Err(code) })
+/// Indexes the rows of a response by partition.
+fn by_partition<T>(
+    rows: impl IntoIterator<Item = (TopicPartition, ErrorCode, T)>,
+) -> HashMap<TopicPartition, Result<T, ErrorCode>> {
+    rows.into_iter()
+        .map(|(partition, code, found)| {
+            (partition, if code == ErrorCode::None { Ok(found) } else { Err(code) })
+        })
+        .collect()
 }

@@ -44,10 +44,9 @@ pub(super) async fn fetch(
     targets: &[FetchTarget],
     max_wait: Duration,
 ) -> Result<Answers, CallError> {
-    let ask = ask(cluster, config, (node, targets), max_wait);
+    let ask = ask(cluster, config, node, targets, max_wait);
     let shared = cluster.shared_fetches().filter(|_| config.group_id.is_some());
-    let fetch_key =
-        shared.and_then(|_| FetchKey::new(config, &cluster.metadata(), (node, targets), max_wait));
+    let fetch_key = shared.and_then(|_| FetchKey::new(config, &cluster.metadata(), node, targets, max_wait));
     match shared.zip(fetch_key) {
         Some((shared, fetch_key)) => shared.fetch(fetch_key, ask).await,
         None => ask.await,
@@ -57,7 +56,8 @@ pub(super) async fn fetch(
 async fn ask(
     cluster: &Cluster,
     config: &ConsumerConfig,
-    (node, targets): (i32, &[FetchTarget]),
+    node: i32,
+    targets: &[FetchTarget],
     max_wait: Duration,
 ) -> Result<Answers, CallError> {
     let channel = cluster.lend(node, Lane::Data).await?;

@@ -65,7 +65,8 @@ impl Fetcher {
     /// Handles the OffsetFetch result of a partition. `None` means that it has no committed offset.
     pub(super) fn on_committed(
         &mut self,
-        (partition, generation): (&TopicPartition, u64),
+        partition: &TopicPartition,
+        generation: u64,
         answer: Result<Option<OffsetAndMetadata>, ErrorCode>,
         now: Duration,
     ) {

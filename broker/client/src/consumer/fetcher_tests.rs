@@ -99,7 +99,7 @@ fn without_a_committed_offset_the_reset_decides_then_records_are_fetched() {
     fetcher.add(only(0), true, false);
     let (effects, _) = fetcher.drain(at(0), &view);
     let [FetchEffect::FetchCommitted { partitions }] = effects.as_slice() else { panic!("{effects:?}") };
-    fetcher.on_committed((&only(0), partitions[0].1), Ok(None), Duration::ZERO);
+    fetcher.on_committed(&only(0), partitions[0].1, Ok(None), Duration::ZERO);
     let target = reset_target(&fetcher.drain(at(0), &view).0);
     assert_eq!(target.timestamp, EARLIEST);
     let found = OffsetAndTimestamp { offset: 5, timestamp: -1, leader_epoch: None };
@@ -115,7 +115,7 @@ fn a_committed_offset_is_where_fetching_begins() {
     let (effects, _) = fetcher.drain(at(0), &view);
     let [FetchEffect::FetchCommitted { partitions }] = effects.as_slice() else { panic!("{effects:?}") };
     let committed = OffsetAndMetadata::new(42);
-    fetcher.on_committed((&only(0), partitions[0].1), Ok(Some(committed)), Duration::ZERO);
+    fetcher.on_committed(&only(0), partitions[0].1, Ok(Some(committed)), Duration::ZERO);
     assert_eq!(fetches(&fetcher.drain(at(0), &view).0)[0].position.offset, 42);
 }
 

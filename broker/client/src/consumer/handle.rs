@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 use super::assignors::{self, Assignor};
 use super::errors::{PollError, SubscribeError};
 use super::polled::Polled;
-use super::state::{Shared, Subscription};
+use super::state::{ConsumerCore, Subscription};
 use super::{BlockingConsumer, commits, driver, membership_calls};
 use crate::TopicPartition;
 use crate::cluster::Cluster;
@@ -22,17 +22,17 @@ use crate::network;
 /// Dropping the last clone closes its connections. [`Consumer::close`] also commits and leaves the group.
 #[derive(Debug, Clone)]
 pub struct Consumer {
-    pub(super) shared: Arc<Shared>,
-    _open: Arc<Open>,
+    pub(super) shared: Arc<ConsumerCore>,
+    _open: Arc<DriverGuard>,
 }
 
 /// Stops the driver when the last clone is dropped.
 #[derive(Debug)]
-struct Open {
-    shared: Arc<Shared>,
+struct DriverGuard {
+    shared: Arc<ConsumerCore>,
 }
 
-impl Drop for Open {
+impl Drop for DriverGuard {
     fn drop(&mut self) {
         self.shared.close();
     }
@@ -64,10 +64,10 @@ impl Consumer {
         }
         let cluster = Cluster::start(config.connection.clone(), config.allow_auto_create_topics)?;
         let (commits, queue) = mpsc::channel(commits::COMMIT_QUEUE);
-        let shared = Arc::new(Shared::new(config, cluster, assignors, commits));
+        let shared = Arc::new(ConsumerCore::new(config, cluster, assignors, commits));
         network::spawn(driver::run(Arc::clone(&shared)));
         network::spawn(commits::run(Arc::clone(&shared), queue));
-        Ok(Self { _open: Arc::new(Open { shared: Arc::clone(&shared) }), shared })
+        Ok(Self { _open: Arc::new(DriverGuard { shared: Arc::clone(&shared) }), shared })
     }
 
     /// Returns a blocking wrapper that shares this client.

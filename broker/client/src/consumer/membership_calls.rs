@@ -14,7 +14,7 @@ use tidemill_protocol::messages::sync_group::{SyncGroupRequest, SyncGroupRequest
 
 use super::group_protocol::{Subscription, encode_subscription};
 use super::membership::{Identity, Joined, JoinedMember, MemberEffect, MemberError};
-use super::state::Shared;
+use super::state::ConsumerCore;
 use crate::TopicPartition;
 use crate::cluster::{CoordinatorCall, CoordinatorError, CoordinatorLink, Lane};
 use crate::network;
@@ -25,15 +25,15 @@ const JOIN_GRACE: Duration = Duration::from_secs(5);
 const JOIN_WAIT: Duration = Duration::from_secs(2);
 
 /// Executes one effect of the membership state machine.
-pub(super) async fn execute(shared: Arc<Shared>, effect: MemberEffect) {
+pub(super) async fn execute(shared: Arc<ConsumerCore>, effect: MemberEffect) {
     let Some(group) = &shared.group else { return };
     match effect {
         MemberEffect::Join { number, member_id, generation, owned } => {
-            let answer = join(&shared, group, member_id, (generation, owned)).await;
+            let answer = join(&shared, group, member_id, generation, owned).await;
             shared.change_member(|member, now| member.on_join(number, answer, now));
         }
         MemberEffect::Sync { number, identity, protocol, assignments } => {
-            let answer = sync(&shared, group, identity, (protocol, assignments)).await;
+            let answer = sync(&shared, group, identity, protocol, assignments).await;
             shared.change_member(|member, now| member.on_sync(number, answer, now));
         }
         MemberEffect::Heartbeat { number, identity } => {
@@ -46,7 +46,7 @@ pub(super) async fn execute(shared: Arc<Shared>, effect: MemberEffect) {
 }
 
 /// JoinGroup and SyncGroup wait for other members, so they use their own connection.
-fn member_call(shared: &Shared, timeout: Duration) -> CoordinatorCall {
+fn member_call(shared: &ConsumerCore, timeout: Duration) -> CoordinatorCall {
     CoordinatorCall {
         limit: i16::MAX,
         timeout: timeout.max(shared.cluster.request_timeout()),
@@ -55,10 +55,11 @@ fn member_call(shared: &Shared, timeout: Duration) -> CoordinatorCall {
 }
 
 async fn join(
-    shared: &Shared,
+    shared: &ConsumerCore,
     group: &CoordinatorLink,
     member_id: String,
-    (generation, owned): (i32, Vec<TopicPartition>),
+    generation: i32,
+    owned: Vec<TopicPartition>,
 ) -> Result<Joined, MemberError> {
     let config = &shared.config;
     let request = JoinGroupRequest {
@@ -96,12 +97,16 @@ async fn join(
     Ok(joined)
 }
 
-fn protocol_type(shared: &Shared) -> String {
+fn protocol_type(shared: &ConsumerCore) -> String {
     shared.assignors.first().map_or("consumer", |assignor| assignor.protocol_type()).to_owned()
 }
 
 /// Returns the subscription for each assignor.
-fn protocols(shared: &Shared, generation: i32, owned: &[TopicPartition]) -> Vec<JoinGroupRequestProtocol> {
+fn protocols(
+    shared: &ConsumerCore,
+    generation: i32,
+    owned: &[TopicPartition],
+) -> Vec<JoinGroupRequestProtocol> {
     let topics = shared.state.lock().membership.as_ref().map(|member| member.topics()).unwrap_or_default();
     let protocol = |assignor: &Arc<dyn super::Assignor>| {
         let subscription = Subscription {
@@ -120,10 +125,11 @@ fn protocols(shared: &Shared, generation: i32, owned: &[TopicPartition]) -> Vec<
 }
 
 async fn sync(
-    shared: &Shared,
+    shared: &ConsumerCore,
     group: &CoordinatorLink,
     identity: Identity,
-    (protocol, assignments): (String, Vec<(String, Bytes)>),
+    protocol: String,
+    assignments: Vec<(String, Bytes)>,
 ) -> Result<Bytes, MemberError> {
     let row = |(member_id, assignment)| SyncGroupRequestAssignment { member_id, assignment };
     let request = SyncGroupRequest {
@@ -142,7 +148,11 @@ async fn sync(
     Ok(answer.assignment)
 }
 
-async fn heartbeat(shared: &Shared, group: &CoordinatorLink, identity: Identity) -> Result<(), MemberError> {
+async fn heartbeat(
+    shared: &ConsumerCore,
+    group: &CoordinatorLink,
+    identity: Identity,
+) -> Result<(), MemberError> {
     let request = HeartbeatRequest {
         group_id: group.key.clone(),
         generation_id: identity.generation,
@@ -155,7 +165,7 @@ async fn heartbeat(shared: &Shared, group: &CoordinatorLink, identity: Identity)
 }
 
 /// Sends LeaveGroup. If it fails, the coordinator removes the member after the session timeout.
-pub(super) async fn leave(shared: &Shared, group: &CoordinatorLink, member_id: String) {
+pub(super) async fn leave(shared: &ConsumerCore, group: &CoordinatorLink, member_id: String) {
     let build = |version| {
         let batched = version >= 3;
         let member = MemberIdentity {
@@ -205,7 +215,7 @@ fn millis(duration: Duration) -> i32 {
 ///
 /// A static member is registered by its first JoinGroup, whose response has its id. If the coordinator still holds that
 /// request after [`JOIN_WAIT`], the member leaves by its instance id alone.
-pub(super) async fn leave_group(shared: &Shared, close_timeout: Duration) {
+pub(super) async fn leave_group(shared: &ConsumerCore, close_timeout: Duration) {
     let awaits_id = || {
         shared.config.group_instance_id.is_some()
             && shared.state.lock().membership.as_ref().is_some_and(|member| member.awaits_id_to_leave())

@@ -15,9 +15,9 @@ use crate::network;
 use crate::{OffsetAndMetadata, OffsetAndTimestamp, TopicPartition};
 
 /// A retriable or permanent failure of a lookup.
-enum Attempt {
-    Again(String),
-    Final(OffsetError),
+enum LookupFailure {
+    Retriable(String),
+    Permanent(OffsetError),
 }
 
 impl Consumer {
@@ -56,8 +56,8 @@ impl Consumer {
             loop {
                 match self.try_committed(partitions).await {
                     Ok(found) => return Ok(found),
-                    Err(Attempt::Final(error)) => return Err(error),
-                    Err(Attempt::Again(last)) => retry.wait(last).await?,
+                    Err(LookupFailure::Permanent(error)) => return Err(error),
+                    Err(LookupFailure::Retriable(last)) => retry.wait(last).await?,
                 }
             }
         })
@@ -67,17 +67,17 @@ impl Consumer {
     async fn try_committed(
         &self,
         partitions: &[TopicPartition],
-    ) -> Result<BTreeMap<TopicPartition, OffsetAndMetadata>, Attempt> {
+    ) -> Result<BTreeMap<TopicPartition, OffsetAndMetadata>, LookupFailure> {
         let Some(group) = &self.shared.group else {
-            return Err(Attempt::Final(OffsetError::NoGroup));
+            return Err(LookupFailure::Permanent(OffsetError::NoGroup));
         };
         let build = |version| committed::offset_fetch_request(&group.key, Some(partitions), version, true);
         let answer = match group.call(group.ordinary(committed::OFFSET_FETCH_LIMIT), build).await {
             Ok(answer) => answer,
             Err(CoordinatorError::Call(source)) if !source.is_retriable() => {
-                return Err(Attempt::Final(OffsetError::Call { source }));
+                return Err(LookupFailure::Permanent(OffsetError::Call { source }));
             }
-            Err(error) => return Err(Attempt::Again(error.to_string())),
+            Err(error) => return Err(LookupFailure::Retriable(error.to_string())),
         };
         let whole = committed::fetch_error(&answer);
         group.notice(whole);
@@ -173,8 +173,8 @@ impl Consumer {
         loop {
             match self.try_list_offsets(wanted).await {
                 Ok(found) => return Ok(found),
-                Err(Attempt::Final(error)) => return Err(error),
-                Err(Attempt::Again(last)) => {
+                Err(LookupFailure::Permanent(error)) => return Err(error),
+                Err(LookupFailure::Retriable(last)) => {
                     self.shared.cluster.request_refresh();
                     retry.wait(last).await?;
                 }
@@ -185,19 +185,19 @@ impl Consumer {
     async fn try_list_offsets(
         &self,
         wanted: &BTreeMap<TopicPartition, i64>,
-    ) -> Result<BTreeMap<TopicPartition, OffsetAndTimestamp>, Attempt> {
+    ) -> Result<BTreeMap<TopicPartition, OffsetAndTimestamp>, LookupFailure> {
         let view = self.shared.cluster.metadata();
-        let mut by_leader: BTreeMap<i32, Vec<list_offsets::Wanted>> = BTreeMap::new();
+        let mut by_leader: BTreeMap<i32, Vec<list_offsets::OffsetLookup>> = BTreeMap::new();
         for (partition, timestamp) in wanted {
             let found = view.partition(&partition.topic, partition.partition);
             let Some((leader, leader_epoch)) =
                 found.and_then(|found| Some((found.leader?, found.leader_epoch)))
             else {
-                return Err(Attempt::Again(format!("{partition} has no known leader")));
+                return Err(LookupFailure::Retriable(format!("{partition} has no known leader")));
             };
             let partition = partition.clone();
             let timestamp = *timestamp;
-            by_leader.entry(leader).or_default().push(list_offsets::Wanted {
+            by_leader.entry(leader).or_default().push(list_offsets::OffsetLookup {
                 partition,
                 timestamp,
                 leader_epoch,
@@ -208,8 +208,10 @@ impl Consumer {
             let request = list_offsets::request(&rows, self.shared.config.isolation_level);
             let answer = match self.shared.cluster.call_node(leader, |_| request).await {
                 Ok(answer) => answer,
-                Err(error) if error.is_retriable() => return Err(Attempt::Again(error.to_string())),
-                Err(source) => return Err(Attempt::Final(OffsetError::Call { source })),
+                Err(error) if error.is_retriable() => {
+                    return Err(LookupFailure::Retriable(error.to_string()));
+                }
+                Err(source) => return Err(LookupFailure::Permanent(OffsetError::Call { source })),
             };
             for (partition, code, found) in list_offsets::answers(answer) {
                 classify(&partition, code)?;
@@ -221,8 +223,8 @@ impl Consumer {
         Ok(offsets)
     }
 
-    fn retry(&self) -> Retry {
-        Retry {
+    fn retry(&self) -> LookupRetry {
+        LookupRetry {
             started: network::now().monotonic,
             timeout: self.shared.config.api_timeout,
             delay: self.shared.cluster.config().retry_backoff,
@@ -231,22 +233,22 @@ impl Consumer {
 }
 
 /// Classifies an error code as retriable or permanent.
-fn classify(partition: &TopicPartition, code: ErrorCode) -> Result<(), Attempt> {
+fn classify(partition: &TopicPartition, code: ErrorCode) -> Result<(), LookupFailure> {
     match code {
         ErrorCode::None => Ok(()),
-        code if code.is_retriable() => Err(Attempt::Again(format!("{partition}: {}", code.name()))),
-        code => Err(Attempt::Final(OffsetError::Refused { partition: partition.clone(), code })),
+        code if code.is_retriable() => Err(LookupFailure::Retriable(format!("{partition}: {}", code.name()))),
+        code => Err(LookupFailure::Permanent(OffsetError::Refused { partition: partition.clone(), code })),
     }
 }
 
 /// The retry state of one lookup, bounded by `default.api.timeout.ms`.
-struct Retry {
+struct LookupRetry {
     started: Duration,
     timeout: Duration,
     delay: Duration,
 }
 
-impl Retry {
+impl LookupRetry {
     async fn wait(&mut self, last: String) -> Result<(), OffsetError> {
         let waited = network::now().monotonic.saturating_sub(self.started);
         if waited + self.delay >= self.timeout {

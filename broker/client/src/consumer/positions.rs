@@ -5,7 +5,7 @@ use crate::TopicPartition;
 use super::errors::OffsetError;
 use super::handle::Consumer;
 use super::partition_state::Position;
-use super::state::State;
+use super::state::ConsumerState;
 use crate::OffsetAndMetadata;
 use crate::list_offsets::{EARLIEST, LATEST};
 
@@ -111,7 +111,7 @@ impl Consumer {
     fn on_assigned(
         &self,
         partition: &TopicPartition,
-        change: impl FnOnce(&mut State) -> bool,
+        change: impl FnOnce(&mut ConsumerState) -> bool,
     ) -> Result<(), OffsetError> {
         if self.shared.change(change) {
             Ok(())

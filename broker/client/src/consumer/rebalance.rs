@@ -11,14 +11,14 @@ use super::errors::PollError;
 use super::group_protocol::{decode_assignment, decode_subscription, encode_assignment};
 use super::handle::Consumer;
 use super::membership::{JoinedMember, Membership, OwnerWork};
-use super::state::Shared;
+use super::state::ConsumerCore;
 use crate::cluster::Metadata;
 use crate::network;
 use crate::{ConsumerGroupMetadata, TopicPartition};
 
 /// Puts work back for the next poll if this poll's future is dropped before the work completes.
 struct Unfinished<'a> {
-    shared: &'a Shared,
+    shared: &'a ConsumerCore,
     work: Option<OwnerWork>,
 }
 

@@ -84,7 +84,8 @@ impl FetchKey {
     pub(super) fn new(
         config: &ConsumerConfig,
         view: &Metadata,
-        (node, targets): (i32, &[FetchTarget]),
+        node: i32,
+        targets: &[FetchTarget],
         max_wait: Duration,
     ) -> Option<Self> {
         let partition = |target: &FetchTarget| {

@@ -37,7 +37,7 @@ pub(super) enum Subscription {
 }
 
 /// The mutable state of a consumer.
-pub(super) struct State {
+pub(super) struct ConsumerState {
     pub(super) fetcher: Fetcher,
     pub(super) subscription: Subscription,
     pub(super) membership: Option<Membership>,
@@ -47,7 +47,7 @@ pub(super) struct State {
     pub(super) next_auto_commit: Duration,
 }
 
-impl State {
+impl ConsumerState {
     /// Updates a pattern subscription from new metadata, and rejoins if the leader sees a changed partition
     /// count.
     pub(super) fn follow_view(&mut self, view: &Metadata, exclude_internal: bool) {
@@ -79,7 +79,7 @@ impl State {
     }
 }
 
-impl fmt::Debug for State {
+impl fmt::Debug for ConsumerState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("State").field("subscription", &self.subscription).finish_non_exhaustive()
     }
@@ -87,13 +87,13 @@ impl fmt::Debug for State {
 
 /// One consumer.
 #[derive(Debug)]
-pub(super) struct Shared {
+pub(super) struct ConsumerCore {
     pub(super) config: ConsumerConfig,
     pub(super) cluster: Cluster,
     pub(super) group: Option<CoordinatorLink>,
     pub(super) assignors: Vec<Arc<dyn Assignor>>,
     pub(super) commits: mpsc::Sender<CommitJob>,
-    pub(super) state: Mutex<State>,
+    pub(super) state: Mutex<ConsumerState>,
     /// Wakes the driver.
     pub(super) wake: Notify,
     /// Wakes a waiting poll.
@@ -103,7 +103,7 @@ pub(super) struct Shared {
     _reader: Option<Arc<()>>,
 }
 
-impl Shared {
+impl ConsumerCore {
     /// Creates the state of a consumer without a subscription.
     pub(super) fn new(
         config: ConsumerConfig,
@@ -117,7 +117,7 @@ impl Shared {
             .map(|group_id| CoordinatorLink::new(CoordinatorOf::Group, group_id, cluster.clone()));
         let reader = group.as_ref().and(cluster.shared_fetches()).map(SharedFetches::reader);
         let settings = FetcherSettings::of(&config, cluster.retry_backoff());
-        let state = State {
+        let state = ConsumerState {
             fetcher: Fetcher::new(settings, network::random()),
             subscription: Subscription::None,
             membership: None,
@@ -140,7 +140,7 @@ impl Shared {
     }
 
     /// Changes the state and wakes the driver.
-    pub(super) fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
+    pub(super) fn change<T>(&self, change: impl FnOnce(&mut ConsumerState) -> T) -> T {
         let result = change(&mut self.state.lock());
         self.wake.notify_one();
         result

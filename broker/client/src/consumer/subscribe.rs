@@ -11,7 +11,7 @@ use super::handle::Consumer;
 use super::listener::{NoListener, RebalanceListener};
 use super::membership::{Membership, MembershipSettings};
 use super::membership_calls;
-use super::state::{State, Subscription};
+use super::state::{ConsumerState, Subscription};
 use crate::TopicPartition;
 use crate::network;
 
@@ -87,7 +87,7 @@ impl Consumer {
             max_poll_interval: config.max_poll_interval,
             backoff: self.shared.cluster.retry_backoff(),
         };
-        self.shared.change(|state: &mut State| {
+        self.shared.change(|state: &mut ConsumerState| {
             if matches!(state.subscription, Subscription::Manual) {
                 return Err(SubscribeError::Assigned);
             }

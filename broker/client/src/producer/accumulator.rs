@@ -16,7 +16,7 @@ use tokio::sync::Notify;
 
 use super::batch::ClosedBatch;
 use super::buffer_memory::{BufferMemory, BufferReservation};
-use super::delivery::{BatchDelivery, Delivery, Place};
+use super::delivery::{BatchDelivery, Delivery, RecordPosition};
 use super::effects::{BatchSource, Readiness, SlotId, TakenBatch};
 use crate::TopicPartition;
 
@@ -390,7 +390,7 @@ impl OpenBatch {
     fn append(&mut self, record: &Appended<'_>) -> Option<Delivery> {
         let offset_delta =
             self.builder.try_append(record.timestamp, record.key, record.value, record.headers)?;
-        let place = Place { offset_delta, timestamp: record.timestamp };
+        let place = RecordPosition { offset_delta, timestamp: record.timestamp };
         Some(Delivery::new(Arc::clone(&self.delivery), place))
     }
 }

@@ -16,7 +16,7 @@ use super::effects::Divisible;
 /// sent.
 #[derive(Debug)]
 pub(super) struct ClosedBatch {
-    content: Mutex<Content>,
+    content: Mutex<BatchContent>,
     /// Reports the result to the callers, and identifies the partition.
     pub(super) delivery: Arc<BatchDelivery>,
     /// Released when the batch, or the last part of a split batch, is dropped.
@@ -24,7 +24,7 @@ pub(super) struct ClosedBatch {
 }
 
 #[derive(Debug)]
-enum Content {
+enum BatchContent {
     Collected(BatchBuilder),
     Encoded {
         batch: RecordBatch,
@@ -41,7 +41,7 @@ impl ClosedBatch {
         delivery: Arc<BatchDelivery>,
         memory: BufferReservation,
     ) -> Self {
-        Self { content: Mutex::new(Content::Collected(builder)), delivery, memory: Arc::new(memory) }
+        Self { content: Mutex::new(BatchContent::Collected(builder)), delivery, memory: Arc::new(memory) }
     }
 
     /// Encodes the batch with the producer id, epoch and base sequence in `identity`.
@@ -50,26 +50,26 @@ impl ClosedBatch {
     /// [`CompressionError`] if the codec fails.
     pub(super) fn encode(&self, identity: Option<ProducerIdentity>) -> Result<Bytes, CompressionError> {
         let mut content = self.content.lock();
-        let batch = match std::mem::replace(&mut *content, Content::Lost) {
-            Content::Collected(mut builder) => {
+        let batch = match std::mem::replace(&mut *content, BatchContent::Lost) {
+            BatchContent::Collected(mut builder) => {
                 if let Some(identity) = identity {
                     builder.set_producer(identity);
                 }
                 decode_own(builder.build()?)
             }
-            Content::Encoded { batch, identity: known } if known == identity => batch,
-            Content::Encoded { batch, .. } => stamp(&batch, identity),
-            Content::Lost => return Ok(Bytes::new()),
+            BatchContent::Encoded { batch, identity: known } if known == identity => batch,
+            BatchContent::Encoded { batch, .. } => stamp(&batch, identity),
+            BatchContent::Lost => return Ok(Bytes::new()),
         };
         let bytes = batch.bytes().clone();
-        *content = Content::Encoded { batch, identity };
+        *content = BatchContent::Encoded { batch, identity };
         Ok(bytes)
     }
 }
 
 impl Divisible for Arc<ClosedBatch> {
     fn divide(&self) -> Option<[(Self, i32); 2]> {
-        let Content::Encoded { batch, .. } = &*self.content.lock() else {
+        let BatchContent::Encoded { batch, .. } = &*self.content.lock() else {
             return None;
         };
         let set = batch.records(usize::MAX).ok()?;
@@ -84,7 +84,7 @@ impl Divisible for Arc<ClosedBatch> {
         let deliveries = self.delivery.divide(i32::try_from(middle).ok()?)?;
         let half = |records: &[RecordRef<'_>], delivery| {
             let part = ClosedBatch {
-                content: Mutex::new(Content::Collected(collect(records, options.clone()))),
+                content: Mutex::new(BatchContent::Collected(collect(records, options.clone()))),
                 delivery,
                 memory: Arc::clone(&self.memory),
             };

@@ -27,16 +27,16 @@ type Callback = Box<dyn FnOnce(Result<RecordMetadata, DeliveryError>) + Send>;
 /// The result of a batch, and its waiters.
 pub(super) struct BatchDelivery {
     partition: TopicPartition,
-    outcome: Mutex<Outcome>,
+    outcome: Mutex<DeliveryState>,
     finished: Condvar,
     /// The batch from which this one was split.
     whole: Weak<BatchDelivery>,
 }
 
-enum Outcome {
+enum DeliveryState {
     Pending {
         wakers: Vec<Waker>,
-        callbacks: Vec<(Place, Callback)>,
+        callbacks: Vec<(RecordPosition, Callback)>,
     },
     /// Callbacks are running. Waiters keep waiting, so that all callbacks have run when a flush returns.
     RunningCallbacks {
@@ -53,7 +53,7 @@ enum Outcome {
 
 /// A record's position in its batch.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Place {
+pub(super) struct RecordPosition {
     /// Offset relative to the batch's first record.
     pub(super) offset_delta: i32,
     /// The record's own timestamp.
@@ -73,7 +73,7 @@ impl BatchDelivery {
     }
 
     fn part(partition: TopicPartition, whole: Weak<Self>) -> Self {
-        let outcome = Mutex::new(Outcome::Pending { wakers: Vec::new(), callbacks: Vec::new() });
+        let outcome = Mutex::new(DeliveryState::Pending { wakers: Vec::new(), callbacks: Vec::new() });
         Self { partition, outcome, finished: Condvar::new(), whole }
     }
 
@@ -81,7 +81,7 @@ impl BatchDelivery {
     /// completed.
     pub(super) fn divide(self: &Arc<Self>, first_records: i32) -> Option<[Arc<Self>; 2]> {
         let mut outcome = self.outcome.lock();
-        let Outcome::Pending { wakers, callbacks } = &mut *outcome else { return None };
+        let DeliveryState::Pending { wakers, callbacks } = &mut *outcome else { return None };
         let wakers = std::mem::take(wakers);
         let callbacks = std::mem::take(callbacks);
         let parts = [0, 1].map(|_| Arc::new(Self::part(self.partition.clone(), Arc::downgrade(self))));
@@ -89,7 +89,7 @@ impl BatchDelivery {
             let (part, place) = part_of(&parts, first_records, place);
             part.on_finish(place, callback);
         }
-        *outcome = Outcome::Divided { first_records, parts: parts.clone() };
+        *outcome = DeliveryState::Divided { first_records, parts: parts.clone() };
         drop(outcome);
         self.finished.notify_all();
         wakers.into_iter().for_each(Waker::wake);
@@ -104,9 +104,9 @@ impl BatchDelivery {
     /// Whether the outcome of every part is known.
     pub(super) fn is_finished(&self) -> bool {
         match &*self.outcome.lock() {
-            Outcome::Pending { .. } | Outcome::RunningCallbacks { .. } => false,
-            Outcome::Finished(_) => true,
-            Outcome::Divided { parts, .. } => parts.iter().all(|part| part.is_finished()),
+            DeliveryState::Pending { .. } | DeliveryState::RunningCallbacks { .. } => false,
+            DeliveryState::Finished(_) => true,
+            DeliveryState::Divided { parts, .. } => parts.iter().all(|part| part.is_finished()),
         }
     }
 
@@ -119,10 +119,10 @@ impl BatchDelivery {
     pub(super) fn finish(&self, result: Result<Written, DeliveryError>) {
         let callbacks = {
             let mut outcome = self.outcome.lock();
-            let Outcome::Pending { wakers, callbacks } = &mut *outcome else { return };
+            let DeliveryState::Pending { wakers, callbacks } = &mut *outcome else { return };
             let wakers = std::mem::take(wakers);
             let callbacks = std::mem::take(callbacks);
-            *outcome = Outcome::RunningCallbacks { wakers, result: result.clone() };
+            *outcome = DeliveryState::RunningCallbacks { wakers, result: result.clone() };
             callbacks
         };
         for (place, callback) in callbacks {
@@ -131,42 +131,44 @@ impl BatchDelivery {
                 tracing::error!(partition = %self.partition, "a delivery callback panicked");
             }
         }
-        let before = std::mem::replace(&mut *self.outcome.lock(), Outcome::Finished(result));
+        let before = std::mem::replace(&mut *self.outcome.lock(), DeliveryState::Finished(result));
         self.finished.notify_all();
-        if let Outcome::RunningCallbacks { wakers, .. } = before {
+        if let DeliveryState::RunningCallbacks { wakers, .. } = before {
             wakers.into_iter().for_each(Waker::wake);
         }
     }
 
     /// Runs `callback` when the outcome is known.
-    pub(super) fn on_finish(&self, place: Place, callback: Callback) {
+    pub(super) fn on_finish(&self, place: RecordPosition, callback: Callback) {
         let result = match &mut *self.outcome.lock() {
-            Outcome::Pending { callbacks, .. } => {
+            DeliveryState::Pending { callbacks, .. } => {
                 callbacks.push((place, callback));
                 return;
             }
-            Outcome::Divided { first_records, parts } => {
+            DeliveryState::Divided { first_records, parts } => {
                 let (part, place) = part_of(parts, *first_records, place);
                 return part.on_finish(place, callback);
             }
-            Outcome::RunningCallbacks { result, .. } | Outcome::Finished(result) => result.clone(),
+            DeliveryState::RunningCallbacks { result, .. } | DeliveryState::Finished(result) => {
+                result.clone()
+            }
         };
         callback(self.metadata(&result, place));
     }
 
     /// Blocks until the record at `place` has a result.
-    fn wait(&self, place: Place) -> Result<RecordMetadata, DeliveryError> {
+    fn wait(&self, place: RecordPosition) -> Result<RecordMetadata, DeliveryError> {
         let mut outcome = self.outcome.lock();
         loop {
             match &*outcome {
-                Outcome::Finished(result) => return self.metadata(result, place),
-                Outcome::Divided { first_records, parts } => {
+                DeliveryState::Finished(result) => return self.metadata(result, place),
+                DeliveryState::Divided { first_records, parts } => {
                     let (part, place) = part_of(parts, *first_records, place);
                     let part = Arc::clone(part);
                     drop(outcome);
                     return part.wait(place);
                 }
-                Outcome::Pending { .. } | Outcome::RunningCallbacks { .. } => {
+                DeliveryState::Pending { .. } | DeliveryState::RunningCallbacks { .. } => {
                     self.finished.wait(&mut outcome)
                 }
             }
@@ -178,9 +180,9 @@ impl BatchDelivery {
         let mut outcome = self.outcome.lock();
         let parts = loop {
             match &*outcome {
-                Outcome::Finished(result) => return result.as_ref().map(|_| ()).map_err(Clone::clone),
-                Outcome::Divided { parts, .. } => break parts.clone(),
-                Outcome::Pending { .. } | Outcome::RunningCallbacks { .. } => {
+                DeliveryState::Finished(result) => return result.as_ref().map(|_| ()).map_err(Clone::clone),
+                DeliveryState::Divided { parts, .. } => break parts.clone(),
+                DeliveryState::Pending { .. } | DeliveryState::RunningCallbacks { .. } => {
                     self.finished.wait(&mut outcome)
                 }
             }
@@ -193,11 +195,11 @@ impl BatchDelivery {
     /// Returns the result of the record at `place`, or registers the waker.
     fn poll_record(
         &self,
-        place: Place,
+        place: RecordPosition,
         context: &Context<'_>,
     ) -> Poll<Result<RecordMetadata, DeliveryError>> {
         let part = match &*self.outcome.lock() {
-            Outcome::Divided { first_records, parts } => {
+            DeliveryState::Divided { first_records, parts } => {
                 let (part, place) = part_of(parts, *first_records, place);
                 Some((Arc::clone(part), place))
             }
@@ -212,14 +214,14 @@ impl BatchDelivery {
     /// Returns the result of the batch, or registers the waker.
     pub(super) fn poll(&self, context: &Context<'_>) -> Poll<Result<Written, DeliveryError>> {
         match &mut *self.outcome.lock() {
-            Outcome::Finished(result) => Poll::Ready(result.clone()),
-            Outcome::Pending { wakers, .. } | Outcome::RunningCallbacks { wakers, .. } => {
+            DeliveryState::Finished(result) => Poll::Ready(result.clone()),
+            DeliveryState::Pending { wakers, .. } | DeliveryState::RunningCallbacks { wakers, .. } => {
                 if !wakers.iter().any(|known| known.will_wake(context.waker())) {
                     wakers.push(context.waker().clone());
                 }
                 Poll::Pending
             }
-            Outcome::Divided { parts, .. } => {
+            DeliveryState::Divided { parts, .. } => {
                 // Poll both parts, so that both register the waker.
                 let [first, second] = parts.each_ref().map(|part| part.poll(context));
                 match (first, second) {
@@ -233,7 +235,7 @@ impl BatchDelivery {
     fn metadata(
         &self,
         result: &Result<Written, DeliveryError>,
-        place: Place,
+        place: RecordPosition,
     ) -> Result<RecordMetadata, DeliveryError> {
         let written = result.as_ref().map_err(Clone::clone)?;
         let known = written.base_offset >= 0;
@@ -250,13 +252,13 @@ impl BatchDelivery {
 fn part_of(
     parts: &[Arc<BatchDelivery>; 2],
     first_records: i32,
-    place: Place,
-) -> (&Arc<BatchDelivery>, Place) {
+    place: RecordPosition,
+) -> (&Arc<BatchDelivery>, RecordPosition) {
     let [first, second] = parts;
     if place.offset_delta < first_records {
         return (first, place);
     }
-    (second, Place { offset_delta: place.offset_delta - first_records, ..place })
+    (second, RecordPosition { offset_delta: place.offset_delta - first_records, ..place })
 }
 
 /// The pending acknowledgement of one record, as a future. Dropping it does not cancel the send.
@@ -264,11 +266,11 @@ fn part_of(
 #[must_use = "a record is not known to be written until its delivery succeeds"]
 pub struct Delivery {
     batch: Arc<BatchDelivery>,
-    place: Place,
+    place: RecordPosition,
 }
 
 impl Delivery {
-    pub(super) fn new(batch: Arc<BatchDelivery>, place: Place) -> Self {
+    pub(super) fn new(batch: Arc<BatchDelivery>, place: RecordPosition) -> Self {
         Self { batch, place }
     }
 
@@ -317,7 +319,7 @@ mod tests {
     #[test]
     fn every_record_of_a_batch_learns_its_own_offset() {
         let batch = Arc::new(BatchDelivery::new(TopicPartition::new("t", 3)));
-        let place = |offset_delta| Place { offset_delta, timestamp: 7 };
+        let place = |offset_delta| RecordPosition { offset_delta, timestamp: 7 };
         let seen = Arc::new(Mutex::new(Vec::new()));
         let sink = Arc::clone(&seen);
         batch.on_finish(place(4), Box::new(move |result| sink.lock().push(result.unwrap().offset)));
@@ -331,7 +333,7 @@ mod tests {
     #[test]
     fn a_divided_batch_is_written_only_if_both_parts_are() {
         let batch = Arc::new(BatchDelivery::new(TopicPartition::new("t", 3)));
-        let last = Delivery::new(Arc::clone(&batch), Place { offset_delta: 1, timestamp: 7 });
+        let last = Delivery::new(Arc::clone(&batch), RecordPosition { offset_delta: 1, timestamp: 7 });
         let [first_part, second_part] = batch.divide(1).unwrap();
         first_part.finish(Err(DeliveryError::Closed { partition: TopicPartition::new("t", 3) }));
         second_part.finish(Ok(Written { base_offset: 0, append_time: -1 }));
@@ -341,7 +343,7 @@ mod tests {
     #[test]
     fn callbacks_have_run_when_a_waiter_learns_the_outcome_and_a_panic_in_one_stops_no_other() {
         let batch = Arc::new(BatchDelivery::new(TopicPartition::new("t", 3)));
-        let place = Place { offset_delta: 0, timestamp: 7 };
+        let place = RecordPosition { offset_delta: 0, timestamp: 7 };
         batch.on_finish(place, Box::new(|_| panic!("a callback of the user's")));
         let inside = Arc::clone(&batch);
         let was_pending = Arc::new(Mutex::new(None));

@@ -430,7 +430,7 @@ impl ProducerCore {
             NotYet::Never(error) => Err(error),
             NotYet::UnknownTopic => self.learn_topic(topic, started).await,
             NotYet::UnknownPartition { partition, count } => {
-                self.learn_partition(topic, (partition, count), started).await
+                self.learn_partition(topic, partition, count, started).await
             }
             NotYet::NoMemory { size } => {
                 let waits = || self.accumulator.wake.notify_one();
@@ -482,7 +482,8 @@ impl ProducerCore {
     async fn learn_partition(
         &self,
         topic: &Arc<str>,
-        (partition, count): (i32, usize),
+        partition: i32,
+        count: usize,
         started: Now,
     ) -> Result<(), SendError> {
         self.learn_topic(topic, started).await?;

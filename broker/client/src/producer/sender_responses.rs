@@ -81,7 +81,13 @@ impl<B: Clone + Divisible> Sender<B> {
             }
             BatchResult::Error { code: ErrorCode::MessageTooLarge, .. }
                 if self.partition(slot).divide(index) => {}
-            BatchResult::Error { code, message } => self.on_error(slot, index, (code, message), now),
+            BatchResult::Error { code, message } => {
+                if self.may_retry(slot, index, code) {
+                    self.retry_after_error(slot, index, code, now);
+                } else {
+                    self.give_up(slot, index, Failure::Refused { code, message });
+                }
+            }
         }
     }
 
@@ -100,34 +106,33 @@ impl<B: Clone + Divisible> Sender<B> {
         self.effects.push(Effect::Finish { payload: batch.payload, outcome: Err(failure) });
     }
 
-    fn on_error(
-        &mut self,
-        slot: SlotId,
-        index: usize,
-        (code, message): (ErrorCode, Option<Arc<str>>),
-        now: Duration,
-    ) {
-        let lost_sequence = if self.settings.transactional {
+    /// A sequence error is retried regardless of `retries`; another error only if it is retriable and retries
+    /// are left.
+    fn may_retry(&mut self, slot: SlotId, index: usize, code: ErrorCode) -> bool {
+        let attempts = self.partition(slot).batches[index].attempts;
+        self.is_recoverable_sequence_error(index, code)
+            || (code.is_retriable() && attempts <= self.settings.retries)
+    }
+
+    fn is_recoverable_sequence_error(&self, index: usize, code: ErrorCode) -> bool {
+        if self.settings.transactional {
             // Retry while an earlier batch is unresolved. For the oldest batch, the error fails the
             // transaction.
             index > 0 && code == ErrorCode::OutOfOrderSequenceNumber
         } else {
             self.settings.idempotent && is_lost_sequence(code)
-        };
-        let retries = self.settings.retries;
-        let attempts = self.partition(slot).batches[index].attempts;
-        if lost_sequence || (code.is_retriable() && attempts <= retries) {
-            if is_stale_metadata(code) {
-                self.effects.push(Effect::RefreshMetadata);
-            }
-            if lost_sequence && index == 0 {
-                // All earlier batches are resolved, so neither this batch nor any later one is in the log.
-                self.partition(slot).is_lost = true;
-            }
-            self.retry_later(slot, index, Arc::from(code.name()), now);
-        } else {
-            self.give_up(slot, index, Failure::Refused { code, message });
         }
+    }
+
+    fn retry_after_error(&mut self, slot: SlotId, index: usize, code: ErrorCode, now: Duration) {
+        if is_stale_metadata(code) {
+            self.effects.push(Effect::RefreshMetadata);
+        }
+        if index == 0 && self.is_recoverable_sequence_error(index, code) {
+            // All earlier batches are resolved, so neither this batch nor any later one is in the log.
+            self.partition(slot).is_lost = true;
+        }
+        self.retry_later(slot, index, Arc::from(code.name()), now);
     }
 
     fn retry_later(&mut self, slot: SlotId, index: usize, reason: Arc<str>, now: Duration) {

@@ -29,12 +29,12 @@ pub(crate) struct Security {
     #[cfg(feature = "tls")]
     pub(crate) tls: Option<Arc<rustls::ClientConfig>>,
     pub(crate) sasl: Option<Sasl>,
-    source: Source,
+    source: SecurityInputs,
 }
 
 /// The inputs that a [`Security`] was built from.
 #[derive(PartialEq, Eq)]
-struct Source {
+struct SecurityInputs {
     keys: Properties,
     /// A client that starts after a certificate was renewed must read the new file.
     files_modified: Vec<Option<SystemTime>>,
@@ -54,7 +54,7 @@ impl Security {
         let Some(protocol) = protocol else { return Ok(None) };
         let files = keys.iter().filter(|(key, _)| key.ends_with(".location"));
         let files_modified = files.map(|(_, path)| std::fs::metadata(path).ok()?.modified().ok()).collect();
-        let source = Source { keys, files_modified };
+        let source = SecurityInputs { keys, files_modified };
 
         let mut in_use = IN_USE.lock();
         in_use.retain(|known| known.strong_count() > 0);

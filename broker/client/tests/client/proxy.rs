@@ -31,13 +31,7 @@ impl Proxy {
                 let Ok(server) = TcpStream::connect(&upstream) else {
                     continue;
                 };
-                let real = server.peer_addr().unwrap().port();
-                forward(
-                    client,
-                    server,
-                    (real, address.port()),
-                    (Arc::clone(&cutting_too), Arc::clone(&cuts_too)),
-                );
+                forward(client, server, address.port(), Arc::clone(&cutting_too), Arc::clone(&cuts_too));
             }
         });
         Self { address, cutting, cuts }
@@ -60,9 +54,11 @@ impl Proxy {
 fn forward(
     client: TcpStream,
     server: TcpStream,
-    (real, own): (u16, u16),
-    (cutting, cuts): (Arc<AtomicBool>, Arc<AtomicU32>),
+    proxy_port: u16,
+    cutting: Arc<AtomicBool>,
+    cuts: Arc<AtomicU32>,
 ) {
+    let broker_port = server.peer_addr().unwrap().port();
     let mut from_client = client.try_clone().unwrap();
     let mut to_server = server.try_clone().unwrap();
     thread::spawn(move || {
@@ -75,7 +71,7 @@ fn forward(
         let mut to_client = client;
         let mut answers = 0_u32;
         while let Some(mut frame) = read_frame(&mut from_server) {
-            rewrite_port(&mut frame, real, own);
+            rewrite_port(&mut frame, broker_port, proxy_port);
             answers += 1;
             if cutting.load(Ordering::SeqCst) && answers % 7 == 5 {
                 let kept =

@@ -31,7 +31,7 @@ pub(super) struct Filter<'a> {
 
 /// The transactional status of a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Standing {
+pub(super) enum BatchStatus {
     /// Committed or non-transactional data.
     Committed,
     /// Data of an aborted transaction.
@@ -42,7 +42,7 @@ pub(super) enum Standing {
 
 /// The result of filtering a batch.
 #[derive(Debug)]
-pub(super) enum Remains {
+pub(super) enum FilteredBatch {
     /// The batch is retained unchanged.
     Whole,
     /// The rewritten batch and its record count.
@@ -56,33 +56,36 @@ impl Filter<'_> {
     pub(super) fn judge(
         &self,
         batch: &RecordBatch,
-        standing: Standing,
+        standing: BatchStatus,
         keep_empty: bool,
-    ) -> Result<Remains, CompactionError> {
+    ) -> Result<FilteredBatch, CompactionError> {
         let header = batch.header();
         let horizon = header.attributes.has_delete_horizon().then_some(header.base_timestamp);
         let is_past_horizon = horizon.is_some_and(|horizon| horizon <= self.now_ms)
             && header.end_offset() <= self.deletions_kept_from;
         match standing {
-            _ if header.record_count == 0 && keep_empty => Ok(Remains::Whole),
-            _ if header.record_count == 0 => Ok(Remains::Nothing),
-            Standing::Aborted => nothing(batch, keep_empty),
-            Standing::Marker(MarkerFate::Needed(_)) => Ok(Remains::Whole),
-            Standing::Marker(MarkerFate::Unneeded) if is_past_horizon => nothing(batch, keep_empty),
-            Standing::Marker(MarkerFate::Unneeded) if horizon.is_some() => Ok(Remains::Whole),
-            Standing::Marker(MarkerFate::Unneeded) => self.rewrite(batch, Some(self.new_horizon()), |_| true),
+            _ if header.record_count == 0 && keep_empty => Ok(FilteredBatch::Whole),
+            _ if header.record_count == 0 => Ok(FilteredBatch::Nothing),
+            BatchStatus::Aborted => nothing(batch, keep_empty),
+            BatchStatus::Marker(MarkerFate::Needed(_)) => Ok(FilteredBatch::Whole),
+            BatchStatus::Marker(MarkerFate::Unneeded) if is_past_horizon => nothing(batch, keep_empty),
+            BatchStatus::Marker(MarkerFate::Unneeded) if horizon.is_some() => Ok(FilteredBatch::Whole),
+            BatchStatus::Marker(MarkerFate::Unneeded) => {
+                self.rewrite(batch, Some(self.new_horizon()), |_| true)
+            }
             // Keys beyond the end of the map are not known yet.
-            Standing::Committed if header.base_offset >= self.mapped_end => Ok(Remains::Whole),
-            Standing::Committed => self.judge_data(batch, (horizon, is_past_horizon), keep_empty),
+            BatchStatus::Committed if header.base_offset >= self.mapped_end => Ok(FilteredBatch::Whole),
+            BatchStatus::Committed => self.judge_data(batch, horizon, is_past_horizon, keep_empty),
         }
     }
 
     fn judge_data(
         &self,
         batch: &RecordBatch,
-        (horizon, is_past_horizon): (Option<i64>, bool),
+        horizon: Option<i64>,
+        is_past_horizon: bool,
         keep_empty: bool,
-    ) -> Result<Remains, CompactionError> {
+    ) -> Result<FilteredBatch, CompactionError> {
         let stays = |record: &RecordRef<'_>| {
             // Records without a key predate the compact policy and are dropped.
             let Some(key) = record.key else {
@@ -105,7 +108,7 @@ impl Filter<'_> {
         }
         let needs_horizon = tombstones > 0 && horizon.is_none();
         if staying == batch.header().record_count && !needs_horizon {
-            return Ok(Remains::Whole);
+            return Ok(FilteredBatch::Whole);
         }
         let horizon = if needs_horizon { Some(self.new_horizon()) } else { horizon };
         self.rewrite(batch, horizon, stays)
@@ -121,7 +124,7 @@ impl Filter<'_> {
         batch: &RecordBatch,
         delete_horizon_ms: Option<i64>,
         stays: impl Fn(&RecordRef<'_>) -> bool,
-    ) -> Result<Remains, CompactionError> {
+    ) -> Result<FilteredBatch, CompactionError> {
         let options = BatchOptions {
             compression: batch.compression()?,
             delete_horizon_ms,
@@ -138,7 +141,7 @@ impl Filter<'_> {
         }
         builder.extend_to(batch.header().last_offset_delta);
         let count = builder.len() as u64;
-        Ok(Remains::Rewritten(builder.build()?, count))
+        Ok(FilteredBatch::Rewritten(builder.build()?, count))
     }
 }
 
@@ -162,14 +165,14 @@ fn options_of(batch: &RecordBatch) -> BatchOptions {
 
 /// Drops the batch or, with `keep_empty`, retains only its offsets, producer, sequence numbers and max
 /// timestamp.
-fn nothing(batch: &RecordBatch, keep_empty: bool) -> Result<Remains, CompactionError> {
+fn nothing(batch: &RecordBatch, keep_empty: bool) -> Result<FilteredBatch, CompactionError> {
     if !keep_empty {
-        return Ok(Remains::Nothing);
+        return Ok(FilteredBatch::Nothing);
     }
     let mut builder = BatchBuilder::new(BatchOptions { compression: Compression::None, ..options_of(batch) });
     builder.extend_to(batch.header().last_offset_delta);
     let mut bytes = builder.build()?;
     let empty = RecordBatch::decode_next(&mut bytes)?.expect("the builder produced one batch");
     let header = BatchHeader { max_timestamp: batch.header().max_timestamp, ..*empty.header() };
-    Ok(Remains::Rewritten(empty.with_header(header).into_bytes(), 0))
+    Ok(FilteredBatch::Rewritten(empty.with_header(header).into_bytes(), 0))
 }

@@ -5,7 +5,7 @@
 //! no reader uses. Concurrent changes to the log are detected when the copy is swapped in.
 
 use super::copy::Copy;
-use super::filter::{Filter, Remains, Standing};
+use super::filter::{BatchStatus, Filter, FilteredBatch};
 use super::key_map::{Full, KeyMap};
 use super::plan::{CompactionOptions, CompactionState};
 use super::swap::discard;
@@ -142,6 +142,15 @@ pub(super) enum LastRecord {
     Marker { epoch: i16 },
 }
 
+/// The transactions and producers of a log when the pass was planned.
+#[derive(Debug)]
+pub(super) struct ProducerHistory {
+    /// The aborted transactions in the section that the pass covers.
+    pub(super) aborted: Vec<AbortedTransaction>,
+    /// The last entry of each producer, by producer id.
+    pub(super) last_records: HashMap<i64, LastRecord>,
+}
+
 /// The fixed settings of a pass.
 #[derive(Debug)]
 pub(super) struct Settings {
@@ -187,9 +196,11 @@ impl Compaction {
     pub(super) fn new(
         storage: Arc<dyn Storage>,
         settings: Settings,
-        (segments, state): (Vec<PlannedSegment>, CompactionState),
-        (aborted, last_records): (Vec<AbortedTransaction>, HashMap<i64, LastRecord>),
+        segments: Vec<PlannedSegment>,
+        state: CompactionState,
+        producers: ProducerHistory,
     ) -> Self {
+        let ProducerHistory { aborted, last_records } = producers;
         Self {
             storage,
             keys: KeyMap::new(settings.options.key_map, 0),
@@ -225,7 +236,7 @@ impl Compaction {
                     return Err(CompactionError::Stopped);
                 }
                 let standing = standing_of(&mut transactions, &batch)?;
-                if standing == Standing::Committed
+                if standing == BatchStatus::Committed
                     && note_keys(&mut self.keys, &batch, first_dirty_offset)? == Err(Full)
                 {
                     self.report.map_was_full = true;
@@ -369,11 +380,11 @@ impl Compaction {
             let before = self.report.bytes_written;
             self.report.bytes_read += batch.size_bytes() as u64;
             self.report.records_read += records;
-            changed |= !matches!(remains, Remains::Whole);
+            changed |= !matches!(remains, FilteredBatch::Whole);
             let (bytes, kept) = match remains {
-                Remains::Whole => (batch.bytes().clone(), records),
-                Remains::Rewritten(bytes, kept) => (bytes, kept),
-                Remains::Nothing => {
+                FilteredBatch::Whole => (batch.bytes().clone(), records),
+                FilteredBatch::Rewritten(bytes, kept) => (bytes, kept),
+                FilteredBatch::Nothing => {
                     if !pace(batch.size_bytes() as u64) {
                         return Err(CompactionError::Stopped);
                     }
@@ -383,7 +394,7 @@ impl Compaction {
             self.report.records_kept += kept;
             self.report.bytes_written += bytes.len() as u64;
             copy.add(&bytes, &self.settings)?;
-            if let Standing::Marker(MarkerFate::Needed(Some(aborted))) = standing {
+            if let BatchStatus::Marker(MarkerFate::Needed(Some(aborted))) = standing {
                 copy.segment.transactions.push(aborted);
             }
             if !pace(batch.size_bytes() as u64 + self.report.bytes_written - before) {
@@ -397,14 +408,14 @@ impl Compaction {
 fn standing_of(
     transactions: &mut PassedTransactions,
     batch: &RecordBatch,
-) -> Result<Standing, CompactionError> {
+) -> Result<BatchStatus, CompactionError> {
     let header = batch.header();
     if !batch.is_control() {
         let aborted = transactions.note_data(header);
-        return Ok(if aborted { Standing::Aborted } else { Standing::Committed });
+        return Ok(if aborted { BatchStatus::Aborted } else { BatchStatus::Committed });
     }
     let marker = marker_of(batch)?;
-    Ok(Standing::Marker(transactions.note_marker(header, marker.as_ref())))
+    Ok(BatchStatus::Marker(transactions.note_marker(header, marker.as_ref())))
 }
 
 fn note_keys(

@@ -1,7 +1,7 @@
 //! Plans a compaction pass under the log's lock. A pass covers only whole, closed segments.
 
 use super::key_map::KeyMapOptions;
-use super::pass::{Compaction, LastRecord, PlannedSegment, Settings};
+use super::pass::{Compaction, LastRecord, PlannedSegment, ProducerHistory, Settings};
 use crate::batch_scan::BatchScan;
 use crate::config::millis;
 use crate::partition_log::{MaintenanceError, PartitionLog, ReadError};
@@ -170,12 +170,8 @@ impl PartitionLog {
             deletions_kept_from: self.deletions_kept_from(),
             options,
         };
-        Ok(Compaction::new(
-            Arc::clone(self.shared_storage()),
-            settings,
-            (segments, *state),
-            (aborted, self.last_records()),
-        ))
+        let producers = ProducerHistory { aborted, last_records: self.last_records() };
+        Ok(Compaction::new(Arc::clone(self.shared_storage()), settings, segments, *state, producers))
     }
 
     /// Returns each producer's last entry, which must be retained so that its state can be rebuilt.

@@ -165,9 +165,9 @@ impl PartitionLog {
             if let Some(stored) = self.judge_producer(batch.header(), marker.as_ref(), options.origin)? {
                 return Ok(self.duplicate_info(&stored));
             }
-            let batch = self.place(batch, marker, next_offset, (options, now.wall_ms))?;
-            next_offset = batch.header.end_offset();
-            placed.push(batch);
+            let header = self.stored_header(&batch, next_offset, options, now.wall_ms)?;
+            next_offset = header.end_offset();
+            placed.push(PlacedBatch::new(header, &batch, marker));
         }
         self.roll_for(&placed, now)?;
         let base_offset = placed.first().map_or(next_offset, |batch| batch.header.base_offset);
@@ -287,22 +287,21 @@ impl PartitionLog {
         }
     }
 
-    /// Assigns a batch its offset, epoch and timestamp. `context` holds the append options and the wall-clock
-    /// time.
-    fn place(
+    /// Returns the header with which a batch is stored at `offset`. A replicated batch keeps the offset, epoch
+    /// and timestamp that its leader assigned.
+    fn stored_header(
         &self,
-        batch: RecordBatch,
-        marker: Option<EndTransactionMarker>,
+        batch: &RecordBatch,
         offset: i64,
-        context: (AppendOptions, i64),
-    ) -> Result<PlacedBatch, AppendError> {
-        let (options, wall_ms) = context;
+        options: AppendOptions,
+        wall_ms: i64,
+    ) -> Result<BatchHeader, AppendError> {
         if options.origin == AppendOrigin::Replica {
             let header = *batch.header();
             if header.base_offset < offset {
                 return Err(ValidationError::OffsetGap { found: header.base_offset, expected: offset }.into());
             }
-            return Ok(PlacedBatch::new(header, &batch, marker));
+            return Ok(header);
         }
         let mut header = match self.config.timestamp_type {
             TimestampType::LogAppendTime => batch.header_with_append_time(wall_ms),
@@ -310,7 +309,7 @@ impl PartitionLog {
         };
         header.base_offset = offset;
         header.partition_leader_epoch = options.leader_epoch;
-        Ok(PlacedBatch::new(header, &batch, marker))
+        Ok(header)
     }
 
     fn roll_for(&mut self, placed: &[PlacedBatch], now: Now) -> Result<(), StorageError> {

@@ -33,7 +33,7 @@ pub struct OpenOptions {
 
 /// The checks of an opening.
 #[derive(Clone, Copy)]
-struct Demands<'a> {
+struct OpenChecks<'a> {
     clean: bool,
     /// Whether the log must have all its segments.
     is_complete: bool,
@@ -80,7 +80,7 @@ impl PartitionLog {
         options: OpenOptions,
         now: Now,
     ) -> Result<(Self, RecoveryReport), OpenError> {
-        let demands = Demands { clean: options.clean, is_complete: false, on_loss: &|_| Ok(()) };
+        let demands = OpenChecks { clean: options.clean, is_complete: false, on_loss: &|_| Ok(()) };
         Self::open_with(storage, directory, config, demands, now)
     }
 
@@ -96,7 +96,7 @@ impl PartitionLog {
         on_loss: impl Fn(&[Range<i64>]) -> Result<(), StorageError>,
         now: Now,
     ) -> Result<(Self, RecoveryReport), OpenError> {
-        let demands = Demands { clean: false, is_complete: false, on_loss: &on_loss };
+        let demands = OpenChecks { clean: false, is_complete: false, on_loss: &on_loss };
         Self::open_with(storage, directory, config, demands, now)
     }
 
@@ -111,7 +111,7 @@ impl PartitionLog {
         options: OpenOptions,
         now: Now,
     ) -> Result<(Self, RecoveryReport), OpenError> {
-        let demands = Demands { clean: options.clean, is_complete: true, on_loss: &|_| Ok(()) };
+        let demands = OpenChecks { clean: options.clean, is_complete: true, on_loss: &|_| Ok(()) };
         Self::open_with(storage, directory, config, demands, now)
     }
 
@@ -119,7 +119,7 @@ impl PartitionLog {
         storage: Arc<dyn Storage>,
         directory: &Path,
         config: LogConfig,
-        demands: Demands<'_>,
+        demands: OpenChecks<'_>,
         now: Now,
     ) -> Result<(Self, RecoveryReport), OpenError> {
         let sizes = prepare_directory(&*storage, directory)?;

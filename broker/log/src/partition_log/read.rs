@@ -3,6 +3,7 @@
 use super::PartitionLog;
 use crate::batch_scan::ScanError;
 use crate::scrub::DamagedBatch;
+use crate::segment::BatchBoundary;
 use crate::storage::{StorageError, StoredFile};
 use bytes::Bytes;
 use std::path::PathBuf;
@@ -171,7 +172,9 @@ impl PartitionLog {
             let limit = position + u64::from(max_bytes);
             let after_first = position + header.size_bytes() as u64;
             let (end, next_offset) = if after_first <= limit {
-                segment.find_end(storage, (position, header.base_offset), limit, end_offset)?
+                let start = BatchBoundary { position, offset: header.base_offset };
+                let end = segment.find_end(storage, start, limit, end_offset)?;
+                (end.position, end.offset)
             } else if at_least_one {
                 (after_first, header.end_offset())
             } else {

@@ -13,12 +13,12 @@ use std::sync::{Arc, Mutex, MutexGuard, Weak};
 #[derive(Debug)]
 pub struct OpenFiles {
     capacity: usize,
-    kept: Mutex<Kept>,
+    kept: Mutex<OpenFileQueue>,
 }
 
 /// Files by opening sequence number, oldest first.
 #[derive(Debug, Default)]
-struct Kept {
+struct OpenFileQueue {
     files: BTreeMap<u64, Arc<StoredFile>>,
     next: u64,
 }
@@ -49,7 +49,7 @@ impl OpenFiles {
         drop(closed);
     }
 
-    fn kept(&self) -> MutexGuard<'_, Kept> {
+    fn kept(&self) -> MutexGuard<'_, OpenFileQueue> {
         self.kept.lock().expect("nothing panics under this lock")
     }
 }

@@ -39,12 +39,12 @@ pub struct SimulatedFaults {
 /// An in-memory disk that loses unsynced data in a crash.
 #[derive(Debug)]
 pub struct SimulatedDisk {
-    state: Arc<Mutex<State>>,
+    state: Arc<Mutex<DiskState>>,
     open_files: OpenFiles,
 }
 
 #[derive(Debug)]
-struct State {
+struct DiskState {
     random: SeededRandom,
     faults: SimulatedFaults,
     names: Names,
@@ -60,11 +60,11 @@ impl SimulatedDisk {
     pub fn new(seed: u64, faults: SimulatedFaults) -> Self {
         let random = SeededRandom::new(seed);
         let names = Names::default();
-        let state = State { random, faults, names, inodes: BTreeMap::new(), next_inode: 0, performed: 0 };
+        let state = DiskState { random, faults, names, inodes: BTreeMap::new(), next_inode: 0, performed: 0 };
         Self::with_state(state)
     }
 
-    fn with_state(state: State) -> Self {
+    fn with_state(state: DiskState) -> Self {
         Self { state: Arc::new(Mutex::new(state)), open_files: OpenFiles::new(OPEN_FILES) }
     }
 
@@ -84,7 +84,7 @@ impl SimulatedDisk {
         let next_inode = state.next_inode;
         let faults = SimulatedFaults { stops_after: None, ..faults };
         let random = SeededRandom::new(seed);
-        Self::with_state(State { random, faults, names, inodes, next_inode, performed: 0 })
+        Self::with_state(DiskState { random, faults, names, inodes, next_inode, performed: 0 })
     }
 
     /// Replaces the injected faults.
@@ -94,12 +94,12 @@ impl SimulatedDisk {
         state.performed = 0;
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, DiskState> {
         self.state.lock().expect("nothing panics under this lock")
     }
 }
 
-impl State {
+impl DiskState {
     /// Counts a change or a sync; an error once the machine has stopped.
     fn perform(&mut self) -> io::Result<()> {
         if self.faults.stops_after.is_some_and(|limit| self.performed >= limit) {
@@ -210,7 +210,7 @@ impl Storage for SimulatedDisk {
 
 #[derive(Debug)]
 struct SimulatedFile {
-    state: Arc<Mutex<State>>,
+    state: Arc<Mutex<DiskState>>,
     inode: u64,
 }
 
@@ -262,7 +262,7 @@ impl FileHandle for SimulatedFile {
             return Ok(());
         }
         let fails = state.sync_fails();
-        let State { random, inodes, .. } = &mut *state;
+        let DiskState { random, inodes, .. } = &mut *state;
         let inode = inodes.get_mut(&self.inode).expect("inodes stay while their disk does");
         if fails {
             inode.fail_sync(&mut || random.below(2) == 0);

@@ -36,25 +36,25 @@ pub(crate) struct Heartbeat {
 
 /// The error of a heartbeat.
 #[derive(Debug)]
-pub(crate) struct Refusal {
+pub(crate) struct HeartbeatError {
     pub(crate) error: ErrorCode,
     pub(crate) message: Option<String>,
 }
 
-impl Refusal {
+impl HeartbeatError {
     pub(crate) fn new(error: ErrorCode, message: impl ToString) -> Self {
         Self { error, message: Some(message.to_string()) }
     }
 }
 
-impl From<ErrorCode> for Refusal {
+impl From<ErrorCode> for HeartbeatError {
     fn from(error: ErrorCode) -> Self {
         Self { error, message: None }
     }
 }
 
-impl From<Refusal> for ConsumerGroupHeartbeatResponse {
-    fn from(refusal: Refusal) -> Self {
+impl From<HeartbeatError> for ConsumerGroupHeartbeatResponse {
+    fn from(refusal: HeartbeatError) -> Self {
         Self { error_code: refusal.error.code(), error_message: refusal.message, ..Self::default() }
     }
 }
@@ -65,16 +65,16 @@ impl Heartbeat {
     }
 
     /// Checks everything that does not depend on the group.
-    pub(in crate::group) fn check(&self, config: &ConsumerGroupConfig) -> Result<(), Refusal> {
+    pub(in crate::group) fn check(&self, config: &ConsumerGroupConfig) -> Result<(), HeartbeatError> {
         let request = &self.request;
         if !config.is_enabled {
-            return Err(Refusal::new(
+            return Err(HeartbeatError::new(
                 ErrorCode::UnsupportedVersion,
                 "group.coordinator.rebalance.protocols does not include consumer",
             ));
         }
         if let Some(problem) = self.malformation() {
-            return Err(Refusal::new(ErrorCode::InvalidRequest, problem));
+            return Err(HeartbeatError::new(ErrorCode::InvalidRequest, problem));
         }
         let names: Vec<&str> = config.assignors.iter().map(|assignor| assignor.name()).collect();
         if let Some(name) = request.server_assignor.as_deref().filter(|name| !names.contains(name)) {
@@ -82,10 +82,10 @@ impl Heartbeat {
                 "the assignor {name} is not supported; set group.remote.assignor to {}",
                 names.join(" or ")
             );
-            return Err(Refusal::new(ErrorCode::UnsupportedAssignor, message));
+            return Err(HeartbeatError::new(ErrorCode::UnsupportedAssignor, message));
         }
         match request.subscribed_topic_regex.as_deref().map(compile) {
-            Some(Err(error)) => Err(Refusal::new(ErrorCode::InvalidRegularExpression, error)),
+            Some(Err(error)) => Err(HeartbeatError::new(ErrorCode::InvalidRegularExpression, error)),
             _ => Ok(()),
         }
     }
@@ -167,7 +167,7 @@ impl ConsumerGroup {
         turn: &mut Turn<'_>,
         config: &ConsumerGroupConfig,
         heartbeat: &Heartbeat,
-    ) -> Result<ConsumerGroupHeartbeatResponse, Refusal> {
+    ) -> Result<ConsumerGroupHeartbeatResponse, HeartbeatError> {
         let ConsumerGroupHeartbeatRequest { member_id, member_epoch, .. } = &heartbeat.request;
         let reported = heartbeat.reported();
         if heartbeat.is_joining() {
@@ -208,7 +208,11 @@ impl ConsumerGroup {
         Ok(response)
     }
 
-    fn check_sender(&self, heartbeat: &Heartbeat, reported: Option<&Partitions>) -> Result<(), Refusal> {
+    fn check_sender(
+        &self,
+        heartbeat: &Heartbeat,
+        reported: Option<&Partitions>,
+    ) -> Result<(), HeartbeatError> {
         let request = &heartbeat.request;
         let member = self.identified_member(&request.member_id, request.instance_id.as_deref())?;
         if member.is_classic() {
@@ -220,7 +224,7 @@ impl ConsumerGroup {
         }
         let message =
             format!("the member has epoch {}, not {}; it must rejoin", current.epoch, request.member_epoch);
-        Err(Refusal::new(ErrorCode::FencedMemberEpoch, message))
+        Err(HeartbeatError::new(ErrorCode::FencedMemberEpoch, message))
     }
 
     /// Checks that a member may join, and returns the id of the static member that it replaces.
@@ -230,7 +234,7 @@ impl ConsumerGroup {
         &self,
         config: &ConsumerGroupConfig,
         heartbeat: &Heartbeat,
-    ) -> Result<Option<String>, Refusal> {
+    ) -> Result<Option<String>, HeartbeatError> {
         let request = &heartbeat.request;
         let holder = self.instance_holder(request.instance_id.as_deref());
         match holder.filter(|(id, _)| **id != request.member_id) {
@@ -240,7 +244,7 @@ impl ConsumerGroup {
             Some((id, _)) => {
                 let message =
                     format!("member {id} has this group.instance.id until it leaves or its session expires");
-                Err(Refusal::new(ErrorCode::UnreleasedInstanceId, message))
+                Err(HeartbeatError::new(ErrorCode::UnreleasedInstanceId, message))
             }
             None if self.members.len() >= config.max_size
                 && !self.members.contains_key(&request.member_id) =>
@@ -249,7 +253,7 @@ impl ConsumerGroup {
                     "the group has the {} members that group.consumer.max.size allows",
                     config.max_size
                 );
-                Err(Refusal::new(ErrorCode::GroupMaxSizeReached, message))
+                Err(HeartbeatError::new(ErrorCode::GroupMaxSizeReached, message))
             }
             None => Ok(None),
         }
@@ -261,7 +265,7 @@ impl ConsumerGroup {
         turn: &mut Turn<'_>,
         config: &ConsumerGroupConfig,
         heartbeat: &Heartbeat,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), HeartbeatError> {
         let member_id = &heartbeat.request.member_id;
         if let Some(previous_id) = self.check_admission(config, heartbeat)? {
             self.replace_member(turn, &previous_id, member_id);

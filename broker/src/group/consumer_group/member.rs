@@ -1,4 +1,11 @@
 //! A member of a consumer group, and the reconciliation of its assignment with its target.
+//!
+//! Reconciliation (KIP-848) revokes before it assigns:
+//!
+//! 1. While the member may still own a partition outside its target, it keeps its epoch and gets no new
+//!    partition. A heartbeat that omits the owned partitions confirms no revocation.
+//! 2. The member then moves to the target epoch and gets the target partitions that no other member owns.
+//! 3. Later heartbeats assign the remaining partitions as their previous owners revoke them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

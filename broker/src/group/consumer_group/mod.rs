@@ -28,5 +28,5 @@ pub(crate) use assignor::Assignor;
 pub(super) use classic_members::ClassicContext;
 pub(super) use description::{describe, describe_as_classic, list};
 pub(super) use group::ConsumerGroup;
-pub(crate) use heartbeat::{Heartbeat, Refusal};
+pub(crate) use heartbeat::{Heartbeat, HeartbeatError};
 pub(super) use migration::UpgradeError;

@@ -13,7 +13,7 @@ use tidemill_protocol::messages::sync_group::{SyncGroupRequest, SyncGroupRespons
 use super::shard::GroupShard;
 use crate::catalog::image::MetadataImage;
 use crate::group::classic_group::{ClassicGroup, Join, UNKNOWN_MEMBER_ID};
-use crate::group::consumer_group::{ClassicContext, ConsumerGroup, Heartbeat, Refusal};
+use crate::group::consumer_group::{ClassicContext, ConsumerGroup, Heartbeat, HeartbeatError};
 use crate::group::turn::{Reply, ReplyToken, Turn};
 use tidemill_protocol::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatResponse;
 
@@ -49,7 +49,7 @@ impl GroupShard {
         &mut self,
         turn: &mut Turn<'_>,
         heartbeat: &Heartbeat,
-    ) -> Result<ConsumerGroupHeartbeatResponse, Refusal> {
+    ) -> Result<ConsumerGroupHeartbeatResponse, HeartbeatError> {
         heartbeat.check(&self.consumer_config)?;
         let group_id = &heartbeat.request.group_id;
         if heartbeat.is_joining() && !self.consumer_groups.contains_key(group_id) {

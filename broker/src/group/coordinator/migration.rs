@@ -17,13 +17,17 @@ use tidemill_protocol::ErrorCode;
 use super::shard::GroupShard;
 use crate::catalog::image::MetadataImage;
 use crate::group::classic_group::ClassicGroup;
-use crate::group::consumer_group::{ConsumerGroup, Heartbeat, Refusal, UpgradeError};
+use crate::group::consumer_group::{ConsumerGroup, Heartbeat, HeartbeatError, UpgradeError};
 use crate::group::records;
 use crate::group::turn::Turn;
 
 impl GroupShard {
     /// Upgrades the classic group that a member of the consumer protocol joins. Does nothing if there is none.
-    pub(super) fn upgrade(&mut self, turn: &mut Turn<'_>, heartbeat: &Heartbeat) -> Result<(), Refusal> {
+    pub(super) fn upgrade(
+        &mut self,
+        turn: &mut Turn<'_>,
+        heartbeat: &Heartbeat,
+    ) -> Result<(), HeartbeatError> {
         let group_id = &heartbeat.request.group_id;
         let Some(classic) = self.groups.get_mut(group_id).filter(|group| !group.is_vacant()) else {
             return Ok(());
@@ -38,7 +42,7 @@ impl GroupShard {
                 "group {group_id} uses the classic protocol and cannot be upgraded while it has members: {reason}; \
                  set group.protocol=classic, or stop all members first"
             );
-            Refusal::new(ErrorCode::GroupIdNotFound, message)
+            HeartbeatError::new(ErrorCode::GroupIdNotFound, message)
         })?;
         group.check_admission(&self.consumer_config, heartbeat)?;
         group.write_records(turn);

@@ -31,7 +31,7 @@ use crate::group::turn::Reply;
 
 /// The log's contents and injected failure state.
 #[derive(Default)]
-struct Stored {
+struct LogContents {
     batches: Vec<Bytes>,
     end_offset: i64,
     fails: bool,
@@ -42,7 +42,7 @@ struct Stored {
 /// A log that outlives the services that use it.
 #[derive(Clone)]
 struct MemoryLog {
-    stored: Arc<Mutex<Stored>>,
+    stored: Arc<Mutex<LogContents>>,
     high_watermark: Arc<watch::Sender<i64>>,
     /// Appends are durable at once.
     syncs: Arc<Mutex<bool>>,

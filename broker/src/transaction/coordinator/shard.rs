@@ -14,7 +14,9 @@ use crate::config::broker_config::TransactionConfig;
 use crate::coordinator_shard::shard::Shard;
 use crate::coordinator_shard::step::{self, CoordinatorRecord, ReplyToken};
 use crate::transaction::records;
-use crate::transaction::transactional_id::{Change, End, Initialize, Initialized, Refusal, Transaction};
+use crate::transaction::transactional_id::{
+    Change, End, Initialize, Initialized, Transaction, TransitionError,
+};
 
 /// The output of one step of a transaction shard.
 pub(super) type Output = step::Output<TransactionReply>;
@@ -55,13 +57,13 @@ impl TransactionShard {
         transactional_id: String,
         request: &Initialize,
         output: &mut Output,
-    ) -> Result<TransactionReply, Refusal> {
+    ) -> Result<TransactionReply, TransitionError> {
         let max_timeout_ms = i32::try_from(self.config.max_timeout.as_millis()).unwrap_or(i32::MAX);
         if request.timeout_ms <= 0 || request.timeout_ms > max_timeout_ms {
             return Err(ErrorCode::InvalidTransactionTimeout.into());
         }
         if !self.transactions.contains_key(&transactional_id) {
-            let producer_id = request.fresh_id.ok_or(Refusal::NeedsProducerId)?;
+            let producer_id = request.fresh_id.ok_or(TransitionError::NeedsProducerId)?;
             self.transactions.insert(transactional_id.clone(), Transaction::new(producer_id, now_ms));
         }
         let transaction = self.existing(&transactional_id)?;
@@ -83,7 +85,7 @@ impl TransactionShard {
         transactional_id: &str,
         request: &End,
         output: &mut Output,
-    ) -> Result<TransactionReply, Refusal> {
+    ) -> Result<TransactionReply, TransitionError> {
         let transaction = self.existing(transactional_id)?;
         let change = transaction.end(request, now_ms)?;
         let producer = transaction.pending_producer().unwrap_or(transaction.producer);
@@ -127,7 +129,7 @@ impl TransactionShard {
         request: TransactionRequest,
         token: ReplyToken,
         output: &mut Output,
-    ) -> Result<Option<TransactionReply>, Refusal> {
+    ) -> Result<Option<TransactionReply>, TransitionError> {
         let reply = match request {
             TransactionRequest::Initialize { transactional_id, request } => {
                 self.initialize(now_ms, transactional_id, &request, output)?
@@ -216,8 +218,8 @@ impl Shard for TransactionShard {
         let mut output = Output::default();
         let reply = match self.reply(now.wall_ms, request, token, &mut output) {
             Ok(reply) => reply,
-            Err(Refusal::Error(error)) => Some(TransactionReply::Refused(error)),
-            Err(Refusal::NeedsProducerId) => Some(TransactionReply::NeedsProducerId),
+            Err(TransitionError::Error(error)) => Some(TransactionReply::Refused(error)),
+            Err(TransitionError::NeedsProducerId) => Some(TransactionReply::NeedsProducerId),
         };
         output.replies.extend(reply.map(|reply| (token, reply)));
         self.marking.hand_out(&self.transactions, &mut output);

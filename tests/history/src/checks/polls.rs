@@ -16,7 +16,7 @@ use crate::report::Anomaly;
 type Positions<'a> = HashMap<&'a str, (usize, usize)>;
 
 #[derive(Default)]
-struct Reader<'a> {
+struct ConsumerState<'a> {
     subscribed: bool,
     positions: Positions<'a>,
     /// How often each value was polled while subscribed.
@@ -24,19 +24,20 @@ struct Reader<'a> {
 }
 
 pub(super) fn check(derivation: &Derivation<'_>, verdict: &mut Verdict) {
-    let mut readers: BTreeMap<u64, Reader<'_>> = BTreeMap::new();
+    let mut readers: BTreeMap<u64, ConsumerState<'_>> = BTreeMap::new();
     for (position, operation) in derivation.operations.iter().enumerate() {
         let reader = readers.entry(operation.process).or_default();
         match (operation.function, operation.outcome) {
             (Function::Assign, _) => {
-                *reader = Reader { counts: std::mem::take(&mut reader.counts), ..Reader::default() }
+                *reader =
+                    ConsumerState { counts: std::mem::take(&mut reader.counts), ..ConsumerState::default() }
             }
             (Function::Subscribe, _) => {
                 reader.subscribed = true;
                 reader.positions.clear();
             }
             (Function::Send | Function::Poll | Function::Txn, Outcome::Ok) => {
-                follow(derivation, (position, operation), reader, verdict);
+                follow(derivation, position, operation, reader, verdict);
             }
             _ => {}
         }
@@ -48,8 +49,9 @@ pub(super) fn check(derivation: &Derivation<'_>, verdict: &mut Verdict) {
 
 fn follow<'a>(
     derivation: &Derivation<'a>,
-    (position, operation): (usize, &'a Operation),
-    reader: &mut Reader<'a>,
+    position: usize,
+    operation: &'a Operation,
+    reader: &mut ConsumerState<'a>,
     verdict: &mut Verdict,
 ) {
     let moved = |key: &str| operation.rebalanced.iter().any(|moved| moved == key);

@@ -120,7 +120,7 @@ fn remove_everywhere(events: &mut [Event], value: u64) {
 }
 
 /// Swaps the offsets of `a` and `b` in all sends and polls.
-fn exchange(events: &mut [Event], (a, at_a): (u64, i64), (b, at_b): (u64, i64)) {
+fn exchange(events: &mut [Event], a: u64, at_a: i64, b: u64, at_b: i64) {
     for operation in events.iter_mut().flat_map(|event| &mut event.micro_operations) {
         match operation {
             MicroOperation::Send { offset: Some(offset), value, .. } if *value == a => *offset = at_b,
@@ -341,7 +341,7 @@ fn pairs_of_sends(events: &[Event], same_operation: bool) -> Vec<(Send, Send)> {
 
 fn change_places(events: &mut [Event], random: &mut SeededRandom, same_operation: bool) -> bool {
     let Some((first, second)) = pick(pairs_of_sends(events, same_operation), random) else { return false };
-    exchange(events, (first.3, first.2), (second.3, second.2));
+    exchange(events, first.3, first.2, second.3, second.2);
     true
 }
 

@@ -22,7 +22,7 @@ pub(super) struct Claim {
 }
 
 /// One member while partitions are distributed.
-struct Reader<'a> {
+struct MemberPartitions<'a> {
     member: &'a MemberSubscription,
     topics: BTreeSet<&'a Arc<str>>,
     partitions: BTreeSet<TopicPartition>,
@@ -34,9 +34,13 @@ pub(super) fn balance(
     members: &[MemberSubscription],
     claims: &BTreeMap<String, Claim>,
 ) -> BTreeMap<String, Vec<TopicPartition>> {
-    let mut readers: Vec<Reader<'_>> = in_order(members)
+    let mut readers: Vec<MemberPartitions<'_>> = in_order(members)
         .into_iter()
-        .map(|member| Reader { member, topics: member.topics.iter().collect(), partitions: BTreeSet::new() })
+        .map(|member| MemberPartitions {
+            member,
+            topics: member.topics.iter().collect(),
+            partitions: BTreeSet::new(),
+        })
         .collect();
     let topics = subscribed_topics(metadata, members);
     let mut unassigned: BTreeSet<TopicPartition> = topics
@@ -105,7 +109,7 @@ fn owners<'a>(
 }
 
 /// Revokes partitions beyond each member's quota. Quotas are known only if all subscriptions are equal.
-fn trim(readers: &mut [Reader<'_>], unassigned: &mut BTreeSet<TopicPartition>) {
+fn trim(readers: &mut [MemberPartitions<'_>], unassigned: &mut BTreeSet<TopicPartition>) {
     if readers.is_empty() {
         return;
     }
@@ -126,7 +130,7 @@ fn trim(readers: &mut [Reader<'_>], unassigned: &mut BTreeSet<TopicPartition>) {
 }
 
 /// Moves one partition from a member to one with at least two fewer; `false` if there is none to move.
-fn move_one(readers: &mut [Reader<'_>]) -> bool {
+fn move_one(readers: &mut [MemberPartitions<'_>]) -> bool {
     let mut by_size: Vec<usize> = (0..readers.len()).collect();
     by_size.sort_by_key(|index| readers[*index].partitions.len());
     for (rank, giver) in by_size.iter().enumerate().rev() {

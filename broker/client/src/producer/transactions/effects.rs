@@ -125,7 +125,7 @@ impl NumberedCall {
 /// How a call ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum CallEnd {
-    Answered(Answer),
+    Answered(CoordinatorResponse),
     /// No valid response, so the request may or may not have taken effect.
     Unanswered {
         reason: String,
@@ -135,7 +135,7 @@ pub(super) enum CallEnd {
 
 /// A coordinator's response.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Answer {
+pub(super) struct CoordinatorResponse {
     /// The error code of each item of the request.
     pub(super) rows: Vec<(ErrorCode, Option<TopicPartition>)>,
     /// The producer id and epoch to continue with, if the response has them.

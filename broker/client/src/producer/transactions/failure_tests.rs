@@ -3,7 +3,7 @@
 use tidemill_protocol::ErrorCode;
 use tidemill_recovery::{Recoverable, Recovery};
 
-use super::effects::{Answer, Call, CallEnd, Effect, Operation};
+use super::effects::{Call, CallEnd, CoordinatorResponse, Effect, Operation};
 use super::fixtures::{World, ms, named, offsets, partition};
 use crate::producer::effects::Failure;
 
@@ -204,7 +204,7 @@ fn the_worst_error_of_an_answer_decides() {
     let call = world.call();
     let codes = [ErrorCode::UnknownTopicOrPartition, ErrorCode::TopicAuthorizationFailed, ErrorCode::None];
     let rows = codes.into_iter().map(|code| (code, Some(partition()))).collect();
-    world.answer(&call, Answer { rows, ..Answer::default() });
+    world.answer(&call, CoordinatorResponse { rows, ..CoordinatorResponse::default() });
     let error = world.machine.commit().unwrap_err();
     assert_eq!(
         (error.recovery(), error.code()),
@@ -220,7 +220,7 @@ fn a_rejected_partition_is_reported_instead_of_those_that_were_not_attempted() {
     let skipped = ErrorCode::OperationNotAttempted;
     let codes = [skipped, ErrorCode::TopicAuthorizationFailed, skipped];
     let rows = codes.into_iter().map(|code| (code, Some(partition()))).collect();
-    world.answer(&call, Answer { rows, ..Answer::default() });
+    world.answer(&call, CoordinatorResponse { rows, ..CoordinatorResponse::default() });
     assert_eq!(world.machine.commit().unwrap_err().code(), Some(ErrorCode::TopicAuthorizationFailed));
 }
 
@@ -231,7 +231,7 @@ fn an_unknown_partition_is_retried_with_those_that_were_not_attempted() {
     let call = world.call();
     let codes = [ErrorCode::OperationNotAttempted, ErrorCode::UnknownTopicOrPartition];
     let rows = codes.into_iter().map(|code| (code, Some(partition()))).collect();
-    world.answer(&call, Answer { rows, ..Answer::default() });
+    world.answer(&call, CoordinatorResponse { rows, ..CoordinatorResponse::default() });
     assert_eq!(world.call().call, call.call);
 }
 

@@ -8,10 +8,10 @@ use tidemill_environment::SeededRandom;
 use tidemill_protocol::ErrorCode;
 
 use super::effects::{
-    Answer, Call, CallEnd, Effect, GroupOffsets, NumberedCall, Operation, TransactionSettings,
+    Call, CallEnd, CoordinatorResponse, Effect, GroupOffsets, NumberedCall, Operation, TransactionSettings,
 };
 use super::errors::TransactionError;
-use super::machine::{State, Transactions};
+use super::machine::{TransactionPhase, Transactions};
 use crate::connection::Backoff;
 use crate::producer::effects::Failure;
 use crate::{ConsumerGroupMetadata, OffsetAndMetadata, TopicPartition};
@@ -66,7 +66,10 @@ impl World {
         world.machine.init().unwrap();
         let call = world.call();
         assert_eq!(call.call, Call::Init { recover: None });
-        world.answer(&call, Answer { transaction_version: version, ..named(ErrorCode::None, 7, 0) });
+        world.answer(
+            &call,
+            CoordinatorResponse { transaction_version: version, ..named(ErrorCode::None, 7, 0) },
+        );
         assert_eq!(world.outcome(Operation::Init), Ok(()));
         world.effects.clear();
         world
@@ -95,12 +98,12 @@ impl World {
         self.drain().expect("a call is made")
     }
 
-    pub(super) fn answer(&mut self, call: &NumberedCall, answer: Answer) {
+    pub(super) fn answer(&mut self, call: &NumberedCall, answer: CoordinatorResponse) {
         self.machine.on_call_end(call.number, CallEnd::Answered(answer), self.now);
     }
 
     pub(super) fn code(&mut self, call: &NumberedCall, code: ErrorCode) {
-        self.answer(call, Answer { rows: vec![(code, None)], ..Answer::default() });
+        self.answer(call, CoordinatorResponse { rows: vec![(code, None)], ..CoordinatorResponse::default() });
     }
 
     pub(super) fn unanswered(&mut self, call: &NumberedCall) {
@@ -125,11 +128,11 @@ impl World {
     }
 
     pub(super) fn is_failed(&self) -> bool {
-        matches!(self.machine.state, State::Failed(_))
+        matches!(self.machine.state, TransactionPhase::Failed(_))
     }
 }
 
 /// An answer that names an identity.
-pub(super) fn named(code: ErrorCode, id: i64, epoch: i16) -> Answer {
-    Answer { rows: vec![(code, None)], identity: Some((id, epoch)), transaction_version: 2 }
+pub(super) fn named(code: ErrorCode, id: i64, epoch: i16) -> CoordinatorResponse {
+    CoordinatorResponse { rows: vec![(code, None)], identity: Some((id, epoch)), transaction_version: 2 }
 }

@@ -18,7 +18,7 @@ use crate::producer::effects::{Gate, SlotId};
 
 /// The transactional state of the producer.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum State {
+pub(super) enum TransactionPhase {
     Uninitialised,
     Initialising,
     Ready,
@@ -35,7 +35,7 @@ pub(super) enum State {
     Failed(TransactionError),
 }
 
-impl State {
+impl TransactionPhase {
     fn describe(&self) -> &'static str {
         match self {
             Self::Uninitialised => "init_transactions was not called",
@@ -87,7 +87,7 @@ pub(super) struct Contents {
 #[derive(Debug)]
 pub(in crate::producer) struct Transactions {
     pub(super) settings: TransactionSettings,
-    pub(super) state: State,
+    pub(super) state: TransactionPhase,
     pub(super) identity: Option<(i64, i16)>,
     pub(super) protocol: Protocol,
     pub(super) contents: Contents,
@@ -110,7 +110,7 @@ impl Transactions {
     pub(in crate::producer) fn new(settings: TransactionSettings, random: SeededRandom) -> Self {
         Self {
             settings,
-            state: State::Uninitialised,
+            state: TransactionPhase::Uninitialised,
             identity: None,
             protocol: Protocol::V1,
             contents: Contents::default(),
@@ -134,7 +134,7 @@ impl Transactions {
             return Ok(());
         }
         match self.state {
-            State::Uninitialised => self.become_state(State::Initialising),
+            TransactionPhase::Uninitialised => self.become_state(TransactionPhase::Initialising),
             _ => return Err(self.refusal(Operation::Init.name())),
         }
         Ok(())
@@ -142,12 +142,12 @@ impl Transactions {
 
     /// Opens a transaction.
     pub(super) fn begin(&mut self) -> Result<(), TransactionError> {
-        if self.state != State::Ready || self.unclaimed().is_some() || self.is_closing {
+        if self.state != TransactionPhase::Ready || self.unclaimed().is_some() || self.is_closing {
             return Err(self.refusal("begin_transaction"));
         }
         self.contents = Contents::default();
         self.outcomes.clear();
-        self.become_state(State::InTransaction);
+        self.become_state(TransactionPhase::InTransaction);
         Ok(())
     }
 
@@ -155,7 +155,7 @@ impl Transactions {
     pub(super) fn send_offsets(&mut self, offsets: GroupOffsets) -> Result<Operation, TransactionError> {
         let number = self.next_number();
         let operation = Operation::Offsets(number);
-        if self.state != State::InTransaction {
+        if self.state != TransactionPhase::InTransaction {
             return Err(self.refusal(operation.name()));
         }
         self.contents.offsets.push_back((number, Arc::new(offsets)));
@@ -168,7 +168,7 @@ impl Transactions {
             return Ok(());
         }
         match self.state {
-            State::InTransaction => self.become_state(State::Committing),
+            TransactionPhase::InTransaction => self.become_state(TransactionPhase::Committing),
             _ => return Err(self.refusal(Operation::Commit.name())),
         }
         Ok(())
@@ -180,7 +180,9 @@ impl Transactions {
             return Ok(());
         }
         match self.state {
-            State::InTransaction | State::Abortable(_) => self.begin_abort("the transaction was aborted"),
+            TransactionPhase::InTransaction | TransactionPhase::Abortable(_) => {
+                self.begin_abort("the transaction was aborted")
+            }
             _ => return Err(self.refusal(Operation::Abort.name())),
         }
         Ok(())
@@ -189,14 +191,14 @@ impl Transactions {
     /// Aborts any open transaction and rejects new ones.
     pub(super) fn close(&mut self) {
         self.is_closing = true;
-        if matches!(self.state, State::InTransaction | State::Abortable(_)) {
+        if matches!(self.state, TransactionPhase::InTransaction | TransactionPhase::Abortable(_)) {
             self.begin_abort("the producer was closed");
         }
     }
 
     /// Whether a closed producer has no transaction left to complete.
     pub(super) fn is_finished(&self, now: Duration) -> bool {
-        let ends = matches!(self.state, State::Committing | State::Aborting { .. });
+        let ends = matches!(self.state, TransactionPhase::Committing | TransactionPhase::Aborting { .. });
         !ends || self.close_by.is_some_and(|by| by <= now)
     }
 
@@ -211,14 +213,14 @@ impl Transactions {
 
     /// Whether records are accepted.
     pub(super) fn accepts_records(&self) -> bool {
-        self.state == State::InTransaction
+        self.state == TransactionPhase::InTransaction
     }
 
     /// Returns the error for calling `operation` in the current state.
     pub(super) fn refusal(&self, operation: &'static str) -> TransactionError {
         match &self.state {
-            State::Abortable(cause) => TransactionError::Abortable { cause: cause.clone() },
-            State::Failed(error) => error.clone(),
+            TransactionPhase::Abortable(cause) => TransactionError::Abortable { cause: cause.clone() },
+            TransactionPhase::Failed(error) => error.clone(),
             _ if self.is_closing => TransactionError::Closed,
             state => match state.operation().or(self.unclaimed()) {
                 Some(pending) => TransactionError::Pending { operation, pending: pending.name() },
@@ -233,8 +235,8 @@ impl Transactions {
             return None;
         }
         Some(match (&self.state, self.protocol) {
-            (State::InTransaction | State::Committing, Protocol::V2) => Gate::Open,
-            (State::InTransaction | State::Committing, Protocol::V1) => {
+            (TransactionPhase::InTransaction | TransactionPhase::Committing, Protocol::V2) => Gate::Open,
+            (TransactionPhase::InTransaction | TransactionPhase::Committing, Protocol::V1) => {
                 Gate::Partitions(self.contents.added.clone())
             }
             _ => Gate::Shut,
@@ -248,7 +250,7 @@ impl Transactions {
 
     /// Records that `slot` has batches.
     pub(in crate::producer) fn want(&mut self, slot: SlotId) {
-        let open = matches!(self.state, State::InTransaction | State::Committing);
+        let open = matches!(self.state, TransactionPhase::InTransaction | TransactionPhase::Committing);
         if open && self.protocol == Protocol::V1 && !self.contents.added.contains(&slot) {
             self.contents.wanted.insert(slot);
         }
@@ -305,9 +307,9 @@ impl Transactions {
     /// Returns the next request for the current state, or completes an operation that needs none.
     fn next_call(&mut self, settled: bool) -> Option<Call> {
         match self.state {
-            State::Initialising => Some(Call::Init { recover: None }),
-            State::InTransaction => self.next_addition(),
-            State::Committing => match self.next_addition() {
+            TransactionPhase::Initialising => Some(Call::Init { recover: None }),
+            TransactionPhase::InTransaction => self.next_addition(),
+            TransactionPhase::Committing => match self.next_addition() {
                 Some(call) => Some(call),
                 None if !settled => None,
                 None if self.contents.begun => Some(Call::End { committed: true }),
@@ -316,7 +318,7 @@ impl Transactions {
                     None
                 }
             },
-            State::Aborting { ended } if settled => {
+            TransactionPhase::Aborting { ended } if settled => {
                 let contents = &self.contents;
                 if !ended && contents.begun && !contents.lost_id {
                     Some(Call::End { committed: false })
@@ -351,7 +353,7 @@ impl Transactions {
             self.outcomes.insert(operation, Ok(()));
         }
         self.contents = Contents::default();
-        self.become_state(State::Ready);
+        self.become_state(TransactionPhase::Ready);
     }
 
     fn begin_abort(&mut self, reason: &str) {
@@ -366,7 +368,7 @@ impl Transactions {
             },
         });
         self.effects.push(Effect::DropUnsent { reason: Arc::from(reason) });
-        self.become_state(State::Aborting { ended: false });
+        self.become_state(TransactionPhase::Aborting { ended: false });
     }
 
     /// Fails all pending `send_offsets_to_transaction` calls.
@@ -376,7 +378,7 @@ impl Transactions {
         }
     }
 
-    pub(super) fn become_state(&mut self, state: State) {
+    pub(super) fn become_state(&mut self, state: TransactionPhase) {
         self.state = state;
         self.gate_changed = true;
         self.failures = 0;

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use tidemill_protocol::ErrorCode;
 
-use super::effects::{Answer, Call, CallEnd, Effect, Operation, Protocol};
+use super::effects::{Call, CallEnd, CoordinatorResponse, Effect, Operation, Protocol};
 use super::errors::{TransactionError, TransactionFailure};
-use super::machine::{State, Transactions};
+use super::machine::{TransactionPhase, Transactions};
 use super::verdicts::{self, Verdict};
 use crate::TopicPartition;
 use crate::producer::effects::Failure;
@@ -63,15 +63,15 @@ impl Transactions {
             Verdict::Fatal => self.fail(TransactionError::Fatal { cause }),
             verdict => {
                 self.contents.lost_id |= verdict == Verdict::AbortAndRenew;
-                if matches!(self.state, State::InTransaction | State::Committing) {
+                if matches!(self.state, TransactionPhase::InTransaction | TransactionPhase::Committing) {
                     self.must_abort(cause);
                 }
             }
         }
     }
 
-    fn on_answer(&mut self, call: &Call, answer: Answer, now: Duration) {
-        if matches!(self.state, State::Failed(_)) {
+    fn on_answer(&mut self, call: &Call, answer: CoordinatorResponse, now: Duration) {
+        if matches!(self.state, TransactionPhase::Failed(_)) {
             return;
         }
         // OPERATION_NOT_ATTEMPTED only follows from another partition's error, which decides.
@@ -105,7 +105,9 @@ impl Transactions {
                 // A failed addition is irrelevant if the transaction is already failing. During an abort, a
                 // lost producer id only requires a new one.
                 let is_end = matches!(call, Call::Init { .. } | Call::End { .. });
-                if matches!(self.state, State::InTransaction | State::Committing) || (is_end && !renew) {
+                if matches!(self.state, TransactionPhase::InTransaction | TransactionPhase::Committing)
+                    || (is_end && !renew)
+                {
                     self.must_abort(cause);
                 }
             }
@@ -121,7 +123,7 @@ impl Transactions {
         sends_offsets && code == ErrorCode::UnknownTopicOrPartition && self.failures >= MAX_UNKNOWN
     }
 
-    fn on_done(&mut self, call: &Call, answer: &Answer) {
+    fn on_done(&mut self, call: &Call, answer: &CoordinatorResponse) {
         self.failures = 0;
         self.not_before = Duration::ZERO;
         match call {
@@ -155,14 +157,14 @@ impl Transactions {
                     self.complete();
                 } else {
                     self.contents.needs_epoch &= self.protocol == Protocol::V1;
-                    self.state = State::Aborting { ended: true };
+                    self.state = TransactionPhase::Aborting { ended: true };
                 }
             }
         }
     }
 
     /// Switches to the producer id and epoch in the coordinator's response.
-    fn adopt(&mut self, answer: &Answer) {
+    fn adopt(&mut self, answer: &CoordinatorResponse) {
         if let Some((id, epoch)) = answer.identity.filter(|named| Some(*named) != self.identity) {
             self.identity = Some((id, epoch));
             self.effects.push(Effect::BeginEpoch { id, epoch });
@@ -174,7 +176,9 @@ impl Transactions {
             (Call::End { committed: true }, _) => self.contents.may_be_committed = true,
             (Call::Init { .. } | Call::End { .. }, _) => {}
             // The request may still take effect after the abort, unless the epoch is bumped.
-            (_, State::Aborting { .. }) => self.contents.needs_epoch |= self.protocol == Protocol::V1,
+            (_, TransactionPhase::Aborting { .. }) => {
+                self.contents.needs_epoch |= self.protocol == Protocol::V1
+            }
             _ => {}
         }
         self.failures = self.failures.saturating_add(1);
@@ -189,19 +193,19 @@ impl Transactions {
         if let Some(operation) = self.state.operation() {
             self.outcomes.insert(operation, Err(error.clone()));
         }
-        if self.state == State::Initialising {
+        if self.state == TransactionPhase::Initialising {
             self.contents.needs_epoch = true;
         }
         self.fail_offsets(&error);
         self.contents.wanted.clear();
         let reason = Arc::from(error.to_string());
         self.effects.push(Effect::DropUnsent { reason });
-        self.become_state(State::Abortable(cause));
+        self.become_state(TransactionPhase::Abortable(cause));
     }
 
     /// Fails the producer permanently.
     fn fail(&mut self, error: TransactionError) {
-        if matches!(self.state, State::Failed(_)) {
+        if matches!(self.state, TransactionPhase::Failed(_)) {
             return;
         }
         if let Some(operation) = self.state.operation() {
@@ -210,11 +214,11 @@ impl Transactions {
         self.fail_offsets(&error);
         let reason = Arc::from(error.to_string());
         self.effects.push(Effect::DropAll { reason });
-        self.become_state(State::Failed(error));
+        self.become_state(TransactionPhase::Failed(error));
     }
 
     fn failure(&self, call: &Call, code: Option<ErrorCode>, reason: &str) -> TransactionFailure {
-        let may_be_committed = self.contents.may_be_committed && self.state == State::Committing;
+        let may_be_committed = self.contents.may_be_committed && self.state == TransactionPhase::Committing;
         TransactionFailure { during: call.name(), code, reason: Arc::from(reason), may_be_committed }
     }
 }

@@ -18,7 +18,7 @@ use tidemill_protocol::messages::txn_offset_commit::{
 };
 use tidemill_protocol::{ErrorCode, Request};
 
-use super::effects::{Answer, Call, CallEnd, Caller, GroupOffsets, NumberedCall, Protocol};
+use super::effects::{Call, CallEnd, Caller, CoordinatorResponse, GroupOffsets, NumberedCall, Protocol};
 use crate::TopicPartition;
 use crate::cluster::{Cluster, CoordinatorError, CoordinatorLink, CoordinatorOf, Lane};
 
@@ -79,7 +79,7 @@ impl Coordinators {
         answered.map_or_else(unanswered, CallEnd::Answered)
     }
 
-    async fn init(&self, recover: Option<(i64, i16)>) -> Result<Answer, CoordinatorError> {
+    async fn init(&self, recover: Option<(i64, i16)>) -> Result<CoordinatorResponse, CoordinatorError> {
         let (producer_id, producer_epoch) = recover.unwrap_or((-1, -1));
         let request = InitProducerIdRequest {
             transactional_id: Some(self.transactional_id.clone()),
@@ -90,14 +90,14 @@ impl Coordinators {
         let (answer, transaction_version) = self.ask(&self.transactions, i16::MAX, &request).await?;
         let rows = vec![(ErrorCode::from_code(answer.error_code), None)];
         let identity = Some((answer.producer_id, answer.producer_epoch));
-        Ok(Answer { rows, identity, transaction_version })
+        Ok(CoordinatorResponse { rows, identity, transaction_version })
     }
 
     async fn add_partitions(
         &self,
         caller: Caller,
         partitions: &BTreeSet<TopicPartition>,
-    ) -> Result<Answer, CoordinatorError> {
+    ) -> Result<CoordinatorResponse, CoordinatorError> {
         let mut topics: Vec<AddPartitionsToTxnTopic> = Vec::new();
         for partition in partitions {
             match topics.last_mut().filter(|topic| *topic.name == *partition.topic) {
@@ -125,10 +125,14 @@ impl Coordinators {
                 (ErrorCode::from_code(row.partition_error_code), Some(partition))
             }));
         }
-        Ok(Answer { rows, identity: None, transaction_version })
+        Ok(CoordinatorResponse { rows, identity: None, transaction_version })
     }
 
-    async fn add_offsets(&self, caller: Caller, group_id: &str) -> Result<Answer, CoordinatorError> {
+    async fn add_offsets(
+        &self,
+        caller: Caller,
+        group_id: &str,
+    ) -> Result<CoordinatorResponse, CoordinatorError> {
         let request = AddOffsetsToTxnRequest {
             transactional_id: self.transactional_id.clone(),
             producer_id: caller.producer_id,
@@ -137,14 +141,14 @@ impl Coordinators {
         };
         let (answer, transaction_version) = self.ask(&self.transactions, i16::MAX, &request).await?;
         let rows = vec![(ErrorCode::from_code(answer.error_code), None)];
-        Ok(Answer { rows, identity: None, transaction_version })
+        Ok(CoordinatorResponse { rows, identity: None, transaction_version })
     }
 
     async fn commit_offsets(
         &self,
         caller: Caller,
         offsets: &GroupOffsets,
-    ) -> Result<Answer, CoordinatorError> {
+    ) -> Result<CoordinatorResponse, CoordinatorError> {
         let link = self.group_link(&offsets.group.group_id);
         let limit = if caller.protocol == Protocol::V1 { COMMIT_OFFSETS_LIMIT_V1 } else { i16::MAX };
         let request = self.offset_commit_request(caller, offsets);
@@ -161,7 +165,7 @@ impl Coordinators {
         if rows.iter().any(|(code, _)| *code == ErrorCode::RequestTimedOut) {
             link.forget();
         }
-        Ok(Answer { rows, identity: None, transaction_version })
+        Ok(CoordinatorResponse { rows, identity: None, transaction_version })
     }
 
     fn offset_commit_request(&self, caller: Caller, offsets: &GroupOffsets) -> TxnOffsetCommitRequest {
@@ -188,7 +192,7 @@ impl Coordinators {
         }
     }
 
-    async fn end(&self, caller: Caller, committed: bool) -> Result<Answer, CoordinatorError> {
+    async fn end(&self, caller: Caller, committed: bool) -> Result<CoordinatorResponse, CoordinatorError> {
         let request = EndTxnRequest {
             transactional_id: self.transactional_id.clone(),
             producer_id: caller.producer_id,
@@ -199,7 +203,7 @@ impl Coordinators {
         let (answer, transaction_version) = self.ask(&self.transactions, limit, &request).await?;
         let rows = vec![(ErrorCode::from_code(answer.error_code), None)];
         let identity = (answer.producer_id >= 0).then_some((answer.producer_id, answer.producer_epoch));
-        Ok(Answer { rows, identity, transaction_version })
+        Ok(CoordinatorResponse { rows, identity, transaction_version })
     }
 
     /// Sends a request to a coordinator. Also returns the level of `transaction.version` on that connection.
@@ -237,9 +241,10 @@ impl Coordinators {
 fn unanswered(error: CoordinatorError) -> CallEnd {
     match error {
         // A FindCoordinator error is classified like an error from the coordinator itself.
-        CoordinatorError::Refused(code) => {
-            CallEnd::Answered(Answer { rows: vec![(code, None)], ..Answer::default() })
-        }
+        CoordinatorError::Refused(code) => CallEnd::Answered(CoordinatorResponse {
+            rows: vec![(code, None)],
+            ..CoordinatorResponse::default()
+        }),
         CoordinatorError::Unavailable { reason } => CallEnd::Unanswered { reason, retriable: true },
         CoordinatorError::Call(error) => {
             let retriable = error.is_retriable();

@@ -95,7 +95,7 @@ fn write_lookup(lines: &mut Lines, apis: &[(&Api, &Message)]) {
         lines,
         apis,
         "Kafka's name, for example `ListOffsets`",
-        ("name", "&'static str"),
+        "name(self) -> &'static str",
         &|api, _| format!("{:?}", api.name),
     );
     lines.line("");
@@ -108,30 +108,30 @@ fn write_lookup(lines: &mut Lines, apis: &[(&Api, &Message)]) {
         lines,
         apis,
         "The versions of the request",
-        ("request_versions", "RangeInclusive<i16>"),
+        "request_versions(self) -> RangeInclusive<i16>",
         &|_, request| format!("{}..={}", request.versions.first, request.versions.last),
     );
     write_match(
         lines,
         apis,
         "First version with compact lengths and tagged fields; `i16::MAX` if there is none",
-        ("flexible_since", "i16"),
+        "flexible_since(self) -> i16",
         &|_, request| request.flexible_since.map_or_else(|| "i16::MAX".to_owned(), |since| since.to_string()),
     );
 }
 
-/// Writes a method `(name, type)` with a value per API.
+/// Writes a constant method that returns a value per API.
 fn write_match(
     lines: &mut Lines,
     apis: &[(&Api, &Message)],
     doc: &str,
-    (name, kind): (&str, &str),
+    signature: &str,
     value: &dyn Fn(&Api, &Message) -> String,
 ) {
     lines.line("");
     lines.line(format!("/// {doc}."));
     lines.line("#[must_use]");
-    lines.open(format!("pub const fn {name}(self) -> {kind} {{"));
+    lines.open(format!("pub const fn {signature} {{"));
     lines.open("match self {");
     let mut arms: Vec<(String, Vec<String>)> = Vec::new();
     for (api, request) in apis {

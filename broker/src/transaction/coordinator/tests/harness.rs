@@ -21,7 +21,7 @@ pub(super) fn config() -> TransactionConfig {
 }
 
 pub(super) fn partitions(indexes: &[i32]) -> BTreeSet<TopicPartition> {
-    indexes.iter().map(|index| ("topic".into(), *index)).collect()
+    indexes.iter().map(|index| TopicPartition { topic: "topic".into(), index: *index }).collect()
 }
 
 pub(super) fn initialize(current: Option<Producer>, fresh_id: Option<i64>) -> TransactionRequest {

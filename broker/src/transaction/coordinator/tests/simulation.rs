@@ -236,7 +236,7 @@ impl World {
             self.writer = None;
             if let TransactionReply::Decided(decided) = reply {
                 let all = |one: &DecidedTransaction| {
-                    one.partitions.iter().map(|(_, index)| usize::try_from(*index).unwrap()).collect()
+                    one.partitions.iter().map(|partition| usize::try_from(partition.index).unwrap()).collect()
                 };
                 self.marking.extend(decided.transactions.into_iter().map(|one| (one.clone(), all(&one))));
             }
