@@ -143,7 +143,9 @@ impl Bench {
                 // Writeback of an earlier run must not disturb this one.
                 rustix::fs::sync();
                 let sample = run(*side).context(side.name())?;
-                samples.extend((round >= plan.warm_ups).then_some(sample));
+                if round >= plan.warm_ups {
+                    samples.push(sample);
+                }
                 Ok(())
             })
         });

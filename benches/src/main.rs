@@ -76,8 +76,13 @@ fn main() -> anyhow::Result<ExitCode> {
             print(workload::timed(|| Ok(wire::drain(bootstrap, topic, records, passes)?.records))?)?;
         }
         ["generate", bootstrap, topic, records, size, keys, partitions] => {
-            let numbers = [size.parse()?, keys.parse()?, partitions.parse()?];
-            print(workload::generate(bootstrap, topic, records.parse()?, numbers)?)?;
+            let input = workload::GeneratedInput {
+                records: records.parse()?,
+                size_bytes: size.parse()?,
+                keys: keys.parse()?,
+                partitions: partitions.parse()?,
+            };
+            print(workload::generate(bootstrap, topic, input)?)?;
         }
         ["application", name, address, id, state, records, guarantee, settings @ ..] => {
             let state = Path::new(state);

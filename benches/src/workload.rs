@@ -89,14 +89,21 @@ pub(crate) fn spread(number: u64) -> u64 {
     number.wrapping_mul(0x9E37_79B9_7F4A_7C15)
 }
 
-/// Produces records to the partitions of their keys, with `keys` distinct numeric keys in scrambled order, or
-/// unique keys if it is 0. Each value starts with a key, for foreign-key joins.
-pub(crate) fn generate(
-    bootstrap: &str,
-    topic: &str,
-    records: u64,
-    [size_bytes, keys, partitions]: [u64; 3],
-) -> anyhow::Result<Ran> {
+/// The generated input of a Streams application.
+#[derive(Clone, Copy)]
+pub(crate) struct GeneratedInput {
+    pub(crate) records: u64,
+    /// The size of a value.
+    pub(crate) size_bytes: u64,
+    /// The number of distinct keys; 0 gives each record its own.
+    pub(crate) keys: u64,
+    pub(crate) partitions: u64,
+}
+
+/// Produces records to the partitions of their keys, which are numeric and in scrambled order. Each value
+/// starts with a key, for foreign-key joins.
+pub(crate) fn generate(bootstrap: &str, topic: &str, input: GeneratedInput) -> anyhow::Result<Ran> {
+    let GeneratedInput { records, size_bytes, keys, partitions } = input;
     let properties = properties(&[("bootstrap.servers", bootstrap), ("linger.ms", "5")]);
     let producer = Producer::connect(ProducerConfig::from_properties(&properties)?)?.blocking();
     let partitions: Vec<TopicPartition> =

@@ -8,4 +8,6 @@ mod topics;
 
 pub(crate) use events::{Bid, Events};
 pub(crate) use queries::{LIMIT, QUERIES, Query};
-pub(crate) use topics::{BID, BID_COLUMNS, ROWS, Writer, flink_tables, produce, streams, with_options};
+pub(crate) use topics::{
+    BID, BID_COLUMNS, JsonTopicWriter, ROWS, flink_tables, produce, streams, with_options,
+};

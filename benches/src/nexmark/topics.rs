@@ -37,13 +37,13 @@ pub(crate) const ROWS: Digest = |_, value| {
 };
 
 /// Writes JSON records to the partitions of a topic in turn.
-pub(crate) struct Writer {
+pub(crate) struct JsonTopicWriter {
     producer: BlockingProducer,
     partitions: Vec<TopicPartition>,
     sent: usize,
 }
 
-impl Writer {
+impl JsonTopicWriter {
     /// Creates the topic.
     pub(crate) fn create(broker: &Peer, topic: &str, partitions: u32) -> anyhow::Result<Self> {
         create_topic(broker, topic, partitions)?;
@@ -95,7 +95,7 @@ pub(crate) fn produce(
     let end_ms = events.end_ms() + END_AFTER_MS;
     let mut count = 0;
     for (topic, _) in COLUMNS {
-        let writer = Writer::create(broker, topic, partitions)?;
+        let writer = JsonTopicWriter::create(broker, topic, partitions)?;
         count += match topic {
             _ if !is_read(topic) => 0,
             BID => writer.write_all(events.bids(), end_ms)?,
@@ -103,7 +103,7 @@ pub(crate) fn produce(
             _ => writer.write_all(events.persons(), end_ms)?,
         };
     }
-    let mut side = Writer::create(broker, SIDE_INPUT, 1)?;
+    let mut side = JsonTopicWriter::create(broker, SIDE_INPUT, 1)?;
     for id in 0..SIDE_ROWS {
         side.send(Some(&id.to_be_bytes()), &json!({ "label": format!("label {id}") }), events.begin_ms - 1)?;
     }

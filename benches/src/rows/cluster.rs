@@ -25,27 +25,27 @@ const OVERLOAD: &str = "cluster/a minute under CPU load";
 const BUSY_THREADS_PER_CORE: usize = 8;
 
 /// A workload with `acks=all`.
-struct Case {
+struct ClusterCase {
     name: &'static str,
     durability: Durability,
     record_bytes: usize,
     records: u64,
 }
 
-const CASES: [Case; 3] = [
-    Case {
+const CASES: [ClusterCase; 3] = [
+    ClusterCase {
         name: "cluster/replicate 1 KiB",
         durability: Durability::PageCache,
         record_bytes: 1_024,
         records: 500_000,
     },
-    Case {
+    ClusterCase {
         name: "cluster/replicate 100 B",
         durability: Durability::PageCache,
         record_bytes: 100,
         records: 3_000_000,
     },
-    Case {
+    ClusterCase {
         name: "cluster/replicate 1 KiB, synced",
         durability: Durability::Synced,
         record_bytes: 1_024,
@@ -103,7 +103,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn replicate(bench: &Bench, cluster: &Cluster, case: &Case) -> anyhow::Result<Sample> {
+fn replicate(bench: &Bench, cluster: &Cluster, case: &ClusterCase) -> anyhow::Result<Sample> {
     cluster.create_topic(TOPIC, &LEADERS)?;
     let address = cluster.bootstrap();
     let records = bench.settings.records(case.records);

@@ -17,7 +17,7 @@ const SENDFILE: &str = "broker/fetch baseline: sendfile alone";
 const DROP_CACHES: &str = "/proc/sys/vm/drop_caches";
 
 #[derive(Clone, Copy)]
-enum Client {
+enum FetchClient {
     /// This many `rdkafka_performance` processes, each reading all records.
     Performance(usize),
     Java,
@@ -26,9 +26,9 @@ enum Client {
 }
 
 #[derive(Clone, Copy)]
-struct Case {
+struct FetchCase {
     name: &'static str,
-    client: Client,
+    client: FetchClient,
     codec: &'static str,
     partitions: u32,
     record_bytes: usize,
@@ -36,38 +36,43 @@ struct Case {
     is_cold: bool,
 }
 
-const KIB: Case = Case {
+const KIB: FetchCase = FetchCase {
     name: "1 KiB",
-    client: Client::Performance(1),
+    client: FetchClient::Performance(1),
     codec: "none",
     partitions: 1,
     record_bytes: 1_024,
     records: 1_000_000,
     is_cold: false,
 };
-const SMALL: Case = Case { name: "100 B", record_bytes: 100, records: 4_000_000, ..KIB };
+const SMALL: FetchCase = FetchCase { name: "100 B", record_bytes: 100, records: 4_000_000, ..KIB };
 
-const CASES: &[Case] = &[
+const CASES: &[FetchCase] = &[
     KIB,
     SMALL,
-    Case { name: "1 KiB, discarded", client: Client::Discarding(1), ..KIB },
-    Case { name: "100 B, discarded", client: Client::Discarding(1), ..SMALL },
-    Case { name: "1 KiB, cold, discarded", client: Client::Discarding(1), is_cold: true, ..KIB },
-    Case { name: "1 KiB, 16 consumers, discarded", client: Client::Discarding(16), records: 400_000, ..KIB },
-    Case { name: "1 KiB, cold", is_cold: true, ..KIB },
-    Case { name: "1 KiB, 4 consumers", client: Client::Performance(4), records: 400_000, ..KIB },
-    Case { name: "1 KiB, 16 consumers", client: Client::Performance(16), records: 100_000, ..KIB },
-    Case { name: "1 KiB, 100 partitions", partitions: 100, ..KIB },
-    Case { name: "1 KiB, Java", client: Client::Java, ..KIB },
-    Case { name: "1 KiB, gzip", codec: "gzip", records: 300_000, ..KIB },
-    Case { name: "1 KiB, snappy", codec: "snappy", ..KIB },
-    Case { name: "1 KiB, lz4", codec: "lz4", ..KIB },
-    Case { name: "1 KiB, zstd", codec: "zstd", ..KIB },
+    FetchCase { name: "1 KiB, discarded", client: FetchClient::Discarding(1), ..KIB },
+    FetchCase { name: "100 B, discarded", client: FetchClient::Discarding(1), ..SMALL },
+    FetchCase { name: "1 KiB, cold, discarded", client: FetchClient::Discarding(1), is_cold: true, ..KIB },
+    FetchCase {
+        name: "1 KiB, 16 consumers, discarded",
+        client: FetchClient::Discarding(16),
+        records: 400_000,
+        ..KIB
+    },
+    FetchCase { name: "1 KiB, cold", is_cold: true, ..KIB },
+    FetchCase { name: "1 KiB, 4 consumers", client: FetchClient::Performance(4), records: 400_000, ..KIB },
+    FetchCase { name: "1 KiB, 16 consumers", client: FetchClient::Performance(16), records: 100_000, ..KIB },
+    FetchCase { name: "1 KiB, 100 partitions", partitions: 100, ..KIB },
+    FetchCase { name: "1 KiB, Java", client: FetchClient::Java, ..KIB },
+    FetchCase { name: "1 KiB, gzip", codec: "gzip", records: 300_000, ..KIB },
+    FetchCase { name: "1 KiB, snappy", codec: "snappy", ..KIB },
+    FetchCase { name: "1 KiB, lz4", codec: "lz4", ..KIB },
+    FetchCase { name: "1 KiB, zstd", codec: "zstd", ..KIB },
 ];
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
-    let name = |case: &Case| format!("broker/fetch {}", case.name);
-    let wanted: Vec<&Case> = CASES.iter().filter(|case| bench.wants(&name(case))).collect();
+    let name = |case: &FetchCase| format!("broker/fetch {}", case.name);
+    let wanted: Vec<&FetchCase> = CASES.iter().filter(|case| bench.wants(&name(case))).collect();
     if !wanted.is_empty() {
         let pair = warm_pair(bench, Durability::PageCache)?;
         for case in wanted {
@@ -94,8 +99,8 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn load<'a>(bench: &Bench, address: &'a str, case: &Case) -> Load<'a> {
-    let Case { codec, partitions, record_bytes, records, .. } = *case;
+fn load<'a>(bench: &Bench, address: &'a str, case: &FetchCase) -> Load<'a> {
+    let FetchCase { codec, partitions, record_bytes, records, .. } = *case;
     Load {
         codec,
         partitions,
@@ -106,7 +111,7 @@ fn load<'a>(bench: &Bench, address: &'a str, case: &Case) -> Load<'a> {
 }
 
 /// Produces the input. Compressed topics use random letters, so that their batches keep a realistic size.
-fn prepare(bench: &Bench, broker: &Peer, case: &Case) -> anyhow::Result<()> {
+fn prepare(bench: &Bench, broker: &Peer, case: &FetchCase) -> anyhow::Result<()> {
     create_topic(broker, TOPIC, case.partitions)?;
     let address = broker.address();
     let load = load(bench, &address, case);
@@ -114,7 +119,7 @@ fn prepare(bench: &Bench, broker: &Peer, case: &Case) -> anyhow::Result<()> {
         .map(drop)
 }
 
-fn run(bench: &Bench, broker: &Peer, case: &Case) -> anyhow::Result<Sample> {
+fn run(bench: &Bench, broker: &Peer, case: &FetchCase) -> anyhow::Result<Sample> {
     if case.is_cold {
         std::fs::write(DROP_CACHES, "3")
             .with_context(|| format!("cannot write to {DROP_CACHES}; run as root"))?;
@@ -123,10 +128,10 @@ fn run(bench: &Bench, broker: &Peer, case: &Case) -> anyhow::Result<Sample> {
     let load = load(bench, &address, case);
     observe(&[broker], case.record_bytes, || {
         let ran = match case.client {
-            Client::Performance(readers) => bench.programs.consume(load, readers),
-            Client::Java => bench.programs.java_consume(load),
+            FetchClient::Performance(readers) => bench.programs.consume(load, readers),
+            FetchClient::Java => bench.programs.java_consume(load),
             // A single pass over cached data is too short to time.
-            Client::Discarding(readers) => {
+            FetchClient::Discarding(readers) => {
                 bench.programs.drain(load, readers, if case.is_cold || readers > 1 { 1 } else { 3 })
             }
         }?;

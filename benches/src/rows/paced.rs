@@ -12,7 +12,7 @@ const TOPIC: &str = "paced";
 /// The first second of paced records is discarded, so a run has at least two.
 const MIN_RECORDS: u64 = 20_000;
 
-struct Case {
+struct PacedCase {
     name: &'static str,
     /// The workload of `librdkafka.c`.
     work: &'static str,
@@ -20,19 +20,24 @@ struct Case {
     records: u64,
 }
 
-const CASES: [Case; 2] = [
-    Case {
+const CASES: [PacedCase; 2] = [
+    PacedCase {
         name: "broker/latency at 10,000 records/s",
         work: "latency",
         record_bytes: 1_024,
         records: 60_000,
     },
-    Case { name: "broker/latency of transactions", work: "transact", record_bytes: 100, records: 100_000 },
+    PacedCase {
+        name: "broker/latency of transactions",
+        work: "transact",
+        record_bytes: 100,
+        records: 100_000,
+    },
 ];
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
     for (durability, suffix) in [(Durability::PageCache, ""), (Durability::Synced, ", synced")] {
-        let name = |case: &Case| format!("{}{suffix}", case.name);
+        let name = |case: &PacedCase| format!("{}{suffix}", case.name);
         if !CASES.iter().any(|case| bench.wants(&name(case))) {
             continue;
         }

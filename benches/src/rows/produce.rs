@@ -13,7 +13,7 @@ use crate::topics::{admin, create_topic, delete_topic, record_count};
 const TOPIC: &str = "produced";
 
 #[derive(Clone, Copy)]
-struct Case {
+struct ProduceCase {
     name: &'static str,
     durability: Durability,
     /// Whether Kafka's `ProducerPerformance` replaces `rdkafka_performance`.
@@ -25,7 +25,7 @@ struct Case {
     records: u64,
 }
 
-const KIB: Case = Case {
+const KIB: ProduceCase = ProduceCase {
     name: "1 KiB, acks=all",
     durability: PageCache,
     is_java: false,
@@ -35,25 +35,26 @@ const KIB: Case = Case {
     record_bytes: 1_024,
     records: 1_000_000,
 };
-const SMALL: Case = Case { name: "100 B, acks=all", record_bytes: 100, records: 4_000_000, ..KIB };
-const JAVA: Case = Case { name: "1 KiB, Java", is_java: true, records: 400_000, ..KIB };
+const SMALL: ProduceCase =
+    ProduceCase { name: "100 B, acks=all", record_bytes: 100, records: 4_000_000, ..KIB };
+const JAVA: ProduceCase = ProduceCase { name: "1 KiB, Java", is_java: true, records: 400_000, ..KIB };
 
-const CASES: &[Case] = &[
+const CASES: &[ProduceCase] = &[
     SMALL,
     KIB,
-    Case { name: "100 B, acks=1", acks: "1", ..SMALL },
-    Case { name: "1 KiB, acks=1", acks: "1", ..KIB },
-    Case { name: "100 B, 100 partitions", partitions: 100, ..SMALL },
-    Case { name: "1 KiB, 100 partitions", partitions: 100, ..KIB },
-    Case { name: "100 B, Java", is_java: true, ..SMALL },
+    ProduceCase { name: "100 B, acks=1", acks: "1", ..SMALL },
+    ProduceCase { name: "1 KiB, acks=1", acks: "1", ..KIB },
+    ProduceCase { name: "100 B, 100 partitions", partitions: 100, ..SMALL },
+    ProduceCase { name: "1 KiB, 100 partitions", partitions: 100, ..KIB },
+    ProduceCase { name: "100 B, Java", is_java: true, ..SMALL },
     JAVA,
-    Case { name: "1 KiB, gzip", codec: "gzip", records: 100_000, ..JAVA },
-    Case { name: "1 KiB, snappy", codec: "snappy", ..JAVA },
-    Case { name: "1 KiB, lz4", codec: "lz4", ..JAVA },
-    Case { name: "1 KiB, zstd", codec: "zstd", ..JAVA },
-    Case { name: "100 B, synced", durability: Synced, records: 2_000_000, ..SMALL },
-    Case { name: "1 KiB, synced", durability: Synced, records: 400_000, ..KIB },
-    Case {
+    ProduceCase { name: "1 KiB, gzip", codec: "gzip", records: 100_000, ..JAVA },
+    ProduceCase { name: "1 KiB, snappy", codec: "snappy", ..JAVA },
+    ProduceCase { name: "1 KiB, lz4", codec: "lz4", ..JAVA },
+    ProduceCase { name: "1 KiB, zstd", codec: "zstd", ..JAVA },
+    ProduceCase { name: "100 B, synced", durability: Synced, records: 2_000_000, ..SMALL },
+    ProduceCase { name: "1 KiB, synced", durability: Synced, records: 400_000, ..KIB },
+    ProduceCase {
         name: "1 KiB, synced, 100 partitions",
         durability: Synced,
         partitions: 100,
@@ -63,8 +64,8 @@ const CASES: &[Case] = &[
 ];
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
-    let name = |case: &Case| format!("broker/produce {}", case.name);
-    let wanted: Vec<&Case> = CASES.iter().filter(|case| bench.wants(&name(case))).collect();
+    let name = |case: &ProduceCase| format!("broker/produce {}", case.name);
+    let wanted: Vec<&ProduceCase> = CASES.iter().filter(|case| bench.wants(&name(case))).collect();
     for cases in wanted.chunk_by(|one, next| one.durability == next.durability) {
         let pair = warm_pair(bench, cases[0].durability)?;
         for case in cases {
@@ -75,8 +76,8 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn run(bench: &Bench, broker: &Peer, case: &Case) -> anyhow::Result<Sample> {
-    let Case { acks, codec, partitions, record_bytes, .. } = *case;
+fn run(bench: &Bench, broker: &Peer, case: &ProduceCase) -> anyhow::Result<Sample> {
+    let ProduceCase { acks, codec, partitions, record_bytes, .. } = *case;
     create_topic(broker, TOPIC, partitions)?;
     let address = broker.address();
     let records = bench.settings.records(case.records);

@@ -31,7 +31,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
 /// Returns the resident MiB of `tidemill dev` without samples.
 fn idle(bench: &Bench, options: &[&str]) -> anyhow::Result<f64> {
     let dir = bench.folder("empty");
-    let (dev, _) = start(bench, &dir, (&[&DEV[..], &["--no-samples"], options].concat(), "READY "))?;
+    let (dev, _) = start(bench, &dir, &[&DEV[..], &["--no-samples"], options].concat(), "READY ")?;
     std::thread::sleep(REST);
     let resident = mebibytes(dev.resident_bytes()?);
     drop(dev);
@@ -47,7 +47,7 @@ fn filters(bench: &Bench) -> anyhow::Result<()> {
         let listen = format!("127.0.0.1:{}", free_port()?);
         let bootstrap = broker.address();
         let arguments = ["registry", "--listen", &listen, "--bootstrap-server", &bootstrap];
-        let _registry = start(bench, dir, (&arguments, "READY "))?;
+        let _registry = start(bench, dir, &arguments, "READY ")?;
         let servers = Servers { broker, dir, registry: format!("http://{listen}") };
         servers.copy_bids()?;
         let mut runs = 0;

@@ -64,8 +64,14 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
         let rows = bench.settings.records(500_000);
         let mut agreement = Agreement::default();
         let run = |side| {
-            backlog(bench, database, side, [rows, ROWS_PER_TRANSACTION], &mut agreement)
-                .map(|ran| ran.throughput())
+            backlog(
+                bench,
+                database,
+                side,
+                BacklogSize { rows, per_transaction: ROWS_PER_TRANSACTION },
+                &mut agreement,
+            )
+            .map(|ran| ran.throughput())
         };
         bench.compare(Plan::new(name, PEER), run);
         Ok(())
@@ -96,8 +102,14 @@ pub(super) fn measure_growth(bench: &Bench) -> anyhow::Result<()> {
         with_database(bench, &format!("growth/CDC transaction, {size} changes"), |name, database| {
             let mut agreement = Agreement::default();
             bench.measure(name, || {
-                backlog(bench, database, Side::Tidemill, [rows, rows], &mut agreement)
-                    .map(|ran| ran.unit_cost())
+                backlog(
+                    bench,
+                    database,
+                    Side::Tidemill,
+                    BacklogSize { rows, per_transaction: rows },
+                    &mut agreement,
+                )
+                .map(|ran| ran.unit_cost())
             });
             Ok(())
         });
@@ -105,14 +117,22 @@ pub(super) fn measure_growth(bench: &Bench) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Measures catching up on `rows` rows that were inserted and updated while the connector was stopped.
+/// The number of rows in a backlog, in total and per transaction.
+#[derive(Clone, Copy)]
+struct BacklogSize {
+    rows: u64,
+    per_transaction: u64,
+}
+
+/// Measures catching up on rows that were inserted and updated while the connector was stopped.
 fn backlog(
     bench: &Bench,
     database: &mut Database,
     side: Side,
-    [rows, per_transaction]: [u64; 2],
+    size: BacklogSize,
     agreement: &mut Agreement,
 ) -> anyhow::Result<Ran> {
+    let BacklogSize { rows, per_transaction } = size;
     let rows = rows - rows % per_transaction;
     let first = ROWS_BEFORE + 1;
     let last = ROWS_BEFORE + rows;

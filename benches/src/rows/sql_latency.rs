@@ -14,7 +14,7 @@ use crate::clients::Ran;
 use crate::clock;
 use crate::figures::Sample;
 use crate::flink::{Flink, Job};
-use crate::nexmark::{self, BID, BID_COLUMNS, Bid, Events, QUERIES, Writer};
+use crate::nexmark::{self, BID, BID_COLUMNS, Bid, Events, JsonTopicWriter, QUERIES};
 use crate::peers::{Peer, Side};
 use crate::sql_server::SqlServer;
 use crate::topics::{PARTITIONS, create_topic};
@@ -32,7 +32,7 @@ const RESULT: &str = "result";
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
     bench.compare(Plan::new("sql/latency of a stateless query", PEER), |side| {
         bench.with_broker(|broker, dir| {
-            let writer = Writer::create(broker, BID, PARTITIONS)?;
+            let writer = JsonTopicWriter::create(broker, BID, PARTITIONS)?;
             let address = broker.address();
             let query = QUERIES[0].text(side);
             create_topic(broker, RESULT, PARTITIONS)?;
@@ -64,7 +64,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn latencies(broker: &Peer, mut writer: Writer) -> anyhow::Result<Sample> {
+fn latencies(broker: &Peer, mut writer: JsonTopicWriter) -> anyhow::Result<Sample> {
     let bids = Vec::from_iter(Events::new(EVENTS).bids());
     let begun = clock::now();
     let arrivals = std::thread::scope(|scope| {
@@ -83,7 +83,7 @@ fn latencies(broker: &Peer, mut writer: Writer) -> anyhow::Result<Sample> {
     Ok(Ran::default().with_latencies(latencies).latency())
 }
 
-fn write_in_time(writer: &mut Writer, bids: &[Bid], begun: Instant) -> anyhow::Result<()> {
+fn write_in_time(writer: &mut JsonTopicWriter, bids: &[Bid], begun: Instant) -> anyhow::Result<()> {
     let mut next = 0;
     while next < bids.len() {
         std::thread::sleep(STEP);

@@ -36,12 +36,12 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
 
 fn live(bench: &Bench) -> anyhow::Result<Sample> {
     let dir = bench.folder("empty");
-    let (dev, ready) = start(bench, &dir, (&DEV, "READY "))?;
+    let (dev, ready) = start(bench, &dir, &DEV, "READY ")?;
     std::thread::sleep(REST);
     let resident = mebibytes(dev.resident_bytes()?);
     drop(dev);
     std::fs::remove_dir_all(&dir)?;
-    let (shell, first_row) = start(bench, &dir, (&["sql", "-o", "jsonl", "-e", SCRIPT], "\"good morning\""))?;
+    let (shell, first_row) = start(bench, &dir, &["sql", "-o", "jsonl", "-e", SCRIPT], "\"good morning\"")?;
     drop(shell);
     std::fs::remove_dir_all(&dir)?;
     Ok(vec![
@@ -55,7 +55,8 @@ fn live(bench: &Bench) -> anyhow::Result<Sample> {
 pub(super) fn start(
     bench: &Bench,
     dir: &Path,
-    (arguments, text): (&[&str], &str),
+    arguments: &[&str],
+    text: &str,
 ) -> anyhow::Result<(Running, f64)> {
     std::fs::create_dir_all(dir)?;
     let mut command = tidemill()?;

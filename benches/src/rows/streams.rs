@@ -17,7 +17,7 @@ const LONG_TRANSACTIONS: &str = "commit.interval.ms=1000";
 const OUTPUT: &str = "out";
 
 #[derive(Clone, Copy)]
-struct Case {
+struct StreamsCase {
     name: &'static str,
     /// The name in both programs.
     application: &'static str,
@@ -33,7 +33,7 @@ struct Case {
     needs_commits: bool,
 }
 
-const COUNT: Case = Case {
+const COUNT: StreamsCase = StreamsCase {
     name: "count of 1,000 keys",
     application: "count",
     topics: &["left"],
@@ -43,7 +43,7 @@ const COUNT: Case = Case {
     is_table: true,
     needs_commits: false,
 };
-const JOIN: Case = Case {
+const JOIN: StreamsCase = StreamsCase {
     name: "table-table join",
     application: "table-join",
     topics: &["left", "right"],
@@ -52,12 +52,12 @@ const JOIN: Case = Case {
     ..COUNT
 };
 
-const CASES: &[Case] = &[
-    Case { name: "filter and map", application: "filter-map", is_table: false, ..COUNT },
+const CASES: &[StreamsCase] = &[
+    StreamsCase { name: "filter and map", application: "filter-map", is_table: false, ..COUNT },
     COUNT,
-    Case { name: "count of a million keys", keys: 1_000_000, records: 2_000_000, ..COUNT },
-    Case { name: "hopping-window count", application: "windowed-count", records: 2_000_000, ..COUNT },
-    Case {
+    StreamsCase { name: "count of a million keys", keys: 1_000_000, records: 2_000_000, ..COUNT },
+    StreamsCase { name: "hopping-window count", application: "windowed-count", records: 2_000_000, ..COUNT },
+    StreamsCase {
         name: "stream-stream join",
         application: "stream-join",
         keys: 10_000,
@@ -66,7 +66,7 @@ const CASES: &[Case] = &[
         ..JOIN
     },
     JOIN,
-    Case {
+    StreamsCase {
         name: "foreign-key join",
         application: "foreign-key-join",
         records: 300_000,
@@ -75,12 +75,12 @@ const CASES: &[Case] = &[
     },
 ];
 
-const GROWN: Case = Case { keys: 100_000, records: 3_000_000, ..COUNT };
-const GROWTH: &[Case] = &[
-    Case { name: "1 partition", partitions: 1, ..GROWN },
-    Case { name: "10 partitions", partitions: 10, ..GROWN },
-    Case { name: "100 partitions", partitions: 100, ..GROWN },
-    Case { name: "10 partitions, ten times the keys", partitions: 10, keys: 1_000_000, ..GROWN },
+const GROWN: StreamsCase = StreamsCase { keys: 100_000, records: 3_000_000, ..COUNT };
+const GROWTH: &[StreamsCase] = &[
+    StreamsCase { name: "1 partition", partitions: 1, ..GROWN },
+    StreamsCase { name: "10 partitions", partitions: 10, ..GROWN },
+    StreamsCase { name: "100 partitions", partitions: 100, ..GROWN },
+    StreamsCase { name: "10 partitions, ten times the keys", partitions: 10, keys: 1_000_000, ..GROWN },
 ];
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
@@ -105,16 +105,21 @@ pub(super) fn measure_growth(bench: &Bench) -> anyhow::Result<()> {
 }
 
 /// The topics of a case on a broker.
-struct Input<'a> {
+struct CaseTopics<'a> {
     bench: &'a Bench,
-    case: &'a Case,
+    case: &'a StreamsCase,
     broker: &'a Peer,
     state: &'a Path,
     runs: usize,
     agreement: Agreement,
 }
 
-fn with_input(bench: &Bench, name: &str, case: &Case, act: impl FnOnce(Input<'_>)) -> anyhow::Result<()> {
+fn with_input(
+    bench: &Bench,
+    name: &str,
+    case: &StreamsCase,
+    act: impl FnOnce(CaseTopics<'_>),
+) -> anyhow::Result<()> {
     if !bench.wants(name) {
         return Ok(());
     }
@@ -129,12 +134,12 @@ fn with_input(bench: &Bench, name: &str, case: &Case, act: impl FnOnce(Input<'_>
                 case.keys,
             )?;
         }
-        act(Input { bench, case, broker, state, runs: 0, agreement: Agreement::default() });
+        act(CaseTopics { bench, case, broker, state, runs: 0, agreement: Agreement::default() });
         Ok(())
     })
 }
 
-impl Input<'_> {
+impl CaseTopics<'_> {
     /// Runs a new application, and verifies its output.
     fn run(&mut self, side: Side, guarantee: &str) -> anyhow::Result<Ran> {
         self.runs += 1;

@@ -9,7 +9,7 @@ use super::nexmark::with_events;
 use crate::bench::Bench;
 use crate::clock;
 use crate::figures::{cost, mebibytes};
-use crate::nexmark::{QUERIES, Writer};
+use crate::nexmark::{JsonTopicWriter, QUERIES};
 use crate::outcome::Agreement;
 use crate::sql_server::SqlServer;
 use crate::workload::spread;
@@ -67,7 +67,7 @@ fn require_row(server: &SqlServer, query: &str, expected: &str) -> anyhow::Resul
 fn hot_key(bench: &Bench) {
     bench.measure("growth/view of 4 million pairs of one key", || {
         bench.with_broker(|broker, dir| {
-            let mut writer = Writer::create(broker, "items", 1)?;
+            let mut writer = JsonTopicWriter::create(broker, "items", 1)?;
             (0..HOT_ROWS).try_for_each(|id| writer.send(Some(&id.to_be_bytes()), &json!({ "parent": 1, "version": id }), 1))?;
             writer.flush()?;
             let mut server = SqlServer::start(broker, dir, "views")?;
@@ -87,7 +87,7 @@ let pairs = HOT_ROWS * HOT_ROWS;
 /// Loads `keys` rows, and then measures runs that each update [`CHANGES`] scattered rows. The peak includes the load.
 fn changes(bench: &Bench, name: &str, query: &str, keys: u64) -> anyhow::Result<()> {
     bench.with_broker(|broker, dir| {
-        let mut writer = Writer::create(broker, "items", 1)?;
+        let mut writer = JsonTopicWriter::create(broker, "items", 1)?;
         let mut versions = vec![0; keys.try_into()?];
         let mut write = |version: u64, ids: &mut dyn Iterator<Item = u64>| {
             for id in ids {

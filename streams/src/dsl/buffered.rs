@@ -37,12 +37,13 @@ pub(super) struct Buffered<V> {
 }
 
 impl<V: Data> Buffered<V> {
-    /// Creates a buffered record with the buffer time `time_ms`.
+    /// Creates a buffered record with the buffer time `time_ms` and neither an old nor a prior value.
     pub(super) fn new(
-        (new, old, prior): (Option<V>, Option<V>, Option<V>),
+        new: Option<V>,
         timestamp: i64,
         origin: Origin,
-        (time_ms, context): (i64, &OperatorContext<'_>),
+        time_ms: i64,
+        context: &OperatorContext<'_>,
     ) -> Self {
         Self {
             timestamp,
@@ -50,8 +51,8 @@ impl<V: Data> Buffered<V> {
             topic: context.topic.cloned().unwrap_or_else(|| Arc::from("")),
             partition: context.task.partition,
             headers: origin.headers,
-            prior,
-            old,
+            prior: None,
+            old: None,
             new,
             time_ms,
         }
@@ -115,7 +116,7 @@ impl<V: Data> Serde<Buffered<V>> for BufferedSerde<V> {
     }
 
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<Buffered<V>, SerdeError> {
-        let mut reader = Reader(bytes.unwrap_or_default());
+        let mut reader = BufferedRecordReader(bytes.unwrap_or_default());
         let timestamp = reader.i64()?;
         let offset = reader.i64()?;
         let topic = reader.text()?.into();
@@ -158,9 +159,9 @@ fn write_bytes(bytes: Option<&[u8]>, output: &mut Vec<u8>) {
 }
 
 /// A cursor over a serialized buffered record.
-struct Reader<'a>(&'a [u8]);
+struct BufferedRecordReader<'a>(&'a [u8]);
 
-impl<'a> Reader<'a> {
+impl<'a> BufferedRecordReader<'a> {
     fn too_short() -> SerdeError {
         SerdeError::Invalid { type_name: "a buffered record", reason: "it is truncated".to_owned() }
     }

@@ -8,9 +8,9 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use super::global_ktable::{GlobalKTable, add_global_store, add_global_table};
-use super::kstream::KStream;
+use super::kstream::{KStream, KnownSerdes};
 use super::ktable::KTable;
-use super::operators::add_table_source;
+use super::operators::{TableInput, add_table_source};
 use super::options::{Consumed, Materialized};
 use super::processor::Processor;
 use super::roles::{named_or_matching_role, source_role};
@@ -94,7 +94,7 @@ impl StreamsBuilder {
     /// Reads several topics as one stream. Records of different topics are interleaved by timestamp.
     pub fn stream_of<K: Data, V: Data>(&self, topics: &[&str], consumed: Consumed<K, V>) -> KStream<K, V> {
         let topics = topics.iter().map(|topic| TopicName::External((*topic).to_owned())).collect();
-        self.add_stream((topics, None), consumed)
+        self.add_stream(topics, None, consumed)
     }
 
     /// Reads all topics whose whole name matches a regular expression as one stream, including topics created
@@ -125,22 +125,24 @@ impl StreamsBuilder {
     pub fn stream_pattern<K: Data, V: Data>(&self, pattern: &str, consumed: Consumed<K, V>) -> KStream<K, V> {
         let pattern = TopicPattern::new(pattern);
         let pattern = pattern.map_err(|error| self.graph.borrow_mut().report(error)).ok();
-        self.add_stream((Vec::new(), pattern), consumed)
+        self.add_stream(Vec::new(), pattern, consumed)
     }
 
     /// Adds a source for these topics or this pattern, or reuses an identical one.
     fn add_stream<K: Data, V: Data>(
         &self,
-        (topics, pattern): (Vec<TopicName>, Option<TopicPattern>),
+        topics: Vec<TopicName>,
+        pattern: Option<TopicPattern>,
         consumed: Consumed<K, V>,
     ) -> KStream<K, V> {
         let mut graph = self.graph.borrow_mut();
         let name = graph.name_or_generate(consumed.name.as_deref(), "KSTREAM-SOURCE-");
-        let serdes = (Some(Arc::clone(&consumed.key)), Some(Arc::clone(&consumed.value)));
+        let serdes =
+            KnownSerdes { key: Some(Arc::clone(&consumed.key)), value: Some(Arc::clone(&consumed.value)) };
         let existing = graph.find_source(&topics, pattern.as_ref(), TypeId::of::<(K, V)>());
         let node = existing.unwrap_or_else(|| {
             let Consumed { key, value, extractor, .. } = consumed;
-            let role = named_or_matching_role((topics, pattern), SourceSerdes { key, value, extractor });
+            let role = named_or_matching_role(topics, pattern, SourceSerdes { key, value, extractor });
             graph.add_node(name, role, &[])
         });
         drop(graph);
@@ -193,8 +195,9 @@ impl StreamsBuilder {
         let source = graph.add_node(source_name, source_role(topics, source_serdes), &[]);
         drop(graph);
         let sources = Rc::new(BTreeSet::from([source]));
-        let serdes = (Some(key), Some(value));
-        add_table_source(&self.graph, (table_name, source, sources), store_name, materialized, serdes)
+        let serdes = KnownSerdes { key: Some(key), value: Some(value) };
+        let input = TableInput { node: source, sources, serdes };
+        add_table_source(&self.graph, input, table_name, store_name, materialized)
     }
 
     /// Reads `topic` into a global table, which is fully replicated in every instance and can be joined by

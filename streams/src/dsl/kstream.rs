@@ -10,6 +10,7 @@ use super::repartition::Repartition;
 use super::roles::stateless_role;
 use crate::record::{Data, Record};
 use crate::serde::Serde;
+use crate::state::StoreSerdes;
 
 /// A stream of records with keys `K` and values `V`. Each method adds a node to the topology; nothing runs yet.
 ///
@@ -30,7 +31,21 @@ pub struct KStream<K, V> {
 }
 
 /// The key and value serdes, if known.
-pub(super) type KnownSerdes<K, V> = (Option<Arc<dyn Serde<K>>>, Option<Arc<dyn Serde<V>>>);
+pub(super) struct KnownSerdes<K, V> {
+    pub(super) key: Option<Arc<dyn Serde<K>>>,
+    pub(super) value: Option<Arc<dyn Serde<V>>>,
+}
+
+impl<K, V> KnownSerdes<K, V> {
+    pub(super) fn none() -> Self {
+        Self { key: None, value: None }
+    }
+
+    /// Returns the serdes of a store, or `None` unless both are known.
+    pub(super) fn for_store(&self) -> Option<StoreSerdes<K, V>> {
+        Some(StoreSerdes { key: self.key.clone()?, value: self.value.clone()? })
+    }
+}
 
 impl<K, V> Clone for KStream<K, V> {
     fn clone(&self) -> Self {
@@ -52,14 +67,14 @@ impl<K: Data, V: Data> KStream<K, V> {
     pub(super) fn new(
         graph: GraphHandle,
         node: usize,
-        (key, value): KnownSerdes<K, V>,
+        serdes: KnownSerdes<K, V>,
         sources: Rc<BTreeSet<usize>>,
     ) -> Self {
         Self {
             graph,
             node,
-            key,
-            value,
+            key: serdes.key,
+            value: serdes.value,
             sources,
             key_changed: false,
             repartitioned: Rc::default(),
@@ -118,7 +133,7 @@ impl<K: Data, V: Data> KStream<K, V> {
     ) -> KStream<K, V2> {
         let graph = Rc::clone(&self.graph);
         let sources = Rc::clone(&self.sources);
-        let stream = KStream::new(graph, node, (self.key.clone(), value), sources);
+        let stream = KStream::new(graph, node, KnownSerdes { key: self.key.clone(), value }, sources);
         KStream { key_changed: self.key_changed, ..stream }
     }
 
@@ -131,7 +146,7 @@ impl<K: Data, V: Data> KStream<K, V> {
         let graph = Rc::clone(&self.graph);
         let sources = Rc::clone(&self.sources);
         graph.borrow_mut().note_new_keys(node);
-        KStream { key_changed: true, ..KStream::new(graph, node, (None, value), sources) }
+        KStream { key_changed: true, ..KStream::new(graph, node, KnownSerdes { key: None, value }, sources) }
     }
 
     /// Returns this stream partitioned by key for a join, repartitioning it if necessary. `name` is the
@@ -155,7 +170,7 @@ impl<K: Data, V: Data> KStream<K, V> {
         let source = repartition.add(&mut graph, self.node, existing);
         drop(graph);
         self.repartitioned.set(Some(source));
-        Self::of_source(Rc::clone(&self.graph), source, (key, value))
+        Self::of_source(Rc::clone(&self.graph), source, KnownSerdes { key, value })
     }
 
     /// Requires this stream to be co-partitioned with `others`, and returns the sources of both.

@@ -41,11 +41,11 @@ impl<K: Data, V: Data> KTable<K, V> {
     pub(super) fn new(
         graph: GraphHandle,
         node: usize,
-        (key, value): KnownSerdes<K, V>,
+        serdes: KnownSerdes<K, V>,
         sources: Rc<BTreeSet<usize>>,
         view: Rc<dyn TableView<K, V>>,
     ) -> Self {
-        Self { graph, node, key, value, sources, view, next_name: None }
+        Self { graph, node, key: serdes.key, value: serdes.value, sources, view, next_name: None }
     }
 
     /// Names the node that the next operator adds, instead of a generated name (Java: `Named.as`).

@@ -76,7 +76,7 @@ impl<K: Data, V: Data> Repartition<K, V> {
         let filter = graph.add_node(filter_name, role, &[parent]);
         graph.filter_null_keys(filter, passes);
         let topic = TopicName::Repartition { name: topic, partitions: self.partitions };
-        let source = add_topic(graph, topic, [sink_name, source_name], filter, (key, value));
+        let source = RepartitionNodes { topic, sink_name, source_name }.add(graph, filter, key, value);
         if is_optimized {
             (filter..=source).for_each(|node| graph.rank_with(node, parent));
         }
@@ -84,22 +84,32 @@ impl<K: Data, V: Data> Repartition<K, V> {
     }
 }
 
-/// Adds a sink after `parent` and a source for the same topic; returns the source.
-pub(super) fn add_topic<K: Data, V: Data>(
-    graph: &mut TopologyGraph,
-    topic: TopicName,
-    [sink_name, source_name]: [String; 2],
-    parent: usize,
-    (key, value): (Arc<dyn Serde<K>>, Arc<dyn Serde<V>>),
-) -> usize {
-    let serdes = SourceSerdes { key: Arc::clone(&key), value: Arc::clone(&value), extractor: None };
-    let sink_topic = topic.clone();
-    let processor = Arc::new(move |setup: &crate::topology::NodeSetup<'_>| {
-        let topic = sink_topic.resolve(setup.application_id);
-        erased(Sink::new(topic, Arc::clone(&key), Arc::clone(&value)))
-    });
-    graph.add_node(sink_name, NodeRole::Sink { topic: Some(topic.clone()), processor }, &[parent]);
-    graph.add_node(source_name, source_role(vec![topic], serdes), &[])
+/// The sink that writes a repartition topic and the source that reads it.
+pub(super) struct RepartitionNodes {
+    pub(super) topic: TopicName,
+    pub(super) sink_name: String,
+    pub(super) source_name: String,
+}
+
+impl RepartitionNodes {
+    /// Adds the sink after `parent`, then the source, and returns the source.
+    pub(super) fn add<K: Data, V: Data>(
+        self,
+        graph: &mut TopologyGraph,
+        parent: usize,
+        key: Arc<dyn Serde<K>>,
+        value: Arc<dyn Serde<V>>,
+    ) -> usize {
+        let Self { topic, sink_name, source_name } = self;
+        let serdes = SourceSerdes { key: Arc::clone(&key), value: Arc::clone(&value), extractor: None };
+        let sink_topic = topic.clone();
+        let processor = Arc::new(move |setup: &crate::topology::NodeSetup<'_>| {
+            let topic = sink_topic.resolve(setup.application_id);
+            erased(Sink::new(topic, Arc::clone(&key), Arc::clone(&value)))
+        });
+        graph.add_node(sink_name, NodeRole::Sink { topic: Some(topic.clone()), processor }, &[parent]);
+        graph.add_node(source_name, source_role(vec![topic], serdes), &[])
+    }
 }
 
 /// Returns whether Kafka Streams would treat a name as generated, in which case it does not derive node names

@@ -11,12 +11,13 @@ use crate::topology::{NodeRole, NodeSetup, RecordFormats, TopicName, TopicPatter
 
 /// Creates the role of a source that names its topics.
 pub(super) fn source_role<K: Data, V: Data>(topics: Vec<TopicName>, serdes: SourceSerdes<K, V>) -> NodeRole {
-    named_or_matching_role((topics, None), serdes)
+    named_or_matching_role(topics, None, serdes)
 }
 
 /// Creates the role of a source that names its topics or has a pattern for them.
 pub(super) fn named_or_matching_role<K: Data, V: Data>(
-    (topics, pattern): (Vec<TopicName>, Option<TopicPattern>),
+    topics: Vec<TopicName>,
+    pattern: Option<TopicPattern>,
     serdes: SourceSerdes<K, V>,
 ) -> NodeRole {
     let formats = RecordFormats { key: serdes.key.stored_format(), value: serdes.value.stored_format() };

@@ -83,6 +83,14 @@ impl TableState {
     }
 }
 
+/// The definition of the store of a non-windowed table.
+pub(super) struct TableStoreSetup<'a, K, V> {
+    pub(super) name: String,
+    /// `None` if the key or value serde is unknown; materializing the table then reports an error.
+    pub(super) serdes: Option<StoreSerdes<K, V>>,
+    pub(super) materialized: &'a Materialized<V>,
+}
+
 /// The store of a non-windowed table, which is added to the topology on demand.
 pub(super) struct TableStorage<K, V> {
     graph: GraphHandle,
@@ -96,14 +104,14 @@ pub(super) struct TableStorage<K, V> {
 }
 
 impl<K: Data, V: Data> TableStorage<K, V> {
-    /// Prepares the store `name` for the table at `node`. Without serdes, materializing it reports an error.
+    /// Prepares the store for the table at `node`.
     pub(super) fn new(
         graph: &GraphHandle,
         node: usize,
         state: TableState,
-        (name, serdes): (String, Option<StoreSerdes<K, V>>),
-        materialized: &Materialized<V>,
+        setup: TableStoreSetup<'_, K, V>,
     ) -> Rc<Self> {
+        let TableStoreSetup { name, serdes, materialized } = setup;
         let kind = materialized
             .history_ms
             .map_or(StoreKind::KeyValue, |history_ms| StoreKind::Versioned { history_ms });

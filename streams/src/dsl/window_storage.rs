@@ -9,7 +9,7 @@ use super::table_view::{Lookup, TableValues, TableView};
 use crate::operator::TaskStores;
 use crate::record::Data;
 use crate::serde::Serde;
-use crate::state::{Emission, OldValues, SeriesStore, StateError, StoreKind, StoreSerdes};
+use crate::state::{Emission, OldValues, RowTime, SeriesStore, StateError, StoreKind, StoreSerdes};
 use crate::topology::{StoreSpec, TopologyError, TopologyGraph};
 use crate::windows::Windowed;
 
@@ -107,8 +107,8 @@ impl<K: Data, A: Data> Lookup<Windowed<K>, A> for StoredWindows {
             return Ok(None);
         }
         let window = key.window;
-        let row = if self.is_session { (window.end_ms, window.start_ms) } else { (window.start_ms, 0) };
-        let mut rows = store.fetch(row.0, row.0)?;
+        let row = if self.is_session { RowTime::of_session(window) } else { RowTime::at(window.start_ms) };
+        let mut rows = store.fetch(row.time_ms, row.time_ms)?;
         Ok(rows.find(|(found, _, _)| *found == row).map(|(_, value, timestamp)| (value.clone(), timestamp)))
     }
 }

@@ -265,11 +265,11 @@ pub(crate) trait RunProcessor: Send {
     fn close(&mut self);
 }
 
-struct Erased<O> {
+struct ErasedOperator<O> {
     operator: O,
 }
 
-impl<O: Operator> RunProcessor for Erased<O> {
+impl<O: Operator> RunProcessor for ErasedOperator<O> {
     fn delays_records(&self) -> bool {
         O::DELAYS_RECORDS
     }
@@ -302,5 +302,5 @@ impl<O: Operator> RunProcessor for Erased<O> {
 
 /// Erases the types of an operator.
 pub(crate) fn erased<O: Operator>(operator: O) -> Box<dyn RunProcessor> {
-    Box::new(Erased { operator })
+    Box::new(ErasedOperator { operator })
 }

@@ -172,7 +172,7 @@ impl Finder {
                 return Err(StateError::UnknownStore { store: store.to_owned(), kind }.into());
             }
             Some(format) => {
-                let rows = self.published.rows((store, partition), format, span)?.into_iter();
+                let rows = self.published.rows(store, partition, format, span)?.into_iter();
                 let entry = |(row, stored): (RowTime, Vec<u8>)| {
                     FoundEntry::read(Some(format.window(row, window_size_ms)), &stored)
                 };

@@ -46,7 +46,8 @@ impl<K: Data, V: Data> SharedStore<K, V> {
     fn entries(
         &self,
         key: &K,
-        (min_ms, last_ms): (i64, i64),
+        min_ms: i64,
+        last_ms: i64,
         limit: usize,
     ) -> Result<Vec<(Option<Window>, V, i64)>, QueryError> {
         let key = self.serialize(key)?;
@@ -78,10 +79,11 @@ impl<K: Data, V: Data> SharedStore<K, V> {
     fn windows(
         &self,
         key: &K,
-        times: (i64, i64),
+        min_ms: i64,
+        last_ms: i64,
         limit: usize,
     ) -> Result<Vec<StoreEntry<Windowed<K>, V>>, QueryError> {
-        let entries = self.entries(key, times, limit)?.into_iter();
+        let entries = self.entries(key, min_ms, last_ms, limit)?.into_iter();
         let windowed = |(window, value, timestamp): (Option<Window>, V, i64)| {
             Some(StoreEntry { key: Windowed { key: key.clone(), window: window? }, value, timestamp })
         };
@@ -108,7 +110,7 @@ impl<K: Data, V: Data> SharedKeyValueStore<K, V> {
     /// # Errors
     /// [`QueryError`] if the local read fails, or the owner of a remote key is unknown or does not respond.
     pub fn get(&self, key: &K) -> Result<Option<StoreEntry<K, V>>, QueryError> {
-        let found = self.0.entries(key, (0, i64::MAX), 1)?.pop();
+        let found = self.0.entries(key, 0, i64::MAX, 1)?.pop();
         Ok(found.map(|(_, value, timestamp)| StoreEntry { key: key.clone(), value, timestamp }))
     }
 
@@ -199,7 +201,7 @@ impl<K: Data, V: Data> SharedWindowStore<K, V> {
         last_start_ms: i64,
         limit: usize,
     ) -> Result<Vec<StoreEntry<Windowed<K>, V>>, QueryError> {
-        self.0.windows(key, (min_start_ms, last_start_ms), limit)
+        self.0.windows(key, min_start_ms, last_start_ms, limit)
     }
 
     /// Like [`fetch`](Self::fetch), but without blocking the caller's thread.
@@ -242,7 +244,7 @@ impl<K: Data, V: Data> SharedSessionStore<K, V> {
         last_end_ms: i64,
         limit: usize,
     ) -> Result<Vec<StoreEntry<Windowed<K>, V>>, QueryError> {
-        self.0.windows(key, (min_end_ms, last_end_ms), limit)
+        self.0.windows(key, min_end_ms, last_end_ms, limit)
     }
 
     /// Like [`fetch`](Self::fetch), but without blocking the caller's thread.

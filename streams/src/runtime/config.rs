@@ -304,11 +304,13 @@ impl StreamsConfig {
         let dead_letter_topic = settings.optional(DEAD_LETTER_TOPIC).map(str::to_owned);
         self.deserialization_exceptions =
             exception_handler(settings.text(DESERIALIZATION_HANDLER), dead_letter_topic)?;
-        let names = ["LogAndFailProcessingExceptionHandler", "LogAndContinueProcessingExceptionHandler"];
-        self.processing_exceptions = failure_handler(settings, PROCESSING_HANDLER, names)?;
+        let fails = "LogAndFailProcessingExceptionHandler";
+        let continues = "LogAndContinueProcessingExceptionHandler";
+        self.processing_exceptions = failure_handler(settings, PROCESSING_HANDLER, fails, continues)?;
         // The second class exists only in Kafka's tests; Java applications supply their own.
-        let names = ["DefaultProductionExceptionHandler", "AlwaysContinueProductionExceptionHandler"];
-        self.production_exceptions = failure_handler(settings, PRODUCTION_HANDLER, names)?;
+        let fails = "DefaultProductionExceptionHandler";
+        let continues = "AlwaysContinueProductionExceptionHandler";
+        self.production_exceptions = failure_handler(settings, PRODUCTION_HANDLER, fails, continues)?;
         Ok(())
     }
 
@@ -385,7 +387,8 @@ fn exception_handler(
 fn failure_handler(
     settings: &Settings<'_>,
     key: &str,
-    [fails, continues]: [&str; 2],
+    fails: &str,
+    continues: &str,
 ) -> Result<RecordFailureHandler, ConfigError> {
     let Some(name) = settings.optional(key) else {
         return Ok(RecordFailureHandler::default());

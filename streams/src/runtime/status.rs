@@ -46,7 +46,7 @@ pub(crate) struct Status {
     stopping: AtomicBool,
     leaves_group: AtomicBool,
     paused: AtomicBool,
-    threads: Mutex<Threads>,
+    threads: Mutex<ThreadStatuses>,
     changed: Condvar,
     /// Wakes threads that are waiting in a poll.
     wake_up: Notify,
@@ -55,8 +55,8 @@ pub(crate) struct Status {
 }
 
 #[derive(Default)]
-struct Threads {
-    all: Vec<Thread>,
+struct ThreadStatuses {
+    all: Vec<ThreadStatus>,
     /// Counts of threads that were replaced.
     replaced: TaskMetrics,
     /// The number of failures of stream threads, whether or not they were replaced.
@@ -65,7 +65,7 @@ struct Threads {
 }
 
 /// The last reported status of a thread.
-struct Thread {
+struct ThreadStatus {
     phase: ThreadPhase,
     /// Whether this thread is being removed while the others continue.
     is_leaving: bool,
@@ -78,7 +78,7 @@ struct Thread {
     consumer: Option<Consumer>,
 }
 
-impl Thread {
+impl ThreadStatus {
     fn is_disconnected(&self) -> bool {
         self.consumer.as_ref().is_some_and(|consumer| consumer.cluster_unreachable_for() > MIN_OUTAGE)
     }
@@ -91,7 +91,7 @@ impl Status {
             stopping: AtomicBool::new(false),
             leaves_group: AtomicBool::new(false),
             paused: AtomicBool::new(false),
-            threads: Mutex::new(Threads::default()),
+            threads: Mutex::new(ThreadStatuses::default()),
             changed: Condvar::new(),
             wake_up: Notify::new(),
             changed_async: Notify::new(),
@@ -100,7 +100,7 @@ impl Status {
 
     /// Registers a thread that is about to start, and returns the lowest free thread number.
     pub(super) fn add_thread(&self) -> usize {
-        let thread = Thread {
+        let thread = ThreadStatus {
             phase: ThreadPhase::Starting,
             is_leaving: false,
             is_recovering: false,
@@ -123,7 +123,7 @@ impl Status {
     /// Requests the last thread to stop and returns its number; `None` if it is the only thread.
     pub(super) fn remove_thread(&self) -> Option<usize> {
         let mut threads = self.threads.lock();
-        let stays = |thread: &Thread| thread.phase != ThreadPhase::Stopped && !thread.is_leaving;
+        let stays = |thread: &ThreadStatus| thread.phase != ThreadPhase::Stopped && !thread.is_leaving;
         if threads.all.iter().filter(|thread| stays(thread)).count() < 2 {
             return None;
         }
@@ -345,14 +345,15 @@ impl Status {
 
     /// Waits at most `timeout` for all threads to stop, and returns whether they have.
     pub(super) fn wait_for_threads(&self, timeout: Duration) -> bool {
-        let running =
-            |threads: &mut Threads| threads.all.iter().any(|thread| thread.phase != ThreadPhase::Stopped);
+        let running = |threads: &mut ThreadStatuses| {
+            threads.all.iter().any(|thread| thread.phase != ThreadPhase::Stopped)
+        };
         let mut threads = self.threads.lock();
         self.changed.wait_while_for(&mut threads, running, timeout);
         !running(&mut threads)
     }
 
-    fn state_of(&self, threads: &Threads) -> ApplicationState {
+    fn state_of(&self, threads: &ThreadStatuses) -> ApplicationState {
         let stopped = threads.all.iter().all(|thread| thread.phase == ThreadPhase::Stopped);
         // Removed threads do not affect the state.
         let run = threads

@@ -13,7 +13,7 @@
 use tidemill_client::{HeaderRef, RunRecord};
 
 use super::changes::{Changes, StoredChange};
-use super::row::RowFormat;
+use super::row::{RowFormat, RowTime};
 use super::store::StoreKind;
 use super::versioned_store::{DELETED, PRESENT};
 
@@ -38,16 +38,26 @@ pub(crate) fn logged_change(kind: StoreKind, change: StoredChange<'_>) -> Option
     }
 }
 
+/// A record that was read from a changelog.
+#[derive(Clone, Copy)]
+pub(crate) struct ChangelogRecord<'a> {
+    pub(crate) key: &'a [u8],
+    /// `None` is a tombstone.
+    pub(crate) value: Option<&'a [u8]>,
+    pub(crate) timestamp: i64,
+}
+
 /// Adds the change that a changelog record of `store` represents.
 pub(crate) fn restore_change(
     changes: &mut Changes,
-    (store, kind): (usize, StoreKind),
-    key: &[u8],
-    (value, timestamp): (Option<&[u8]>, i64),
+    store: usize,
+    kind: StoreKind,
+    record: ChangelogRecord<'_>,
 ) {
+    let ChangelogRecord { key, value, timestamp } = record;
     let StoreKind::Versioned { .. } = kind else { return changes.add(store, key, timestamp, value) };
     let mut row = key.to_vec();
-    RowFormat::Version.write((timestamp, 0), &mut row);
+    RowFormat::Version.write(RowTime::at(timestamp), &mut row);
     let version = value.map_or_else(|| vec![DELETED], |value| [&[PRESENT], value].concat());
     changes.add(store, &row, timestamp, Some(&version));
 }
@@ -60,7 +70,7 @@ mod tests {
 
     fn restored(kind: StoreKind, value: Option<&[u8]>) -> Changes {
         let mut changes = Changes::default();
-        restore_change(&mut changes, (2, kind), b"k", (value, 7));
+        restore_change(&mut changes, 2, kind, ChangelogRecord { key: b"k", value, timestamp: 7 });
         changes
     }
 

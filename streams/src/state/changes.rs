@@ -13,11 +13,11 @@ use crate::serde::Presence;
 #[derive(Debug, Default)]
 pub(crate) struct Changes {
     bytes: Vec<u8>,
-    places: Vec<Place>,
+    places: Vec<ChangeLocation>,
 }
 
 #[derive(Debug)]
-struct Place {
+struct ChangeLocation {
     store: usize,
     start: usize,
     key_end: usize,
@@ -68,7 +68,7 @@ impl Changes {
             self.bytes.truncate(start);
             return written.map(|_| None);
         }
-        self.places.push(Place { store, start, key_end, is_deletion: false });
+        self.places.push(ChangeLocation { store, start, key_end, is_deletion: false });
         Ok(Some(self.bytes.len() - key_end))
     }
 
@@ -76,7 +76,7 @@ impl Changes {
     pub(crate) fn add(&mut self, store: usize, key: &[u8], timestamp: i64, value: Option<&[u8]>) {
         let (start, key_end) = self.begin(key, timestamp);
         self.bytes.extend_from_slice(value.unwrap_or_default());
-        self.places.push(Place { store, start, key_end, is_deletion: value.is_none() });
+        self.places.push(ChangeLocation { store, start, key_end, is_deletion: value.is_none() });
     }
 
     fn begin(&mut self, key: &[u8], timestamp: i64) -> (usize, usize) {
@@ -106,7 +106,7 @@ impl Changes {
 
     /// Estimates the memory of the changes while they are sorted.
     pub(crate) fn memory_bytes(&self) -> usize {
-        self.bytes.len() + self.places.len() * 2 * size_of::<Place>()
+        self.bytes.len() + self.places.len() * 2 * size_of::<ChangeLocation>()
     }
 
     /// Returns all changes in insertion order.
@@ -115,7 +115,7 @@ impl Changes {
     }
 
     fn at(&self, index: usize) -> StoredChange<'_> {
-        let &Place { store, start, key_end, is_deletion } = &self.places[index];
+        let &ChangeLocation { store, start, key_end, is_deletion } = &self.places[index];
         let end = self.places.get(index + 1).map_or(self.bytes.len(), |next| next.start);
         let stored = &self.bytes[key_end..end];
         let timestamp = stored.first_chunk().copied().map_or(-1, i64::from_be_bytes);
@@ -128,7 +128,7 @@ impl Changes {
         // Sort by an inlined 8-byte prefix, which decides most comparisons without reading the key.
         let mut order: Vec<(usize, u64, usize)> = (0..self.len())
             .map(|index| {
-                let Place { store, start, key_end, .. } = self.places[index];
+                let ChangeLocation { store, start, key_end, .. } = self.places[index];
                 let mut first = [0; size_of::<u64>()];
                 let key = &self.bytes[start..key_end];
                 let count = key.len().min(first.len());

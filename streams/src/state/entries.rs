@@ -47,7 +47,7 @@ pub(super) struct Entries<V> {
     name: Arc<str>,
     store: usize,
     values: Arc<dyn Serde<V>>,
-    entries: Vec<Entry<V>>,
+    entries: Vec<CachedEntry<V>>,
     free: Vec<usize>,
     /// Slots that become reusable at the next commit; until then `dirty` still refers to them.
     freed: Vec<usize>,
@@ -61,7 +61,7 @@ pub(super) struct Entries<V> {
     hand: usize,
 }
 
-struct Entry<V> {
+struct CachedEntry<V> {
     key: StoredKey,
     value: Option<V>,
     timestamp: i64,
@@ -75,7 +75,7 @@ struct Entry<V> {
     held_back: Option<usize>,
 }
 
-impl<V: 'static> Entry<V> {
+impl<V: 'static> CachedEntry<V> {
     /// Re-estimates the entry's size, given its value's serialized size, and updates the total in `sum`.
     fn weigh(&mut self, sum: &mut usize, values: &dyn Serde<V>, stored_bytes: usize) {
         let key_bytes = if self.key.spilled() { self.key.len() } else { 0 };
@@ -155,7 +155,7 @@ impl<V: Clone + 'static> Entries<V> {
 
     /// Adds an entry without a value; [`fill`](Self::fill) loads the stored one.
     pub(super) fn add(&mut self, key: &[u8]) -> usize {
-        let mut entry = Entry {
+        let mut entry = CachedEntry {
             size_bytes: 0,
             key: StoredKey::from_slice(key),
             value: None,

@@ -16,13 +16,13 @@ use super::changes::Changes;
 /// Committed state in ordered maps.
 pub(crate) struct MemoryBackend {
     layouts: Vec<StoreLayout>,
-    state: RwLock<State>,
+    state: RwLock<MemoryContents>,
 }
 
 type Entries = BTreeMap<Bytes, Bytes>;
 
 #[derive(Default)]
-struct State {
+struct MemoryContents {
     stores: HashMap<usize, Entries>,
     checkpoints: HashMap<usize, StoreCheckpoint>,
 }

@@ -58,7 +58,7 @@ pub use window_store::WindowStore;
 pub use without_rocksdb::StateMemory;
 
 pub(crate) use backend::{Expiry, StateBackend, StoreCheckpoint, StoreLayout};
-pub(crate) use changelog::{logged_change, restore_change};
+pub(crate) use changelog::{ChangelogRecord, logged_change, restore_change};
 pub(crate) use changes::Changes;
 pub(crate) use custom_store::CustomStateStore;
 pub(crate) use directory::{StateDirectory, StoreMark, TaskDirectory};

@@ -11,8 +11,30 @@
 
 use crate::windows::Window;
 
-/// The time of a row in milliseconds, and a number that distinguishes rows with the same time.
-pub(crate) type RowTime = (i64, i64);
+/// The part of a stored key that follows the record key. Rows are ordered by `time_ms`, then by `number`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct RowTime {
+    /// The start of a window, the end of a session or the timestamp of a version.
+    pub(crate) time_ms: i64,
+    /// Distinguishes rows with the same time: a sequence number, or the start of a session.
+    pub(crate) number: i64,
+}
+
+impl RowTime {
+    /// Returns the row time with number 0, which identifies a window or a version.
+    pub(crate) fn at(time_ms: i64) -> Self {
+        Self { time_ms, number: 0 }
+    }
+
+    pub(crate) fn of_session(session: Window) -> Self {
+        Self { time_ms: session.end_ms, number: session.start_ms }
+    }
+
+    /// Returns the window of a row in a session store.
+    pub(crate) fn session(self) -> Window {
+        Window { start_ms: self.number, end_ms: self.time_ms }
+    }
+}
 
 /// How key and time become a stored key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,11 +63,11 @@ impl RowFormat {
 
     /// Appends the bytes of `row`, which follow those of the key.
     pub(crate) fn write(self, row: RowTime, output: &mut Vec<u8>) {
-        output.extend_from_slice(&row.0.to_be_bytes());
+        output.extend_from_slice(&row.time_ms.to_be_bytes());
         match self {
             // Sequence numbers wrap before they would be negative.
-            Self::Window => output.extend_from_slice(&(row.1 as i32).to_be_bytes()),
-            Self::Session => output.extend_from_slice(&row.1.to_be_bytes()),
+            Self::Window => output.extend_from_slice(&(row.number as i32).to_be_bytes()),
+            Self::Session => output.extend_from_slice(&row.number.to_be_bytes()),
             Self::Version => {}
         }
     }
@@ -59,32 +81,34 @@ impl RowFormat {
             Self::Session => i64::from_be_bytes(*rest.first_chunk()?),
             Self::Version => 0,
         };
-        Some((key, (i64::from_be_bytes(*time), number)))
+        Some((key, RowTime { time_ms: i64::from_be_bytes(*time), number }))
     }
 
     /// Returns the stored key range, with exclusive end, of the rows of `key` with `min_ms <= time <=
     /// last_ms`.
     pub(super) fn span(self, key: &[u8], min_ms: i64, last_ms: i64) -> (Vec<u8>, Vec<u8>) {
-        let bound = |row: RowTime| {
+        let bound = |time_ms: i64| {
             let mut bytes = Vec::with_capacity(key.len() + self.suffix_bytes());
             bytes.extend_from_slice(key);
-            self.write(row, &mut bytes);
+            self.write(RowTime::at(time_ms), &mut bytes);
             bytes
         };
-        (bound((min_ms.max(0), 0)), bound(((last_ms.min(LAST_TIME_MS) + 1).max(0), 0)))
+        (bound(min_ms.max(0)), bound((last_ms.min(LAST_TIME_MS) + 1).max(0)))
     }
 
     /// Returns the window of a row, given the window size.
-    pub(crate) fn window(self, (time, number): RowTime, size_ms: i64) -> Window {
+    pub(crate) fn window(self, row: RowTime, size_ms: i64) -> Window {
         match self {
-            Self::Session => Window { start_ms: number, end_ms: time },
-            Self::Window | Self::Version => Window { start_ms: time, end_ms: time.saturating_add(size_ms) },
+            Self::Session => row.session(),
+            Self::Window | Self::Version => {
+                Window { start_ms: row.time_ms, end_ms: row.time_ms.saturating_add(size_ms) }
+            }
         }
     }
 
     /// Returns the time in a stored key.
     pub(crate) fn time_of(self, stored: &[u8]) -> Option<i64> {
-        self.read(stored).map(|(_, (time, _))| time)
+        self.read(stored).map(|(_, row)| row.time_ms)
     }
 }
 
@@ -94,15 +118,16 @@ mod tests {
 
     #[test]
     fn each_format_has_fixed_bytes_and_reads_back() {
-        let written = |format: RowFormat, row| {
+        let written = |format: RowFormat, time_ms, number| {
+            let row = RowTime { time_ms, number };
             let mut bytes = b"JFK".to_vec();
             format.write(row, &mut bytes);
             assert_eq!(format.read(&bytes), Some((b"JFK".as_slice(), row)));
             bytes
         };
-        assert_eq!(written(RowFormat::Window, (1_000, 2)), b"JFK\0\0\0\0\0\0\x03\xe8\0\0\0\x02");
-        assert_eq!(written(RowFormat::Session, (1_000, 2)), b"JFK\0\0\0\0\0\0\x03\xe8\0\0\0\0\0\0\0\x02");
-        assert_eq!(written(RowFormat::Version, (1_000, 0)), b"JFK\0\0\0\0\0\0\x03\xe8");
+        assert_eq!(written(RowFormat::Window, 1_000, 2), b"JFK\0\0\0\0\0\0\x03\xe8\0\0\0\x02");
+        assert_eq!(written(RowFormat::Session, 1_000, 2), b"JFK\0\0\0\0\0\0\x03\xe8\0\0\0\0\0\0\0\x02");
+        assert_eq!(written(RowFormat::Version, 1_000, 0), b"JFK\0\0\0\0\0\0\x03\xe8");
         assert_eq!(RowFormat::Session.read(b"too short"), None);
         let (_, end) = RowFormat::Version.span(b"JFK", 0, i64::MAX);
         assert!(end.as_slice() < b"JFK-1".as_slice());

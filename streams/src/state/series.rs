@@ -56,8 +56,8 @@ impl Series {
     }
 
     fn between(&self, min_ms: i64, last_ms: i64) -> Range<usize> {
-        let start = self.rows.partition_point(|((time, _), _)| *time < min_ms);
-        let end = self.rows.partition_point(|((time, _), _)| *time <= last_ms);
+        let start = self.rows.partition_point(|(row, _)| row.time_ms < min_ms);
+        let end = self.rows.partition_point(|(row, _)| row.time_ms <= last_ms);
         start..end.max(start)
     }
 }
@@ -80,11 +80,14 @@ impl<V: Clone + 'static> SeriesOverlay<V> {
     }
 
     /// Returns the cached rows of `key`, and a loader for the others.
-    fn series(&mut self, key: &[u8]) -> (&mut Series, Rows<'_, V>) {
+    fn series(&mut self, key: &[u8]) -> (&mut Series, RowLoader<'_, V>) {
         let complete_from_ms = self.disk_end_ms;
         let new = || Series { rows: VecDeque::new(), complete_from_ms };
         let series = self.series.entry_ref(key).or_insert_with(new);
-        (series, Rows { backend: self.backend.as_ref(), entries: &mut self.entries, format: self.format })
+        (
+            series,
+            RowLoader { backend: self.backend.as_ref(), entries: &mut self.entries, format: self.format },
+        )
     }
 
     /// Returns the position of a row, which is read if it is not in memory.
@@ -106,9 +109,9 @@ impl<V: Clone + 'static> SeriesOverlay<V> {
     pub(super) fn add(&mut self, key: &[u8], time_ms: i64) -> Result<(RowTime, usize), StateError> {
         let (series, mut rows) = self.series(key);
         rows.load(series, key, time_ms)?;
-        let place = series.rows.partition_point(|((time, _), _)| *time <= time_ms);
-        let last = place.checked_sub(1).map(|last| series.rows[last].0).filter(|(time, _)| *time == time_ms);
-        let row = (time_ms, last.map_or(0, |(_, number)| number) + 1);
+        let place = series.rows.partition_point(|(row, _)| row.time_ms <= time_ms);
+        let last = place.checked_sub(1).map(|last| series.rows[last].0).filter(|row| row.time_ms == time_ms);
+        let row = RowTime { time_ms, number: last.map_or(0, |last| last.number) + 1 };
         Ok((row, rows.add(series, key, row, place)?))
     }
 
@@ -120,7 +123,8 @@ impl<V: Clone + 'static> SeriesOverlay<V> {
     pub(super) fn fetch(
         &mut self,
         key: &[u8],
-        (min_ms, last_ms): (i64, i64),
+        min_ms: i64,
+        last_ms: i64,
         min_live_ms: i64,
     ) -> Result<impl DoubleEndedIterator<Item = (RowTime, &V, i64)>, StateError> {
         let (series, mut rows) = self.series(key);
@@ -197,7 +201,7 @@ impl<V: Clone + 'static> SeriesOverlay<V> {
     pub(super) fn evict(&mut self, min_ms: i64) {
         let entries = &mut self.entries;
         self.series.retain(|_, series| {
-            while let Some((_, position)) = series.rows.pop_front_if(|((time, _), _)| *time < min_ms) {
+            while let Some((_, position)) = series.rows.pop_front_if(|(row, _)| row.time_ms < min_ms) {
                 entries.forget(position);
             }
             series.complete_from_ms = series.complete_from_ms.max(min_ms);
@@ -208,13 +212,13 @@ impl<V: Clone + 'static> SeriesOverlay<V> {
 }
 
 /// Loads rows from the backend into the series of a key.
-struct Rows<'a, V> {
+struct RowLoader<'a, V> {
     backend: &'a dyn StateBackend,
     entries: &'a mut Entries<V>,
     format: RowFormat,
 }
 
-impl<V: Clone + 'static> Rows<'_, V> {
+impl<V: Clone + 'static> RowLoader<'_, V> {
     /// Inserts a row at `place`, loading its stored value if there is one.
     fn add(
         &mut self,
@@ -226,7 +230,7 @@ impl<V: Clone + 'static> Rows<'_, V> {
         let mut stored_key = Vec::with_capacity(key.len() + 2 * size_of::<i64>());
         stored_key.extend_from_slice(key);
         self.format.write(row, &mut stored_key);
-        let may_be_stored = row.0 < series.complete_from_ms;
+        let may_be_stored = row.time_ms < series.complete_from_ms;
         let stored = if may_be_stored { self.backend.get(self.entries.store(), &stored_key)? } else { None };
         let position = self.entries.add(&stored_key);
         if let Some(stored) = stored {
@@ -243,7 +247,7 @@ impl<V: Clone + 'static> Rows<'_, V> {
         }
         let bound = |time: i64| {
             let mut bytes = key.to_vec();
-            self.format.write((time.max(0), 0), &mut bytes);
+            self.format.write(RowTime::at(time.max(0)), &mut bytes);
             bytes
         };
         let min = bound(min_ms);
@@ -268,8 +272,8 @@ impl<V: Clone + 'static> Rows<'_, V> {
     /// Evicts leading rows that are expired or deleted, unless their updates are still held back.
     fn expire(&mut self, series: &mut Series, min_live_ms: i64) {
         let entries = &mut *self.entries;
-        let is_expired = |((time, _), position): &mut (RowTime, usize)| {
-            (*time < min_live_ms || entries.is_gone(*position)) && !entries.is_held_back(*position)
+        let is_expired = |(row, position): &mut (RowTime, usize)| {
+            (row.time_ms < min_live_ms || entries.is_gone(*position)) && !entries.is_held_back(*position)
         };
         let mut expired = Vec::new();
         while let Some((_, position)) = series.rows.pop_front_if(is_expired) {
@@ -342,7 +346,7 @@ mod tests {
             for step in steps {
                 match step {
                     Step::Put(key, time, value) => {
-                        let position = overlay.locate(key, (time, 0)).unwrap();
+                        let position = overlay.locate(key, RowTime::at(time)).unwrap();
                         let found = overlay.entries.value(position).map(|(value, _)| *value);
                         prop_assert_eq!(found, model.get(&(key, time)).copied());
                         overlay.change(position, IMMEDIATE, &Origin::default(), |_, _| (value, time));
@@ -353,7 +357,7 @@ mod tests {
                     }
                     Step::Fetch(key, min, last) => {
                         let fetched: Vec<(i64, i64)> =
-                            overlay.fetch(key, (min, last), i64::MIN).unwrap().map(|((time, _), value, _)| (time, *value)).collect();
+                            overlay.fetch(key, min, last, i64::MIN).unwrap().map(|(row, value, _)| (row.time_ms, *value)).collect();
                         let expected: Vec<(i64, i64)> = model
                             .iter()
                             .filter(|((other, time), _)| *other == key && (min..=last).contains(time))

@@ -100,7 +100,7 @@ impl<K: Data, V: Data> SeriesStore<K, V> {
         let mut waiting = BTreeSet::new();
         let format = self.format;
         self.backend.scan(self.index, &[], None, &mut |stored_key, _| {
-            if let Some((key, row)) = format.read(stored_key).filter(|(_, row)| row.0 >= min_ms) {
+            if let Some((key, row)) = format.read(stored_key).filter(|(_, row)| row.time_ms >= min_ms) {
                 waiting.insert(waiting_row(format, row, key));
             }
             ControlFlow::Continue(())
@@ -120,8 +120,8 @@ impl<K: Data, V: Data> SeriesStore<K, V> {
             && waiting.first().is_some_and(|waiting| waiting.0 <= last_ms)
             && let Some((time_ms, start_ms, key, number)) = waiting.pop_first()
         {
-            let row = (time_ms, start_ms.max(number));
-            let mut rows = self.rows.fetch(&key, (row.0, row.0), i64::MIN)?;
+            let row = RowTime { time_ms, number: start_ms.max(number) };
+            let mut rows = self.rows.fetch(&key, time_ms, time_ms, i64::MIN)?;
             if let Some((_, value, timestamp)) = rows.find(|(found, _, _)| *found == row) {
                 let value = value.clone();
                 let key = self.keys.deserialize(Some(&key)).map_err(&serde_error)?;
@@ -184,7 +184,7 @@ impl<K: Data, V: Data> SeriesStore<K, V> {
         last_ms: i64,
     ) -> Result<impl DoubleEndedIterator<Item = (RowTime, &V, i64)>, StateError> {
         let min_ms = min_ms.max(self.min_live_ms()).max(0);
-        self.rows.fetch(&self.selected, (min_ms, last_ms), self.min_needed_ms())
+        self.rows.fetch(&self.selected, min_ms, last_ms, self.min_needed_ms())
     }
 
     /// Returns key, row time, value and timestamp of all rows with `min_ms <= time <= last_ms`, ordered by
@@ -203,7 +203,7 @@ impl<K: Data, V: Data> SeriesStore<K, V> {
                 Ok(entry) => entry,
                 Err(error) => return Some(Err(error)),
             };
-            let (key, row) = format.read(&stored_key).filter(|(_, row)| times.contains(&row.0))?;
+            let (key, row) = format.read(&stored_key).filter(|(_, row)| times.contains(&row.time_ms))?;
             let key = keys.deserialize(Some(key)).map_err(&serde_error);
             Some(key.map(|key| (key, row, value, timestamp)))
         })
@@ -232,13 +232,16 @@ impl<K: Data, V: Data> SeriesStore<K, V> {
     /// # Errors
     /// [`StateError`] if the backend cannot be read.
     pub(super) fn set(&mut self, row: RowTime, value: Option<V>, timestamp: i64) -> Result<bool, StateError> {
-        if value.is_some() && row.0.saturating_sub(timestamp) > MAX_TIMESTAMP_LEAD_MS && !self.has_warned {
+        if value.is_some()
+            && row.time_ms.saturating_sub(timestamp) > MAX_TIMESTAMP_LEAD_MS
+            && !self.has_warned
+        {
             self.has_warned = true;
             tidemill_config::warn(&format_args!(
                 "store {}: a value has timestamp {timestamp}, over a day before its window at {}. If the store has a \
                  changelog, a restore can lack that value; use a timestamp within the window, or the end of a session",
                 self.rows.name(),
-                row.0
+                row.time_ms
             ));
         }
         let changed = self.change(row, ChangeRule::SILENT, &Origin::default(), |_, _| (value, timestamp))?;
@@ -255,8 +258,8 @@ impl<K: Data, V: Data> SeriesStore<K, V> {
     where
         F: FnOnce(Option<V>, i64) -> (Option<V>, i64),
     {
-        self.times.last_row_ms = self.times.last_row_ms.max(row.0);
-        if row.0 < self.min_live_ms().max(0) {
+        self.times.last_row_ms = self.times.last_row_ms.max(row.time_ms);
+        if row.time_ms < self.min_live_ms().max(0) {
             return Ok(None);
         }
         let position = self.rows.locate(&self.selected, row)?;
@@ -316,8 +319,8 @@ impl<K: Data, V: Data> SeriesStore<K, V> {
 fn waiting_row(format: RowFormat, row: RowTime, key: &[u8]) -> WaitingRow {
     let key = Bytes::copy_from_slice(key);
     match format {
-        RowFormat::Session => (row.0, row.1, key, 0),
-        RowFormat::Window | RowFormat::Version => (row.0, 0, key, row.1),
+        RowFormat::Session => (row.time_ms, row.number, key, 0),
+        RowFormat::Window | RowFormat::Version => (row.time_ms, 0, key, row.number),
     }
 }
 

@@ -1,5 +1,6 @@
 //! The session store handle of the Processor API.
 
+use super::row::RowTime;
 use super::series_store::SeriesStore;
 use super::{StateError, StoreEntry};
 use crate::record::Data;
@@ -40,9 +41,9 @@ impl<'a, K: Data, V: Data> SessionStore<'a, K, V> {
     ) -> Result<impl DoubleEndedIterator<Item = StoreEntry<Windowed<K>, V>>, StateError> {
         self.0.select_present(key)?;
         let found = self.0.fetch(min_end_ms, i64::MAX)?;
-        Ok(found.filter(move |((_, start_ms), ..)| *start_ms <= last_start_ms).map(
-            move |((end_ms, start_ms), value, timestamp)| {
-                let key = Windowed { key: key.clone(), window: Window { start_ms, end_ms } };
+        Ok(found.filter(move |(row, ..)| row.session().start_ms <= last_start_ms).map(
+            move |(row, value, timestamp)| {
+                let key = Windowed { key: key.clone(), window: row.session() };
                 StoreEntry { key, value: value.clone(), timestamp }
             },
         ))
@@ -50,9 +51,9 @@ impl<'a, K: Data, V: Data> SessionStore<'a, K, V> {
 
     /// Iterates over the sessions of all keys in the order of their serialized keys.
     pub fn all(&mut self) -> impl Iterator<Item = Result<StoreEntry<Windowed<K>, V>, StateError>> {
-        self.0.fetch_all(0, i64::MAX).map(|row| {
-            let (key, (end_ms, start_ms), value, timestamp) = row?;
-            Ok(StoreEntry { key: Windowed { key, window: Window { start_ms, end_ms } }, value, timestamp })
+        self.0.fetch_all(0, i64::MAX).map(|entry| {
+            let (key, row, value, timestamp) = entry?;
+            Ok(StoreEntry { key: Windowed { key, window: row.session() }, value, timestamp })
         })
     }
 
@@ -76,6 +77,6 @@ impl<'a, K: Data, V: Data> SessionStore<'a, K, V> {
 
     fn set(&mut self, session: &Windowed<K>, value: Option<V>, timestamp: i64) -> Result<bool, StateError> {
         self.0.select_present(&session.key)?;
-        self.0.set((session.window.end_ms, session.window.start_ms), value, timestamp)
+        self.0.set(RowTime::of_session(session.window), value, timestamp)
     }
 }

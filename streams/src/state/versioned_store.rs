@@ -13,7 +13,7 @@ use std::sync::Arc;
 use super::StateError;
 use super::changes::Changes;
 use super::entries::{ChangeRule, read_stored};
-use super::row::RowFormat;
+use super::row::{RowFormat, RowTime};
 use super::series::SeriesOverlay;
 use super::store::{StateStore, StoreSerdes, StoreSetup, StoreTimes};
 use crate::record::{Data, Origin};
@@ -138,7 +138,7 @@ impl<K: Data, V: Data> VersionedStore<K, V> {
         if !self.select(key)? {
             return Ok(None);
         }
-        let latest = self.rows.fetch(&self.key_bytes, (0, i64::MAX), i64::MIN)?.next_back();
+        let latest = self.rows.fetch(&self.key_bytes, 0, i64::MAX, i64::MIN)?.next_back();
         Ok(latest.and_then(|(_, version, timestamp)| Some((version.0.clone()?, timestamp))))
     }
 
@@ -154,7 +154,7 @@ impl<K: Data, V: Data> VersionedStore<K, V> {
         if !self.select(key)? {
             return Ok(None);
         }
-        let valid = self.rows.fetch(&self.key_bytes, (0, as_of_ms), i64::MIN)?.next_back();
+        let valid = self.rows.fetch(&self.key_bytes, 0, as_of_ms, i64::MIN)?.next_back();
         Ok(valid.and_then(|(_, version, timestamp)| Some((version.0.clone()?, timestamp))))
     }
 
@@ -170,10 +170,10 @@ impl<K: Data, V: Data> VersionedStore<K, V> {
             return Ok(Put::NoKey);
         }
         self.times.last_row_ms = self.times.last_row_ms.max(timestamp);
-        let latest = self.rows.fetch(&self.key_bytes, (0, i64::MAX), i64::MIN)?.next_back();
+        let latest = self.rows.fetch(&self.key_bytes, 0, i64::MAX, i64::MIN)?.next_back();
         let (old, is_latest) =
-            latest.map_or((None, true), |((time, _), version, _)| (version.0.clone(), timestamp >= time));
-        self.set((timestamp, 0), Some(Version(value)))?;
+            latest.map_or((None, true), |(row, version, _)| (version.0.clone(), timestamp >= row.time_ms));
+        self.set(RowTime::at(timestamp), Some(Version(value)))?;
         self.forget_history()?;
         if !is_latest {
             self.out_of_order.insert(self.key_bytes.clone());
@@ -181,9 +181,9 @@ impl<K: Data, V: Data> VersionedStore<K, V> {
         Ok(Put::Stored { old, is_latest })
     }
 
-    fn set(&mut self, row: (i64, i64), version: Option<Version<V>>) -> Result<(), StateError> {
+    fn set(&mut self, row: RowTime, version: Option<Version<V>>) -> Result<(), StateError> {
         let position = self.rows.locate(&self.key_bytes, row)?;
-        self.rows.change(position, ChangeRule::SILENT, &Origin::default(), |_, _| (version, row.0));
+        self.rows.change(position, ChangeRule::SILENT, &Origin::default(), |_, _| (version, row.time_ms));
         Ok(())
     }
 
@@ -193,8 +193,8 @@ impl<K: Data, V: Data> VersionedStore<K, V> {
         if start_ms <= 0 {
             return Ok(());
         }
-        let begun_before = self.rows.fetch(&self.key_bytes, (0, start_ms), i64::MIN)?;
-        let mut ended: Vec<(i64, i64)> = begun_before.map(|(row, _, _)| row).collect();
+        let begun_before = self.rows.fetch(&self.key_bytes, 0, start_ms, i64::MIN)?;
+        let mut ended: Vec<RowTime> = begun_before.map(|(row, _, _)| row).collect();
         // The last of them is valid at the beginning of the history.
         ended.pop();
         ended.into_iter().try_for_each(|row| self.set(row, None))
@@ -207,7 +207,7 @@ impl<K: Data, V: Data> StateStore for VersionedStore<K, V> {
         // Compaction keeps the last record of a key, so that must be its latest version.
         for key in std::mem::take(&mut self.out_of_order) {
             self.key_bytes = key;
-            let latest = self.rows.fetch(&self.key_bytes, (0, i64::MAX), i64::MIN)?.next_back();
+            let latest = self.rows.fetch(&self.key_bytes, 0, i64::MAX, i64::MIN)?.next_back();
             if let Some((row, version)) = latest.map(|(row, version, _)| (row, version.clone())) {
                 self.set(row, Some(version))?;
             }

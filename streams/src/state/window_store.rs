@@ -1,5 +1,6 @@
 //! The window store handle of the Processor API.
 
+use super::row::RowTime;
 use super::series_store::SeriesStore;
 use super::{StateError, StoreEntry};
 use crate::record::Data;
@@ -40,8 +41,8 @@ impl<'a, K: Data, V: Data> WindowStore<'a, K, V> {
     ) -> Result<impl DoubleEndedIterator<Item = StoreEntry<Windowed<K>, V>>, StateError> {
         self.rows.select_present(key)?;
         let size_ms = self.size_ms;
-        Ok(self.rows.fetch(min_start_ms, last_start_ms)?.map(move |((start_ms, _), value, timestamp)| {
-            let key = Windowed { key: key.clone(), window: window(start_ms, size_ms) };
+        Ok(self.rows.fetch(min_start_ms, last_start_ms)?.map(move |(row, value, timestamp)| {
+            let key = Windowed { key: key.clone(), window: window(row.time_ms, size_ms) };
             StoreEntry { key, value: value.clone(), timestamp }
         }))
     }
@@ -54,9 +55,9 @@ impl<'a, K: Data, V: Data> WindowStore<'a, K, V> {
         last_start_ms: i64,
     ) -> impl Iterator<Item = Result<StoreEntry<Windowed<K>, V>, StateError>> {
         let size_ms = self.size_ms;
-        self.rows.fetch_all(min_start_ms, last_start_ms).map(move |row| {
-            let (key, (start_ms, _), value, timestamp) = row?;
-            Ok(StoreEntry { key: Windowed { key, window: window(start_ms, size_ms) }, value, timestamp })
+        self.rows.fetch_all(min_start_ms, last_start_ms).map(move |entry| {
+            let (key, row, value, timestamp) = entry?;
+            Ok(StoreEntry { key: Windowed { key, window: window(row.time_ms, size_ms) }, value, timestamp })
         })
     }
 
@@ -68,7 +69,7 @@ impl<'a, K: Data, V: Data> WindowStore<'a, K, V> {
     /// As [`get`](Self::get).
     pub fn put(&mut self, key: &K, start_ms: i64, value: V, timestamp: i64) -> Result<bool, StateError> {
         self.rows.select_present(key)?;
-        self.rows.set((start_ms, 0), Some(value), timestamp)
+        self.rows.set(RowTime::at(start_ms), Some(value), timestamp)
     }
 
     /// Removes the value of `key` in the window that starts at `start_ms`; `timestamp`, in milliseconds, is that of the
@@ -78,7 +79,7 @@ impl<'a, K: Data, V: Data> WindowStore<'a, K, V> {
     /// As [`get`](Self::get).
     pub fn delete(&mut self, key: &K, start_ms: i64, timestamp: i64) -> Result<(), StateError> {
         self.rows.select_present(key)?;
-        self.rows.set((start_ms, 0), None, timestamp).map(drop)
+        self.rows.set(RowTime::at(start_ms), None, timestamp).map(drop)
     }
 }
 

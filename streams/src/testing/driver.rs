@@ -122,10 +122,10 @@ pub enum TestDriverError {
 /// share the same state.
 #[derive(Clone)]
 pub struct TopologyTestDriver {
-    driven: Rc<RefCell<Driven>>,
+    driven: Rc<RefCell<DriverState>>,
 }
 
-pub(super) struct Driven {
+pub(super) struct DriverState {
     topology: Topology,
     options: TestDriverOptions,
     tasks: Vec<Task>,
@@ -206,7 +206,7 @@ impl TopologyTestDriver {
         }
         let clock = ManualClock::new(Now::at_ms(options.wall_clock_ms));
         let seed = if let RunSize::Random(seed) = options.run_size { seed } else { 0 };
-        let driven = Driven {
+        let driven = DriverState {
             topology: topology.clone(),
             tasks,
             readers,
@@ -324,7 +324,7 @@ impl TopologyTestDriver {
     }
 }
 
-impl Driven {
+impl DriverState {
     /// Queues records of `topic`, whose offsets are assigned here.
     pub(super) fn enqueue(&mut self, topic: &str, records: &[OutgoingRecord]) -> Result<(), TestDriverError> {
         if self.reader_of(topic)?.is_none() && !self.is_global(topic) {

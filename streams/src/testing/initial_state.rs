@@ -3,7 +3,10 @@
 use super::driver::TestDriverError;
 use crate::record::Data;
 use crate::serde::{Presence, Serde};
-use crate::state::{Changes, RowFormat, StateError, StoreKind, StoreSerdes, StoreTimes, restore_change};
+use crate::state::{
+    ChangelogRecord, Changes, RowFormat, RowTime, StateError, StoreKind, StoreSerdes, StoreTimes,
+    restore_change,
+};
 use crate::topology::Topology;
 use crate::windows::Windowed;
 
@@ -89,10 +92,10 @@ impl TestState {
         let mut row = serialized_key(store, &serdes, &key.key)?;
         let window = key.window;
         let last_row_ms = if spec.kind.is_session() {
-            RowFormat::Session.write((window.end_ms, window.start_ms), &mut row);
+            RowFormat::Session.write(RowTime::of_session(window), &mut row);
             window.end_ms
         } else {
-            RowFormat::Window.write((window.start_ms, 0), &mut row);
+            RowFormat::Window.write(RowTime::at(window.start_ms), &mut row);
             window.start_ms
         };
         let value = serialized(store, &*serdes.value, value)?;
@@ -104,7 +107,8 @@ impl TestState {
         let specs = self.topology.stores();
         let index = specs.iter().position(|spec| *spec.name == *store).expect("its serdes were found");
         let initial = &mut self.stores[index];
-        restore_change(&mut initial.changes, (index, specs[index].kind), key, (value, times.stream_time_ms));
+        let record = ChangelogRecord { key, value, timestamp: times.stream_time_ms };
+        restore_change(&mut initial.changes, index, specs[index].kind, record);
         initial.times.advance(times);
     }
 }

@@ -6,14 +6,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::driver::{Driven, TestDriverError};
+use super::driver::{DriverState, TestDriverError};
 use crate::operator::{OutgoingRecord, Placement};
 use crate::record::{Data, Record};
 use crate::serde::{Presence, Serde, SerdeError};
 
 /// Pipes records into a topic of the test driver.
 pub struct TestInputTopic<K, V> {
-    driven: Rc<RefCell<Driven>>,
+    driven: Rc<RefCell<DriverState>>,
     topic: Arc<str>,
     key: Arc<dyn Serde<K>>,
     value: Arc<dyn Serde<V>>,
@@ -21,7 +21,7 @@ pub struct TestInputTopic<K, V> {
 
 /// Reads the records written to a topic of the test driver.
 pub struct TestOutputTopic<K, V> {
-    driven: Rc<RefCell<Driven>>,
+    driven: Rc<RefCell<DriverState>>,
     topic: String,
     key: Arc<dyn Serde<K>>,
     value: Arc<dyn Serde<V>>,
@@ -29,7 +29,7 @@ pub struct TestOutputTopic<K, V> {
 
 impl<K: Data, V: Data> TestInputTopic<K, V> {
     pub(super) fn new(
-        driven: Rc<RefCell<Driven>>,
+        driven: Rc<RefCell<DriverState>>,
         topic: &str,
         key: Arc<dyn Serde<K>>,
         value: Arc<dyn Serde<V>>,
@@ -81,7 +81,7 @@ impl<K: Data, V: Data> TestInputTopic<K, V> {
 
 impl<K: Data, V: Data> TestOutputTopic<K, V> {
     pub(super) fn new(
-        driven: Rc<RefCell<Driven>>,
+        driven: Rc<RefCell<DriverState>>,
         topic: &str,
         key: Arc<dyn Serde<K>>,
         value: Arc<dyn Serde<V>>,

@@ -63,10 +63,6 @@ fn committed(cluster: &Cluster) -> BTreeMap<String, i64> {
     topics
 }
 
-fn named((topic, offset): (&str, i64)) -> (String, i64) {
-    (topic.to_owned(), offset)
-}
-
 #[test]
 fn a_topic_that_is_created_while_the_application_runs_is_read_and_counted_once() {
     for is_exactly_once in [false, true] {
@@ -112,7 +108,7 @@ fn deleted_topic_is_unassigned_and_others_continue() {
         produce(&cluster, "visits-quay");
         wait_for_counts(&application, 2);
         let read = || committed(&cluster);
-        let both = BTreeMap::from([("visits-pier", 5), ("visits-quay", 5)].map(named));
+        let both = BTreeMap::from([("visits-pier".to_owned(), 5), ("visits-quay".to_owned(), 5)]);
         wait_for("a commit in both topics", read, |topics| *topics == both);
 
         for (_, deleted) in cluster.admin().delete_topics(&["visits-quay"]).unwrap() {
@@ -120,7 +116,7 @@ fn deleted_topic_is_unassigned_and_others_continue() {
         }
         produce(&cluster, "visits-pier");
         wait_for_counts(&application, 3);
-        wait_for("one topic", read, |topics| *topics == BTreeMap::from([named(("visits-pier", 10))]));
+        wait_for("one topic", read, |topics| *topics == BTreeMap::from([("visits-pier".to_owned(), 10)]));
         produce(&cluster, "visits-pier");
         wait_for_counts(&application, 4);
     }

@@ -1,4 +1,7 @@
 //! `aggregate`, `reduce` and `count` of a grouped stream, without windows.
+//!
+//! Each record replaces the aggregate of its key with `aggregator(key, value, old aggregate)`. The result has
+//! the greater timestamp of the record and the old aggregate. Records with a null key or value are dropped.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -6,14 +9,15 @@ use std::sync::Arc;
 use crate::drop_reason::DropReason;
 use crate::dsl::aggregation::Aggregation;
 use crate::dsl::grouped::{AggregationNames, skip_number_of_count};
+use crate::dsl::kstream::KnownSerdes;
 use crate::dsl::roles::operator_role;
-use crate::dsl::table_view::{TableState, TableStorage, TableView};
+use crate::dsl::table_view::{TableState, TableStorage, TableStoreSetup, TableView};
 use crate::dsl::{KGroupedStream, KTable, Materialized};
 use crate::operator::ProcessError;
 use crate::operator::{Operator, OperatorContext};
 use crate::record::{Data, Record};
 use crate::serde;
-use crate::state::{Row, StoreSerdes, TableStore};
+use crate::state::{Row, TableStore};
 
 impl<K: Data, V: Data> KGroupedStream<K, V> {
     /// Aggregates the records of each key. `aggregator` computes the new aggregate from the key, the value
@@ -126,13 +130,13 @@ impl<K: Data, V: Data> KGroupedStream<K, V> {
         let role = aggregate_role(state.clone(), aggregation.over(self.value.clone()));
         let node = graph.add_node(names.node, role, &[parent]);
         drop(graph);
-        let key = self.key.clone();
-        let value = materialized.value.clone();
-        let serdes = key.clone().zip(value.clone()).map(|(key, value)| StoreSerdes { key, value });
-        let storage = TableStorage::new(&self.graph, node, state, (names.store, serdes), &materialized);
+        let serdes = KnownSerdes { key: self.key.clone(), value: materialized.value.clone() };
+        let setup =
+            TableStoreSetup { name: names.store, serdes: serdes.for_store(), materialized: &materialized };
+        let storage = TableStorage::new(&self.graph, node, state, setup);
         storage.materialize();
         let view: Rc<dyn TableView<K, A>> = storage;
-        KTable::new(Rc::clone(&self.graph), node, (key, value), sources, view)
+        KTable::new(Rc::clone(&self.graph), node, serdes, sources, view)
     }
 }
 

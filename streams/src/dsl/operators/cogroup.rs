@@ -12,17 +12,16 @@ use crate::dsl::builder::GraphHandle;
 use crate::dsl::grouped::TimeOrSliding;
 use crate::dsl::kstream::KnownSerdes;
 use crate::dsl::roles::forwarding_role;
-use crate::dsl::table_view::{TableState, TableStorage, TableView};
+use crate::dsl::table_view::{TableState, TableStorage, TableStoreSetup, TableView};
 use crate::dsl::window_storage::{WindowStorage, WindowStoreSetup};
 use crate::dsl::{KGroupedStream, KTable, Materialized};
 use crate::record::{Change, Data};
 use crate::serde::Serde;
-use crate::state::StoreSerdes;
 use crate::topology::{NodeRole, TopologyGraph};
 use crate::windows::{SessionWindows, SlidingWindows, TimeWindows, Windowed};
 
 /// The store that the streams are aggregated into.
-enum Target<K, A> {
+enum CogroupStore<K, A> {
     Table(TableState),
     Windows(TimeOrSliding, Rc<WindowStorage>),
     Sessions(SessionWindows, Rc<WindowStorage>, Merger<K, A>),
@@ -32,10 +31,10 @@ enum Target<K, A> {
 /// key, and its sources.
 type MakeRepartition = dyn Fn(&mut TopologyGraph, &str) -> (usize, Rc<BTreeSet<usize>>);
 /// Creates the aggregation node of an input.
-type MakeRole<K, A> = dyn Fn(&Initializer<A>, &Target<K, A>) -> NodeRole;
+type MakeRole<K, A> = dyn Fn(&Initializer<A>, &CogroupStore<K, A>) -> NodeRole;
 
 /// One cogrouped stream.
-struct Input<K, A> {
+struct CogroupInput<K, A> {
     repartition: Box<MakeRepartition>,
     role: Box<MakeRole<K, A>>,
 }
@@ -45,7 +44,7 @@ struct Input<K, A> {
 pub struct CogroupedKStream<K, A> {
     graph: GraphHandle,
     key: Option<Arc<dyn Serde<K>>>,
-    inputs: Vec<Input<K, A>>,
+    inputs: Vec<CogroupInput<K, A>>,
     next_name: Option<String>,
 }
 
@@ -109,7 +108,7 @@ impl<K: Data, A: Data> CogroupedKStream<K, A> {
         let repartition = Box::new(move |graph: &mut TopologyGraph, store: &str| {
             stream.repartition_if_needed(graph, store)
         });
-        let role = Box::new(move |initializer: &Initializer<A>, target: &Target<K, A>| {
+        let role = Box::new(move |initializer: &Initializer<A>, target: &CogroupStore<K, A>| {
             let initializer = Arc::clone(initializer);
             let aggregator = Arc::clone(&aggregator);
             let aggregation = Aggregation::aggregate(
@@ -118,14 +117,14 @@ impl<K: Data, A: Data> CogroupedKStream<K, A> {
             );
             let aggregation = aggregation.over(values.clone());
             match target {
-                Target::Table(state) => aggregate_role(state.clone(), aggregation),
-                Target::Windows(windows, storage) => time_role(*windows, storage, aggregation, false),
-                Target::Sessions(windows, storage, merger) => {
-                    session_role(*windows, storage, (aggregation, Arc::clone(merger)), false)
+                CogroupStore::Table(state) => aggregate_role(state.clone(), aggregation),
+                CogroupStore::Windows(windows, storage) => time_role(*windows, storage, aggregation, false),
+                CogroupStore::Sessions(windows, storage, merger) => {
+                    session_role(*windows, storage, aggregation, Arc::clone(merger), false)
                 }
             }
         });
-        self.inputs.push(Input { repartition, role });
+        self.inputs.push(CogroupInput { repartition, role });
         self
     }
 
@@ -141,16 +140,16 @@ impl<K: Data, A: Data> CogroupedKStream<K, A> {
     {
         let store_name = self.store_name(&materialized);
         let state = TableState::default();
-        let added = self.add_nodes::<K>(&store_name, Arc::new(initializer), &Target::Table(state.clone()));
-        let key = self.key.clone();
-        let value = materialized.value.clone();
-        let serdes = key.clone().zip(value.clone()).map(|(key, value)| StoreSerdes { key, value });
-        let storage =
-            TableStorage::new(&self.graph, added.aggregators[0], state, (store_name, serdes), &materialized);
+        let added =
+            self.add_nodes::<K>(&store_name, Arc::new(initializer), &CogroupStore::Table(state.clone()));
+        let serdes = KnownSerdes { key: self.key.clone(), value: materialized.value.clone() };
+        let setup =
+            TableStoreSetup { name: store_name, serdes: serdes.for_store(), materialized: &materialized };
+        let storage = TableStorage::new(&self.graph, added.aggregators[0], state, setup);
         let store = storage.materialize();
         added.aggregators[1..].iter().for_each(|node| self.graph.borrow_mut().connect_store(*node, store));
         let view: Rc<dyn TableView<K, A>> = storage;
-        KTable::new(Rc::clone(&self.graph), added.merge, (key, value), added.sources, view)
+        KTable::new(Rc::clone(&self.graph), added.merge, serdes, added.sources, view)
     }
 
     /// Groups by tumbling or hopping windows as well.
@@ -179,8 +178,8 @@ impl<K: Data, A: Data> CogroupedKStream<K, A> {
         &self,
         store_name: &str,
         initializer: Initializer<A>,
-        target: &Target<K, A>,
-    ) -> Added {
+        target: &CogroupStore<K, A>,
+    ) -> CogroupNodes {
         let mut graph = self.graph.borrow_mut();
         let parents: Vec<_> =
             self.inputs.iter().map(|input| (input.repartition)(&mut graph, store_name)).collect();
@@ -197,14 +196,14 @@ impl<K: Data, A: Data> CogroupedKStream<K, A> {
         let name =
             graph.suffix_or_generate(self.next_name.as_deref(), "-cogroup-merge", "COGROUPKSTREAM-MERGE-");
         let merge = graph.add_node(name, forwarding_role::<KR, Change<A>>(), &aggregators);
-        Added { aggregators, merge, sources: Rc::new(sources) }
+        CogroupNodes { aggregators, merge, sources: Rc::new(sources) }
     }
 
     fn add_windowed(
         &self,
         setup: WindowStoreSetup<'_, K, A>,
         initializer: Initializer<A>,
-        target: impl FnOnce(Rc<WindowStorage>) -> Target<K, A>,
+        target: impl FnOnce(Rc<WindowStorage>) -> CogroupStore<K, A>,
         serdes: KnownSerdes<Windowed<K>, A>,
     ) -> KTable<Windowed<K>, A> {
         let store_name = setup.name.clone();
@@ -217,7 +216,7 @@ impl<K: Data, A: Data> CogroupedKStream<K, A> {
 }
 
 /// The nodes of a cogrouped aggregation.
-struct Added {
+struct CogroupNodes {
     aggregators: Vec<usize>,
     merge: usize,
     sources: Rc<BTreeSet<usize>>,
@@ -231,12 +230,13 @@ impl<K: Data, A: Data> TimeWindowedCogroupedKStream<K, A> {
     {
         let Self { cogrouped, windows } = self;
         let name = cogrouped.store_name(&materialized);
-        let setup = time_store_setup(name, windows, &materialized, (cogrouped.key.clone(), false));
-        let serdes = (windowed_serde(cogrouped.key.clone(), windows), materialized.value.clone());
+        let setup = time_store_setup(name, windows, &materialized, cogrouped.key.clone(), false);
+        let key = windowed_serde(cogrouped.key.clone(), windows);
+        let serdes = KnownSerdes { key, value: materialized.value.clone() };
         cogrouped.add_windowed(
             setup,
             Arc::new(initializer),
-            |storage| Target::Windows(windows, storage),
+            |storage| CogroupStore::Windows(windows, storage),
             serdes,
         )
     }
@@ -257,10 +257,11 @@ impl<K: Data, A: Data> SessionWindowedCogroupedKStream<K, A> {
     {
         let Self { cogrouped, windows } = self;
         let name = cogrouped.store_name(&materialized);
-        let setup = session_store_setup(name, windows, &materialized, (cogrouped.key.clone(), false));
-        let serdes = (session_serde(cogrouped.key.clone()), materialized.value.clone());
+        let setup = session_store_setup(name, windows, &materialized, cogrouped.key.clone(), false);
+        let key = session_serde(cogrouped.key.clone());
+        let serdes = KnownSerdes { key, value: materialized.value.clone() };
         let merger: Merger<K, A> = Arc::new(merger);
-        let target = |storage| Target::Sessions(windows, storage, merger);
+        let target = |storage| CogroupStore::Sessions(windows, storage, merger);
         cogrouped.add_windowed(setup, Arc::new(initializer), target, serdes)
     }
 }

@@ -30,7 +30,7 @@ impl JoinBuffer {
         grace_ms: i64,
         serdes: KnownSerdes<K, V>,
     ) -> Option<Self> {
-        let (Some(key), Some(value)) = serdes else {
+        let KnownSerdes { key: Some(key), value: Some(value) } = serdes else {
             graph.report(TopologyError::NoSerde { node: name.to_owned(), part: "keys or values" });
             return None;
         };
@@ -70,7 +70,7 @@ impl JoinBuffer {
         }
         let due_ms = store.observe(timestamp).saturating_sub(self.grace_ms);
         let (_, value, timestamp, origin) = record.into_parts();
-        let buffered = Buffered::new((Some(value), None, None), timestamp, origin, (timestamp, &*context));
+        let buffered = Buffered::new(Some(value), timestamp, origin, timestamp, context);
         let store = context.stores.get::<SeriesStore<K, Buffered<V>>>(self.store);
         store.add(timestamp, buffered)?;
         let mut due = Vec::new();

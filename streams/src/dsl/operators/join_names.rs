@@ -1,10 +1,10 @@
 //! The node and store names of a stream-stream join.
 
-use super::stream_join::Outer;
+use super::join_spec::OuterSides;
 use crate::topology::TopologyGraph;
 
 /// The names of a join's nodes and stores, identical to those of Kafka Streams.
-pub(super) struct Names {
+pub(super) struct StreamJoinNames {
     pub(super) left_windowed: String,
     pub(super) right_windowed: String,
     pub(super) left_join: String,
@@ -15,13 +15,13 @@ pub(super) struct Names {
     pub(super) outer_store: String,
 }
 
-impl Names {
+impl StreamJoinNames {
     /// Generates the names that the user did not set.
     pub(super) fn new(
         graph: &mut TopologyGraph,
         name: Option<&str>,
         store_name: Option<&str>,
-        outer: Outer,
+        outer: OuterSides,
     ) -> Self {
         let left_windowed = graph.suffix_or_generate(name, "-this-windowed", "KSTREAM-WINDOWED-");
         let right_windowed = graph.suffix_or_generate(name, "-other-windowed", "KSTREAM-WINDOWED-");

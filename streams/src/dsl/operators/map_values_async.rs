@@ -103,24 +103,24 @@ struct MapValuesAsync<K, V, V2, F> {
     /// The duration of the slowest recent call.
     slow_call: Option<Duration>,
     /// In the order of the records.
-    calls: VecDeque<Call<K, V2>>,
+    calls: VecDeque<AsyncCall<K, V2>>,
     /// By key, except for null.
-    sequences: HashMap<K, Sequence>,
+    sequences: HashMap<K, KeyCallQueue>,
     punctuation: Option<PunctuationId>,
     input: PhantomData<fn(V)>,
 }
 
-struct Call<K, V2> {
+struct AsyncCall<K, V2> {
     key: K,
     origin: Origin,
     timestamp: i64,
     position: InputPosition,
-    task: JoinHandle<Outcome<V2>>,
+    task: JoinHandle<CallOutcome<V2>>,
 }
 
 /// The queued calls of one key.
 #[derive(Default)]
-struct Sequence {
+struct KeyCallQueue {
     length: usize,
     /// Closes when the last of them has ended.
     last_ended: Option<oneshot::Receiver<()>>,
@@ -133,7 +133,7 @@ impl<K, V, V2, F> Drop for MapValuesAsync<K, V, V2, F> {
     }
 }
 
-struct Outcome<V2> {
+struct CallOutcome<V2> {
     result: Result<V2, CallError>,
     duration: Duration,
 }
@@ -178,21 +178,21 @@ where
             let _permit = permits.acquire().await;
             let started = Instant::now();
             let result = mapper(argument, value).await;
-            Outcome { result, duration: started.elapsed() }
+            CallOutcome { result, duration: started.elapsed() }
         });
         let position = context.position_of(origin.offset);
-        self.calls.push_back(Call { key, origin, timestamp, position, task });
+        self.calls.push_back(AsyncCall { key, origin, timestamp, position, task });
         Ok(())
     }
 
     /// Waits for the oldest call, and forwards its result.
     fn forward_oldest(&mut self, context: &mut OperatorContext<'_>) -> Result<(), ProcessError> {
-        let Some(Call { key, origin, timestamp, position, task }) = self.calls.pop_front() else {
+        let Some(AsyncCall { key, origin, timestamp, position, task }) = self.calls.pop_front() else {
             return Ok(());
         };
         // The test driver may run inside the caller's runtime, where `block_on` panics and the task budget runs out.
         let result = match tidemill_client::park_until(unconstrained(task)) {
-            Ok(Outcome { result, duration }) => {
+            Ok(CallOutcome { result, duration }) => {
                 self.slow_call = self.slow_call.map(|slow| slow.mul_f32(DECAY)).max(Some(duration));
                 result.map_err(ProcessError::User)
             }

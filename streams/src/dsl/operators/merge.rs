@@ -3,6 +3,7 @@
 use std::rc::Rc;
 
 use crate::dsl::KStream;
+use crate::dsl::kstream::KnownSerdes;
 use crate::dsl::roles::forwarding_role;
 use crate::record::Data;
 
@@ -29,7 +30,7 @@ impl<K: Data, V: Data> KStream<K, V> {
         drop(graph);
         let sources = Rc::new(self.sources.union(&other.sources).copied().collect());
         // The streams may have different serdes.
-        let merged = Self::new(Rc::clone(&self.graph), node, (None, None), sources);
+        let merged = Self::new(Rc::clone(&self.graph), node, KnownSerdes::none(), sources);
         Self { key_changed: self.key_changed || other.key_changed, ..merged }
     }
 }

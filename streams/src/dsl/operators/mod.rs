@@ -12,6 +12,7 @@ mod group_by;
 mod group_by_key;
 mod join_buffer;
 mod join_names;
+mod join_spec;
 mod map;
 mod map_values;
 mod map_values_async;
@@ -44,4 +45,4 @@ pub use table_group_by::KGroupedTable;
 
 pub(super) use process::processor_role;
 pub(super) use to::Sink;
-pub(super) use to_table::add_table_source;
+pub(super) use to_table::{TableInput, add_table_source};

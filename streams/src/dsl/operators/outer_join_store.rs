@@ -8,6 +8,7 @@
 
 use std::sync::Arc;
 
+use super::join_spec::StreamJoinSpec;
 use crate::record::{Data, Origin};
 use crate::serde::{Presence, Serde, SerdeError};
 use crate::state::{
@@ -255,19 +256,18 @@ impl<K: Data, VL: Data, VR: Data> StateStore for OuterJoinStore<K, VL, VR> {
 type Closed<K, VL, VR> = (K, i64, SideValue<VL, VR>);
 
 /// Adds the store of a join's unmatched records.
-pub(super) fn add_outer_store<K: Data, VL: Data, VR: Data>(
+pub(super) fn add_outer_store<K: Data, VL: Data, VR: Data, R>(
     graph: &mut TopologyGraph,
     name: String,
-    key: Arc<dyn Serde<K>>,
-    (left, right): (Arc<dyn Serde<VL>>, Arc<dyn Serde<VR>>),
-    (persistent, logged): (bool, bool),
+    spec: &StreamJoinSpec<K, VL, VR, R>,
 ) -> usize {
-    let key: Arc<dyn Serde<SideKey<K>>> = Arc::new(SideKeySerde(key));
-    let value: Arc<dyn Serde<Vec<SideValue<VL, VR>>>> = Arc::new(SideValuesSerde(left, right));
+    let key: Arc<dyn Serde<SideKey<K>>> = Arc::new(SideKeySerde(Arc::clone(&spec.keys)));
+    let value: Arc<dyn Serde<Vec<SideValue<VL, VR>>>> =
+        Arc::new(SideValuesSerde(Arc::clone(&spec.left_values), Arc::clone(&spec.right_values)));
     let serdes = StoreSerdes { key, value };
     graph.add_store(StoreSpec {
-        persistent,
-        logged,
+        persistent: spec.persistent,
+        logged: spec.logged,
         ..StoreSpec::new(name, StoreKind::KeyValue, serdes, OuterJoinStore::new)
     })
 }

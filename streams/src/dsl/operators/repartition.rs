@@ -2,6 +2,7 @@
 
 use std::rc::Rc;
 
+use crate::dsl::kstream::KnownSerdes;
 use crate::dsl::repartition::Repartition;
 use crate::dsl::{KStream, Repartitioned};
 use crate::record::Data;
@@ -29,6 +30,6 @@ impl<K: Data, V: Data> KStream<K, V> {
         let topic = Repartition { prefix, key: key.clone(), value: value.clone(), partitions };
         let source = topic.add_own(&mut graph, self.node, None, false);
         drop(graph);
-        Self::of_source(Rc::clone(&self.graph), source, (key, value))
+        Self::of_source(Rc::clone(&self.graph), source, KnownSerdes { key, value })
     }
 }

@@ -3,29 +3,28 @@
 use std::any::Any;
 use std::sync::Arc;
 
-use super::join_names::Names;
-use super::stream_join::{JoinSerdes, Joiner, StoreOptions, add_window_store};
+use super::join_names::StreamJoinNames;
+use super::join_spec::{Joiner, StreamJoinSpec};
 use crate::drop_reason::DropReason;
 use crate::dsl::roles::{forwarding_role, operator_role};
 use crate::operator::ProcessError;
 use crate::operator::{Operator, OperatorContext};
 use crate::record::{Data, Record};
 use crate::serde::Serde;
-use crate::state::{SeriesStore, StoreSerdes};
+use crate::state::SeriesStore;
 use crate::topology::TopologyGraph;
 use crate::windows::JoinWindows;
 
 /// Adds the join of the stream at `parent` with itself.
 pub(super) fn add_self_join<K: Data, V: Data, V2: Data, R: Data>(
     graph: &mut TopologyGraph,
-    names: Names,
+    names: StreamJoinNames,
     parent: usize,
-    (keys, values, _): JoinSerdes<K, V, V2>,
-    (joiner, options): (Joiner<V, V2, R>, StoreOptions),
+    spec: StreamJoinSpec<K, V, V2, R>,
 ) -> usize {
-    let serdes = StoreSerdes { key: Arc::clone(&keys), value: Arc::clone(&values) };
-    let store = add_window_store(graph, names.left_store, serdes, options);
-    let join = SelfJoin { store, windows: options.0, joiner, keys, values };
+    let store = spec.add_window_store(graph, names.left_store, &spec.left_values);
+    let StreamJoinSpec { rule, keys, left_values: values, .. } = spec;
+    let join = SelfJoin { store, windows: rule.windows, joiner: rule.joiner, keys, values };
     // This node only mirrors Kafka Streams' topology; the join node stores each record after joining it.
     let windowed = graph.add_node(names.left_windowed, forwarding_role::<K, V>(), &[parent]);
     graph.lend_store(windowed, store);
@@ -88,19 +87,20 @@ impl<K: Data, V: Data, V2: Data, R: Data> Operator for SelfJoin<K, V, V2, R> {
             };
             let (min_ms, last_ms) = between(before_ms, after_ms);
             for (row, other, _) in store.fetch(min_ms, last_ms)? {
-                join(&value, other, timestamp.max(row.0));
+                join(&value, other, timestamp.max(row.time_ms));
             }
             // A record at or past the retention boundary does not join itself.
             let oldest_ms = store.observe(timestamp).saturating_sub(self.windows.retention_ms()) + 1;
-            let mut itself = (timestamp > oldest_ms).then_some(());
+            let mut joins_itself = timestamp > oldest_ms;
             let (min_ms, last_ms) = between(after_ms, before_ms);
             for (row, other, _) in store.fetch(min_ms, last_ms)? {
-                if row.0 > timestamp && itself.take().is_some() {
+                if row.time_ms > timestamp && joins_itself {
+                    joins_itself = false;
                     join(&value, &value, timestamp);
                 }
-                join(other, &value, timestamp.max(row.0));
+                join(other, &value, timestamp.max(row.time_ms));
             }
-            if itself.is_some() {
+            if joins_itself {
                 join(&value, &value, timestamp);
             }
             store.add(timestamp, value)?;

@@ -1,6 +1,8 @@
 //! `aggregate`, `reduce` and `count` of a session-windowed stream.
 //!
-//! A record can merge sessions: the old sessions are then deleted and the merged one is updated.
+//! A record at time *t* merges with every session of its key that overlaps `[t - gap, t + gap]`: those
+//! sessions are deleted and the merged session is written. A record is late, and dropped, if the merged
+//! session ends before `stream time - gap - grace period`.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -8,6 +10,7 @@ use std::sync::Arc;
 use crate::drop_reason::DropReason;
 use crate::dsl::aggregation::Aggregation;
 use crate::dsl::grouped::{AggregationNames, skip_number_of_count};
+use crate::dsl::kstream::KnownSerdes;
 use crate::dsl::roles::operator_role;
 use crate::dsl::table_view::TableView;
 use crate::dsl::window_storage::{WindowStorage, WindowStoreSetup};
@@ -16,7 +19,7 @@ use crate::operator::ProcessError;
 use crate::operator::{Operator, OperatorContext};
 use crate::record::{Change, Data, Headers, Origin, Record};
 use crate::serde::{self, Serde, session_windowed};
-use crate::state::{SeriesStore, StoreKind, Update, WindowUpdates};
+use crate::state::{RowTime, SeriesStore, StoreKind, Update, WindowUpdates};
 use crate::topology::NodeRole;
 use crate::windows::{SessionWindows, Window, Windowed};
 
@@ -114,15 +117,16 @@ impl<K: Data, V: Data> SessionWindowedKStream<K, V> {
             names.store,
             self.windows,
             &materialized,
-            (grouped.key.clone(), emits_on_close),
+            grouped.key.clone(),
+            emits_on_close,
         );
         let storage = WindowStorage::add(&mut graph, setup);
         let aggregation = aggregation.over(grouped.value.clone());
-        let role = session_role(self.windows, &storage, (aggregation, merger), emits_on_close);
+        let role = session_role(self.windows, &storage, aggregation, merger, emits_on_close);
         let node = graph.add_node(names.node, role, &[parent]);
         drop(graph);
         storage.connect(&grouped.graph, node);
-        let serdes = (session_serde(grouped.key.clone()), materialized.value);
+        let serdes = KnownSerdes { key: session_serde(grouped.key.clone()), value: materialized.value };
         let view: Rc<dyn TableView<Windowed<K>, A>> = storage;
         KTable::new(Rc::clone(&grouped.graph), node, serdes, sources, view)
     }
@@ -133,7 +137,8 @@ pub(super) fn session_store_setup<K, A>(
     name: String,
     windows: SessionWindows,
     materialized: &Materialized<A>,
-    (key, emits_on_close): (Option<Arc<dyn Serde<K>>>, bool),
+    key: Option<Arc<dyn Serde<K>>>,
+    emits_on_close: bool,
 ) -> WindowStoreSetup<'_, K, A> {
     let retention_ms = materialized.retention_ms.unwrap_or(0).max(windows.retention_ms());
     let kind = StoreKind::Session { retention_ms };
@@ -160,7 +165,8 @@ pub(super) fn session_serde<K: Data>(key: Option<Arc<dyn Serde<K>>>) -> Option<A
 pub(super) fn session_role<K: Data, V: Data, A: Data>(
     windows: SessionWindows,
     storage: &WindowStorage,
-    (aggregation, merger): (Aggregation<K, V, A>, Merger<K, A>),
+    aggregation: Aggregation<K, V, A>,
+    merger: Merger<K, A>,
     emits_on_close: bool,
 ) -> NodeRole {
     let store = storage.store;
@@ -189,14 +195,16 @@ impl<K: Data, V: Data, A: Data> SessionAggregate<K, V, A> {
     fn enter(
         &self,
         store: &mut SeriesStore<K, A>,
-        (key, value, timestamp): (&K, &V, i64),
-        (origin, close_ms): (&Origin, i64),
+        record: &Record<K, V>,
+        close_ms: i64,
     ) -> Result<Option<WindowUpdates<K, A>>, ProcessError> {
+        let key = &record.key;
+        let timestamp = record.timestamp;
         let gap_ms = self.windows.gap_ms();
         let near = store.fetch(timestamp.saturating_sub(gap_ms), i64::MAX)?;
         let merged: Vec<(Window, A)> = near
-            .filter(|((_, start_ms), _, _)| *start_ms <= timestamp.saturating_add(gap_ms))
-            .map(|((end_ms, start_ms), aggregate, _)| (Window { start_ms, end_ms }, aggregate.clone()))
+            .filter(|(row, _, _)| row.session().start_ms <= timestamp.saturating_add(gap_ms))
+            .map(|(row, aggregate, _)| (row.session(), aggregate.clone()))
             .collect();
         let own = Window { start_ms: timestamp, end_ms: timestamp };
         let mut session = own;
@@ -213,11 +221,13 @@ impl<K: Data, V: Data, A: Data> SessionAggregate<K, V, A> {
             return Ok(None);
         }
         // Call the aggregator before changing the store, because it may panic.
-        let aggregate = (self.aggregation.aggregator)(key, value, aggregate);
+        let aggregate = (self.aggregation.aggregator)(key, &record.value, aggregate);
         let mut updates = Vec::new();
         let mut update = |store: &mut SeriesStore<K, A>, window: Window, aggregate: Option<A>| {
-            let row = (window.end_ms, window.start_ms);
-            let origin = Origin { timestamp: window.end_ms, ..origin.clone() };
+            let row = RowTime::of_session(window);
+            // Kafka Streams sends the updates of sessions without headers.
+            let origin =
+                Origin { headers: Headers::default(), offset: record.offset(), timestamp: window.end_ms };
             let updated = store.update(row, &origin, |_, _| (aggregate, window.end_ms))?;
             if let Some(Update::Forward { change, timestamp }) = updated {
                 let key = Windowed { key: key.clone(), window };
@@ -256,30 +266,29 @@ impl<K: Data, V: Data, A: Data> Operator for SessionAggregate<K, V, A> {
         let store = context.stores.get::<SeriesStore<K, A>>(self.store);
         let mut updates = Vec::new();
         for record in run {
-            let (key, value, timestamp, origin) = record.into_parts();
-            if !store.select(&key)? {
-                context.drops.add(context.metrics, DropReason::NullKey, origin.offset);
+            let timestamp = record.timestamp;
+            if !store.select(&record.key)? {
+                context.drops.add(context.metrics, DropReason::NullKey, record.offset());
                 continue;
             }
             self.stream_time_ms = self.stream_time_ms.max(timestamp);
             store.observe(timestamp);
             let close_ms = self.stream_time_ms.saturating_sub(self.windows.closes_after_ms());
-            // Kafka Streams sends the updates of sessions without headers.
-            let bare = Origin { headers: Headers::default(), ..origin.clone() };
-            match self.enter(store, (&key, &value, timestamp), (&bare, close_ms))? {
+            match self.enter(store, &record, close_ms)? {
                 Some(entered) if !self.emits_on_close => updates.extend(entered),
                 Some(_) => {}
                 None => {
                     context.drops.add(
                         context.metrics,
                         DropReason::Late { timestamp, close_ms },
-                        origin.offset,
+                        record.offset(),
                     );
                 }
             }
             if self.emits_on_close {
+                let (_, _, _, origin) = record.into_parts();
                 for due in store.take_due(close_ms.saturating_sub(1))? {
-                    let window = Window { start_ms: due.row.1, end_ms: due.row.0 };
+                    let window = due.row.session();
                     let key = Windowed { key: due.key, window };
                     let change = Change::new(Some(due.value), None);
                     updates.push(Record::caused_by(origin.clone(), key, change, window.end_ms));
@@ -293,7 +302,7 @@ impl<K: Data, V: Data, A: Data> Operator for SessionAggregate<K, V, A> {
 
     fn flush(&mut self, context: &mut OperatorContext<'_>) -> Result<(), ProcessError> {
         let store = context.stores.get::<SeriesStore<K, A>>(self.store);
-        let updates = store.take_held_back(|row| Window { start_ms: row.1, end_ms: row.0 })?;
+        let updates = store.take_held_back(RowTime::session)?;
         context.forward(updates);
         Ok(())
     }

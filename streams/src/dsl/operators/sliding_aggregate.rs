@@ -17,14 +17,15 @@ use crate::dsl::roles::operator_role;
 use crate::operator::ProcessError;
 use crate::operator::{DropLog, Operator, OperatorContext, TaskMetrics};
 use crate::record::{Change, Data, Origin, Record};
-use crate::state::{OldValues, SeriesStore, Update, WindowUpdates};
+use crate::state::{OldValues, RowTime, SeriesStore, Update, WindowUpdates};
 use crate::topology::NodeRole;
 use crate::windows::{SlidingWindows, Windowed};
 
 /// Creates the role of a node that aggregates records into the sliding windows of a store.
 pub(super) fn sliding_role<K: Data, V: Data, A: Data>(
     windows: SlidingWindows,
-    (store, old_values): (usize, OldValues),
+    store: usize,
+    old_values: OldValues,
     aggregation: Aggregation<K, V, A>,
     emits_on_close: bool,
 ) -> NodeRole {
@@ -48,8 +49,13 @@ struct SlidingAggregate<K, V, A> {
     aggregation: Aggregation<K, V, A>,
 }
 
-/// An aggregate and the timestamp of the last record in it.
-type Aggregated<A> = (A, i64);
+/// The stored content of a window.
+#[derive(Clone)]
+struct WindowContent<A> {
+    aggregate: A,
+    /// The greatest timestamp of the records in the window.
+    last_ms: i64,
+}
 
 /// The existing windows around a record.
 struct NearbyWindows<A> {
@@ -58,15 +64,15 @@ struct NearbyWindows<A> {
     /// The timestamp of the preceding record.
     previous_ms: Option<i64>,
     /// The window that ended last before this record.
-    before: Option<Aggregated<A>>,
+    before: Option<WindowContent<A>>,
     /// The last-starting window that covers this record; it contains all relevant later records.
-    around: Option<Aggregated<A>>,
+    around: Option<WindowContent<A>>,
     /// The record's left window.
-    left: Option<Aggregated<A>>,
+    left: Option<WindowContent<A>>,
 }
 
 /// The context for adding one record to the windows of its key.
-struct Entering<'a, K, V, A> {
+struct SlidingUpdate<'a, K, V, A> {
     operator: &'a SlidingAggregate<K, V, A>,
     store: &'a mut SeriesStore<K, A>,
     metrics: &'a mut TaskMetrics,
@@ -120,7 +126,7 @@ impl<K: Data, V: Data, A: Data> Operator for SlidingAggregate<K, V, A> {
                 context.drops.add(context.metrics, DropReason::Late { timestamp, close_ms }, origin.offset);
                 continue;
             }
-            let mut entering = Entering {
+            let mut entering = SlidingUpdate {
                 operator: self,
                 store,
                 metrics: context.metrics,
@@ -146,13 +152,13 @@ impl<K: Data, V: Data, A: Data> Operator for SlidingAggregate<K, V, A> {
     fn flush(&mut self, context: &mut OperatorContext<'_>) -> Result<(), ProcessError> {
         let difference_ms = self.windows.difference_ms();
         let store = context.stores.get::<SeriesStore<K, A>>(self.store);
-        let updates = store.take_held_back(|row| window_at(row.0, difference_ms))?;
+        let updates = store.take_held_back(|row| window_at(row.time_ms, difference_ms))?;
         context.forward(updates);
         Ok(())
     }
 }
 
-impl<K: Data, V: Data, A: Data> Entering<'_, K, V, A> {
+impl<K: Data, V: Data, A: Data> SlidingUpdate<'_, K, V, A> {
     fn enter(&mut self) -> Result<(), ProcessError> {
         let timestamp = self.timestamp;
         let difference_ms = self.operator.windows.difference_ms();
@@ -161,7 +167,7 @@ impl<K: Data, V: Data, A: Data> Entering<'_, K, V, A> {
             return Ok(());
         };
         let right_exists = found.starts.contains(&(timestamp + 1));
-        let right = found.around.filter(|(_, last_ms)| !right_exists && *last_ms > timestamp);
+        let right = found.around.filter(|around| !right_exists && around.last_ms > timestamp);
         let previous_right = found.previous_ms.map(|previous_ms| previous_ms + 1).filter(|start_ms| {
             !found.starts.contains(start_ms) && start_ms.saturating_add(difference_ms) >= timestamp
         });
@@ -186,9 +192,11 @@ impl<K: Data, V: Data, A: Data> Entering<'_, K, V, A> {
         }
     }
 
-    fn rows(&mut self, min_ms: i64) -> Result<Vec<(i64, Aggregated<A>)>, ProcessError> {
+    fn rows(&mut self, min_ms: i64) -> Result<Vec<(i64, WindowContent<A>)>, ProcessError> {
         let rows = self.store.fetch(min_ms.max(0), self.timestamp + 1)?;
-        Ok(rows.map(|(row, value, last_ms)| (row.0, (value.clone(), last_ms))).collect())
+        Ok(rows
+            .map(|(row, value, last_ms)| (row.time_ms, WindowContent { aggregate: value.clone(), last_ms }))
+            .collect())
     }
 
     /// Updates the windows that cover the record, latest first. Returns `None` if a record with the same
@@ -198,22 +206,22 @@ impl<K: Data, V: Data, A: Data> Entering<'_, K, V, A> {
         let difference_ms = self.operator.windows.difference_ms();
         let mut found =
             NearbyWindows { starts: Vec::new(), previous_ms: None, before: None, around: None, left: None };
-        for (start_ms, aggregated) in self.rows(timestamp - 2 * difference_ms)?.into_iter().rev() {
+        for (start_ms, content) in self.rows(timestamp - 2 * difference_ms)?.into_iter().rev() {
             found.starts.push(start_ms);
             let end_ms = start_ms + difference_ms;
             if start_ms > timestamp {
                 continue;
             }
             if end_ms < timestamp {
-                found.previous_ms = Some(aggregated.1);
-                found.before = Some(aggregated);
+                found.previous_ms = Some(content.last_ms);
+                found.before = Some(content);
                 break;
             }
-            let last_ms = aggregated.1;
+            let last_ms = content.last_ms;
             if end_ms > timestamp && found.around.is_none() {
-                found.around = Some(aggregated.clone());
+                found.around = Some(content.clone());
             }
-            self.update(start_ms, Some(aggregated))?;
+            self.update(start_ms, Some(content))?;
             if end_ms == timestamp {
                 if last_ms >= timestamp {
                     return Ok(None);
@@ -229,14 +237,14 @@ impl<K: Data, V: Data, A: Data> Entering<'_, K, V, A> {
         let timestamp = self.timestamp;
         let mut found =
             NearbyWindows { starts: Vec::new(), previous_ms: None, before: None, around: None, left: None };
-        for (start_ms, aggregated) in self.rows(0)? {
+        for (start_ms, content) in self.rows(0)? {
             found.starts.push(start_ms);
             if start_ms == 0 {
-                found.previous_ms = Some(aggregated.1).filter(|last_ms| *last_ms < timestamp);
-                found.left = Some(aggregated);
+                found.previous_ms = Some(content.last_ms).filter(|last_ms| *last_ms < timestamp);
+                found.left = Some(content);
             } else if start_ms <= timestamp {
-                found.around = Some(aggregated.clone());
-                self.update(start_ms, Some(aggregated))?;
+                found.around = Some(content.clone());
+                self.update(start_ms, Some(content))?;
             }
         }
         if found.around.is_none() {
@@ -251,25 +259,26 @@ impl<K: Data, V: Data, A: Data> Entering<'_, K, V, A> {
     }
 
     /// Creates the record's right window from the later records.
-    fn begin_right(&mut self, later: Option<Aggregated<A>>) -> Result<(), ProcessError> {
-        let Some((aggregate, last_ms)) = later else {
+    fn begin_right(&mut self, later: Option<WindowContent<A>>) -> Result<(), ProcessError> {
+        let Some(WindowContent { aggregate, last_ms }) = later else {
             return Ok(());
         };
         let start_ms = self.timestamp + 1;
-        let update = self.store.update((start_ms, 0), self.origin, |_, _| (Some(aggregate), last_ms))?;
+        let update =
+            self.store.update(RowTime::at(start_ms), self.origin, |_, _| (Some(aggregate), last_ms))?;
         self.forward(start_ms, update, None);
         Ok(())
     }
 
     /// Adds the record to `held`, the content of the window at `start_ms`; `None` is an empty window.
-    fn update(&mut self, start_ms: i64, held: Option<Aggregated<A>>) -> Result<(), ProcessError> {
+    fn update(&mut self, start_ms: i64, held: Option<WindowContent<A>>) -> Result<(), ProcessError> {
         if start_ms.saturating_add(self.operator.windows.difference_ms()) < self.close_ms {
             let reason = DropReason::Late { timestamp: self.timestamp, close_ms: self.close_ms };
             self.drops.add(self.metrics, reason, self.origin.offset);
             return Ok(());
         }
         let aggregation = &self.operator.aggregation;
-        let (old, last_ms) = held.map_or((None, -1), |(old, last_ms)| (Some(old), last_ms));
+        let (old, last_ms) = held.map_or((None, -1), |held| (Some(held.aggregate), held.last_ms));
         let base = if self.operator.old_values.are_wanted() {
             old.clone().or_else(|| aggregation.initial())
         } else {
@@ -277,7 +286,7 @@ impl<K: Data, V: Data, A: Data> Entering<'_, K, V, A> {
         };
         let new = (aggregation.aggregator)(self.key, self.value, old);
         let last_ms = last_ms.max(self.timestamp);
-        let update = self.store.update((start_ms, 0), self.origin, |_, _| (Some(new), last_ms))?;
+        let update = self.store.update(RowTime::at(start_ms), self.origin, |_, _| (Some(new), last_ms))?;
         self.forward(start_ms, update, base);
         Ok(())
     }

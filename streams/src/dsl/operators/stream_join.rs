@@ -6,39 +6,34 @@
 //! right -> other-windowed -> other-join /
 //! ```
 //!
-//! Each windowed node stores the records of its side, and each join node searches the other side's store.
-//! Unmatched records wait in a shared store (`outer_join_store`) until their window closes.
+//! A left record at time *l* and a right record at time *r* match if their keys are equal and
+//! `l - before <= r <= l + after`. Each windowed node stores the records of its side, and each join node
+//! probes the other side's store, so a pair is emitted once, by the record that is processed second.
+//!
+//! In a left or outer join, an unmatched record of an outer side waits in a shared store
+//! (`outer_join_store`). A match removes the record; otherwise it is emitted null-padded after its window and
+//! the grace period have passed. It is emitted immediately if its key is null, the stream time is already
+//! past its window, or the windows are eager.
 
 use std::marker::PhantomData;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use super::join_names::Names;
+use super::join_names::StreamJoinNames;
+use super::join_spec::{JoinRule, Joiner, OuterSides, StreamJoinSpec};
 use super::outer_join_store::{OuterJoinStore, Side, SideValue, add_outer_store};
 use super::self_join::add_self_join;
 use crate::drop_reason::DropReason;
+use crate::dsl::kstream::KnownSerdes;
 use crate::dsl::roles::{forwarding_role, operator_role};
 use crate::dsl::{KStream, StreamJoined};
 use crate::operator::ProcessError;
 use crate::operator::{Operator, OperatorContext};
 use crate::record::{Data, Origin, Record};
 use crate::serde::Serde;
-use crate::state::{SeriesStore, StoreKind, StoreSerdes};
-use crate::topology::{StoreSpec, TopologyError, TopologyGraph};
+use crate::state::SeriesStore;
+use crate::topology::{NodeRole, TopologyError, TopologyGraph};
 use crate::windows::JoinWindows;
-
-/// Joins two values; one may be absent in a left or outer join.
-pub(super) type Joiner<V, V2, R> = Arc<dyn Fn(Option<&V>, Option<&V2>) -> Option<R> + Send + Sync>;
-
-/// The serdes of the key and of both sides' values.
-pub(super) type JoinSerdes<K, V, V2> = (Arc<dyn Serde<K>>, Arc<dyn Serde<V>>, Arc<dyn Serde<V2>>);
-
-/// Which sides emit unmatched records.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Outer {
-    pub(super) left: bool,
-    pub(super) right: bool,
-}
 
 impl<K: Data, V: Data> KStream<K, V> {
     /// Inner-joins records of both streams that have the same key and fall within `windows` (Java:
@@ -79,7 +74,8 @@ impl<K: Data, V: Data> KStream<K, V> {
         J: Fn(&V, &V2) -> R + Send + Sync + 'static,
     {
         let joiner = Arc::new(move |left: Option<&V>, right: Option<&V2>| Some(joiner(left?, right?)));
-        self.join_streams(other, joiner, (windows, Outer { left: false, right: false }), joined)
+        let outer = OuterSides { left: false, right: false };
+        self.join_streams(other, JoinRule { joiner, windows, outer }, joined)
     }
 
     /// Like [`join`](Self::join), but also emits each unmatched record of this stream when its window closes.
@@ -96,7 +92,8 @@ impl<K: Data, V: Data> KStream<K, V> {
         J: Fn(&V, Option<&V2>) -> R + Send + Sync + 'static,
     {
         let joiner = Arc::new(move |left: Option<&V>, right: Option<&V2>| Some(joiner(left?, right)));
-        self.join_streams(other, joiner, (windows, Outer { left: true, right: false }), joined)
+        let outer = OuterSides { left: true, right: false };
+        self.join_streams(other, JoinRule { joiner, windows, outer }, joined)
     }
 
     /// Like [`join`](Self::join), but also emits each unmatched record of either stream when its window
@@ -114,38 +111,44 @@ impl<K: Data, V: Data> KStream<K, V> {
         J: Fn(Option<&V>, Option<&V2>) -> R + Send + Sync + 'static,
     {
         let joiner = Arc::new(move |left: Option<&V>, right: Option<&V2>| Some(joiner(left, right)));
-        self.join_streams(other, joiner, (windows, Outer { left: true, right: true }), joined)
+        let outer = OuterSides { left: true, right: true };
+        self.join_streams(other, JoinRule { joiner, windows, outer }, joined)
     }
 
     fn join_streams<V2: Data, R: Data>(
         &self,
         other: &KStream<K, V2>,
-        joiner: Joiner<V, V2, R>,
-        (windows, outer): (JoinWindows, Outer),
+        rule: JoinRule<V, V2, R>,
         joined: StreamJoined<K, V, V2>,
     ) -> KStream<K, R> {
+        let outer = rule.outer;
         let topic = |suffix: &str| joined.name.as_ref().map(|name| format!("{name}{suffix}"));
         let left = self.copartitioned(topic("-left"), joined.key.clone(), joined.value.clone());
         let right = other.copartitioned(topic("-right"), joined.key.clone(), joined.other_value.clone());
         let sources = left.join_sources(&right.sources);
         let key = joined.key.clone().or_else(|| left.key.clone()).or_else(|| right.key.clone());
-        let values = (
-            joined.value.clone().or_else(|| left.value.clone()),
-            joined.other_value.clone().or_else(|| right.value.clone()),
-        );
+        let left_values = joined.value.clone().or_else(|| left.value.clone());
+        let right_values = joined.other_value.clone().or_else(|| right.value.clone());
         let mut graph = self.graph.borrow_mut();
-        let names = Names::new(&mut graph, joined.name.as_deref(), joined.store_name.as_deref(), outer);
-        let (Some(keys), (Some(left_values), Some(right_values))) = (key, values) else {
+        let names =
+            StreamJoinNames::new(&mut graph, joined.name.as_deref(), joined.store_name.as_deref(), outer);
+        let (Some(keys), Some(left_values), Some(right_values)) = (key, left_values, right_values) else {
             graph.report(TopologyError::NoSerde { node: names.merge, part: "keys or values" });
             return self.with_node(self.node, None);
         };
-        let options = (windows, joined.persistent, joined.logged);
-        let serdes = (keys, left_values, right_values);
+        let spec = StreamJoinSpec {
+            rule,
+            keys,
+            left_values,
+            right_values,
+            persistent: joined.persistent,
+            logged: joined.logged,
+        };
         let first_store = graph.stores_mut().len();
         let merge = if graph.optimization().single_store_self_join && left.node == right.node {
-            add_self_join(&mut graph, names, left.node, serdes, (joiner, options))
+            add_self_join(&mut graph, names, left.node, spec)
         } else {
-            add_join(&mut graph, names, [left.node, right.node], serdes, (joiner, outer, options))
+            add_join(&mut graph, names, left.node, right.node, spec)
         };
         for store in &mut graph.stores_mut()[first_store..] {
             store.changelog_configs.clone_from(&joined.changelog_configs);
@@ -154,110 +157,73 @@ impl<K: Data, V: Data> KStream<K, V> {
             graph.use_null_keys(merge);
         }
         drop(graph);
-        KStream::new(Rc::clone(&self.graph), merge, (joined.key, None), sources)
+        KStream::new(Rc::clone(&self.graph), merge, KnownSerdes { key: joined.key, value: None }, sources)
     }
 }
 
-/// Adds the join of the streams at `parents` and returns the node that forwards its results.
+/// Adds the join of the streams at both parents and returns the node that forwards its results.
 fn add_join<K: Data, V: Data, V2: Data, R: Data>(
     graph: &mut TopologyGraph,
-    names: Names,
-    parents: [usize; 2],
-    (keys, left_values, right_values): JoinSerdes<K, V, V2>,
-    (joiner, outer, options): (Joiner<V, V2, R>, Outer, StoreOptions),
+    names: StreamJoinNames,
+    left_parent: usize,
+    right_parent: usize,
+    spec: StreamJoinSpec<K, V, V2, R>,
 ) -> usize {
-    let left_windowed = add_windowed(
-        graph,
-        (names.left_windowed, names.left_store, parents[0]),
-        (Arc::clone(&keys), Arc::clone(&left_values)),
-        options,
-    );
-    let right_windowed = add_windowed(
-        graph,
-        (names.right_windowed, names.right_store, parents[1]),
-        (Arc::clone(&keys), Arc::clone(&right_values)),
-        options,
-    );
-    let unmatched = (outer.left && !options.0.is_eager()).then(|| {
-        let values = (Arc::clone(&left_values), Arc::clone(&right_values));
-        add_outer_store(graph, names.outer_store, Arc::clone(&keys), values, (options.1, options.2))
-    });
+    let windows = spec.rule.windows;
+    let outer = spec.rule.outer;
+    let left_store = spec.add_window_store(graph, names.left_store, &spec.left_values);
+    let role = windowed_role::<K, V>(left_store, Arc::clone(&spec.left_values));
+    let left_windowed = graph.add_node(names.left_windowed, role, &[left_parent]);
+    let right_store = spec.add_window_store(graph, names.right_store, &spec.right_values);
+    let role = windowed_role::<K, V2>(right_store, Arc::clone(&spec.right_values));
+    let right_windowed = graph.add_node(names.right_windowed, role, &[right_parent]);
+    let unmatched =
+        (outer.left && !windows.is_eager()).then(|| add_outer_store(graph, names.outer_store, &spec));
+    let StreamJoinSpec { rule: JoinRule { joiner, .. }, keys, left_values, right_values, .. } = spec;
     let left_side = JoinSide::<LeftSide, K, V, V2, R> {
-        other_store: right_windowed.store,
+        other_store: right_store,
         unmatched,
-        windows: options.0,
+        windows,
         is_outer: outer.left,
         joiner: Arc::clone(&joiner),
         keys: Arc::clone(&keys),
         values: left_values,
     };
     let right_side = JoinSide::<RightSide, K, V, V2, R> {
-        other_store: left_windowed.store,
+        other_store: left_store,
         unmatched,
-        windows: options.0,
+        windows,
         is_outer: outer.right,
         joiner,
         keys,
         values: right_values,
     };
     let stores = |other: usize| std::iter::once(other).chain(unmatched).collect::<Vec<usize>>();
-    let role = operator_role(stores(right_windowed.store), move |_| left_side.clone());
-    let left_join = graph.add_node(names.left_join, role, &[left_windowed.node]);
-    let role = operator_role(stores(left_windowed.store), move |_| right_side.clone());
-    let right_join = graph.add_node(names.right_join, role, &[right_windowed.node]);
+    let role = operator_role(stores(right_store), move |_| left_side.clone());
+    let left_join = graph.add_node(names.left_join, role, &[left_windowed]);
+    let role = operator_role(stores(left_store), move |_| right_side.clone());
+    let right_join = graph.add_node(names.right_join, role, &[right_windowed]);
     graph.add_node(names.merge, forwarding_role::<K, R>(), &[left_join, right_join])
 }
 
-/// The join windows, whether the store is persistent, and whether it is logged.
-pub(super) type StoreOptions = (JoinWindows, bool, bool);
-
-/// Adds the store of the records of one side.
-pub(super) fn add_window_store<K: Data, V: Data>(
-    graph: &mut TopologyGraph,
-    name: String,
-    serdes: StoreSerdes<K, V>,
-    (windows, persistent, logged): StoreOptions,
-) -> usize {
-    let kind = StoreKind::JoinWindow { retention_ms: windows.retention_ms() };
-    graph.add_store(StoreSpec {
-        persistent,
-        logged,
-        window_size_ms: Some(windows.before_ms().saturating_add(windows.after_ms())),
-        ..StoreSpec::new(name, kind, serdes, SeriesStore::new)
-    })
-}
-
-/// A node that stores the records of one side, and its store.
-struct Windowed {
-    node: usize,
-    store: usize,
-}
-
-fn add_windowed<K: Data, V: Data>(
-    graph: &mut TopologyGraph,
-    (name, store_name, parent): (String, String, usize),
-    (key, value): (Arc<dyn Serde<K>>, Arc<dyn Serde<V>>),
-    options: StoreOptions,
-) -> Windowed {
-    let values = Arc::clone(&value);
-    let store = add_window_store(graph, store_name, StoreSerdes { key, value }, options);
-    let role = operator_role(vec![store], move |_| Keep {
+/// Creates the role of the node that writes the records of one side to `store`.
+fn windowed_role<K: Data, V: Data>(store: usize, values: Arc<dyn Serde<V>>) -> NodeRole {
+    operator_role(vec![store], move |_| JoinStoreWriter {
         store,
         values: Arc::clone(&values),
         types: PhantomData::<fn(K)>,
-    });
-    Windowed { node: graph.add_node(name, role, &[parent]), store }
+    })
 }
 
 /// Stores the records of one side. Only the other side reads them, so it does not matter that they are stored
 /// before being forwarded.
-struct Keep<K, V> {
+struct JoinStoreWriter<K, V> {
     store: usize,
     values: Arc<dyn Serde<V>>,
     types: PhantomData<fn(K)>,
 }
 
-impl<K: Data, V: Data> Operator for Keep<K, V> {
+impl<K: Data, V: Data> Operator for JoinStoreWriter<K, V> {
     type InKey = K;
     type InValue = V;
 
@@ -361,7 +327,7 @@ where
     }
 
     /// Returns the join result of an unmatched record.
-    fn alone(&self, own: &S::Own, (key, timestamp): (K, i64), origin: Origin) -> Option<Record<K, R>> {
+    fn unmatched_result(&self, own: &S::Own, key: K, timestamp: i64, origin: Origin) -> Option<Record<K, R>> {
         self.join(Some(own), None).map(|joined| Record::caused_by(origin, key, joined, timestamp))
     }
 
@@ -424,7 +390,7 @@ where
             let no_value = self.values.is_null(&value);
             if no_key && !no_value && self.is_outer {
                 // A null key can never match, so emit the record immediately.
-                results.extend(self.alone(&value, (key, timestamp), origin));
+                results.extend(self.unmatched_result(&value, key, timestamp, origin));
                 continue;
             }
             if no_key || no_value {
@@ -439,24 +405,24 @@ where
             }
             let others = context.stores.get::<SeriesStore<K, S::Other>>(self.other_store);
             others.select(&key)?;
-            let mut is_alone = true;
+            let mut is_unmatched = true;
             let mut matched = Vec::new();
             for (row, other, _) in others
                 .fetch(timestamp.saturating_sub(before_ms).max(0), timestamp.saturating_add(after_ms))?
             {
                 let joined = self.join(Some(&value), Some(other));
-                let latest = timestamp.max(row.0);
+                let latest = timestamp.max(row.time_ms);
                 results.extend(
                     joined.map(|joined| Record::caused_by(origin.clone(), key.clone(), joined, latest)),
                 );
-                is_alone = false;
+                is_unmatched = false;
                 if self.unmatched.is_some() {
-                    matched.push(row.0);
+                    matched.push(row.time_ms);
                 }
             }
             let Some(unmatched) = self.unmatched else {
-                if is_alone && self.is_outer {
-                    results.extend(self.alone(&value, (key, timestamp), origin));
+                if is_unmatched && self.is_outer {
+                    results.extend(self.unmatched_result(&value, key, timestamp, origin));
                 }
                 continue;
             };
@@ -464,9 +430,9 @@ where
             for other_ms in &matched {
                 store.remove(&key, *other_ms, S::SIDE.other())?;
             }
-            if is_alone && self.is_outer {
+            if is_unmatched && self.is_outer {
                 if timestamp.saturating_add(after_ms) < stream_time_ms {
-                    results.extend(self.alone(&value, (key, timestamp), origin));
+                    results.extend(self.unmatched_result(&value, key, timestamp, origin));
                 } else {
                     store.add(key, timestamp, S::SIDE, S::unmatched(value))?;
                 }

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use super::join_buffer::JoinBuffer;
 use crate::drop_reason::DropReason;
+use crate::dsl::kstream::KnownSerdes;
 use crate::dsl::roles::operator_role;
 use crate::dsl::table_view::{Lookup, TableValues};
 use crate::dsl::{GlobalKTable, Joined, KStream, KTable};
@@ -185,7 +186,8 @@ impl<K: Data, V: Data> KStream<K, V> {
             if !table.view.is_versioned() {
                 graph.report(TopologyError::GraceWithoutVersions { node: name.clone() });
             }
-            JoinBuffer::add(&mut graph, &name, grace_ms, (key.clone(), value.clone()))
+            let serdes = KnownSerdes { key: key.clone(), value: value.clone() };
+            JoinBuffer::add(&mut graph, &name, grace_ms, serdes)
         });
         stores.extend(buffer.as_ref().map(|buffer| buffer.store));
         let operator = LookupJoin {
@@ -203,7 +205,7 @@ impl<K: Data, V: Data> KStream<K, V> {
             graph.use_null_keys(node);
         }
         drop(graph);
-        KStream::new(Rc::clone(&self.graph), node, (key, None), sources)
+        KStream::new(Rc::clone(&self.graph), node, KnownSerdes { key, value: None }, sources)
     }
 
     fn look_up_global<K2: Data, V2: Data, R: Data>(
@@ -233,7 +235,7 @@ impl<K: Data, V: Data> KStream<K, V> {
 }
 
 /// The result of a table lookup.
-enum Found<V2> {
+enum LookupResult<V2> {
     /// The lookup key is null.
     NoKey,
     /// The row's value, if there is one.
@@ -241,12 +243,12 @@ enum Found<V2> {
 }
 
 /// Finds the table's rows for records.
-trait Rows<K, V, V2>: Send + Sync {
+trait RowLookup<K, V, V2>: Send + Sync {
     /// Loads the rows for a run into the cache.
     fn prefetch(&self, stores: &mut TaskStores, run: &[Record<K, V>]) -> Result<(), StateError>;
 
     /// Finds the row for a record.
-    fn find(&self, stores: &mut TaskStores, record: &Record<K, V>) -> Result<Found<V2>, StateError>;
+    fn find(&self, stores: &mut TaskStores, record: &Record<K, V>) -> Result<LookupResult<V2>, StateError>;
 }
 
 /// Looks up a table by the record's key.
@@ -255,17 +257,17 @@ struct SameKey<K, V2> {
     keys: Option<Arc<dyn Serde<K>>>,
 }
 
-impl<K: Data, V: Data, V2: Data> Rows<K, V, V2> for SameKey<K, V2> {
+impl<K: Data, V: Data, V2: Data> RowLookup<K, V, V2> for SameKey<K, V2> {
     fn prefetch(&self, stores: &mut TaskStores, run: &[Record<K, V>]) -> Result<(), StateError> {
         self.table.prefetch(stores, &mut run.iter().map(|record| &record.key))
     }
 
-    fn find(&self, stores: &mut TaskStores, record: &Record<K, V>) -> Result<Found<V2>, StateError> {
+    fn find(&self, stores: &mut TaskStores, record: &Record<K, V>) -> Result<LookupResult<V2>, StateError> {
         if self.keys.as_ref().is_some_and(|keys| keys.is_null(&record.key)) {
-            return Ok(Found::NoKey);
+            return Ok(LookupResult::NoKey);
         }
         let row = self.table.get_as_of(stores, &record.key, record.timestamp)?;
-        Ok(Found::Row(row.map(|(value, _)| value)))
+        Ok(LookupResult::Row(row.map(|(value, _)| value)))
     }
 }
 
@@ -277,23 +279,23 @@ struct SelectedKey<K, V, K2, V2> {
     types: PhantomData<fn(V2)>,
 }
 
-impl<K: Data, V: Data, K2: Data, V2: Data> Rows<K, V, V2> for SelectedKey<K, V, K2, V2> {
+impl<K: Data, V: Data, K2: Data, V2: Data> RowLookup<K, V, V2> for SelectedKey<K, V, K2, V2> {
     fn prefetch(&self, _stores: &mut TaskStores, _run: &[Record<K, V>]) -> Result<(), StateError> {
         Ok(())
     }
 
-    fn find(&self, stores: &mut TaskStores, record: &Record<K, V>) -> Result<Found<V2>, StateError> {
+    fn find(&self, stores: &mut TaskStores, record: &Record<K, V>) -> Result<LookupResult<V2>, StateError> {
         let key = (self.selector)(&record.key, &record.value);
         if self.keys.is_null(&key) {
-            return Ok(Found::NoKey);
+            return Ok(LookupResult::NoKey);
         }
         let row = stores.get::<TableStore<K2, V2>>(self.store).get(&key)?;
-        Ok(Found::Row(row.map(|(value, _)| value)))
+        Ok(LookupResult::Row(row.map(|(value, _)| value)))
     }
 }
 
 struct LookupJoin<K, V, V2, R> {
-    rows: Arc<dyn Rows<K, V, V2>>,
+    rows: Arc<dyn RowLookup<K, V, V2>>,
     joiner: Joiner<V, V2, R>,
     is_left: bool,
     values: Option<Arc<dyn Serde<V>>>,
@@ -319,11 +321,11 @@ impl<K: Data, V: Data, V2: Data, R: Data> LookupJoin<K, V, V2, R> {
         context: &mut OperatorContext<'_>,
     ) -> Result<Option<Record<K, R>>, ProcessError> {
         let found = self.rows.find(context.stores, &record)?;
-        if matches!(found, Found::NoKey) && !self.is_left {
+        if matches!(found, LookupResult::NoKey) && !self.is_left {
             context.drops.add(context.metrics, DropReason::NullKey, record.offset());
             return Ok(None);
         }
-        let row = if let Found::Row(row) = found { row } else { None };
+        let row = if let LookupResult::Row(row) = found { row } else { None };
         let joined = (self.joiner)(&record.value, row.as_ref());
         Ok(joined.map(|joined| record.with_value(joined)))
     }

@@ -1,5 +1,9 @@
 //! `suppress`: buffers the updates of a table until a time limit passes or their window closes.
 //!
+//! An update is emitted once the stream time reaches its buffer time plus the time limit. While the buffer is
+//! over its size limit, the updates with the earliest buffer times are emitted early, or the task fails, as
+//! configured.
+//!
 //! The latest update of each key is kept in a store, in the format of Kafka Streams' buffers
 //! (`dsl/buffered`). An in-memory index finds the updates that are due.
 
@@ -12,6 +16,7 @@ use bytes::Bytes;
 
 use crate::dsl::KTable;
 use crate::dsl::buffered::{Buffered, BufferedSerde};
+use crate::dsl::kstream::KnownSerdes;
 use crate::dsl::roles::operator_role;
 use crate::dsl::table_view::{Lookup, TableValues, TableView};
 use crate::operator::{Operator, OperatorContext};
@@ -81,11 +86,11 @@ impl<K: Data, V: Data> KTable<K, V> {
     /// update (Java: `Suppressed.untilTimeLimit`).
     #[must_use]
     pub fn suppress_until_time_limit(&self, limit: Duration, buffer: BufferConfig) -> Self {
-        let rule = Rule { limit_ms: saturating_ms(limit), is_final: false, buffer };
+        let rule = SuppressRule { limit_ms: saturating_ms(limit), is_final: false, buffer };
         self.suppressed(Arc::new(|_, timestamp| timestamp), rule)
     }
 
-    fn suppressed(&self, waits_for: WaitsFor<K>, rule: Rule) -> Self {
+    fn suppressed(&self, waits_for: WaitsFor<K>, rule: SuppressRule) -> Self {
         self.view.send_old_values(true);
         let mut graph = self.graph.borrow_mut();
         let (name, store_name) = match &self.next_name {
@@ -114,8 +119,8 @@ impl<K: Data, V: Data> KTable<K, V> {
         });
         let node = graph.add_node(name, role, &[self.node]);
         drop(graph);
-        let view: Rc<dyn TableView<K, V>> = Rc::new(Suppressed { parent: Rc::clone(&self.view), store });
-        let serdes = (self.key.clone(), self.value.clone());
+        let view: Rc<dyn TableView<K, V>> = Rc::new(SuppressedView { parent: Rc::clone(&self.view), store });
+        let serdes = KnownSerdes { key: self.key.clone(), value: self.value.clone() };
         Self::new(Rc::clone(&self.graph), node, serdes, Rc::clone(&self.sources), view)
     }
 }
@@ -154,13 +159,13 @@ impl<K: Data, V: Data> KTable<Windowed<K>, V> {
             let node = graph.node_name(self.node).to_owned();
             graph.report(TopologyError::NoWindows { node });
         }
-        let rule = Rule { limit_ms: grace_ms.unwrap_or(0), is_final: true, buffer };
+        let rule = SuppressRule { limit_ms: grace_ms.unwrap_or(0), is_final: true, buffer };
         self.suppressed(Arc::new(|key: &Windowed<K>, _| key.window.end_ms), rule)
     }
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Rule {
+struct SuppressRule {
     /// How long after its buffer time an update is emitted.
     limit_ms: i64,
     /// Whether only final results are emitted. Tombstones are then dropped, since downstream never saw the
@@ -172,7 +177,7 @@ struct Rule {
 struct Suppress<K, V> {
     store: usize,
     waits_for: WaitsFor<K>,
-    rule: Rule,
+    rule: SuppressRule,
     stream_time_ms: i64,
     types: std::marker::PhantomData<fn(V)>,
 }
@@ -198,7 +203,8 @@ impl<K: Data, V: Data> Operator for Suppress<K, V> {
             let (key, Change { new, old, .. }, timestamp, origin) = record.into_parts();
             self.stream_time_ms = self.stream_time_ms.max(timestamp);
             let time_ms = (self.waits_for)(&key, timestamp);
-            let buffered = Buffered::new((new, old.clone(), old), timestamp, origin, (time_ms, &*context));
+            let buffered = Buffered::new(new, timestamp, origin, time_ms, context);
+            let buffered = Buffered { old: old.clone(), prior: old, ..buffered };
             let buffer = context.stores.get::<SuppressBuffer<K, V>>(self.store);
             buffer.put(&key, buffered)?;
             let due_ms = self.stream_time_ms.saturating_sub(self.rule.limit_ms);
@@ -341,12 +347,12 @@ impl<K: Data, V: Data> StateStore for SuppressBuffer<K, V> {
 }
 
 /// The view of a suppressed table: for a buffered key, lookups return the last emitted value.
-struct Suppressed<K, V> {
+struct SuppressedView<K, V> {
     parent: Rc<dyn TableView<K, V>>,
     store: usize,
 }
 
-impl<K: Data, V: Data> TableView<K, V> for Suppressed<K, V> {
+impl<K: Data, V: Data> TableView<K, V> for SuppressedView<K, V> {
     fn values(&self) -> TableValues<K, V> {
         let TableValues { mut stores, lookup } = self.parent.values();
         stores.push(self.store);

@@ -1,6 +1,10 @@
 //! `group_by` of a table and its aggregations: a row is added to its group's aggregate, and subtracted when
 //! it changes or is deleted.
 //!
+//! An update within one group is repartitioned as a single record with both values, so the aggregate never
+//! shows the subtraction alone. An update that moves a row to another group becomes two records: the
+//! subtraction from the old group, then the addition to the new one.
+//!
 //! ```text
 //! value in the repartition topic, in the Kafka Streams format:
 //! old value | u8 0        new value | u8 1        varint length of the new value | new value | old value | u8 2
@@ -12,15 +16,16 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use crate::dsl::builder::GraphHandle;
-use crate::dsl::repartition::add_topic;
+use crate::dsl::kstream::KnownSerdes;
+use crate::dsl::repartition::RepartitionNodes;
 use crate::dsl::roles::operator_role;
-use crate::dsl::table_view::{TableState, TableStorage, TableView};
+use crate::dsl::table_view::{TableState, TableStorage, TableStoreSetup, TableView};
 use crate::dsl::{Grouped, KTable, Materialized};
 use crate::operator::ProcessError;
 use crate::operator::{Operator, OperatorContext};
 use crate::record::{Change, Data, MapTypes, Record};
 use crate::serde::{self, Presence, Serde, SerdeError, StoredFormat};
-use crate::state::{Row, StoreSerdes, TableStore};
+use crate::state::{Row, TableStore};
 use crate::topology::{TopicName, TopologyError};
 
 /// A table whose rows are grouped by a new key.
@@ -195,7 +200,8 @@ impl<K: Data, V: Data> KGroupedTable<K, V> {
             let prefix = self.topic_name.as_ref().unwrap_or(&store_name);
             let topic = TopicName::Repartition { name: format!("{prefix}-repartition"), partitions: None };
             let changes: Arc<dyn Serde<Change<V>>> = Arc::new(ChangeSerde(value));
-            add_topic(&mut graph, topic, [sink_name, source_name], self.node, (Arc::clone(&key), changes))
+            let nodes = RepartitionNodes { topic, sink_name, source_name };
+            nodes.add(&mut graph, self.node, Arc::clone(&key), changes)
         });
         self.repartitioned.set(Some(source));
         let state = TableState::default();
@@ -206,22 +212,23 @@ impl<K: Data, V: Data> KGroupedTable<K, V> {
         });
         let node = graph.add_node(node_name, role, &[source]);
         drop(graph);
-        let value = materialized.value.clone();
-        let serdes = value.clone().map(|value| StoreSerdes { key: Arc::clone(&key), value });
-        let storage = TableStorage::new(&self.graph, node, state, (store_name, serdes), &materialized);
+        let serdes = KnownSerdes { key: Some(key), value: materialized.value.clone() };
+        let setup =
+            TableStoreSetup { name: store_name, serdes: serdes.for_store(), materialized: &materialized };
+        let storage = TableStorage::new(&self.graph, node, state, setup);
         storage.materialize();
         let view: Rc<dyn TableView<K, A>> = storage;
         let sources = Rc::new(BTreeSet::from([source]));
-        KTable::new(Rc::clone(&self.graph), node, (Some(key), value), sources, view)
+        KTable::new(Rc::clone(&self.graph), node, serdes, sources, view)
     }
 
     /// Returns a placeholder table after an error has been reported to the graph.
     fn unbuildable<A: Data>(&self, store_name: &str, materialized: &Materialized<A>) -> KTable<K, A> {
         let state = TableState::default();
-        let storage =
-            TableStorage::new(&self.graph, self.node, state, (store_name.to_owned(), None), materialized);
+        let setup = TableStoreSetup { name: store_name.to_owned(), serdes: None, materialized };
+        let storage = TableStorage::new(&self.graph, self.node, state, setup);
         let view: Rc<dyn TableView<K, A>> = storage;
-        KTable::new(Rc::clone(&self.graph), self.node, (None, None), Rc::default(), view)
+        KTable::new(Rc::clone(&self.graph), self.node, KnownSerdes::none(), Rc::default(), view)
     }
 }
 

@@ -1,18 +1,21 @@
 //! Primary-key table-table joins: `join`, `left_join` and `outer_join`.
 //!
-//! An update of either table looks up the other and updates the result.
+//! An update `old -> new` of either table looks up the other table's current row for the key, and emits the
+//! update `join(old, row) -> join(new, row)` with the greater of the two timestamps. Nothing is emitted if
+//! that row is missing and the join type requires it. Out-of-order updates of a versioned table are dropped.
 
 use std::rc::Rc;
 use std::sync::Arc;
 
 use crate::drop_reason::DropReason;
+use crate::dsl::kstream::KnownSerdes;
 use crate::dsl::roles::operator_role;
-use crate::dsl::table_view::{Lookup, TableState, TableStorage, TableValues, TableView};
+use crate::dsl::table_view::{Lookup, TableState, TableStorage, TableStoreSetup, TableValues, TableView};
 use crate::dsl::{KTable, Materialized};
 use crate::operator::{Operator, OperatorContext};
 use crate::operator::{ProcessError, TaskStores};
 use crate::record::{Change, Data, Record};
-use crate::state::{OldValues, StateError, StoreSerdes, TableStore};
+use crate::state::{OldValues, StateError, TableStore};
 use crate::topology::NodeRole;
 
 /// Joins two values; `None` if a required side is missing.
@@ -20,7 +23,7 @@ type Joiner<V, V2, R> = Arc<dyn Fn(Option<&V>, Option<&V2>) -> Option<R> + Send 
 
 /// Which tables must have a row for the result to have one.
 #[derive(Debug, Clone, Copy)]
-struct Needed {
+struct RequiredSides {
     left: bool,
     right: bool,
 }
@@ -54,7 +57,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         R: Data,
         J: Fn(&V, &V2) -> R + Send + Sync + 'static,
     {
-        self.join_materialized_as(other, inner(joiner), Needed { left: true, right: true }, None)
+        self.join_materialized_as(other, inner(joiner), RequiredSides { left: true, right: true }, None)
     }
 
     /// Like [`join`](Self::join), and materializes the result.
@@ -72,7 +75,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         self.join_materialized_as(
             other,
             inner(joiner),
-            Needed { left: true, right: true },
+            RequiredSides { left: true, right: true },
             Some(materialized),
         )
     }
@@ -103,7 +106,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         R: Data,
         J: Fn(&V, Option<&V2>) -> R + Send + Sync + 'static,
     {
-        self.join_materialized_as(other, left(joiner), Needed { left: true, right: false }, None)
+        self.join_materialized_as(other, left(joiner), RequiredSides { left: true, right: false }, None)
     }
 
     /// Like [`left_join`](Self::left_join), and materializes the result.
@@ -121,7 +124,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         self.join_materialized_as(
             other,
             left(joiner),
-            Needed { left: true, right: false },
+            RequiredSides { left: true, right: false },
             Some(materialized),
         )
     }
@@ -134,7 +137,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         R: Data,
         J: Fn(Option<&V>, Option<&V2>) -> R + Send + Sync + 'static,
     {
-        self.join_materialized_as(other, outer(joiner), Needed { left: false, right: false }, None)
+        self.join_materialized_as(other, outer(joiner), RequiredSides { left: false, right: false }, None)
     }
 
     /// Like [`outer_join`](Self::outer_join), and materializes the result.
@@ -152,7 +155,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         self.join_materialized_as(
             other,
             outer(joiner),
-            Needed { left: false, right: false },
+            RequiredSides { left: false, right: false },
             Some(materialized),
         )
     }
@@ -161,7 +164,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         &self,
         other: &KTable<K, V2>,
         joiner: Joiner<V, V2, R>,
-        needed: Needed,
+        needed: RequiredSides,
         materialized: Option<Materialized<R>>,
     ) -> KTable<K, R> {
         let mut graph = self.graph.borrow_mut();
@@ -186,8 +189,8 @@ impl<K: Data, V: Data> KTable<K, V> {
             let joiner = Arc::clone(&joiner);
             Arc::new(move |right, left| joiner(left, right))
         };
-        let left_role = side_role(others, joiner.clone(), needed.right, (&state, self.view.is_versioned()));
-        let right_role = side_role(own, reversed, needed.left, (&state, other.view.is_versioned()));
+        let left_role = side_role(others, joiner.clone(), needed.right, &state, self.view.is_versioned());
+        let right_role = side_role(own, reversed, needed.left, &state, other.view.is_versioned());
         let merge_state = state.clone();
         let merge_role = operator_role(Vec::new(), move |_| MergeJoined {
             state: merge_state.clone(),
@@ -203,28 +206,31 @@ impl<K: Data, V: Data> KTable<K, V> {
         graph.copartition(sources.clone());
         drop(graph);
         let value = materialized.as_ref().and_then(|materialized| materialized.value.clone());
-        let parents = Joined {
+        let parents = JoinedView {
             left: Rc::clone(&self.view),
             right: Rc::clone(&other.view),
             joiner,
             state: state.clone(),
         };
+        let serdes = KnownSerdes { key: self.key.clone(), value };
         let view: Rc<dyn TableView<K, R>> = match store_name.zip(materialized) {
             Some((store_name, materialized)) => {
-                let serdes =
-                    self.key.clone().zip(value.clone()).map(|(key, value)| StoreSerdes { key, value });
-                let storage =
-                    TableStorage::new(&self.graph, merge, state, (store_name, serdes), &materialized);
+                let setup = TableStoreSetup {
+                    name: store_name,
+                    serdes: serdes.for_store(),
+                    materialized: &materialized,
+                };
+                let storage = TableStorage::new(&self.graph, merge, state, setup);
                 storage.materialize();
                 storage
             }
             None => Rc::new(parents),
         };
-        KTable::new(Rc::clone(&self.graph), merge, (self.key.clone(), value), Rc::new(sources), view)
+        KTable::new(Rc::clone(&self.graph), merge, serdes, Rc::new(sources), view)
     }
 }
 
-impl Needed {
+impl RequiredSides {
     fn join_type(&self) -> &'static str {
         match self {
             Self { left: true, right: true } => "inner",
@@ -253,14 +259,14 @@ fn outer<V: Data, V2: Data, R: Data>(
 }
 
 /// The view of a join result that is not materialized.
-struct Joined<K, V, V2, R> {
+struct JoinedView<K, V, V2, R> {
     left: Rc<dyn TableView<K, V>>,
     right: Rc<dyn TableView<K, V2>>,
     joiner: Joiner<V, V2, R>,
     state: TableState,
 }
 
-impl<K: Data, V: Data, V2: Data, R: Data> TableView<K, R> for Joined<K, V, V2, R> {
+impl<K: Data, V: Data, V2: Data, R: Data> TableView<K, R> for JoinedView<K, V, V2, R> {
     fn values(&self) -> TableValues<K, R> {
         let left = self.left.values();
         let right = self.right.values();
@@ -305,7 +311,8 @@ fn side_role<K: Data, V: Data, V2: Data, R: Data>(
     other: TableValues<K, V2>,
     joiner: Joiner<V, V2, R>,
     needs_other: bool,
-    (state, is_versioned): (&TableState, bool),
+    state: &TableState,
+    is_versioned: bool,
 ) -> NodeRole {
     let lookup = other.lookup;
     let old_values = state.old_values.clone();

@@ -6,27 +6,28 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
+use crate::dsl::kstream::KnownSerdes;
 use crate::dsl::roles::operator_role;
-use crate::dsl::table_view::{Lookup, TableState, TableStorage, TableValues, TableView};
+use crate::dsl::table_view::{Lookup, TableState, TableStorage, TableStoreSetup, TableValues, TableView};
 use crate::dsl::{KTable, Materialized};
 use crate::operator::{Operator, OperatorContext};
 use crate::operator::{ProcessError, TaskStores};
 use crate::record::{Change, Data, Record};
 use crate::serde::Serde;
-use crate::state::{OldValues, StateError, StoreSerdes, TableStore};
+use crate::state::{OldValues, StateError, TableStore};
 
 /// Maps a key and the parent's value, if any, to the result value; `None` if the result has no such row.
 type Mapper<K, V, V2> = Arc<dyn Fn(&K, Option<V>) -> Option<V2> + Send + Sync>;
 
 /// Which operator it is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Kind {
+enum TableMapKind {
     Filter,
     MapValues,
     TransformValues,
 }
 
-impl Kind {
+impl TableMapKind {
     /// Returns the prefix of its generated node names.
     fn prefix(self) -> &'static str {
         match self {
@@ -86,7 +87,7 @@ impl<K: Data, V: Data> KTable<K, V> {
     {
         let materialized = materialized.map(|materialized| materialized.or_value_serde(self.value.clone()));
         let mapper = Arc::new(move |key: &K, value: Option<V>| value.filter(|value| predicate(key, value)));
-        self.mapped(mapper, self.value.clone(), materialized, Kind::Filter)
+        self.mapped(mapper, self.value.clone(), materialized, TableMapKind::Filter)
     }
 
     /// Replaces each value with the result of `mapper`.
@@ -121,7 +122,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         F: Fn(&K, V) -> V2 + Send + Sync + 'static,
     {
         let mapper = Arc::new(move |key: &K, value: Option<V>| value.map(|value| mapper(key, value)));
-        self.mapped(mapper, None, None, Kind::MapValues)
+        self.mapped(mapper, None, None, TableMapKind::MapValues)
     }
 
     /// Like [`map_values_with_key`](Self::map_values_with_key), and materializes the result if `materialized`
@@ -132,7 +133,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         F: Fn(&K, V) -> V2 + Send + Sync + 'static,
     {
         let mapper = Arc::new(move |key: &K, value: Option<V>| value.map(|value| mapper(key, value)));
-        self.mapped(mapper, materialized.value.clone(), Some(materialized), Kind::MapValues)
+        self.mapped(mapper, materialized.value.clone(), Some(materialized), TableMapKind::MapValues)
     }
 
     /// Replaces each value with the result of `transformer`. It also receives tombstones, as `None`, and may
@@ -159,7 +160,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         V2: Data,
         F: Fn(&K, Option<V>) -> Option<V2> + Send + Sync + 'static,
     {
-        self.mapped(Arc::new(transformer), None, None, Kind::TransformValues)
+        self.mapped(Arc::new(transformer), None, None, TableMapKind::TransformValues)
     }
 
     /// Like [`transform_values`](Self::transform_values), and materializes the result if `materialized` is
@@ -174,7 +175,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         F: Fn(&K, Option<V>) -> Option<V2> + Send + Sync + 'static,
     {
         let value = materialized.value.clone();
-        self.mapped(Arc::new(transformer), value, Some(materialized), Kind::TransformValues)
+        self.mapped(Arc::new(transformer), value, Some(materialized), TableMapKind::TransformValues)
     }
 
     fn mapped<V2: Data>(
@@ -182,11 +183,11 @@ impl<K: Data, V: Data> KTable<K, V> {
         mapper: Mapper<K, V, V2>,
         value: Option<Arc<dyn Serde<V2>>>,
         materialized: Option<Materialized<V2>>,
-        kind: Kind,
+        kind: TableMapKind,
     ) -> KTable<K, V2> {
         let mut graph = self.graph.borrow_mut();
         let is_unnamed = materialized.as_ref().is_some_and(|materialized| materialized.name.is_none());
-        if is_unnamed && kind != Kind::TransformValues {
+        if is_unnamed && kind != TableMapKind::TransformValues {
             // An unnamed store is not created, but Kafka Streams consumes a name index for it.
             graph.generate_store_name(kind.prefix());
         }
@@ -198,44 +199,47 @@ impl<K: Data, V: Data> KTable<K, V> {
         let role = operator_role(Vec::new(), move |_| TableMap {
             mapper: Arc::clone(&node_mapper),
             state: node_state.clone(),
-            drops_empty_changes: kind == Kind::Filter && !is_versioned,
+            drops_empty_changes: kind == TableMapKind::Filter && !is_versioned,
         });
         let node = graph.add_node(name, role, &[self.node]);
-        if kind == Kind::Filter {
+        if kind == TableMapKind::Filter {
             graph.note_table_filter(node);
         }
         drop(graph);
+        let serdes = KnownSerdes { key: self.key.clone(), value };
         let named = materialized.and_then(|materialized| Some((materialized.name.clone()?, materialized)));
         let view: Rc<dyn TableView<K, V2>> = match named {
             Some((store_name, materialized)) => {
-                let serdes =
-                    self.key.clone().zip(value.clone()).map(|(key, value)| StoreSerdes { key, value });
-                let storage =
-                    TableStorage::new(&self.graph, node, state.clone(), (store_name, serdes), &materialized);
+                let setup = TableStoreSetup {
+                    name: store_name,
+                    serdes: serdes.for_store(),
+                    materialized: &materialized,
+                };
+                let storage = TableStorage::new(&self.graph, node, state.clone(), setup);
                 storage.materialize();
                 storage
             }
             None => {
                 let old_values = state.old_values.clone();
-                Rc::new(Mapped { parent: Rc::clone(&self.view), mapper, old_values })
+                Rc::new(MappedView { parent: Rc::clone(&self.view), mapper, old_values })
             }
         };
-        if kind == Kind::Filter && self.view.send_old_values(false) {
+        if kind == TableMapKind::Filter && self.view.send_old_values(false) {
             // Old values allow skipping the tombstone of a row that never passed the filter.
             state.old_values.request();
         }
-        KTable::new(Rc::clone(&self.graph), node, (self.key.clone(), value), Rc::clone(&self.sources), view)
+        KTable::new(Rc::clone(&self.graph), node, serdes, Rc::clone(&self.sources), view)
     }
 }
 
 /// The view of a table that is not materialized: lookups map the parent's values.
-struct Mapped<K, V, V2> {
+struct MappedView<K, V, V2> {
     parent: Rc<dyn TableView<K, V>>,
     mapper: Mapper<K, V, V2>,
     old_values: OldValues,
 }
 
-impl<K: Data, V: Data, V2: Data> TableView<K, V2> for Mapped<K, V, V2> {
+impl<K: Data, V: Data, V2: Data> TableView<K, V2> for MappedView<K, V, V2> {
     fn values(&self) -> TableValues<K, V2> {
         let TableValues { stores, lookup } = self.parent.values();
         let lookup = Arc::new(MappedValues { parent: lookup, mapper: Arc::clone(&self.mapper) });

@@ -116,7 +116,7 @@ pub(in crate::dsl) struct Sink<K, V> {
 }
 
 /// The topic of a record, and the byte ranges of its key and value in the run's buffer; `None` is null.
-struct Ranges {
+struct SerializedRanges {
     topic: Arc<str>,
     key: Option<(usize, usize)>,
     value: Option<(usize, usize)>,
@@ -141,10 +141,14 @@ impl<K: Data, V: Data> Sink<K, V> {
     }
 
     /// Appends the record to the bytes of its run.
-    fn serialize(&self, record: &Record<K, V>, bytes: &mut Vec<u8>) -> Result<Ranges, ProcessError> {
+    fn serialize(
+        &self,
+        record: &Record<K, V>,
+        bytes: &mut Vec<u8>,
+    ) -> Result<SerializedRanges, ProcessError> {
         let topic = self.topic_of(record);
         let _scope = matches!(self.destination, Destination::Chosen(_)).then(|| SinkScope::enter(&topic));
-        Ok(Ranges {
+        Ok(SerializedRanges {
             key: Self::append("key", &record.key, self.key.as_ref(), bytes)?,
             value: Self::append("value", &record.value, self.value.as_ref(), bytes)?,
             topic,

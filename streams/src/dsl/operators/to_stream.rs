@@ -3,6 +3,7 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
+use crate::dsl::kstream::KnownSerdes;
 use crate::dsl::roles::stateless_role;
 use crate::dsl::{KStream, KTable};
 use crate::record::{Change, Data, Record};
@@ -36,6 +37,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         drop(graph);
         let value =
             self.value.clone().map(|value| -> Arc<dyn Serde<Option<V>>> { Arc::new(nullable(value)) });
-        KStream::new(Rc::clone(&self.graph), node, (self.key.clone(), value), Rc::clone(&self.sources))
+        let serdes = KnownSerdes { key: self.key.clone(), value };
+        KStream::new(Rc::clone(&self.graph), node, serdes, Rc::clone(&self.sources))
     }
 }

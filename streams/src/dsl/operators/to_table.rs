@@ -10,13 +10,13 @@ use crate::dsl::builder::GraphHandle;
 use crate::dsl::kstream::KnownSerdes;
 use crate::dsl::repartition::Repartition;
 use crate::dsl::roles::operator_role;
-use crate::dsl::table_view::{TableState, TableStorage, TableView};
+use crate::dsl::table_view::{TableState, TableStorage, TableStoreSetup, TableView};
 use crate::dsl::{KStream, KTable, Materialized};
 use crate::operator::ProcessError;
 use crate::operator::{Operator, OperatorContext};
 use crate::record::{Change, Data, Record};
 use crate::serde::{Serde, nullable};
-use crate::state::{StoreSerdes, TableStore};
+use crate::state::TableStore;
 
 impl<K: Data, V: Data> KStream<K, Option<V>> {
     /// Converts the stream into a table: each record replaces the value of its key, and `None` deletes the
@@ -56,36 +56,48 @@ impl<K: Data, V: Data> KStream<K, Option<V>> {
             sources = Rc::new(BTreeSet::from([parent]));
         }
         drop(graph);
-        let serdes = (self.key.clone(), materialized.value.clone());
-        add_table_source(&self.graph, (name, parent, sources), store_name, materialized, serdes)
+        let serdes = KnownSerdes { key: self.key.clone(), value: materialized.value.clone() };
+        let input = TableInput { node: parent, sources, serdes };
+        add_table_source(&self.graph, input, name, store_name, materialized)
     }
 }
 
-/// Adds the table source node `name` as a child of `parent`.
+/// The stream of upserts and tombstones that a table source node reads.
+pub(in crate::dsl) struct TableInput<K, V> {
+    /// The node that forwards the stream.
+    pub(in crate::dsl) node: usize,
+    /// The source nodes that determine its partitioning.
+    pub(in crate::dsl) sources: Rc<BTreeSet<usize>>,
+    /// The serdes of the table. A value serde in [`Materialized`] takes precedence.
+    pub(in crate::dsl) serdes: KnownSerdes<K, V>,
+}
+
+/// Adds the table source node `name` as a child of the node of `input`.
 pub(in crate::dsl) fn add_table_source<K: Data, V: Data>(
     graph: &GraphHandle,
-    (name, parent, sources): (String, usize, Rc<BTreeSet<usize>>),
+    input: TableInput<K, V>,
+    name: String,
     store_name: String,
     materialized: Materialized<V>,
-    (key, value): KnownSerdes<K, V>,
 ) -> KTable<K, V> {
+    let TableInput { node: parent, sources, mut serdes } = input;
     let state = TableState::default();
     let node_state = state.clone();
-    let keys = key.clone();
+    let keys = serdes.key.clone();
     let role = operator_role(Vec::new(), move |_| TableSource {
         state: node_state.clone(),
         keys: keys.clone(),
         types: PhantomData::<fn(V)>,
     });
     let node = graph.borrow_mut().add_node(name, role, &[parent]);
-    let value = materialized.value.clone().or(value);
-    let serdes = key.clone().zip(value.clone()).map(|(key, value)| StoreSerdes { key, value });
-    let storage = TableStorage::new(graph, node, state, (store_name, serdes), &materialized);
+    serdes.value = materialized.value.clone().or(serdes.value);
+    let setup = TableStoreSetup { name: store_name, serdes: serdes.for_store(), materialized: &materialized };
+    let storage = TableStorage::new(graph, node, state, setup);
     if materialized.name.is_some() {
         storage.materialize();
     }
     let view: Rc<dyn TableView<K, V>> = storage;
-    KTable::new(Rc::clone(graph), node, (key, value), sources, view)
+    KTable::new(Rc::clone(graph), node, serdes, sources, view)
 }
 
 struct TableSource<K, V> {

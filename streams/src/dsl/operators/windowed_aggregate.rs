@@ -13,6 +13,7 @@ use super::sliding_aggregate::sliding_role;
 use crate::drop_reason::DropReason;
 use crate::dsl::aggregation::Aggregation;
 use crate::dsl::grouped::{AggregationNames, TimeOrSliding, skip_number_of_count};
+use crate::dsl::kstream::KnownSerdes;
 use crate::dsl::roles::operator_role;
 use crate::dsl::table_view::TableView;
 use crate::dsl::window_storage::{WindowStorage, WindowStoreSetup};
@@ -21,7 +22,7 @@ use crate::operator::ProcessError;
 use crate::operator::{Operator, OperatorContext};
 use crate::record::{Change, Data, Origin, Record};
 use crate::serde::{self, Serde, time_windowed};
-use crate::state::{OldValues, SeriesStore, StateError, StoreKind, Update, WindowUpdates};
+use crate::state::{OldValues, RowTime, SeriesStore, StateError, StoreKind, Update, WindowUpdates};
 use crate::topology::NodeRole;
 use crate::windows::{TimeWindows, Window, Windowed};
 
@@ -104,7 +105,7 @@ impl<K: Data, V: Data> TimeWindowedKStream<K, V> {
         let (parent, sources) = grouped.repartition_if_needed(&mut graph, &names.store);
         let emits_on_close = self.emit == EmitStrategy::OnWindowClose;
         let setup =
-            time_store_setup(names.store, self.windows, &materialized, (grouped.key.clone(), emits_on_close));
+            time_store_setup(names.store, self.windows, &materialized, grouped.key.clone(), emits_on_close);
         let storage = WindowStorage::add(&mut graph, setup);
         let aggregation = aggregation.over(grouped.value.clone());
         let node = graph.add_node(
@@ -114,7 +115,8 @@ impl<K: Data, V: Data> TimeWindowedKStream<K, V> {
         );
         drop(graph);
         storage.connect(&grouped.graph, node);
-        let serdes = (windowed_serde(grouped.key.clone(), self.windows), materialized.value);
+        let key = windowed_serde(grouped.key.clone(), self.windows);
+        let serdes = KnownSerdes { key, value: materialized.value };
         let view: Rc<dyn TableView<Windowed<K>, A>> = storage;
         KTable::new(Rc::clone(&grouped.graph), node, serdes, sources, view)
     }
@@ -125,7 +127,8 @@ pub(super) fn time_store_setup<K, A>(
     name: String,
     windows: TimeOrSliding,
     materialized: &Materialized<A>,
-    (key, emits_on_close): (Option<Arc<dyn Serde<K>>>, bool),
+    key: Option<Arc<dyn Serde<K>>>,
+    emits_on_close: bool,
 ) -> WindowStoreSetup<'_, K, A> {
     let (size_ms, grace_ms, least_ms) = match windows {
         TimeOrSliding::Time(windows) => (windows.size_ms(), windows.grace_ms(), windows.retention_ms()),
@@ -170,7 +173,7 @@ pub(super) fn time_role<K: Data, V: Data, A: Data>(
             aggregation: aggregation.clone(),
         }),
         TimeOrSliding::Sliding(windows) => {
-            sliding_role(windows, (store, old_values), aggregation, emits_on_close)
+            sliding_role(windows, store, old_values, aggregation, emits_on_close)
         }
     }
 }
@@ -240,7 +243,7 @@ impl<K: Data, V: Data, A: Data> Operator for WindowedAggregate<K, V, A> {
                     );
                     continue;
                 }
-                let update = store.update((window.start_ms, 0), &origin, |old, old_timestamp| {
+                let update = store.update(RowTime::at(window.start_ms), &origin, |old, old_timestamp| {
                     (Some((self.aggregation.aggregator)(&key, &value, old)), timestamp.max(old_timestamp))
                 })?;
                 if let Some(Update::Forward { mut change, timestamp }) = update
@@ -266,7 +269,7 @@ impl<K: Data, V: Data, A: Data> Operator for WindowedAggregate<K, V, A> {
     fn flush(&mut self, context: &mut OperatorContext<'_>) -> Result<(), ProcessError> {
         let size_ms = self.windows.size_ms();
         let store = context.stores.get::<SeriesStore<K, A>>(self.store);
-        let updates = store.take_held_back(|row| window_at(row.0, size_ms))?;
+        let updates = store.take_held_back(|row| window_at(row.time_ms, size_ms))?;
         context.forward(updates);
         Ok(())
     }
@@ -282,7 +285,7 @@ pub(super) fn take_closed<K: Data, A: Data>(
 ) -> Result<WindowUpdates<K, A>, StateError> {
     let due = store.take_due(last_ms)?.into_iter();
     let updates = due.map(|due| {
-        let key = Windowed { key: due.key, window: window_at(due.row.0, size_ms) };
+        let key = Windowed { key: due.key, window: window_at(due.row.time_ms, size_ms) };
         Record::caused_by(origin.clone(), key, Change::new(Some(due.value), None), due.timestamp)
     });
     Ok(updates.collect())

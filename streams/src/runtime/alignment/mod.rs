@@ -25,7 +25,7 @@ use tidemill_config::Settings;
 use tidemill_environment::Now;
 
 use self::peers::Peers;
-use self::stage::{Input, Stage, inputs_of};
+use self::stage::{AlignedInput, Stage, inputs_of};
 use super::config::StreamsConfig;
 use super::errors::kinds::ThreadError;
 use super::task::stream_task::Task;
@@ -85,6 +85,15 @@ impl AlignmentPlan {
     }
 }
 
+/// One round, in which the local tasks of a sub-topology advance to a common horizon.
+#[derive(Clone, Copy)]
+pub(super) struct AlignmentRound {
+    pub(super) sub_topology: usize,
+    /// The approximate number of records to process from each partition.
+    pub(super) portion: usize,
+    pub(super) now: Now,
+}
+
 /// The alignment of one thread's tasks.
 pub(super) struct Alignment {
     stages: BTreeMap<usize, Stage>,
@@ -138,23 +147,23 @@ impl Alignment {
         self.has_written |= self.stages.values().any(|stage| stage.upstream.contains(&sub_topology));
     }
 
-    /// Returns the event time up to which the tasks of a sub-topology may process now, about `portion` records of each partition.
+    /// Returns the event time up to which the tasks may process in `round`.
     pub(super) fn horizon(
         &mut self,
-        sub_topology: usize,
-        (tasks, consumer): (&Tasks, &BlockingConsumer),
-        portion: usize,
-        now: Now,
+        round: AlignmentRound,
+        tasks: &Tasks,
+        consumer: &BlockingConsumer,
     ) -> Option<i64> {
+        let sub_topology = round.sub_topology;
         let inputs = inputs_of(sub_topology, tasks, consumer);
         // Nothing is in flight if all upstream tasks are here and have been idle since the checkpoint.
         if !self.has_written && self.stages.get(&sub_topology)?.is_gated() && self.remote(tasks).is_empty() {
             self.settle(sub_topology, tasks, consumer);
         }
-        let is_complete = |input: &Input<'_>| self.is_read_to_checkpoint(input, consumer);
+        let is_complete = |input: &AlignedInput<'_>| self.is_read_to_checkpoint(input, consumer);
         let complete: Vec<bool> = inputs.iter().map(is_complete).collect();
         let stage = self.stages.get_mut(&sub_topology)?;
-        let horizon = stage.horizon((&inputs, &complete), &self.peers, portion, now)?;
+        let horizon = stage.horizon(round, &inputs, &complete, &self.peers)?;
         if self.warns_of_drift && stage.is_replaying && stage.remote(&inputs).next().is_some() {
             self.warns_of_drift = false;
             tidemill_config::warn(&format_args!(
@@ -220,7 +229,7 @@ impl Alignment {
         // After the peers' progress, so that the ends include everything that they had written by then.
         let inputs = self.stages.keys().flat_map(|number| inputs_of(*number, tasks, consumer));
         let is_repartition =
-            |input: &Input<'_>| self.stages.values().any(|stage| stage.is_repartition(input));
+            |input: &AlignedInput<'_>| self.stages.values().any(|stage| stage.is_repartition(input));
         let wanted =
             inputs.filter(is_repartition).map(|input| (input.partition, OffsetSpec::Latest)).collect();
         let Ok(found) = self.admin.list_offsets(&wanted) else { return Ok(()) };
@@ -291,7 +300,7 @@ impl Alignment {
         }
     }
 
-    fn is_read_to_checkpoint(&self, input: &Input<'_>, consumer: &BlockingConsumer) -> bool {
+    fn is_read_to_checkpoint(&self, input: &AlignedInput<'_>, consumer: &BlockingConsumer) -> bool {
         // A known lag implies a known position, so the call does not wait.
         let is_at = |end: &i64| consumer.position(&input.partition).is_ok_and(|position| position >= *end);
         input.lag.is_some() && self.ends.get(&input.partition).is_some_and(is_at)

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 use tidemill_client::{BlockingConsumer, TopicPartition};
 use tidemill_environment::Now;
 
-use super::stage::{Input, task_inputs};
+use super::stage::{AlignedInput, task_inputs};
 use super::{CAUGHT_UP, Tasks, is_live};
 use crate::runtime::Task;
 use crate::runtime::errors::kinds::ThreadError;
@@ -27,7 +27,7 @@ impl Drift {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Progress {
+struct PeerProgress {
     /// The greatest event time that is committed.
     time_ms: i64,
     /// The event time of the next record.
@@ -37,7 +37,7 @@ struct Progress {
 /// The last known progress of the partitions that other threads and instances process.
 pub(super) struct Peers {
     drift: Drift,
-    progress: HashMap<TopicPartition, Progress>,
+    progress: HashMap<TopicPartition, PeerProgress>,
     /// The frontiers that this thread has committed.
     published: HashMap<TopicPartition, i64>,
 }
@@ -56,7 +56,7 @@ impl Peers {
     pub(super) fn limit(&self, partition: &TopicPartition, is_idle: bool) -> i64 {
         match self.progress.get(partition) {
             None => i64::MIN,
-            Some(Progress { frontier: CAUGHT_UP, time_ms }) if !is_idle => self.drift.limit(*time_ms),
+            Some(PeerProgress { frontier: CAUGHT_UP, time_ms }) if !is_idle => self.drift.limit(*time_ms),
             Some(progress) => self.drift.limit(progress.frontier),
         }
     }
@@ -77,7 +77,7 @@ impl Peers {
             }
             // An instance that does not align its tasks commits no frontier, and is not waited for.
             let frontier = partition_time::decode_frontier(&committed.metadata).unwrap_or(CAUGHT_UP);
-            let progress = Progress { time_ms: partition_time::decode(&committed.metadata), frontier };
+            let progress = PeerProgress { time_ms: partition_time::decode(&committed.metadata), frontier };
             if self.progress.insert(partition.clone(), progress) != Some(progress) {
                 advanced.push(partition);
             }
@@ -94,7 +94,7 @@ impl Peers {
     ) -> Result<bool, ThreadError> {
         let mut any = false;
         for (id, task) in tasks {
-            let is_outdated = |input: &Input<'_>| {
+            let is_outdated = |input: &AlignedInput<'_>| {
                 input.lag.is_some()
                     && self.published.get(&input.partition) != Some(&public_frontier(input, now))
             };
@@ -136,7 +136,7 @@ impl Peers {
 }
 
 /// Live traffic counts as caught up, or its frontier would need a commit for every record.
-fn public_frontier(input: &Input<'_>, now: Now) -> i64 {
+fn public_frontier(input: &AlignedInput<'_>, now: Now) -> i64 {
     Some(input.frontier()).filter(|frontier| !is_live(*frontier, now)).unwrap_or(CAUGHT_UP)
 }
 

@@ -4,10 +4,9 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
 use tidemill_client::{BlockingConsumer, TopicPartition};
-use tidemill_environment::Now;
 
 use super::peers::Peers;
-use super::{CAUGHT_UP, IDLE_TIMEOUT, Tasks, is_live};
+use super::{AlignmentRound, CAUGHT_UP, IDLE_TIMEOUT, Tasks, is_live};
 use crate::operator::PartitionQueue;
 use crate::runtime::{Task, TopicPlan};
 use crate::task_id::TaskId;
@@ -39,13 +38,13 @@ pub(super) struct Stage {
 }
 
 /// A source partition of a running task.
-pub(super) struct Input<'a> {
+pub(super) struct AlignedInput<'a> {
     pub(super) partition: TopicPartition,
     pub(super) queue: &'a dyn PartitionQueue,
     pub(super) lag: Option<i64>,
 }
 
-impl Input<'_> {
+impl AlignedInput<'_> {
     /// Returns the event time of its next record, as far as it is known.
     pub(super) fn frontier(&self) -> i64 {
         let unfetched = || if self.lag == Some(0) { CAUGHT_UP } else { self.queue.taken_time_ms() };
@@ -54,10 +53,14 @@ impl Input<'_> {
 }
 
 /// Returns the inputs of a task.
-pub(super) fn task_inputs<'a>(id: TaskId, task: &'a Task, consumer: &BlockingConsumer) -> Vec<Input<'a>> {
+pub(super) fn task_inputs<'a>(
+    id: TaskId,
+    task: &'a Task,
+    consumer: &BlockingConsumer,
+) -> Vec<AlignedInput<'a>> {
     let inputs = task.queues().map(|(topic, queue)| {
         let partition = TopicPartition::new(std::sync::Arc::clone(topic), id.partition);
-        Input { lag: consumer.lag(&partition), partition, queue }
+        AlignedInput { lag: consumer.lag(&partition), partition, queue }
     });
     inputs.collect()
 }
@@ -67,7 +70,7 @@ pub(super) fn inputs_of<'a>(
     sub_topology: usize,
     tasks: &'a Tasks,
     consumer: &BlockingConsumer,
-) -> Vec<Input<'a>> {
+) -> Vec<AlignedInput<'a>> {
     let own = tasks.iter().filter(|(id, _)| id.sub_topology == sub_topology);
     own.flat_map(|(id, task)| task_inputs(*id, task, consumer)).collect()
 }
@@ -135,14 +138,14 @@ impl Stage {
         self.is_aligned && !self.upstream.is_empty()
     }
 
-    pub(super) fn is_repartition(&self, input: &Input<'_>) -> bool {
+    pub(super) fn is_repartition(&self, input: &AlignedInput<'_>) -> bool {
         self.repartition_topics.contains(&*input.partition.topic)
     }
 
     /// Returns its partitions that are not among the `local` ones.
     pub(super) fn remote<'a>(
         &'a self,
-        local: &[Input<'_>],
+        local: &[AlignedInput<'_>],
     ) -> impl Iterator<Item = &'a TopicPartition> + use<'a> {
         let numbers: BTreeSet<i32> = local.iter().map(|input| input.partition.partition).collect();
         self.partitions.iter().filter(move |source| !numbers.contains(&source.partition))
@@ -152,15 +155,16 @@ impl Stage {
         self.arrivals.insert(partition.clone(), now);
     }
 
-    /// Returns the horizon of the next round, or `None` if no queued record may be processed. `complete`
+    /// Returns the horizon of `round`, or `None` if no queued record may be processed. `complete`
     /// marks the inputs that are read to the last checkpoint.
     pub(super) fn horizon(
         &mut self,
-        (inputs, complete): (&[Input<'_>], &[bool]),
+        round: AlignmentRound,
+        inputs: &[AlignedInput<'_>],
+        complete: &[bool],
         peers: &Peers,
-        portion: usize,
-        now: Now,
     ) -> Option<i64> {
+        let AlignmentRound { portion, now, .. } = round;
         let Some(next_ms) = inputs.iter().filter_map(|input| input.queue.head_timestamp()).min() else {
             self.blocked_since = None;
             self.waits_for_peer = false;

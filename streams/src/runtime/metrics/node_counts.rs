@@ -41,10 +41,10 @@ impl NodeCounts {
 
 /// The counts of all tasks.
 #[derive(Default)]
-pub(crate) struct AllNodeCounts(Mutex<Tasks>);
+pub(crate) struct AllNodeCounts(Mutex<TaskCounts>);
 
 #[derive(Default)]
-struct Tasks {
+struct TaskCounts {
     /// The latest instance of each task. A running task holds a second reference.
     latest: BTreeMap<TaskId, Arc<NodeCounts>>,
     /// The counts of earlier instances, by node.

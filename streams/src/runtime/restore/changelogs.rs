@@ -16,12 +16,12 @@ use crate::topology::Topology;
 pub(crate) struct Changelogs {
     /// The consumer group whose committed offsets bound the source changelogs.
     application_id: String,
-    all: Vec<Changelog>,
+    all: Vec<ChangelogTopic>,
     admin: BlockingAdmin,
 }
 
 #[derive(Debug, Clone)]
-struct Changelog {
+struct ChangelogTopic {
     topic: Arc<str>,
     store: usize,
     sub_topology: usize,
@@ -57,7 +57,7 @@ impl Changelogs {
             for store in &sub_topology.stores {
                 let spec = &topology.stores()[*store];
                 if spec.has_changelog() {
-                    all.push(Changelog {
+                    all.push(ChangelogTopic {
                         topic: spec.changelog_topic(application_id).into(),
                         store: *store,
                         sub_topology: number,

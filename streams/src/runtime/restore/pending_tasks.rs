@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::progress::{RestoreProgress, RestoringStore};
-use super::restorer::{Accepted, Purpose, Restorer, state_error};
+use super::restorer::{Accepted, RestorePurpose, Restorer, state_error};
 use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::local_state::{is_on_disk, warn_of_wipe};
 use crate::runtime::task::state::{StateLocation, TaskState};
@@ -37,7 +37,7 @@ pub(crate) struct PendingTasks {
 }
 
 /// The state of a newly assigned active task.
-enum Claimed {
+enum ClaimedState {
     /// Already open, because the task was a standby on this thread.
     Standby(TaskState),
     Closed(TaskDirectory),
@@ -158,16 +158,16 @@ impl PendingTasks {
             self.unclaimed.remove(&task);
             before_open(task)?;
             let state = match claimed {
-                Claimed::Standby(state) => state,
-                Claimed::Closed(directory) => self.open(task, directory)?,
+                ClaimedState::Standby(state) => state,
+                ClaimedState::Closed(directory) => self.open(task, directory)?,
             };
-            self.restore(task, state, Purpose::Active)?;
+            self.restore(task, state, RestorePurpose::Active)?;
         }
         let open = self.restorer.standbys();
         for task in self.standbys.difference(&open).copied().collect::<Vec<_>>() {
             if let Some(directory) = self.context.directory.claim(task) {
                 let state = self.open(task, directory)?;
-                self.restore(task, state, Purpose::Standby)?;
+                self.restore(task, state, RestorePurpose::Standby)?;
             }
         }
         let now = self.context.clock.now().monotonic;
@@ -179,11 +179,11 @@ impl PendingTasks {
     }
 
     /// Claims the state of a task, unless another thread still holds it.
-    fn claim(&mut self, task: TaskId) -> Result<Option<Claimed>, ThreadError> {
+    fn claim(&mut self, task: TaskId) -> Result<Option<ClaimedState>, ThreadError> {
         if let Some(state) = self.restorer.take_standby(task)? {
-            return Ok(Some(Claimed::Standby(state)));
+            return Ok(Some(ClaimedState::Standby(state)));
         }
-        Ok(self.context.directory.claim(task).map(Claimed::Closed))
+        Ok(self.context.directory.claim(task).map(ClaimedState::Closed))
     }
 
     /// Starts restoring a task, wiping its state first if the changelog was recreated.
@@ -194,7 +194,7 @@ impl PendingTasks {
         &mut self,
         task: TaskId,
         state: TaskState,
-        purpose: Purpose,
+        purpose: RestorePurpose,
     ) -> Result<(), ThreadError> {
         let Accepted::Ahead(state) = self.restorer.add(task, state, purpose)? else {
             return Ok(());

@@ -10,7 +10,7 @@ use crate::operator::partition_queue::QueueError;
 use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::errors::undecodable::Undecodable;
 use crate::runtime::thread::fetched::records_of;
-use crate::state::{Changes, StoreKind, StoreTimes, restore_change};
+use crate::state::{ChangelogRecord, Changes, StoreKind, StoreTimes, restore_change};
 use crate::task_id::TaskId;
 use crate::topology::SourceChangelog;
 
@@ -30,7 +30,8 @@ impl RestoredRows {
     /// [`ThreadError::Batch`] if a batch is corrupt.
     pub(super) fn add_changelog(
         &mut self,
-        store: (usize, StoreKind),
+        store: usize,
+        kind: StoreKind,
         batches: &[&ConsumedBatch],
     ) -> Result<(), ThreadError> {
         for batch in batches {
@@ -42,16 +43,20 @@ impl RestoredRows {
                 })?;
                 // Stores never write null keys, so such a record came from another producer.
                 if let Some(key) = record.key {
-                    self.add(store, key, (record.value, record.timestamp));
+                    self.add(
+                        store,
+                        kind,
+                        ChangelogRecord { key, value: record.value, timestamp: record.timestamp },
+                    );
                 }
             }
         }
         Ok(())
     }
 
-    fn add(&mut self, store: (usize, StoreKind), key: &[u8], (value, timestamp): (Option<&[u8]>, i64)) {
-        restore_change(&mut self.changes, store, key, (value, timestamp));
-        let kind = store.1;
+    fn add(&mut self, store: usize, kind: StoreKind, record: ChangelogRecord<'_>) {
+        restore_change(&mut self.changes, store, kind, record);
+        let ChangelogRecord { key, timestamp, .. } = record;
         let last_row_ms = match kind {
             // A versioned changelog key contains no timestamp.
             StoreKind::Versioned { .. } => timestamp,
@@ -64,7 +69,8 @@ impl RestoredRows {
 /// A table that is restored from its source topic.
 pub(super) struct SourceTable<'a> {
     pub(crate) task: TaskId,
-    pub(crate) store: (usize, StoreKind),
+    pub(crate) store: usize,
+    pub(crate) kind: StoreKind,
     pub(crate) source: &'a SourceChangelog,
     /// The first offset that is still to be processed.
     pub(crate) end_offset: i64,
@@ -87,7 +93,9 @@ impl SourceTable<'_> {
             for record in records.iter().filter(|record| record.offset < self.end_offset) {
                 match (self.source.read)(record, restored.times.stream_time_ms) {
                     Ok(Some(row)) if row.timestamp >= self.history_start_ms(restored.times) => {
-                        restored.add(self.store, &row.key, (row.value.as_deref(), row.timestamp));
+                        let value = row.value.as_deref();
+                        let record = ChangelogRecord { key: &row.key, value, timestamp: row.timestamp };
+                        restored.add(self.store, self.kind, record);
                     }
                     Ok(_) => {}
                     // Already reported when the record was processed.
@@ -101,7 +109,7 @@ impl SourceTable<'_> {
 
     /// Returns the start of the history retention; a versioned table drops older updates.
     fn history_start_ms(&self, times: StoreTimes) -> i64 {
-        match self.store.1 {
+        match self.kind {
             StoreKind::Versioned { history_ms } => times.last_row_ms.saturating_sub(history_ms),
             _ => i64::MIN,
         }

@@ -48,12 +48,12 @@ struct RestoringTask {
     /// Declared before `state`, so that queries lose access before the state is closed.
     _stale_stores: PublishedStaleStores,
     state: TaskState,
-    purpose: Purpose,
+    purpose: RestorePurpose,
     is_long: bool,
     /// The changelogs with records left to read.
-    changelogs: HashMap<TopicPartition, Changelog>,
+    changelogs: HashMap<TopicPartition, RestoringChangelog>,
     /// The changelogs read to their end. A source topic's end advances while another member runs the task.
-    done: HashMap<TopicPartition, Changelog>,
+    done: HashMap<TopicPartition, RestoringChangelog>,
     /// The changes that were read but not written, by changelog. Large writes are cheaper.
     unwritten: HashMap<TopicPartition, RestoredRows>,
     restored_records: u64,
@@ -61,7 +61,7 @@ struct RestoringTask {
 
 /// The reason for restoring a task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Purpose {
+pub(crate) enum RestorePurpose {
     /// The task is active here and runs as soon as it is restored.
     Active,
     /// The task is a standby; another member runs it.
@@ -69,7 +69,7 @@ pub(crate) enum Purpose {
 }
 
 #[derive(Clone, Copy)]
-struct Changelog {
+struct RestoringChangelog {
     store: usize,
     /// `i64::MAX` for a standby that reads indefinitely.
     end_offset: i64,
@@ -104,7 +104,7 @@ impl Restorer {
         &mut self,
         task: TaskId,
         state: TaskState,
-        purpose: Purpose,
+        purpose: RestorePurpose,
     ) -> Result<Accepted, ThreadError> {
         let mut changelogs = HashMap::new();
         let mut done = HashMap::new();
@@ -120,17 +120,17 @@ impl Restorer {
                 .begin(&state, store, &partition, position..range.end_offset)
                 .map_err(state_error(task))?;
             let position = position.max(range.start_offset);
-            let has_end = purpose == Purpose::Active || is_source;
+            let has_end = purpose == RestorePurpose::Active || is_source;
             let end_offset = if has_end { range.end_offset } else { i64::MAX };
             if position < end_offset {
-                changelogs.insert(partition.clone(), Changelog { store, end_offset });
+                changelogs.insert(partition.clone(), RestoringChangelog { store, end_offset });
                 positions.push((partition, position));
             } else {
                 state.note_lag(store, 0);
-                done.insert(partition, Changelog { store, end_offset: position });
+                done.insert(partition, RestoringChangelog { store, end_offset: position });
             }
         }
-        if purpose == Purpose::Active {
+        if purpose == RestorePurpose::Active {
             if self.is_idle() {
                 self.restored = RestoreProgress::default();
             }
@@ -140,7 +140,8 @@ impl Restorer {
         }
         let count =
             |(partition, position): &(TopicPartition, i64)| changelogs[partition].end_offset - position;
-        let is_long = purpose == Purpose::Active && positions.iter().map(count).sum::<i64>() >= LONG_RESTORE;
+        let is_long =
+            purpose == RestorePurpose::Active && positions.iter().map(count).sum::<i64>() >= LONG_RESTORE;
         if is_long {
             state.note_restore(true);
         }
@@ -194,7 +195,7 @@ impl Restorer {
     /// # Errors
     /// [`ThreadError::Consumer`] if a consumer operation fails.
     pub(crate) fn remove(&mut self, task: TaskId) -> Result<(), ThreadError> {
-        self.take(task, Purpose::Active).map(drop)
+        self.take(task, RestorePurpose::Active).map(drop)
     }
 
     /// Removes a standby task and returns its state.
@@ -202,10 +203,10 @@ impl Restorer {
     /// # Errors
     /// [`ThreadError::Consumer`] if a consumer operation fails.
     pub(super) fn take_standby(&mut self, task: TaskId) -> Result<Option<TaskState>, ThreadError> {
-        self.take(task, Purpose::Standby)
+        self.take(task, RestorePurpose::Standby)
     }
 
-    fn take(&mut self, task: TaskId, purpose: Purpose) -> Result<Option<TaskState>, ThreadError> {
+    fn take(&mut self, task: TaskId, purpose: RestorePurpose) -> Result<Option<TaskState>, ThreadError> {
         if self.tasks.get(&task).is_none_or(|task| task.purpose != purpose) {
             return Ok(None);
         }
@@ -221,7 +222,7 @@ impl Restorer {
     }
 
     fn standby_tasks(&self) -> impl Iterator<Item = (&TaskId, &RestoringTask)> {
-        self.tasks.iter().filter(|(_, task)| task.purpose == Purpose::Standby)
+        self.tasks.iter().filter(|(_, task)| task.purpose == RestorePurpose::Standby)
     }
 
     /// Returns the standbys that lag by at most `acceptable_lag` records, and marks their state as current.
@@ -237,7 +238,7 @@ impl Restorer {
     }
 
     /// Returns how many records of a changelog are left to read; `None` before the first fetch response.
-    fn lag(&self, partition: &TopicPartition, changelog: &Changelog) -> Option<i64> {
+    fn lag(&self, partition: &TopicPartition, changelog: &RestoringChangelog) -> Option<i64> {
         if changelog.end_offset == i64::MAX {
             return self.consumer.lag(partition);
         }
@@ -277,7 +278,7 @@ impl Restorer {
                 let is_behind = changelog.end_offset < end_offset;
                 if is_behind {
                     positions.push((partition.clone(), changelog.end_offset));
-                    changelogs.insert(partition.clone(), Changelog { end_offset, ..*changelog });
+                    changelogs.insert(partition.clone(), RestoringChangelog { end_offset, ..*changelog });
                 }
                 !is_behind
             });
@@ -297,13 +298,13 @@ impl Restorer {
 
     /// Returns whether no active task is being restored.
     pub(crate) fn is_idle(&self) -> bool {
-        self.tasks.values().all(|task| task.purpose == Purpose::Standby)
+        self.tasks.values().all(|task| task.purpose == RestorePurpose::Standby)
     }
 
     /// Returns the restore progress of the active tasks.
     pub(crate) fn progress(&self) -> RestoreProgress {
         let mut progress = RestoreProgress::default();
-        for task in self.tasks.values().filter(|task| task.purpose == Purpose::Active) {
+        for task in self.tasks.values().filter(|task| task.purpose == RestorePurpose::Active) {
             progress.tasks += 1;
             for (partition, changelog) in &task.changelogs {
                 let left = self.lag(partition, changelog).unwrap_or_default();
@@ -319,7 +320,7 @@ impl Restorer {
 
     /// Returns the stores of active tasks that have records left to restore.
     pub(crate) fn restoring_stores(&self) -> Vec<RestoringStore> {
-        let active = self.tasks.values().filter(|task| task.purpose == Purpose::Active);
+        let active = self.tasks.values().filter(|task| task.purpose == RestorePurpose::Active);
         let stores = active.flat_map(|task| &task.changelogs).map(|(partition, changelog)| RestoringStore {
             store: Arc::clone(&self.context.topology.stores()[changelog.store].name),
             partition: partition.partition,
@@ -348,7 +349,8 @@ impl Restorer {
             self.write()?;
             self.finish_changelogs()?;
         }
-        let done = |task: &RestoringTask| task.purpose == Purpose::Active && task.changelogs.is_empty();
+        let done =
+            |task: &RestoringTask| task.purpose == RestorePurpose::Active && task.changelogs.is_empty();
         let finished: Vec<TaskId> =
             self.tasks.iter().filter(|(_, task)| done(task)).map(|(task, _)| *task).collect();
         let mut restored = Vec::new();
@@ -417,7 +419,7 @@ impl Restorer {
                 rows.times,
             );
             written.map_err(state_error(id))?;
-            if task.purpose == Purpose::Standby {
+            if task.purpose == RestorePurpose::Standby {
                 self.expiry
                     .check_standby(&task.state, &partition, rows.next_offset)
                     .map_err(state_error(id))?;
@@ -433,24 +435,24 @@ impl Restorer {
             let changelog = task.changelogs.get(partition).copied()?;
             Some((task, changelog))
         });
-        let Some((task, Changelog { store, end_offset })) = found else { return Ok(()) };
+        let Some((task, RestoringChangelog { store, end_offset })) = found else { return Ok(()) };
         let spec = &self.context.topology.stores()[store];
         let empty = || RestoredRows { times: task.state.times_of(store), ..RestoredRows::default() };
         let rows = task.unwritten.entry(partition.clone()).or_insert_with(empty);
         let before = rows.changes.len();
         match &spec.source {
-            None => rows.add_changelog((store, spec.kind), batches)?,
+            None => rows.add_changelog(store, spec.kind, batches)?,
             Some(source) => {
                 let task = task.state.task();
                 let undecodable = &self.context.undecodable;
-                SourceTable { task, store: (store, spec.kind), source, end_offset, undecodable }
+                SourceTable { task, store, kind: spec.kind, source, end_offset, undecodable }
                     .read(batches, rows)?;
             }
         }
         let records = (rows.changes.len() - before) as u64;
         self.expiry.note_batches(&task.state, partition, batches).map_err(state_error(task.state.task()))?;
         task.restored_records += records;
-        if task.purpose == Purpose::Active {
+        if task.purpose == RestorePurpose::Active {
             self.restored.restored_records += records;
             let sizes = batches.iter().map(|batch| batch.payload().len() as u64);
             self.restored.restored_bytes += sizes.sum::<u64>();

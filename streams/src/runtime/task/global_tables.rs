@@ -19,8 +19,8 @@ use crate::operator::failure_handlers::FailureHandlers;
 use crate::operator::partition_queue::SourceRecord;
 use crate::runtime::errors::undecodable::Undecodable;
 use crate::state::{
-    Changes, Emission, MemoryBackend, PublishedState, PublishedStore, StateBackend, StateError,
-    StoreCheckpoint, StoreKind, StoreLayout, Views, restore_change,
+    ChangelogRecord, Changes, Emission, MemoryBackend, PublishedState, PublishedStore, StateBackend,
+    StateError, StoreCheckpoint, StoreKind, StoreLayout, Views, restore_change,
 };
 use crate::task_id::TaskId;
 use crate::topology::{NodeRole, Topology};
@@ -134,8 +134,8 @@ impl GlobalTables {
                     drops.warn(DropReason::NullKey, record.offset);
                     continue;
                 };
-                let value = (record.value, record.timestamp);
-                restore_change(&mut changes, (table.store, StoreKind::KeyValue), key, value);
+                let record = ChangelogRecord { key, value: record.value, timestamp: record.timestamp };
+                restore_change(&mut changes, table.store, StoreKind::KeyValue, record);
             }
             return self
                 .backend

@@ -196,7 +196,7 @@ impl Nodes {
         self.punctuations.advance(due, now_ms);
         self.metrics.punctuations += 1;
         let is_isolated = self.failed_records.is_one_by_one();
-        self.call((due.node, is_isolated), |processor, context| processor.punctuate(due.id, now_ms, context))
+        self.call(due.node, is_isolated, |processor, context| processor.punctuate(due.id, now_ms, context))
     }
 
     /// Calls [`Operator::close`](crate::operator::interface::Operator::close) of every node, logging any
@@ -223,7 +223,7 @@ impl Nodes {
             // This node's output is unrelated to the source record that the previous node flushed.
             self.failed_records.forget_source();
             self.release_before(*node)?;
-            self.call((*node, false), &call)
+            self.call(*node, false, &call)
         })
     }
 
@@ -237,12 +237,12 @@ impl Nodes {
             self.failed_records.note_source(run.offset());
         }
         self.counts.add(node, run.len());
-        self.call((node, is_isolated), |processor, context| processor.process(run, context))
+        self.call(node, is_isolated, |processor, context| processor.process(run, context))
     }
 
     /// Calls a node's processor and passes its output downstream. With `is_isolated` the input is a single
     /// record, which the exception handler may skip on failure.
-    fn call<C>(&mut self, (node, is_isolated): (usize, bool), call: C) -> Result<(), TaskError>
+    fn call<C>(&mut self, node: usize, is_isolated: bool, call: C) -> Result<(), TaskError>
     where
         C: FnOnce(&mut dyn RunProcessor, &mut OperatorContext<'_>) -> Result<(), ProcessError>,
     {

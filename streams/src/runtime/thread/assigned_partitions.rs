@@ -15,13 +15,13 @@ use crate::runtime::restore::restorer::consumer_error;
 use crate::runtime::task::partition_time;
 use crate::runtime::task::stream_task::Task;
 use crate::runtime::topics::offset_backup::Offsets;
-use crate::runtime::topics::sources::{Reader, SourceTopics};
+use crate::runtime::topics::sources::{PartitionReader, SourceTopics};
 use crate::task_id::TaskId;
 
 /// Maps the assigned partitions to their tasks and source nodes.
 pub(super) struct AssignedPartitions {
     sources: Arc<SourceTopics>,
-    readers: BTreeMap<TopicPartition, Reader>,
+    readers: BTreeMap<TopicPartition, PartitionReader>,
     /// Partitions that are still paused, because their task is not running or has not added them yet.
     waiting: BTreeSet<TopicPartition>,
     /// The tasks that do not start, because a join would take an input that is not assigned for an empty one.

@@ -10,7 +10,7 @@ use super::record_sender::RecordSender;
 use super::run_size::{MAX_PROCESSING, Pace};
 use super::shared_context::SharedTaskContext;
 use crate::operator::output::OutgoingRecord;
-use crate::runtime::alignment::{Alignment, merge};
+use crate::runtime::alignment::{Alignment, AlignmentRound, merge};
 use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::task::stream_task::Task;
 use crate::task_id::TaskId;
@@ -31,7 +31,7 @@ pub(super) struct Scheduler {
 
 /// The result of one turn.
 #[derive(Default)]
-struct Served {
+struct TurnResult {
     records: usize,
     output: Vec<OutgoingRecord>,
 }
@@ -103,13 +103,13 @@ impl Scheduler {
         tasks: &mut Tasks,
         consumer: &BlockingConsumer,
         portion: usize,
-    ) -> Result<Served, ThreadError> {
+    ) -> Result<TurnResult, ThreadError> {
         let max_idle = self.context.max_task_idle;
         let now = self.context.clock.now().monotonic;
         let lag = |topic: &str| consumer.lag(&TopicPartition::new(topic, id.partition));
-        let Some(task) = tasks.get_mut(&id) else { return Ok(Served::default()) };
+        let Some(task) = tasks.get_mut(&id) else { return Ok(TurnResult::default()) };
         if max_idle.is_some_and(|max_idle| !task.knows_next(now, max_idle, lag)) {
-            return Ok(Served::default());
+            return Ok(TurnResult::default());
         }
         // Runs are short if the timestamps of several queues interleave.
         let mut records = 0;
@@ -123,7 +123,7 @@ impl Scheduler {
                 break;
             }
         }
-        Ok(Served { records, output: task.take_output() })
+        Ok(TurnResult { records, output: task.take_output() })
     }
 
     fn serve_round(
@@ -132,10 +132,11 @@ impl Scheduler {
         tasks: &mut Tasks,
         consumer: &BlockingConsumer,
         portion: usize,
-    ) -> Result<Served, ThreadError> {
+    ) -> Result<TurnResult, ThreadError> {
         let now = self.context.clock.now();
-        let Some(horizon) = self.alignment.horizon(sub_topology, (tasks, consumer), portion, now) else {
-            return Ok(Served::default());
+        let round = AlignmentRound { sub_topology, portion, now };
+        let Some(horizon) = self.alignment.horizon(round, tasks, consumer) else {
+            return Ok(TurnResult::default());
         };
         let mut records = 0;
         let mut outputs = Vec::new();
@@ -151,6 +152,6 @@ impl Scheduler {
             task.release_delayed().map_err(ThreadError::Task)?;
             outputs.push(task.take_output());
         }
-        Ok(Served { records, output: merge(outputs) })
+        Ok(TurnResult { records, output: merge(outputs) })
     }
 }

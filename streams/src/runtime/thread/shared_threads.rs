@@ -24,22 +24,22 @@ const MAX_IDLE: Duration = Duration::from_secs(10);
 
 /// The handle of the thread pool.
 pub(crate) struct SharedThreads {
-    pool: Arc<Pool>,
+    pool: Arc<ThreadPool>,
 }
 
-struct Pool {
+struct ThreadPool {
     max_threads: usize,
     /// A thread that runs one member for longer does not count towards `max_threads`.
     max_turn: Duration,
     clock: SystemClock,
-    turns: Mutex<Turns>,
+    turns: Mutex<RunQueue>,
     changed: Condvar,
 }
 
 #[derive(Default)]
-struct Turns {
+struct RunQueue {
     /// The runnable members, in FIFO order.
-    ready: VecDeque<Arc<Member>>,
+    ready: VecDeque<Arc<PoolMember>>,
     threads: usize,
     idle_threads: usize,
     /// When each busy thread began running its current member.
@@ -48,7 +48,7 @@ struct Turns {
     is_watched: bool,
 }
 
-impl Turns {
+impl RunQueue {
     /// Returns whether the caller must start the watchdog for runnable members.
     fn begin_watch(&mut self) -> bool {
         !self.ready.is_empty() && !std::mem::replace(&mut self.is_watched, true)
@@ -56,29 +56,32 @@ impl Turns {
 }
 
 /// A stream thread scheduled on the pool.
-struct Member {
-    pool: Arc<Pool>,
-    phase: Mutex<Phase>,
+struct PoolMember {
+    pool: Arc<ThreadPool>,
+    phase: Mutex<MemberPhase>,
     /// `None` once finished. The sender is dropped last, which signals that the future has been dropped.
     running: Mutex<Option<(Running, SyncSender<()>)>>,
 }
 
 type Running = Pin<Box<dyn Future<Output = thread::Result<()>> + Send>>;
 
+/// The scheduling state of a member. Invariant: a member is in the run queue at most once, and only while it
+/// is `Ready`, so no two threads poll it concurrently.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Phase {
-    Waits,
-    IsReady,
-    Runs,
-    /// Woken while running.
-    RunsAgain,
+enum MemberPhase {
+    /// Pending; the next wake-up queues the member.
+    Waiting,
+    Ready,
+    Running,
+    /// Woken while running; the polling thread queues the member again after the poll.
+    Notified,
 }
 
 impl SharedThreads {
     /// Creates a pool of at most `max_threads` threads, started on demand. A thread that runs one member for
     /// longer than `max_turn` does not count towards the limit.
     pub(crate) fn new(max_threads: usize, max_turn: Duration) -> Self {
-        let pool = Pool {
+        let pool = ThreadPool {
             max_threads: max_threads.max(1),
             max_turn,
             clock: SystemClock::new(),
@@ -93,9 +96,9 @@ impl SharedThreads {
     pub(crate) fn run(&self, running: impl Future<Output = ()> + Send + 'static) -> Receiver<()> {
         let (ended, end) = sync_channel(1);
         let running: Running = Box::pin(caught(running));
-        let member = Member {
+        let member = PoolMember {
             pool: Arc::clone(&self.pool),
-            phase: Mutex::new(Phase::Waits),
+            phase: Mutex::new(MemberPhase::Waiting),
             running: Mutex::new(Some((running, ended))),
         };
         Arc::new(member).wake();
@@ -103,16 +106,16 @@ impl SharedThreads {
     }
 }
 
-impl Pool {
+impl ThreadPool {
     /// Returns the current thread limit, which grows with each blocked thread.
-    fn allowed_threads(&self, turns: &Turns) -> usize {
+    fn allowed_threads(&self, turns: &RunQueue) -> usize {
         let now = self.clock.now().monotonic;
         let is_kept = |since: &&Duration| now.saturating_sub(**since) > self.max_turn;
         self.max_threads + turns.busy_threads.values().filter(is_kept).count()
     }
 
     /// Queues a runnable member.
-    fn add(self: &Arc<Self>, member: Arc<Member>) {
+    fn add(self: &Arc<Self>, member: Arc<PoolMember>) {
         let mut turns = self.turns.lock();
         turns.ready.push_back(member);
         if turns.ready.len() <= turns.idle_threads {
@@ -170,7 +173,7 @@ impl Pool {
 
     /// Returns the next member to run, or `None` if this thread should exit. A previous member that is still
     /// runnable (`again`) goes to the back of the queue without waking another thread.
-    fn next_member(self: &Arc<Self>, again: Option<Arc<Member>>) -> Option<Arc<Member>> {
+    fn next_member(self: &Arc<Self>, again: Option<Arc<PoolMember>>) -> Option<Arc<PoolMember>> {
         let thread = thread::current().id();
         let mut turns = self.turns.lock();
         turns.ready.extend(again);
@@ -199,16 +202,16 @@ impl Pool {
     }
 }
 
-impl Wake for Member {
+impl Wake for PoolMember {
     fn wake(self: Arc<Self>) {
         let waited = {
             let mut phase = self.phase.lock();
             let before = *phase;
             *phase = match before {
-                Phase::Waits | Phase::IsReady => Phase::IsReady,
-                Phase::Runs | Phase::RunsAgain => Phase::RunsAgain,
+                MemberPhase::Waiting | MemberPhase::Ready => MemberPhase::Ready,
+                MemberPhase::Running | MemberPhase::Notified => MemberPhase::Notified,
             };
-            before == Phase::Waits
+            before == MemberPhase::Waiting
         };
         if waited {
             Arc::clone(&self.pool).add(self);
@@ -216,17 +219,17 @@ impl Wake for Member {
     }
 }
 
-impl Member {
+impl PoolMember {
     /// Polls the member once, and returns it if it was woken in the meantime.
     fn run(self: Arc<Self>) -> Option<Arc<Self>> {
-        *self.phase.lock() = Phase::Runs;
+        *self.phase.lock() = MemberPhase::Running;
         if self.ends() {
             return None;
         }
         let is_ready = {
             let mut phase = self.phase.lock();
-            let is_ready = *phase == Phase::RunsAgain;
-            *phase = if is_ready { Phase::IsReady } else { Phase::Waits };
+            let is_ready = *phase == MemberPhase::Notified;
+            *phase = if is_ready { MemberPhase::Ready } else { MemberPhase::Waiting };
             is_ready
         };
         is_ready.then_some(self)

@@ -44,7 +44,7 @@ pub(crate) fn purged_stores(topology: &Topology, settings: &Settings<'_>) -> BTr
 
 /// The first record that each partition must keep.
 #[derive(Debug, Clone, Default)]
-struct Bounds {
+struct PurgeBounds {
     /// By offset, for repartition topics.
     offsets: BTreeMap<TopicPartition, i64>,
     /// By timestamp in milliseconds, for changelogs.
@@ -59,7 +59,7 @@ pub(crate) struct Purge {
     interval: Duration,
     due: Duration,
     /// Passes the latest bounds to the purge thread. `None` until there is something to purge.
-    bounds: Option<watch::Sender<Bounds>>,
+    bounds: Option<watch::Sender<PurgeBounds>>,
 }
 
 impl Purge {
@@ -87,7 +87,8 @@ impl Purge {
             return;
         }
         self.due = now.monotonic.saturating_add(self.interval);
-        let mut bounds = Bounds { times_ms: self.changelog_times(tasks, now.wall_ms), ..Bounds::default() };
+        let mut bounds =
+            PurgeBounds { times_ms: self.changelog_times(tasks, now.wall_ms), ..PurgeBounds::default() };
         for (partition, offset) in committed {
             if self.context.repartition_topics.contains(&*partition.topic) {
                 bounds.offsets.insert(partition.clone(), *offset);
@@ -103,7 +104,7 @@ impl Purge {
         }
     }
 
-    fn start_thread(&self) -> Result<watch::Sender<Bounds>, Box<dyn std::error::Error>> {
+    fn start_thread(&self) -> Result<watch::Sender<PurgeBounds>, Box<dyn std::error::Error>> {
         let purger = Purger {
             application_id: self.context.application_id.to_string(),
             admin: Admin::connect(self.admin_config.clone())?,
@@ -111,7 +112,7 @@ impl Purge {
             failed_purges: 0,
             has_warned: false,
         };
-        let (sender, receiver) = watch::channel(Bounds::default());
+        let (sender, receiver) = watch::channel(PurgeBounds::default());
         thread::Builder::new()
             .name("tidemill-purge".to_owned())
             .spawn(move || park_until(purger.run(receiver)))?;
@@ -156,7 +157,7 @@ struct Purger {
 
 impl Purger {
     /// Purges up to the latest bounds, one request at a time, until their sender is dropped.
-    async fn run(mut self, mut bounds: watch::Receiver<Bounds>) {
+    async fn run(mut self, mut bounds: watch::Receiver<PurgeBounds>) {
         let mut sender_watch = bounds.clone();
         let purging = async {
             while bounds.changed().await.is_ok() {
@@ -171,7 +172,7 @@ impl Purger {
         }
     }
 
-    async fn purge(&mut self, bounds: Bounds) {
+    async fn purge(&mut self, bounds: PurgeBounds) {
         let mut offsets = self.changelog_offsets(bounds.times_ms).await;
         offsets.extend(bounds.offsets);
         if offsets.is_empty() {

@@ -31,7 +31,7 @@ pub(crate) struct SourceTopics {
 
 /// The task and source node that read a partition.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Reader {
+pub(crate) struct PartitionReader {
     pub(crate) task: TaskId,
     /// The source, as a position in the topology's list of nodes.
     pub(crate) source: usize,
@@ -157,15 +157,20 @@ impl SourceTopics {
     ///
     /// # Errors
     /// [`ThreadError::Sources`] if two sources match it.
-    pub(crate) fn reader_of(&self, partition: &TopicPartition) -> Result<Option<Reader>, ThreadError> {
+    pub(crate) fn reader_of(
+        &self,
+        partition: &TopicPartition,
+    ) -> Result<Option<PartitionReader>, ThreadError> {
         let source = self.topology.source_of(&self.application_id, &partition.topic);
         let Some(source) = source.map_err(|error| sources_error(StartError::Topology(error)))? else {
             return Ok(None);
         };
         let sub_topology =
             self.topology.sub_topologies().iter().position(|part| part.sources.contains(&source));
-        let reader =
-            |sub_topology| Reader { task: TaskId { sub_topology, partition: partition.partition }, source };
+        let reader = |sub_topology| PartitionReader {
+            task: TaskId { sub_topology, partition: partition.partition },
+            source,
+        };
         Ok(sub_topology.map(reader))
     }
 }

@@ -88,7 +88,7 @@ impl<K: Data, V: Data> ReadOnlyKeyValueStore<K, V> {
     /// As [`get`](Self::get).
     pub fn scan(&self, min: &[u8], end: Option<&[u8]>) -> Result<StoreScan<StoreEntry<K, V>>, StateError> {
         let reader = self.0.clone();
-        StoreScan::new(&self.0, (min, end), move |_, key, stored| reader.entry(key, stored).map(Some))
+        StoreScan::new(&self.0, min, end, move |_, key, stored| reader.entry(key, stored).map(Some))
     }
 
     fn between(
@@ -97,6 +97,6 @@ impl<K: Data, V: Data> ReadOnlyKeyValueStore<K, V> {
         end: Option<&[u8]>,
         limit: usize,
     ) -> Result<Vec<StoreEntry<K, V>>, StateError> {
-        self.0.read((min, end), limit, |_, key, stored| self.0.entry(key, stored).map(Some))
+        self.0.read(min, end, limit, |_, key, stored| self.0.entry(key, stored).map(Some))
     }
 }

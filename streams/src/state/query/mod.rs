@@ -67,6 +67,22 @@ pub(crate) struct KeyRange {
     pub(crate) limit: usize,
 }
 
+/// How the stored keys of a window or session store map to windows.
+#[derive(Clone, Copy)]
+struct WindowFormat {
+    rows: RowFormat,
+    /// The window size; unused for sessions.
+    size_ms: i64,
+}
+
+/// The rows that a read of a window or session store returns from its range of stored keys.
+#[derive(Clone, Copy)]
+struct WindowSelection<'a> {
+    format: WindowFormat,
+    /// The serialized key; `None` selects all keys.
+    key: Option<&'a [u8]>,
+}
+
 /// One partition of a store that is open in this process.
 pub(crate) struct PublishedStore {
     /// The store's position in the topology's list.
@@ -166,7 +182,8 @@ impl PublishedState {
     /// As [`get`](Self::get).
     pub(crate) fn rows(
         &self,
-        (name, partition): (&str, i32),
+        name: &str,
+        partition: i32,
         format: RowFormat,
         span: &KeySpan<'_>,
     ) -> Result<Vec<(RowTime, Vec<u8>)>, StateError> {
@@ -331,64 +348,68 @@ impl<K: Data, V: Data> StoreReader<K, V> {
         Ok(StoreEntry { key: self.key(key)?, value, timestamp })
     }
 
-    /// Decodes a window or session row; `None` if it has expired or belongs to a key other than `key`.
+    /// Decodes a window or session row; `None` if it has expired or its key is not selected.
     fn live_row(
         &self,
-        (format, size_ms): (RowFormat, i64),
-        key: Option<&[u8]>,
+        selection: WindowSelection<'_>,
         store: &PublishedStore,
-        (stored_key, stored): (&[u8], &[u8]),
+        stored_key: &[u8],
+        stored: &[u8],
     ) -> Result<Option<StoreEntry<Windowed<K>, V>>, StateError> {
+        let WindowFormat { rows: format, size_ms } = selection.format;
         let Some((found, row)) = format.read(stored_key) else {
             let reason = format!("a window key of {} bytes is too short", stored_key.len());
             return Err(StateError::Corrupt { store: self.name.clone(), reason });
         };
         // Longer keys with this key as prefix can sort between its rows.
-        if key.is_some_and(|key| key != found) || store.is_expired(stored_key) {
+        if selection.key.is_some_and(|key| key != found) || store.is_expired(stored_key) {
             return Ok(None);
         }
         let StoreEntry { key, value, timestamp } = self.entry(found, stored)?;
         Ok(Some(StoreEntry { key: Windowed { key, window: format.window(row, size_ms) }, value, timestamp }))
     }
 
-    /// Returns at most `limit` live rows with `min <= stored key < end`, of `key` alone or of all keys.
+    /// Returns at most `limit` unexpired rows of `selection` with `min <= stored key < end`.
     fn live_rows(
         &self,
-        format: (RowFormat, i64),
-        key: Option<&[u8]>,
-        range: (&[u8], Option<&[u8]>),
+        selection: WindowSelection<'_>,
+        min: &[u8],
+        end: Option<&[u8]>,
         limit: usize,
     ) -> Result<Vec<StoreEntry<Windowed<K>, V>>, StateError> {
-        self.read(range, limit, |store, stored_key, stored| {
-            self.live_row(format, key, store, (stored_key, stored))
+        self.read(min, end, limit, |store, stored_key, stored| {
+            self.live_row(selection, store, stored_key, stored)
         })
     }
 
     /// Starts a scan of the unexpired rows with `min <= stored key < end`.
     fn scan_rows(
         &self,
-        format: (RowFormat, i64),
-        range: (&[u8], Option<&[u8]>),
+        format: WindowFormat,
+        min: &[u8],
+        end: Option<&[u8]>,
     ) -> Result<StoreScan<StoreEntry<Windowed<K>, V>>, StateError> {
         let reader = self.clone();
-        StoreScan::new(self, range, move |store, stored_key, stored| {
-            reader.live_row(format, None, store, (stored_key, stored))
+        StoreScan::new(self, min, end, move |store, stored_key, stored| {
+            reader.live_row(WindowSelection { format, key: None }, store, stored_key, stored)
         })
     }
 
     /// Starts a scan of a key's unexpired windows that start, or sessions that end, within the time range.
     fn scan_key(
         &self,
-        format: (RowFormat, i64),
+        format: WindowFormat,
         key: &K,
-        (min_ms, last_ms): (i64, i64),
+        min_ms: i64,
+        last_ms: i64,
     ) -> Result<StoreScan<StoreEntry<Windowed<K>, V>>, StateError> {
         let reader = self.clone();
         let key = self.key_bytes(key)?.filter(|_| last_ms >= 0);
         // A null key yields an empty range.
-        let (min, end) = key.as_ref().map_or((vec![0], vec![0]), |key| format.0.span(key, min_ms, last_ms));
-        StoreScan::new(self, (&min, Some(&end)), move |store, stored_key, stored| {
-            reader.live_row(format, key.as_deref(), store, (stored_key, stored))
+        let (min, end) =
+            key.as_ref().map_or((vec![0], vec![0]), |key| format.rows.span(key, min_ms, last_ms));
+        StoreScan::new(self, &min, Some(&end), move |store, stored_key, stored| {
+            reader.live_row(WindowSelection { format, key: key.as_deref() }, store, stored_key, stored)
         })
     }
 
@@ -396,7 +417,8 @@ impl<K: Data, V: Data> StoreReader<K, V> {
     /// partition.
     fn read<E>(
         &self,
-        (min, end): (&[u8], Option<&[u8]>),
+        min: &[u8],
+        end: Option<&[u8]>,
         limit: usize,
         mut read: impl FnMut(&PublishedStore, &[u8], &[u8]) -> Result<Option<E>, StateError>,
     ) -> Result<Vec<E>, StateError> {

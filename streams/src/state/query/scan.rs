@@ -52,7 +52,8 @@ impl<E> StoreScan<E> {
     /// Takes snapshots of `min <= stored key < end` in the partitions that `reader` covers.
     pub(super) fn new<K: Data, V: Data>(
         reader: &StoreReader<K, V>,
-        (min, end): (&[u8], Option<&[u8]>),
+        min: &[u8],
+        end: Option<&[u8]>,
         read: impl Fn(&PublishedStore, &[u8], &[u8]) -> Result<Option<E>, StateError> + Send + 'static,
     ) -> Result<Self, StateError> {
         let mut partitions = VecDeque::new();
@@ -172,7 +173,7 @@ mod tests {
         let entry = reader.clone();
         let read =
             move |_: &PublishedStore, key: &[u8], stored: &[u8]| Ok(Some(entry.entry(key, stored)?.value));
-        StoreScan::new(reader, (b"0010", None), read).unwrap()
+        StoreScan::new(reader, b"0010", None, read).unwrap()
     }
 
     fn publish(state: &PublishedState, backend: &Arc<dyn StateBackend>) {

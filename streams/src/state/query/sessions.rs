@@ -1,12 +1,12 @@
 //! Read-only access to the committed state of a session store.
 
-use super::{StateError, StoreEntry, StoreReader, StoreScan};
+use super::{StateError, StoreEntry, StoreReader, StoreScan, WindowFormat, WindowSelection};
 use crate::record::Data;
 use crate::state::row::RowFormat;
 use crate::windows::Windowed;
 
 /// Sessions have no fixed size.
-const FORMAT: (RowFormat, i64) = (RowFormat::Session, 0);
+const FORMAT: WindowFormat = WindowFormat { rows: RowFormat::Session, size_ms: 0 };
 
 /// The local, committed part of a session store.
 pub struct ReadOnlySessionStore<K, V>(pub(crate) StoreReader<K, V>);
@@ -38,7 +38,8 @@ impl<K: Data, V: Data> ReadOnlySessionStore<K, V> {
     pub fn fetch(&self, key: &K, limit: usize) -> Result<Vec<StoreEntry<Windowed<K>, V>>, StateError> {
         let Some(key_bytes) = self.0.key_bytes(key)? else { return Ok(Vec::new()) };
         let (_, end) = RowFormat::Session.span(&key_bytes, 0, i64::MAX);
-        self.0.live_rows(FORMAT, Some(&key_bytes), (&key_bytes, Some(&end)), limit)
+        let selection = WindowSelection { format: FORMAT, key: Some(&key_bytes) };
+        self.0.live_rows(selection, &key_bytes, Some(&end), limit)
     }
 
     /// Returns at most `limit` live sessions, partition by partition, each in the order of its stored keys.
@@ -46,7 +47,7 @@ impl<K: Data, V: Data> ReadOnlySessionStore<K, V> {
     /// # Errors
     /// As [`fetch`](Self::fetch).
     pub fn all(&self, limit: usize) -> Result<Vec<StoreEntry<Windowed<K>, V>>, StateError> {
-        self.0.live_rows(FORMAT, None, (&[], None), limit)
+        self.0.live_rows(WindowSelection { format: FORMAT, key: None }, &[], None, limit)
     }
 
     /// Returns an iterator over a snapshot of the unexpired sessions with `min <= stored key < end`. `None`
@@ -60,7 +61,7 @@ impl<K: Data, V: Data> ReadOnlySessionStore<K, V> {
         min: &[u8],
         end: Option<&[u8]>,
     ) -> Result<StoreScan<StoreEntry<Windowed<K>, V>>, StateError> {
-        self.0.scan_rows(FORMAT, (min, end))
+        self.0.scan_rows(FORMAT, min, end)
     }
 
     /// Returns an iterator over a snapshot of all sessions of `key`.
@@ -68,6 +69,6 @@ impl<K: Data, V: Data> ReadOnlySessionStore<K, V> {
     /// # Errors
     /// As [`fetch`](Self::fetch).
     pub fn scan_key(&self, key: &K) -> Result<StoreScan<StoreEntry<Windowed<K>, V>>, StateError> {
-        self.0.scan_key(FORMAT, key, (0, i64::MAX))
+        self.0.scan_key(FORMAT, key, 0, i64::MAX)
     }
 }

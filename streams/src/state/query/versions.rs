@@ -2,7 +2,7 @@
 
 use super::{StateError, StoreEntry, StoreReader};
 use crate::record::Data;
-use crate::state::row::RowFormat;
+use crate::state::row::{RowFormat, RowTime};
 use crate::state::versioned_store::read_version;
 
 /// The local, committed part of a versioned store.
@@ -47,13 +47,13 @@ impl<K: Data, V: Data> ReadOnlyVersionedStore<K, V> {
         };
         let bound = |time_ms: i64| {
             let mut bytes = key_bytes.clone();
-            RowFormat::Version.write((time_ms, 0), &mut bytes);
+            RowFormat::Version.write(RowTime::at(time_ms), &mut bytes);
             bytes
         };
         let min = bound(0);
         let end = bound(as_of_ms.saturating_add(1));
         let mut latest = None;
-        self.0.read::<()>((&min, Some(&end)), usize::MAX, |_, stored_key, stored| {
+        self.0.read::<()>(&min, Some(&end), usize::MAX, |_, stored_key, stored| {
             // Longer keys with this key as prefix can sort between its versions.
             if RowFormat::Version.read(stored_key).is_some_and(|(other, _)| other == key_bytes) {
                 latest = Some(stored.to_vec());

@@ -1,6 +1,6 @@
 //! Read-only access to the committed state of a window store.
 
-use super::{StateError, StoreEntry, StoreReader, StoreScan};
+use super::{StateError, StoreEntry, StoreReader, StoreScan, WindowFormat, WindowSelection};
 use crate::record::Data;
 use crate::state::row::RowFormat;
 use crate::windows::Windowed;
@@ -51,7 +51,8 @@ impl<K: Data, V: Data> ReadOnlyWindowStore<K, V> {
             return Ok(Vec::new());
         };
         let (min, end) = RowFormat::Window.span(&key_bytes, min_start_ms, last_start_ms);
-        self.reader.live_rows(self.format(), Some(&key_bytes), (&min, Some(&end)), limit)
+        let selection = WindowSelection { format: self.format(), key: Some(&key_bytes) };
+        self.reader.live_rows(selection, &min, Some(&end), limit)
     }
 
     /// Returns at most `limit` live windows, partition by partition, each in the order of its stored keys.
@@ -59,7 +60,7 @@ impl<K: Data, V: Data> ReadOnlyWindowStore<K, V> {
     /// # Errors
     /// As [`fetch`](Self::fetch).
     pub fn all(&self, limit: usize) -> Result<Vec<StoreEntry<Windowed<K>, V>>, StateError> {
-        self.reader.live_rows(self.format(), None, (&[], None), limit)
+        self.reader.live_rows(WindowSelection { format: self.format(), key: None }, &[], None, limit)
     }
 
     /// Returns an iterator over a snapshot of the unexpired windows with `min <= stored key < end`. `None`
@@ -73,7 +74,7 @@ impl<K: Data, V: Data> ReadOnlyWindowStore<K, V> {
         min: &[u8],
         end: Option<&[u8]>,
     ) -> Result<StoreScan<StoreEntry<Windowed<K>, V>>, StateError> {
-        self.reader.scan_rows(self.format(), (min, end))
+        self.reader.scan_rows(self.format(), min, end)
     }
 
     /// Returns an iterator over a snapshot of the windows of `key` that start within
@@ -87,10 +88,10 @@ impl<K: Data, V: Data> ReadOnlyWindowStore<K, V> {
         min_start_ms: i64,
         last_start_ms: i64,
     ) -> Result<StoreScan<StoreEntry<Windowed<K>, V>>, StateError> {
-        self.reader.scan_key(self.format(), key, (min_start_ms, last_start_ms))
+        self.reader.scan_key(self.format(), key, min_start_ms, last_start_ms)
     }
 
-    fn format(&self) -> (RowFormat, i64) {
-        (RowFormat::Window, self.size_ms)
+    fn format(&self) -> WindowFormat {
+        WindowFormat { rows: RowFormat::Window, size_ms: self.size_ms }
     }
 }

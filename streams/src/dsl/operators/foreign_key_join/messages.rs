@@ -154,6 +154,15 @@ fn unknown(type_name: &'static str) -> SerdeError {
     SerdeError::Invalid { type_name, reason: "truncated, or an unsupported version".to_owned() }
 }
 
+/// The key of the subscription store.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct CombinedKey<KO, K> {
+    /// The key of the referenced right row.
+    pub(super) foreign: KO,
+    /// The key of the subscribing left row.
+    pub(super) own: K,
+}
+
 /// The key serde of the subscription store. Subscriptions to the same foreign key share a prefix.
 pub(super) struct CombinedKeySerde<KO, K> {
     pub(super) foreign: Arc<dyn Serde<KO>>,
@@ -178,18 +187,21 @@ impl<KO: Data, K: Data> CombinedKeySerde<KO, K> {
     }
 }
 
-impl<KO: Data, K: Data> Serde<(KO, K)> for CombinedKeySerde<KO, K> {
-    fn serialize(&self, (foreign, own): &(KO, K), output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
-        self.write_prefix(foreign, output)?;
-        self.own.serialize(own, output)
+impl<KO: Data, K: Data> Serde<CombinedKey<KO, K>> for CombinedKeySerde<KO, K> {
+    fn serialize(&self, key: &CombinedKey<KO, K>, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
+        self.write_prefix(&key.foreign, output)?;
+        self.own.serialize(&key.own, output)
     }
 
-    fn deserialize(&self, bytes: Option<&[u8]>) -> Result<(KO, K), SerdeError> {
+    fn deserialize(&self, bytes: Option<&[u8]>) -> Result<CombinedKey<KO, K>, SerdeError> {
         let parts = bytes.and_then(<[u8]>::split_first_chunk::<4>).and_then(|(length, keys)| {
             keys.split_at_checked(usize::try_from(i32::from_be_bytes(*length)).ok()?)
         });
         let (foreign, own) = parts.ok_or_else(|| unknown("a key of a foreign-key join"))?;
-        Ok((self.foreign.deserialize(Some(foreign))?, self.own.deserialize(Some(own))?))
+        Ok(CombinedKey {
+            foreign: self.foreign.deserialize(Some(foreign))?,
+            own: self.own.deserialize(Some(own))?,
+        })
     }
 }
 
@@ -227,8 +239,9 @@ mod tests {
         }
         let keys = CombinedKeySerde { foreign: strings(), own: strings() };
         let mut bytes = Vec::new();
-        keys.serialize(&("fk".to_owned(), "k".to_owned()), &mut bytes).unwrap();
+        let key = CombinedKey { foreign: "fk".to_owned(), own: "k".to_owned() };
+        keys.serialize(&key, &mut bytes).unwrap();
         assert_eq!(bytes, b"\0\0\0\x02fkk");
-        assert_eq!(keys.deserialize(Some(&bytes)), Ok(("fk".to_owned(), "k".to_owned())));
+        assert_eq!(keys.deserialize(Some(&bytes)), Ok(key));
     }
 }

@@ -21,11 +21,15 @@ use std::marker::PhantomData;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use self::messages::{CombinedKeySerde, Response, ResponseSerde, Subscription, SubscriptionSerde};
-use self::referrer::{Resolve, Subscribe};
-use self::subscribers::{ForeignTableJoin, Receive, SubscriptionJoin};
-use super::add_table_source;
+use self::messages::{
+    CombinedKey, CombinedKeySerde, Response, ResponseSerde, Subscription, SubscriptionSerde,
+};
+use self::referrer::{ResponseResolver, SubscriptionSender};
+use self::subscribers::{ForeignTableJoin, SubscriptionJoin, SubscriptionReceiver};
+use super::{TableInput, add_table_source};
+use crate::dsl::kstream::KnownSerdes;
 use crate::dsl::operators::Sink;
+use crate::dsl::repartition::RepartitionNodes;
 use crate::dsl::roles::{operator_role, source_role};
 use crate::dsl::table_view::TableValues;
 use crate::dsl::{KTable, Materialized};
@@ -129,12 +133,13 @@ impl<K: Data, V: Data> KTable<K, V> {
         other.view.send_old_values(true);
         self.view.send_old_values(true);
         let mut graph = self.graph.borrow_mut();
-        let names = Names::new(&mut graph, self.next_name.as_deref(), &materialized);
-        let Some(serdes) = Serdes::of(self, other) else {
+        let names = ForeignKeyJoinNames::new(&mut graph, self.next_name.as_deref(), &materialized);
+        let Some(serdes) = ForeignKeySerdes::of(self, other) else {
             graph.report(TopologyError::NoSerde { node: names.send, part: "keys or values" });
             drop(graph);
-            let place = (names.result, self.node, Rc::clone(&self.sources));
-            return add_table_source(&self.graph, place, names.store, materialized, (None, None));
+            let sources = Rc::clone(&self.sources);
+            let input = TableInput { node: self.node, sources, serdes: KnownSerdes::none() };
+            return add_table_source(&self.graph, input, names.result, names.store, materialized);
         };
         drop(graph);
         let JoinSpec { extractor, joiner, is_left } = spec;
@@ -148,7 +153,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         sources.insert(responses);
         graph.copartition(sources.clone());
         let topic = TopicName::Repartition { name: names.subscription_topic, partitions: None };
-        let role = operator_role(stores, move |setup| Resolve {
+        let role = operator_role(stores, move |setup| ResponseResolver {
             table: Arc::clone(&lookup),
             values: Arc::clone(&serdes.value),
             joiner: Arc::clone(&joiner),
@@ -165,20 +170,20 @@ impl<K: Data, V: Data> KTable<K, V> {
         });
         let resolve = graph.add_node(names.resolve, role, &[responses]);
         drop(graph);
-        let serdes = (self.key.clone(), materialized.value.clone());
-        let place = (names.result, resolve, Rc::new(sources));
-        add_table_source(&self.graph, place, names.store, materialized, serdes)
+        let serdes = KnownSerdes { key: self.key.clone(), value: materialized.value.clone() };
+        let input = TableInput { node: resolve, sources: Rc::new(sources), serdes };
+        add_table_source(&self.graph, input, names.result, names.store, materialized)
     }
 
     /// Adds the node that sends subscriptions, and their topic; returns the source of that topic.
     fn add_left_side<KO: Data, VO: Data>(
         &self,
-        names: &Names,
-        serdes: &Serdes<K, V, KO, VO>,
+        names: &ForeignKeyJoinNames,
+        serdes: &ForeignKeySerdes<K, V, KO, VO>,
         extractor: Extractor<K, V, KO>,
         is_left: bool,
     ) -> usize {
-        let send = Subscribe {
+        let send = SubscriptionSender {
             extractor,
             foreign_keys: Arc::clone(&serdes.foreign_key),
             values: Arc::clone(&serdes.value),
@@ -196,14 +201,14 @@ impl<K: Data, V: Data> KTable<K, V> {
     /// of the response topic.
     fn add_right_side<KL: Data, VL: Data>(
         &self,
-        names: &Names,
-        serdes: &Serdes<KL, VL, K, V>,
+        names: &ForeignKeyJoinNames,
+        serdes: &ForeignKeySerdes<KL, VL, K, V>,
         subscriptions: usize,
     ) -> usize {
         let TableValues { stores, lookup } = self.view.values();
         let mut graph = self.graph.borrow_mut();
         let store = add_subscription_store(&mut graph, &names.subscription_store, serdes);
-        let receive = Receive { store, types: PhantomData::<fn(K, KL)> };
+        let receive = SubscriptionReceiver { store, types: PhantomData::<fn(K, KL)> };
         let role = operator_role(vec![store], move |_| receive.clone());
         let receive = graph.add_node(names.receive.clone(), role, &[subscriptions]);
         let subscription_join = SubscriptionJoin {
@@ -229,14 +234,14 @@ impl<K: Data, V: Data> KTable<K, V> {
 }
 
 /// The serdes of both tables.
-struct Serdes<K, V, KO, VO> {
+struct ForeignKeySerdes<K, V, KO, VO> {
     key: Arc<dyn Serde<K>>,
     value: Arc<dyn Serde<V>>,
     foreign_key: Arc<dyn Serde<KO>>,
     foreign_value: Arc<dyn Serde<VO>>,
 }
 
-impl<K: Data, V: Data, KO: Data, VO: Data> Serdes<K, V, KO, VO> {
+impl<K: Data, V: Data, KO: Data, VO: Data> ForeignKeySerdes<K, V, KO, VO> {
     fn of(table: &KTable<K, V>, other: &KTable<KO, VO>) -> Option<Self> {
         Some(Self {
             key: table.key.clone()?,
@@ -254,9 +259,9 @@ impl<K: Data, V: Data, KO: Data, VO: Data> Serdes<K, V, KO, VO> {
 fn add_subscription_store<K: Data, V: Data, KO: Data, VO: Data>(
     graph: &mut TopologyGraph,
     name: &str,
-    serdes: &Serdes<K, V, KO, VO>,
+    serdes: &ForeignKeySerdes<K, V, KO, VO>,
 ) -> usize {
-    let key: Arc<dyn Serde<(KO, K)>> = Arc::new(serdes.combined_key());
+    let key: Arc<dyn Serde<CombinedKey<KO, K>>> = Arc::new(serdes.combined_key());
     let value: Arc<dyn Serde<Subscription<K>>> = Arc::new(SubscriptionSerde(Arc::clone(&serdes.key)));
     let serdes = StoreSerdes { key, value };
     graph.add_store(StoreSpec::new(name, StoreKind::KeyValue, serdes, KeyValueStore::new))
@@ -264,23 +269,24 @@ fn add_subscription_store<K: Data, V: Data, KO: Data, VO: Data>(
 
 fn add_subscription_topic<K: Data, V: Data, KO: Data, VO: Data>(
     graph: &mut TopologyGraph,
-    names: &Names,
+    names: &ForeignKeyJoinNames,
     parent: usize,
-    serdes: &Serdes<K, V, KO, VO>,
+    serdes: &ForeignKeySerdes<K, V, KO, VO>,
 ) -> usize {
     let key: Arc<dyn Serde<Option<KO>>> = Arc::new(nullable(Arc::clone(&serdes.foreign_key)));
     let value: Arc<dyn Serde<Subscription<K>>> = Arc::new(SubscriptionSerde(Arc::clone(&serdes.key)));
     let topic = TopicName::Repartition { name: names.subscription_topic.clone(), partitions: None };
-    let node_names = [names.subscription_sink.clone(), names.subscription_source.clone()];
-    crate::dsl::repartition::add_topic(graph, topic, node_names, parent, (key, value))
+    let sink_name = names.subscription_sink.clone();
+    let source_name = names.subscription_source.clone();
+    RepartitionNodes { topic, sink_name, source_name }.add(graph, parent, key, value)
 }
 
 /// Adds the topic of responses, which go to the partition that the subscription came from.
 fn add_response_topic<K: Data, V: Data, KO: Data, VO: Data>(
     graph: &mut TopologyGraph,
-    names: &Names,
+    names: &ForeignKeyJoinNames,
     parents: &[usize],
-    serdes: &Serdes<K, V, KO, VO>,
+    serdes: &ForeignKeySerdes<K, V, KO, VO>,
 ) -> usize {
     let key = Arc::clone(&serdes.key);
     let value: Arc<dyn Serde<Response<VO>>> = Arc::new(ResponseSerde(Arc::clone(&serdes.foreign_value)));
@@ -303,7 +309,7 @@ fn add_response_topic<K: Data, V: Data, KO: Data, VO: Data>(
 }
 
 /// The names of a join's nodes, topics and stores, identical to those of Kafka Streams.
-struct Names {
+struct ForeignKeyJoinNames {
     subscription_topic: String,
     send: String,
     subscription_sink: String,
@@ -320,7 +326,7 @@ struct Names {
     store: String,
 }
 
-impl Names {
+impl ForeignKeyJoinNames {
     fn new<R>(graph: &mut TopologyGraph, name: Option<&str>, materialized: &Materialized<R>) -> Self {
         let mut next = |suffix: &str, prefix: &str| graph.suffix_or_generate(name, suffix, prefix);
         let join = |part: &str| format!("KTABLE-FK-JOIN-{part}");

@@ -17,7 +17,7 @@ use crate::record::{Change, Data, Record};
 use crate::serde::{Presence, Serde};
 
 /// Sends subscriptions for the updates of the left table.
-pub(super) struct Subscribe<K, V, KO> {
+pub(super) struct SubscriptionSender<K, V, KO> {
     pub(super) extractor: Extractor<K, V, KO>,
     pub(super) foreign_keys: Arc<dyn Serde<KO>>,
     pub(super) values: Arc<dyn Serde<V>>,
@@ -25,7 +25,7 @@ pub(super) struct Subscribe<K, V, KO> {
     pub(super) is_versioned: bool,
 }
 
-impl<K, V, KO> Clone for Subscribe<K, V, KO> {
+impl<K, V, KO> Clone for SubscriptionSender<K, V, KO> {
     fn clone(&self) -> Self {
         Self {
             extractor: Arc::clone(&self.extractor),
@@ -55,7 +55,7 @@ fn hash_value<V: 'static>(
     Ok((presence == Presence::Present).then(|| hash_of(&bytes)))
 }
 
-impl<K: Data, V: Data, KO: Data> Subscribe<K, V, KO> {
+impl<K: Data, V: Data, KO: Data> SubscriptionSender<K, V, KO> {
     fn is_same(&self, one: Option<&KO>, other: Option<&KO>) -> Result<bool, ProcessError> {
         Ok(key_bytes(&*self.foreign_keys, one)? == key_bytes(&*self.foreign_keys, other)?)
     }
@@ -91,7 +91,7 @@ impl<K: Data, V: Data, KO: Data> Subscribe<K, V, KO> {
     }
 }
 
-impl<K: Data, V: Data, KO: Data> Operator for Subscribe<K, V, KO> {
+impl<K: Data, V: Data, KO: Data> Operator for SubscriptionSender<K, V, KO> {
     type InKey = K;
     type InValue = Change<V>;
 
@@ -128,7 +128,7 @@ impl<K: Data, V: Data, KO: Data> Operator for Subscribe<K, V, KO> {
 ///
 /// A dropped response that would have deleted the result may have no successor, because a row without a match gets no
 /// response. Such rows are checked again at the next commit, when the subscriptions have caught up with the table.
-pub(super) struct Resolve<K, V, KO, VO, R> {
+pub(super) struct ResponseResolver<K, V, KO, VO, R> {
     pub(super) table: Arc<dyn Lookup<K, V>>,
     pub(super) values: Arc<dyn Serde<V>>,
     pub(super) joiner: Joiner<V, VO, R>,
@@ -142,7 +142,7 @@ pub(super) struct Resolve<K, V, KO, VO, R> {
     pub(super) dropped_deletions: BTreeMap<Option<Bytes>, Record<K, ()>>,
 }
 
-impl<K: Data, V: Data, KO: Data, VO: Data, R: Data> Operator for Resolve<K, V, KO, VO, R> {
+impl<K: Data, V: Data, KO: Data, VO: Data, R: Data> Operator for ResponseResolver<K, V, KO, VO, R> {
     type InKey = K;
     type InValue = Response<VO>;
 
@@ -193,7 +193,7 @@ impl<K: Data, V: Data, KO: Data, VO: Data, R: Data> Operator for Resolve<K, V, K
     }
 }
 
-impl<K: Data, V: Data, KO: Data, VO: Data, R: Data> Resolve<K, V, KO, VO, R> {
+impl<K: Data, V: Data, KO: Data, VO: Data, R: Data> ResponseResolver<K, V, KO, VO, R> {
     /// Deletes the result of a row that cannot have one. Otherwise requests a response whether or not there is a match.
     fn check_again(
         &mut self,

@@ -5,7 +5,7 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 
 use super::key_header::{key_bytes, with_foreign_key};
-use super::messages::{CombinedKeySerde, Instruction, Response, Subscription};
+use super::messages::{CombinedKey, CombinedKeySerde, Instruction, Response, Subscription};
 use crate::drop_reason::DropReason;
 use crate::dsl::table_view::Lookup;
 use crate::operator::ProcessError;
@@ -15,18 +15,18 @@ use crate::serde::Serde;
 use crate::state::KeyValueStore;
 
 /// Maintains the subscription store.
-pub(super) struct Receive<KO, K> {
+pub(super) struct SubscriptionReceiver<KO, K> {
     pub(super) store: usize,
     pub(super) types: PhantomData<fn(KO, K)>,
 }
 
-impl<KO, K> Clone for Receive<KO, K> {
+impl<KO, K> Clone for SubscriptionReceiver<KO, K> {
     fn clone(&self) -> Self {
         Self { store: self.store, types: PhantomData }
     }
 }
 
-impl<KO: Data, K: Data> Operator for Receive<KO, K> {
+impl<KO: Data, K: Data> Operator for SubscriptionReceiver<KO, K> {
     type InKey = Option<KO>;
     type InValue = Subscription<K>;
 
@@ -39,14 +39,15 @@ impl<KO: Data, K: Data> Operator for Receive<KO, K> {
         context.drop_records(&mut run, &DropReason::NullForeignKey, |record| {
             record.key.is_none() && record.value.instruction != Instruction::PropagateAlways
         });
-        let store = context.stores.get::<KeyValueStore<(KO, K), Subscription<K>>>(self.store);
+        let store = context.stores.get::<KeyValueStore<CombinedKey<KO, K>, Subscription<K>>>(self.store);
         for record in &run {
             let Some(foreign_key) = record.key.clone() else {
                 continue;
             };
             let subscription = &record.value;
             let timestamp = record.timestamp;
-            if let Some(place) = store.place(&(foreign_key, subscription.key.clone()))? {
+            let key = CombinedKey { foreign: foreign_key, own: subscription.key.clone() };
+            if let Some(place) = store.place(&key)? {
                 let is_deletion =
                     matches!(subscription.instruction, Instruction::Delete | Instruction::DeleteAndPropagate);
                 let kept = (!is_deletion).then(|| subscription.clone());
@@ -140,7 +141,7 @@ impl<KO: Data, K: Data, VO: Data> Operator for ForeignTableJoin<KO, K, VO> {
         run: Vec<Record<KO, Change<VO>>>,
         context: &mut OperatorContext<'_>,
     ) -> Result<(), ProcessError> {
-        let store = context.stores.get::<KeyValueStore<(KO, K), Subscription<K>>>(self.store);
+        let store = context.stores.get::<KeyValueStore<CombinedKey<KO, K>, Subscription<K>>>(self.store);
         let mut responses = Vec::new();
         for record in run {
             let (foreign_key, change, timestamp, mut origin) = record.into_parts();

@@ -76,7 +76,7 @@ impl Nodes {
         for index in 0..self.delays.len() {
             if is_due(&self.delays[index]) {
                 let node = self.delays[index].node;
-                self.call((node, false), |processor, context| processor.flush(context))?;
+                self.call(node, false, |processor, context| processor.flush(context))?;
                 self.make_missed_calls(node, self.time.run)?;
             }
         }

@@ -26,7 +26,7 @@ use crate::runtime::errors::failed_tasks::FailedTasks;
 use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::restore::pending_tasks::PendingTasks;
 use crate::runtime::restore::progress::{RestoreProgress, RestoringStore};
-use crate::runtime::restore::restorer::{Purpose, Restorer, consumer_error};
+use crate::runtime::restore::restorer::{RestorePurpose, Restorer, consumer_error};
 use crate::runtime::task::stream_task::Task;
 use crate::runtime::topics::offset_backup::OffsetBackup;
 use crate::runtime::topics::purge::Purge;
@@ -437,7 +437,7 @@ impl ThreadTasks {
                     consumer.seek(partition, *offset).map_err(consumer_error("seek in source topics"))?;
                 }
             }
-            self.pending.restore(id, task.into_committed(&self.context.published), Purpose::Active)?;
+            self.pending.restore(id, task.into_committed(&self.context.published), RestorePurpose::Active)?;
         }
         Ok(())
     }
