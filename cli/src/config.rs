@@ -31,7 +31,7 @@ enum ConfigCommand {
         /// Keys to show; without any, all keys
         keys: Vec<String>,
         #[command(flatten)]
-        target: Target,
+        target: ConfigTarget,
         #[command(flatten)]
         output: Output,
     },
@@ -41,7 +41,7 @@ enum ConfigCommand {
         #[arg(required = true, value_name = "KEY=VALUE", value_parser = pair)]
         values: Vec<Pair>,
         #[command(flatten)]
-        target: Target,
+        target: ConfigTarget,
     },
     /// Remove values that were set, so that the defaults apply again
     Unset {
@@ -49,12 +49,12 @@ enum ConfigCommand {
         #[arg(required = true)]
         keys: Vec<String>,
         #[command(flatten)]
-        target: Target,
+        target: ConfigTarget,
     },
 }
 
 #[derive(Debug, Args)]
-struct Target {
+struct ConfigTarget {
     /// Apply to this broker
     #[arg(long, value_name = "ID", conflicts_with = "topic")]
     broker: Option<i32>,
@@ -65,7 +65,7 @@ struct Target {
     connection: Connection,
 }
 
-impl Target {
+impl ConfigTarget {
     /// Returns the broker or topic, unless the target is the whole cluster.
     fn named(&self) -> Option<ConfigResource> {
         self.topic.as_ref().map(ConfigResource::topic).or(self.broker.map(ConfigResource::broker))
@@ -113,7 +113,7 @@ pub(crate) fn run(arguments: &ConfigArguments) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-fn get(keys: &[String], target: &Target, output: Output) -> anyhow::Result<()> {
+fn get(keys: &[String], target: &ConfigTarget, output: Output) -> anyhow::Result<()> {
     let admin = target.connection.admin()?;
     let mut entries = entries(&admin, &target.shown(&admin)?)?;
     if let Some(unknown) = keys.iter().find(|key| entries.iter().all(|entry| entry.name != **key)) {
@@ -140,7 +140,7 @@ fn get(keys: &[String], target: &Target, output: Output) -> anyhow::Result<()> {
     output::print(&entries.into_iter().map(row).collect::<Vec<_>>(), output.format)
 }
 
-fn change(target: &Target, set: &[Pair], removed: &[String]) -> anyhow::Result<()> {
+fn change(target: &ConfigTarget, set: &[Pair], removed: &[String]) -> anyhow::Result<()> {
     let admin = target.connection.admin()?;
     let cluster = || ConfigResource { resource_type: ResourceType::Broker, name: String::new() };
     alter(&admin, target.named().unwrap_or_else(cluster), set, removed)?;

@@ -19,8 +19,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use tidemill_http::path_segment;
 
-use self::definition::{Change, Config, Definition};
-use self::worker::Worker;
+use self::definition::{Config, ConfigChange, Definition};
+use self::worker::WorkerClient;
 use crate::arguments::Output;
 use crate::output::{self, Row};
 
@@ -67,7 +67,7 @@ struct List {
     #[command(flatten)]
     output: Output,
     #[command(flatten)]
-    worker: Worker,
+    worker: WorkerClient,
 }
 
 #[derive(Debug, Args)]
@@ -77,7 +77,7 @@ struct Shown {
     #[command(flatten)]
     output: Output,
     #[command(flatten)]
-    worker: Worker,
+    worker: WorkerClient,
 }
 
 #[derive(Debug, Args)]
@@ -86,7 +86,7 @@ struct Named {
     #[arg(required = true)]
     names: Vec<String>,
     #[command(flatten)]
-    worker: Worker,
+    worker: WorkerClient,
 }
 
 #[derive(Debug, Args)]
@@ -96,7 +96,7 @@ struct Files {
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
     #[command(flatten)]
-    worker: Worker,
+    worker: WorkerClient,
 }
 
 #[derive(Debug, Args)]
@@ -110,7 +110,7 @@ struct Preview {
     #[command(flatten)]
     output: Output,
     #[command(flatten)]
-    worker: Worker,
+    worker: WorkerClient,
 }
 
 pub(crate) fn run(arguments: &ConnectorArguments) -> anyhow::Result<ExitCode> {
@@ -176,7 +176,7 @@ fn slot_of(config: &Json) -> Option<String> {
 }
 
 /// Sends a configuration to an endpoint of its plugin, such as `validate`. The connector need not exist.
-fn call_plugin(worker: &Worker, config: &Config, question: &str) -> anyhow::Result<Json> {
+fn call_plugin(worker: &WorkerClient, config: &Config, question: &str) -> anyhow::Result<Json> {
     let class = config.get("connector.class").context("the configuration has no connector.class")?;
     worker.request(
         "PUT",
@@ -248,13 +248,13 @@ fn apply(arguments: &Files) -> anyhow::Result<()> {
 
 /// Creates the connectors defined in `files` on an embedded worker.
 pub(crate) fn create(worker: &tidemill_connect::Worker, files: &[PathBuf]) -> anyhow::Result<()> {
-    let worker = Worker::local(worker);
+    let worker = WorkerClient::local(worker);
     definition::read_all(files)?.iter().try_for_each(|definition| definition.create(&worker))
 }
 
 /// Creates or updates a connector on an embedded worker.
 pub(crate) fn put(worker: &tidemill_connect::Worker, name: &str, config: &Json) -> anyhow::Result<()> {
-    Worker::local(worker)
+    WorkerClient::local(worker)
         .request("PUT", &format!("/connectors/{}/config", path_segment(name)), Some(config))
         .map(drop)
 }
@@ -266,7 +266,7 @@ fn diff(arguments: &Files) -> anyhow::Result<()> {
             None => format!("{name}: would be created\n"),
             Some(changes) if changes.is_empty() => format!("{name}: unchanged\n"),
             Some(changes) => {
-                let lines: String = changes.iter().map(Change::to_string).collect();
+                let lines: String = changes.iter().map(ConfigChange::to_string).collect();
                 format!("{name}: would be changed\n{lines}")
             }
         };

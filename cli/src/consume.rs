@@ -71,7 +71,7 @@ struct Start {
 
 pub(crate) fn run(arguments: &ConsumeArguments) -> anyhow::Result<ExitCode> {
     let interrupt = Interrupt::watch()?;
-    let mut reading = reading::Reading::start(arguments)?;
+    let mut reading = reading::TopicReader::start(arguments)?;
     let template = if arguments.raw { Some(Template::values()) } else { arguments.template.clone() };
     let mut printer = record_row::Printer::new(arguments.output.format).with_template(template);
     printer.decoder = Decoder::new(&arguments.decoding, &arguments.connection.files)?;

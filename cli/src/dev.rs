@@ -24,7 +24,7 @@ use crate::interrupt::Termination;
 use crate::output;
 use crate::rest_access::client_of;
 use crate::sql::embedded::{self, FOLDER, start_console, start_registry, start_sql, start_worker};
-use crate::sql::{Service, postgres_field};
+use crate::sql::{SqlClient, postgres_field};
 
 /// Arguments of `tidemill dev`.
 #[derive(Debug, Args)]
@@ -109,7 +109,7 @@ pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
     sql_keys.extend(registry_keys.into_iter().map(|(key, value)| (format!("ksql.{key}"), value)));
     let sql = start_sql(&bootstrap_servers, data_dir, sql_listen, sql_keys)?;
     let admin = secured.as_ref().map(Secured::client).transpose()?.unwrap_or_default();
-    let service = Service::with_client(&local(&sql.url()), &client_of(&admin)?);
+    let service = SqlClient::with_client(&local(&sql.url()), &client_of(&admin)?);
     let samples = (!arguments.no_samples).then(|| samples::create(data_dir, &worker, &service));
     secured.iter().try_for_each(|secured| secured.write_client_file(&bootstrap_servers))?;
     let console_listen = arguments.console_address();

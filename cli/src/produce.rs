@@ -130,14 +130,14 @@ impl Row for WrittenRow {
 
 /// The delivery results so far. Its size is bounded by the number of partitions.
 #[derive(Debug, Default)]
-struct Tally {
+struct DeliveryTally {
     answered: u64,
     written: BTreeMap<i32, WrittenRow>,
     failed: u64,
     first_error: Option<DeliveryError>,
 }
 
-impl Tally {
+impl DeliveryTally {
     fn add(&mut self, result: Result<RecordMetadata, DeliveryError>) {
         self.answered += 1;
         match result {
@@ -171,7 +171,7 @@ pub(crate) fn run(arguments: &ProduceArguments) -> anyhow::Result<ExitCode> {
         properties.extend(value.map(|value| (key.to_owned(), value)));
     }
     let producer = Producer::connect(ProducerConfig::from_properties(&properties)?)?.blocking();
-    let sending = Sending::new(arguments, producer)?;
+    let sending = RecordSender::new(arguments, producer)?;
     let sent = if arguments.value.is_some() || arguments.tombstone {
         sending.send(arguments.value.as_deref().map(|value| Bytes::from(value.to_owned())), None)
     } else {
@@ -184,20 +184,20 @@ pub(crate) fn run(arguments: &ProduceArguments) -> anyhow::Result<ExitCode> {
 }
 
 /// A producer, the fields that all records share, and the delivery counters.
-struct Sending<'a> {
+struct RecordSender<'a> {
     arguments: &'a ProduceArguments,
     topic: Arc<str>,
     headers: Vec<Header>,
     keys: Encoder,
     values: Encoder,
     producer: BlockingProducer,
-    tally: Arc<(Mutex<Tally>, Condvar)>,
+    tally: Arc<(Mutex<DeliveryTally>, Condvar)>,
     accepted: AtomicU64,
     bytes: AtomicU64,
     progress: ProgressBar,
 }
 
-impl<'a> Sending<'a> {
+impl<'a> RecordSender<'a> {
     fn new(arguments: &'a ProduceArguments, producer: BlockingProducer) -> anyhow::Result<Self> {
         let encoder = |side| arguments.encoding.encoder(&arguments.topic, side, &arguments.connection.files);
         let header =
@@ -305,9 +305,9 @@ impl<'a> Sending<'a> {
     }
 }
 
-impl Sending<'_> {
+impl RecordSender<'_> {
     /// Waits for the callbacks, which may still run when the producer is closed.
-    fn tally_of_all(&self) -> Tally {
+    fn tally_of_all(&self) -> DeliveryTally {
         let (tally, changed) = &*self.tally;
         let accepted = self.accepted.load(Ordering::Relaxed);
         let mut tally = tally.lock();
@@ -352,7 +352,7 @@ mod tests {
     fn the_tally_knows_first_and_last_offset_of_each_partition() {
         let written =
             |partition, offset| RecordMetadata { topic: Arc::from("t"), partition, offset, timestamp: 0 };
-        let mut tally = Tally::default();
+        let mut tally = DeliveryTally::default();
         [written(1, 7), written(0, 3), written(1, 6)]
             .into_iter()
             .for_each(|metadata| tally.add(Ok(metadata)));

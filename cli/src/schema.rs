@@ -27,7 +27,7 @@ pub(crate) struct SchemaArguments {
 }
 
 #[derive(Debug, Args)]
-struct Target {
+struct SchemaTarget {
     #[command(flatten)]
     access: RegistryAccess,
     #[command(flatten)]
@@ -43,7 +43,7 @@ enum SchemaCommand {
         #[command(flatten)]
         output: Output,
         #[command(flatten)]
-        target: Target,
+        target: SchemaTarget,
     },
     /// Print a schema; with -o json, also its id and references
     Get {
@@ -59,7 +59,7 @@ enum SchemaCommand {
         #[command(flatten)]
         output: Output,
         #[command(flatten)]
-        target: Target,
+        target: SchemaTarget,
     },
     /// Register a schema as the next version of a subject, unless the subject has it
     Register {
@@ -73,7 +73,7 @@ enum SchemaCommand {
         #[command(flatten)]
         output: Output,
         #[command(flatten)]
-        target: Target,
+        target: SchemaTarget,
     },
     /// Check whether a subject would accept a schema; the exit code is 1 if not
     Check {
@@ -82,7 +82,7 @@ enum SchemaCommand {
         #[command(flatten)]
         file: SchemaFile,
         #[command(flatten)]
-        target: Target,
+        target: SchemaTarget,
     },
     /// Show the differences between two versions of a subject
     Diff {
@@ -93,7 +93,7 @@ enum SchemaCommand {
         /// The new version [default: the latest]
         new: Option<i32>,
         #[command(flatten)]
-        target: Target,
+        target: SchemaTarget,
     },
     /// Show or set the compatibility level
     Compatibility {
@@ -103,7 +103,7 @@ enum SchemaCommand {
         #[arg(long, value_name = "LEVEL")]
         set: Option<CompatibilityLevel>,
         #[command(flatten)]
-        target: Target,
+        target: SchemaTarget,
     },
     /// Soft-delete a subject or one version; existing records stay readable
     Delete {
@@ -116,7 +116,7 @@ enum SchemaCommand {
         #[arg(long)]
         permanent: bool,
         #[command(flatten)]
-        target: Target,
+        target: SchemaTarget,
     },
 }
 
@@ -152,7 +152,7 @@ impl From<SubjectVersion> for VersionRow {
     }
 }
 
-impl Target {
+impl SchemaTarget {
     fn client(&self) -> anyhow::Result<RegistryClient> {
         self.access.client(&self.files)
     }

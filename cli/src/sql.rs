@@ -37,7 +37,7 @@ use std::process::ExitCode;
 use clap::{Args, Subcommand};
 use tidemill_client::{Properties, keys};
 
-pub(crate) use self::request::{Service, Settings};
+pub(crate) use self::request::{Settings, SqlClient};
 pub(crate) use self::server::postgres_field;
 use self::shell::Shell;
 use crate::arguments::{Output, ServerOptions};
@@ -136,7 +136,7 @@ fn run_shell(
     history: &Path,
 ) -> anyhow::Result<ExitCode> {
     let mut shell = Shell::new(
-        Service::with_client(url, &arguments.access.client(url)?),
+        SqlClient::with_client(url, &arguments.access.client(url)?),
         arguments.output.format,
         interrupt,
     );
@@ -154,7 +154,7 @@ fn run_shell(
         io::stdin().read_to_end(&mut bytes)?;
         shell.run(&tidemill_config::decode(&bytes))
     } else {
-        eprintln!("Using the server at {}. Type `help` for help, Ctrl-D to exit.", Service::at(url).url());
+        eprintln!("Using the server at {}. Type `help` for help, Ctrl-D to exit.", SqlClient::at(url).url());
         editor::run_shell(&mut shell, history).map(ControlFlow::Break)
     };
     ended.map(|_| ExitCode::SUCCESS)

@@ -82,7 +82,7 @@ const OF_SNAPSHOTS: [&str; 7] = [
 ];
 
 /// A task running on this worker.
-struct Running {
+struct TaskSnapshot {
     id: TaskId,
     metrics: Arc<TaskMetrics>,
     counts: TaskCounts,
@@ -91,7 +91,7 @@ struct Running {
     is_sink: bool,
 }
 
-impl Running {
+impl TaskSnapshot {
     fn labels(&self) -> Labels {
         vec![("connector", self.id.connector.clone()), ("task", self.id.number.to_string())]
     }
@@ -124,16 +124,17 @@ pub(crate) async fn collect(herder: &Herder) -> Registry {
         }
         let state = herder.status(&id.connector, Some(id.number)).state;
         let is_sink = herder.is_sink(&connector.config);
-        Some(Running { counts: metrics.counts(), id, metrics, connector, state, is_sink })
+        Some(TaskSnapshot { counts: metrics.counts(), id, metrics, connector, state, is_sink })
     });
-    let running: Vec<Running> = running.collect();
+    let running: Vec<TaskSnapshot> = running.collect();
     let mut registry = Registry::default();
     let kafka = registry.sub_registry_with_prefix("kafka_connect");
     of_worker(kafka, &running);
-    if let Some(rebalances) = herder.rebalances() {
-        of_rebalances(kafka, rebalances);
+    if let Some((count, since_last)) = herder.rebalances() {
+        of_rebalances(kafka, count, since_last);
     }
-    let (sinks, sources): (Vec<&Running>, Vec<&Running>) = running.iter().partition(|task| task.is_sink);
+    let (sinks, sources): (Vec<&TaskSnapshot>, Vec<&TaskSnapshot>) =
+        running.iter().partition(|task| task.is_sink);
     of_tasks(kafka, &running.iter().collect::<Vec<_>>(), OF_TASKS, TOTALS_OF_TASKS);
     of_tasks(kafka, &sources, OF_SOURCES, TOTALS_OF_SOURCES);
     of_tasks(kafka, &sinks, OF_SINKS, TOTALS_OF_SINKS);
@@ -141,7 +142,7 @@ pub(crate) async fn collect(herder: &Herder) -> Registry {
     registry
 }
 
-fn of_worker(registry: &mut Registry, running: &[Running]) {
+fn of_worker(registry: &mut Registry, running: &[TaskSnapshot]) {
     let mut connectors: BTreeMap<&str, Vec<TaskState>> = BTreeMap::new();
     for task in running {
         connectors.entry(&task.id.connector).or_default().push(task.state);
@@ -178,18 +179,18 @@ fn of_worker(registry: &mut Registry, running: &[Running]) {
     gauge(registry, "connector_status", "State of a task, in the status label", status);
 }
 
-fn of_rebalances(registry: &mut Registry, (count, since): (u64, Duration)) {
+fn of_rebalances(registry: &mut Registry, count: u64, since_last: Duration) {
     counter(
         registry,
         "worker_rebalance_completed_rebalances",
         "Rebalances completed by this worker",
         single(count as f64),
     );
-    let age_ms = single(since.as_secs_f64() * 1000.0);
+    let age_ms = single(since_last.as_secs_f64() * 1000.0);
     gauge(registry, "worker_rebalance_time_since_last_rebalance_ms", "Time since the last rebalance", age_ms);
 }
 
-fn of_tasks(registry: &mut Registry, running: &[&Running], gauges: &[Metric], totals: &[Metric]) {
+fn of_tasks(registry: &mut Registry, running: &[&TaskSnapshot], gauges: &[Metric], totals: &[Metric]) {
     let values =
         |read: fn(&TaskCounts) -> f64| running.iter().map(move |task| (task.labels(), read(&task.counts)));
     for (name, help, read) in gauges {
@@ -201,7 +202,7 @@ fn of_tasks(registry: &mut Registry, running: &[&Running], gauges: &[Metric], to
 }
 
 /// Registers the metrics that connectors report themselves. Debezium connectors get Debezium's metric names.
-fn of_connectors(registry: &mut Registry, running: &[Running]) {
+fn of_connectors(registry: &mut Registry, running: &[TaskSnapshot]) {
     let mut metrics: BTreeMap<String, Vec<(Labels, f64)>> = BTreeMap::new();
     for task in running {
         for (name, value) in task.metrics.of_connector() {

@@ -11,7 +11,7 @@ use tidemill_connect_api::{
 use crate::config::{OVERRIDE_KEYS, WorkerConfig};
 use crate::converters;
 use crate::nested_keys::{self, CONVERTERS};
-use crate::secrets::{HIDDEN, Masked};
+use crate::secrets::{HIDDEN, SecretMask};
 use crate::transforms::{Chain, full_match_regex};
 use crate::worker::{ERROR_KEYS, SINK_KEYS, SOURCE_KEYS, TopicRules};
 
@@ -215,7 +215,7 @@ impl Plugins {
             problems.extend(connector.validate(&settings).await);
         }
         let shown = self.shown(config, &worker.secrets);
-        let masked = Masked::new(self.secrets_in(config, &worker.secrets));
+        let masked = SecretMask::new(self.secrets_in(config, &worker.secrets));
         let checked = |key: &ConfigKey| CheckedKey {
             name: key.name.to_owned(),
             definition: Some(*key),

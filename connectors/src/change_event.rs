@@ -19,7 +19,7 @@ pub(crate) fn is_captured_row(schema: &Schema) -> bool {
 
 /// Returns whether a record is a truncate event.
 pub(crate) fn is_truncate(record: &Record) -> bool {
-    View::of(&record.value).envelope().is_some_and(|event| event.operation == "t")
+    DatumView::of(&record.value).envelope().is_some_and(|event| event.operation == "t")
 }
 
 /// How a truncate event relates to the rows in the other partitions of its topic. The preset's source states that in a
@@ -56,7 +56,7 @@ impl TruncateOrder {
 
 /// A value with its schema, if it has one.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct View<'a> {
+pub(crate) struct DatumView<'a> {
     pub(crate) schema: Option<&'a Schema>,
     pub(crate) value: &'a Value,
 }
@@ -66,12 +66,12 @@ pub(crate) struct Envelope<'a> {
     /// `c`, `r`, `u`, `d` or `t`.
     pub(crate) operation: &'a str,
     /// The events of SQL queries have none.
-    pub(crate) before: Option<View<'a>>,
-    pub(crate) after: View<'a>,
-    pub(crate) source: View<'a>,
+    pub(crate) before: Option<DatumView<'a>>,
+    pub(crate) after: DatumView<'a>,
+    pub(crate) source: DatumView<'a>,
 }
 
-impl<'a> View<'a> {
+impl<'a> DatumView<'a> {
     pub(crate) fn of(datum: &'a Datum) -> Self {
         Self { schema: datum.schema.as_deref(), value: &datum.value }
     }
@@ -81,7 +81,7 @@ impl<'a> View<'a> {
         match (self.value, self.schema.map(|schema| &schema.kind)) {
             (Value::Struct(values), Some(SchemaKind::Struct(fields))) => {
                 let part = |(field, value): (&'a Field, _)| {
-                    (&*field.name, View { schema: Some(&*field.schema), value })
+                    (&*field.name, DatumView { schema: Some(&*field.schema), value })
                 };
                 Some(fields.iter().zip(values).map(part).collect())
             }
@@ -90,7 +90,10 @@ impl<'a> View<'a> {
                     Some(SchemaKind::Map(_, value)) => Some(&**value),
                     _ => None,
                 };
-                entries.iter().map(|(key, value)| Some((key.as_text()?, View { schema, value }))).collect()
+                entries
+                    .iter()
+                    .map(|(key, value)| Some((key.as_text()?, DatumView { schema, value })))
+                    .collect()
             }
             _ => None,
         }
@@ -111,7 +114,7 @@ impl<'a> View<'a> {
         let operation = find("op")?.value.as_text()?;
         let after = find("after")?;
         let source = find("source")?;
-        let is_row = |view: View<'_>| matches!(view.value, Value::Struct(_) | Value::Map(_));
+        let is_row = |view: DatumView<'_>| matches!(view.value, Value::Struct(_) | Value::Map(_));
         // MongoDB's connector sends the document as a string.
         let has_row = is_row(after) || matches!(after.value, Value::Null | Value::String(_));
         (is_row(source) && has_row).then_some(Envelope { operation, before: find("before"), after, source })

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use futures_util::stream::try_unfold;
 
 use crate::error::{ApiError, ApiResult};
-use crate::service::Service;
+use crate::service::ConsoleState;
 use crate::session::Session;
 
 /// Returns whether a URL parser would resolve a part of the path to its parent.
@@ -23,7 +23,7 @@ fn has_dot_segment(path: &str) -> bool {
 }
 
 pub(crate) async fn forward(
-    State(service): State<Arc<Service>>,
+    State(service): State<Arc<ConsoleState>>,
     Session(user): Session,
     method: Method,
     uri: Uri,

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use crate::error::{ApiError, ApiResult, parse};
-use crate::service::Service;
+use crate::service::ConsoleState;
 
 const MAX_STATEMENT_BYTES: usize = 1 << 20;
 
@@ -29,7 +29,11 @@ fn rejected() -> ApiError {
     ApiError::new(StatusCode::FORBIDDEN, "this console is read-only (read.only=true)")
 }
 
-pub(crate) async fn check(State(service): State<Arc<Service>>, request: Request, next: Next) -> ApiResult {
+pub(crate) async fn check(
+    State(service): State<Arc<ConsoleState>>,
+    request: Request,
+    next: Next,
+) -> ApiResult {
     if !service.config.is_read_only || request.method() == Method::GET {
         return Ok(next.run(request).await);
     }

@@ -45,7 +45,7 @@ pub enum StartError {
 }
 
 /// The state that all requests share.
-pub(crate) struct Service {
+pub(crate) struct ConsoleState {
     pub(crate) config: ConsoleConfig,
     pub(crate) users: Users,
     /// For the proxy. Its responses may be endless.
@@ -64,7 +64,7 @@ pub struct Console {
     runtime: Option<Runtime>,
 }
 
-impl Service {
+impl ConsoleState {
     fn new(config: ConsoleConfig) -> Self {
         let mut timeouts = Timeouts::default();
         timeouts.connect = Some(CONNECT_TIMEOUT);
@@ -78,7 +78,7 @@ impl Service {
     }
 }
 
-fn router(service: Arc<Service>) -> Router {
+fn router(service: Arc<ConsoleState>) -> Router {
     Router::new()
         .nest("/api", api::router(service))
         .route("/", get(pages::index))
@@ -103,7 +103,7 @@ impl Console {
         let runtime = runtime.thread_name("console").enable_all().build().map_err(failed)?;
         let listener = runtime.block_on(TcpListener::bind(&config.listen)).map_err(failed)?;
         let address = listener.local_addr().map_err(failed)?;
-        let router = router(Arc::new(Service::new(config.clone())));
+        let router = router(Arc::new(ConsoleState::new(config.clone())));
         let server = runtime.block_on(config.http.serve(without_delay(listener), router, MAX_BODY_BYTES))?;
         let url = config.http.url(&address.to_string());
         tracing::info!(%url, "the console is ready");

@@ -18,7 +18,7 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use crate::error::{ApiError, ApiResult, blocking};
-use crate::service::Service;
+use crate::service::ConsoleState;
 
 /// A connection outlives a changed password, so clients are replaced after this time.
 const CLIENT_LIFETIME: Duration = Duration::from_secs(60);
@@ -80,7 +80,7 @@ impl Users {
     }
 }
 
-async fn sign_in(service: &Service, authorization: Option<&str>) -> ApiResult<User> {
+async fn sign_in(service: &ConsoleState, authorization: Option<&str>) -> ApiResult<User> {
     let config = &service.config;
     let credentials = authorization.and_then(name_and_password);
     let kafka = match &credentials {
@@ -113,10 +113,10 @@ async fn sign_in(service: &Service, authorization: Option<&str>) -> ApiResult<Us
     })
 }
 
-impl FromRequestParts<Arc<Service>> for Session {
+impl FromRequestParts<Arc<ConsoleState>> for Session {
     type Rejection = ApiError;
 
-    async fn from_request_parts(parts: &mut Parts, service: &Arc<Service>) -> ApiResult<Self> {
+    async fn from_request_parts(parts: &mut Parts, service: &Arc<ConsoleState>) -> ApiResult<Self> {
         let users = &service.users;
         let authorization = parts.headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
         if let Some(user) = users.get(authorization) {

@@ -1,13 +1,13 @@
 //! Deletes subjects and versions. A soft-deleted schema keeps its id and can still be read; a permanently deleted one cannot.
 
 use crate::error::ApiError;
-use crate::records::{Change, Entry, SettingKind};
+use crate::records::{Entry, RegistryChange, SettingKind};
 use crate::settings;
-use crate::state::{Decision, State};
+use crate::state::{Decision, RegistryState};
 
 /// Decides the deletion of all versions of a subject. The response is their numbers.
 pub(crate) fn delete_subject(
-    state: &State,
+    state: &RegistryState,
     subject: &str,
     is_permanent: bool,
 ) -> Result<Decision<Vec<i32>>, ApiError> {
@@ -25,14 +25,14 @@ pub(crate) fn delete_subject(
         .try_for_each(|entry| check_unreferenced(state, entry, |referrer| referrer.subject != subject))?;
     let changes = match is_permanent {
         true => removals(state, subject, &entries),
-        false => vec![Change::SoftDelete { subject: name, last_version: last.version }],
+        false => vec![RegistryChange::SoftDelete { subject: name, last_version: last.version }],
     };
     Ok(Decision { changes, response: entries.iter().map(|entry| entry.version).collect() })
 }
 
 /// Decides the deletion of one version. The response is its number.
 pub(crate) fn delete_version(
-    state: &State,
+    state: &RegistryState,
     subject: &str,
     version: i32,
     is_permanent: bool,
@@ -48,13 +48,17 @@ pub(crate) fn delete_version(
     check_unreferenced(state, entry, |_| true)?;
     let changes = match is_permanent {
         true => removals(state, subject, &[entry]),
-        false => vec![Change::Put(Entry { deleted: true, ..entry.clone() })],
+        false => vec![RegistryChange::Put(Entry { deleted: true, ..entry.clone() })],
     };
     Ok(Decision { changes, response: version })
 }
 
 /// A soft-deleted referrer prevents only a permanent deletion, because its records must stay readable.
-fn check_unreferenced(state: &State, entry: &Entry, counts: impl Fn(&Entry) -> bool) -> Result<(), ApiError> {
+fn check_unreferenced(
+    state: &RegistryState,
+    entry: &Entry,
+    counts: impl Fn(&Entry) -> bool,
+) -> Result<(), ApiError> {
     let referrers =
         state.referrers(entry).filter(|referrer| (entry.deleted || !referrer.deleted) && counts(referrer));
     let ids: Vec<i32> = referrers.map(|referrer| referrer.id).collect();
@@ -66,19 +70,19 @@ fn check_unreferenced(state: &State, entry: &Entry, counts: impl Fn(&Entry) -> b
 }
 
 /// Removes versions, and with the last one also the subject's settings.
-fn removals(state: &State, subject: &str, entries: &[&Entry]) -> Vec<Change> {
-    let mut changes = vec![Change::MaxId(state.max_id())];
+fn removals(state: &RegistryState, subject: &str, entries: &[&Entry]) -> Vec<RegistryChange> {
+    let mut changes = vec![RegistryChange::MaxId(state.max_id())];
     changes.extend(
         entries
             .iter()
             .rev()
-            .map(|entry| Change::Remove { subject: subject.to_owned(), version: entry.version }),
+            .map(|entry| RegistryChange::Remove { subject: subject.to_owned(), version: entry.version }),
     );
     if state.versions(subject).count() == entries.len() {
         let kinds = [SettingKind::Mode, SettingKind::Config]
             .into_iter()
             .filter(|kind| state.setting(*kind, Some(subject)).is_some());
-        changes.extend(kinds.map(|kind| Change::Set {
+        changes.extend(kinds.map(|kind| RegistryChange::Set {
             kind,
             subject: Some(subject.to_owned()),
             value: None,

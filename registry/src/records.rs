@@ -55,7 +55,7 @@ pub(crate) enum SettingKind {
 
 /// The meaning of one record.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Change {
+pub(crate) enum RegistryChange {
     Put(Entry),
     Remove { subject: String, version: i32 },
     SoftDelete { subject: String, last_version: i32 },
@@ -100,7 +100,7 @@ impl Content {
     }
 }
 
-impl Change {
+impl RegistryChange {
     pub(crate) fn records(&self) -> Vec<Record> {
         vec![match self {
             Self::Put(entry) => {

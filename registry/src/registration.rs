@@ -10,9 +10,9 @@ use tidemill_schemas::{InvalidSchema, ParsedSchema, Reference, SchemaDefinition,
 use crate::config::Rules;
 use crate::error::ApiError;
 use crate::guids::{guid_with_text, stored_form};
-use crate::records::{Change, Content, Entry};
+use crate::records::{Content, Entry, RegistryChange};
 use crate::settings::{self, Mode};
-use crate::state::{Decision, State};
+use crate::state::{Decision, RegistryState};
 
 /// The body of a request that carries a schema. Clients send null for an absent field.
 #[derive(Debug, Deserialize)]
@@ -29,7 +29,7 @@ pub(crate) struct Submission {
 
 /// A submitted schema in canonical form, for one subject.
 pub(crate) struct Candidate<'a> {
-    state: &'a State,
+    state: &'a RegistryState,
     subject: &'a str,
     content: Content,
     parsed: ParsedSchema,
@@ -38,7 +38,7 @@ pub(crate) struct Candidate<'a> {
 
 /// Decides the registration of a schema. The response is its version.
 pub(crate) fn register(
-    state: &State,
+    state: &RegistryState,
     rules: Rules,
     subject: &str,
     submission: &Submission,
@@ -94,16 +94,17 @@ pub(crate) fn register(
         old.deleted && old.id == id && old.version < version && state.referrers(old).next().is_none()
     };
     let superseded = state.versions(subject).filter(is_superseded);
-    let removals = superseded.map(|old| Change::Remove { subject: subject.to_owned(), version: old.version });
+    let removals =
+        superseded.map(|old| RegistryChange::Remove { subject: subject.to_owned(), version: old.version });
     Ok(Decision {
-        changes: [Change::Put(entry.clone())].into_iter().chain(removals).collect(),
+        changes: [RegistryChange::Put(entry.clone())].into_iter().chain(removals).collect(),
         response: entry,
     })
 }
 
 impl<'a> Candidate<'a> {
     pub(crate) fn new(
-        state: &'a State,
+        state: &'a RegistryState,
         subject: &'a str,
         submission: &Submission,
         normalize: bool,

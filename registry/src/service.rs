@@ -11,7 +11,7 @@ use tokio::runtime::{Builder, Runtime};
 
 use crate::config::RegistryConfig;
 use crate::error::ApiError;
-use crate::rest::{self, Service};
+use crate::rest::{self, RestState};
 use crate::store::Store;
 
 /// The number of requests that are processed at once. It bounds the memory of parsed schemas.
@@ -52,7 +52,7 @@ pub struct Registry {
     runtime: Option<Runtime>,
 }
 
-async fn follow(service: Arc<Service>) {
+async fn follow(service: Arc<RestState>) {
     loop {
         tokio::time::sleep(FOLLOW_INTERVAL).await;
         let service = Arc::clone(&service);
@@ -82,7 +82,7 @@ impl Registry {
             ApiError::Store(reason) => StartError::Topic { reason },
             error => StartError::Topic { reason: error.to_string() },
         })?;
-        let service = Arc::new(Service { store, rules: config.rules, name: config.group.clone() });
+        let service = Arc::new(RestState { store, rules: config.rules, name: config.group.clone() });
         runtime.spawn(follow(Arc::clone(&service)));
         let router = rest::router(service);
         let server =

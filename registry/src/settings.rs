@@ -5,8 +5,8 @@ use tidemill_schemas::CompatibilityLevel;
 
 use crate::config::Rules;
 use crate::error::ApiError;
-use crate::records::{Change, SettingKind};
-use crate::state::{Decision, State, check_subject};
+use crate::records::{RegistryChange, SettingKind};
+use crate::state::{Decision, RegistryState, check_subject};
 
 const LEVEL: &str = "compatibilityLevel";
 
@@ -39,37 +39,37 @@ impl Mode {
 }
 
 /// Returns a field of the subject's configuration, or else of the global one.
-fn configured<'a>(state: &'a State, subject: Option<&str>, field: &str) -> Option<&'a Json> {
+fn configured<'a>(state: &'a RegistryState, subject: Option<&str>, field: &str) -> Option<&'a Json> {
     [subject, None].into_iter().find_map(|scope| {
         state.setting(SettingKind::Config, scope)?.get(field).filter(|value| !value.is_null())
     })
 }
 
-pub(crate) fn level(state: &State, rules: Rules, subject: &str) -> CompatibilityLevel {
+pub(crate) fn level(state: &RegistryState, rules: Rules, subject: &str) -> CompatibilityLevel {
     configured(state, Some(subject), LEVEL)
         .and_then(|name| name.as_str()?.parse().ok())
         .unwrap_or(rules.default_level)
 }
 
-pub(crate) fn normalizes(state: &State, subject: &str) -> bool {
+pub(crate) fn normalizes(state: &RegistryState, subject: &str) -> bool {
     configured(state, Some(subject), "normalize") == Some(&Json::Bool(true))
 }
 
 /// Returns the subject for which `subject` is an alias, or else `subject`.
-pub(crate) fn aliased<'a>(state: &'a State, subject: &'a str) -> &'a str {
+pub(crate) fn aliased<'a>(state: &'a RegistryState, subject: &'a str) -> &'a str {
     let alias =
         state.setting(SettingKind::Config, Some(subject)).and_then(|config| config.get("alias")?.as_str());
     alias.filter(|alias| !alias.is_empty()).unwrap_or(subject)
 }
 
 /// Returns the mode that applies to a subject, or the global one.
-pub(crate) fn mode(state: &State, subject: Option<&str>) -> Mode {
+pub(crate) fn mode(state: &RegistryState, subject: Option<&str>) -> Mode {
     let stored = |scope| Mode::named(state.setting(SettingKind::Mode, scope)?.get("mode")?.as_str()?);
     let global = stored(None).unwrap_or(Mode::ReadWrite);
     stored(subject).filter(|_| global != Mode::ReadOnlyOverride).unwrap_or(global)
 }
 
-pub(crate) fn check_writable(state: &State, subject: Option<&str>) -> Result<(), ApiError> {
+pub(crate) fn check_writable(state: &RegistryState, subject: Option<&str>) -> Result<(), ApiError> {
     if matches!(mode(state, subject), Mode::ReadWrite | Mode::Import) {
         return Ok(());
     }
@@ -79,7 +79,7 @@ pub(crate) fn check_writable(state: &State, subject: Option<&str>) -> Result<(),
 
 /// Returns the response to `GET /config` or `GET /mode`. With `inherits`, a subject needs no setting of its own.
 pub(crate) fn get(
-    state: &State,
+    state: &RegistryState,
     rules: Rules,
     kind: SettingKind,
     subject: Option<&str>,
@@ -102,18 +102,18 @@ pub(crate) fn get(
     }
 }
 
-fn stored(kind: SettingKind, subject: Option<&str>, value: Option<Map<String, Json>>) -> Change {
-    Change::Set { kind, subject: subject.map(str::to_owned), value }
+fn stored(kind: SettingKind, subject: Option<&str>, value: Option<Map<String, Json>>) -> RegistryChange {
+    RegistryChange::Set { kind, subject: subject.map(str::to_owned), value }
 }
 
-fn check_room(state: &State, rules: Rules) -> Result<(), ApiError> {
+fn check_room(state: &RegistryState, rules: Rules) -> Result<(), ApiError> {
     let reason = || format!("The registry is full: tidemill.registry.max.bytes={}", rules.max_bytes);
     if state.size_bytes() > rules.max_bytes { Err(ApiError::NotPermitted(reason())) } else { Ok(()) }
 }
 
 /// Decides `PUT /config`, which changes only the fields that it names.
 pub(crate) fn set_config(
-    state: &State,
+    state: &RegistryState,
     rules: Rules,
     subject: Option<&str>,
     request: &Map<String, Json>,
@@ -170,7 +170,7 @@ fn check_mode_mutable(rules: Rules) -> Result<(), ApiError> {
 
 /// Decides `PUT /mode`. Without `force`, an import must start with no live schema, and drops the soft-deleted ones.
 pub(crate) fn set_mode(
-    state: &State,
+    state: &RegistryState,
     rules: Rules,
     subject: Option<&str>,
     name: &str,
@@ -189,9 +189,9 @@ pub(crate) fn set_mode(
                         .to_owned(),
                 ));
             }
-            changes.push(Change::Remove { subject: entry.subject.clone(), version: entry.version });
+            changes.push(RegistryChange::Remove { subject: entry.subject.clone(), version: entry.version });
         }
-        changes.push(Change::MaxId(state.max_id()));
+        changes.push(RegistryChange::MaxId(state.max_id()));
     }
     changes.push(stored(SettingKind::Mode, subject, new.response().as_object().cloned()));
     Ok(Decision { changes, response: new.response() })
@@ -199,7 +199,7 @@ pub(crate) fn set_mode(
 
 /// Decides `DELETE /config` or `DELETE /mode`. The response is the previous setting.
 pub(crate) fn delete(
-    state: &State,
+    state: &RegistryState,
     rules: Rules,
     kind: SettingKind,
     subject: Option<&str>,

@@ -1,4 +1,8 @@
 //! The subjects, schemas and settings that result from replaying the topic.
+//!
+//! An id identifies one schema text, which any number of versions can share. A record that assigns an
+//! existing id to another text is ignored. A soft-deleted version keeps its id in use; the id is removed with
+//! its last version. `max_id` never decreases.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -7,7 +11,7 @@ use serde_json::{Map, Value as Json};
 use tidemill_schemas::{Guid, InvalidSchema, ParsedSchema, Reference, SchemaDefinition};
 
 use crate::error::ApiError;
-use crate::records::{Change, Content, Entry, SettingKind};
+use crate::records::{Content, Entry, RegistryChange, SettingKind};
 
 /// The number that stands for the latest version.
 pub(crate) const LATEST: i32 = -1;
@@ -25,11 +29,11 @@ pub(crate) fn check_subject(name: &str) -> Result<(), ApiError> {
 
 /// The outcome of a request: the changes to write, and the response once they are durable.
 pub(crate) struct Decision<T> {
-    pub(crate) changes: Vec<Change>,
+    pub(crate) changes: Vec<RegistryChange>,
     pub(crate) response: T,
 }
 
-struct Identified {
+struct IdentifiedSchema {
     content: Arc<Content>,
     /// The subjects and versions that have the id.
     uses: BTreeSet<(String, i32)>,
@@ -38,9 +42,9 @@ struct Identified {
 }
 
 #[derive(Default)]
-pub(crate) struct State {
+pub(crate) struct RegistryState {
     subjects: BTreeMap<String, BTreeMap<i32, Entry>>,
-    by_id: HashMap<i32, Identified>,
+    by_id: HashMap<i32, IdentifiedSchema>,
     ids: HashMap<Arc<Content>, i32>,
     ids_by_guid: HashMap<Guid, BTreeSet<i32>>,
     settings: BTreeMap<(SettingKind, Option<String>), Map<String, Json>>,
@@ -48,27 +52,29 @@ pub(crate) struct State {
     schema_bytes: usize,
 }
 
-impl State {
-    pub(crate) fn apply(&mut self, change: Change) {
+impl RegistryState {
+    pub(crate) fn apply(&mut self, change: RegistryChange) {
         match change {
-            Change::Put(entry) => self.put(entry),
-            Change::Remove { subject, version } => self.remove(&subject, version),
-            Change::SoftDelete { subject, last_version } => {
+            RegistryChange::Put(entry) => self.put(entry),
+            RegistryChange::Remove { subject, version } => self.remove(&subject, version),
+            RegistryChange::SoftDelete { subject, last_version } => {
                 let versions = self.subjects.get_mut(&subject).into_iter().flatten();
                 versions
                     .filter(|(version, _)| **version <= last_version)
                     .for_each(|(_, entry)| entry.deleted = true);
             }
-            Change::ClearDeleted { subject } => {
+            RegistryChange::ClearDeleted { subject } => {
                 let cleared = self.in_scope(subject.as_deref()).filter(|entry| entry.deleted);
                 let cleared: Vec<_> = cleared.map(|entry| (entry.subject.clone(), entry.version)).collect();
                 cleared.iter().for_each(|(subject, version)| self.remove(subject, *version));
             }
-            Change::Set { kind, subject, value: Some(value) } => {
+            RegistryChange::Set { kind, subject, value: Some(value) } => {
                 drop(self.settings.insert((kind, subject), value))
             }
-            Change::Set { kind, subject, value: None } => drop(self.settings.remove(&(kind, subject))),
-            Change::MaxId(id) => self.max_id = self.max_id.max(id),
+            RegistryChange::Set { kind, subject, value: None } => {
+                drop(self.settings.remove(&(kind, subject)))
+            }
+            RegistryChange::MaxId(id) => self.max_id = self.max_id.max(id),
         }
     }
 
@@ -81,7 +87,7 @@ impl State {
         self.remove(&entry.subject, entry.version);
         let identified = self.by_id.entry(id).or_insert_with(|| {
             self.schema_bytes += entry.content.size_bytes();
-            Identified { content: Arc::clone(&entry.content), uses: BTreeSet::new(), guids: Vec::new() }
+            IdentifiedSchema { content: Arc::clone(&entry.content), uses: BTreeSet::new(), guids: Vec::new() }
         });
         identified.uses.insert((entry.subject.clone(), entry.version));
         entry.content = Arc::clone(&identified.content);
@@ -104,7 +110,7 @@ impl State {
             self.subjects.remove(subject);
         }
         self.schema_bytes -= ENTRY_BYTES + 3 * subject.len();
-        let Some(Identified { uses, .. }) = self.by_id.get_mut(&entry.id) else { return };
+        let Some(IdentifiedSchema { uses, .. }) = self.by_id.get_mut(&entry.id) else { return };
         uses.remove(&(entry.subject, version));
         if uses.is_empty() {
             for guid in self.by_id.remove(&entry.id).into_iter().flat_map(|removed| removed.guids) {

@@ -18,8 +18,8 @@ use tidemill_environment::{Clock, SystemClock};
 
 use crate::config::RegistryConfig;
 use crate::error::ApiError;
-use crate::records::{Change, Record};
-use crate::state::{Decision, State};
+use crate::records::{Record, RegistryChange};
+use crate::state::{Decision, RegistryState};
 
 const POLL: Duration = Duration::from_millis(2);
 /// A transaction that blocks reading for this long belongs to a dead instance, and is aborted.
@@ -41,7 +41,7 @@ pub(crate) struct Store {
     timeout: Duration,
     clock: SystemClock,
     admin: BlockingAdmin,
-    state: RwLock<State>,
+    state: RwLock<RegistryState>,
     reader: Mutex<BlockingConsumer>,
     producer_config: ProducerConfig,
     /// The producer, while this instance believes that it was initialised last.
@@ -163,12 +163,12 @@ impl Store {
     }
 
     /// Returns the state as far as it has been read.
-    pub(crate) fn cached(&self) -> RwLockReadGuard<'_, State> {
+    pub(crate) fn cached(&self) -> RwLockReadGuard<'_, RegistryState> {
         self.state.read_recursive()
     }
 
     /// Returns a state that includes every change that any instance has acknowledged.
-    pub(crate) fn current(&self) -> Result<RwLockReadGuard<'_, State>, ApiError> {
+    pub(crate) fn current(&self) -> Result<RwLockReadGuard<'_, RegistryState>, ApiError> {
         self.catch_up().map(|()| self.cached())
     }
 
@@ -221,7 +221,7 @@ impl Store {
                 // Seeking back keeps the records of this poll from being skipped.
                 let record =
                     record.inspect_err(|_| drop(reader.seek(&self.partition, position))).map_err(failed)?;
-                match Change::parse(record.key.unwrap_or_default(), record.value) {
+                match RegistryChange::parse(record.key.unwrap_or_default(), record.value) {
                     Ok(change) => changes.extend(change),
                     Err(error) => {
                         tracing::warn!(partition = %self.partition, offset = record.offset, "ignored a record: {error}")
@@ -246,13 +246,13 @@ impl Store {
     /// Makes a decision on the current state, and commits its changes.
     pub(crate) fn update<T>(
         &self,
-        decide: impl Fn(&State) -> Result<Decision<T>, ApiError>,
+        decide: impl Fn(&RegistryState) -> Result<Decision<T>, ApiError>,
     ) -> Result<T, ApiError> {
         let deadline = self.clock.now().monotonic + self.timeout;
         let mut writer = self.writer.try_lock_for(self.timeout).ok_or_else(|| self.timed_out("write"))?;
         loop {
             let Decision { changes, response } = decide(&*self.current()?)?;
-            let records: Vec<Record> = changes.iter().flat_map(Change::records).collect();
+            let records: Vec<Record> = changes.iter().flat_map(RegistryChange::records).collect();
             let size = records
                 .iter()
                 .map(|record| record.key.len() + record.value.as_ref().map_or(0, String::len))

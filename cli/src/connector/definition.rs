@@ -10,7 +10,7 @@ use tidemill_config::{parse_properties, read_text};
 use tidemill_http::path_segment;
 
 use super::text;
-use super::worker::Worker;
+use super::worker::WorkerClient;
 use crate::output::printable;
 
 pub(super) type Config = BTreeMap<String, String>;
@@ -26,13 +26,13 @@ pub(super) struct Definition {
 
 /// A key whose current and desired values differ.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Change {
+pub(super) struct ConfigChange {
     key: String,
     old: Option<String>,
     new: Option<String>,
 }
 
-impl fmt::Display for Change {
+impl fmt::Display for ConfigChange {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut line = |sign: char, value: &Option<String>| match value {
             Some(value) => writeln!(formatter, "  {sign} {} = {}", self.key, printable(value)),
@@ -73,7 +73,7 @@ impl Definition {
     ///
     /// # Errors
     /// Fails if the connector already exists or the worker rejects the configuration.
-    pub(super) fn create(&self, worker: &Worker) -> anyhow::Result<()> {
+    pub(super) fn create(&self, worker: &WorkerClient) -> anyhow::Result<()> {
         let mut request = json!({ "name": self.name, "config": self.config });
         if let Some(state) = &self.initial_state {
             request["initial_state"] = state.as_str().into();
@@ -82,7 +82,7 @@ impl Definition {
     }
 
     /// Returns the differences from the worker's connector of the same name, or `None` if it does not exist.
-    pub(super) fn changes(&self, worker: &Worker) -> anyhow::Result<Option<Vec<Change>>> {
+    pub(super) fn changes(&self, worker: &WorkerClient) -> anyhow::Result<Option<Vec<ConfigChange>>> {
         let path = format!("/connectors/{}/config", path_segment(&self.name));
         let current = worker.find(&path)?;
         current.map(|current| Ok(changes(&of_object(&current)?, &self.config))).transpose()
@@ -107,11 +107,11 @@ fn without_leading_comments(content: &str) -> String {
     "\n".repeat(comments) + &content.lines().skip(comments).collect::<Vec<_>>().join("\n")
 }
 
-fn changes(current: &Config, wanted: &Config) -> Vec<Change> {
+fn changes(current: &Config, wanted: &Config) -> Vec<ConfigChange> {
     let mut keys: Vec<&String> = current.keys().chain(wanted.keys()).collect();
     keys.sort_unstable();
     keys.dedup();
-    let change = |key: &String| Change {
+    let change = |key: &String| ConfigChange {
         key: key.clone(),
         old: current.get(key).cloned(),
         new: wanted.get(key).cloned(),
@@ -172,7 +172,7 @@ mod tests {
             &config(&[("a", "1"), ("b", "2"), ("c", "3")]),
             &config(&[("a", "1"), ("b", "4"), ("d", "5")]),
         );
-        let text: String = changes.iter().map(Change::to_string).collect();
+        let text: String = changes.iter().map(ConfigChange::to_string).collect();
         assert_eq!(text, "  - b = 2\n  + b = 4\n  - c = 3\n  + d = 5\n");
     }
 }

@@ -5,7 +5,7 @@ use serde_json::Value as Json;
 use tidemill_http::path_segment;
 
 use super::text;
-use super::worker::Worker;
+use super::worker::WorkerClient;
 use crate::arguments::OutputFormat;
 use crate::output::{self, Row};
 
@@ -39,7 +39,7 @@ impl Row for ConnectorRow {
 }
 
 /// Prints all connectors.
-pub(super) fn list(worker: &Worker, format: OutputFormat) -> anyhow::Result<()> {
+pub(super) fn list(worker: &WorkerClient, format: OutputFormat) -> anyhow::Result<()> {
     let answer = worker.request("GET", "/connectors?expand=status&expand=info", None)?;
     let row = |(name, connector): (&String, &Json)| {
         let tasks: &[Json] = connector["status"]["tasks"].as_array().map_or(&[], Vec::as_slice);
@@ -84,7 +84,7 @@ impl Row for StateRow {
 }
 
 /// Prints a connector and its tasks.
-pub(super) fn show(worker: &Worker, name: &str, format: OutputFormat) -> anyhow::Result<()> {
+pub(super) fn show(worker: &WorkerClient, name: &str, format: OutputFormat) -> anyhow::Result<()> {
     let answer = worker.request("GET", &format!("/connectors/{}/status", path_segment(name)), None)?;
     let row = |entry: &Json| StateRow {
         task: entry["id"].as_u64(),

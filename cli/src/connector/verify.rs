@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tidemill_http::path_segment;
 
-use super::worker::Worker;
+use super::worker::WorkerClient;
 use crate::arguments::{Output, OutputFormat};
 use crate::output::{self, Row};
 
@@ -26,7 +26,7 @@ pub(super) struct Verify {
     #[command(flatten)]
     output: Output,
     #[command(flatten)]
-    worker: Worker,
+    worker: WorkerClient,
 }
 
 #[derive(Debug, Deserialize)]
@@ -126,7 +126,7 @@ pub(super) fn run(arguments: &Verify) -> anyhow::Result<()> {
 }
 
 /// Prints the progress of a verification to standard error, and returns its final report.
-fn follow(worker: &Worker, path: &str) -> anyhow::Result<Report> {
+fn follow(worker: &WorkerClient, path: &str) -> anyhow::Result<Report> {
     let is_terminal = std::io::stderr().is_terminal();
     let mut polls = 0;
     loop {

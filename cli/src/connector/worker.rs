@@ -16,7 +16,7 @@ const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// The address of a worker.
 #[derive(Debug, Clone, Args)]
-pub(super) struct Worker {
+pub(super) struct WorkerClient {
     /// URL of the worker's REST API
     #[arg(long, env = "TIDEMILL_CONNECT_URL", default_value = "http://127.0.0.1:8083", value_name = "URL")]
     connect_url: String,
@@ -26,7 +26,7 @@ pub(super) struct Worker {
     client: OnceLock<Client>,
 }
 
-impl Worker {
+impl WorkerClient {
     /// Returns a client for a worker in this process.
     pub(super) fn local(worker: &tidemill_connect::Worker) -> Self {
         Self {
@@ -41,8 +41,8 @@ impl Worker {
     /// # Errors
     /// Fails if the worker is unreachable, or with the worker's message if it rejects the request.
     pub(super) fn request(&self, method: &str, path: &str, body: Option<&Json>) -> anyhow::Result<Json> {
-        let answer = self.send(method, path, body)?;
-        self.accepted(answer)
+        let (status, response) = self.send(method, path, body)?;
+        self.check_response(status, response)
     }
 
     /// Gets a resource, or `None` if it does not exist.
@@ -52,17 +52,18 @@ impl Worker {
     pub(super) fn find(&self, path: &str) -> anyhow::Result<Option<Json>> {
         match self.send("GET", path, None)? {
             (StatusCode::NOT_FOUND, _) => Ok(None),
-            answer => self.accepted(answer).map(Some),
+            (status, response) => self.check_response(status, response).map(Some),
         }
     }
 
-    fn accepted(&self, (status, answer): (StatusCode, Json)) -> anyhow::Result<Json> {
+    /// Prints the warnings of a successful response and returns its body. Any other status is an error.
+    fn check_response(&self, status: StatusCode, body: Json) -> anyhow::Result<Json> {
         if status.is_success() {
-            let warnings = answer.get("warnings").and_then(Json::as_array).into_iter().flatten();
+            let warnings = body.get("warnings").and_then(Json::as_array).into_iter().flatten();
             warnings.filter_map(Json::as_str).for_each(|warning| crate::output::warn(&warning));
-            return Ok(answer);
+            return Ok(body);
         }
-        let message = answer["message"].as_str().map(str::to_owned);
+        let message = body["message"].as_str().map(str::to_owned);
         Err(anyhow!(message.unwrap_or_else(|| format!("{} responded with {status}", self.connect_url))))
     }
 
@@ -78,8 +79,8 @@ impl Worker {
         let request = client.with_timeouts(Timeouts::total(TIMEOUT)).request(method.parse()?, &url);
         let request = request.body("application/json", body.map(ToString::to_string).unwrap_or_default());
         let unreachable = || Unreachable::ConnectWorker(self.connect_url.clone());
-        let mut answer = request.send().with_context(unreachable)?;
-        let text = answer.text().with_context(unreachable)?;
-        Ok((answer.status, serde_json::from_str(&text).unwrap_or_default()))
+        let mut response = request.send().with_context(unreachable)?;
+        let text = response.text().with_context(unreachable)?;
+        Ok((response.status, serde_json::from_str(&text).unwrap_or_default()))
     }
 }

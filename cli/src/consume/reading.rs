@@ -23,7 +23,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A consumer and its progress in each partition.
 #[derive(Debug)]
-pub(super) struct Reading {
+pub(super) struct TopicReader {
     consumer: BlockingConsumer,
     is_member: bool,
     /// The next offset to print.
@@ -34,7 +34,7 @@ pub(super) struct Reading {
     uncommitted: BTreeMap<TopicPartition, OffsetAndMetadata>,
 }
 
-impl Reading {
+impl TopicReader {
     pub(super) fn start(arguments: &ConsumeArguments) -> anyhow::Result<Self> {
         let properties = arguments.connection.properties(
             &keys::CONSUMER,

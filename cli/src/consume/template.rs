@@ -4,10 +4,10 @@ use tidemill_client::{ConsumedBatch, RecordRef};
 
 /// A parsed template.
 #[derive(Debug, Clone)]
-pub(super) struct Template(Vec<Part>);
+pub(super) struct Template(Vec<TemplatePart>);
 
 #[derive(Debug, Clone, Copy)]
-enum Part {
+enum TemplatePart {
     Literal(char),
     Topic,
     Partition,
@@ -23,7 +23,7 @@ enum Part {
 impl Template {
     /// Returns the template of `--raw`.
     pub(super) fn values() -> Self {
-        Self(vec![Part::Value, Part::Literal('\n')])
+        Self(vec![TemplatePart::Value, TemplatePart::Literal('\n')])
     }
 
     /// Parses a template, or names the first unknown placeholder or escape.
@@ -32,24 +32,24 @@ impl Template {
         let mut characters = text.chars();
         while let Some(first) = characters.next() {
             if !matches!(first, '%' | '\\') {
-                parts.push(Part::Literal(first));
+                parts.push(TemplatePart::Literal(first));
                 continue;
             }
             let sequence: String = std::iter::once(first).chain(characters.next()).collect();
             parts.push(match sequence.as_str() {
-                "%t" => Part::Topic,
-                "%p" => Part::Partition,
-                "%o" => Part::Offset,
-                "%T" => Part::Timestamp,
-                "%k" => Part::Key,
-                "%K" => Part::KeySize,
-                "%s" | "%v" => Part::Value,
-                "%S" => Part::ValueSize,
-                "%h" => Part::Headers,
-                "%%" | r"\\" => Part::Literal(first),
-                r"\n" => Part::Literal('\n'),
-                r"\r" => Part::Literal('\r'),
-                r"\t" => Part::Literal('\t'),
+                "%t" => TemplatePart::Topic,
+                "%p" => TemplatePart::Partition,
+                "%o" => TemplatePart::Offset,
+                "%T" => TemplatePart::Timestamp,
+                "%k" => TemplatePart::Key,
+                "%K" => TemplatePart::KeySize,
+                "%s" | "%v" => TemplatePart::Value,
+                "%S" => TemplatePart::ValueSize,
+                "%h" => TemplatePart::Headers,
+                "%%" | r"\\" => TemplatePart::Literal(first),
+                r"\n" => TemplatePart::Literal('\n'),
+                r"\r" => TemplatePart::Literal('\r'),
+                r"\t" => TemplatePart::Literal('\t'),
                 _ => {
                     return Err(format!(
                         r"{sequence} is not one of %t %p %o %T %k %K %s %S %h %% \n \r \t \\"
@@ -66,16 +66,16 @@ impl Template {
             |bytes: Option<&[u8]>| bytes.map_or_else(|| "-1".to_owned(), |bytes| bytes.len().to_string());
         for part in &self.0 {
             match part {
-                Part::Literal(character) => output.extend(character.encode_utf8(&mut [0; 4]).bytes()),
-                Part::Topic => output.extend(batch.topic().bytes()),
-                Part::Partition => output.extend(batch.partition().to_string().bytes()),
-                Part::Offset => output.extend(record.offset.to_string().bytes()),
-                Part::Timestamp => output.extend(record.timestamp.to_string().bytes()),
-                Part::Key => output.extend(record.key.unwrap_or_default()),
-                Part::KeySize => output.extend(size(record.key).bytes()),
-                Part::Value => output.extend(record.value.unwrap_or_default()),
-                Part::ValueSize => output.extend(size(record.value).bytes()),
-                Part::Headers => {
+                TemplatePart::Literal(character) => output.extend(character.encode_utf8(&mut [0; 4]).bytes()),
+                TemplatePart::Topic => output.extend(batch.topic().bytes()),
+                TemplatePart::Partition => output.extend(batch.partition().to_string().bytes()),
+                TemplatePart::Offset => output.extend(record.offset.to_string().bytes()),
+                TemplatePart::Timestamp => output.extend(record.timestamp.to_string().bytes()),
+                TemplatePart::Key => output.extend(record.key.unwrap_or_default()),
+                TemplatePart::KeySize => output.extend(size(record.key).bytes()),
+                TemplatePart::Value => output.extend(record.value.unwrap_or_default()),
+                TemplatePart::ValueSize => output.extend(size(record.value).bytes()),
+                TemplatePart::Headers => {
                     let headers = record.headers.clone();
                     let pairs =
                         headers.map(|header| [header.key, header.value.unwrap_or_default()].join(&b'='));

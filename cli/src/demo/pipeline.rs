@@ -23,7 +23,7 @@ use crate::connector;
 use crate::interrupt::Interrupt;
 use crate::output::{self, counted, thousands};
 use crate::sql::embedded::properties;
-use crate::sql::{Service, Settings};
+use crate::sql::{Settings, SqlClient};
 
 const CONNECTOR: &str = include_str!("connector.json");
 /// The file that the connector reads.
@@ -50,7 +50,7 @@ pub(super) fn run(
     servers: &Servers,
     interrupt: &Interrupt,
 ) -> anyhow::Result<Aggregations> {
-    let sql = Service::at(&servers.sql.url());
+    let sql = SqlClient::at(&servers.sql.url());
     output::write(&format!(
         "The broker is at {}, with its data in {}\n\n\
          1. A Rust topology (examples/flights/topology.rs) aggregates the topic {} by airport and hour.\n\n\
@@ -84,7 +84,7 @@ fn start_connector(flights: &[Flight], servers: &Servers) -> anyhow::Result<()> 
 fn follow(
     total: u64,
     servers: &Servers,
-    sql: &Service,
+    sql: &SqlClient,
     interrupt: &Interrupt,
 ) -> anyhow::Result<Aggregations> {
     let clock = SystemClock::new();

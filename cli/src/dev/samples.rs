@@ -8,7 +8,7 @@ use serde_json::json;
 use tidemill_connect::Worker;
 
 use super::local;
-use crate::sql::{Service, Settings};
+use crate::sql::{Settings, SqlClient};
 use crate::{connector, output};
 
 /// Declares the streams and the table over the sample topics.
@@ -36,7 +36,7 @@ const TOPICS: [(&str, &str, &str); 3] = [
 
 /// Creates the sample sources and their datagen connectors, once per data directory, so that dropped samples
 /// stay dropped.
-pub(super) fn create(data_dir: &Path, worker: &Worker, service: &Service) -> anyhow::Result<()> {
+pub(super) fn create(data_dir: &Path, worker: &Worker, service: &SqlClient) -> anyhow::Result<()> {
     let begun = data_dir.join(SETUP_MARKER);
     if !begun.exists() && service.has_executed(FIRST_COMMAND)? {
         return Ok(());

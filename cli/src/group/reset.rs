@@ -57,7 +57,7 @@ pub(crate) struct TargetArguments {
 
 /// The target of a reset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Target {
+pub(crate) enum ResetTarget {
     Earliest,
     Latest,
     Offset(i64),
@@ -67,13 +67,13 @@ pub(crate) enum Target {
 
 impl TargetArguments {
     /// Returns the target that the options select.
-    pub(crate) fn target(&self) -> anyhow::Result<Target> {
+    pub(crate) fn target(&self) -> anyhow::Result<ResetTarget> {
         Ok(match self {
-            Self { to_earliest: true, .. } => Target::Earliest,
-            Self { to_latest: true, .. } => Target::Latest,
-            Self { to_offset: Some(offset), .. } => Target::Offset(*offset),
-            Self { to_datetime: Some(ms), .. } => Target::Time(*ms),
-            Self { shift_by: Some(records), .. } => Target::Shift(*records),
+            Self { to_earliest: true, .. } => ResetTarget::Earliest,
+            Self { to_latest: true, .. } => ResetTarget::Latest,
+            Self { to_offset: Some(offset), .. } => ResetTarget::Offset(*offset),
+            Self { to_datetime: Some(ms), .. } => ResetTarget::Time(*ms),
+            Self { shift_by: Some(records), .. } => ResetTarget::Shift(*records),
             _ => bail!("specify a reset target, such as --to-earliest"),
         })
     }
@@ -81,7 +81,7 @@ impl TargetArguments {
 
 /// The offsets of a partition from which its new offset is computed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Bounds {
+struct PartitionOffsets {
     committed: Option<i64>,
     start: i64,
     end: i64,
@@ -90,13 +90,13 @@ struct Bounds {
 }
 
 /// Returns the new offset, clamped to the log's range, or `None` for a shift without a committed offset.
-fn new_position(target: Target, bounds: Bounds) -> Option<i64> {
+fn new_position(target: ResetTarget, bounds: PartitionOffsets) -> Option<i64> {
     let wanted = match target {
-        Target::Earliest => bounds.start,
-        Target::Latest => bounds.end,
-        Target::Offset(offset) => offset,
-        Target::Time(_) => bounds.at_time.unwrap_or(bounds.end),
-        Target::Shift(records) => bounds.committed?.saturating_add(records),
+        ResetTarget::Earliest => bounds.start,
+        ResetTarget::Latest => bounds.end,
+        ResetTarget::Offset(offset) => offset,
+        ResetTarget::Time(_) => bounds.at_time.unwrap_or(bounds.end),
+        ResetTarget::Shift(records) => bounds.committed?.saturating_add(records),
     };
     Some(wanted.clamp(bounds.start, bounds.end.max(bounds.start)))
 }
@@ -179,14 +179,14 @@ pub(crate) fn chosen(
 /// Returns the new offset of each partition.
 pub(crate) fn moves(
     admin: &BlockingAdmin,
-    target: Target,
+    target: ResetTarget,
     partitions: &[TopicPartition],
     committed: &BTreeMap<TopicPartition, OffsetAndMetadata>,
 ) -> anyhow::Result<Vec<(TopicPartition, i64)>> {
     let starts = offsets(admin, partitions, OffsetSpec::Earliest)?;
     let ends = offsets(admin, partitions, OffsetSpec::Latest)?;
     let at_time = match target {
-        Target::Time(ms) => offsets(admin, partitions, OffsetSpec::AtOrAfter(ms))?,
+        ResetTarget::Time(ms) => offsets(admin, partitions, OffsetSpec::AtOrAfter(ms))?,
         _ => BTreeMap::new(),
     };
     let mut moves = Vec::new();
@@ -197,7 +197,7 @@ pub(crate) fn moves(
                 .copied()
                 .with_context(|| format!("{partition}: UNKNOWN_TOPIC_OR_PARTITION"))
         };
-        let bounds = Bounds {
+        let bounds = PartitionOffsets {
             committed: committed.get(partition).map(|committed| committed.offset),
             start: offset(&starts)?,
             end: offset(&ends)?,
@@ -223,18 +223,19 @@ pub(crate) fn execute(
 mod tests {
     use super::*;
 
-    const BOUNDS: Bounds = Bounds { committed: Some(50), start: 10, end: 100, at_time: None };
+    const BOUNDS: PartitionOffsets =
+        PartitionOffsets { committed: Some(50), start: 10, end: 100, at_time: None };
 
     #[test]
     fn each_target_has_its_position() {
-        let at_time = Bounds { at_time: Some(70), ..BOUNDS };
+        let at_time = PartitionOffsets { at_time: Some(70), ..BOUNDS };
         for (target, bounds, expected) in [
-            (Target::Earliest, BOUNDS, 10),
-            (Target::Latest, BOUNDS, 100),
-            (Target::Offset(42), BOUNDS, 42),
-            (Target::Time(0), at_time, 70),
-            (Target::Shift(-5), BOUNDS, 45),
-            (Target::Shift(5), BOUNDS, 55),
+            (ResetTarget::Earliest, BOUNDS, 10),
+            (ResetTarget::Latest, BOUNDS, 100),
+            (ResetTarget::Offset(42), BOUNDS, 42),
+            (ResetTarget::Time(0), at_time, 70),
+            (ResetTarget::Shift(-5), BOUNDS, 45),
+            (ResetTarget::Shift(5), BOUNDS, 55),
         ] {
             assert_eq!(new_position(target, bounds), Some(expected), "{target:?}");
         }
@@ -242,19 +243,19 @@ mod tests {
 
     #[test]
     fn a_position_outside_of_the_log_becomes_its_nearest_end() {
-        assert_eq!(new_position(Target::Offset(3), BOUNDS), Some(10));
-        assert_eq!(new_position(Target::Offset(i64::MAX), BOUNDS), Some(100));
-        assert_eq!(new_position(Target::Shift(i64::MIN), BOUNDS), Some(10));
-        assert_eq!(new_position(Target::Shift(i64::MAX), BOUNDS), Some(100));
+        assert_eq!(new_position(ResetTarget::Offset(3), BOUNDS), Some(10));
+        assert_eq!(new_position(ResetTarget::Offset(i64::MAX), BOUNDS), Some(100));
+        assert_eq!(new_position(ResetTarget::Shift(i64::MIN), BOUNDS), Some(10));
+        assert_eq!(new_position(ResetTarget::Shift(i64::MAX), BOUNDS), Some(100));
     }
 
     #[test]
     fn a_time_after_the_last_record_is_the_end() {
-        assert_eq!(new_position(Target::Time(i64::MAX), BOUNDS), Some(100));
+        assert_eq!(new_position(ResetTarget::Time(i64::MAX), BOUNDS), Some(100));
     }
 
     #[test]
     fn a_partition_without_position_is_not_shifted() {
-        assert_eq!(new_position(Target::Shift(1), Bounds { committed: None, ..BOUNDS }), None);
+        assert_eq!(new_position(ResetTarget::Shift(1), PartitionOffsets { committed: None, ..BOUNDS }), None);
     }
 }

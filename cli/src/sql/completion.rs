@@ -7,7 +7,7 @@ use reedline::{Completer, Span, Suggestion};
 use serde_json::Value as Json;
 
 use super::rendering::items;
-use super::request::{Service, Settings};
+use super::request::{Settings, SqlClient};
 use super::script;
 
 /// The keywords that are offered.
@@ -23,31 +23,31 @@ const LIST_NAMES: &str = "DESCRIBE STREAMS; DESCRIBE TABLES; SHOW FUNCTIONS;";
 
 /// A lazily loaded cache of the server's names. Clones share it.
 #[derive(Clone)]
-pub(super) struct Names(Arc<Mutex<(Service, Option<Known>)>>);
+pub(super) struct NameCache(Arc<Mutex<(SqlClient, Option<ServerNames>)>>);
 
 #[derive(Debug, Default)]
-struct Known {
+struct ServerNames {
     sources: Vec<String>,
     /// Columns and functions.
     others: Vec<String>,
 }
 
-impl Names {
-    pub(super) fn of(service: &Service) -> Self {
+impl NameCache {
+    pub(super) fn of(service: &SqlClient) -> Self {
         Self(Arc::new(Mutex::new((service.clone(), None))))
     }
 
     /// Invalidates the cache, so that the next completion reloads the names from `service`.
-    pub(super) fn invalidate(&self, service: &Service) {
+    pub(super) fn invalidate(&self, service: &SqlClient) {
         *self.0.lock() = (service.clone(), None);
     }
 }
 
-impl Completer for Names {
+impl Completer for NameCache {
     fn complete(&mut self, text: &str, position: usize) -> Vec<Suggestion> {
         let mut names = self.0.lock();
         let (service, known) = &mut *names;
-        let known = known.get_or_insert_with(|| Known::of(service));
+        let known = known.get_or_insert_with(|| ServerNames::of(service));
         let (start, words) = completions(text.get(..position).unwrap_or_default(), known);
         let suggestion = |value| Suggestion {
             value,
@@ -59,9 +59,9 @@ impl Completer for Names {
     }
 }
 
-impl Known {
+impl ServerNames {
     /// Loads the names from a server. A failed request yields no names.
-    fn of(service: &Service) -> Self {
+    fn of(service: &SqlClient) -> Self {
         let mut known = Self::default();
         for answer in service.execute(LIST_NAMES, &Settings::default()).unwrap_or_default() {
             for source in items(&answer["sourceDescriptions"]) {
@@ -83,7 +83,7 @@ fn name(described: &Json) -> Option<String> {
 }
 
 /// Returns the start offset of the last word in `text`, and its completions.
-fn completions(text: &str, known: &Known) -> (usize, Vec<String>) {
+fn completions(text: &str, known: &ServerNames) -> (usize, Vec<String>) {
     let is_of_word = |character: &char| character.is_alphanumeric() || "_`".contains(*character);
     let length: usize = text.chars().rev().take_while(is_of_word).map(char::len_utf8).sum();
     let (before, word) = text.split_at(text.len() - length);
@@ -111,8 +111,10 @@ mod tests {
     #[test]
     fn words_are_completed_in_their_case_and_sources_where_they_belong() {
         let list = |names: &[&str]| -> Vec<String> { names.iter().map(|name| (*name).to_owned()).collect() };
-        let known =
-            Known { sources: list(&["ORDERS", "`orders`"]), others: list(&["ORDERID", "ORDERID", "ABS"]) };
+        let known = ServerNames {
+            sources: list(&["ORDERS", "`orders`"]),
+            others: list(&["ORDERID", "ORDERID", "ABS"]),
+        };
         let completed = |text: &str| completions(text, &known);
         assert_eq!(completed("sel"), (0, vec!["select".to_owned()]));
         assert_eq!(completed("SELECT ORD"), (7, list(&["ORDERID", "ORDERS"])));

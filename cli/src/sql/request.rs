@@ -68,7 +68,7 @@ pub(super) struct Row {
 
 /// A client for one server.
 #[derive(Debug, Clone)]
-pub(crate) struct Service {
+pub(crate) struct SqlClient {
     url: String,
     client: Client,
 }
@@ -82,7 +82,7 @@ impl Settings {
     }
 }
 
-impl Service {
+impl SqlClient {
     /// Returns a client for the server at a URL or `HOST:PORT`.
     pub(crate) fn at(address: &str) -> Self {
         Self::with_client(address, &Client::new(Timeouts::default()))
@@ -259,7 +259,7 @@ mod tests {
 
     #[test]
     fn an_address_without_a_protocol_means_http() {
-        assert_eq!(Service::at("localhost:8088").url(), "http://localhost:8088");
-        assert_eq!(Service::at("http://localhost:8088/").url(), "http://localhost:8088");
+        assert_eq!(SqlClient::at("localhost:8088").url(), "http://localhost:8088");
+        assert_eq!(SqlClient::at("http://localhost:8088/").url(), "http://localhost:8088");
     }
 }

@@ -10,7 +10,7 @@ use crate::output::{aligned, printable};
 /// Minimum column width for streamed rows.
 const MIN_WIDTH: usize = 10;
 
-enum Form {
+enum RowLayout {
     /// A table, printed when all rows have arrived.
     Table(Vec<Vec<String>>),
     /// One line per row, printed on arrival.
@@ -24,8 +24,8 @@ enum Form {
 }
 
 /// Incremental formatter for the result of one query.
-pub(super) struct Rows {
-    form: Form,
+pub(super) struct RowFormatter {
+    form: RowLayout,
     /// Whether updated rows may be redrawn in place.
     is_live: bool,
     query_id: String,
@@ -33,14 +33,14 @@ pub(super) struct Rows {
     count: u64,
 }
 
-impl Rows {
+impl RowFormatter {
     /// Creates a formatter. The rows of a push query are printed as they arrive.
     pub(super) fn new(format: OutputFormat, is_push: bool, is_live: bool) -> Self {
         let form = match format {
-            OutputFormat::Table if is_push => Form::Lines,
-            OutputFormat::Table => Form::Table(Vec::new()),
-            OutputFormat::Json => Form::Array,
-            OutputFormat::Jsonl => Form::Objects,
+            OutputFormat::Table if is_push => RowLayout::Lines,
+            OutputFormat::Table => RowLayout::Table(Vec::new()),
+            OutputFormat::Json => RowLayout::Array,
+            OutputFormat::Jsonl => RowLayout::Objects,
         };
         Self { form, is_live, query_id: String::new(), names: Vec::new(), count: 0 }
     }
@@ -71,7 +71,7 @@ impl Rows {
     /// Draws pending changes. Called while no rows arrive.
     pub(super) fn rest(&mut self) -> anyhow::Result<()> {
         match &mut self.form {
-            Form::Live(table) => table.draw(),
+            RowLayout::Live(table) => table.draw(),
             _ => Ok(()),
         }
     }
@@ -82,21 +82,21 @@ impl Rows {
         Ok(match self.form {
             // No header arrived: there was no response, or it was `PRINT` output.
             _ if self.names.is_empty() => String::new(),
-            Form::Table(rows) => aligned(&self.names, rows),
-            Form::Array if self.count == 0 => "[]\n".to_owned(),
-            Form::Array => "\n]\n".to_owned(),
-            Form::Lines | Form::Live(_) | Form::Objects => String::new(),
+            RowLayout::Table(rows) => aligned(&self.names, rows),
+            RowLayout::Array if self.count == 0 => "[]\n".to_owned(),
+            RowLayout::Array => "\n]\n".to_owned(),
+            RowLayout::Lines | RowLayout::Live(_) | RowLayout::Objects => String::new(),
         })
     }
 
     fn begin(&mut self, header: Header) -> String {
         self.query_id = header.query_id;
         self.names = column_names(&header.schema);
-        if !matches!(self.form, Form::Lines) {
+        if !matches!(self.form, RowLayout::Lines) {
             return String::new();
         }
         if self.is_live && !header.key_columns.is_empty() {
-            self.form = Form::Live(LiveTable::new(self.names.clone(), header.key_columns));
+            self.form = RowLayout::Live(LiveTable::new(self.names.clone(), header.key_columns));
             return String::new();
         }
         line(&self.names, &self.names)
@@ -105,19 +105,19 @@ impl Rows {
     fn row(&mut self, row: &Row) -> anyhow::Result<String> {
         self.count += 1;
         Ok(match &mut self.form {
-            Form::Table(rows) => {
+            RowLayout::Table(rows) => {
                 rows.push(cells(row));
                 String::new()
             }
-            Form::Lines => line(&self.names, &cells(row)),
-            Form::Live(table) => {
+            RowLayout::Lines => line(&self.names, &cells(row)),
+            RowLayout::Live(table) => {
                 table.change(cells(row), row.tombstone)?;
                 String::new()
             }
-            Form::Array => {
+            RowLayout::Array => {
                 format!("{}{}", if self.count == 1 { "[\n" } else { ",\n" }, object(&self.names, row))
             }
-            Form::Objects => format!("{}\n", object(&self.names, row)),
+            RowLayout::Objects => format!("{}\n", object(&self.names, row)),
         })
     }
 }
@@ -180,7 +180,7 @@ mod tests {
             r#"{ "row": { "columns": ["one\n", {"k":{"X":1}}, 1.20] } }"#.to_owned(),
             r#"{ "row": { "columns": ["two", null, null], "tombstone": true } }"#.to_owned(),
         ];
-        let mut rows = Rows::new(format, is_push, false);
+        let mut rows = RowFormatter::new(format, is_push, false);
         let mut text = String::new();
         for part in parts {
             text += &rows.add(serde_json::from_str(&part).unwrap()).unwrap();
@@ -211,6 +211,6 @@ mod tests {
             [r#"{"ID":"one\n","A`B":{"k":{"X":1}},"V":1.20}"#, r#"{"ID":"two","A`B":null,"V":null}"#];
         assert_eq!(written(OutputFormat::Jsonl, true), format!("{}\n{}\n", objects[0], objects[1]));
         assert_eq!(written(OutputFormat::Json, false), format!("[\n{},\n{}\n]\n", objects[0], objects[1]));
-        assert_eq!(Rows::new(OutputFormat::Json, false, false).finish().unwrap(), "");
+        assert_eq!(RowFormatter::new(OutputFormat::Json, false, false).finish().unwrap(), "");
     }
 }

@@ -11,7 +11,7 @@ const ENCLOSURES: [(&str, &str); 5] = [("--", "\n"), ("/*", "*/"), ("'", "'"), (
 
 /// A part of a script, without the comments before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Part<'a> {
+pub(super) enum ScriptPart<'a> {
     /// A shell command.
     Command(&'a str),
     /// A SQL statement, including its semicolon.
@@ -19,11 +19,13 @@ pub(super) enum Part<'a> {
 }
 
 /// Returns the complete parts of `text`, and the unterminated remainder.
-pub(super) fn split(text: &str) -> (Vec<Part<'_>>, &str) {
+pub(super) fn split(text: &str) -> (Vec<ScriptPart<'_>>, &str) {
     let mut parts = Vec::new();
     let mut rest = without_blanks(text);
     while let Some((part, after)) = first(rest) {
-        parts.extend((part != Part::Statement(";")).then_some(part));
+        if part != ScriptPart::Statement(";") {
+            parts.push(part);
+        }
         rest = without_blanks(after);
     }
     (parts, rest)
@@ -83,15 +85,15 @@ pub(super) fn unquoted(text: &str) -> String {
 }
 
 /// Splits off the first part. `text` must not start with whitespace or a comment.
-fn first(text: &str) -> Option<(Part<'_>, &str)> {
+fn first(text: &str) -> Option<(ScriptPart<'_>, &str)> {
     let word = text.split(|character: char| !character.is_alphanumeric()).next()?;
     if COMMANDS.iter().any(|command| word.eq_ignore_ascii_case(command)) {
         let (command, after) = text.split_at(text.find(['\n', ';']).unwrap_or(text.len()));
-        return Some((Part::Command(command.trim_end()), after.trim_start_matches(';')));
+        return Some((ScriptPart::Command(command.trim_end()), after.trim_start_matches(';')));
     }
     let (end, _) = plain(text).find(|(_, character)| *character == ';')?;
     let (statement, after) = text.split_at(end + 1);
-    Some((Part::Statement(statement), after))
+    Some((ScriptPart::Statement(statement), after))
 }
 
 fn without_blanks(text: &str) -> &str {
@@ -131,8 +133,8 @@ mod tests {
         let text =
             "-- one;\nSELECT ';', 'it''s;' /* ; */ FROM `a;b`; \n\nSHOW \"x;\" -- ;\n STREAMS;SELECT 1";
         let expected = [
-            Part::Statement("SELECT ';', 'it''s;' /* ; */ FROM `a;b`;"),
-            Part::Statement("SHOW \"x;\" -- ;\n STREAMS;"),
+            ScriptPart::Statement("SELECT ';', 'it''s;' /* ; */ FROM `a;b`;"),
+            ScriptPart::Statement("SHOW \"x;\" -- ;\n STREAMS;"),
         ];
         assert_eq!(split(text), (expected.to_vec(), "SELECT 1"));
         assert_eq!(split("SELECT 'open; SHOW STREAMS;"), (vec![], "SELECT 'open; SHOW STREAMS;"));
@@ -143,10 +145,10 @@ mod tests {
     fn a_command_ends_with_its_line() {
         let text = "OUTPUT json\nSHOW STREAMS; run script 'a.sql'; exit";
         let expected = [
-            Part::Command("OUTPUT json"),
-            Part::Statement("SHOW STREAMS;"),
-            Part::Command("run script 'a.sql'"),
-            Part::Command("exit"),
+            ScriptPart::Command("OUTPUT json"),
+            ScriptPart::Statement("SHOW STREAMS;"),
+            ScriptPart::Command("run script 'a.sql'"),
+            ScriptPart::Command("exit"),
         ];
         assert_eq!(split(text), (expected.to_vec(), ""));
     }

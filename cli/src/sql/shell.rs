@@ -15,12 +15,12 @@ use crossterm::execute;
 use crossterm::terminal::{Clear, ClearType};
 use serde_json::Value as Json;
 
-use super::completion::Names;
+use super::completion::NameCache;
 use super::refusal;
 use super::rendering;
-use super::request::{Service, Settings};
-use super::rows::Rows;
-use super::script::{self, Part};
+use super::request::{Settings, SqlClient};
+use super::rows::RowFormatter;
+use super::script::{self, ScriptPart};
 use crate::arguments::OutputFormat;
 use crate::interrupt::Interrupt;
 use crate::output;
@@ -50,11 +50,11 @@ const MAX_SCRIPTS: usize = 16;
 
 /// A shell session.
 pub(super) struct Shell {
-    service: Service,
+    service: SqlClient,
     settings: Settings,
     format: OutputFormat,
     interrupt: Interrupt,
-    names: Names,
+    names: NameCache,
     /// Receives a copy of the output.
     spool: Option<File>,
     /// Current nesting depth of `run script`.
@@ -70,8 +70,8 @@ fn warn(warning: &Json) {
 }
 
 impl Shell {
-    pub(super) fn new(service: Service, format: OutputFormat, interrupt: Interrupt) -> Self {
-        let names = Names::of(&service);
+    pub(super) fn new(service: SqlClient, format: OutputFormat, interrupt: Interrupt) -> Self {
+        let names = NameCache::of(&service);
         let settings = Settings::default();
         Self { service, settings, format, interrupt, names, spool: None, scripts: 0, confirm: None }
     }
@@ -87,7 +87,7 @@ impl Shell {
     }
 
     /// Returns the name cache for completion.
-    pub(super) fn names(&self) -> Names {
+    pub(super) fn names(&self) -> NameCache {
         self.names.clone()
     }
 
@@ -110,14 +110,16 @@ impl Shell {
         let text = format!("{text}\n;");
         let (parts, rest) = script::split(&text);
         let mut parts =
-            parts.into_iter().chain((!rest.is_empty()).then_some(Part::Statement(rest))).peekable();
+            parts.into_iter().chain((!rest.is_empty()).then_some(ScriptPart::Statement(rest))).peekable();
         while let Some(part) = parts.next() {
             match part {
-                Part::Statement(statement) => self.statement(statement).map_err(|error| match &name {
-                    Some(name) => refusal::in_file(error, name, script::line_of(&text, statement)),
-                    None => error,
-                })?,
-                Part::Command(command) => {
+                ScriptPart::Statement(statement) => {
+                    self.statement(statement).map_err(|error| match &name {
+                        Some(name) => refusal::in_file(error, name, script::line_of(&text, statement)),
+                        None => error,
+                    })?
+                }
+                ScriptPart::Command(command) => {
                     if self.command(command)?.is_break() {
                         return Ok(ControlFlow::Break(()));
                     }
@@ -199,7 +201,7 @@ impl Shell {
 
     fn query(&mut self, statement: &str, is_push: bool) -> anyhow::Result<()> {
         let is_live = self.spool.is_none() && io::stdout().is_terminal();
-        let mut rows = Rows::new(self.format, is_push, is_live);
+        let mut rows = RowFormatter::new(self.format, is_push, is_live);
         let parts = self.service.query(statement, &self.settings)?;
         let mut empty_polls = 0;
         while !self.interrupt.is_set() {
@@ -316,7 +318,7 @@ mod tests {
         let server =
             start_sql(&broker.bootstrap_servers(), folder.path(), EPHEMERAL_ADDRESS, Default::default())
                 .unwrap();
-        let service = Service::at(&server.address().to_string());
+        let service = SqlClient::at(&server.address().to_string());
         let mut shell = Shell::new(service, OutputFormat::Table, Interrupt::default());
         let select = "STREAM o AS SELECT * FROM s WHERE v >";
         let _ = shell

@@ -28,12 +28,12 @@ pub(crate) fn read<'a>(
                 after.unwrap_or(rest)
             }
             Element::Field(letter, width) if is_name(*letter, *width) => {
-                read_name(fields, dialect, (*letter, *width), rest)?
+                read_name(fields, dialect, *letter, *width, rest)?
             }
             Element::Field(letter, width) => {
                 let length = digits(&elements[index..], dialect, rest)?;
                 let (digits, after) = rest.split_at(length);
-                set(fields, dialect, (*letter, *width), digits)?;
+                set(fields, dialect, *letter, *width, digits)?;
                 after
             }
         };
@@ -67,7 +67,7 @@ fn digits(elements: &[Element], dialect: Dialect, text: &str) -> Option<usize> {
     (length >= min).then_some(length)
 }
 
-fn set(fields: &mut Fields, dialect: Dialect, (letter, width): (char, usize), digits: &str) -> Option<()> {
+fn set(fields: &mut Fields, dialect: Dialect, letter: char, width: usize, digits: &str) -> Option<()> {
     if letter == 'S' && dialect == Dialect::DateTimeFormatter {
         fields.nanosecond = Some(format!("{digits:0<9}").get(..9)?.parse().ok()?);
         return Some(());
@@ -99,7 +99,8 @@ fn set(fields: &mut Fields, dialect: Dialect, (letter, width): (char, usize), di
 fn read_name<'a>(
     fields: &mut Fields,
     dialect: Dialect,
-    (letter, width): (char, usize),
+    letter: char,
+    width: usize,
     text: &'a str,
 ) -> Option<&'a str> {
     Some(match letter {

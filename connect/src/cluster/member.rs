@@ -1,5 +1,12 @@
 //! The worker's membership in its Connect group: joins the group, takes part in rebalances and holds the
 //! current task assignment.
+//!
+//! A subscription lists the worker's held tasks: those that are assigned to it or may still be running on it.
+//! A revoked task stays held until it has stopped. The worker then triggers another rebalance, in which the
+//! leader can assign the task to another worker (KIP-415).
+//!
+//! If the coordinator has not confirmed the membership within the session timeout, the group may have
+//! reassigned the tasks. The worker then clears its assignment and rejoins.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -28,21 +35,21 @@ const POLL: Duration = Duration::from_millis(500);
 /// This worker's group membership.
 pub(crate) struct Member {
     consumer: Consumer,
-    shared: Arc<Shared>,
+    shared: Arc<SharedMembership>,
     polling: JoinHandle<()>,
 }
 
 /// State shared between the member and the consumer, which uses it as its assignor.
-struct Shared {
+struct SharedMembership {
     /// The `host:port` of this worker's REST API.
     address: String,
     session_timeout: Duration,
     clock: Arc<dyn Clock>,
-    state: Mutex<State>,
+    state: Mutex<MembershipState>,
     changed: Notify,
 }
 
-struct State {
+struct MembershipState {
     planner: Planner,
     /// The tasks of all connectors.
     all: BTreeSet<TaskId>,
@@ -73,7 +80,7 @@ impl Member {
         consumer.session_timeout = group.session_timeout;
         consumer.heartbeat_interval = group.heartbeat_interval;
         consumer.max_poll_interval = group.rebalance_timeout;
-        let state = State {
+        let state = MembershipState {
             planner: Planner::new(group.max_delay),
             all: BTreeSet::new(),
             last_assigned: BTreeSet::new(),
@@ -84,7 +91,7 @@ impl Member {
             held: BTreeSet::new(),
             rebalances: (0, clock.now().monotonic),
         };
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(SharedMembership {
             address,
             session_timeout: group.session_timeout,
             clock,
@@ -163,7 +170,7 @@ impl Member {
 }
 
 /// Takes part in rebalances, and drops all tasks when the group may have reassigned them.
-async fn poll(consumer: Consumer, shared: Arc<Shared>) {
+async fn poll(consumer: Consumer, shared: Arc<SharedMembership>) {
     if let Err(error) = consumer.subscribe(&[]) {
         return tracing::error!(%error, "cannot join the Connect group");
     }
@@ -178,7 +185,7 @@ async fn poll(consumer: Consumer, shared: Arc<Shared>) {
     }
 }
 
-impl Shared {
+impl SharedMembership {
     /// Returns whether a rebalance is needed, because the session may have expired or the delay for the tasks
     /// of departed workers has elapsed. `silence` is the time since the coordinator last confirmed this
     /// worker's membership; beyond the session timeout, the assignment is cleared.
@@ -200,13 +207,13 @@ impl Shared {
     }
 }
 
-impl fmt::Debug for Shared {
+impl fmt::Debug for SharedMembership {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "Worker({})", self.address)
     }
 }
 
-impl Assignor for Shared {
+impl Assignor for SharedMembership {
     fn name(&self) -> &str {
         "tidemill"
     }

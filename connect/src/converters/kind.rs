@@ -18,10 +18,10 @@ pub(crate) struct ConverterKind {
     pub(super) build: Constructor,
 }
 
-type Constructor = fn(&Settings, &Setup<'_>) -> Result<Box<dyn Converter>, ConfigProblem>;
+type Constructor = fn(&Settings, &ConverterContext<'_>) -> Result<Box<dyn Converter>, ConfigProblem>;
 
 /// The circumstances of a converter that uses a Schema Registry.
-pub(super) struct Setup<'a> {
+pub(super) struct ConverterContext<'a> {
     pub(super) side: Side,
     /// The converter's keys as they were given.
     pub(super) config: &'a Config,
@@ -66,7 +66,7 @@ pub(crate) fn of_connector(
         Arc::new(SchemaGuard::new(submitter.principal(), worker.http().subject_check(submitter.clone())))
     });
     let client_keys = CLIENT_KEYS.select(&worker.with_prefix(""), &[""]);
-    set_up(class, &Setup { side, config: &config, defaults: &client_keys, guard })
+    set_up(class, &ConverterContext { side, config: &config, defaults: &client_keys, guard })
 }
 
 fn keeps_schemas(worker: &WorkerConfig, key: &str) -> bool {
@@ -84,10 +84,10 @@ fn keeps_schemas(worker: &WorkerConfig, key: &str) -> bool {
 /// # Errors
 /// The problems found, if the class is unknown or its keys are invalid.
 pub(crate) fn build(class: &str, config: &Config) -> Result<Box<dyn Converter>, Vec<ConfigProblem>> {
-    set_up(class, &Setup { side: Side::Value, config, defaults: &Config::new(), guard: None })
+    set_up(class, &ConverterContext { side: Side::Value, config, defaults: &Config::new(), guard: None })
 }
 
-fn set_up(class: &str, setup: &Setup<'_>) -> Result<Box<dyn Converter>, Vec<ConfigProblem>> {
+fn set_up(class: &str, setup: &ConverterContext<'_>) -> Result<Box<dyn Converter>, Vec<ConfigProblem>> {
     let Some(kind) = find(class) else {
         let known: Vec<&str> = ALL.iter().map(|kind| kind.class).collect();
         let message = format!("Unknown converter {class}. Available converters: {}", known.join(", "));

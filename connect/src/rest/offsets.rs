@@ -24,7 +24,8 @@ pub(super) async fn patch(State(herder): Worker, Path(name): Path<String>, body:
     let entry = |entry: &Json| -> Option<OffsetChange> {
         let offset = &entry["offset"];
         let partition = entry["partition"].as_object()?.clone();
-        (offset.is_null() || offset.is_object()).then(|| (partition, offset.as_object().cloned()))
+        (offset.is_null() || offset.is_object())
+            .then(|| OffsetChange { partition, offset: offset.as_object().cloned() })
     };
     let entries = request["offsets"].as_array().into_iter().flatten().map(entry).collect::<Option<Vec<_>>>();
     let entries = entries.filter(|entries| !entries.is_empty()).ok_or_else(|| {

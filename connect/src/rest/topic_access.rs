@@ -18,7 +18,7 @@ const TEMPLATES: [(&str, &str); 3] = [
 
 /// A set of topics.
 #[derive(Debug, PartialEq, Eq)]
-enum Topics {
+enum TopicSet {
     Named(String),
     /// The empty prefix stands for all topics.
     Prefixed(String),
@@ -30,9 +30,9 @@ pub(super) fn check(
     connector: &dyn Connector,
     config: &Config,
 ) -> Result<(), Denial> {
-    let require = |operation, topics: Topics| match topics {
-        Topics::Named(name) => permissions.check(operation, ResourceType::Topic, &name),
-        Topics::Prefixed(prefix) => permissions.check_prefix(operation, ResourceType::Topic, &prefix),
+    let require = |operation, topics: TopicSet| match topics {
+        TopicSet::Named(name) => permissions.check(operation, ResourceType::Topic, &name),
+        TopicSet::Prefixed(prefix) => permissions.check_prefix(operation, ResourceType::Topic, &prefix),
     };
     let mut written = named(config, "errors.deadletterqueue.topic.name");
     if is_sink(connector) {
@@ -55,21 +55,23 @@ fn value<'a>(config: &'a Config, key: &str) -> Option<&'a str> {
 }
 
 /// Returns the topics that a template can produce. A `$` starts a group reference or a config provider's variable.
-fn prefix_of(template: &str) -> Topics {
-    Topics::Prefixed(template.split(['$', '\\']).next().unwrap_or_default().to_owned())
+fn prefix_of(template: &str) -> TopicSet {
+    TopicSet::Prefixed(template.split(['$', '\\']).next().unwrap_or_default().to_owned())
 }
 
-fn named(config: &Config, key: &str) -> Vec<Topics> {
+fn named(config: &Config, key: &str) -> Vec<TopicSet> {
     match value(config, key) {
         // A variable can expand to a list.
-        Some(list) if list.contains("${") => vec![Topics::Prefixed(String::new())],
-        list => list.into_iter().flat_map(list_elements).map(|name| Topics::Named(name.to_owned())).collect(),
+        Some(list) if list.contains("${") => vec![TopicSet::Prefixed(String::new())],
+        list => {
+            list.into_iter().flat_map(list_elements).map(|name| TopicSet::Named(name.to_owned())).collect()
+        }
     }
 }
 
-fn subscribed(config: &Config) -> Vec<Topics> {
+fn subscribed(config: &Config) -> Vec<TopicSet> {
     let mut topics = named(config, "topics");
-    topics.extend(value(config, "topics.regex").map(|pattern| Topics::Prefixed(literal_prefix(pattern))));
+    topics.extend(value(config, "topics.regex").map(|pattern| TopicSet::Prefixed(literal_prefix(pattern))));
     topics
 }
 
@@ -97,9 +99,9 @@ fn literal_prefix(pattern: &str) -> String {
 }
 
 /// Returns the topics of a source before its transforms. `declares` tells which keys the connector reads.
-fn produced(config: &Config, declares: impl Fn(&str) -> bool) -> Vec<Topics> {
+fn produced(config: &Config, declares: impl Fn(&str) -> bool) -> Vec<TopicSet> {
     let keys = ["topic", "kafka.topic"].into_iter().filter(|key| declares(key));
-    let mut topics: Vec<Topics> = keys.flat_map(|key| named(config, key)).collect();
+    let mut topics: Vec<TopicSet> = keys.flat_map(|key| named(config, key)).collect();
     if let Some(prefix) = value(config, "topic.prefix").filter(|_| declares("topic.prefix")) {
         let or_default = |key: &str, default| config.get(key).map_or(default, |value| value.trim());
         let delimiter = if declares("topic.delimiter") { or_default("topic.delimiter", ".") } else { "" };
@@ -107,14 +109,14 @@ fn produced(config: &Config, declares: impl Fn(&str) -> bool) -> Vec<Topics> {
         if value(config, "heartbeat.interval.ms").is_some_and(|interval| interval != "0") {
             let heartbeat = or_default("topic.heartbeat.prefix", "__debezium-heartbeat");
             let name = format!("{heartbeat}{delimiter}{prefix}");
-            topics.push(if name.contains('$') { prefix_of(&name) } else { Topics::Named(name) });
+            topics.push(if name.contains('$') { prefix_of(&name) } else { TopicSet::Named(name) });
         }
     }
-    if topics.is_empty() { vec![Topics::Prefixed(String::new())] } else { topics }
+    if topics.is_empty() { vec![TopicSet::Prefixed(String::new())] } else { topics }
 }
 
 /// Returns the topics to which a source's transforms can route records.
-fn routed(config: &Config) -> Vec<Topics> {
+fn routed(config: &Config) -> Vec<TopicSet> {
     let aliases = config.keys().filter_map(|key| key.strip_prefix("transforms.")?.strip_suffix(".type"));
     let of_transform = |alias: &str| {
         let keys = keys_with_prefix(config, &format!("transforms.{alias}."));
@@ -137,8 +139,8 @@ mod tests {
         pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
     }
 
-    fn prefixed(prefix: &str) -> Topics {
-        Topics::Prefixed(prefix.to_owned())
+    fn prefixed(prefix: &str) -> TopicSet {
+        TopicSet::Prefixed(prefix.to_owned())
     }
 
     #[test]

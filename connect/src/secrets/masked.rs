@@ -9,12 +9,12 @@ const MIN_BYTES: usize = 4;
 
 /// A set of secrets to mask.
 #[derive(Clone, Default)]
-pub(crate) struct Masked {
+pub(crate) struct SecretMask {
     /// Longest first, because one secret may contain another.
     secrets: Arc<Vec<String>>,
 }
 
-impl Masked {
+impl SecretMask {
     /// Creates the set, ignoring secrets shorter than `MIN_BYTES`.
     pub(crate) fn new(mut secrets: Vec<String>) -> Self {
         secrets.retain(|secret| secret.len() >= MIN_BYTES);
@@ -37,7 +37,7 @@ mod tests {
 
     #[test]
     fn a_secret_that_contains_another_is_fully_hidden() {
-        let masked = Masked::new(vec!["canary".to_owned(), "canary-2".to_owned(), "a".to_owned()]);
+        let masked = SecretMask::new(vec!["canary".to_owned(), "canary-2".to_owned(), "a".to_owned()]);
         assert_eq!(masked.hide("canary-2 and canary at a host"), "[hidden] and [hidden] at a host");
     }
 

@@ -5,4 +5,4 @@
 
 mod masked;
 
-pub(crate) use masked::{HIDDEN, Masked};
+pub(crate) use masked::{HIDDEN, SecretMask};

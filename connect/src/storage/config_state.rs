@@ -66,7 +66,7 @@ pub(crate) struct StoredConnector {
 
 /// A request to restart tasks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Restart {
+pub(crate) struct RestartRequest {
     /// The task number; `None` for all tasks.
     pub(crate) task: Option<usize>,
     pub(crate) only_failed: bool,
@@ -93,7 +93,7 @@ pub(super) struct ConfigState {
     /// Task configurations that have no commit record yet.
     uncommitted: BTreeMap<String, Config>,
     fences: BTreeMap<String, WithOffset<usize>>,
-    restarts: BTreeMap<(String, Option<usize>), Restart>,
+    restarts: BTreeMap<(String, Option<usize>), RestartRequest>,
     levels: BTreeMap<String, WithOffset<String>>,
     pub(super) ownership: OwnershipRecords,
     /// The offset after the last applied record.
@@ -135,7 +135,7 @@ impl ConfigState {
     }
 
     /// Returns the restart requests for a connector's tasks.
-    pub(super) fn restarts(&self, name: &str) -> Vec<Restart> {
+    pub(super) fn restarts(&self, name: &str) -> Vec<RestartRequest> {
         let of_connector = self.restarts.iter().filter(|((connector, _), _)| connector == name);
         of_connector.map(|(_, restart)| *restart).collect()
     }
@@ -199,7 +199,7 @@ impl ConfigState {
         let is_set = |key: &str| value[key].as_bool().unwrap_or_default();
         let task = value["task"].as_u64().and_then(|task| usize::try_from(task).ok());
         if task.is_some() || is_set("include-tasks") {
-            let restart = Restart { task, only_failed: is_set("only-failed"), offset };
+            let restart = RestartRequest { task, only_failed: is_set("only-failed"), offset };
             self.restarts.insert((name.to_owned(), task), restart);
         }
     }
@@ -322,8 +322,8 @@ mod tests {
         assert_eq!(
             restarts,
             [
-                Restart { task: None, only_failed: true, offset: 1 },
-                Restart { task: Some(1), only_failed: false, offset: 2 },
+                RestartRequest { task: None, only_failed: true, offset: 1 },
+                RestartRequest { task: Some(1), only_failed: false, offset: 2 },
             ]
         );
     }

@@ -8,7 +8,7 @@ use tidemill_access::Identity;
 use tidemill_connect_api::Config;
 use tokio::sync::watch;
 
-use super::config_state::{ConfigState, Restart, SUBMITTER, StoredConnector, TargetState, TaskId};
+use super::config_state::{ConfigState, RestartRequest, SUBMITTER, StoredConnector, TargetState, TaskId};
 use super::ownership::OwnershipRecords;
 use super::table::{Entry, StorageError, Table};
 use crate::config::WorkerConfig;
@@ -54,7 +54,7 @@ impl ConfigTopic {
     }
 
     /// Returns the restart requests for a connector's tasks.
-    pub(crate) fn restarts(&self, name: &str) -> Vec<Restart> {
+    pub(crate) fn restarts(&self, name: &str) -> Vec<RestartRequest> {
         self.table.state().restarts(name)
     }
 

@@ -16,7 +16,7 @@ mod status_topic;
 mod table;
 mod topic_table;
 
-pub(crate) use config_state::{Restart, StoredConnector, TargetState, TaskId};
+pub(crate) use config_state::{RestartRequest, StoredConnector, TargetState, TaskId};
 pub(crate) use config_topic::ConfigTopic;
 pub(crate) use offset_topic::OffsetTopic;
 pub(crate) use ownership::Owner;

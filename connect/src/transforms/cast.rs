@@ -22,7 +22,7 @@ pub(super) const KIND: TransformKind =
     TransformKind::of_parts("Cast", KEYS, |part, settings| on_part(part, Cast::new(settings)?));
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Target {
+enum CastType {
     Int8,
     Int16,
     Int32,
@@ -33,7 +33,7 @@ enum Target {
     String,
 }
 
-impl Target {
+impl CastType {
     fn named(name: &str) -> Result<Self, ConfigProblem> {
         Ok(match name.trim().to_ascii_lowercase().as_str() {
             "int8" => Self::Int8,
@@ -63,8 +63,8 @@ impl Target {
 }
 
 struct Cast {
-    whole: Option<Target>,
-    fields: BTreeMap<String, Target>,
+    whole: Option<CastType>,
+    fields: BTreeMap<String, CastType>,
     schemas: SchemaCache,
 }
 
@@ -74,8 +74,8 @@ impl Cast {
         let mut fields = BTreeMap::new();
         for spec in settings.list("spec") {
             match spec.rsplit_once(':') {
-                Some((field, name)) => drop(fields.insert(field.trim().to_owned(), Target::named(name)?)),
-                None => whole = Some(Target::named(spec)?),
+                Some((field, name)) => drop(fields.insert(field.trim().to_owned(), CastType::named(name)?)),
+                None => whole = Some(CastType::named(spec)?),
             }
         }
         if whole.is_some() != fields.is_empty() {
@@ -86,8 +86,8 @@ impl Cast {
     }
 
     fn new_schema(
-        whole: Option<Target>,
-        fields: &BTreeMap<String, Target>,
+        whole: Option<CastType>,
+        fields: &BTreeMap<String, CastType>,
         schema: &Schema,
     ) -> Result<Schema, DataError> {
         if let Some(target) = whole {
@@ -107,7 +107,7 @@ impl Cast {
 
 /// Returns the schema after a cast. The logical type name is dropped, because it does not apply to the new
 /// type.
-fn cast_schema(schema: &Schema, target: Target) -> Result<Schema, DataError> {
+fn cast_schema(schema: &Schema, target: CastType) -> Result<Schema, DataError> {
     let default = schema.default.clone().map(|value| cast(Some(schema), value, target)).transpose()?;
     Ok(Schema { is_optional: schema.is_optional, default, ..Schema::new(target.kind()) })
 }
@@ -147,8 +147,8 @@ impl Change for Cast {
 }
 
 /// Casts as Java does: narrowing drops an integer's high bits, and floating-point numbers are truncated.
-fn cast(schema: Option<&Schema>, value: Value, target: Target) -> Result<Value, DataError> {
-    if target == Target::String {
+fn cast(schema: Option<&Schema>, value: Value, target: CastType) -> Result<Value, DataError> {
+    if target == CastType::String {
         return Ok(match value {
             Value::Null | Value::String(_) => value,
             Value::Array(_) | Value::Map(_) | Value::Struct(_) => return Err(unfit(&value)),
@@ -174,20 +174,20 @@ fn unfit(value: &Value) -> DataError {
     DataError::Unfit { what: "Cast", expected, found: value.kind_name().to_owned() }
 }
 
-fn parse(text: &str, target: Target) -> Result<Value, DataError> {
+fn parse(text: &str, target: CastType) -> Result<Value, DataError> {
     let unreadable = || DataError::Unreadable {
         value: text.to_owned(),
         expected: format!("a valid {}", target.kind().name()),
     };
     let parsed = match target {
-        Target::Int8 => text.parse().ok().map(Value::Int8),
-        Target::Int16 => text.parse().ok().map(Value::Int16),
-        Target::Int32 => text.parse().ok().map(Value::Int32),
-        Target::Int64 => text.parse().ok().map(Value::Int64),
-        Target::Float32 => text.trim().parse().ok().map(Value::Float32),
-        Target::Float64 => text.trim().parse().ok().map(Value::Float64),
-        Target::Boolean => Some(Value::Boolean(text.eq_ignore_ascii_case("true"))),
-        Target::String => Some(Value::from(text)),
+        CastType::Int8 => text.parse().ok().map(Value::Int8),
+        CastType::Int16 => text.parse().ok().map(Value::Int16),
+        CastType::Int32 => text.parse().ok().map(Value::Int32),
+        CastType::Int64 => text.parse().ok().map(Value::Int64),
+        CastType::Float32 => text.trim().parse().ok().map(Value::Float32),
+        CastType::Float64 => text.trim().parse().ok().map(Value::Float64),
+        CastType::Boolean => Some(Value::Boolean(text.eq_ignore_ascii_case("true"))),
+        CastType::String => Some(Value::from(text)),
     };
     parsed.ok_or_else(unreadable)
 }
@@ -204,7 +204,7 @@ impl Number {
         clippy::cast_precision_loss,
         reason = "a cast in Java's sense"
     )]
-    fn cast(self, target: Target) -> Value {
+    fn cast(self, target: CastType) -> Value {
         // Java converts a floating-point number to int before narrowing it further.
         let (int, long) = match self {
             Self::Integer(value) => (value as i32, value),
@@ -215,14 +215,14 @@ impl Number {
             Self::Decimal(value) => value,
         };
         match target {
-            Target::Int8 => Value::Int8(int as i8),
-            Target::Int16 => Value::Int16(int as i16),
-            Target::Int32 => Value::Int32(int),
-            Target::Int64 => Value::Int64(long),
-            Target::Float32 => Value::Float32(double as f32),
-            Target::Float64 => Value::Float64(double),
-            Target::Boolean => Value::Boolean(long != 0),
-            Target::String => Value::from(long.to_string()),
+            CastType::Int8 => Value::Int8(int as i8),
+            CastType::Int16 => Value::Int16(int as i16),
+            CastType::Int32 => Value::Int32(int),
+            CastType::Int64 => Value::Int64(long),
+            CastType::Float32 => Value::Float32(double as f32),
+            CastType::Float64 => Value::Float64(double),
+            CastType::Boolean => Value::Boolean(long != 0),
+            CastType::String => Value::from(long.to_string()),
         }
     }
 }

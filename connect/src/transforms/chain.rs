@@ -17,15 +17,15 @@ const LINK_KEYS: &[ConfigKey] = &[
 
 /// The transforms of a connector, in order.
 pub(crate) struct Chain {
-    links: Vec<Link>,
+    links: Vec<ChainedTransform>,
 }
 
-struct Link {
+struct ChainedTransform {
     transform: Box<dyn Transform>,
     condition: Option<(Box<dyn Predicate>, bool)>,
 }
 
-impl Link {
+impl ChainedTransform {
     fn sees(&self, record: &Record) -> bool {
         self.condition.as_ref().is_none_or(|(predicate, is_negated)| predicate.test(record) != *is_negated)
     }
@@ -86,7 +86,7 @@ pub(crate) fn keys_with_prefix(config: &Config, prefix: &str) -> Config {
     stripped.map(|(key, value)| (key.to_owned(), value.clone())).collect()
 }
 
-fn link(config: &Config, prefix: &str) -> Result<Link, Vec<ConfigProblem>> {
+fn link(config: &Config, prefix: &str) -> Result<ChainedTransform, Vec<ConfigProblem>> {
     let keys = keys_with_prefix(config, prefix);
     let settings = Settings::read(LINK_KEYS, &keys)?;
     let class = settings.text("type").trim();
@@ -108,7 +108,7 @@ fn link(config: &Config, prefix: &str) -> Result<Link, Vec<ConfigProblem>> {
         let predicate = predicates::build(config, predicate).map_err(|problem| vec![problem])?;
         Some((predicate, settings.is_set("negate")))
     };
-    Ok(Link { transform, condition })
+    Ok(ChainedTransform { transform, condition })
 }
 
 #[cfg(test)]

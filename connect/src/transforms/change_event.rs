@@ -37,14 +37,14 @@ pub(super) fn with_defaults(row: Datum) -> Datum {
 /// source.ts_ms:CHANGED   __CHANGED
 /// ```
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Reference {
+pub(super) struct FieldReference {
     /// The nested struct that contains the field; `None` for the envelope itself.
     group: Option<String>,
     pub(super) field: String,
     pub(super) new_name: String,
 }
 
-impl Reference {
+impl FieldReference {
     /// Parses a reference. `prefix` is prepended to the output name.
     pub(super) fn new(prefix: &str, text: &str) -> Self {
         let (path, new_name) = text.split_once(':').map_or((text, None), |(path, name)| (path, Some(name)));
@@ -145,7 +145,7 @@ mod tests {
     fn a_reference_resolves_its_field_and_output_name() {
         let event = fixtures::event("c", &["id"], None, Some(&["1"]));
         let read = |text: &str| {
-            let reference = Reference::new("__", text);
+            let reference = FieldReference::new("__", text);
             let schema = reference.schema(event.schema.as_ref().unwrap());
             (reference.new_name.clone(), reference.value(&event), schema.is_some())
         };

@@ -88,7 +88,7 @@ pub(super) const KIND: TransformKind =
 
 /// The destination of an additional column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Placement {
+enum ColumnPlacement {
     Header,
     Envelope,
     Partition,
@@ -97,7 +97,7 @@ enum Placement {
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct PlacedColumn {
     column: String,
-    place: Placement,
+    place: ColumnPlacement,
     alias: String,
 }
 
@@ -118,9 +118,9 @@ fn placed(text: &str) -> Result<PlacedColumn, ConfigProblem> {
     let place = parts.next();
     let alias = parts.next();
     let place = match place.map(str::to_ascii_lowercase).as_deref() {
-        Some("header") => Placement::Header,
-        Some("envelope") => Placement::Envelope,
-        Some("partition") => Placement::Partition,
+        Some("header") => ColumnPlacement::Header,
+        Some("envelope") => ColumnPlacement::Envelope,
+        Some("partition") => ColumnPlacement::Partition,
         _ => {
             let message = format!(
                 "{text} must be NAME:header, NAME:envelope or NAME:partition, optionally followed by :ALIAS"
@@ -243,18 +243,18 @@ impl EventRouter {
                 continue;
             };
             match place {
-                Placement::Header => record.headers.push(Header { key: alias.clone(), datum }),
-                Placement::Partition => {
+                ColumnPlacement::Header => record.headers.push(Header { key: alias.clone(), datum }),
+                ColumnPlacement::Partition => {
                     record.partition = datum.value.as_integer().and_then(|number| i32::try_from(number).ok());
                 }
-                Placement::Envelope => in_envelope.push((alias.clone(), datum)),
+                ColumnPlacement::Envelope => in_envelope.push((alias.clone(), datum)),
             }
         }
         let is_empty =
             payload.value.is_null() || payload.value.as_text().is_some_and(|text| text.trim().is_empty());
         record.value = if is_empty && self.settings.is_set("route.tombstone.on.empty.payload") {
             Datum::NULL
-        } else if self.placed.iter().any(|placed| placed.place == Placement::Envelope) {
+        } else if self.placed.iter().any(|placed| placed.place == ColumnPlacement::Envelope) {
             self.envelope(&row, payload, in_envelope, &routed_by)?
         } else {
             payload

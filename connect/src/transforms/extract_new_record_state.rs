@@ -16,7 +16,7 @@ use tidemill_connect_api::{
     Value,
 };
 
-use super::change_event::{Reference, is_event, part, with_defaults};
+use super::change_event::{FieldReference, is_event, part, with_defaults};
 use super::kind::TransformKind;
 use super::part::SchemaCache;
 
@@ -74,7 +74,7 @@ pub(super) const KIND: TransformKind =
 
 /// How a delete event is handled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Deletes {
+enum DeleteHandling {
     Null,
     Tombstone,
     Rewrite,
@@ -82,11 +82,11 @@ enum Deletes {
 }
 
 struct Unwrap {
-    deletes: Deletes,
+    deletes: DeleteHandling,
     keeps_tombstones: bool,
     route_by_field: String,
-    add_fields: Vec<Reference>,
-    add_headers: Vec<Reference>,
+    add_fields: Vec<FieldReference>,
+    add_headers: Vec<FieldReference>,
     dropped: DroppedFields,
     replaces_null: bool,
     /// Output schemas by event schema: index 0 for `after` rows, 1 for the `before` rows of deletes.
@@ -99,21 +99,21 @@ struct DroppedFields {
     only_optional: bool,
 }
 
-fn mode(settings: &Settings) -> (Deletes, bool) {
+fn mode(settings: &Settings) -> (DeleteHandling, bool) {
     let old = settings.text("delete.handling.mode");
     let drops_tombstones = settings.is_set("drop.tombstones");
     let old = match old.trim().to_ascii_lowercase().as_str() {
-        "drop" => Deletes::Drop,
-        "rewrite" => Deletes::Rewrite,
-        _ => Deletes::Null,
+        "drop" => DeleteHandling::Drop,
+        "rewrite" => DeleteHandling::Rewrite,
+        _ => DeleteHandling::Null,
     };
     match settings.text("delete.tombstone.handling.mode").trim().to_ascii_lowercase().as_str() {
         "" => (old, !drops_tombstones),
-        "drop" => (Deletes::Drop, false),
-        "rewrite" => (Deletes::Rewrite, false),
-        "rewrite-with-tombstone" => (Deletes::Rewrite, true),
-        "delete-to-tombstone" => (Deletes::Tombstone, false),
-        _ => (Deletes::Null, false),
+        "drop" => (DeleteHandling::Drop, false),
+        "rewrite" => (DeleteHandling::Rewrite, false),
+        "rewrite-with-tombstone" => (DeleteHandling::Rewrite, true),
+        "delete-to-tombstone" => (DeleteHandling::Tombstone, false),
+        _ => (DeleteHandling::Null, false),
     }
 }
 
@@ -121,7 +121,7 @@ impl Unwrap {
     fn new(settings: &Settings) -> Self {
         let (deletes, keeps_tombstones) = mode(settings);
         let references = |prefix: &str, key: &str| {
-            settings.list(key).iter().map(|text| Reference::new(settings.text(prefix), text)).collect()
+            settings.list(key).iter().map(|text| FieldReference::new(settings.text(prefix), text)).collect()
         };
         Self {
             deletes,
@@ -140,7 +140,7 @@ impl Unwrap {
     }
 
     fn headers(&self, event: &Datum) -> Vec<Header> {
-        let header = |reference: &Reference| {
+        let header = |reference: &FieldReference| {
             let datum = match &event.schema {
                 Some(schema) => Datum::new(Arc::new(reference.schema(schema)?), reference.value(event)),
                 // For a tombstone, only the operation is known.
@@ -154,14 +154,14 @@ impl Unwrap {
 
     /// Appends `__deleted` (in rewrite mode) and the `add.fields` to a row of the event.
     fn extend(&mut self, event: &Datum, row: Datum, is_deleted: bool) -> Result<Datum, DataError> {
-        let rewrites = self.deletes == Deletes::Rewrite;
+        let rewrites = self.deletes == DeleteHandling::Rewrite;
         let row = if rewrites && self.replaces_null { with_defaults(row) } else { row };
         let Datum { schema: Some(row_schema), value: Value::Struct(mut values) } = row else {
             return Ok(row);
         };
         let Some(event_schema) = &event.schema else { return Ok(Datum::NULL) };
         let known = self.add_fields.iter().filter(|reference| reference.schema(event_schema).is_some());
-        let added: Vec<&Reference> = known.collect();
+        let added: Vec<&FieldReference> = known.collect();
         let schema = self.schemas[usize::from(is_deleted)].get(event_schema, |event_schema| {
             let mut fields = row_schema.fields().to_vec();
             if rewrites {
@@ -198,7 +198,7 @@ impl Transform for Unwrap {
         let before = row("before")?;
         let after = row("after")?;
         let is_deleted = after.value.is_null();
-        if is_deleted && (before.value.is_null() || self.deletes == Deletes::Drop) {
+        if is_deleted && (before.value.is_null() || self.deletes == DeleteHandling::Drop) {
             // An event with neither row, such as a truncate, is always dropped.
             return Ok(None);
         }
@@ -209,8 +209,8 @@ impl Transform for Unwrap {
             record.topic = topic.into();
         }
         record.value = match (is_deleted, self.deletes) {
-            (true, Deletes::Null) => after,
-            (true, Deletes::Tombstone) => Datum::NULL,
+            (true, DeleteHandling::Null) => after,
+            (true, DeleteHandling::Tombstone) => Datum::NULL,
             _ => self.extend(&event, row.clone(), is_deleted)?,
         };
         self.dropped.leave_out(&mut record);

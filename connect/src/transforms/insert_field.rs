@@ -33,7 +33,7 @@ pub(super) const KIND: TransformKind = TransformKind::of_parts("InsertField", KE
 
 /// The origin of an inserted value.
 #[derive(Clone)]
-enum Source {
+enum ValueSource {
     Topic,
     Partition,
     Offset,
@@ -41,29 +41,29 @@ enum Source {
     Static(Arc<str>),
 }
 
-struct Inserted {
+struct InsertedField {
     name: String,
     is_optional: bool,
-    source: Source,
+    source: ValueSource,
 }
 
-fn inserted(settings: &Settings) -> Result<Vec<Inserted>, ConfigProblem> {
+fn inserted(settings: &Settings) -> Result<Vec<InsertedField>, ConfigProblem> {
     let text = settings.text("static.value");
     if !settings.text("static.field").is_empty() && text.is_empty() {
         return Err(ConfigProblem::new("static.value", "static.field requires static.value"));
     }
     let sources = [
-        ("topic.field", Source::Topic),
-        ("partition.field", Source::Partition),
-        ("offset.field", Source::Offset),
-        ("timestamp.field", Source::Timestamp),
-        ("static.field", Source::Static(text.into())),
+        ("topic.field", ValueSource::Topic),
+        ("partition.field", ValueSource::Partition),
+        ("offset.field", ValueSource::Offset),
+        ("timestamp.field", ValueSource::Timestamp),
+        ("static.field", ValueSource::Static(text.into())),
     ];
-    let inserted: Vec<Inserted> = sources
+    let inserted: Vec<InsertedField> = sources
         .into_iter()
         .map(|(key, source)| (settings.text(key), source))
         .filter(|(name, _)| !name.is_empty())
-        .map(|(name, source)| Inserted {
+        .map(|(name, source)| InsertedField {
             name: name.strip_suffix(['!', '?']).unwrap_or(name).to_owned(),
             is_optional: !name.ends_with('!'),
             source,
@@ -75,24 +75,24 @@ fn inserted(settings: &Settings) -> Result<Vec<Inserted>, ConfigProblem> {
     Ok(inserted)
 }
 
-impl Inserted {
+impl InsertedField {
     fn field(&self) -> Field {
         let schema = match self.source {
-            Source::Topic | Source::Static(_) => Schema::new(SchemaKind::String),
-            Source::Partition => Schema::new(SchemaKind::Int32),
-            Source::Offset => Schema::new(SchemaKind::Int64),
-            Source::Timestamp => Schema::new(SchemaKind::Int64).named(TIMESTAMP).versioned(1),
+            ValueSource::Topic | ValueSource::Static(_) => Schema::new(SchemaKind::String),
+            ValueSource::Partition => Schema::new(SchemaKind::Int32),
+            ValueSource::Offset => Schema::new(SchemaKind::Int64),
+            ValueSource::Timestamp => Schema::new(SchemaKind::Int64).named(TIMESTAMP).versioned(1),
         };
         Field::new(&self.name, Schema { is_optional: self.is_optional, ..schema })
     }
 
     fn value(&self, record: &Record) -> Result<Value, DataError> {
         Ok(match &self.source {
-            Source::Topic => Value::String(Arc::clone(&record.topic)),
-            Source::Partition => record.partition.map_or(Value::Null, Value::Int32),
-            Source::Timestamp => record.timestamp.map_or(Value::Null, Value::Int64),
-            Source::Static(text) => Value::String(Arc::clone(text)),
-            Source::Offset => {
+            ValueSource::Topic => Value::String(Arc::clone(&record.topic)),
+            ValueSource::Partition => record.partition.map_or(Value::Null, Value::Int32),
+            ValueSource::Timestamp => record.timestamp.map_or(Value::Null, Value::Int64),
+            ValueSource::Static(text) => Value::String(Arc::clone(text)),
+            ValueSource::Offset => {
                 let unfit = || DataError::Unfit {
                     what: "offset.field of InsertField",
                     expected: "a sink record",
@@ -106,7 +106,7 @@ impl Inserted {
 
 struct InsertField {
     part: Part,
-    inserted: Vec<Inserted>,
+    inserted: Vec<InsertedField>,
     schemas: SchemaCache,
 }
 
@@ -122,7 +122,8 @@ impl Transform for InsertField {
             Fields::Struct(schema, mut values) => {
                 let inserted = &self.inserted;
                 let schema = self.schemas.get(&schema, |schema| {
-                    let fields = schema.fields().iter().cloned().chain(inserted.iter().map(Inserted::field));
+                    let fields =
+                        schema.fields().iter().cloned().chain(inserted.iter().map(InsertedField::field));
                     let kind = SchemaKind::Struct(fields.collect());
                     Ok(Schema { kind, default: None, ..schema.clone() })
                 })?;

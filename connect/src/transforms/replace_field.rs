@@ -22,21 +22,21 @@ const KEYS: &[ConfigKey] = &[
 ];
 
 pub(super) const KIND: TransformKind = TransformKind::of_parts("ReplaceField", KEYS, |part, settings| {
-    on_part(part, ReplaceField { names: Names::new(settings)?, schemas: SchemaCache::new() })
+    on_part(part, ReplaceField { names: FieldRules::new(settings)?, schemas: SchemaCache::new() })
 });
 
 struct ReplaceField {
-    names: Names,
+    names: FieldRules,
     schemas: SchemaCache,
 }
 
-struct Names {
+struct FieldRules {
     exclude: Vec<String>,
     include: Vec<String>,
     renames: Vec<(String, String)>,
 }
 
-impl Names {
+impl FieldRules {
     fn new(settings: &Settings) -> Result<Self, ConfigProblem> {
         let both = |key, old| [settings.list(key), settings.list(old)].concat();
         let rename = |pair: &String| {

@@ -31,7 +31,7 @@ const KEYS: &[ConfigKey] = &[
 
 pub(super) const KIND: TransformKind =
     TransformKind::of_parts("TimestampConverter", KEYS, |part, settings| {
-        let forms = Forms::new(settings)?;
+        let forms = TimestampConversion::new(settings)?;
         let field = settings.text("field").to_owned();
         on_part(part, TimestampConverter { forms, field, schemas: SchemaCache::new() })
     });
@@ -39,7 +39,7 @@ pub(super) const KIND: TransformKind =
 const DAY_MS: i64 = 86_400_000;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Target {
+enum TargetType {
     Text,
     Unix,
     Date,
@@ -48,29 +48,29 @@ enum Target {
 }
 
 struct TimestampConverter {
-    forms: Forms,
+    forms: TimestampConversion,
     field: String,
     schemas: SchemaCache,
 }
 
-struct Forms {
-    target: Target,
+struct TimestampConversion {
+    target: TargetType,
     format: Option<DateFormat>,
     /// The precision of Unix time values.
     units_per_second: i64,
 }
 
-impl Forms {
+impl TimestampConversion {
     fn new(settings: &Settings) -> Result<Self, ConfigProblem> {
         let target = match settings.text("target.type").trim().to_ascii_lowercase().as_str() {
-            "string" => Target::Text,
-            "unix" => Target::Unix,
-            "date" => Target::Date,
-            "time" => Target::Time,
-            _ => Target::Timestamp,
+            "string" => TargetType::Text,
+            "unix" => TargetType::Unix,
+            "date" => TargetType::Date,
+            "time" => TargetType::Time,
+            _ => TargetType::Timestamp,
         };
         let pattern = settings.text("format");
-        if target == Target::Text && pattern.trim().is_empty() {
+        if target == TargetType::Text && pattern.trim().is_empty() {
             return Err(ConfigProblem::new("format", "format is required when target.type is string"));
         }
         let format = (!pattern.trim().is_empty())
@@ -88,11 +88,11 @@ impl Forms {
 
     fn schema(&self, is_optional: bool) -> Schema {
         let schema = match self.target {
-            Target::Text => Schema::new(SchemaKind::String),
-            Target::Unix => Schema::new(SchemaKind::Int64),
-            Target::Date => Schema::new(SchemaKind::Int32).named(DATE).versioned(1),
-            Target::Time => Schema::new(SchemaKind::Int32).named(TIME).versioned(1),
-            Target::Timestamp => Schema::new(SchemaKind::Int64).named(TIMESTAMP).versioned(1),
+            TargetType::Text => Schema::new(SchemaKind::String),
+            TargetType::Unix => Schema::new(SchemaKind::Int64),
+            TargetType::Date => Schema::new(SchemaKind::Int32).named(DATE).versioned(1),
+            TargetType::Time => Schema::new(SchemaKind::Int32).named(TIME).versioned(1),
+            TargetType::Timestamp => Schema::new(SchemaKind::Int64).named(TIMESTAMP).versioned(1),
         };
         Schema { is_optional, ..schema }
     }
@@ -101,17 +101,17 @@ impl Forms {
         let Some(milliseconds) = self.read(schema, value)? else { return Ok(Value::Null) };
         let small = |number: i64| i32::try_from(number).map_err(|_| out_of_range(value));
         Ok(match self.target {
-            Target::Text => {
+            TargetType::Text => {
                 let format = self.format.as_ref().ok_or_else(|| out_of_range(value))?;
                 Value::from(format.format(milliseconds, &TimeZone::UTC).ok_or_else(|| out_of_range(value))?)
             }
-            Target::Unix => {
+            TargetType::Unix => {
                 let units = i128::from(milliseconds) * i128::from(self.units_per_second);
                 Value::Int64(i64::try_from(units.div_euclid(1_000)).map_err(|_| out_of_range(value))?)
             }
-            Target::Date => Value::Int32(small(milliseconds.div_euclid(DAY_MS))?),
-            Target::Time => Value::Int32(small(milliseconds.rem_euclid(DAY_MS))?),
-            Target::Timestamp => Value::Int64(milliseconds),
+            TargetType::Date => Value::Int32(small(milliseconds.div_euclid(DAY_MS))?),
+            TargetType::Time => Value::Int32(small(milliseconds.rem_euclid(DAY_MS))?),
+            TargetType::Timestamp => Value::Int64(milliseconds),
         })
     }
 

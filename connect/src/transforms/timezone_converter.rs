@@ -41,21 +41,21 @@ const SECOND_NANOS: i128 = 1_000_000_000;
 
 struct TimezoneConverter {
     zone: TimeZone,
-    rules: Vec<Rule>,
+    rules: Vec<FieldRule>,
     /// Whether the rules name the fields to convert, not the exceptions.
     includes: bool,
     clock: SystemClock,
 }
 
 /// An entry of `include.list` or `exclude.list`.
-struct Rule {
+struct FieldRule {
     table: Option<String>,
     topic: Option<String>,
     /// `FIELD` or `BLOCK.FIELD`; `None` stands for all fields of the rows.
     field: Option<String>,
 }
 
-impl Rule {
+impl FieldRule {
     fn read(key: &str, entry: &str) -> Result<Self, ConfigProblem> {
         let parts: Vec<&str> = entry.split(':').map(str::trim).collect();
         let (table, topic, rest) = match parts[..] {
@@ -94,7 +94,7 @@ impl TimezoneConverter {
         }
         let key = if includes { "include.list" } else { "exclude.list" };
         let rules =
-            settings.list(key).iter().map(|entry| Rule::read(key, entry)).collect::<Result<_, _>>()?;
+            settings.list(key).iter().map(|entry| FieldRule::read(key, entry)).collect::<Result<_, _>>()?;
         Ok(Self { zone, rules, includes, clock: SystemClock::new() })
     }
 
@@ -140,11 +140,11 @@ impl Transform for TimezoneConverter {
         }
         let source = part(&record.value, "source");
         let table = source.as_ref().and_then(|source| source.field("table")?.as_text());
-        let applies = |rule: &&Rule| {
+        let applies = |rule: &&FieldRule| {
             rule.topic.as_deref() == Some(&record.topic)
                 || (table.is_some() && rule.table.as_deref() == table)
         };
-        let rules: Vec<&Rule> = self.rules.iter().filter(applies).collect();
+        let rules: Vec<&FieldRule> = self.rules.iter().filter(applies).collect();
         let (Some(schema), Value::Struct(blocks)) = (&record.value.schema, &mut record.value.value) else {
             return Ok(Some(record));
         };

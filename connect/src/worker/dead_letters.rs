@@ -96,7 +96,7 @@ impl DeadLetters {
             Err(too_large) if too_large.is_too_large() => {
                 let reason = explain(&too_large);
                 let mut headers = self.context(record, stage, error).to_vec();
-                headers.push(header(("value.omitted", reason.clone())));
+                headers.push(header("value.omitted", reason.clone()));
                 let key = record.key.filter(|key| key.len() <= MAX_CHARS);
                 self.store(key, None, headers, record.timestamp).inspect(|()| {
                     tracing::warn!(
@@ -150,11 +150,11 @@ impl DeadLetters {
             ("exception.message", self.job.masked.hide(&error.to_string())),
             ("exception.stacktrace", self.job.masked.hide(&explain(error))),
         ];
-        texts.map(header)
+        texts.map(|(name, text)| header(name, text))
     }
 }
 
-fn header((name, text): (&str, String)) -> Header {
+fn header(name: &str, text: String) -> Header {
     let text: String = text.chars().take(MAX_CHARS).collect();
     Header { key: format!("__connect.errors.{name}"), value: Some(text.into()) }
 }

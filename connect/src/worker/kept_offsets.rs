@@ -15,7 +15,7 @@ use super::request_error::RequestError;
 use super::task_error::{TaskError, explain};
 use super::task_job::TaskJob;
 use super::task_thread::{Calls, TaskThread};
-use crate::secrets::Masked;
+use crate::secrets::SecretMask;
 use crate::storage::StoredConnector;
 
 /// The time limit for the connector's `alter_offsets` call.
@@ -33,11 +33,11 @@ impl Herder {
         let Some(plugin) = plugin.map(Arc::clone) else { return Ok(()) };
         let job =
             TaskJob::detached(&self.shared, plugin, name, &connector.config, connector.submitter.clone());
-        let failed = |error: TaskError, masked: &Masked| RequestError::KeptOffsets {
+        let failed = |error: TaskError, masked: &SecretMask| RequestError::KeptOffsets {
             connector: name.to_owned(),
             reason: masked.hide(&explain(&error)),
         };
-        let job = job.with_secrets().map_err(|error| failed(error, &Masked::default()))?;
+        let job = job.with_secrets().map_err(|error| failed(error, &SecretMask::default()))?;
         let masked = job.masked.clone();
         let context = job.context().map_err(|error| failed(error, &masked))?;
         let run = move |calls: &Arc<Calls>| -> Result<(), TaskError> {

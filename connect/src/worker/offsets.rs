@@ -15,8 +15,12 @@ use super::sink;
 use super::task_error::explain;
 use crate::storage::{StoredConnector, TargetState};
 
-/// A partition and its new offset; `None` resets the offset.
-pub(crate) type OffsetChange = (OffsetMap, Option<OffsetMap>);
+/// A requested change to the offset of one partition.
+pub(crate) struct OffsetChange {
+    pub(crate) partition: OffsetMap,
+    /// The new offset; `None` resets the offset.
+    pub(crate) offset: Option<OffsetMap>,
+}
 
 fn object(value: Json) -> OffsetMap {
     value.as_object().cloned().unwrap_or_default()
@@ -60,7 +64,10 @@ impl Herder {
         let is_reset = changes.is_none();
         let changes = match changes {
             Some(changes) => changes,
-            None => self.offsets(name).await?.into_iter().map(|(partition, _)| (partition, None)).collect(),
+            None => {
+                let current = self.offsets(name).await?;
+                current.into_iter().map(|(partition, _)| OffsetChange { partition, offset: None }).collect()
+            }
         };
         let offsets = &self.shared.offsets;
         offsets.catch_up().await?;
@@ -72,7 +79,7 @@ impl Herder {
             return Ok(sink::accept_offsets(offsets, name, (!is_reset).then_some(&altered[..])).await?);
         }
         let entries =
-            offsets.entries(name, changes.iter().map(|(partition, offset)| (partition, offset.as_ref())));
+            offsets.entries(name, changes.iter().map(|change| (&change.partition, change.offset.as_ref())));
         Ok(offsets.put(entries).await?)
     }
 
@@ -129,7 +136,8 @@ fn failed(connector: &str, error: &dyn Error) -> RequestError {
 }
 
 /// Parses `{"kafka_topic":"a","kafka_partition":0}` and `{"kafka_offset":7}`. Numbers may be strings.
-fn sink_offset((partition, offset): &OffsetChange) -> Result<(TopicPartition, Option<i64>), RequestError> {
+fn sink_offset(change: &OffsetChange) -> Result<(TopicPartition, Option<i64>), RequestError> {
+    let OffsetChange { partition, offset } = change;
     let number = |map: &OffsetMap, key: &str| match map.get(key)? {
         Json::String(text) => text.trim().parse().ok(),
         value => value.as_i64(),
@@ -152,7 +160,9 @@ mod tests {
 
     #[test]
     fn sink_offsets_accept_numeric_strings() {
-        let place = |partition, offset| sink_offset(&(object(partition), Some(object(offset))));
+        let place = |partition, offset| {
+            sink_offset(&OffsetChange { partition: object(partition), offset: Some(object(offset)) })
+        };
         let read = place(json!({ "kafka_topic": "a", "kafka_partition": "1" }), json!({ "kafka_offset": 7 }));
         assert_eq!(read.unwrap(), (TopicPartition::new("a", 1), Some(7)));
         for offset in [json!({}), json!({ "kafka_offset": -1 }), json!({ "kafka_offset": "x" })] {

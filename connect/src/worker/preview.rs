@@ -28,7 +28,7 @@ use super::task_error::{TaskError, explain};
 use super::task_job::TaskJob;
 use super::task_thread::{Calls, TaskThread};
 use crate::converters;
-use crate::secrets::Masked;
+use crate::secrets::SecretMask;
 
 /// How long to wait for records.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -57,15 +57,15 @@ impl Herder {
         let plugin = config.get("connector.class").and_then(|class| self.plugins().find(class));
         let Some(plugin) = plugin.map(Arc::clone) else { return Ok(Vec::new()) };
         let job = TaskJob::detached(&self.shared, plugin, "preview", &config, submitter);
-        let failed = |error: TaskError, masked: &Masked| RequestError::Preview {
+        let failed = |error: TaskError, masked: &SecretMask| RequestError::Preview {
             reason: masked.hide(&explain(&error)),
         };
-        let job = job.with_secrets().map_err(|error| failed(error, &Masked::default()))?;
+        let job = job.with_secrets().map_err(|error| failed(error, &SecretMask::default()))?;
         let masked = job.masked.clone();
         let clock = Arc::clone(&self.shared.clock);
         let found = Arc::new(Mutex::new(Vec::new()));
         let (_stop, stopped) = watch::channel(false);
-        let seen = Seen { records: Arc::clone(&found), limit: limit.min(MAX_RECORDS) };
+        let seen = CollectedRecords { records: Arc::clone(&found), limit: limit.min(MAX_RECORDS) };
         let run = move |calls: &Arc<Calls>| match job.plugin.preview_task(seen.limit) {
             Task::Source(task) => of_source(&job, task, calls, &seen),
             Task::Sink(_) => of_sink(&job, calls, &seen),
@@ -78,12 +78,12 @@ impl Herder {
 }
 
 /// The records collected so far.
-struct Seen {
+struct CollectedRecords {
     records: Arc<Mutex<Vec<PreviewedRecord>>>,
     limit: usize,
 }
 
-impl Seen {
+impl CollectedRecords {
     fn is_enough(&self) -> bool {
         self.records.lock().len() >= self.limit
     }
@@ -102,9 +102,9 @@ impl Seen {
 }
 
 /// An empty offset store, so that the source starts from the beginning.
-struct Beginning;
+struct EmptyOffsetStore;
 
-impl StoredOffsets for Beginning {
+impl StoredOffsets for EmptyOffsetStore {
     fn get(&self, _partition: &OffsetMap) -> Option<OffsetMap> {
         None
     }
@@ -114,12 +114,12 @@ fn of_source(
     job: &TaskJob,
     mut task: Box<dyn SourceTask>,
     calls: &Calls,
-    seen: &Seen,
+    seen: &CollectedRecords,
 ) -> Result<(), TaskError> {
     let clock = &job.shared.clock;
     let deadline = clock.now().monotonic + TIMEOUT;
     let mut conversion = Conversion::new(job)?;
-    calls.call("start", task.start(job.context()?, Arc::new(Beginning)))?;
+    calls.call("start", task.start(job.context()?, Arc::new(EmptyOffsetStore)))?;
     while !seen.is_enough() && clock.now().monotonic < deadline {
         let records = calls.call("poll", task.poll())?.records;
         // An empty poll after the first records means that the source has caught up.
@@ -144,7 +144,7 @@ fn of_source(
     Ok(())
 }
 
-fn of_sink(job: &TaskJob, calls: &Calls, seen: &Seen) -> Result<(), TaskError> {
+fn of_sink(job: &TaskJob, calls: &Calls, seen: &CollectedRecords) -> Result<(), TaskError> {
     let config = &job.shared.config;
     let mut conversion = Conversion::new(job)?;
     let mut json = plain_json()?;

@@ -16,7 +16,7 @@ use super::task_job::TaskJob;
 use super::task_metrics::TaskMetrics;
 use super::task_thread::TaskThread;
 use super::{sink, source};
-use crate::storage::{Restart, TaskState};
+use crate::storage::{RestartRequest, TaskState};
 
 /// The initial restart backoff, which doubles up to `errors.retry.delay.max.ms`.
 const MIN_PAUSE: Duration = Duration::from_secs(1);
@@ -53,7 +53,12 @@ impl RunningTask {
     }
 
     /// Returns whether a restart request that arrived since the last call applies to this task.
-    pub(super) fn is_to_restart(&mut self, number: usize, requests: &[Restart], state: TaskState) -> bool {
+    pub(super) fn is_to_restart(
+        &mut self,
+        number: usize,
+        requests: &[RestartRequest],
+        state: TaskState,
+    ) -> bool {
         // Users see FAILED before the supervisor has stored that status and finished.
         let has_failed = state == TaskState::Failed || self.supervisor.is_finished();
         let since = self.since;
@@ -90,7 +95,7 @@ impl Drop for RunningTask {
 }
 
 /// The restart backoff of a task (`errors.retry.*`).
-struct Retry {
+struct RestartBackoff {
     /// How long to keep retrying; `None` retries forever.
     timeout: Option<Duration>,
     max_pause: Duration,
@@ -99,7 +104,7 @@ struct Retry {
     since: Option<Duration>,
 }
 
-impl Retry {
+impl RestartBackoff {
     fn new(job: &TaskJob) -> Self {
         // An invalid value is reported when the task starts, and fails it.
         let settings = Settings::read(error_policy::KEYS, &job.connector_config).ok();
@@ -131,7 +136,7 @@ async fn supervise(job: TaskJob, mut stop: watch::Receiver<bool>) {
     let id = job.id.clone();
     let health = job.health.subscribe();
     let status = |state, trace| shared.statuses.put_task(&id, state, trace, health.borrow().warnings.clone());
-    let mut retry = Retry::new(&job);
+    let mut retry = RestartBackoff::new(&job);
     let mut last_failure = None;
     loop {
         let began = shared.clock.now().monotonic;
@@ -215,9 +220,13 @@ mod tests {
     #[test]
     fn the_backoff_doubles_until_the_retry_timeout_expires() {
         let seconds = Duration::from_secs;
-        let mut retry =
-            Retry { timeout: Some(seconds(100)), max_pause: seconds(4), pause: MIN_PAUSE, since: None };
-        let at = |retry: &mut Retry, began, now| retry.next_pause(seconds(began), seconds(now));
+        let mut retry = RestartBackoff {
+            timeout: Some(seconds(100)),
+            max_pause: seconds(4),
+            pause: MIN_PAUSE,
+            since: None,
+        };
+        let at = |retry: &mut RestartBackoff, began, now| retry.next_pause(seconds(began), seconds(now));
         let pauses = [at(&mut retry, 0, 0), at(&mut retry, 1, 1), at(&mut retry, 3, 3), at(&mut retry, 7, 7)];
         assert_eq!(pauses, [Some(seconds(1)), Some(seconds(2)), Some(seconds(4)), Some(seconds(4))]);
         assert_eq!(at(&mut retry, 99, 100), None);

@@ -10,7 +10,7 @@ use super::running_task::{RunningTask, TaskVersion};
 use super::task_job::{SharedState, TaskJob};
 use super::task_metrics::TaskMetrics;
 use crate::plugins::is_sink;
-use crate::secrets::Masked;
+use crate::secrets::SecretMask;
 use crate::storage::{StoredConnector, TargetState, TaskId, TaskState};
 
 /// The tasks running on this worker.
@@ -78,7 +78,7 @@ impl RunningTasks {
             config: connector.tasks.get(id.number)?.clone(),
             generation: connector.generation,
             plugin: Arc::clone(self.plugin(connector)?),
-            masked: Masked::default(),
+            masked: SecretMask::default(),
             metrics: Arc::default(),
             health: Arc::default(),
             shared: Arc::clone(&self.shared),

@@ -2,7 +2,7 @@
 
 use tokio::sync::watch;
 
-use crate::secrets::Masked;
+use crate::secrets::SecretMask;
 
 /// The limit on messages of each kind, so that a status fits into one record.
 const MAX_MESSAGES: usize = 500;
@@ -21,7 +21,7 @@ pub(super) struct TaskHealth(watch::Sender<Health>);
 
 impl TaskHealth {
     /// Replaces the problems, and logs the new ones.
-    pub(super) fn report(&self, health: Health, masked: &Masked) {
+    pub(super) fn report(&self, health: Health, masked: &SecretMask) {
         let health =
             Health { warnings: bounded(health.warnings, masked), failures: bounded(health.failures, masked) };
         self.0.send_if_modified(|known| {
@@ -43,7 +43,7 @@ impl TaskHealth {
     }
 }
 
-fn bounded(mut messages: Vec<String>, masked: &Masked) -> Vec<String> {
+fn bounded(mut messages: Vec<String>, masked: &SecretMask) -> Vec<String> {
     messages.dedup();
     let mut shown: Vec<String> =
         messages.iter().take(MAX_MESSAGES).map(|message| masked.hide(message)).collect();

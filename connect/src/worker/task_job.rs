@@ -17,7 +17,7 @@ use crate::config::WorkerConfig;
 use crate::plugins::Plugins;
 use crate::plugins::is_sink;
 use crate::plugins::with_defaults;
-use crate::secrets::Masked;
+use crate::secrets::SecretMask;
 use crate::storage::{ConfigTopic, OffsetTopic, StatusTopic, TaskId};
 
 /// The state shared by the herder and all tasks of a worker.
@@ -45,7 +45,7 @@ pub(super) struct TaskJob {
     pub(super) generation: i64,
     pub(super) plugin: Arc<dyn Connector>,
     /// The secrets to mask in messages about the task.
-    pub(super) masked: Masked,
+    pub(super) masked: SecretMask,
     pub(super) metrics: Arc<TaskMetrics>,
     pub(super) health: Arc<TaskHealth>,
     pub(super) shared: Arc<SharedState>,
@@ -63,7 +63,7 @@ impl TaskJob {
             };
             config.iter().map(resolve).collect::<Result<Config, _>>().map_err(TaskError::Secret)
         });
-        let masked = Masked::new(secrets);
+        let masked = SecretMask::new(secrets);
         let connector_config = with_defaults(self.plugin.as_ref(), &connector_config?);
         let config = with_defaults(self.plugin.as_ref(), &config?);
         Ok(Self { connector_config, config, masked, ..self.clone() })
@@ -84,7 +84,7 @@ impl TaskJob {
             submitter,
             generation: 0,
             plugin,
-            masked: Masked::default(),
+            masked: SecretMask::default(),
             metrics: Arc::default(),
             health: Arc::default(),
             shared: Arc::clone(shared),

@@ -133,8 +133,8 @@ impl Draw<'_> {
                     (None, odds) => self.random.fraction() < odds.unwrap_or(0.5),
                 },
             ),
-            Kind::Int => Json::number(self.integer(arguments, [i32::MIN.into(), i32::MAX.into()])?),
-            Kind::Long => Json::number(self.integer(arguments, [i64::MIN, i64::MAX])?),
+            Kind::Int => Json::number(self.integer(arguments, i32::MIN.into(), i32::MAX.into())?),
+            Kind::Long => Json::number(self.integer(arguments, i64::MIN, i64::MAX)?),
             Kind::Float | Kind::Double => Json::float(self.fraction(arguments, 1.0)),
             Kind::Bytes | Kind::Fixed(_) if node.decimal_scale().is_some() => {
                 let scale = node.decimal_scale().unwrap_or_default().unsigned_abs();
@@ -185,7 +185,7 @@ impl Draw<'_> {
         }
     }
 
-    fn integer(&mut self, arguments: &Json, [min, max]: [i64; 2]) -> Result<i64, InvalidData> {
+    fn integer(&mut self, arguments: &Json, min: i64, max: i64) -> Result<i64, InvalidData> {
         let of = |name| number::<i64>(arguments, "iteration", name).map(i128::from);
         let Some(start) = of("start") else {
             return self.below(
@@ -238,7 +238,7 @@ impl Draw<'_> {
             (None, Some(pattern)) => pattern::generate(pattern, self.random)
                 .ok_or_else(|| InvalidData::new("the regex gives too long a string"))?,
             (None, None) if arguments.get("iteration").is_some() => {
-                self.integer(arguments, [i32::MIN.into(), i32::MAX.into()])?.to_string()
+                self.integer(arguments, i32::MIN.into(), i32::MAX.into())?.to_string()
             }
             (None, None) => self.length(arguments).and_then(|length| self.letters(length))?,
         };

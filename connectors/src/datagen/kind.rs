@@ -14,7 +14,7 @@ const LAST_TIME: i64 = 1_519_273_364_600;
 
 /// A quickstart: a schema and a function that generates its values.
 #[derive(Debug)]
-pub(super) struct Kind {
+pub(super) struct QuickstartDefinition {
     pub(super) name: &'static str,
     /// The default key field.
     pub(super) key: &'static str,
@@ -22,16 +22,16 @@ pub(super) struct Kind {
     values: fn(&mut Random, i64) -> Vec<Value>,
 }
 
-pub(super) static KINDS: [Kind; 3] = [
-    Kind { name: "orders", key: "orderid", schema: order_schema, values: order },
-    Kind { name: "users", key: "userid", schema: user_schema, values: user },
-    Kind { name: "pageviews", key: "viewtime", schema: page_view_schema, values: page_view },
+pub(super) static KINDS: [QuickstartDefinition; 3] = [
+    QuickstartDefinition { name: "orders", key: "orderid", schema: order_schema, values: order },
+    QuickstartDefinition { name: "users", key: "userid", schema: user_schema, values: user },
+    QuickstartDefinition { name: "pageviews", key: "viewtime", schema: page_view_schema, values: page_view },
 ];
 
 /// The origin of the values.
 #[derive(Debug)]
 pub(super) enum DataSet {
-    Quickstart(&'static Kind),
+    Quickstart(&'static QuickstartDefinition),
     Custom(CustomSchema),
 }
 

@@ -16,7 +16,7 @@ use tidemill_schemas::limits::MAX_SCHEMA_BYTES;
 use tokio::time::{Interval, interval, sleep};
 
 use super::custom::CustomSchema;
-use super::kind::{DataSet, Generator, KINDS, Kind};
+use super::kind::{DataSet, Generator, KINDS, QuickstartDefinition};
 use super::random::Random;
 
 /// Maximum time that a poll blocks without returning a record.
@@ -109,7 +109,7 @@ impl Connector for Datagen {
 fn generator(settings: &Settings, seed: i64) -> Result<Generator, ConfigProblem> {
     const KEY: &str = "schema.keyfield";
     let name = settings.text("quickstart").trim();
-    let kind: &Kind = KINDS.iter().find(|kind| kind.name.eq_ignore_ascii_case(name)).ok_or_else(|| {
+    let kind: &QuickstartDefinition = KINDS.iter().find(|kind| kind.name.eq_ignore_ascii_case(name)).ok_or_else(|| {
         let message = format!(
             "Invalid value {name} for configuration quickstart: String must be one of: orders, users, pageviews. For \
              other data, set schema.filename to its Avro schema"

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
 use regex::bytes::{Captures, Regex};
-use reqwest::{Client, Method, header};
+use reqwest::{Client, Method, RequestBuilder, header};
 use serde_json::Value as Json;
 use tidemill_connect_api::{ConfigProblem, ConnectorError};
 
@@ -120,8 +120,9 @@ impl SearchClient {
         loop {
             let turn = self.turn.load(Ordering::Relaxed);
             let node = &self.nodes[turn % self.nodes.len()];
-            let answer = self.ask(node, (method.clone(), path), body.clone(), parse).await;
-            if matches!(answer, Err(RequestError::Unreachable { .. })) {
+            let request = self.build_request(node, method.clone(), path, body.clone());
+            let result = execute(request, node, parse).await;
+            if matches!(result, Err(RequestError::Unreachable { .. })) {
                 let next = turn.wrapping_add(1);
                 // Another request may have failed over already.
                 let _ = self.turn.compare_exchange(turn, next, Ordering::Relaxed, Ordering::Relaxed);
@@ -130,7 +131,7 @@ impl SearchClient {
                     continue;
                 }
             }
-            return answer;
+            return result;
         }
     }
 
@@ -139,13 +140,7 @@ impl SearchClient {
         self.call(method, path, Some(body.to_string().into_bytes())).await
     }
 
-    async fn ask<T>(
-        &self,
-        node: &str,
-        (method, path): (Method, &str),
-        body: Option<Bytes>,
-        parse: fn(&[u8]) -> Option<T>,
-    ) -> Result<T, RequestError> {
+    fn build_request(&self, node: &str, method: Method, path: &str, body: Option<Bytes>) -> RequestBuilder {
         let mut request = self.http.request(method, format!("{node}{path}"));
         request = match &self.credentials {
             None => request,
@@ -159,24 +154,33 @@ impl SearchClient {
                 request = request.header(header::CONTENT_ENCODING, "gzip");
             }
         }
-        let unreachable = |source: reqwest::Error| RequestError::Unreachable {
-            node: shown(node),
-            source: source.without_url(),
-        };
-        let answer = request.send().await.map_err(unreachable)?;
-        let status = answer.status();
-        let text = answer.bytes().await.map_err(unreachable)?;
-        let excerpt = || String::from_utf8_lossy(&text).chars().take(SHOWN_CHARS).collect::<String>();
-        if !status.is_success() {
-            let reason = match serde_json::from_slice::<Json>(&without_lone_surrogates(&text)) {
-                Ok(json) if !json["error"].is_null() => reason_of(&json["error"]),
-                _ => excerpt(),
-            };
-            return Err(RequestError::Refused { node: shown(node), status: status.as_u16(), reason });
-        }
-        let parsed = parse(&text).or_else(|| parse(&without_lone_surrogates(&text)));
-        parsed.ok_or_else(|| RequestError::Unreadable { node: shown(node), text: excerpt() })
+        request
     }
+}
+
+/// Sends a request once and parses the response. `node` is the address to report in errors.
+async fn execute<T>(
+    request: RequestBuilder,
+    node: &str,
+    parse: fn(&[u8]) -> Option<T>,
+) -> Result<T, RequestError> {
+    let unreachable = |source: reqwest::Error| RequestError::Unreachable {
+        node: shown(node),
+        source: source.without_url(),
+    };
+    let response = request.send().await.map_err(unreachable)?;
+    let status = response.status();
+    let text = response.bytes().await.map_err(unreachable)?;
+    let excerpt = || String::from_utf8_lossy(&text).chars().take(SHOWN_CHARS).collect::<String>();
+    if !status.is_success() {
+        let reason = match serde_json::from_slice::<Json>(&without_lone_surrogates(&text)) {
+            Ok(json) if !json["error"].is_null() => reason_of(&json["error"]),
+            _ => excerpt(),
+        };
+        return Err(RequestError::Refused { node: shown(node), status: status.as_u16(), reason });
+    }
+    let parsed = parse(&text).or_else(|| parse(&without_lone_surrogates(&text)));
+    parsed.ok_or_else(|| RequestError::Unreadable { node: shown(node), text: excerpt() })
 }
 
 /// Replaces the escape of half a surrogate pair, which the servers accept and `serde_json` does not, by U+FFFD.

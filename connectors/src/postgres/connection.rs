@@ -114,7 +114,7 @@ pub(super) fn literals(texts: &[String]) -> String {
 
 /// The class of a database error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum ErrorClass {
     /// A row was rejected; other rows can still be written.
     Refused,
     /// The error is transient.
@@ -123,7 +123,7 @@ pub(super) enum Verdict {
     Fatal,
 }
 
-impl Verdict {
+impl ErrorClass {
     /// Classifies an error.
     pub(super) fn of(error: &sqlx::Error) -> Self {
         match error {
@@ -166,14 +166,14 @@ impl Verdict {
 
 /// Returns whether a SQLSTATE denotes a transient error.
 pub(super) fn is_transient(sqlstate: &str) -> bool {
-    Verdict::of_sqlstate(sqlstate) == Verdict::Transient
+    ErrorClass::of_sqlstate(sqlstate) == ErrorClass::Transient
 }
 
 /// Converts a database error during `action` to a retriable or fatal [`ConnectorError`].
 pub(super) fn failure(action: impl Into<String>, error: sqlx::Error) -> ConnectorError {
-    match Verdict::of(&error) {
-        Verdict::Transient => ConnectorError::retriable(action, DescribedError(error)),
-        Verdict::Refused | Verdict::Fatal => ConnectorError::failed(action, DescribedError(error)),
+    match ErrorClass::of(&error) {
+        ErrorClass::Transient => ConnectorError::retriable(action, DescribedError(error)),
+        ErrorClass::Refused | ErrorClass::Fatal => ConnectorError::failed(action, DescribedError(error)),
     }
 }
 
@@ -335,17 +335,23 @@ mod tests {
         assert!(!is_transient(too_many_slots) && !is_transient(wrong_password));
         let removed_changes = "58P01";
         assert!(!is_transient(removed_changes));
-        assert_eq!(Verdict::of_sqlstate("22003"), Verdict::Refused);
+        assert_eq!(ErrorClass::of_sqlstate("22003"), ErrorClass::Refused);
         let broken = sqlx::Error::Io(io::ErrorKind::ConnectionReset.into());
-        assert_eq!(Verdict::of(&broken), Verdict::Transient);
+        assert_eq!(ErrorClass::of(&broken), ErrorClass::Transient);
     }
 
     #[test]
     fn a_query_is_retried_if_an_object_was_dropped_while_it_ran() {
-        assert_eq!(Verdict::of_response("XX000", "cache lookup failed for type 17378"), Verdict::Transient);
-        assert_eq!(Verdict::of_response("XX000", "could not open relation with OID 7"), Verdict::Transient);
-        assert_eq!(Verdict::of_response("XX000", "missing chunk number 0"), Verdict::Fatal);
-        assert_eq!(Verdict::of_response("P0001", "cache lookup failed"), Verdict::Refused);
+        assert_eq!(
+            ErrorClass::of_response("XX000", "cache lookup failed for type 17378"),
+            ErrorClass::Transient
+        );
+        assert_eq!(
+            ErrorClass::of_response("XX000", "could not open relation with OID 7"),
+            ErrorClass::Transient
+        );
+        assert_eq!(ErrorClass::of_response("XX000", "missing chunk number 0"), ErrorClass::Fatal);
+        assert_eq!(ErrorClass::of_response("P0001", "cache lookup failed"), ErrorClass::Refused);
     }
 
     #[test]

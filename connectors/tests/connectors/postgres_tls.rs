@@ -42,25 +42,37 @@ impl Certificates<'_> {
     }
 }
 
-/// Host, `sslmode`, and the name of the root certificate, if any.
-type Way<'a> = (&'a str, &'a str, Option<&'a str>);
+/// The TLS settings of a connection.
+#[derive(Debug, Clone, Copy)]
+struct TlsSettings {
+    host: &'static str,
+    /// `sslmode`.
+    mode: &'static str,
+    /// The name of the root certificate, if any.
+    authority: Option<&'static str>,
+}
+
+const fn tls(host: &'static str, mode: &'static str, authority: Option<&'static str>) -> TlsSettings {
+    TlsSettings { host, mode, authority }
+}
 
 /// Settings that connect successfully, with and without host name verification.
-const WAYS: [Way<'_>; 3] = [
-    ("127.0.0.1", "require", None),
-    ("127.0.0.1", "verify-ca", Some("ca")),
-    ("localhost", "verify-full", Some("ca")),
+const VALID_SETTINGS: [TlsSettings; 3] = [
+    tls("127.0.0.1", "require", None),
+    tls("127.0.0.1", "verify-ca", Some("ca")),
+    tls("localhost", "verify-full", Some("ca")),
 ];
 
 /// Settings that fail, each with a fragment of the expected error.
-const FAILURES: [(Way<'_>, &str); 4] = [
-    (("localhost", "verify-full", Some("other")), "set sslrootcert to the certificate of the CA"),
-    (("localhost", "verify-ca", None), "set sslrootcert to the certificate of the CA"),
-    (("127.0.0.1", "verify-full", Some("ca")), "or verify only the CA with sslmode=verify-ca"),
-    (("localhost", "verify-full", Some("missing")), "check the paths in sslrootcert"),
+const FAILURES: [(TlsSettings, &str); 4] = [
+    (tls("localhost", "verify-full", Some("other")), "set sslrootcert to the certificate of the CA"),
+    (tls("localhost", "verify-ca", None), "set sslrootcert to the certificate of the CA"),
+    (tls("127.0.0.1", "verify-full", Some("ca")), "or verify only the CA with sslmode=verify-ca"),
+    (tls("localhost", "verify-full", Some("missing")), "check the paths in sslrootcert"),
 ];
 
-fn sink(connect: &Connect, server: &PostgresServer, (host, mode, authority): Way<'_>) -> Json {
+fn sink(connect: &Connect, server: &PostgresServer, settings: TlsSettings) -> Json {
+    let TlsSettings { host, mode, authority } = settings;
     let authority = authority.map(|name| connect.dir.path().join(format!("{name}.crt")));
     let authority = authority.map(|path| format!("&sslrootcert={}", path.display())).unwrap_or_default();
     let url = format!("jdbc:postgresql://{host}:{}/postgres?sslmode={mode}{authority}", server.port());
@@ -70,7 +82,8 @@ fn sink(connect: &Connect, server: &PostgresServer, (host, mode, authority): Way
     )
 }
 
-fn source(source: &Source, (host, mode, authority): Way<'_>) -> Json {
+fn source(source: &Source, settings: TlsSettings) -> Json {
+    let TlsSettings { host, mode, authority } = settings;
     let authority = authority.map(|name| source.connect.dir.path().join(format!("{name}.crt")));
     let authority = authority.unwrap_or_default();
     source.config(&json!({
@@ -83,22 +96,23 @@ fn source(source: &Source, (host, mode, authority): Way<'_>) -> Json {
 fn certificate_verification_follows_sslmode() {
     let start = Source::start("CREATE TABLE lines (record_value text); INSERT INTO lines VALUES ('a')");
     let Source { connect, server } = &start;
-    let without = refusal(connect, &sink(connect, server, WAYS[0]));
+    let without = refusal(connect, &sink(connect, server, VALID_SETTINGS[0]));
     assert!(without.contains("enable TLS on the server (ssl=on)"), "{without}");
     let certificates = Certificates(connect.dir.path());
     certificates.authority("ca");
     certificates.authority("other");
     certificates.server("server");
     server.encrypt(&certificates.path("server.crt"), &certificates.path("server.key"));
-    for (way, expected) in FAILURES {
-        for config in [sink(connect, server, way), source(&start, way)] {
+    for (settings, expected) in FAILURES {
+        for config in [sink(connect, server, settings), source(&start, settings)] {
             let message = refusal(connect, &config);
-            assert!(message.contains(expected), "{way:?}: {message}");
+            assert!(message.contains(expected), "{settings:?}: {message}");
         }
     }
     connect.send("lines", &[("", "b")]);
-    for way @ (_, mode, _) in WAYS {
-        connect.create(mode, &source(&start, way));
+    for settings in VALID_SETTINGS {
+        let mode = settings.mode;
+        connect.create(mode, &source(&start, settings));
         assert_eq!(
             start.topic(&format!("{mode}.public.lines")).next(1)[0].value["after"]["record_value"],
             "a"
@@ -107,9 +121,9 @@ fn certificate_verification_follows_sslmode() {
             "SELECT ssl FROM pg_replication_slots JOIN pg_stat_ssl ON pid = active_pid WHERE slot_name =";
         wait_for_rows(connect, server, &format!("{slots} '{}'", mode.replace('-', "_")), "t");
     }
-    for (count, way @ (_, mode, _)) in (1..).zip(WAYS) {
-        let name = format!("sink-{mode}");
-        connect.create(&name, &sink(connect, server, way));
+    for (count, settings) in (1..).zip(VALID_SETTINGS) {
+        let name = format!("sink-{}", settings.mode);
+        connect.create(&name, &sink(connect, server, settings));
         let rows = "SELECT count(*) FROM lines WHERE record_value = 'b'";
         wait_for_rows(connect, server, rows, &count.to_string());
         let sessions =
@@ -125,10 +139,10 @@ fn required_tls_and_a_ca_used_as_server_certificate_are_reported_with_fixes() {
     let certificates = Certificates(connect.dir.path());
     certificates.authority("ca");
     server.encrypt(&certificates.path("ca.crt"), &certificates.path("ca.key"));
-    let message = refusal(&connect, &sink(&connect, &server, ("localhost", "verify-full", Some("ca"))));
+    let message = refusal(&connect, &sink(&connect, &server, tls("localhost", "verify-full", Some("ca"))));
     assert!(message.contains("use it to sign a separate server certificate"), "{message}");
     server.admit("hostssl all all all trust");
     server.restart();
-    let message = refusal(&connect, &sink(&connect, &server, ("localhost", "disable", None)));
+    let message = refusal(&connect, &sink(&connect, &server, tls("localhost", "disable", None)));
     assert!(message.contains("no encryption") && message.contains("pg_hba.conf allows it"), "{message}");
 }

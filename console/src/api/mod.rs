@@ -21,11 +21,11 @@ use axum::routing::{any, get, post, put};
 use serde_json::json;
 
 use crate::error::{ApiError, ApiResult, ok};
-use crate::service::Service;
+use crate::service::ConsoleState;
 use crate::session::Session;
 use crate::{browse, proxy, read_only};
 
-pub(crate) fn router(service: Arc<Service>) -> Router {
+pub(crate) fn router(service: Arc<ConsoleState>) -> Router {
     Router::new()
         .route("/session", get(session))
         .route("/cluster", get(cluster::describe))
@@ -51,7 +51,7 @@ pub(crate) fn router(service: Arc<Service>) -> Router {
         .with_state(service)
 }
 
-async fn session(State(service): State<Arc<Service>>, Session(user): Session) -> ApiResult {
+async fn session(State(service): State<Arc<ConsoleState>>, Session(user): Session) -> ApiResult {
     let config = &service.config;
     ok(&json!({
         "user": user.name, "isReadOnly": config.is_read_only, "version": env!("CARGO_PKG_VERSION"),

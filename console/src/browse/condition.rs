@@ -21,9 +21,9 @@ const COLUMNS: [&str; 6] = ["key", "value", "headers", "partition", "offset", "t
 
 /// A dialect without niladic functions, so that `user` is a name.
 #[derive(Debug)]
-struct Names;
+struct FilterDialect;
 
-impl Dialect for Names {
+impl Dialect for FilterDialect {
     fn is_identifier_start(&self, symbol: char) -> bool {
         symbol.is_alphabetic() || "_@".contains(symbol)
     }
@@ -70,7 +70,7 @@ impl Condition {
         if text.len() > MAX_BYTES {
             return Err(format!("the condition is longer than {MAX_BYTES} bytes"));
         }
-        let parsed = Parser::new(&Names).try_with_sql(text).and_then(|mut parser| {
+        let parsed = Parser::new(&FilterDialect).try_with_sql(text).and_then(|mut parser| {
             let expression = parser.parse_expr()?;
             parser.expect_token(&Token::EOF).map(|_| expression)
         });

@@ -28,7 +28,7 @@ use self::record::Selector;
 use self::scan::{Ranges, Scan};
 use crate::api::offsets;
 use crate::error::{ApiError, ApiResult, only, parse};
-use crate::service::Service;
+use crate::service::ConsoleState;
 use crate::session::{Session, User};
 
 const MAX_RECORDS: usize = 500;
@@ -99,7 +99,7 @@ async fn ranges(user: &User, search: &Search) -> ApiResult<Ranges> {
 }
 
 pub(crate) async fn search(
-    State(service): State<Arc<Service>>,
+    State(service): State<Arc<ConsoleState>>,
     Session(user): Session,
     body: Bytes,
 ) -> ApiResult {

@@ -4,11 +4,11 @@
 
 use std::collections::BTreeMap;
 
-use super::record::{Position, Selected, Selection};
+use super::record::{MatchedRecord, Position, Selection};
 
 /// The end of a topic that a search starts from.
 #[derive(Clone, Copy)]
-pub(super) enum End {
+pub(super) enum TopicEnd {
     Oldest,
     Newest,
 }
@@ -17,17 +17,17 @@ pub(super) enum End {
 type Rank = (i64, i64);
 
 pub(super) struct Ranking {
-    end: End,
+    end: TopicEnd,
     is_by_time: bool,
     limit: usize,
-    kept: BTreeMap<(Rank, i32), Selected>,
+    kept: BTreeMap<(Rank, i32), MatchedRecord>,
     /// The furthest record that has been read in each partition, whether it has matched or not.
     reached: BTreeMap<i32, Rank>,
     has_changed: bool,
 }
 
 impl Ranking {
-    pub(super) fn new(end: End, partitions: usize, limit: usize) -> Self {
+    pub(super) fn new(end: TopicEnd, partitions: usize, limit: usize) -> Self {
         let (kept, reached) = Default::default();
         Self { end, is_by_time: partitions > 1, limit, kept, reached, has_changed: false }
     }
@@ -35,8 +35,8 @@ impl Ranking {
     fn rank(&self, position: Position) -> Rank {
         let time = if self.is_by_time { position.timestamp } else { 0 };
         match self.end {
-            End::Oldest => (time, position.offset),
-            End::Newest => (!time, !position.offset),
+            TopicEnd::Oldest => (time, position.offset),
+            TopicEnd::Newest => (!time, !position.offset),
         }
     }
 

@@ -124,7 +124,7 @@ pub(super) struct Position {
 }
 
 /// A record that has matched.
-pub(super) struct Selected {
+pub(super) struct MatchedRecord {
     pub(super) position: Position,
     pub(super) line: String,
 }
@@ -132,7 +132,7 @@ pub(super) struct Selected {
 /// The result of examining some batches.
 #[derive(Default)]
 pub(super) struct Selection {
-    pub(super) matches: Vec<Selected>,
+    pub(super) matches: Vec<MatchedRecord>,
     /// The first and the last examined record of each batch.
     pub(super) extremes: Vec<Position>,
 }
@@ -169,7 +169,12 @@ impl Selector {
         Ok(())
     }
 
-    fn one(&self, topic: &str, position: Position, record: RecordRef<'_>) -> ApiResult<Option<Selected>> {
+    fn one(
+        &self,
+        topic: &str,
+        position: Position,
+        record: RecordRef<'_>,
+    ) -> ApiResult<Option<MatchedRecord>> {
         let decode = |side: Side, bytes: Option<&[u8]>| {
             let header = wire::schema_header(&record, side);
             let part = |bytes| Part::decode(bytes, header, &side.subject(topic), self.registry.as_ref());
@@ -223,7 +228,7 @@ impl Selector {
             "partition": partition, "offset": offset.to_string(), "timestamp": timestamp.to_string(),
             "key": shown(key, PREVIEW_BYTES), "value": shown(value, PREVIEW_BYTES), "headers": headers.collect::<Vec<_>>(),
         });
-        Ok(Some(Selected { position, line: format!("{}\n", json!({ "record": record })) }))
+        Ok(Some(MatchedRecord { position, line: format!("{}\n", json!({ "record": record })) }))
     }
 }
 

@@ -10,7 +10,7 @@ use tidemill_client::{Consumer, ConsumerConfig, TopicPartition};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use super::ranking::{End, Ranking};
+use super::ranking::{Ranking, TopicEnd};
 use super::record::{Selection, Selector};
 use crate::error::{ApiError, ApiResult, blocking};
 use crate::session::User;
@@ -82,7 +82,7 @@ impl Scan {
 
     /// Sends the first matches.
     pub(super) async fn forward(&mut self, ranges: Ranges) -> ApiResult<()> {
-        let mut ranking = Ranking::new(End::Oldest, ranges.len(), self.limit);
+        let mut ranking = Ranking::new(TopicEnd::Oldest, ranges.len(), self.limit);
         self.total = size(&ranges);
         self.begin(ranges)?;
         while self.goes_on() {
@@ -98,7 +98,7 @@ impl Scan {
 
     /// Sends the last matches. It reads ever larger windows from the end of the partitions that may still have some.
     pub(super) async fn newest(&mut self, mut ranges: Ranges) -> ApiResult<()> {
-        let mut ranking = Ranking::new(End::Newest, ranges.len(), self.limit);
+        let mut ranking = Ranking::new(TopicEnd::Newest, ranges.len(), self.limit);
         let mut window = i64::try_from(self.limit).unwrap_or(i64::MAX);
         self.total = size(&ranges);
         while size(&ranges) > 0 {

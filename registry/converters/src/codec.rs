@@ -253,7 +253,7 @@ impl Encoder {
             }
             #[cfg(feature = "avro")]
             (Format::Avro(target), _) => {
-                avro::Writer { target, options: &self.options, output }.write(
+                avro::AvroWriter { target, options: &self.options, output }.write(
                     target.root(),
                     &self.schema,
                     value,

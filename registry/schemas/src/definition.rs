@@ -119,7 +119,7 @@ impl SchemaDefinition {
         &self,
         find: &mut dyn FnMut(&Reference) -> Result<Self, E>,
     ) -> Result<Vec<Dependency>, E> {
-        let mut search = Search { find, open: Vec::new(), found: Vec::new(), bytes: 0 };
+        let mut search = DependencySearch { find, open: Vec::new(), found: Vec::new(), bytes: 0 };
         search.visit(&self.references)?;
         Ok(search.found)
     }
@@ -134,14 +134,14 @@ pub struct Dependency {
     pub schema: String,
 }
 
-struct Search<'a, E> {
+struct DependencySearch<'a, E> {
     find: &'a mut dyn FnMut(&Reference) -> Result<SchemaDefinition, E>,
     open: Vec<Reference>,
     found: Vec<Dependency>,
     bytes: usize,
 }
 
-impl<E: From<InvalidSchema>> Search<'_, E> {
+impl<E: From<InvalidSchema>> DependencySearch<'_, E> {
     fn visit(&mut self, references: &[Reference]) -> Result<(), E> {
         use crate::limits::{MAX_DEPENDENCIES, MAX_DEPENDENCY_BYTES};
         for reference in references {

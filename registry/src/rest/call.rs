@@ -17,13 +17,13 @@ use tidemill_http_server::Caller;
 
 use crate::config::Rules;
 use crate::error::ApiError;
-use crate::state::{LATEST, State, check_subject};
+use crate::state::{LATEST, RegistryState, check_subject};
 use crate::store::Store;
 
 const CONTENT_TYPE: [(header::HeaderName, &str); 1] =
     [(header::CONTENT_TYPE, "application/vnd.schemaregistry.v1+json")];
 
-pub(crate) struct Service {
+pub(crate) struct RestState {
     pub(crate) store: Store,
     pub(crate) rules: Rules,
     /// The group name that stands for the registry in ACLs.
@@ -33,7 +33,7 @@ pub(crate) struct Service {
 pub(super) type Handler = fn(&Call) -> Result<Json, ApiError>;
 
 pub(super) struct Call {
-    pub(super) service: Arc<Service>,
+    pub(super) service: Arc<RestState>,
     /// The pattern of the route.
     pub(super) route: &'static str,
     caller: Caller,
@@ -57,10 +57,10 @@ pub(super) fn respond(outcome: Result<Json, ApiError>) -> Response {
         .into_response()
 }
 
-impl FromRequest<Arc<Service>> for Call {
+impl FromRequest<Arc<RestState>> for Call {
     type Rejection = Response;
 
-    async fn from_request(request: Request, service: &Arc<Service>) -> Result<Self, Response> {
+    async fn from_request(request: Request, service: &Arc<RestState>) -> Result<Self, Response> {
         let (mut parts, body) = request.into_parts();
         let caller =
             Caller::from_request_parts(&mut parts, service).await.map_err(IntoResponse::into_response)?;
@@ -90,8 +90,9 @@ impl Call {
         self.route = route;
         let is_text = self.route.ends_with("/schema");
         // Consumers can fetch known schemas even while all threads wait for the cluster.
-        let is_known =
-            |state: &State| self.id(state).is_ok_and(|id| super::schemas::is_readable(&self, state, id));
+        let is_known = |state: &RegistryState| {
+            self.id(state).is_ok_and(|id| super::schemas::is_readable(&self, state, id))
+        };
         let is_cached = ["/schemas/ids/{id}", "/schemas/guids/{guid}", "/schemas/guids/{guid}/ids"]
             .contains(&route)
             && self.parameter("format").is_none()
@@ -142,13 +143,17 @@ impl Call {
     }
 
     /// Returns the subject in the path, or the subject for which it is an alias, and authorizes the operation on both.
-    pub(super) fn subject<'a>(&'a self, state: &'a State, operation: Operation) -> Result<&'a str, ApiError> {
+    pub(super) fn subject<'a>(
+        &'a self,
+        state: &'a RegistryState,
+        operation: Operation,
+    ) -> Result<&'a str, ApiError> {
         let subject = crate::settings::aliased(state, self.scope(operation)?.unwrap_or_default());
         self.authorize(Some(subject), operation).map(|()| subject)
     }
 
     /// Returns the id in the path, or that of the GUID in the path.
-    pub(super) fn id(&self, state: &State) -> Result<i32, ApiError> {
+    pub(super) fn id(&self, state: &RegistryState) -> Result<i32, ApiError> {
         let id = match self.path.get("guid") {
             Some(guid) => guid.parse().ok().and_then(|guid| state.id_with_guid(guid)),
             None => self.path.get("id").and_then(|id| id.parse().ok()),

@@ -16,7 +16,7 @@ use tidemill_http_server::RequestMetrics;
 use tidemill_schemas::SchemaType;
 use tower_http::normalize_path::NormalizePath;
 
-pub(crate) use call::Service;
+pub(crate) use call::RestState;
 
 use self::call::{Call, Handler, respond};
 use crate::error::ApiError;
@@ -102,7 +102,7 @@ async fn metrics(requests: RequestMetrics, call: Call) -> Response {
     requests.respond(&registry)
 }
 
-pub(crate) fn router(service: Arc<Service>) -> Router {
+pub(crate) fn router(service: Arc<RestState>) -> Router {
     let router = ROUTES.into_iter().fold(Router::new(), |router, (method, path, handler)| {
         router.route(path, on(method, move |call: Call| call.run(path, handler)))
     });

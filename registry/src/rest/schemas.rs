@@ -8,13 +8,13 @@ use tidemill_schemas::ParsedSchema;
 use super::call::Call;
 use crate::error::ApiError;
 use crate::records::{Content, Entry};
-use crate::state::State;
+use crate::state::RegistryState;
 
 /// The number of schemas in one listing, as in Confluent's registry. `offset` selects the next ones.
 const MAX_LISTED: usize = 1_000;
 
 /// Returns the fields of a schema, with its text in the requested `format`.
-fn content_json(call: &Call, state: &State, content: &Content) -> Result<Json, ApiError> {
+fn content_json(call: &Call, state: &RegistryState, content: &Content) -> Result<Json, ApiError> {
     let mut json = json!(content);
     if let Some(format) = call.parameter("format") {
         match (format, state.parse(&content.definition)?) {
@@ -28,7 +28,7 @@ fn content_json(call: &Call, state: &State, content: &Content) -> Result<Json, A
     Ok(json)
 }
 
-pub(super) fn entry_json(call: &Call, state: &State, entry: &Entry) -> Result<Json, ApiError> {
+pub(super) fn entry_json(call: &Call, state: &RegistryState, entry: &Entry) -> Result<Json, ApiError> {
     let mut json = content_json(call, state, &entry.content)?;
     json["subject"] = entry.subject.as_str().into();
     json["version"] = entry.version.into();
@@ -56,7 +56,7 @@ pub(super) fn list(call: &Call) -> Result<Json, ApiError> {
 }
 
 /// Returns whether the id exists, and the caller may describe one of its subjects.
-pub(super) fn is_readable(call: &Call, state: &State, id: i32) -> bool {
+pub(super) fn is_readable(call: &Call, state: &RegistryState, id: i32) -> bool {
     state.uses(id).any(|entry| call.may_describe(&entry.subject))
 }
 
@@ -64,10 +64,10 @@ pub(super) fn is_readable(call: &Call, state: &State, id: i32) -> bool {
 fn with_id(
     call: &Call,
     may_be_stale: bool,
-    answer: impl FnOnce(&State, i32, &Content) -> Result<Json, ApiError>,
+    answer: impl FnOnce(&RegistryState, i32, &Content) -> Result<Json, ApiError>,
 ) -> Result<Json, ApiError> {
     let store = &call.service.store;
-    let is_known = |state: &State| call.id(state).is_ok_and(|id| is_readable(call, state, id));
+    let is_known = |state: &RegistryState| call.id(state).is_ok_and(|id| is_readable(call, state, id));
     let cached = Some(store.cached()).filter(|state| may_be_stale && is_known(state));
     let state = cached.map_or_else(|| store.current(), Ok)?;
     let id = call.id(&state)?;
@@ -96,7 +96,7 @@ pub(super) fn ids(call: &Call) -> Result<Json, ApiError> {
     with_id(call, true, |_, id, _| Ok(json!([{ "context": ".", "id": id }])))
 }
 
-fn uses<'a>(call: &'a Call, state: &'a State, id: i32) -> impl Iterator<Item = &'a Entry> {
+fn uses<'a>(call: &'a Call, state: &'a RegistryState, id: i32) -> impl Iterator<Item = &'a Entry> {
     state.uses(id).filter(|entry| call.selects(entry.deleted) && call.may_describe(&entry.subject))
 }
 

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use tidemill_environment::{Clock, SystemClock};
 
 use super::project::{Migration, Project};
-use super::service::Service;
+use super::service::MigrationClient;
 use crate::arguments::Pair;
 use crate::output::{Row, error_line, or_dash, printable};
 use crate::timestamp;
@@ -47,7 +47,7 @@ pub(super) struct Event {
 }
 
 pub(super) struct History {
-    service: Service,
+    service: MigrationClient,
     stream: String,
     table: String,
     lock: String,
@@ -59,7 +59,7 @@ impl History {
         let name = |key: &str, default: &str| project.property(key).unwrap_or(default).to_owned();
         let stream = name("ksql.migrations.stream.name", "MIGRATION_EVENTS");
         Self {
-            service: Service::of(project),
+            service: MigrationClient::of(project),
             lock: format!("{stream}_LOCK"),
             stream,
             table: name("ksql.migrations.table.name", "MIGRATION_SCHEMA_VERSIONS"),

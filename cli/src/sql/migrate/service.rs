@@ -17,13 +17,13 @@ const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A client for one server.
 #[derive(Debug)]
-pub(super) struct Service {
+pub(super) struct MigrationClient {
     url: String,
     headers: BTreeMap<String, String>,
     client: Client,
 }
 
-impl Service {
+impl MigrationClient {
     /// Returns a client for the project's server.
     pub(super) fn of(project: &Project) -> Self {
         Self {

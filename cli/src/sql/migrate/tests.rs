@@ -180,7 +180,7 @@ fn concurrent_applies_run_each_migration_once() {
         threads.into_iter().map(|thread| thread.join().unwrap()).collect()
     });
     assert!(results.iter().any(Result::is_ok), "{results:?}");
-    let rows = service::Service::of(&caller.project()).rows("SELECT N FROM NUMBERS;").unwrap();
+    let rows = service::MigrationClient::of(&caller.project()).rows("SELECT N FROM NUMBERS;").unwrap();
     assert_eq!(rows.len(), 1, "{rows:?}");
     server.shutdown();
 }

@@ -35,7 +35,9 @@ pub(super) fn steps(text: &str) -> Vec<Step> {
     let mut steps = Vec::new();
     for (index, part) in parts.iter().enumerate() {
         if index.is_multiple_of(2) {
-            steps.extend(part.contains(STOP_MARKER).then_some(Step::StopServers));
+            if part.contains(STOP_MARKER) {
+                steps.push(Step::StopServers);
+            }
             continue;
         }
         let (language, code) = part.split_once('\n').unwrap();

@@ -9,7 +9,7 @@ use tidemill_connect_api::json::{Payload, write_bytes, write_list, write_text};
 use tidemill_connect_api::{DECIMAL, Field, Schema, SchemaKind, Value, decimal_scale, decimal_text};
 
 /// The precomputed serialization plan for one schema.
-pub(super) struct Form {
+pub(super) struct SerializationPlan {
     /// The encoded field name and colon that precede the value; empty unless the value is a struct field.
     label: Vec<u8>,
     /// The JSON written for null.
@@ -23,7 +23,7 @@ pub(super) struct Form {
     last: LastStruct,
 }
 
-impl Form {
+impl SerializationPlan {
     pub(super) fn new(schema: &Schema, payload: &Payload) -> Self {
         let parts = match &schema.kind {
             SchemaKind::Array(element) => vec![Self::new(element, payload)],
@@ -76,7 +76,8 @@ impl LastStruct {
         if self.changes == MAX_CHANGES {
             return write(json);
         }
-        let is_same = values.len() == self.values.len() && values.iter().zip(&self.values).all(is_same);
+        let is_same = values.len() == self.values.len()
+            && values.iter().zip(&self.values).all(|(value, cached)| is_same(value, cached));
         if is_same && !self.json.is_empty() {
             self.changes = 0;
             json.extend_from_slice(&self.json);
@@ -95,7 +96,7 @@ impl LastStruct {
 }
 
 /// Compares two values cheaply, with false negatives: strings are compared by pointer.
-fn is_same((one, other): (&Value, &Value)) -> bool {
+fn is_same(one: &Value, other: &Value) -> bool {
     match (one, other) {
         (Value::Null, Value::Null) => true,
         (Value::Int64(one), Value::Int64(other)) => one == other,
@@ -105,7 +106,7 @@ fn is_same((one, other): (&Value, &Value)) -> bool {
 }
 
 /// Writes a value that matches its schema. `form` is `None` for a schemaless value.
-pub(super) fn write(json: &mut Vec<u8>, value: &Value, form: Option<&mut Form>) {
+pub(super) fn write(json: &mut Vec<u8>, value: &Value, form: Option<&mut SerializationPlan>) {
     match value {
         Value::Null => match form {
             Some(form) => json.extend_from_slice(&form.null),
@@ -132,7 +133,7 @@ pub(super) fn write(json: &mut Vec<u8>, value: &Value, form: Option<&mut Form>) 
         }
         Value::Map(entries) => write_map(json, entries, form),
         Value::Struct(values) => match form {
-            Some(Form { parts, last, .. }) => last.write(json, values, |json| {
+            Some(SerializationPlan { parts, last, .. }) => last.write(json, values, |json| {
                 write_list(json, b"{}", parts.iter_mut().zip(values), |json, (field, value)| {
                     json.extend_from_slice(&field.label);
                     write(json, value, Some(field));
@@ -144,7 +145,7 @@ pub(super) fn write(json: &mut Vec<u8>, value: &Value, form: Option<&mut Form>) 
 }
 
 /// Writes a map as an object, or as an array of pairs if its keys are not strings.
-fn write_map(json: &mut Vec<u8>, entries: &[(Value, Value)], form: Option<&mut Form>) {
+fn write_map(json: &mut Vec<u8>, entries: &[(Value, Value)], form: Option<&mut SerializationPlan>) {
     let (mut key_form, mut value_form) = match form.map(|form| form.parts.as_mut_slice()) {
         Some([key, value]) => (Some(key), Some(value)),
         _ => (None, None),
@@ -189,7 +190,7 @@ mod tests {
     fn a_large_struct_is_not_cached() {
         let schema = Schema::of_fields([("text", Schema::new(SchemaKind::String))]);
         let payload = Payload::new(false, true);
-        let mut form = Form::new(&schema, &payload);
+        let mut form = SerializationPlan::new(&schema, &payload);
         for (length, is_kept) in [(10, true), (1_000_000, false)] {
             let value = Value::Struct(vec![Value::from("x".repeat(length))]);
             write(&mut Vec::new(), &value, Some(&mut form));

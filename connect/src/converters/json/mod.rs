@@ -23,7 +23,7 @@ use tidemill_connect_api::json::{Payload, read_schema, shortened};
 use tidemill_connect_api::{ConfigKey, ConfigType, Converter, DataError, Datum, Schema, Settings};
 
 use super::kind::ConverterKind;
-use form::Form;
+use form::SerializationPlan;
 use plain::Plain;
 
 const KEYS: &[ConfigKey] = &[
@@ -58,7 +58,7 @@ struct JsonConverter {
     payload: Payload,
     max_schemas: usize,
     /// Keyed by the schema's address, which stays valid because the entry holds the schema.
-    written: HashMap<usize, (Arc<Schema>, Written)>,
+    written: HashMap<usize, (Arc<Schema>, CachedSchema)>,
     /// Parsed schemas, keyed by their JSON.
     read: HashMap<Box<str>, Arc<Schema>>,
     /// The initial buffer capacity for the next value, in bytes: slightly more than the size of the last one.
@@ -66,10 +66,10 @@ struct JsonConverter {
 }
 
 /// The cached output for one schema.
-struct Written {
+struct CachedSchema {
     /// The start of the envelope, up to the payload.
     opening: Vec<u8>,
-    form: Form,
+    form: SerializationPlan,
 }
 
 /// The envelope, which must have exactly these two fields.
@@ -97,7 +97,7 @@ impl JsonConverter {
         }
     }
 
-    fn written(&mut self, schema: &Arc<Schema>) -> Result<&mut Written, DataError> {
+    fn written(&mut self, schema: &Arc<Schema>) -> Result<&mut CachedSchema, DataError> {
         let address = Arc::as_ptr(schema) as usize;
         if self.written.len() >= self.max_schemas && !self.written.contains_key(&address) {
             self.written.clear();
@@ -106,8 +106,8 @@ impl JsonConverter {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(place) => {
                 let opening = if self.has_schemas { opening(schema, &self.payload)? } else { Vec::new() };
-                let form = Form::new(schema, &self.payload);
-                place.insert((Arc::clone(schema), Written { opening, form }))
+                let form = SerializationPlan::new(schema, &self.payload);
+                place.insert((Arc::clone(schema), CachedSchema { opening, form }))
             }
         };
         Ok(written)
@@ -135,7 +135,7 @@ impl Converter for JsonConverter {
         match &datum.schema {
             Some(schema) => {
                 datum.value.check(schema)?;
-                let Written { opening, form } = self.written(schema)?;
+                let CachedSchema { opening, form } = self.written(schema)?;
                 json.extend_from_slice(opening);
                 form::write(&mut json, &datum.value, Some(form));
             }

@@ -3,7 +3,7 @@
 use tidemill_connect_api::json::{Payload, write_text};
 use tidemill_connect_api::{DataError, Schema, SchemaKind};
 
-use super::form::{self, Form};
+use super::form::{self, SerializationPlan};
 
 /// Writes a schema.
 pub(super) fn write(json: &mut Vec<u8>, schema: &Schema, payload: &Payload) -> Result<(), DataError> {
@@ -61,7 +61,7 @@ fn write_open(json: &mut Vec<u8>, schema: &Schema, payload: &Payload) -> Result<
     if let Some(default) = &schema.default {
         default.check(schema)?;
         json.extend_from_slice(b",\"default\":");
-        form::write(json, default, Some(&mut Form::new(schema, payload)));
+        form::write(json, default, Some(&mut SerializationPlan::new(schema, payload)));
     }
     Ok(())
 }

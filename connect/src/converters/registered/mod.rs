@@ -16,7 +16,7 @@ use tidemill_registry_client::{
 };
 use tidemill_schemas::{InvalidData, InvalidSchema};
 
-use super::kind::{ConverterKind, Setup};
+use super::kind::{ConverterContext, ConverterKind};
 
 pub(super) const AVRO: ConverterKind = ConverterKind {
     class: "io.confluent.connect.avro.AvroConverter",
@@ -54,12 +54,12 @@ struct RegistryConverter {
     scrubs_names: bool,
     accepts_incompatible: bool,
     /// Keyed by the topic and the schema's address, which stays valid because the entry holds the schema.
-    writers: SchemaCache<(String, usize), Arc<Writer>>,
+    writers: SchemaCache<(String, usize), Arc<SchemaEncoder>>,
     /// Keyed by the subject and the bytes before the value.
     decoders: SchemaCache<(String, Vec<u8>), Arc<Decoder>>,
 }
 
-struct Writer {
+struct SchemaEncoder {
     _schema: Arc<Schema>,
     /// The bytes before the value.
     header: Vec<u8>,
@@ -69,7 +69,7 @@ struct Writer {
 fn build(
     schema_type: SchemaType,
     settings: &Settings,
-    setup: &Setup<'_>,
+    setup: &ConverterContext<'_>,
 ) -> Result<Box<dyn Converter>, ConfigProblem> {
     let mut properties = setup.config.clone();
     properties.retain(|key, _| SERDE_KEYS.find(key).is_some());
@@ -97,7 +97,7 @@ fn build(
 }
 
 impl RegistryConverter {
-    fn writer(&mut self, topic: &str, schema: &Arc<Schema>) -> Result<Arc<Writer>, RecordError> {
+    fn writer(&mut self, topic: &str, schema: &Arc<Schema>) -> Result<Arc<SchemaEncoder>, RecordError> {
         let key = (topic.to_owned(), Arc::as_ptr(schema).addr());
         if let Some(writer) = self.writers.get(&key) {
             return Ok(writer);
@@ -126,7 +126,7 @@ impl RegistryConverter {
             Encoder::new(Arc::clone(&own), &target.schema, parsed.record_name().as_deref(), self.options)
                 .or_else(|_| Encoder::new(own, &target.schema, None, self.options))?;
         let header = [&wire::header(target.id)[..], &encoder.prefix()].concat();
-        let writer = Arc::new(Writer { _schema: Arc::clone(schema), header, encoder });
+        let writer = Arc::new(SchemaEncoder { _schema: Arc::clone(schema), header, encoder });
         self.writers.insert(key, Arc::clone(&writer), target.text_bytes);
         Ok(writer)
     }

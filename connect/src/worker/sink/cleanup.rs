@@ -39,9 +39,9 @@ pub(super) struct Cleanups {
     ready: Vec<Cleanup>,
     running: Option<RunningCleanups>,
     /// By topic.
-    finished: HashMap<String, Outcome>,
+    finished: HashMap<String, CleanupOutcome>,
     /// The last failure, by topic.
-    failures: HashMap<String, Failure>,
+    failures: HashMap<String, CleanupFailure>,
 }
 
 /// The cleanup of one topic's target.
@@ -52,13 +52,13 @@ struct Cleanup {
 }
 
 /// The result of a finished cleanup.
-pub(super) struct Outcome {
+pub(super) struct CleanupOutcome {
     epoch: String,
     /// Whether it has kept extra rows, or could not look for them.
     pub(super) has_extra_rows: bool,
 }
 
-struct Failure {
+struct CleanupFailure {
     message: String,
     /// When the last attempt ended, in epoch milliseconds.
     ended_ms: i64,
@@ -84,14 +84,14 @@ impl Cleanups {
                 Ok(found) => {
                     self.failures.remove(&topic);
                     let has_extra_rows = extra == ExtraRows::Keep && *found > 0;
-                    self.finished.insert(topic, Outcome { epoch, has_extra_rows });
+                    self.finished.insert(topic, CleanupOutcome { epoch, has_extra_rows });
                 }
                 Err(error) => {
                     let attempts = self.failures.get(&topic).map_or(1, |failure| failure.attempts + 1);
-                    let failure = Failure { message: explain(error), ended_ms: now_ms, attempts };
+                    let failure = CleanupFailure { message: explain(error), ended_ms: now_ms, attempts };
                     self.failures.insert(topic.clone(), failure);
                     if extra == ExtraRows::Keep && attempts >= MAX_ATTEMPTS && !error.is_retriable() {
-                        self.finished.insert(topic, Outcome { epoch, has_extra_rows: true });
+                        self.finished.insert(topic, CleanupOutcome { epoch, has_extra_rows: true });
                     }
                 }
             }
@@ -104,7 +104,7 @@ impl Cleanups {
         job: &TaskJob,
         log: &TopicLog,
         checkpoint: &TopicCheckpoint,
-    ) -> Option<Outcome> {
+    ) -> Option<CleanupOutcome> {
         if let Some(outcome) =
             self.finished.remove(&log.name).filter(|outcome| outcome.epoch == checkpoint.epoch)
         {

@@ -1,4 +1,7 @@
 //! Passes records to the connector's task, and commits their offsets once it has written them durably.
+//!
+//! A flush precedes each commit of consumed offsets, and the commit covers only the records that the task
+//! reports as durable. A crash can therefore redeliver records, but cannot skip them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

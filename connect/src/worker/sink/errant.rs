@@ -23,7 +23,7 @@ pub(super) struct ErrantReporter {
     job: TaskJob,
     policy: Arc<ErrorPolicy>,
     /// Created when the first record is reported.
-    reader: Mutex<Option<Reader>>,
+    reader: Mutex<Option<RecordFetcher>>,
 }
 
 impl ErrantReporter {
@@ -35,7 +35,7 @@ impl ErrantReporter {
         let mut reader = self.reader.lock();
         let reader = match &mut *reader {
             Some(reader) => reader,
-            none => none.insert(Reader::new(&self.job)?),
+            none => none.insert(RecordFetcher::new(&self.job)?),
         };
         reader.read(origin)?;
         for record in reader.batches_of(&origin.partition).flat_map(ConsumedBatch::records) {
@@ -64,12 +64,12 @@ impl ErrantRecords for ErrantReporter {
 }
 
 /// Fetches records by offset. Records reported together are usually adjacent, so one poll serves many.
-struct Reader {
+struct RecordFetcher {
     consumer: BlockingConsumer,
     polled: Polled,
 }
 
-impl Reader {
+impl RecordFetcher {
     fn new(job: &TaskJob) -> Result<Self, TaskError> {
         let config = job.shared.config.consumer(None, &job.connector_config);
         let consumer = config.and_then(Consumer::connect).map_err(TaskError::Client)?;

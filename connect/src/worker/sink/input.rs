@@ -15,12 +15,12 @@ use crate::worker::task_job::TaskJob;
 use crate::worker::task_thread::Calls;
 
 /// The converters, transforms and error policy of a sink task.
-pub(super) struct Input {
+pub(super) struct SinkInput {
     conversion: Conversion,
     pub(super) policy: Arc<ErrorPolicy>,
 }
 
-impl Input {
+impl SinkInput {
     pub(super) fn new(job: &TaskJob, calls: &Calls) -> Result<Self, TaskError> {
         let policy = Arc::new(ErrorPolicy::new(job, calls, None)?);
         Ok(Self { conversion: Conversion::new(job)?, policy })

@@ -21,7 +21,7 @@ const MIN_LAG_MS: i64 = 600_000;
 
 /// The state of an assigned partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Phase {
+pub(super) enum PartitionPhase {
     /// The position must be checked. It is the group's offset, unless one is given here.
     Unchecked(Option<i64>),
     Reading,
@@ -32,8 +32,8 @@ pub(super) enum Phase {
     },
 }
 
-pub(super) struct Assigned {
-    pub(super) phase: Phase,
+pub(super) struct AssignedPartition {
+    pub(super) phase: PartitionPhase,
     /// The current checkpoint, and the last one that was stored. Both are `None` for a new partition.
     pub(super) checkpoint: Option<PartitionCheckpoint>,
     pub(super) stored: Option<PartitionCheckpoint>,
@@ -45,11 +45,11 @@ pub(super) struct Assigned {
     pub(super) skipped: Option<String>,
 }
 
-impl Assigned {
+impl AssignedPartition {
     /// `offset` is the position that the sink has stored in its target system.
     pub(super) fn new(offset: Option<i64>) -> Self {
         Self {
-            phase: Phase::Unchecked(offset),
+            phase: PartitionPhase::Unchecked(offset),
             checkpoint: None,
             stored: None,
             goal: None,
@@ -84,7 +84,7 @@ impl PartitionReader<'_> {
     pub(super) fn check(
         &self,
         delivery: &mut Delivery,
-        assigned: &mut Assigned,
+        assigned: &mut AssignedPartition,
         topic: &TopicCheckpoint,
     ) -> Result<(), TaskError> {
         let is_keyed = delivery.kind(&self.log.name) != TargetKind::Stream;
@@ -101,7 +101,7 @@ impl PartitionReader<'_> {
             return delivery.calls.ask_cluster(request);
         }
         let stores_offsets = delivery.stores_offsets();
-        if let (Phase::Unchecked(position), Some(checkpoint)) =
+        if let (PartitionPhase::Unchecked(position), Some(checkpoint)) =
             (&mut assigned.phase, &mut assigned.checkpoint)
             && stores_offsets
         {
@@ -118,7 +118,7 @@ impl PartitionReader<'_> {
             }
         }
         self.check_position(delivery, assigned, &topic.epoch)?;
-        let checkpoint = assigned.checkpoint.as_mut().filter(|_| assigned.phase == Phase::Reading);
+        let checkpoint = assigned.checkpoint.as_mut().filter(|_| assigned.phase == PartitionPhase::Reading);
         let Some(checkpoint) = checkpoint else { return Ok(()) };
         checkpoint.stored_from = stores_offsets.then(|| checkpoint.stored_from.unwrap_or(checkpoint.offset));
         if stores_offsets && !topic.epoch.is_empty() && !checkpoint.is_epoch_stored {
@@ -132,17 +132,17 @@ impl PartitionReader<'_> {
     fn check_position(
         &self,
         delivery: &mut Delivery,
-        assigned: &mut Assigned,
+        assigned: &mut AssignedPartition,
         epoch: &str,
     ) -> Result<(), TaskError> {
         if assigned.checkpoint.as_ref().map_or("", |checkpoint| &checkpoint.epoch) != epoch {
             return self.start_at_beginning(delivery, assigned, epoch);
         }
         let position = match &assigned.phase {
-            Phase::Reading => return self.follow(delivery, assigned),
-            Phase::Unchecked(Some(position)) => Some(*position),
-            Phase::Unchecked(None) => self.committed()?,
-            Phase::Stopped { position, .. } => *position,
+            PartitionPhase::Reading => return self.follow(delivery, assigned),
+            PartitionPhase::Unchecked(Some(position)) => Some(*position),
+            PartitionPhase::Unchecked(None) => self.committed()?,
+            PartitionPhase::Stopped { position, .. } => *position,
         };
         if let Some(checkpoint) = &mut assigned.checkpoint
             && checkpoint.is_first_write
@@ -155,7 +155,7 @@ impl PartitionReader<'_> {
                 _ => String::new(),
             };
             checkpoint.target = Some(StoredTarget { name, id: String::new() });
-            assigned.phase = Phase::Unchecked(position);
+            assigned.phase = PartitionPhase::Unchecked(position);
             return Ok(());
         }
         match (position, assigned.checkpoint.as_ref()) {
@@ -190,7 +190,7 @@ impl PartitionReader<'_> {
     fn start_at_beginning(
         &self,
         delivery: &mut Delivery,
-        assigned: &mut Assigned,
+        assigned: &mut AssignedPartition,
         epoch: &str,
     ) -> Result<(), TaskError> {
         let kind = delivery.kind(&self.log.name);
@@ -224,7 +224,7 @@ impl PartitionReader<'_> {
     }
 
     /// Starts where `auto.offset.reset` says.
-    fn reset(&self, assigned: &mut Assigned) -> Result<(), TaskError> {
+    fn reset(&self, assigned: &mut AssignedPartition) -> Result<(), TaskError> {
         let position = self.consumer.position(self.partition).map_err(TaskError::Seek)?;
         self.read_from(assigned, position)
     }
@@ -235,7 +235,7 @@ impl PartitionReader<'_> {
     fn resume_without_offset(
         &self,
         delivery: &mut Delivery,
-        assigned: &mut Assigned,
+        assigned: &mut AssignedPartition,
         checkpoint: &PartitionCheckpoint,
     ) -> Result<(), TaskError> {
         if self.find_loss(delivery, checkpoint.offset, checkpoint.caught_up_ms)?.is_some() {
@@ -257,7 +257,7 @@ impl PartitionReader<'_> {
     fn resume(
         &self,
         delivery: &mut Delivery,
-        assigned: &mut Assigned,
+        assigned: &mut AssignedPartition,
         position: i64,
     ) -> Result<(), TaskError> {
         let caught_up_ms =
@@ -309,7 +309,7 @@ impl PartitionReader<'_> {
     }
 
     /// Records the progress of a partition that is being read.
-    fn follow(&self, delivery: &mut Delivery, assigned: &mut Assigned) -> Result<(), TaskError> {
+    fn follow(&self, delivery: &mut Delivery, assigned: &mut AssignedPartition) -> Result<(), TaskError> {
         if delivery.has_unflushed(self.partition) {
             return Ok(());
         }
@@ -340,7 +340,7 @@ impl PartitionReader<'_> {
         Ok(())
     }
 
-    fn read_from(&self, assigned: &mut Assigned, offset: i64) -> Result<(), TaskError> {
+    fn read_from(&self, assigned: &mut AssignedPartition, offset: i64) -> Result<(), TaskError> {
         self.consumer.seek(self.partition, offset).map_err(TaskError::Seek)?;
         self.consumer.resume(slice::from_ref(self.partition)).map_err(TaskError::Seek)?;
         let new = || PartitionCheckpoint {
@@ -355,26 +355,28 @@ impl PartitionReader<'_> {
         }
         checkpoint.offset = offset;
         assigned.goal = None;
-        assigned.phase = Phase::Reading;
+        assigned.phase = PartitionPhase::Reading;
         Ok(())
     }
 
     fn stop(
         &self,
-        assigned: &mut Assigned,
+        assigned: &mut AssignedPartition,
         position: Option<i64>,
         loss: &Loss,
         kind: TargetKind,
     ) -> Result<(), TaskError> {
-        assigned.phase =
-            Phase::Stopped { position, message: rules::stop_message(self.job, &self.log.name, loss, kind) };
+        assigned.phase = PartitionPhase::Stopped {
+            position,
+            message: rules::stop_message(self.job, &self.log.name, loss, kind),
+        };
         self.consumer.pause(slice::from_ref(self.partition)).map_err(TaskError::Seek)
     }
 }
 
 /// Returns whether a new partition's offset in the target system is of `epoch`, unless it is from a backup.
-fn has_comparable_offset(delivery: &mut Delivery, assigned: &mut Assigned, epoch: &str) -> bool {
-    let Phase::Unchecked(stored) = assigned.phase else { return false };
+fn has_comparable_offset(delivery: &mut Delivery, assigned: &mut AssignedPartition, epoch: &str) -> bool {
+    let PartitionPhase::Unchecked(stored) = assigned.phase else { return false };
     let is_comparable =
         |checkpoint: &&mut PartitionCheckpoint| checkpoint.is_epoch_stored && checkpoint.epoch == epoch;
     let Some(checkpoint) = assigned.checkpoint.as_mut().filter(is_comparable) else { return false };

@@ -25,7 +25,7 @@ use super::delivery::Delivery;
 use super::isolation::FailedTopics;
 use super::new_topics::{deleted_matches, missing_topics, preview_topics};
 use super::order_warnings::order_warning;
-use super::partition::{Assigned, PartitionReader, Phase};
+use super::partition::{AssignedPartition, PartitionPhase, PartitionReader};
 use super::rewind::{Rewind, StaleRowFindings};
 use super::rules::{self, LossAction};
 use super::shared_targets::SharedTargets;
@@ -50,7 +50,7 @@ pub(super) struct Positions {
     pub(super) has_other_writers: bool,
     reset: AutoOffsetReset,
     pub(super) routing: Routing,
-    pub(super) assigned: BTreeMap<TopicPartition, Assigned>,
+    pub(super) assigned: BTreeMap<TopicPartition, AssignedPartition>,
     /// Whether the checkpoints of new partitions must be read.
     pub(super) has_new_partitions: bool,
     /// The monotonic time of the next check.
@@ -109,7 +109,7 @@ impl Positions {
     /// Adds paused partitions. `stored` has the offsets that the sink keeps in its target system.
     pub(super) fn assign(&mut self, partitions: &[TopicPartition], stored: &BTreeMap<TopicPartition, i64>) {
         for partition in partitions {
-            self.assigned.insert(partition.clone(), Assigned::new(stored.get(partition).copied()));
+            self.assigned.insert(partition.clone(), AssignedPartition::new(stored.get(partition).copied()));
         }
         self.has_new_partitions = true;
         self.next_check = Duration::ZERO;
@@ -122,9 +122,9 @@ impl Positions {
     /// Notes that the consumer has stopped a partition at an offset that is not in the log.
     pub(super) fn invalidate(&mut self, partition: &TopicPartition, offset: i64) {
         if let Some(assigned) =
-            self.assigned.get_mut(partition).filter(|assigned| assigned.phase == Phase::Reading)
+            self.assigned.get_mut(partition).filter(|assigned| assigned.phase == PartitionPhase::Reading)
         {
-            assigned.phase = Phase::Unchecked(Some(offset));
+            assigned.phase = PartitionPhase::Unchecked(Some(offset));
             self.next_check = Duration::ZERO;
         }
     }
@@ -142,7 +142,7 @@ impl Positions {
         let mut failures = Vec::new();
         for (partition, assigned) in &self.assigned {
             match &assigned.phase {
-                Phase::Stopped { message, .. } => failures.push(message.clone()),
+                PartitionPhase::Stopped { message, .. } => failures.push(message.clone()),
                 _ => failures.extend(self.failed.retry_message(&partition.topic).map(str::to_owned)),
             }
             warnings.extend(assigned.checkpoint.as_ref().and_then(|checkpoint| checkpoint.skipped.clone()));
@@ -165,7 +165,7 @@ impl Positions {
     ) -> Result<(), TaskError> {
         let checked = self.check_topics(delivery, consumer);
         let is_waiting = self.assigned.iter().any(|(partition, assigned)| {
-            matches!(assigned.phase, Phase::Unchecked(_))
+            matches!(assigned.phase, PartitionPhase::Unchecked(_))
                 && self.failed.retry_message(&partition.topic).is_none()
         });
         let interval = if is_waiting { WAIT_INTERVAL } else { CHECK_INTERVAL };
@@ -248,7 +248,7 @@ impl Positions {
         let mut unread = BTreeSet::new();
         for (partition, assigned) in &self.assigned {
             let is_unread = assigned.checkpoint.as_ref().is_none_or(|checkpoint| checkpoint.target.is_none());
-            if is_unread && matches!(assigned.phase, Phase::Unchecked(_)) {
+            if is_unread && matches!(assigned.phase, PartitionPhase::Unchecked(_)) {
                 unread.insert(&*partition.topic);
             }
         }
@@ -392,10 +392,11 @@ impl Positions {
     /// Pauses a partition until the next check.
     fn suspend(&mut self, consumer: &BlockingConsumer, partition: &TopicPartition) -> Result<(), TaskError> {
         if let Some(assigned) =
-            self.assigned.get_mut(partition).filter(|assigned| assigned.phase == Phase::Reading)
+            self.assigned.get_mut(partition).filter(|assigned| assigned.phase == PartitionPhase::Reading)
         {
             consumer.pause(std::slice::from_ref(partition)).map_err(TaskError::Seek)?;
-            assigned.phase = Phase::Unchecked(Some(consumer.position(partition).map_err(TaskError::Seek)?));
+            assigned.phase =
+                PartitionPhase::Unchecked(Some(consumer.position(partition).map_err(TaskError::Seek)?));
         }
         Ok(())
     }
@@ -411,7 +412,7 @@ impl Positions {
         if self.failed.stop_message(&partition.topic, self.job.shared.clock.now().monotonic).is_some() {
             return Ok(());
         }
-        let had_been_reading = assigned.phase == Phase::Reading;
+        let had_been_reading = assigned.phase == PartitionPhase::Reading;
         let reader = PartitionReader {
             job: &self.job,
             inspector: &self.inspector,

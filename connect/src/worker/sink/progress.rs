@@ -6,7 +6,7 @@ use tidemill_client::BlockingConsumer;
 use tidemill_client::retention::TopicLog;
 
 use super::delivery::Delivery;
-use super::partition::Phase;
+use super::partition::PartitionPhase;
 use super::positions::Positions;
 use super::rules;
 use crate::worker::task_error::TaskError;
@@ -22,7 +22,7 @@ impl Positions {
     ) -> Result<(), TaskError> {
         let mut has_rejection = false;
         for (partition, assigned) in &mut self.assigned {
-            let log = logs.get(&*partition.topic).filter(|_| assigned.phase == Phase::Reading);
+            let log = logs.get(&*partition.topic).filter(|_| assigned.phase == PartitionPhase::Reading);
             let Some((log, checkpoint)) = log.zip(assigned.checkpoint.as_mut()) else { continue };
             let position = consumer.position(partition).map_err(TaskError::Seek)?;
             if let Some(cause) =

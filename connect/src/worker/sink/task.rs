@@ -12,7 +12,7 @@ use tidemill_connect_api::Task;
 
 use super::delivery::Delivery;
 use super::errant::ErrantReporter;
-use super::input::Input;
+use super::input::SinkInput;
 use super::isolation::FailedTopics;
 
 use super::positions::Positions;
@@ -50,16 +50,16 @@ fn run_once(
     calls: &Arc<Calls>,
     failed: &mut FailedTopics,
 ) -> Result<(), TaskError> {
-    let mut input = Input::new(job, calls)?;
+    let mut input = SinkInput::new(job, calls)?;
     let positions = Positions::new(job, failed.clone())?;
-    let sink = Sink { delivery: Delivery::new(job, task, calls), positions, failure: None };
+    let sink = RunningSink { delivery: Delivery::new(job, task, calls), positions, failure: None };
     let sink = Arc::new(Mutex::new(sink));
     let errant = Arc::new(ErrantReporter::new(job, Arc::clone(&input.policy)));
     match calls.call_until_stopped("start", sink.lock().delivery.task.start(job.context()?, errant)) {
         Some(started) => started?,
         None => return Ok(()),
     }
-    let consumer = subscribed(job, Arc::new(Rebalances(Arc::downgrade(&sink))))?;
+    let consumer = subscribed(job, Arc::new(SinkRebalanceListener(Arc::downgrade(&sink))))?;
     let copied = copy(job, calls, &consumer, &mut input, &sink);
     // Closing revokes the partitions, which first flushes the sink and commits its offsets.
     consumer.close_and_leave(job.shared.config.shutdown_timeout);
@@ -74,8 +74,8 @@ fn copy(
     job: &TaskJob,
     calls: &Calls,
     consumer: &BlockingConsumer,
-    input: &mut Input,
-    sink: &Mutex<Sink>,
+    input: &mut SinkInput,
+    sink: &Mutex<RunningSink>,
 ) -> Result<(), TaskError> {
     let SharedState { config, clock, .. } = &*job.shared;
     let mut flushed = clock.now().monotonic;
@@ -83,7 +83,7 @@ fn copy(
     while !calls.is_stopped() {
         let timeout = if sink.lock().positions.is_empty() { UNASSIGNED_POLL } else { POLL };
         let polled = consumer.poll(timeout);
-        let Sink { delivery, positions, failure } = &mut *sink.lock();
+        let RunningSink { delivery, positions, failure } = &mut *sink.lock();
         failure.take().map_or(Ok(()), Err)?;
         let polled = match polled {
             Err(PollError::OffsetOutOfRange { partition, offset }) => {
@@ -135,7 +135,7 @@ fn instance_id(job: &TaskJob) -> String {
     format!("task-{}-{task:x}-{:x}", job.id.number, *PROCESS)
 }
 
-fn subscribed(job: &TaskJob, listener: Arc<Rebalances>) -> Result<BlockingConsumer, TaskError> {
+fn subscribed(job: &TaskJob, listener: Arc<SinkRebalanceListener>) -> Result<BlockingConsumer, TaskError> {
     let group = offsets::group(&job.id.connector, &job.connector_config);
     let config = job.shared.config.sink_consumer(&group, &job.connector_config);
     let mut config = config.map_err(TaskError::Client)?;
@@ -155,7 +155,7 @@ fn subscribed(job: &TaskJob, listener: Arc<Rebalances>) -> Result<BlockingConsum
 }
 
 /// The state that the loop shares with the rebalance callbacks.
-struct Sink {
+struct RunningSink {
     delivery: Delivery,
     positions: Positions,
     /// An error from a rebalance callback, which runs inside `poll`.
@@ -164,11 +164,11 @@ struct Sink {
 
 /// Forwards rebalance callbacks to the sink. The reference is weak because the consumer may briefly outlive
 /// the task.
-struct Rebalances(Weak<Mutex<Sink>>);
+struct SinkRebalanceListener(Weak<Mutex<RunningSink>>);
 
-impl Rebalances {
+impl SinkRebalanceListener {
     /// Runs `act` on the sink, and saves the first error for the poll loop.
-    fn with_sink(&self, act: impl FnOnce(&mut Sink) -> Result<(), TaskError>) {
+    fn with_sink(&self, act: impl FnOnce(&mut RunningSink) -> Result<(), TaskError>) {
         if let Some(sink) = self.0.upgrade() {
             let mut sink = sink.lock();
             let failure = act(&mut sink).err();
@@ -177,7 +177,7 @@ impl Rebalances {
     }
 }
 
-impl RebalanceListener for Rebalances {
+impl RebalanceListener for SinkRebalanceListener {
     fn on_assigned(&self, consumer: &BlockingConsumer, partitions: &[TopicPartition]) {
         self.with_sink(|sink| {
             // No record is read before its position is checked.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tidemill_connect_api::CHECKPOINT_FIELD;
 use tidemill_connect_api::SourceOffset;
 
-use super::output::Sent;
+use super::output::SentRecords;
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::TaskJob;
 use crate::worker::task_thread::Calls;
@@ -22,7 +22,7 @@ pub(super) trait SourceCommit {
     fn begin(&mut self) -> Result<(), TaskError>;
 
     /// Called after a batch is sent, with the offsets from which the source would resume.
-    fn sent(&mut self, sent: Sent, offsets: Vec<SourceOffset>) -> Result<(), TaskError>;
+    fn sent(&mut self, sent: SentRecords, offsets: Vec<SourceOffset>) -> Result<(), TaskError>;
 
     /// Returns whether a commit is due, given the time `since` the last one.
     fn is_due(&self, since: Duration) -> bool;
@@ -58,7 +58,7 @@ impl LatestOffsets {
 pub(super) struct AtLeastOnce {
     job: TaskJob,
     calls: Arc<Calls>,
-    unacknowledged: VecDeque<(Sent, Vec<SourceOffset>)>,
+    unacknowledged: VecDeque<(SentRecords, Vec<SourceOffset>)>,
     acknowledged: LatestOffsets,
 }
 
@@ -94,7 +94,7 @@ impl SourceCommit for AtLeastOnce {
         Ok(())
     }
 
-    fn sent(&mut self, sent: Sent, offsets: Vec<SourceOffset>) -> Result<(), TaskError> {
+    fn sent(&mut self, sent: SentRecords, offsets: Vec<SourceOffset>) -> Result<(), TaskError> {
         if sent.records > 0 || !offsets.is_empty() {
             self.unacknowledged.push_back((sent, offsets));
         }

@@ -10,8 +10,8 @@ use tidemill_connect_api::{RepairEvent, RepairStep};
 
 use super::dead_letter::SourceDeadLetter;
 use super::repairs::Repairs;
-use super::table_topics::Outgoing;
-use super::table_topics::Placement;
+use super::table_topics::OutgoingRecord;
+use super::table_topics::RecordPlacement;
 use super::table_topics::TableTopics;
 use super::topic_creation::TopicCreator;
 use crate::worker::active_topics;
@@ -23,13 +23,13 @@ use crate::worker::task_thread::Calls;
 
 /// Records that were handed to the producer.
 #[derive(Default)]
-pub(super) struct Sent {
+pub(super) struct SentRecords {
     pub(super) records: u64,
     /// One delivery for each run of consecutive records that share a producer batch.
     pub(super) deliveries: Vec<Delivery>,
 }
 
-impl Sent {
+impl SentRecords {
     fn add(&mut self, delivery: Delivery) {
         self.records += 1;
         if !self.deliveries.last().is_some_and(|last| last.shares_batch(&delivery)) {
@@ -39,7 +39,7 @@ impl Sent {
 }
 
 /// The output pipeline of a source task.
-pub(super) struct Output {
+pub(super) struct SourceOutput {
     job: TaskJob,
     calls: Arc<Calls>,
     producer: BlockingProducer,
@@ -57,7 +57,7 @@ struct CapturedTables {
     repairs: Repairs,
 }
 
-impl Output {
+impl SourceOutput {
     /// Creates the pipeline from the connector configuration.
     pub(super) fn new(
         job: &TaskJob,
@@ -119,8 +119,8 @@ impl Output {
         }
     }
 
-    pub(super) fn send_deletes(&self, deletes: Vec<ProducerRecord>) -> Result<Sent, TaskError> {
-        let mut sent = Sent::default();
+    pub(super) fn send_deletes(&self, deletes: Vec<ProducerRecord>) -> Result<SentRecords, TaskError> {
+        let mut sent = SentRecords::default();
         for delete in deletes {
             self.produce(delete)?.into_iter().for_each(|delivery| sent.add(delivery));
         }
@@ -145,9 +145,9 @@ impl Output {
         &mut self,
         records: Vec<Record>,
         source: Option<&dyn TableSource>,
-    ) -> Result<Sent, TaskError> {
+    ) -> Result<SentRecords, TaskError> {
         let read = records.len();
-        let mut sent = Sent::default();
+        let mut sent = SentRecords::default();
         let mut seen: Option<Arc<str>> = None;
         for record in records {
             let Some(mut outgoing) = self.convert(record)? else { continue };
@@ -155,17 +155,17 @@ impl Output {
                 Some((tables, source)) => {
                     tables.topics.place(source, &mut outgoing, self.conversion.key.as_mut())?
                 }
-                None => Placement::Other,
+                None => RecordPlacement::Other,
             };
-            let Outgoing { record, serialized, .. } = outgoing;
+            let OutgoingRecord { record, serialized, .. } = outgoing;
             if seen.as_ref() != Some(&record.topic) {
-                self.activate(&record.topic, !matches!(placement, Placement::Other))?;
+                self.activate(&record.topic, !matches!(placement, RecordPlacement::Other))?;
                 seen = Some(Arc::clone(&record.topic));
             }
             let old_keys = match placement {
-                Placement::Repeated => continue,
-                Placement::Other => Vec::new(),
-                Placement::After(old_keys) => old_keys,
+                RecordPlacement::Repeated => continue,
+                RecordPlacement::Other => Vec::new(),
+                RecordPlacement::After(old_keys) => old_keys,
             };
             for key in old_keys {
                 let tombstone = ProducerRecord::new(Arc::clone(&record.topic)).key(key);
@@ -182,13 +182,13 @@ impl Output {
     }
 
     /// Returns a record after its transforms, with its serialized form; `None` if it is dropped or skipped.
-    fn convert(&mut self, record: Record) -> Result<Option<Outgoing>, TaskError> {
+    fn convert(&mut self, record: Record) -> Result<Option<OutgoingRecord>, TaskError> {
         let topic = Arc::clone(&record.topic);
         let kept = self.policy.keeps_records().then(|| record.clone());
         let converted = self.conversion.transform(record).and_then(|record| {
             let Some(record) = record else { return Ok(None) };
             let serialized = self.conversion.serialize(&record)?;
-            Ok(Some(Outgoing { name: Arc::clone(&topic), record, serialized }))
+            Ok(Some(OutgoingRecord { name: Arc::clone(&topic), record, serialized }))
         });
         converted.or_else(|(stage, error)| {
             let now_ms = self.job.shared.clock.now().wall_ms;
@@ -200,7 +200,7 @@ impl Output {
         })
     }
 
-    fn write(&mut self, record: ProducerRecord, sent: &mut Sent) -> Result<(), TaskError> {
+    fn write(&mut self, record: ProducerRecord, sent: &mut SentRecords) -> Result<(), TaskError> {
         if let Some(tables) = &mut self.tables {
             tables.repairs.note_written(&record);
         }

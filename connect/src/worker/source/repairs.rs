@@ -13,7 +13,7 @@ use tidemill_connect_api::{
 };
 
 use super::moved_keys::{MovedKeys, StoredKey};
-use super::sweep::{Found, Marks, Scan, StaleRecord};
+use super::sweep::{Marks, ScanResult, StaleKeyScan, StaleRecord};
 use super::topic_watch::TopicWatch;
 use crate::converters::is_outage;
 use crate::transforms::routed_topic;
@@ -56,7 +56,7 @@ struct Sweep {
     topic: Arc<str>,
     is_shared: bool,
     /// `None` if there is nothing to find.
-    scan: Option<Scan>,
+    scan: Option<StaleKeyScan>,
     last_key: Option<Bytes>,
     moved_keys: Option<MovedKeys>,
     must_repeat: bool,
@@ -163,7 +163,7 @@ impl Repairs {
             sweep.must_repeat = true;
             return Ok(());
         };
-        sweep.scan = Some(Scan::start(&self.job, log, &sweep.marks, sweep.moved_keys.is_some())?);
+        sweep.scan = Some(StaleKeyScan::start(&self.job, log, &sweep.marks, sweep.moved_keys.is_some())?);
         Ok(())
     }
 
@@ -183,10 +183,10 @@ impl Repairs {
         source: &mut dyn TableSource,
     ) -> Result<Option<Vec<ProducerRecord>>, TaskError> {
         let Some(mut sweep) = self.sweep.take() else { return Ok(None) };
-        let found = sweep.scan.as_mut().map_or(Ok(Found::End { is_complete: true }), Scan::next);
+        let found = sweep.scan.as_mut().map_or(Ok(ScanResult::End { is_complete: true }), StaleKeyScan::next);
         let deletes = match found {
-            Ok(Found::Nothing) => None,
-            Ok(Found::Records(records)) => {
+            Ok(ScanResult::Nothing) => None,
+            Ok(ScanResult::Records(records)) => {
                 let deletes = sweep.deletes(records, conversion, self.job.shared.clock.now().wall_ms)?;
                 // The warning is stored first, so that it survives a crash after these deletes.
                 if sweep.has_moved_keys {
@@ -194,9 +194,9 @@ impl Repairs {
                 }
                 Some(deletes)
             }
-            Ok(Found::End { is_complete: true }) => return self.finish(sweep, source).map(|()| None),
+            Ok(ScanResult::End { is_complete: true }) => return self.finish(sweep, source).map(|()| None),
             // The topic was deleted, which the next scan finds out.
-            Ok(Found::End { is_complete: false }) | Err(TaskError::Incomparable(_)) => {
+            Ok(ScanResult::End { is_complete: false }) | Err(TaskError::Incomparable(_)) => {
                 self.start_scan(&mut sweep)?;
                 None
             }

@@ -56,7 +56,7 @@ pub(super) struct StaleRecord {
 }
 
 /// The result of asking a scan for records.
-pub(super) enum Found {
+pub(super) enum ScanResult {
     Records(Vec<StaleRecord>),
     Nothing,
     /// The scan has ended. It is complete unless it has skipped a key.
@@ -66,7 +66,7 @@ pub(super) enum Found {
 }
 
 /// A running scan, which ends when this value is dropped.
-pub(super) struct Scan {
+pub(super) struct StaleKeyScan {
     portions: Receiver<Result<Option<Vec<StaleRecord>>, TaskError>>,
     hasher: RandomState,
     written: Vec<u64>,
@@ -74,7 +74,7 @@ pub(super) struct Scan {
     _is_wanted: Arc<()>,
 }
 
-impl Scan {
+impl StaleKeyScan {
     /// Starts to scan a log. The producer must have been flushed before it was described.
     pub(super) fn start(
         job: &TaskJob,
@@ -86,7 +86,7 @@ impl Scan {
         let wanted: Weak<()> = Arc::downgrade(&is_wanted);
         let topic = TopicScan::new(job, move || wanted.strong_count() == 0)?;
         let (sender, portions) = mpsc::sync_channel(4);
-        let search = Search { topic, log, marks: marks.offsets.clone(), finds_tombstones, sender };
+        let search = ScanWorker { topic, log, marks: marks.offsets.clone(), finds_tombstones, sender };
         let run = move || {
             let outcome = search.run().map(|()| None);
             // The receiver is gone if the task has stopped.
@@ -118,26 +118,28 @@ impl Scan {
     }
 
     /// Returns the next stale records without waiting. The caller must delete them before it writes anything else.
-    pub(super) fn next(&mut self) -> Result<Found, TaskError> {
+    pub(super) fn next(&mut self) -> Result<ScanResult, TaskError> {
         let portion = match self.portions.try_recv() {
             Ok(portion) => portion?,
-            Err(TryRecvError::Empty) => return Ok(Found::Nothing),
+            Err(TryRecvError::Empty) => return Ok(ScanResult::Nothing),
             Err(TryRecvError::Disconnected) => {
                 return Err(TaskError::Panicked {
                     message: "the scan of a topic has ended early".to_owned(),
                 });
             }
         };
-        let Some(mut records) = portion else { return Ok(Found::End { is_complete: !self.has_skipped }) };
+        let Some(mut records) = portion else {
+            return Ok(ScanResult::End { is_complete: !self.has_skipped });
+        };
         let count = records.len();
         records.retain(|record| record.value.is_none() || !self.may_be_written(record));
         self.has_skipped |= records.len() < count;
-        Ok(Found::Records(records))
+        Ok(ScanResult::Records(records))
     }
 }
 
 /// The work of the scanning thread.
-struct Search {
+struct ScanWorker {
     topic: TopicScan,
     log: TopicLog,
     marks: BTreeMap<i32, i64>,
@@ -145,7 +147,7 @@ struct Search {
     sender: SyncSender<Result<Option<Vec<StaleRecord>>, TaskError>>,
 }
 
-impl Search {
+impl ScanWorker {
     fn run(&self) -> Result<(), TaskError> {
         let mut stale = self.stale_offsets()?.sorted()?;
         for (&partition, &mark) in &self.marks {

@@ -44,7 +44,7 @@ struct PreparedTopic {
 }
 
 /// A record on its way to the producer.
-pub(super) struct Outgoing {
+pub(super) struct OutgoingRecord {
     /// The topic before transforms.
     pub(super) name: Arc<str>,
     /// The record after transforms.
@@ -52,7 +52,7 @@ pub(super) struct Outgoing {
     pub(super) serialized: ProducerRecord,
 }
 
-impl Outgoing {
+impl OutgoingRecord {
     fn reorder_key(&mut self, order: Option<&KeyOrder>, keys: &mut dyn Converter) -> Result<(), TaskError> {
         let Some(order) = order.filter(|_| self.serialized.key.is_some()) else { return Ok(()) };
         let Record { topic, key, .. } = &mut self.record;
@@ -64,7 +64,7 @@ impl Outgoing {
 }
 
 /// What to do with a record.
-pub(super) enum Placement {
+pub(super) enum RecordPlacement {
     /// Its topic is not that of a table.
     Other,
     /// It is in the topic already.
@@ -102,19 +102,19 @@ impl TableTopics {
     pub(super) fn place(
         &mut self,
         source: &dyn TableSource,
-        outgoing: &mut Outgoing,
+        outgoing: &mut OutgoingRecord,
         keys: &mut dyn Converter,
-    ) -> Result<Placement, TaskError> {
-        let Outgoing { name, record, serialized } = &*outgoing;
+    ) -> Result<RecordPlacement, TaskError> {
+        let OutgoingRecord { name, record, serialized } = &*outgoing;
         if let Some(prepared) = self.prepared.get(name).filter(|prepared| prepared.fits(record, serialized)) {
             outgoing.reorder_key(prepared.key_order.as_ref(), keys)?;
         } else if source.is_table_topic(name) {
             let prepared = self.prepare(source, outgoing, keys)?;
             self.prepared.insert(Arc::clone(&outgoing.name), prepared);
         } else {
-            return Ok(Placement::Other);
+            return Ok(RecordPlacement::Other);
         }
-        let Outgoing { name, record, serialized } = outgoing;
+        let OutgoingRecord { name, record, serialized } = outgoing;
         let prepared = self.prepared.get_mut(name).expect("the topic was prepared above");
         let Some(key) = &serialized.key else { return Ok(prepared.place_keyless(serialized)) };
         if serialized.partition.is_none() {
@@ -126,7 +126,7 @@ impl TableTopics {
             others = prepared.placement.other_encodings(&record.topic, &record.key, keys);
             others.retain(|other| other != key);
         }
-        Ok(Placement::After(others))
+        Ok(RecordPlacement::After(others))
     }
 
     /// Notes that a repair starts to send the rows of some tables.
@@ -170,7 +170,7 @@ impl TableTopics {
     fn prepare(
         &self,
         source: &dyn TableSource,
-        outgoing: &mut Outgoing,
+        outgoing: &mut OutgoingRecord,
         keys: &mut dyn Converter,
     ) -> Result<PreparedTopic, TaskError> {
         let key_schema = outgoing.record.key.schema.clone();
@@ -179,7 +179,7 @@ impl TableTopics {
             None => None,
         };
         outgoing.reorder_key(key_order.as_ref(), keys)?;
-        let Outgoing { record, serialized, .. } = &*outgoing;
+        let OutgoingRecord { record, serialized, .. } = &*outgoing;
         let name = &*outgoing.name;
         let is_keyless = serialized.key.is_none();
         let may_be_keyless = is_keyless || source.has_keyless_events();
@@ -213,7 +213,7 @@ impl TableTopics {
     /// last keys of its partitions, if the converter stores them.
     fn earlier_key_schemas(
         &self,
-        outgoing: &Outgoing,
+        outgoing: &OutgoingRecord,
         keys: &mut dyn Converter,
     ) -> Result<Vec<Arc<Schema>>, TaskError> {
         let schemas = self.watch.checkpoint(&outgoing.name).key_schemas;
@@ -332,15 +332,15 @@ impl PreparedTopic {
     }
 
     /// A second copy of a keyless change would add a row.
-    fn place_keyless(&mut self, change: &ProducerRecord) -> Placement {
+    fn place_keyless(&mut self, change: &ProducerRecord) -> RecordPlacement {
         if position(&change.headers)
             .zip(self.written_position.as_ref())
             .is_some_and(|(own, last)| own <= last)
         {
-            return Placement::Repeated;
+            return RecordPlacement::Repeated;
         }
         self.written_position = None;
-        Placement::After(Vec::new())
+        RecordPlacement::After(Vec::new())
     }
 }
 

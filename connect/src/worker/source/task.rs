@@ -8,7 +8,7 @@ use tidemill_client::{BlockingProducer, Producer};
 use tidemill_connect_api::{SourceBatch, SourceTask};
 
 use super::commit::{AtLeastOnce, SourceCommit};
-use super::output::Output;
+use super::output::SourceOutput;
 use super::transactions::{Transactions, interval};
 use crate::transforms::Routing;
 use crate::worker::task_error::TaskError;
@@ -40,7 +40,7 @@ pub(in crate::worker) fn run(
     } else {
         Box::new(AtLeastOnce::new(job, calls))
     };
-    let mut output = Output::new(job, calls, producer, captures_tables)?;
+    let mut output = SourceOutput::new(job, calls, producer, captures_tables)?;
     // Another worker may have committed offsets for this connector.
     calls.wait(shared.offsets.catch_up())?;
     let offsets = job.stored_offsets();
@@ -51,7 +51,7 @@ pub(in crate::worker) fn run(
     if let Some(source) = task.tables().filter(|_| captures_tables) {
         output.capture(source)?;
     }
-    let mut source = Source { job, calls, task, output, commit };
+    let mut source = RunningSource { job, calls, task, output, commit };
     let moved = source.copy().map_err(|error| source.commit.first_failure(error));
     // Commit even after a failure, so that acknowledged records are not read again.
     let stored = source.store();
@@ -91,15 +91,15 @@ fn is_current(job: &TaskJob, calls: &Calls) -> Result<bool, TaskError> {
 }
 
 /// A running source task.
-struct Source<'a> {
+struct RunningSource<'a> {
     job: &'a TaskJob,
     calls: &'a Calls,
     task: Box<dyn SourceTask>,
-    output: Output,
+    output: SourceOutput,
     commit: Box<dyn SourceCommit>,
 }
 
-impl Source<'_> {
+impl RunningSource<'_> {
     /// Polls the source and sends its records until the task is stopped.
     fn copy(&mut self) -> Result<(), TaskError> {
         let clock = &self.job.shared.clock;

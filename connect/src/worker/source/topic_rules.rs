@@ -20,11 +20,11 @@ const GROUPS: &str = "topic.creation.groups";
 #[derive(Debug)]
 pub(crate) struct TopicRules {
     /// The default group is the last.
-    groups: Vec<Group>,
+    groups: Vec<TopicCreationGroup>,
 }
 
 #[derive(Debug)]
-struct Group {
+struct TopicCreationGroup {
     include: Vec<Regex>,
     exclude: Vec<Regex>,
     partitions: i32,
@@ -46,7 +46,7 @@ impl TopicRules {
         let default = keys_with_prefix(config, "topic.creation.default.");
         for name in names(config, GROUPS).into_iter().chain(["default".to_owned()]) {
             let prefix = format!("{PREFIX}{name}.");
-            match Group::read(&prefix, keys_with_prefix(config, &prefix), &default) {
+            match TopicCreationGroup::read(&prefix, keys_with_prefix(config, &prefix), &default) {
                 Ok(group) => groups.push(group),
                 Err(problem) => problems.push(problem),
             }
@@ -57,14 +57,14 @@ impl TopicRules {
     /// Returns the creation request for a topic, from the first group that matches it.
     pub(crate) fn new_topic(&self, topic: &str) -> Option<NewTopic> {
         let is_match = |patterns: &[Regex]| patterns.iter().any(|pattern| pattern.is_match(topic));
-        let is_meant = |group: &&Group| is_match(&group.include) && !is_match(&group.exclude);
+        let is_meant = |group: &&TopicCreationGroup| is_match(&group.include) && !is_match(&group.exclude);
         let group = self.groups.iter().find(is_meant)?;
         let new = NewTopic::new(topic, group.partitions).replication_factor(group.replicas);
         Some(group.config.iter().fold(new, |new, (key, value)| new.config(key, value)))
     }
 }
 
-impl Group {
+impl TopicCreationGroup {
     fn read(prefix: &str, mut config: Config, default: &Config) -> Result<Self, ConfigProblem> {
         let is_default = prefix == "topic.creation.default.";
         let mut number = |name: &str| {

@@ -14,7 +14,7 @@ use tidemill_client::{BlockingProducer, DeliveryError, ProducerRecord, Transacti
 use tidemill_connect_api::{ConfigKey, ConfigType, Settings, SourceOffset};
 
 use super::commit::{LatestOffsets, SourceCommit};
-use super::output::Sent;
+use super::output::SentRecords;
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::TaskJob;
 use crate::worker::task_thread::Calls;
@@ -113,7 +113,7 @@ impl SourceCommit for Transactions {
         Ok(())
     }
 
-    fn sent(&mut self, sent: Sent, offsets: Vec<SourceOffset>) -> Result<(), TaskError> {
+    fn sent(&mut self, sent: SentRecords, offsets: Vec<SourceOffset>) -> Result<(), TaskError> {
         // Deliveries are not awaited, because the commit fails if any record failed.
         self.is_complete = !offsets.is_empty();
         self.source_offsets.add(offsets);

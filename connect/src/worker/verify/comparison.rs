@@ -29,19 +29,19 @@ const FIRST_DIFFERENCE: u8 = 7;
 
 /// Sorted entries with their sequence numbers.
 #[derive(Default)]
-struct Entries {
+struct SortedEntries {
     sorter: Sorter,
     sequence: u64,
 }
 
-struct Entry<'a> {
+struct ComparisonEntry<'a> {
     sequence: u64,
     kind: u8,
     digest: u64,
     version: &'a [u8],
 }
 
-impl Entries {
+impl SortedEntries {
     fn push(&mut self, key: &[u8], kind: u8, digest: u64, version: &[u8]) -> Result<(), TaskError> {
         self.sequence += 1;
         let length = u32::try_from(key.len()).unwrap_or(u32::MAX).to_be_bytes();
@@ -58,7 +58,7 @@ impl Entries {
     /// Folds the entries of each key in their order, and passes the result to `finish`.
     fn fold<S: Default>(
         self,
-        add: impl Fn(&mut S, Entry<'_>),
+        add: impl Fn(&mut S, ComparisonEntry<'_>),
         mut finish: impl FnMut(&[u8], S) -> Result<(), TaskError>,
     ) -> Result<(), TaskError> {
         let number = |bytes: &[u8]| bytes.iter().fold(0, |number, byte| number << 8 | u64::from(*byte));
@@ -67,7 +67,7 @@ impl Entries {
         while let Some(bytes) = sorted.next_entry()? {
             let length = usize::try_from(number(&bytes[..4])).expect("a length has four bytes");
             let (key, rest) = bytes.split_at(4 + length);
-            let entry = Entry {
+            let entry = ComparisonEntry {
                 sequence: number(&rest[..8]),
                 kind: rest[8],
                 digest: number(&rest[9..17]),
@@ -85,7 +85,7 @@ impl Entries {
 /// Both sides of a comparison.
 #[derive(Default)]
 pub(super) struct Comparison {
-    entries: Entries,
+    entries: SortedEntries,
     /// The sequence number of the last change that deleted all rows.
     cleared: u64,
     /// The sequence number of the last change of each topic that has ended.
@@ -109,7 +109,7 @@ struct KeyState {
 }
 
 impl KeyState {
-    fn add_change(&mut self, entry: &Entry<'_>, topic: usize) {
+    fn add_change(&mut self, entry: &ComparisonEntry<'_>, topic: usize) {
         if topic != self.topic {
             self.topic = topic;
             self.earlier_copies = self.copies;
@@ -160,7 +160,7 @@ impl Comparison {
 
     /// Returns the keys that differ.
     pub(super) fn suspects(self) -> Result<Suspects, TaskError> {
-        let add = |state: &mut KeyState, entry: Entry<'_>| match entry.kind {
+        let add = |state: &mut KeyState, entry: ComparisonEntry<'_>| match entry.kind {
             ROW => {
                 state.rows += 1;
                 state.row_digest = entry.digest;
@@ -187,7 +187,7 @@ impl Comparison {
 /// The keys that differ, unless they were written during the comparison.
 #[derive(Default)]
 pub(super) struct Suspects {
-    entries: Entries,
+    entries: SortedEntries,
     pub(super) count: u64,
     are_all_excused: bool,
 }
@@ -216,7 +216,7 @@ impl Suspects {
             return Ok(self.count);
         }
         // The entry of a suspect precedes its excuses.
-        let add = |state: &mut Option<(Difference, Vec<u8>)>, entry: Entry<'_>| {
+        let add = |state: &mut Option<(Difference, Vec<u8>)>, entry: ComparisonEntry<'_>| {
             let index = entry.kind.checked_sub(FIRST_DIFFERENCE);
             *state = index.map(|index| (DIFFERENCES[usize::from(index)], entry.version.to_vec()));
         };

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use serde_json::{Value as Json, json};
 use tokio::sync::watch;
 
-use super::report::{Progress, State};
+use super::report::{SharedReport, VerificationState};
 use super::{sink, source};
 use crate::plugins::is_sink;
 use crate::storage::StoredConnector;
@@ -27,7 +27,7 @@ pub(in crate::worker) struct Verifications(Mutex<BTreeMap<String, Verification>>
 
 /// A verification, which is cancelled when it is dropped.
 struct Verification {
-    progress: Progress,
+    progress: SharedReport,
     stop: watch::Sender<bool>,
 }
 
@@ -48,18 +48,18 @@ impl Verifications {
 }
 
 /// What the steps of a verification share.
-pub(super) struct Run<'a> {
+pub(super) struct VerificationContext<'a> {
     pub(super) job: &'a TaskJob,
     pub(super) calls: &'a Calls,
-    pub(super) progress: Progress,
+    pub(super) progress: SharedReport,
     pub(super) scan: TopicScan,
 }
 
-impl<'a> Run<'a> {
+impl<'a> VerificationContext<'a> {
     pub(super) fn new(
         job: &'a TaskJob,
         calls: &'a Arc<Calls>,
-        progress: Progress,
+        progress: SharedReport,
     ) -> Result<Self, TaskError> {
         let stopping = Arc::clone(calls);
         Ok(Self { job, calls, progress, scan: TopicScan::new(job, move || stopping.is_stopped())? })
@@ -111,12 +111,12 @@ impl Herder {
         );
         let mut verifications = self.verifications.0.lock();
         if let Some(running) = verifications.get(name).map(|known| known.progress.0.lock().clone())
-            && running.state == State::Running
+            && running.state == VerificationState::Running
             && running.repair == repair
         {
             return Ok(json!(running));
         }
-        let progress = Progress::default();
+        let progress = SharedReport::default();
         progress.0.lock().repair = repair;
         let (stop, stopped) = watch::channel(false);
         drop(tokio::spawn(supervise(job, progress.clone(), stopped)));
@@ -135,7 +135,7 @@ impl Herder {
     }
 }
 
-async fn supervise(job: TaskJob, progress: Progress, stop: watch::Receiver<bool>) {
+async fn supervise(job: TaskJob, progress: SharedReport, stop: watch::Receiver<bool>) {
     let outcome = match job.with_secrets() {
         Ok(job) => {
             run(job.clone(), progress.clone(), stop).await.map_err(|error| job.masked.hide(&explain(&error)))
@@ -143,15 +143,15 @@ async fn supervise(job: TaskJob, progress: Progress, stop: watch::Receiver<bool>
         Err(error) => Err(explain(&error)),
     };
     let mut report = progress.0.lock();
-    report.state = if outcome.is_ok() { State::Done } else { State::Failed };
+    report.state = if outcome.is_ok() { VerificationState::Done } else { VerificationState::Failed };
     report.error = outcome.err();
 }
 
-async fn run(job: TaskJob, progress: Progress, stop: watch::Receiver<bool>) -> Result<(), TaskError> {
+async fn run(job: TaskJob, progress: SharedReport, stop: watch::Receiver<bool>) -> Result<(), TaskError> {
     let clock = Arc::clone(&job.shared.clock);
     let verify = move |calls: &Arc<Calls>| {
         let repair = progress.0.lock().repair;
-        let run = Run::new(&job, calls, progress)?;
+        let run = VerificationContext::new(&job, calls, progress)?;
         if is_sink(job.plugin.as_ref()) { sink::verify(&run, repair) } else { source::verify(&run, repair) }
     };
     TaskThread::start("connect-verify".to_owned(), stop, clock, verify)?.join(Duration::MAX).await

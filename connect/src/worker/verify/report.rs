@@ -10,7 +10,7 @@ const MAX_LISTED_KEYS: usize = 100;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "UPPERCASE")]
-pub(super) enum State {
+pub(super) enum VerificationState {
     #[default]
     Running,
     Done,
@@ -18,8 +18,8 @@ pub(super) enum State {
 }
 
 #[derive(Debug, Clone, Default, Serialize)]
-pub(super) struct Report {
-    pub(super) state: State,
+pub(super) struct VerificationReport {
+    pub(super) state: VerificationState,
     pub(super) repair: bool,
     /// What the verification is doing, and how many records or rows that step has read.
     pub(super) step: String,
@@ -85,9 +85,9 @@ impl TableResult {
 
 /// A report that the verifying thread shares with the REST handlers.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Progress(pub(super) Arc<Mutex<Report>>);
+pub(super) struct SharedReport(pub(super) Arc<Mutex<VerificationReport>>);
 
-impl Progress {
+impl SharedReport {
     pub(super) fn begin(&self, step: String) {
         let mut report = self.0.lock();
         report.step = step;

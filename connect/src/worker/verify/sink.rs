@@ -16,8 +16,8 @@ use tidemill_client::retention::TopicLog;
 use tidemill_connect_api::{OpenTarget, Record, RowChange, TargetKind, TargetReader, TargetRow};
 
 use super::comparison::Comparison;
-use super::job::Run;
-use super::report::{Difference, Progress, TableResult};
+use super::job::VerificationContext;
+use super::report::{Difference, SharedReport, TableResult};
 use crate::converters::is_outage;
 use crate::transforms::Routing;
 use crate::worker::conversion::Conversion;
@@ -33,7 +33,7 @@ const BATCH_BYTES: usize = 4 * 1024 * 1024;
 const STALL_LIMIT: Duration = Duration::from_secs(30);
 
 /// Compares every target, and repairs those that differ if asked to.
-pub(super) fn verify(run: &Run<'_>, repair: bool) -> Result<(), TaskError> {
+pub(super) fn verify(run: &VerificationContext<'_>, repair: bool) -> Result<(), TaskError> {
     let mut sink = SinkComparison::open(run)?;
     let targets = sink.targets()?;
     if targets.is_empty() {
@@ -86,7 +86,7 @@ pub(in crate::worker) fn find_extra_rows(
     topics: &[String],
     extra: ExtraRows,
 ) -> Result<Vec<Result<u64, TaskError>>, TaskError> {
-    let run = Run::new(job, calls, Progress::default())?;
+    let run = VerificationContext::new(job, calls, SharedReport::default())?;
     let mut sink = SinkComparison::open(&run)?;
     let targets = sink.targets()?;
     let mut results = Vec::new();
@@ -103,19 +103,19 @@ pub(in crate::worker) fn find_extra_rows(
 }
 
 /// A table or index, with the topics that the sink writes to it.
-struct Target {
+struct VerifiedTarget {
     open: OpenTarget,
     topics: Vec<String>,
 }
 
 struct SinkComparison<'a> {
-    run: &'a Run<'a>,
+    run: &'a VerificationContext<'a>,
     reader: Box<dyn TargetReader>,
     conversion: Conversion,
 }
 
 impl<'a> SinkComparison<'a> {
-    fn open(run: &'a Run<'a>) -> Result<Self, TaskError> {
+    fn open(run: &'a VerificationContext<'a>) -> Result<Self, TaskError> {
         let job = run.job;
         let reader = run.call(job.plugin.target_reader(&job.context()?))?;
         let reader = reader.filter(|_| Routing::of(&job.connector_config) != Routing::ByRecord);
@@ -124,16 +124,17 @@ impl<'a> SinkComparison<'a> {
         Ok(Self { run, reader, conversion: Conversion::new(job)? })
     }
 
-    fn targets(&mut self) -> Result<Vec<Target>, TaskError> {
-        let mut targets: BTreeMap<String, Target> = BTreeMap::new();
+    fn targets(&mut self) -> Result<Vec<VerifiedTarget>, TaskError> {
+        let mut targets: BTreeMap<String, VerifiedTarget> = BTreeMap::new();
         self.run.progress.begin("finding the targets".to_owned());
         for name in self.run.call(subscribed_topics(self.run.job, &self.run.job.inspector()?))? {
             let Some(log) = self.run.scan.describe(&name)? else { continue };
             let newest = self.newest(&log)?;
             let last_target = SinkCheckpoints::new(self.run.job).last_target_name(&log);
             let open = self.run.call(self.reader.open(&newest, last_target.as_deref()))?;
-            let target =
-                targets.entry(open.name.clone()).or_insert_with(|| Target { open, topics: Vec::new() });
+            let target = targets
+                .entry(open.name.clone())
+                .or_insert_with(|| VerifiedTarget { open, topics: Vec::new() });
             target.topics.push(name);
         }
         Ok(targets.into_values().collect())
@@ -147,7 +148,7 @@ impl<'a> SinkComparison<'a> {
         Ok(newest.unwrap_or_else(tombstone))
     }
 
-    fn count_extra_rows(&mut self, target: &Target, extra: ExtraRows) -> Result<u64, TaskError> {
+    fn count_extra_rows(&mut self, target: &VerifiedTarget, extra: ExtraRows) -> Result<u64, TaskError> {
         self.check_complete(target)?;
         let result = self.compare(target, extra)?;
         tracing::info!(
@@ -159,7 +160,7 @@ impl<'a> SinkComparison<'a> {
         Ok(result.extra)
     }
 
-    fn compare(&mut self, target: &Target, extra_rows: ExtraRows) -> Result<TableResult, TaskError> {
+    fn compare(&mut self, target: &VerifiedTarget, extra_rows: ExtraRows) -> Result<TableResult, TaskError> {
         let names = target.topics.clone();
         let mut result = TableResult::new(&target.open.name, names);
         if target.open.kind == TargetKind::Stream {
@@ -274,7 +275,7 @@ impl<'a> SinkComparison<'a> {
     }
 
     /// Rejects a target whose topics have lost rows, which a repair would delete.
-    fn check_complete(&self, target: &Target) -> Result<(), TaskError> {
+    fn check_complete(&self, target: &VerifiedTarget) -> Result<(), TaskError> {
         for name in &target.topics {
             let Some(log) = self.run.scan.describe(name)? else { continue };
             let inspector = self.run.job.inspector()?;
@@ -287,7 +288,7 @@ impl<'a> SinkComparison<'a> {
     }
 
     /// Has the sink's tasks repair a target.
-    fn request_repair(&self, target: &Target) -> Result<(), TaskError> {
+    fn request_repair(&self, target: &VerifiedTarget) -> Result<(), TaskError> {
         let checkpoints = SinkCheckpoints::new(self.run.job);
         self.run.check_running()?;
         self.check_complete(target)?;
@@ -297,7 +298,7 @@ impl<'a> SinkComparison<'a> {
             .try_for_each(|name| self.run.call(checkpoints.request_repair(name, Requester::User)))
     }
 
-    fn wait_until_repaired(&self, target: &Target) -> Result<(), TaskError> {
+    fn wait_until_repaired(&self, target: &VerifiedTarget) -> Result<(), TaskError> {
         let checkpoints = SinkCheckpoints::new(self.run.job);
         self.run.progress.begin(format!("waiting for the repair of {}", target.open.name));
         let clock = &self.run.job.shared.clock;

@@ -14,7 +14,7 @@ use tidemill_connect_api::{DataError, DeleteRecords, RowChange, TableReader, Tab
 
 use super::comparison::Comparison;
 use super::digest::RowDigests;
-use super::job::Run;
+use super::job::VerificationContext;
 use super::report::{Difference, TableResult};
 use crate::transforms::{Routing, routed_topic};
 use crate::worker::conversion::Conversion;
@@ -26,7 +26,7 @@ use crate::worker::task_error::TaskError;
 const COMMITS_MS: i64 = 10_000;
 
 /// Compares every table, and repairs those that differ if asked to.
-pub(super) fn verify(run: &Run<'_>, repair: bool) -> Result<(), TaskError> {
+pub(super) fn verify(run: &VerificationContext<'_>, repair: bool) -> Result<(), TaskError> {
     let job = run.job;
     let context = job.context()?;
     let reader = run.call(job.plugin.table_reader(&context, &job.stored_offsets()))?;
@@ -65,7 +65,7 @@ pub(super) fn verify(run: &Run<'_>, repair: bool) -> Result<(), TaskError> {
 }
 
 struct SourceComparison<'a> {
-    run: &'a Run<'a>,
+    run: &'a VerificationContext<'a>,
     reader: Box<dyn TableReader>,
     conversion: Conversion,
     digests: RowDigests,

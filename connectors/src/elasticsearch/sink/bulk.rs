@@ -11,7 +11,7 @@ pub(super) const PATH: &str = "/_bulk?filter_path=items.*.status,items.*.error.t
 
 /// The outcome of an operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum OperationOutcome {
     /// The operation was applied, or the index already reflects it.
     Done,
     /// The document has this higher version.
@@ -49,7 +49,7 @@ impl Response {
     }
 
     /// Returns the outcome of each operation, or `None` if the response does not match the request.
-    pub(super) fn verdicts(&self, operations: &[&Operation]) -> Option<Vec<Verdict>> {
+    pub(super) fn verdicts(&self, operations: &[&Operation]) -> Option<Vec<OperationOutcome>> {
         let verdicts = operations.iter().zip(&self.items).map(|(operation, item)| verdict(operation, item));
         (self.items.len() == operations.len()).then(|| verdicts.collect())
     }
@@ -71,20 +71,22 @@ fn stored_version(error: &Json) -> Option<i64> {
     rest.split_once(']')?.0.parse().ok()
 }
 
-fn verdict(operation: &Operation, &Item::Index { status, ref error }: &Item) -> Verdict {
+fn verdict(operation: &Operation, &Item::Index { status, ref error }: &Item) -> OperationOutcome {
     let reason = || reason_of(error);
     match status {
-        200..=299 => Verdict::Done,
+        200..=299 => OperationOutcome::Done,
         // Deleting a missing document counts as success.
-        404 if error.is_null() => Verdict::Done,
-        409 if operation.is_repeatable => stored_version(error).map_or(Verdict::Done, Verdict::Outdated),
+        404 if error.is_null() => OperationOutcome::Done,
+        409 if operation.is_repeatable => {
+            stored_version(error).map_or(OperationOutcome::Done, OperationOutcome::Outdated)
+        }
         // The index was deleted (a task restart recreates it), or an update conflicted.
-        404 | 409 => Verdict::Again(reason()),
-        403 if error["type"] == "cluster_block_exception" => Verdict::Again(reason()),
-        400 if is_server_problem(&reason()) => Verdict::Again(reason()),
-        400 | 413 => Verdict::Malformed(reason()),
-        _ if is_temporary(status) => Verdict::Again(reason()),
-        _ => Verdict::Refused(reason()),
+        404 | 409 => OperationOutcome::Again(reason()),
+        403 if error["type"] == "cluster_block_exception" => OperationOutcome::Again(reason()),
+        400 if is_server_problem(&reason()) => OperationOutcome::Again(reason()),
+        400 | 413 => OperationOutcome::Malformed(reason()),
+        _ if is_temporary(status) => OperationOutcome::Again(reason()),
+        _ => OperationOutcome::Refused(reason()),
     }
 }
 
@@ -95,7 +97,7 @@ mod tests {
 
     use super::*;
 
-    fn verdicts(operations: &[&Operation], answer: &Json) -> Option<Vec<Verdict>> {
+    fn verdicts(operations: &[&Operation], answer: &Json) -> Option<Vec<OperationOutcome>> {
         Response::parse(answer.to_string().as_bytes()).unwrap().verdicts(operations)
     }
 
@@ -107,13 +109,13 @@ mod tests {
             ..Operation::of_test(Origin { partition: partition.clone(), offset: 0 }, 1)
         };
         let error = |kind: &str| json!({ "type": kind, "reason": "why" });
-        let again = |kind: &str| Verdict::Again(format!("{kind}: why"));
+        let again = |kind: &str| OperationOutcome::Again(format!("{kind}: why"));
         let versioned = operation(true);
         let update = operation(false);
         let cases = [
-            (&versioned, 201, Json::Null, Verdict::Done),
-            (&versioned, 404, Json::Null, Verdict::Done),
-            (&versioned, 409, error("version_conflict_engine_exception"), Verdict::Done),
+            (&versioned, 201, Json::Null, OperationOutcome::Done),
+            (&versioned, 404, Json::Null, OperationOutcome::Done),
+            (&versioned, 409, error("version_conflict_engine_exception"), OperationOutcome::Done),
             (&update, 409, error("conflict"), again("conflict")),
             (
                 &versioned,
@@ -127,13 +129,13 @@ mod tests {
                 &versioned,
                 400,
                 error("document_parsing_exception"),
-                Verdict::Malformed("document_parsing_exception: why".to_owned()),
+                OperationOutcome::Malformed("document_parsing_exception: why".to_owned()),
             ),
             (
                 &versioned,
                 403,
                 error("security_exception"),
-                Verdict::Refused("security_exception: why".to_owned()),
+                OperationOutcome::Refused("security_exception: why".to_owned()),
             ),
         ];
         for (operation, status, error, expected) in cases {

@@ -8,7 +8,7 @@ use tidemill_connect_api::{Datum, Field, Record, Schema, SchemaKind, Value};
 
 use super::json::JsonWriter;
 use super::preset::field_name;
-use crate::change_event::View;
+use crate::change_event::DatumView;
 
 /// The server's limit on the length of a document ID.
 const MAX_ID_BYTES: usize = 512;
@@ -34,8 +34,8 @@ impl ChangeRows {
     /// Returns a record with the document ID as key and the row as value. Returns `None` if the key is not a
     /// struct, or the value is neither an envelope nor null.
     pub(super) fn unwrap(&mut self, record: &Record) -> Option<Record> {
-        let keys = View::of(&record.key).fields().filter(|keys| !keys.is_empty())?;
-        let value = match View::of(&record.value).envelope() {
+        let keys = DatumView::of(&record.key).fields().filter(|keys| !keys.is_empty())?;
+        let value = match DatumView::of(&record.value).envelope() {
             Some(envelope) if envelope.operation != "d" => self.row(record, envelope.after, &keys)?,
             Some(_) => Datum::NULL,
             None if record.value.value.is_null() => Datum::NULL,
@@ -56,12 +56,12 @@ impl ChangeRows {
     pub(super) fn row(
         &mut self,
         record: &Record,
-        after: View<'_>,
-        keys: &[(&str, View<'_>)],
+        after: DatumView<'_>,
+        keys: &[(&str, DatumView<'_>)],
     ) -> Option<Datum> {
         let own = after.fields()?;
         let missing = keys.iter().filter(|(key, _)| own.iter().all(|(name, _)| name != key));
-        let fields: Vec<&(&str, View<'_>)> = missing.chain(&own).collect();
+        let fields: Vec<&(&str, DatumView<'_>)> = missing.chain(&own).collect();
         let renames = self.renames;
         let name_of = |name: &str| if renames { field_name(name) } else { name.to_owned() };
         let key = &record.key.schema;
@@ -74,8 +74,9 @@ impl ChangeRows {
                 && Arc::ptr_eq(&last.envelope, envelope)
         };
         if !self.last.as_ref().is_some_and(is_known) {
-            let field =
-                |(name, view): &&(&str, View<'_>)| Some(Field::new(&name_of(name), view.schema?.clone()));
+            let field = |(name, view): &&(&str, DatumView<'_>)| {
+                Some(Field::new(&name_of(name), view.schema?.clone()))
+            };
             let schema = Schema::new(SchemaKind::Struct(fields.iter().map(field).collect::<Option<_>>()?));
             let row = Arc::new(schema.named(&format!("{}.Value", record.topic)));
             self.last = Some(LastSchema { key: key.clone(), envelope: Arc::clone(envelope), row });
@@ -87,8 +88,8 @@ impl ChangeRows {
 
 /// Returns the value of a single, non-empty key field, or else a JSON array of all key fields. An ID that is
 /// too long is hashed.
-fn id(keys: &[(&str, View<'_>)]) -> String {
-    let json = |(_, view): &(&str, View<'_>)| {
+fn id(keys: &[(&str, DatumView<'_>)]) -> String {
+    let json = |(_, view): &(&str, DatumView<'_>)| {
         let mut json = Vec::new();
         JsonWriter { has_compact_maps: true, is_raw: false }.write(&mut json, view.value, view.schema);
         String::from_utf8_lossy(&json).into_owned()

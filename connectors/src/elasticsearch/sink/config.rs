@@ -11,11 +11,11 @@ pub(super) struct SinkConfig {
     pub(super) connection: ConnectionConfig,
     pub(super) bulk: BulkConfig,
     pub(super) documents: DocumentConfig,
-    pub(super) target: Target,
+    pub(super) target: DocumentTarget,
     /// `topic.index.map`: index names that replace those of topics.
     pub(super) index_names: BTreeMap<String, String>,
     /// Topics for which no mapping is derived from the schema.
-    pub(super) schema_ignored: Topics,
+    pub(super) schema_ignored: TopicSelection,
     pub(super) on_invalid: OnBadRecord,
     pub(super) on_malformed: OnBadRecord,
     /// Whether this is `tidemill.ElasticsearchSink`.
@@ -26,7 +26,7 @@ pub(super) struct SinkConfig {
 pub(super) struct DocumentConfig {
     pub(super) method: WriteMethod,
     /// Topics whose record keys are not used as document IDs.
-    pub(super) key_ignored: Topics,
+    pub(super) key_ignored: TopicSelection,
     pub(super) id_without_key: IdWithoutKey,
     pub(super) on_null: OnNull,
     /// The header that holds the document version. By default the version is the record's offset.
@@ -90,12 +90,12 @@ pub(super) enum OnBadRecord {
 
 /// Some topics, or all.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Topics {
+pub(super) struct TopicSelection {
     pub(super) all: bool,
     pub(super) names: Vec<String>,
 }
 
-impl Topics {
+impl TopicSelection {
     /// Returns whether the set includes `topic`.
     pub(super) fn contain(&self, topic: &str) -> bool {
         self.all || self.names.iter().any(|name| name == topic)
@@ -104,7 +104,7 @@ impl Topics {
 
 /// The destination of documents.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Target {
+pub(super) enum DocumentTarget {
     /// An index named after the topic.
     Index,
     /// The data stream `PREFIX-NAMESPACE`. `${topic}` in the namespace is replaced by the topic name.

@@ -120,7 +120,9 @@ impl Connector for SearchSink {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::elasticsearch::sink::config::{IdWithoutKey, OnBadRecord, OnNull, Target, WriteMethod};
+    use crate::elasticsearch::sink::config::{
+        DocumentTarget, IdWithoutKey, OnBadRecord, OnNull, WriteMethod,
+    };
 
     fn read(sink: SearchSink, pairs: &[(&str, &str)]) -> Result<SinkConfig, String> {
         let address = ("connection.url", "search:9200");
@@ -136,7 +138,7 @@ mod tests {
         assert_eq!(elasticsearch.documents.on_null, OnNull::Fail);
         assert_eq!(opensearch.documents.on_null, OnNull::Ignore);
         for config in [elasticsearch, opensearch] {
-            assert_eq!((config.target, config.on_malformed), (Target::Index, OnBadRecord::Report));
+            assert_eq!((config.target, config.on_malformed), (DocumentTarget::Index, OnBadRecord::Report));
             assert_eq!(config.documents.method, WriteMethod::Insert);
         }
     }

@@ -180,7 +180,9 @@ impl DocumentConfig {
                 }
             }
         });
-        lines.extend(is_upsert.then_some(b'}'));
+        if is_upsert {
+            lines.push(b'}');
+        }
         lines.push(b'\n');
         Ok(())
     }

@@ -4,9 +4,9 @@ use std::sync::LazyLock;
 
 use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Settings};
 
-use super::config::{IdWithoutKey, OnBadRecord, SinkConfig, Target, WriteMethod};
+use super::config::{DocumentTarget, IdWithoutKey, OnBadRecord, SinkConfig, WriteMethod};
 use super::connector::Flavor;
-use super::keys::{self, Choices};
+use super::keys::{self, FlavorSettings};
 use crate::elasticsearch::connection::{PemFile, Tls};
 
 const TRUSTSTORE: &str = "elastic.https.ssl.truststore.location";
@@ -78,14 +78,14 @@ fn read(settings: &Settings) -> Result<SinkConfig, ConfigProblem> {
     keys::refuse(settings, &kerberos, "use connection.api.key or connection.username")?;
     let target = target(settings)?;
     let to_existing_stream = ["DATASTREAM", "ALIAS_DATASTREAM"].iter().any(|usage| is(USAGE, usage));
-    let choices = Choices {
+    let choices = FlavorSettings {
         tls: Tls {
             trusted: PemFile::named(TRUSTSTORE, settings.text(TRUSTSTORE)),
             identity: PemFile::named(KEYSTORE, settings.text(KEYSTORE)),
             checks_host: !settings.text(HOST_CHECK).trim().is_empty(),
             checks_certificate: true,
         },
-        is_stream: to_existing_stream || matches!(target, Target::DataStream { .. }),
+        is_stream: to_existing_stream || matches!(target, DocumentTarget::DataStream { .. }),
         target,
         time_fields: settings.list("data.stream.timestamp.field").to_vec(),
         method: if is("write.method", "UPSERT") { WriteMethod::Upsert } else { WriteMethod::Insert },
@@ -105,7 +105,7 @@ fn read(settings: &Settings) -> Result<SinkConfig, ConfigProblem> {
     Ok(config)
 }
 
-fn target(settings: &Settings) -> Result<Target, ConfigProblem> {
+fn target(settings: &Settings) -> Result<DocumentTarget, ConfigProblem> {
     let text = |key: &str| settings.text(key).trim().to_lowercase();
     let kind = text("data.stream.type");
     let dataset = text("data.stream.dataset");
@@ -126,11 +126,11 @@ fn target(settings: &Settings) -> Result<Target, ConfigProblem> {
             RESOURCES,
             "cannot be combined with data.stream.type: set only one of them",
         )),
-        Some(names) => Ok(Target::Existing(names)),
-        None if is_stream => Ok(Target::DataStream {
+        Some(names) => Ok(DocumentTarget::Existing(names)),
+        None if is_stream => Ok(DocumentTarget::DataStream {
             prefix: format!("{kind}-{dataset}"),
             namespace: settings.text("data.stream.namespace").trim().to_owned(),
         }),
-        None => Ok(Target::Index),
+        None => Ok(DocumentTarget::Index),
     }
 }

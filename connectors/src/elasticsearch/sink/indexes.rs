@@ -7,7 +7,7 @@ use reqwest::Method;
 use serde_json::{Value as Json, json};
 use tidemill_connect_api::{ConnectorError, Record, Schema};
 
-use super::config::{SinkConfig, Target};
+use super::config::{DocumentTarget, SinkConfig};
 use super::mapping;
 use crate::elasticsearch::client::{RequestError, SearchClient};
 use crate::preset::with_suffix;
@@ -49,7 +49,7 @@ impl Indexes {
     /// Returns whether the index of a topic belongs to that topic alone.
     pub(super) fn is_owned(&self, topic: &str) -> bool {
         self.config.is_preset
-            && self.config.target == Target::Index
+            && self.config.target == DocumentTarget::Index
             && !self.config.index_names.contains_key(topic)
     }
 
@@ -120,7 +120,7 @@ impl Indexes {
     /// far.
     pub(super) fn is_shared(&self, index: &str) -> bool {
         let mapped = match &self.config.target {
-            Target::Existing(names) => names,
+            DocumentTarget::Existing(names) => names,
             _ => &self.config.index_names,
         };
         mapped.values().filter(|name| *name == index).count() > 1
@@ -129,9 +129,9 @@ impl Indexes {
 
     async fn create_if_missing(&self, name: &str, topic: &str) -> Result<(), RequestError> {
         let path = match &self.config.target {
-            Target::Existing(_) => return has_fields(&self.client, name).await.map(drop),
-            Target::Index => format!("/{name}"),
-            Target::DataStream { .. } => format!("/_data_stream/{name}"),
+            DocumentTarget::Existing(_) => return has_fields(&self.client, name).await.map(drop),
+            DocumentTarget::Index => format!("/{name}"),
+            DocumentTarget::DataStream { .. } => format!("/_data_stream/{name}"),
         };
         match has_fields(&self.client, name).await {
             Err(RequestError::Refused { status: 404, .. }) => {}

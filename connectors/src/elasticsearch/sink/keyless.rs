@@ -12,7 +12,7 @@ use super::change_rows::ChangeRows;
 use super::config::{DocumentConfig, SinkConfig, WriteMethod};
 use super::document::{Destination, Version};
 use super::operation::RawFields;
-use crate::change_event::View;
+use crate::change_event::DatumView;
 
 const HASH_BYTES: usize = 16;
 /// The distance between the versions of consecutive changes of a copy. Each edit by another client adds 1 to its version,
@@ -32,7 +32,7 @@ pub(super) fn is_row_change(record: &Record, config: &SinkConfig) -> bool {
     config.is_preset
         && record.key.value.is_null()
         && config.documents.kind(&record.topic) == TargetKind::Table
-        && View::of(&record.value).envelope().is_some_and(|event| event.operation != "t")
+        && DatumView::of(&record.value).envelope().is_some_and(|event| event.operation != "t")
 }
 
 /// Fails unless document versions derive from offsets, which the count of equal rows depends on.
@@ -56,7 +56,7 @@ pub(super) fn row_changes(
     rows: &mut ChangeRows,
     documents: &DocumentConfig,
 ) -> Result<Vec<CopyChange>, String> {
-    let Some(envelope) = View::of(&event.value).envelope() else { return Ok(Vec::new()) };
+    let Some(envelope) = DatumView::of(&event.value).envelope() else { return Ok(Vec::new()) };
     let before = envelope.before.filter(|row| !row.value.is_null());
     if before.is_none() && ["u", "d"].contains(&envelope.operation) {
         return Err(

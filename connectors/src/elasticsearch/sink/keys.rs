@@ -6,7 +6,8 @@ use std::time::Duration;
 use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Placeholder, Settings};
 
 use super::config::{
-    BulkConfig, DocumentConfig, IdWithoutKey, OnBadRecord, OnNull, SinkConfig, Target, Topics, WriteMethod,
+    BulkConfig, DocumentConfig, DocumentTarget, IdWithoutKey, OnBadRecord, OnNull, SinkConfig,
+    TopicSelection, WriteMethod,
 };
 use crate::change_event::PLACEHOLDER;
 use crate::elasticsearch::connection::{self, ConnectionConfig, Credentials, ProxyConfig, Tls};
@@ -135,9 +136,9 @@ pub(super) const KEYS: &[ConfigKey] = &[
 ];
 
 /// Settings that the two connectors read from differently named keys.
-pub(super) struct Choices {
+pub(super) struct FlavorSettings {
     pub(super) tls: Tls,
-    pub(super) target: Target,
+    pub(super) target: DocumentTarget,
     /// Whether the target is a data stream, which is append-only.
     pub(super) is_stream: bool,
     pub(super) time_fields: Vec<String>,
@@ -148,8 +149,8 @@ pub(super) struct Choices {
 }
 
 /// Reads the shared keys and combines them with `choices`.
-pub(super) fn config(settings: &Settings, choices: Choices) -> Result<SinkConfig, ConfigProblem> {
-    let Choices { is_stream, method, on_null, .. } = choices;
+pub(super) fn config(settings: &Settings, choices: FlavorSettings) -> Result<SinkConfig, ConfigProblem> {
+    let FlavorSettings { is_stream, method, on_null, .. } = choices;
     if is_stream && (method == WriteMethod::Upsert || on_null == OnNull::Delete) {
         let message = "data streams are append-only and support neither upsert nor delete";
         return Err(ConfigProblem::new("behavior.on.null.values", message));
@@ -159,7 +160,7 @@ pub(super) fn config(settings: &Settings, choices: Choices) -> Result<SinkConfig
     key_ignored.all |= is_stream;
     let header = settings.text("external.version.header").trim();
     let index_names = existing(settings, "topic.index.map")?.unwrap_or_default();
-    if !index_names.is_empty() && choices.target != Target::Index {
+    if !index_names.is_empty() && choices.target != DocumentTarget::Index {
         let message =
             "topic.index.map cannot be combined with data streams or a mapping to existing resources";
         return Err(ConfigProblem::new("topic.index.map", message));
@@ -246,8 +247,8 @@ fn bulk(settings: &Settings) -> BulkConfig {
 }
 
 /// Reads a topic set from a flag for all topics and a list of names.
-fn topics(settings: &Settings, all: &str, names: &str) -> Topics {
-    Topics { all: settings.is_set(all), names: settings.list(names).to_vec() }
+fn topics(settings: &Settings, all: &str, names: &str) -> TopicSelection {
+    TopicSelection { all: settings.is_set(all), names: settings.list(names).to_vec() }
 }
 
 /// Reads `TOPIC:NAME` pairs. Returns `None` if the list is empty.

@@ -6,7 +6,7 @@
 
 use std::collections::{HashSet, VecDeque};
 
-use super::bulk::Verdict;
+use super::bulk::OperationOutcome;
 use super::operation::Operation;
 
 pub(super) struct Lane {
@@ -22,7 +22,7 @@ pub(super) struct Lane {
 
 /// The effect of one response on a lane.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Progress {
+pub(super) struct LaneProgress {
     /// Completed operations.
     pub(super) done: Vec<Operation>,
     /// Permanently rejected operations, each with the reason.
@@ -73,26 +73,30 @@ impl Lane {
     }
 
     /// Applies the outcome of each in-flight operation.
-    pub(super) fn settle(&mut self, verdicts: Vec<Verdict>) -> Progress {
-        let mut progress = Progress::default();
+    pub(super) fn settle(&mut self, verdicts: Vec<OperationOutcome>) -> LaneProgress {
+        let mut progress = LaneProgress::default();
         let mut kept = Vec::new();
         let mut unsettled = HashSet::new();
         for (operation, verdict) in self.waiting.drain(..self.sent).zip(verdicts) {
             match verdict {
-                Verdict::Done | Verdict::Outdated(_) if unsettled.contains(&operation.document) => {
+                OperationOutcome::Done | OperationOutcome::Outdated(_)
+                    if unsettled.contains(&operation.document) =>
+                {
                     kept.push(operation)
                 }
-                Verdict::Done => progress.done.push(Operation { rejecting_version: None, ..operation }),
-                Verdict::Outdated(version) => {
+                OperationOutcome::Done => {
+                    progress.done.push(Operation { rejecting_version: None, ..operation })
+                }
+                OperationOutcome::Outdated(version) => {
                     progress.done.push(Operation { rejecting_version: Some(version), ..operation })
                 }
-                Verdict::Malformed(reason) => progress.malformed.push((operation, reason)),
-                Verdict::Again(reason) => {
+                OperationOutcome::Malformed(reason) => progress.malformed.push((operation, reason)),
+                OperationOutcome::Again(reason) => {
                     unsettled.insert(operation.document);
                     progress.again.get_or_insert(reason);
                     kept.push(operation);
                 }
-                Verdict::Refused(reason) => progress.refused = Some((operation, reason)),
+                OperationOutcome::Refused(reason) => progress.refused = Some((operation, reason)),
             }
         }
         kept.into_iter().rev().for_each(|operation| self.waiting.push_front(operation));
@@ -107,12 +111,12 @@ impl Lane {
 
     /// Handles a request that was rejected as a whole, for its size or for one operation. Bisects until that
     /// operation is isolated.
-    pub(super) fn halve(&mut self, reason: String) -> Progress {
+    pub(super) fn halve(&mut self, reason: String) -> LaneProgress {
         self.narrow();
         let culprit = if self.sent == 1 { self.waiting.pop_front() } else { None };
-        Progress {
+        LaneProgress {
             malformed: culprit.map(|operation| (operation, reason)).into_iter().collect(),
-            ..Progress::default()
+            ..LaneProgress::default()
         }
     }
 }
@@ -142,13 +146,17 @@ mod tests {
     fn later_operations_on_a_retried_document_are_resent_in_order() {
         let mut lane = lane(&[7, 8, 7, 7, 8]);
         assert_eq!(body(&mut lane), "0 1 2 3 ");
-        let malformed = Verdict::Malformed("odd".to_owned());
-        let progress =
-            lane.settle(vec![Verdict::Again("busy".to_owned()), Verdict::Done, Verdict::Done, malformed]);
+        let malformed = OperationOutcome::Malformed("odd".to_owned());
+        let progress = lane.settle(vec![
+            OperationOutcome::Again("busy".to_owned()),
+            OperationOutcome::Done,
+            OperationOutcome::Done,
+            malformed,
+        ]);
         assert_eq!((progress.done.len(), progress.malformed.len()), (1, 1));
         assert_eq!(progress.again.as_deref(), Some("busy"));
         assert_eq!(body(&mut lane), "0 2 4 ");
-        assert_eq!(lane.settle(vec![Verdict::Done; 3]).done.len(), 3);
+        assert_eq!(lane.settle(vec![OperationOutcome::Done; 3]).done.len(), 3);
         assert!(lane.is_empty());
     }
 
@@ -162,7 +170,7 @@ mod tests {
             let progress = if request.contains('2') {
                 lane.halve("too long".to_owned())
             } else {
-                lane.settle(vec![Verdict::Done; lane.sent().len()])
+                lane.settle(vec![OperationOutcome::Done; lane.sent().len()])
             };
             malformed.extend(progress.malformed.into_iter().map(|(operation, _)| operation.origin.offset));
             requests.push(request);

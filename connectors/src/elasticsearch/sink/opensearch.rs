@@ -4,9 +4,9 @@ use std::sync::LazyLock;
 
 use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Settings};
 
-use super::config::{IdWithoutKey, OnBadRecord, SinkConfig, Target, WriteMethod};
+use super::config::{DocumentTarget, IdWithoutKey, OnBadRecord, SinkConfig, WriteMethod};
 use super::connector::Flavor;
-use super::keys::{self, Choices};
+use super::keys::{self, FlavorSettings};
 use crate::elasticsearch::connection::{PemFile, Tls};
 
 const TRUSTSTORE: &str = "connection.ssl.truststore.location";
@@ -83,7 +83,7 @@ fn read(settings: &Settings) -> Result<SinkConfig, ConfigProblem> {
     }
     let to_existing_stream = ["data_stream", "data_stream_alias"].iter().any(|kind| is(RESOURCE_TYPE, kind));
     let has_streams = settings.is_set("data.stream.enabled");
-    let choices = Choices {
+    let choices = FlavorSettings {
         tls: Tls {
             trusted: PemFile::named(TRUSTSTORE, settings.text(TRUSTSTORE)),
             identity: PemFile::named(KEYSTORE, settings.text(KEYSTORE)),
@@ -91,12 +91,12 @@ fn read(settings: &Settings) -> Result<SinkConfig, ConfigProblem> {
             checks_certificate: !settings.is_set(TRUST_ALL),
         },
         target: match existing {
-            Some(names) => Target::Existing(names),
-            None if has_streams => Target::DataStream {
+            Some(names) => DocumentTarget::Existing(names),
+            None if has_streams => DocumentTarget::DataStream {
                 prefix: settings.text("data.stream.prefix").trim().to_owned(),
                 namespace: "${topic}".to_owned(),
             },
-            None => Target::Index,
+            None => DocumentTarget::Index,
         },
         is_stream: to_existing_stream || has_streams,
         time_fields: vec![settings.text("data.stream.timestamp.field").trim().to_owned()],
@@ -112,7 +112,7 @@ fn read(settings: &Settings) -> Result<SinkConfig, ConfigProblem> {
     let is_stream = choices.is_stream;
     let mut config = keys::config(settings, choices)?;
     if is(STRATEGY, "record.key") && !is_stream {
-        config.documents.key_ignored = super::config::Topics::default();
+        config.documents.key_ignored = super::config::TopicSelection::default();
     }
     Ok(config)
 }

@@ -38,7 +38,7 @@ struct CountChange {
 
 /// The operations on one tier. The steps are applied in their order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Step {
+enum TierStep {
     Write(u32),
     Delete(Reverse<u32>),
 }
@@ -46,7 +46,7 @@ enum Step {
 /// A write or a delete of one copy.
 #[derive(Debug, Clone, Copy)]
 struct CopyOperation {
-    step: Step,
+    step: TierStep,
     number: usize,
     /// The position of the change whose version the operation has.
     change: usize,
@@ -64,7 +64,7 @@ pub(super) struct PendingSteps<'a> {
     index: &'a str,
     /// The copies of each row hash before the first step.
     stored_rows: BTreeMap<&'a str, StoredCopies>,
-    steps: BTreeMap<Step, Vec<PendingOperation<'a>>>,
+    steps: BTreeMap<TierStep, Vec<PendingOperation<'a>>>,
 }
 
 impl<'a> PendingSteps<'a> {
@@ -84,7 +84,7 @@ impl<'a> PendingSteps<'a> {
             version: version_base + offset(&change.row),
             is_added: change.is_added,
         };
-        let mut steps: BTreeMap<Step, Vec<PendingOperation<'_>>> = BTreeMap::new();
+        let mut steps: BTreeMap<TierStep, Vec<PendingOperation<'_>>> = BTreeMap::new();
         for (hash, changes) in rows {
             for CopyOperation { step, number, change } in
                 plan(&stored_rows[hash], changes.iter().map(count_change))
@@ -97,7 +97,7 @@ impl<'a> PendingSteps<'a> {
 
     /// Returns the records of the next step, keyed by document ID. Those of the previous step must have been applied.
     pub(super) async fn next(&mut self) -> Result<Option<Vec<Record>>, ConnectorError> {
-        if self.steps.keys().next() == Some(&Step::Write(1)) {
+        if self.steps.keys().next() == Some(&TierStep::Write(1)) {
             self.redirect_rejected_rows().await?;
         }
         let Some((step, mut operations)) = self.steps.pop_first() else { return Ok(None) };
@@ -106,7 +106,7 @@ impl<'a> PendingSteps<'a> {
         let record = |PendingOperation { number, change }: PendingOperation<'_>| {
             let mut record = change.row.clone();
             record.key = Datum::schemaless(format!("{}-{number}", change.hash).into());
-            if matches!(step, Step::Delete(_)) {
+            if matches!(step, TierStep::Delete(_)) {
                 record.value = Datum::NULL;
             }
             record
@@ -121,11 +121,11 @@ impl<'a> PendingSteps<'a> {
     /// Gives all writes of a new row the ID of its first copy, if the server has rejected that copy. The server rejects
     /// them for the same reason, so each record of a malformed row is still reported.
     async fn redirect_rejected_rows(&mut self) -> Result<(), ConnectorError> {
-        let hashes = self.steps[&Step::Write(1)].iter().map(|operation| operation.change.hash.as_str());
+        let hashes = self.steps[&TierStep::Write(1)].iter().map(|operation| operation.change.hash.as_str());
         let new_rows = hashes.filter(|hash| self.stored_rows[hash].is_empty()).collect();
         let mut rejected_rows = look_up(&self.client, self.index, new_rows).await?;
         rejected_rows.retain(|_, copies| copies.is_empty());
-        let writes = self.steps.iter_mut().filter(|(step, _)| matches!(step, Step::Write(_)));
+        let writes = self.steps.iter_mut().filter(|(step, _)| matches!(step, TierStep::Write(_)));
         for operation in writes.flat_map(|(_, operations)| operations) {
             if rejected_rows.contains_key(operation.change.hash.as_str()) {
                 operation.number = 0;
@@ -179,9 +179,9 @@ fn plan(copies: &StoredCopies, changes: impl Iterator<Item = CountChange>) -> Ve
         last_change = Some(position);
     }
     let Some(last_change) = last_change else { return Vec::new() };
-    let write = |number, change| CopyOperation { step: Step::Write(tier(number)), number, change };
+    let write = |number, change| CopyOperation { step: TierStep::Write(tier(number)), number, change };
     let delete =
-        |number| CopyOperation { step: Step::Delete(Reverse(tier(number))), number, change: last_change };
+        |number| CopyOperation { step: TierStep::Delete(Reverse(tier(number))), number, change: last_change };
     let mut operations: Vec<CopyOperation> = (writes.len()..used_numbers).map(delete).collect();
     if writes.is_empty() && used_numbers > 1 {
         // The first copy is deleted last, and tells until then that the others are left over.

@@ -1,13 +1,13 @@
 //! Derives index and data stream names from topic names.
 
-use super::config::Target;
+use super::config::DocumentTarget;
 
 /// The server's limit on index names.
 const MAX_INDEX_CHARS: usize = 255;
 /// The server's limit on the namespace of a data stream.
 const MAX_NAMESPACE_CHARS: usize = 100;
 
-impl Target {
+impl DocumentTarget {
     /// Returns the target name for a topic, or `None` if the topic is not mapped to an existing resource.
     pub(super) fn name(&self, topic: &str) -> Option<String> {
         match self {
@@ -40,11 +40,12 @@ mod tests {
         let names =
             [("Users", "users"), ("_Private", "private"), ("-a", "a"), (".", "dot"), ("..", "dotdot")];
         for (topic, name) in names {
-            assert_eq!(Target::Index.name(topic).unwrap(), name);
+            assert_eq!(DocumentTarget::Index.name(topic).unwrap(), name);
         }
-        assert_eq!(Target::Index.name(&"x".repeat(300)).unwrap().len(), 255);
-        let stream = Target::DataStream { prefix: "logs-app".to_owned(), namespace: "${topic}".to_owned() };
+        assert_eq!(DocumentTarget::Index.name(&"x".repeat(300)).unwrap().len(), 255);
+        let stream =
+            DocumentTarget::DataStream { prefix: "logs-app".to_owned(), namespace: "${topic}".to_owned() };
         assert_eq!(stream.name("Web").unwrap(), "logs-app-web");
-        assert_eq!(Target::Existing([("a".to_owned(), "b".to_owned())].into()).name("c"), None);
+        assert_eq!(DocumentTarget::Existing([("a".to_owned(), "b".to_owned())].into()).name("c"), None);
     }
 }

@@ -17,7 +17,7 @@ use super::document::id_of;
 use super::indexes::{Indexes, mappings};
 use super::scroll::{Hit, Scroll};
 use super::{keyless, mapping};
-use crate::change_event::{View, is_truncate};
+use crate::change_event::{DatumView, is_truncate};
 use crate::elasticsearch::client::{RequestError, SearchClient};
 
 /// The refresh of an index and its first page can take much longer than a write, and a comparison is not retried.
@@ -98,7 +98,7 @@ impl IndexComparer {
             return Vec::from_iter(applies_deletes.then_some(RowChange::Delete(key)));
         }
         let raw_fields = self.open.as_ref().map_or(&[][..], |open| &open.raw_fields);
-        let is_partial = View::of(&row.value)
+        let is_partial = DatumView::of(&row.value)
             .fields()
             .into_iter()
             .flatten()

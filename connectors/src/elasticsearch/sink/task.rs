@@ -34,10 +34,10 @@ const MAX_CONFLICTS: usize = 10_000;
 pub(super) struct IndexWriter {
     read: fn(&Settings) -> Result<SinkConfig, ConfigProblem>,
     /// Set by `start`.
-    running: Option<Running>,
+    running: Option<StartedSink>,
 }
 
-struct Running {
+struct StartedSink {
     config: Arc<SinkConfig>,
     indexes: Indexes,
     bad_records: BadRecordReporter,
@@ -67,7 +67,7 @@ impl SinkTask for IndexWriter {
             let config = Arc::new((self.read)(&context.settings).map_err(problem)?);
             let client = Arc::new(SearchClient::new(&config.connection).map_err(problem)?);
             let bad_records = BadRecordReporter::new(errant);
-            self.running = Some(Running {
+            self.running = Some(StartedSink {
                 writer: BulkWriter::start(&client, &config.bulk, config.on_malformed, &bad_records),
                 indexes: Indexes::new(Arc::clone(&client), Arc::clone(&config)),
                 version_bases: VersionBases::new(&client, &config.documents),
@@ -150,7 +150,7 @@ impl SinkTask for IndexWriter {
     }
 }
 
-impl SinkTarget for Running {
+impl SinkTarget for StartedSink {
     fn kind(&self, topic: &str) -> TargetKind {
         self.config.documents.kind(topic)
     }
@@ -252,7 +252,7 @@ impl SinkTarget for Running {
     }
 }
 
-impl Running {
+impl StartedSink {
     fn forget(&mut self, topic: &str) {
         if self.version_bases.forget(topic) {
             // The index may be new too.

@@ -21,7 +21,7 @@ use super::bad_records::BadRecordReporter;
 use super::bulk;
 use super::config::{BulkConfig, OnBadRecord};
 use super::conflicts::Conflicts;
-use super::lane::{Lane, Progress};
+use super::lane::{Lane, LaneProgress};
 use super::operation::Operation;
 use crate::elasticsearch::client::{RequestError, SearchClient};
 
@@ -32,7 +32,7 @@ const PERMIT_BYTES: usize = 16 * 1024;
 pub(super) struct BulkWriter {
     lanes: Vec<(mpsc::Sender<Operation>, Arc<Notify>)>,
     sending: JoinSet<Result<(), ConnectorError>>,
-    room: Room,
+    room: BufferLimit,
     flush_timeout: Duration,
     has_failed: bool,
     pub(super) conflicts: Conflicts,
@@ -40,12 +40,12 @@ pub(super) struct BulkWriter {
 
 /// Limits the number of queued and in-flight operations.
 #[derive(Clone)]
-struct Room {
+struct BufferLimit {
     free: Arc<Semaphore>,
     size: u32,
 }
 
-impl Room {
+impl BufferLimit {
     /// Returns the number of permits that an operation takes.
     fn places(&self, operation: &Operation) -> u32 {
         u32::try_from(1 + operation.lines.len() / PERMIT_BYTES).unwrap_or(u32::MAX).min(self.size)
@@ -66,7 +66,7 @@ impl BulkWriter {
         bad_records: &BadRecordReporter,
     ) -> Self {
         let size = config.max_buffered;
-        let room = Room { free: Arc::new(Semaphore::new(size as usize)), size };
+        let room = BufferLimit { free: Arc::new(Semaphore::new(size as usize)), size };
         let conflicts = Conflicts::default();
         let mut sending = JoinSet::new();
         let lanes = (0..config.max_in_flight).map(|_| {
@@ -159,7 +159,7 @@ struct SendingLane {
     backoff: Backoff,
     random: SeededRandom,
     client: Arc<SearchClient>,
-    room: Room,
+    room: BufferLimit,
     conflicts: Conflicts,
     on_malformed: OnBadRecord,
     bad_records: BadRecordReporter,
@@ -168,7 +168,7 @@ struct SendingLane {
 impl SendingLane {
     async fn run(mut self) -> Result<(), ConnectorError> {
         while self.fill().await {
-            let Progress { done, malformed, again, refused } = self.send().await?;
+            let LaneProgress { done, malformed, again, refused } = self.send().await?;
             if !done.is_empty() || !malformed.is_empty() {
                 self.backoff.reset();
             }
@@ -222,9 +222,9 @@ impl SendingLane {
         true
     }
 
-    async fn send(&mut self) -> Result<Progress, ConnectorError> {
+    async fn send(&mut self) -> Result<LaneProgress, ConnectorError> {
         let body = self.lane.request();
-        let again = |reason: String| Progress { again: Some(reason), ..Progress::default() };
+        let again = |reason: String| LaneProgress { again: Some(reason), ..LaneProgress::default() };
         match self.client.call_with(Method::POST, bulk::PATH, Some(body), bulk::Response::parse).await {
             Ok(answer) => Ok(match answer.verdicts(&self.lane.sent()) {
                 Some(verdicts) => self.lane.settle(verdicts),

@@ -31,11 +31,11 @@ pub(super) struct Rounds {
     cursors: HashMap<String, Cursor>,
     /// The indexes that remain to be read in this round.
     waiting: VecDeque<String>,
-    view: Option<View>,
+    view: Option<PointInTime>,
 }
 
 /// An open PIT on an index.
-struct View {
+struct PointInTime {
     index: String,
     id: String,
     /// The query, which is the same for all pages.
@@ -117,7 +117,7 @@ impl Rounds {
     }
 
     /// Opens a PIT on an index. Returns `None` if the index does not exist or the field is not mapped yet.
-    async fn open_pit(&mut self, index: &str) -> Result<Option<View>, RequestError> {
+    async fn open_pit(&mut self, index: &str) -> Result<Option<PointInTime>, RequestError> {
         if !self.cursors.contains_key(index) {
             let Some(kind) = found(self.field_kind(index).await)?.flatten() else { return Ok(None) };
             let stored = self.offsets.get(&partition(index));
@@ -127,7 +127,7 @@ impl Rounds {
         }
         let id = found(self.dialect.open_pit(&self.client, index).await)?;
         let query = self.cursors.get(index).map(Cursor::query);
-        Ok(id.zip(query).map(|(id, query)| View { index: index.to_owned(), id, query, after: None }))
+        Ok(id.zip(query).map(|(id, query)| PointInTime { index: index.to_owned(), id, query, after: None }))
     }
 
     async fn field_kind(&self, index: &str) -> Result<Option<FieldKind>, RequestError> {
@@ -138,7 +138,7 @@ impl Rounds {
         Ok(kinds.and_then(|kinds| kinds.keys().next()).map(|kind| FieldKind::of(kind)))
     }
 
-    async fn read_page(&mut self, mut view: View) -> Result<SourceBatch, RequestError> {
+    async fn read_page(&mut self, mut view: PointInTime) -> Result<SourceBatch, RequestError> {
         let Some(cursor) = self.cursors.get_mut(&view.index) else { return Ok(SourceBatch::default()) };
         let mut sort = vec![cursor.sort()];
         sort.extend(self.config.secondary_field.as_ref().map(|field| json!({ field: "asc" })));

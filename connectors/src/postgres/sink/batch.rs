@@ -9,7 +9,7 @@ use tidemill_connect_api::{Origin, TopicPartition};
 
 use super::column_text::EncodeError;
 use super::event::Event;
-use super::plan::Change;
+use super::plan::EncodedChange;
 use super::statement::Batching;
 use super::statement::Statement;
 
@@ -19,15 +19,15 @@ const MAX_BYTES: usize = 8 * 1024 * 1024;
 /// A consumed record. Partition and statement are indexes into the batch's lists, which adjacent records
 /// usually share.
 #[derive(Debug)]
-struct Entry {
+struct BatchEntry {
     partition: usize,
     offset: i64,
     /// `None` for a skipped record, whose offset is still committed.
-    row: Option<Row>,
+    row: Option<BatchRow>,
 }
 
 #[derive(Debug)]
-struct Row {
+struct BatchRow {
     statement: usize,
     text: Range<usize>,
     key_end: usize,
@@ -36,7 +36,7 @@ struct Row {
 
 #[derive(Debug, Default)]
 pub(super) struct Batch {
-    entries: Vec<Entry>,
+    entries: Vec<BatchEntry>,
     partitions: Vec<TopicPartition>,
     statements: Vec<Arc<Statement>>,
     text: Vec<u8>,
@@ -71,7 +71,7 @@ impl Batch {
     /// Adds a skipped record.
     pub(super) fn skip(&mut self, origin: &Origin) {
         let partition = place(&mut self.partitions, &origin.partition, TopicPartition::eq);
-        self.entries.push(Entry { partition, offset: origin.offset, row: None });
+        self.entries.push(BatchEntry { partition, offset: origin.offset, row: None });
     }
 
     /// Adds a record and encodes its row. On failure, returns the offending field and leaves the batch
@@ -88,8 +88,8 @@ impl Batch {
         let batching = statement.batching_of(event);
         let statement = place(&mut self.statements, statement, Arc::ptr_eq);
         let partition = place(&mut self.partitions, &origin.partition, TopicPartition::eq);
-        let row = Some(Row { statement, text: start..self.text.len(), key_end, batching });
-        self.entries.push(Entry { partition, offset: origin.offset, row });
+        let row = Some(BatchRow { statement, text: start..self.text.len(), key_end, batching });
+        self.entries.push(BatchEntry { partition, offset: origin.offset, row });
         Ok(())
     }
 
@@ -101,21 +101,23 @@ impl Batch {
         self.partitions.extend(other.partitions);
         self.statements.extend(other.statements);
         self.text.extend_from_slice(&other.text);
-        self.entries.extend(other.entries.into_iter().map(|Entry { partition, offset, row }| Entry {
-            partition: partition + partitions,
-            offset,
-            row: row.map(|Row { statement, text, key_end, batching }| Row {
-                batching,
-                statement: statement + statements,
-                text: text.start + bytes..text.end + bytes,
-                key_end: key_end + bytes,
-            }),
+        self.entries.extend(other.entries.into_iter().map(|BatchEntry { partition, offset, row }| {
+            BatchEntry {
+                partition: partition + partitions,
+                offset,
+                row: row.map(|BatchRow { statement, text, key_end, batching }| BatchRow {
+                    batching,
+                    statement: statement + statements,
+                    text: text.start + bytes..text.end + bytes,
+                    key_end: key_end + bytes,
+                }),
+            }
         }));
     }
 
     /// Returns the partition and offset of a record.
     pub(super) fn origin(&self, entry: usize) -> Origin {
-        let Entry { partition, offset, .. } = self.entries[entry];
+        let BatchEntry { partition, offset, .. } = self.entries[entry];
         Origin { partition: self.partitions[partition].clone(), offset }
     }
 
@@ -130,11 +132,11 @@ impl Batch {
     }
 
     /// Returns the row changes of a range of records, in order.
-    pub(super) fn changes(&self, part: Range<usize>) -> impl Iterator<Item = Change<'_>> {
+    pub(super) fn changes(&self, part: Range<usize>) -> impl Iterator<Item = EncodedChange<'_>> {
         self.entries[part].iter().filter_map(|entry| {
-            let Row { statement, text, key_end, batching } = entry.row.as_ref()?;
+            let BatchRow { statement, text, key_end, batching } = entry.row.as_ref()?;
             let key = &self.text[text.start..*key_end];
-            Some(Change {
+            Some(EncodedChange {
                 statement: &self.statements[*statement],
                 key,
                 row: text.clone(),
@@ -146,8 +148,8 @@ impl Batch {
     /// Returns the offset to commit for each partition once a range of records is written.
     pub(super) fn next_offsets(&self, part: Range<usize>) -> BTreeMap<&TopicPartition, i64> {
         let neighbours = self.entries[part].chunk_by(|one, next| one.partition == next.partition);
-        let last = neighbours.filter_map(<[Entry]>::last);
-        last.map(|Entry { partition, offset, .. }| (&self.partitions[*partition], offset + 1)).collect()
+        let last = neighbours.filter_map(<[BatchEntry]>::last);
+        last.map(|BatchEntry { partition, offset, .. }| (&self.partitions[*partition], offset + 1)).collect()
     }
 }
 

@@ -15,13 +15,13 @@ use super::column_text::EncodeError;
 use super::connector::Dialect;
 use super::database::{Database, report};
 use super::event::{Event, EventProblem, Operation};
-use super::mirror::{Fit, Mirrors, Placement};
+use super::mirror::{Fit, Mirrors, TablePlacement};
 use super::options::Options;
 use super::partition_order::skips_truncate;
 use super::table_name::NameProblem;
 use super::target::system_id;
 use super::tombstones::TombstoneTables;
-use super::writer::Writer;
+use super::writer::BatchWriter;
 use crate::postgres::connection::failure;
 use crate::topic_targets::TopicTargets;
 
@@ -37,12 +37,12 @@ enum RecordProblem {
 }
 
 /// An error that affects one record, or the whole task.
-enum Failure {
+enum BuildFailure {
     Record(RecordProblem),
     Task(ConnectorError),
 }
 
-impl Failure {
+impl BuildFailure {
     fn of_catalog(error: CatalogError, table: &str, topic: &Arc<str>) -> Self {
         match error {
             // Skipping the record would not help: all others of the topic have the same problem.
@@ -64,7 +64,7 @@ impl Failure {
     }
 }
 
-impl From<RecordProblem> for Failure {
+impl From<RecordProblem> for BuildFailure {
     fn from(problem: RecordProblem) -> Self {
         Self::Record(problem)
     }
@@ -82,7 +82,7 @@ pub(super) struct BatchBuilder {
     tombstones: TombstoneTables,
     /// Rows not yet handed to the writer.
     batch: Batch,
-    pub(super) writer: Writer,
+    pub(super) writer: BatchWriter,
     errant: Arc<dyn ErrantRecords>,
 }
 
@@ -96,7 +96,7 @@ impl BatchBuilder {
         let options = read_options(dialect, &context.settings).await?;
         let mut database = Database::open(&options, context).await?;
         let system_id = system_id(&mut database.connection).await?;
-        let writer = Writer::new(database, options.batch_rows, Arc::clone(&errant));
+        let writer = BatchWriter::new(database, options.batch_rows, Arc::clone(&errant));
         Ok(Self {
             names_after_events: options.tables.uses_source(),
             tombstones: TombstoneTables::default(),
@@ -117,8 +117,8 @@ impl BatchBuilder {
             let Some(origin) = &record.origin else { continue };
             match self.add(record, origin).await {
                 Ok(()) => {}
-                Err(Failure::Task(error)) => return Err(error),
-                Err(Failure::Record(problem)) => self.refuse(origin, problem).await?,
+                Err(BuildFailure::Task(error)) => return Err(error),
+                Err(BuildFailure::Record(problem)) => self.refuse(origin, problem).await?,
             }
             if self.batch.is_full(self.options.batch_rows) {
                 self.writer.write(self.batch.take()).await?;
@@ -127,7 +127,7 @@ impl BatchBuilder {
         self.writer.write(self.batch.take()).await
     }
 
-    async fn add(&mut self, record: &Record, origin: &Origin) -> Result<(), Failure> {
+    async fn add(&mut self, record: &Record, origin: &Origin) -> Result<(), BuildFailure> {
         if !self.try_add(record, origin).await? {
             self.batch.skip(origin);
         }
@@ -135,7 +135,7 @@ impl BatchBuilder {
     }
 
     /// Returns false for a record that changes nothing.
-    async fn try_add(&mut self, record: &Record, origin: &Origin) -> Result<bool, Failure> {
+    async fn try_add(&mut self, record: &Record, origin: &Origin) -> Result<bool, BuildFailure> {
         let topic = &origin.partition.topic;
         let placement = if self.options.is_preset { self.place(record, topic).await? } else { None };
         let Some(mut event) = Event::read(record, &self.options).map_err(RecordProblem::from)? else {
@@ -181,8 +181,8 @@ impl BatchBuilder {
         let statement = match self.catalog.known(&table, &event) {
             Some(statement) => statement,
             None => {
-                self.writer.write(self.batch.take()).await.map_err(Failure::Task)?;
-                let database = self.writer.settled().await.map_err(Failure::Task)?;
+                self.writer.write(self.batch.take()).await.map_err(BuildFailure::Task)?;
+                let database = self.writer.settled().await.map_err(BuildFailure::Task)?;
                 let destination = destination(&self.mirrors, record, self.targets.binding(topic), &table);
                 let prepared = self.catalog.prepare(database, destination, &event, &self.options);
                 let is_tombstone = self.names_after_events && record.value.value.is_null();
@@ -193,7 +193,7 @@ impl BatchBuilder {
                     Err(CatalogError::Record(CatalogProblem::NoTable { .. })) if is_tombstone => {
                         return Ok(false);
                     }
-                    Err(error) => return Err(Failure::of_catalog(error, &table, topic)),
+                    Err(error) => return Err(BuildFailure::of_catalog(error, &table, topic)),
                 }
             }
         };
@@ -203,16 +203,20 @@ impl BatchBuilder {
     }
 
     /// Returns the preset's table for a record of a consumed topic.
-    async fn place(&mut self, record: &Record, topic: &Arc<str>) -> Result<Option<Placement>, Failure> {
+    async fn place(
+        &mut self,
+        record: &Record,
+        topic: &Arc<str>,
+    ) -> Result<Option<TablePlacement>, BuildFailure> {
         if let Some(placement) = self.mirrors.known(record) {
             return Ok(Some(placement));
         }
-        self.writer.write(self.batch.take()).await.map_err(Failure::Task)?;
-        let database = self.writer.settled().await.map_err(Failure::Task)?;
+        self.writer.write(self.batch.take()).await.map_err(BuildFailure::Task)?;
+        let database = self.writer.settled().await.map_err(BuildFailure::Task)?;
         let binding = self.targets.binding(topic).cloned().unwrap_or_default();
         let prepared = self.mirrors.prepare(database, record, &binding, &self.options).await;
-        let placement =
-            prepared.map_err(|error| Failure::of_catalog(error, &format!("for {}", record.topic), topic))?;
+        let placement = prepared
+            .map_err(|error| BuildFailure::of_catalog(error, &format!("for {}", record.topic), topic))?;
         placement.iter().for_each(|placement| self.catalog.forget(&placement.table));
         Ok(placement)
     }

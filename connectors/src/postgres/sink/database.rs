@@ -17,9 +17,9 @@ use super::execute;
 use super::offsets::{Offsets, Owner};
 use super::options::Options;
 use super::options::ReplicaRole;
-use super::plan::{Step, steps};
+use super::plan::{PlanStep, steps};
 use super::table::Table;
-use crate::postgres::connection::{DescribedError, Verdict, connect, failure, has_sqlstate, place};
+use crate::postgres::connection::{DescribedError, ErrorClass, connect, failure, has_sqlstate, place};
 
 /// Returns the start of a writing transaction. The timeout keeps the session of a dead task from holding locks
 /// indefinitely.
@@ -106,10 +106,10 @@ impl Database {
                 Err(error) => error,
             };
             let has_rows = batch.changes(part.clone()).next().is_some();
-            let verdict = Verdict::of(&error);
-            let is_about_a_row = (verdict == Verdict::Refused || violates_policy(&error)) && has_rows;
+            let verdict = ErrorClass::of(&error);
+            let is_about_a_row = (verdict == ErrorClass::Refused || violates_policy(&error)) && has_rows;
             // A permanent error may concern only one of the tables.
-            let is_about_a_table = verdict == Verdict::Fatal && has_rows && !is_outdated(&error);
+            let is_about_a_table = verdict == ErrorClass::Fatal && has_rows && !is_outdated(&error);
             if part.len() > 1 && (is_about_a_row || is_about_a_table || is_timeout(&error)) {
                 let middle = part.start + part.len() / 2;
                 parts.extend([middle..part.end, part.start..middle]);
@@ -141,7 +141,7 @@ impl Database {
         Ok(())
     }
 
-    async fn find_altered(&mut self, steps: &[Step<'_>]) -> Result<Option<Abandoned>, sqlx::Error> {
+    async fn find_altered(&mut self, steps: &[PlanStep<'_>]) -> Result<Option<Abandoned>, sqlx::Error> {
         let mut transaction = self.connection.begin().await?;
         let found = altered(&mut transaction, &mut self.tables, steps, self.is_replica).await?;
         transaction.commit().await.map(|()| found)
@@ -180,12 +180,12 @@ impl Database {
 async fn altered(
     connection: &mut PgConnection,
     tables: &mut HashMap<String, (String, Table)>,
-    steps: &[Step<'_>],
+    steps: &[PlanStep<'_>],
     is_replica: bool,
 ) -> Result<Option<Abandoned>, sqlx::Error> {
     let mut checked = BTreeSet::new();
     let mut checked_conditions = BTreeSet::new();
-    for Step { statement, .. } in steps {
+    for PlanStep { statement, .. } in steps {
         let (name, Some(basis)) = (&statement.table, &statement.basis) else { continue };
         if checked.insert(name) {
             let version = Table::version(connection, name).await?;

@@ -7,7 +7,7 @@ use std::sync::{Arc, LazyLock};
 use tidemill_connect_api::{LogicalType, Record, Schema, SchemaKind, TimeUnit, Value};
 
 use super::options::{Deletes, KeyMode, Options};
-use crate::change_event::{Envelope, View, is_captured_row};
+use crate::change_event::{DatumView, Envelope, is_captured_row};
 
 /// The schemas of topic, partition and offset.
 static COORDINATES: LazyLock<[Schema; 3]> =
@@ -78,18 +78,18 @@ pub(super) struct Event<'a> {
     pub(super) is_partial: bool,
     /// Whether its schema describes a table of a source database: it is a change event, or the row of one.
     pub(super) is_captured: bool,
-    source: Option<View<'a>>,
+    source: Option<DatumView<'a>>,
 }
 
 impl<'a> Event<'a> {
     /// Interprets a record. Returns `None` if the configuration skips it.
     pub(super) fn read(record: &'a Record, options: &'a Options) -> Result<Option<Self>, EventProblem> {
-        let value = View::of(&record.value);
+        let value = DatumView::of(&record.value);
         let schema_name = value.schema.and_then(|schema| schema.name.as_deref()).unwrap_or_default();
         if schema_name.ends_with(".SchemaChangeValue") {
             return Err(EventProblem::SchemaChange);
         }
-        let Change { operation, row, before, source } = Change::read(value);
+        let UnwrappedValue { operation, row, before, source } = UnwrappedValue::read(value);
         let is_captured = source.is_some() || value.schema.is_some_and(is_captured_row);
         match (operation, options.deletes) {
             (Operation::Delete, Deletes::Refused) => return Err(EventProblem::Delete),
@@ -109,7 +109,7 @@ impl<'a> Event<'a> {
         }
         let style = FieldStyle { options, replaces_nulls: options.replaces_nulls.unwrap_or(!is_captured) };
         if options.is_preset && options.key == KeyMode::RecordKey && record.key.value.is_null() {
-            return Self::of_keyless_table(record, Change { operation, row, before, source }, style);
+            return Self::of_keyless_table(record, UnwrappedValue { operation, row, before, source }, style);
         }
         let row = if operation == Operation::Delete { Vec::new() } else { columns(row, options)? };
         let mut fields = keys(record, &row, style)?;
@@ -140,11 +140,11 @@ impl<'a> Event<'a> {
     /// Interprets a change of a table that is a multiset of rows.
     fn of_keyless_table(
         record: &'a Record,
-        change: Change<'a>,
+        change: UnwrappedValue<'a>,
         style: FieldStyle<'a>,
     ) -> Result<Option<Self>, EventProblem> {
         let options = style.options;
-        let fields_of = |row: View<'a>| {
+        let fields_of = |row: DatumView<'a>| {
             let columns = if row.value.is_null() { Vec::new() } else { columns(row, options)? };
             let kept = columns.into_iter().filter(|(name, _)| options.fields.keeps(&record.topic, name));
             Ok(kept.map(|(name, value)| style.field(name, value)).collect::<Vec<Field<'a>>>())
@@ -159,7 +159,7 @@ impl<'a> Event<'a> {
             _ => fields.extend(fields_of(change.row)?),
         }
         let operation = if keys == 0 { Operation::Write } else { Operation::Replace };
-        let Change { source, .. } = change;
+        let UnwrappedValue { source, .. } = change;
         Ok(Some(Self { operation, fields, keys, is_partial: false, is_captured: source.is_some(), source }))
     }
 
@@ -186,15 +186,15 @@ impl<'a> Event<'a> {
 }
 
 /// A record value with the envelope, if any, unwrapped.
-struct Change<'a> {
+struct UnwrappedValue<'a> {
     operation: Operation,
-    row: View<'a>,
-    before: Option<View<'a>>,
-    source: Option<View<'a>>,
+    row: DatumView<'a>,
+    before: Option<DatumView<'a>>,
+    source: Option<DatumView<'a>>,
 }
 
-impl<'a> Change<'a> {
-    fn read(value: View<'a>) -> Self {
+impl<'a> UnwrappedValue<'a> {
+    fn read(value: DatumView<'a>) -> Self {
         let Some(Envelope { operation, before, after, source }) = value.envelope() else {
             let operation = if value.value.is_null() { Operation::Delete } else { Operation::Write };
             return Self { operation, row: value, before: None, source: None };
@@ -208,9 +208,9 @@ impl<'a> Change<'a> {
     }
 }
 
-type Column<'a> = (&'a str, View<'a>);
+type Column<'a> = (&'a str, DatumView<'a>);
 
-fn columns<'a>(row: View<'a>, options: &'a Options) -> Result<Vec<Column<'a>>, EventProblem> {
+fn columns<'a>(row: DatumView<'a>, options: &'a Options) -> Result<Vec<Column<'a>>, EventProblem> {
     match row.value {
         Value::String(_) => Ok(vec![(&options.text_column, row)]),
         _ => row.fields().ok_or_else(|| EventProblem::NoRow { found: row.value.kind_name() }),
@@ -229,7 +229,7 @@ fn keys<'a>(
         KeyMode::Kafka => return Ok(coordinates(record, options)),
         KeyMode::RecordValue => ("value", row.to_vec()),
         KeyMode::RecordKey => {
-            let key = View::of(&record.key);
+            let key = DatumView::of(&record.key);
             match (key.fields(), options.key_fields.as_slice()) {
                 _ if key.value.is_null() => return Err(EventProblem::NoKey),
                 (Some(fields), _) => ("key", fields),
@@ -271,7 +271,7 @@ struct FieldStyle<'a> {
 }
 
 impl<'a> FieldStyle<'a> {
-    fn field(self, name: &'a str, View { schema, value }: View<'a>) -> Field<'a> {
+    fn field(self, name: &'a str, DatumView { schema, value }: DatumView<'a>) -> Field<'a> {
         let default = schema.and_then(|schema| schema.default.as_ref());
         let value = match default {
             Some(default) if self.replaces_nulls && value.is_null() => default,

@@ -101,7 +101,9 @@ pub(super) fn alterations(table: &Table, event: &Event<'_>, options: &Options) -
             // The source has dropped or renamed the column.
             None => has_all_columns && column.is_required,
         };
-        clauses.extend(needs_null.then(|| format!("ALTER COLUMN {name} DROP NOT NULL")));
+        if needs_null {
+            clauses.push(format!("ALTER COLUMN {name} DROP NOT NULL"));
+        }
         let wanted = place.and_then(|place| event.fields[place].schema);
         // `time.precision.mode=isostring` gives a timestamp without a zone the suffix `Z`.
         let wanted = wanted

@@ -9,14 +9,14 @@ use sqlx::postgres::PgArguments;
 use sqlx::postgres::{PgBindIterExt, PgConnection};
 use sqlx::query::Query;
 
-use super::plan::Step;
+use super::plan::PlanStep;
 use super::row_text::take_length_prefixed;
 use super::statement::Action;
 
 /// Runs a statement, whose rows are in `text`.
 pub(super) async fn run(
     connection: &mut PgConnection,
-    Step { statement, rows }: &Step<'_>,
+    PlanStep { statement, rows }: &PlanStep<'_>,
     text: &[u8],
 ) -> Result<(), sqlx::Error> {
     if statement.action == Action::Copy {

@@ -5,7 +5,7 @@
 use tidemill_connect_api::{OrderWarning, Record, TargetKind};
 
 use super::options::Options;
-use crate::change_event::{TruncateOrder, View};
+use crate::change_event::{DatumView, TruncateOrder};
 
 /// Returns whether a truncate event must be skipped. A sink with its own key writes the rows of a table that has gained
 /// one over the earlier rows, and the other partitions may already have done so.
@@ -42,7 +42,7 @@ impl Risk {
         if !record.key.value.is_null() {
             return None;
         }
-        if View::of(&record.value).envelope()?.operation != "t" {
+        if DatumView::of(&record.value).envelope()?.operation != "t" {
             return (options.kind() != TargetKind::Stream).then_some(Self::KeylessChange);
         }
         let risk = match TruncateOrder::of(record) {

@@ -9,7 +9,7 @@ use super::statement::{Action, Batching, Statement};
 
 /// The row change of one record.
 #[derive(Debug, Clone)]
-pub(super) struct Change<'a> {
+pub(super) struct EncodedChange<'a> {
     pub(super) statement: &'a Statement,
     /// The encoded primary key. Empty if rows cannot conflict.
     pub(super) key: &'a [u8],
@@ -20,30 +20,31 @@ pub(super) struct Change<'a> {
 
 /// A statement and its rows.
 #[derive(Debug)]
-pub(super) struct Step<'a> {
+pub(super) struct PlanStep<'a> {
     pub(super) statement: &'a Statement,
     pub(super) rows: Vec<Range<usize>>,
 }
 
 /// Returns the statements in execution order.
 ///
-/// A row whose table couples it to other rows, or whose key has several texts, keeps its position in the batch. Other rows with different keys
-/// may be reordered. Records with the same key keep their order. If they use the same statement, only the
-/// last is kept, because a statement must not change a row twice.
-pub(super) fn steps<'a>(changes: impl IntoIterator<Item = Change<'a>>) -> Vec<Step<'a>> {
-    let mut steps: Vec<Step<'a>> = Vec::new();
+/// A truncate, and a row that is not [`Batching::Free`], is an ordering barrier: no row moves across it.
+/// Between barriers, rows with different keys may be reordered, and rows with the same key keep their order.
+/// If successive rows of a key use the same statement, only the last is kept, because a statement must not
+/// change a row twice. Plain inserts are all kept.
+pub(super) fn steps<'a>(changes: impl IntoIterator<Item = EncodedChange<'a>>) -> Vec<PlanStep<'a>> {
+    let mut steps: Vec<PlanStep<'a>> = Vec::new();
     // The step and row index of each key's last row.
-    let mut places: HashMap<(&str, &[u8]), (usize, usize)> = HashMap::new();
+    let mut last_rows: HashMap<(&str, &[u8]), (usize, usize)> = HashMap::new();
     // The first step after the last ordering barrier.
     let mut start = 0;
     // The keys of the last step, if it takes consecutive rows.
     let mut consecutive_keys: HashSet<&[u8]> = HashSet::new();
     let mut takes_more = false;
-    for Change { statement, key, row, batching } in changes {
+    for EncodedChange { statement, key, row, batching } in changes {
         if statement.action == Action::Truncate {
-            steps.push(Step { statement, rows: Vec::new() });
+            steps.push(PlanStep { statement, rows: Vec::new() });
             start = steps.len();
-            places.clear();
+            last_rows.clear();
             continue;
         }
         let has_key = !key.is_empty();
@@ -53,22 +54,24 @@ pub(super) fn steps<'a>(changes: impl IntoIterator<Item = Change<'a>>) -> Vec<St
             match last.filter(|_| !consecutive_keys.contains(key)) {
                 Some(last) => last.rows.push(row),
                 None => {
-                    steps.push(Step { statement, rows: vec![row] });
+                    steps.push(PlanStep { statement, rows: vec![row] });
                     start = steps.len();
-                    places.clear();
+                    last_rows.clear();
                     consecutive_keys.clear();
                     takes_more = batching == Batching::Consecutive;
                 }
             }
-            consecutive_keys.extend(has_key.then_some(key));
+            if has_key {
+                consecutive_keys.insert(key);
+            }
             continue;
         }
         let key = (statement.table.as_str(), key);
-        let place = if has_key { places.get(&key) } else { None };
-        let first = match place {
-            Some((step, place)) if ptr::eq(steps[*step].statement, statement) => {
+        let previous = if has_key { last_rows.get(&key) } else { None };
+        let first = match previous {
+            Some((step, index)) if ptr::eq(steps[*step].statement, statement) => {
                 if statement.action != Action::Insert {
-                    steps[*step].rows[*place] = row;
+                    steps[*step].rows[*index] = row;
                     continue;
                 }
                 *step
@@ -78,12 +81,12 @@ pub(super) fn steps<'a>(changes: impl IntoIterator<Item = Change<'a>>) -> Vec<St
         };
         let open = (first..steps.len()).rev().find(|step| ptr::eq(steps[*step].statement, statement));
         let step = open.unwrap_or_else(|| {
-            steps.push(Step { statement, rows: Vec::new() });
+            steps.push(PlanStep { statement, rows: Vec::new() });
             steps.len() - 1
         });
         steps[step].rows.push(row);
         if has_key {
-            places.insert(key, (step, steps[step].rows.len() - 1));
+            last_rows.insert(key, (step, steps[step].rows.len() - 1));
         }
     }
     steps
@@ -99,7 +102,7 @@ mod tests {
     type Rows = BTreeMap<u8, [Option<usize>; 2]>;
 
     /// The statements are an upsert of both columns, one of the first, and a delete.
-    fn apply(rows: &mut Rows, statements: &[Statement], change: &Change<'_>) {
+    fn apply(rows: &mut Rows, statements: &[Statement], change: &EncodedChange<'_>) {
         let key = change.key[0];
         let number = Some(change.row.start);
         if change.statement.action == Action::Delete {
@@ -121,14 +124,14 @@ mod tests {
             let change = |place: usize| {
                 let choice = sequence / choices.pow(place.try_into().unwrap()) % choices;
                 let key: &[u8] = if choice % 2 == 0 { b"a" } else { b"b" };
-                Change {
+                EncodedChange {
                     statement: &statements[choice / 2],
                     key,
                     row: place..place + 1,
                     batching: statements[choice / 2].batching,
                 }
             };
-            let changes: Vec<Change<'_>> = (0..CHANGES).map(change).collect();
+            let changes: Vec<EncodedChange<'_>> = (0..CHANGES).map(change).collect();
             let mut expected = Rows::new();
             let mut rows = Rows::new();
             changes.iter().for_each(|change| apply(&mut expected, &statements, change));
@@ -148,7 +151,7 @@ mod tests {
     fn copy_rows_are_grouped_but_never_cross_a_truncate() {
         let [copy, truncate] = [Action::Copy, Action::Truncate].map(Statement::of_action);
         let changes = [&copy, &copy, &truncate, &copy];
-        let changes = changes.into_iter().map(|statement| Change {
+        let changes = changes.into_iter().map(|statement| EncodedChange {
             statement,
             key: b"",
             row: 0..1,

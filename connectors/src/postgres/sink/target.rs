@@ -19,7 +19,7 @@ use super::partition_order;
 use super::row_scope::RowScope;
 use super::table_name::TableName;
 use crate::change_event::is_truncate;
-use crate::postgres::connection::{Verdict, failure, place};
+use crate::postgres::connection::{ErrorClass, failure, place};
 
 impl SinkTarget for BatchBuilder {
     fn kind(&self, _topic: &str) -> TargetKind {
@@ -88,7 +88,7 @@ impl SinkTarget for BatchBuilder {
             let connection = &mut self.writer.settled().await?.connection;
             match table_of(connection, record, &self.options).await {
                 Ok(table) => Ok(table.map(|table| table.to_string())),
-                Err(CatalogError::Database(error)) if Verdict::of(&error) == Verdict::Transient => {
+                Err(CatalogError::Database(error)) if ErrorClass::of(&error) == ErrorClass::Transient => {
                     Err(failure("look up the target table", error))
                 }
                 // The write of the record reports a permanent error.
@@ -188,7 +188,9 @@ pub(super) async fn system_id(connection: &mut PgConnection) -> Result<Option<St
     let query = sqlx::raw_sql("SELECT system_identifier::text FROM pg_control_system()");
     match query.fetch_one(connection).await {
         Ok(row) => Ok(Some(row.get(0))),
-        Err(error) if Verdict::of(&error) == Verdict::Transient => Err(failure("identify the server", error)),
+        Err(error) if ErrorClass::of(&error) == ErrorClass::Transient => {
+            Err(failure("identify the server", error))
+        }
         Err(_) => Ok(None),
     }
 }

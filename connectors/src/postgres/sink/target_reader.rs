@@ -24,7 +24,7 @@ use super::row_text::add_length_prefixed;
 use super::sql::texts;
 use super::table::{Column, Table};
 use super::target::table_of;
-use crate::postgres::connection::{Verdict, connect, execute, failure, quoted};
+use crate::postgres::connection::{ErrorClass, connect, execute, failure, quoted};
 
 const FETCH: &str = "FETCH 5000 FROM rows";
 
@@ -148,7 +148,7 @@ impl TableComparer {
                 Ok(reduced) => {
                     changes.extend(rows[part].iter().zip(&reduced).map(|(row, reduced)| row.change(reduced)))
                 }
-                Err(error) if Verdict::of(&error) != Verdict::Refused => return Err(error),
+                Err(error) if ErrorClass::of(&error) != ErrorClass::Refused => return Err(error),
                 Err(_) if part.len() > 1 => {
                     let middle = part.start + part.len() / 2;
                     parts.extend([middle..part.end, part.start..middle]);

@@ -15,21 +15,21 @@ use super::database::Database;
 const MAX_WAITING: usize = 16;
 
 /// The handle to the background writes, which are aborted on drop.
-pub(super) struct Writer {
+pub(super) struct BatchWriter {
     /// Present while idle. `None` during writes and after a failure.
     database: Option<Database>,
-    writing: Option<Writing>,
+    writing: Option<WriterTask>,
     max_rows: usize,
     errant: Arc<dyn ErrantRecords>,
 }
 
 /// A background task that owns the database until its channel is closed.
-struct Writing {
+struct WriterTask {
     batches: mpsc::Sender<Batch>,
     task: JoinSet<Result<Database, ConnectorError>>,
 }
 
-impl Writer {
+impl BatchWriter {
     /// Creates a writer whose transactions hold at most `max_rows` records.
     pub(super) fn new(database: Database, max_rows: usize, errant: Arc<dyn ErrantRecords>) -> Self {
         Self { database: Some(database), writing: None, max_rows, errant }
@@ -45,7 +45,7 @@ impl Writer {
             let (batches, waiting) = mpsc::channel(MAX_WAITING);
             let mut task = JoinSet::new();
             task.spawn(write_all(database, waiting, self.max_rows, Arc::clone(&self.errant)));
-            self.writing = Some(Writing { batches, task });
+            self.writing = Some(WriterTask { batches, task });
         }
         let is_taken = match &self.writing {
             Some(writing) => writing.batches.send(batch).await.is_ok(),
@@ -56,7 +56,7 @@ impl Writer {
 
     /// Waits for all pending writes, then returns the database.
     pub(super) async fn settled(&mut self) -> Result<&mut Database, ConnectorError> {
-        if let Some(Writing { batches, mut task }) = self.writing.take() {
+        if let Some(WriterTask { batches, mut task }) = self.writing.take() {
             drop(batches);
             let ended = task.join_next().await.expect("the set has one task");
             let ended = ended.unwrap_or_else(|panic| Err(ConnectorError::failed("write rows", panic)));

@@ -1,4 +1,8 @@
 //! Decides how a task starts, from the stored offset, the state of the replication slot and `snapshot.mode`.
+//!
+//! A slot can resume at the stored LSN only if it exists, is valid, and that LSN is between its
+//! `confirmed_flush_lsn` and the end of the server's WAL. Otherwise changes may be lost, and the task either
+//! takes a new snapshot, if the snapshot mode allows recovery, or fails.
 
 use std::fmt;
 
@@ -7,7 +11,7 @@ use tidemill_connect_api::ConnectorError;
 use super::catalog::Catalog;
 use super::config::options::Options;
 use super::config::snapshot_mode::SnapshotMode;
-use super::drift::Tracker;
+use super::drift::DriftTracker;
 use super::position::{Position, SnapshotPosition};
 use super::replication::missed_changes::MissedChanges;
 use super::replication::{publication, replica_identity};
@@ -72,7 +76,7 @@ pub(super) async fn prepare(
     catalog: &mut Catalog,
     options: &Options,
     position: Option<Position>,
-    drift: &Tracker,
+    drift: &DriftTracker,
 ) -> Result<Start, ConnectorError> {
     let mode = options.snapshot.mode;
     let is_streaming = position.is_some() && mode.has_changes;

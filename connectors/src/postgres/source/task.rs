@@ -22,13 +22,13 @@ use tokio::task::JoinHandle;
 
 use super::catalog::Catalog;
 use super::config::options::Options;
-use super::drift::{Checker, Tracker};
+use super::drift::{Checker, DriftTracker};
 use super::events::table::Table;
 use super::position::{Position, SnapshotPosition};
 use super::replication::changes::Changes;
 use super::replication::connection::{ChangeStream, PARAMETERS, export_snapshot};
-use super::replication::slot_guard::{SlotGuard, Use};
-use super::snapshot::incremental::Incremental;
+use super::replication::slot_guard::{SlotGuard, SlotUsage};
+use super::snapshot::incremental::IncrementalSnapshots;
 use super::snapshot::reader::Snapshot;
 use super::snapshot::rows::RowReader;
 use super::start_plan;
@@ -47,17 +47,17 @@ const SLOW_OPENING: Duration = Duration::from_secs(30);
 #[derive(Default)]
 pub(super) struct DatabaseReader {
     /// Set by `start`.
-    running: Option<Running>,
+    running: Option<StartedSource>,
 }
 
 /// The state of a started task.
-pub(super) struct Running {
+pub(super) struct StartedSource {
     pub(super) options: Arc<Options>,
     pub(super) catalog: Catalog,
     partition: Arc<OffsetMap>,
     pub(super) gauges: Arc<dyn Gauges>,
     pub(super) clock: SystemClock,
-    pub(super) phase: Phase,
+    pub(super) phase: SourcePhase,
     pub(super) changes: Changes,
     /// An event held back until the current incremental snapshot chunk arrives, or until a lock is released.
     pub(super) held: Option<ReplicationEvent>,
@@ -65,8 +65,8 @@ pub(super) struct Running {
     pub(super) locked_action: Option<String>,
     /// The progress of the pending or running snapshot.
     pub(super) snapshot: Option<SnapshotPosition>,
-    pub(super) incremental: Incremental,
-    pub(super) drift: Tracker,
+    pub(super) incremental: IncrementalSnapshots,
+    pub(super) drift: DriftTracker,
     pub(super) checker: Checker,
     /// The connector's name.
     pub(super) name: String,
@@ -83,11 +83,11 @@ pub(super) struct Running {
 }
 
 /// The phase of a task.
-pub(super) enum Phase {
+pub(super) enum SourcePhase {
     /// Waits for slot creation, which blocks until running transactions finish. If `lsn` is set, changes from
     /// there up to the new slot must be streamed first.
     Opening {
-        opening: JoinHandle<Result<Opened, ConnectorError>>,
+        opening: JoinHandle<Result<SlotSnapshot, ConnectorError>>,
         lsn: Option<u64>,
         waited: Duration,
     },
@@ -102,7 +102,7 @@ pub(super) enum Phase {
 }
 
 /// A new slot's consistent point, and the snapshot taken at it.
-pub(super) struct Opened {
+pub(super) struct SlotSnapshot {
     lsn: u64,
     snapshot: Option<Snapshot>,
 }
@@ -114,7 +114,7 @@ impl SourceTask for DatabaseReader {
         offsets: Arc<dyn StoredOffsets>,
     ) -> BoxFuture<'_, Result<(), ConnectorError>> {
         Box::pin(async move {
-            self.running = Some(Running::start(context, offsets.as_ref()).await?);
+            self.running = Some(StartedSource::start(context, offsets.as_ref()).await?);
             Ok(())
         })
     }
@@ -125,10 +125,10 @@ impl SourceTask for DatabaseReader {
             running.changes.records.now_ms = running.clock.now().wall_ms;
             running.watch_slot().await?;
             match &running.phase {
-                Phase::Opening { .. } => running.open().await,
-                Phase::Changes { .. } => running.read_changes().await,
-                Phase::Rows(_) => running.read_rows().await,
-                Phase::Rest => {
+                SourcePhase::Opening { .. } => running.open().await,
+                SourcePhase::Changes { .. } => running.read_changes().await,
+                SourcePhase::Rows(_) => running.read_rows().await,
+                SourcePhase::Rest => {
                     tokio::time::sleep(POLL_TIMEOUT).await;
                     Ok(SourceBatch::default())
                 }
@@ -142,7 +142,7 @@ impl SourceTask for DatabaseReader {
             for position in offsets.iter().filter_map(|stored| Position::read(&stored.offset)) {
                 running.stored_lsn = running.stored_lsn.max(position.lsn);
             }
-            if let Phase::Changes { stream, .. } = &running.phase {
+            if let SourcePhase::Changes { stream, .. } = &running.phase {
                 stream.confirm(running.stored_lsn);
             }
             Ok(())
@@ -156,7 +156,7 @@ impl SourceTask for DatabaseReader {
     fn warnings(&self) -> Vec<String> {
         let Some(running) = &self.running else { return Vec::new() };
         let mut warnings = running.drift_warnings();
-        if matches!(running.phase, Phase::Opening { waited, .. } if waited >= SLOW_OPENING) {
+        if matches!(running.phase, SourcePhase::Opening { waited, .. } if waited >= SLOW_OPENING) {
             warnings.push(
                 "nothing is captured at present, because a new replication slot or snapshot waits for open transactions \
                  on the server. Find them in pg_stat_activity, by xact_start"
@@ -176,9 +176,9 @@ impl SourceTask for DatabaseReader {
         Box::pin(async {
             let Some(mut running) = self.running.take() else { return };
             match running.phase {
-                Phase::Opening { opening, .. } => opening.abort(),
-                Phase::Changes { stream, .. } => stream.close().await,
-                Phase::Rows(_) | Phase::Rest => {}
+                SourcePhase::Opening { opening, .. } => opening.abort(),
+                SourcePhase::Changes { stream, .. } => stream.close().await,
+                SourcePhase::Rows(_) | SourcePhase::Rest => {}
             }
             if running.options.drops_slot
                 && let Err(error) = running.catalog.drop_slot(&running.options.slot).await
@@ -189,7 +189,7 @@ impl SourceTask for DatabaseReader {
     }
 }
 
-impl Running {
+impl StartedSource {
     async fn start(context: TaskContext, offsets: &dyn StoredOffsets) -> Result<Self, ConnectorError> {
         let options = Options::of_task(&context.settings).await?;
         let parameters = [PARAMETERS.as_slice(), &[("lock_timeout", LOCK_TIMEOUT)]].concat();
@@ -198,7 +198,7 @@ impl Running {
         let mut catalog = Catalog::new(connection, &options).await?;
         let partition = Arc::new(Position::partition(&options.prefix));
         let position = offsets.get(&partition).as_ref().and_then(Position::read);
-        let mut drift = Tracker::load(&options, offsets, position.as_ref());
+        let mut drift = DriftTracker::load(&options, offsets, position.as_ref());
         let incremental = position.as_ref().map(|position| position.incremental.clone()).unwrap_or_default();
         let start = start_plan::prepare(&mut catalog, &options, position, &drift).await?;
         let mut checker = Checker::new(&options);
@@ -208,16 +208,18 @@ impl Running {
         drift.start(checker.first_observation(&drift, &start).await?, &start);
         tracing::info!(slot = options.slot, plan = %start.plan, "starting Postgres source");
         let (phase, lsn, snapshot) = match start.plan {
-            Plan::Rest => (Phase::Rest, 0, None),
-            Plan::CreateSlot { snapshot } => (Phase::create(&options, snapshot.clone()), 0, snapshot),
+            Plan::Rest => (SourcePhase::Rest, 0, None),
+            Plan::CreateSlot { snapshot } => (SourcePhase::create(&options, snapshot.clone()), 0, snapshot),
             Plan::Resume { lsn, snapshot: Some(snapshot) } => {
-                (Phase::catch_up(&options, snapshot.clone(), lsn), lsn, Some(snapshot))
+                (SourcePhase::catch_up(&options, snapshot.clone(), lsn), lsn, Some(snapshot))
             }
-            Plan::Resume { lsn, snapshot: None } => (Phase::changes(&options, lsn, lsn).await?, lsn, None),
+            Plan::Resume { lsn, snapshot: None } => {
+                (SourcePhase::changes(&options, lsn, lsn).await?, lsn, None)
+            }
         };
         Ok(Self {
             changes: Changes::new(Arc::clone(&options), lsn),
-            incremental: Incremental::new(&options, incremental),
+            incremental: IncrementalSnapshots::new(&options, incremental),
             drift,
             checker,
             name: context.id.rsplit_once('-').map_or(context.id.as_str(), |(name, _)| name).to_owned(),
@@ -243,10 +245,10 @@ impl Running {
     async fn watch_slot(&mut self) -> Result<(), ConnectorError> {
         let use_of_slot = match &self.phase {
             // The slot may not exist yet.
-            Phase::Opening { .. } => return Ok(()),
-            Phase::Changes { .. } => Use::Reads,
-            Phase::Rows(_) => Use::Needs,
-            Phase::Rest => Use::None,
+            SourcePhase::Opening { .. } => return Ok(()),
+            SourcePhase::Changes { .. } => SlotUsage::Reads,
+            SourcePhase::Rows(_) => SlotUsage::Needs,
+            SourcePhase::Rest => SlotUsage::None,
         };
         if self.guard.is_due(self.clock.now().monotonic, &self.options) {
             let catalog = &mut self.catalog;
@@ -258,7 +260,7 @@ impl Running {
 
     /// Waits for the slot, then enters the snapshot or streaming phase.
     async fn open(&mut self) -> Result<SourceBatch, ConnectorError> {
-        let Phase::Opening { opening, lsn, waited } = &mut self.phase else {
+        let SourcePhase::Opening { opening, lsn, waited } = &mut self.phase else {
             return Ok(SourceBatch::default());
         };
         let Ok(opened) = tokio::time::timeout(POLL_TIMEOUT, opening).await else {
@@ -267,7 +269,7 @@ impl Running {
         };
         let opened = opened.map_err(|error| ConnectorError::failed("create a replication slot", error))?;
         let lsn = *lsn;
-        let Opened { lsn: slot_lsn, snapshot } = opened?;
+        let SlotSnapshot { lsn: slot_lsn, snapshot } = opened?;
         let begin = lsn.unwrap_or(slot_lsn);
         if lsn.is_none() {
             self.stored_lsn = slot_lsn;
@@ -280,7 +282,7 @@ impl Running {
             (None, Some(snapshot)) => self.begin_rows(snapshot),
             (_, next) => {
                 let stream = ChangeStream::open(&self.options, begin, self.stored_lsn).await?;
-                self.phase = Phase::Changes { stream, next };
+                self.phase = SourcePhase::Changes { stream, next };
             }
         }
         Ok(SourceBatch { records: Vec::new(), offsets: self.offsets(begin) })
@@ -292,12 +294,12 @@ impl Running {
         self.gauges.set("SnapshotCompleted", 0.0);
         self.gauges.set("TotalTableCount", snapshot.tables as f64);
         let now = self.clock.now();
-        self.phase = Phase::Rows(RowReader::new(snapshot, now.wall_ms, now.monotonic));
+        self.phase = SourcePhase::Rows(RowReader::new(snapshot, now.wall_ms, now.monotonic));
     }
 
     /// Returns the next snapshot records. After the last, switches to streaming.
     async fn read_rows(&mut self) -> Result<SourceBatch, ConnectorError> {
-        let Phase::Rows(rows) = &mut self.phase else { return Ok(SourceBatch::default()) };
+        let SourcePhase::Rows(rows) = &mut self.phase else { return Ok(SourceBatch::default()) };
         let lsn = rows.lsn();
         let replaces = |table: &Table| self.options.is_exact || self.drift.is_copying(&table.name);
         let Ok(read) =
@@ -317,9 +319,9 @@ impl Running {
             self.gauges.set("SnapshotRunning", 0.0);
             self.gauges.set("SnapshotCompleted", 1.0);
             self.phase = if self.options.snapshot.mode.has_changes {
-                Phase::changes(&self.options, lsn, self.stored_lsn).await?
+                SourcePhase::changes(&self.options, lsn, self.stored_lsn).await?
             } else {
-                Phase::Rest
+                SourcePhase::Rest
             };
             return Ok(SourceBatch { records: Vec::new(), offsets: self.offsets(lsn) });
         };
@@ -348,7 +350,7 @@ impl Running {
     }
 }
 
-impl Phase {
+impl SourcePhase {
     /// Creates the slot and, if `snapshot` is set, opens its exported snapshot.
     fn create(options: &Arc<Options>, snapshot: Option<SnapshotPosition>) -> Self {
         let options = Arc::clone(options);
@@ -359,7 +361,7 @@ impl Phase {
                 Some(from) => Some(Snapshot::open(&options, exported, &from).await?),
                 None => None,
             };
-            Ok(Opened { lsn, snapshot })
+            Ok(SlotSnapshot { lsn, snapshot })
         };
         Self::Opening { opening: tokio::spawn(opening), lsn: None, waited: Duration::ZERO }
     }
@@ -371,7 +373,7 @@ impl Phase {
             let slot: String = options.slot.chars().take(58).chain("_rows".chars()).collect();
             let exported = export_snapshot(&options, &slot, true).await?;
             let snapshot = Snapshot::open(&options, exported, &from).await?;
-            Ok(Opened { lsn: snapshot.lsn, snapshot: Some(snapshot) })
+            Ok(SlotSnapshot { lsn: snapshot.lsn, snapshot: Some(snapshot) })
         };
         Self::Opening { opening: tokio::spawn(opening), lsn: Some(lsn), waited: Duration::ZERO }
     }

@@ -8,7 +8,7 @@ use super::import::{entry_fields, member_name};
 use crate::Options;
 use crate::mapping::{digits, is_union, mismatch, or_default, parse_json, union_member, unscaled};
 
-pub(crate) struct Writer<'a> {
+pub(crate) struct AvroWriter<'a> {
     pub(crate) target: &'a AvroSchema,
     pub(crate) options: &'a Options,
     pub(crate) output: &'a mut Vec<u8>,
@@ -36,7 +36,7 @@ fn bytes_of(node: &Node, schema: &Schema, value: &Value) -> Result<bytes::Bytes,
     }
 }
 
-impl Writer<'_> {
+impl AvroWriter<'_> {
     pub(crate) fn write(&mut self, id: NodeId, schema: &Schema, value: &Value) -> Result<(), InvalidData> {
         let node = self.target.node(id);
         let invalid = || mismatch(value, node.full_name());

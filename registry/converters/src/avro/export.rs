@@ -7,7 +7,7 @@ use super::{DEFAULT_PRECISION, ENUM, FIXED_SIZE, LOGICAL_TYPES, MAP_ENTRY, NAMES
 use crate::mapping::{AVRO_UNION, symbols, union_member};
 use crate::{DECIMAL_PRECISION, Options};
 
-struct Exporter {
+struct AvroExporter {
     options: Options,
     /// The named types so far, with the structure that each name stands for.
     defined: Vec<(String, SchemaKind)>,
@@ -16,7 +16,7 @@ struct Exporter {
 }
 
 pub(crate) fn export(schema: &Schema, options: Options) -> Result<Json, InvalidSchema> {
-    Exporter { options, defined: Vec::new(), unnamed: 0 }.nullable(schema)
+    AvroExporter { options, defined: Vec::new(), unnamed: 0 }.nullable(schema)
 }
 
 fn typed(name: &str) -> Json {
@@ -66,7 +66,7 @@ fn field_default(schema: &Schema) -> Option<Json> {
     own.and_then(|value| default_json(schema, value))
 }
 
-impl Exporter {
+impl AvroExporter {
     fn nullable(&mut self, schema: &Schema) -> Result<Json, InvalidSchema> {
         let mut branches = match schema.is_named(AVRO_UNION) {
             true => {

@@ -10,14 +10,14 @@ use super::{DEFAULT_PRECISION, ENUM, FIXED_SIZE, LOGICAL_TYPES, MAP_ENTRY, NAMES
 use crate::mapping::{AVRO_UNION, Expansion, json_text, parameters_of};
 use crate::{DECIMAL_PRECISION, Options};
 
-struct Importer<'a> {
+struct AvroImporter<'a> {
     avro: &'a AvroSchema,
     options: Options,
     expansion: Expansion<NodeId>,
 }
 
 pub(crate) fn import(avro: &AvroSchema, options: Options) -> Result<Schema, InvalidSchema> {
-    Importer { avro, options, expansion: Expansion::new() }.schema(avro.root())
+    AvroImporter { avro, options, expansion: Expansion::new() }.schema(avro.root())
 }
 
 /// Returns the key and value fields, if the items of an array are the entries of a map.
@@ -55,7 +55,7 @@ fn time_type(logical_type: &str) -> Option<LogicalType> {
     })
 }
 
-impl Importer<'_> {
+impl AvroImporter<'_> {
     fn schema(&mut self, id: NodeId) -> Result<Schema, InvalidSchema> {
         self.expansion.count()?;
         if self.expansion.open.contains(&id) {

@@ -6,7 +6,7 @@ mod export;
 mod import;
 
 pub(crate) use decode::{decode, decode_field};
-pub(crate) use encode::Writer;
+pub(crate) use encode::AvroWriter;
 pub(crate) use export::export;
 pub(crate) use import::import;
 

@@ -14,22 +14,26 @@ use super::{ADDITIONAL_PROPERTIES, EMBEDDED, ENUM, decode, embedded};
 use crate::Options;
 use crate::mapping::{Expansion, JSON_UNION, parameters_of};
 
-struct Importer {
+struct JsonSchemaImporter {
     options: Options,
     expansion: Expansion<*const Json>,
 }
 
 /// The role of a subschema.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Role {
+enum SubschemaRole {
     /// It describes a property or an element, which may have any type that the subschema allows.
     Value,
     /// It describes the root, or adds to another subschema of an object. Only its properties matter.
     Object,
 }
 
-/// An alternative of `oneOf`, `anyOf` or a list of types: a subschema, with the type that applies.
-type Alternative<'a> = (Subschema<'a>, Option<&'a str>);
+/// An alternative of `oneOf`, `anyOf` or a list of types.
+struct Alternative<'a> {
+    schema: Subschema<'a>,
+    /// The type that applies, if the alternative comes from a list of types.
+    type_name: Option<&'a str>,
+}
 
 /// The properties of an object, from all the subschemas that describe it.
 #[derive(Default)]
@@ -42,16 +46,18 @@ struct Properties {
 }
 
 pub(crate) fn import(schema: Subschema<'_>, options: Options) -> Result<Schema, InvalidSchema> {
-    Importer { options, expansion: Expansion::new() }.schema(schema, Role::Object)
+    JsonSchemaImporter { options, expansion: Expansion::new() }.schema(schema, SubschemaRole::Object)
 }
 
 fn alternatives(schema: Subschema<'_>) -> Vec<Alternative<'_>> {
     // Beside a type or properties, alternatives only add constraints and properties.
     match schema.json.get("type") {
-        Some(Json::Array(names)) => names.iter().map(|name| (schema, name.as_str())).collect(),
+        Some(Json::Array(names)) => {
+            names.iter().map(|name| Alternative { schema, type_name: name.as_str() }).collect()
+        }
         Some(name) if name.as_str() != Some("object") => Vec::new(),
         _ if any_part(schema, has_properties) => Vec::new(),
-        _ => choices(schema).into_iter().map(|member| (member, None)).collect(),
+        _ => choices(schema).into_iter().map(|schema| Alternative { schema, type_name: None }).collect(),
     }
 }
 
@@ -87,27 +93,31 @@ fn possible_fields(schema: &Schema) -> Vec<Field> {
     fields
 }
 
-fn is_null((schema, type_name): &Alternative<'_>) -> bool {
-    type_name.or_else(|| schema.resolved()?.json.text("type")) == Some("null")
+fn is_null(alternative: &Alternative<'_>) -> bool {
+    alternative.type_name.or_else(|| alternative.schema.resolved()?.json.text("type")) == Some("null")
 }
 
-impl Importer {
-    fn schema(&mut self, schema: Subschema<'_>, role: Role) -> Result<Schema, InvalidSchema> {
+impl JsonSchemaImporter {
+    fn schema(&mut self, schema: Subschema<'_>, role: SubschemaRole) -> Result<Schema, InvalidSchema> {
         self.expansion.count()?;
         let is_open = |schema: &Subschema<'_>| self.expansion.open.contains(&std::ptr::from_ref(schema.json));
         let Some(schema) = resolved(schema).filter(|schema| !is_open(schema)) else { return Ok(opaque()) };
         self.expansion.open.push(schema.json);
         let imported = match alternatives(schema) {
             alternatives if alternatives.is_empty() => self.typed(schema, schema.json.text("type"), role),
-            alternatives if has_object_type(schema.json) => self.union(&alternatives, Role::Object),
+            alternatives if has_object_type(schema.json) => self.union(&alternatives, SubschemaRole::Object),
             alternatives => self.union(&alternatives, role),
         };
         self.expansion.open.pop();
         imported
     }
 
-    fn union(&mut self, alternatives: &[Alternative<'_>], role: Role) -> Result<Schema, InvalidSchema> {
-        let member = |(schema, type_name): &Alternative<'_>| {
+    fn union(
+        &mut self,
+        alternatives: &[Alternative<'_>],
+        role: SubschemaRole,
+    ) -> Result<Schema, InvalidSchema> {
+        let member = |Alternative { schema, type_name }: &Alternative<'_>| {
             if type_name.is_some() {
                 self.typed(*schema, *type_name, role)
             } else {
@@ -138,7 +148,7 @@ impl Importer {
         &mut self,
         schema: Subschema<'_>,
         type_name: Option<&str>,
-        role: Role,
+        role: SubschemaRole,
     ) -> Result<Schema, InvalidSchema> {
         let json = schema.json;
         let constants = json
@@ -189,7 +199,7 @@ impl Importer {
     }
 
     /// Imports the first member of `allOf` that has a type.
-    fn first_typed(&mut self, schema: Subschema<'_>, role: Role) -> Result<Schema, InvalidSchema> {
+    fn first_typed(&mut self, schema: Subschema<'_>, role: SubschemaRole) -> Result<Schema, InvalidSchema> {
         let mut result = embedded();
         for part in certain_parts(schema) {
             let imported = self.schema(part, role)?;
@@ -207,7 +217,8 @@ impl Importer {
         let items = schema
             .get("items")
             .filter(|items| matches!(items.json, Json::Object(_)) && schema.get("prefixItems").is_none());
-        let element = items.map_or_else(|| Ok(embedded()), |items| self.schema(items, Role::Value))?;
+        let element =
+            items.map_or_else(|| Ok(embedded()), |items| self.schema(items, SubschemaRole::Value))?;
         let of = |name| element.position(name).map(|index| Arc::clone(&element.fields()[index].schema));
         Ok(match of("key").zip(of("value")).filter(|_| is_map) {
             Some((key, value)) => SchemaKind::Map(key, value),
@@ -220,10 +231,10 @@ impl Importer {
         &mut self,
         schema: Subschema<'_>,
         type_name: Option<&str>,
-        role: Role,
+        role: SubschemaRole,
     ) -> Result<Option<SchemaKind>, InvalidSchema> {
         let json = schema.json;
-        if type_name.is_none() && role == Role::Value && !any_part(schema, has_properties) {
+        if type_name.is_none() && role == SubschemaRole::Value && !any_part(schema, has_properties) {
             return Ok(None);
         }
         let Properties { mut fields, has_certain_field, is_incomplete } = self.properties(schema)?;
@@ -234,7 +245,7 @@ impl Importer {
             });
         }
         let is_declared = fields.iter().any(|field| *field.name == *ADDITIONAL_PROPERTIES);
-        let has_fields = has_certain_field || (role == Role::Object && !fields.is_empty());
+        let has_fields = has_certain_field || (role == SubschemaRole::Object && !fields.is_empty());
         if !has_fields {
             let values =
                 schema.get("additionalProperties").filter(|values| matches!(values.json, Json::Object(_)));
@@ -247,7 +258,7 @@ impl Importer {
             }
         }
         let may_have_other_type =
-            type_name.is_none() && role == Role::Value && !any_part(schema, has_object_type);
+            type_name.is_none() && role == SubschemaRole::Value && !any_part(schema, has_object_type);
         let is_open = self.options.keeps_undeclared_properties && !any_part(schema, is_closed);
         if self.options.keeps_other_properties
             && !is_declared
@@ -260,9 +271,10 @@ impl Importer {
 
     /// Returns the map of an object without named properties. `values` is its `additionalProperties`.
     fn map(&mut self, schema: Subschema<'_>, values: Subschema<'_>) -> Result<SchemaKind, InvalidSchema> {
-        let mut values = self.schema(values, Role::Value)?;
+        let mut values = self.schema(values, SubschemaRole::Value)?;
         for (_, json) in schema.json.get("patternProperties").map_or(&[][..], Json::members) {
-            values = merged(&values, &self.schema(schema.child(json), Role::Value)?, Relation::Either);
+            values =
+                merged(&values, &self.schema(schema.child(json), SubschemaRole::Value)?, Relation::Either);
         }
         Ok(SchemaKind::Map(Arc::new(Schema::new(SchemaKind::String)), Arc::new(values)))
     }
@@ -274,7 +286,7 @@ impl Importer {
         let certain = certain_parts(schema);
         let certain_count = certain.len();
         for (index, part) in certain.into_iter().chain(conditional_parts(schema)).enumerate() {
-            let imported = self.schema(part, Role::Object)?;
+            let imported = self.schema(part, SubschemaRole::Object)?;
             let fields = possible_fields(&imported);
             properties.is_incomplete |= is_opaque(&imported)
                 || any_part(part, declares_other_properties)
@@ -302,7 +314,7 @@ impl Importer {
         let required = schema.json.get("required").map_or(&[][..], Json::elements);
         let mut fields = Vec::new();
         for (name, json) in properties {
-            let mut imported = self.schema(schema.child(json), Role::Value)?;
+            let mut imported = self.schema(schema.child(json), SubschemaRole::Value)?;
             imported.is_optional |=
                 self.options.optional_for_nonrequired && !required.contains(&name.as_str().into());
             fields.push(Field::new(name, imported));

@@ -24,7 +24,7 @@ use super::{ENUM, TAG, TYPE};
 use crate::mapping::{PROTOBUF_UNION, symbols};
 use crate::{DECIMAL_PRECISION, Options};
 
-struct Exporter {
+struct ProtobufExporter {
     options: Options,
     /// The number of messages that have been named by number.
     unnamed: usize,
@@ -36,7 +36,7 @@ type Nested = Vec<(String, String)>;
 
 pub(crate) fn export(schema: &Schema, options: Options) -> Result<String, InvalidSchema> {
     let SchemaKind::Struct(fields) = &schema.kind else { return scalar_file(schema) };
-    let mut exporter = Exporter { options, unnamed: 0, imports: BTreeSet::new() };
+    let mut exporter = ProtobufExporter { options, unnamed: 0, imports: BTreeSet::new() };
     let name = exporter.name(schema);
     let message = exporter.message(&name, fields, true)?;
     let package = schema
@@ -114,7 +114,7 @@ fn declare(nested: &mut Nested, name: &str, text: String) -> Result<(), InvalidS
     Ok(())
 }
 
-impl Exporter {
+impl ProtobufExporter {
     fn name(&mut self, schema: &Schema) -> String {
         match schema.name.as_deref().and_then(|name| name.rsplit('.').next()) {
             Some(name) => name.to_owned(),

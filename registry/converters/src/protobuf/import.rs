@@ -13,13 +13,13 @@ use super::{ENUM, TAG, TYPE};
 use crate::mapping::{Expansion, PROTOBUF_UNION, json_text};
 use crate::{DECIMAL_PRECISION, Options};
 
-struct Importer {
+struct ProtobufImporter {
     options: Options,
     expansion: Expansion<MessageDescriptor>,
 }
 
 pub(crate) fn import(message: &MessageDescriptor, options: Options) -> Result<Schema, InvalidSchema> {
-    Importer { options, expansion: Expansion::new() }.message(message, true)
+    ProtobufImporter { options, expansion: Expansion::new() }.message(message, true)
 }
 
 pub(super) fn oneofs(message: &MessageDescriptor) -> impl Iterator<Item = OneofDescriptor> {
@@ -53,7 +53,7 @@ fn meta(field: &FieldDescriptor, key: &str) -> Option<String> {
     parameters.as_map()?.get(&MapKey::String(key.to_owned()))?.as_str().map(str::to_owned)
 }
 
-impl Importer {
+impl ProtobufImporter {
     fn message(&mut self, message: &MessageDescriptor, unwraps: bool) -> Result<Schema, InvalidSchema> {
         if let Some(logical) = logical(message) {
             let schema = Schema::new(logical.kind.clone()).named(logical.name).versioned(1);

@@ -50,7 +50,7 @@ impl AvroSchema {
     /// [`InvalidData`] if the value does not have the type.
     pub fn write_json(&self, id: NodeId, value: &Json, output: &mut Vec<u8>) -> Result<(), InvalidData> {
         let budget = Budget::new(value.to_string().len());
-        Writer { schema: self, output, budget }.write(id, value)
+        JsonValueEncoder { schema: self, output, budget }.write(id, value)
     }
 }
 
@@ -124,13 +124,13 @@ fn mismatch(node: &Node, value: &Json) -> InvalidData {
     InvalidData::new(format!("{found} is not a valid {}", node.logical_type().unwrap_or(node.full_name())))
 }
 
-struct Writer<'a> {
+struct JsonValueEncoder<'a> {
     schema: &'a AvroSchema,
     output: &'a mut Vec<u8>,
     budget: Budget,
 }
 
-impl Writer<'_> {
+impl JsonValueEncoder<'_> {
     fn write(&mut self, id: NodeId, value: &Json) -> Result<(), InvalidData> {
         self.budget.spend(1)?;
         self.budget.enter()?;

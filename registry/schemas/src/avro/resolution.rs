@@ -4,14 +4,14 @@ use super::graph::{Field, Graph, Kind, Node, NodeId};
 use crate::Incompatibility;
 use crate::compatibility::Memo;
 
-struct Comparison<'a> {
+struct AvroComparison<'a> {
     reader: &'a Graph,
     writer: &'a Graph,
     memo: Memo<(NodeId, NodeId)>,
 }
 
 pub(super) fn incompatibilities(reader: &Graph, writer: &Graph) -> Vec<Incompatibility> {
-    Comparison { reader, writer, memo: Memo::new() }.compare(reader.root, writer.root)
+    AvroComparison { reader, writer, memo: Memo::new() }.compare(reader.root, writer.root)
 }
 
 pub(super) fn is_promoted(reader: &Kind, writer: &Kind) -> bool {
@@ -46,7 +46,7 @@ fn missing_symbols(reader: &Node, known: &[String], written: &[String]) -> Optio
     is_lost.then(|| Incompatibility::new("MISSING_ENUM_SYMBOLS", reason))
 }
 
-impl Comparison<'_> {
+impl AvroComparison<'_> {
     fn compare(&mut self, reader: NodeId, writer: NodeId) -> Vec<Incompatibility> {
         Memo::compare(self, |this| &mut this.memo, (reader, writer), |this| this.types(reader, writer))
     }

@@ -97,7 +97,11 @@ impl Transcoder<'_> {
                     })?
                     .len();
                 write_long(count as i64, output);
-                output.extend(block.into_iter().chain((count > 0).then_some(0)));
+                output.extend(block);
+                // A block with a count of 0 ends the items. An empty collection consists of that block alone.
+                if count > 0 {
+                    output.push(0);
+                }
             }
             (Kind::Record(fields), Kind::Record(written)) => {
                 input.record(written.len(), |input| self.record(fields, written, input, output))?

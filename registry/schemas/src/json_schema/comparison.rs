@@ -9,14 +9,14 @@ use crate::{Incompatibility, Json};
 
 pub(super) type Findings = Vec<Incompatibility>;
 
-pub(super) struct Comparison {
+pub(super) struct JsonSchemaComparison {
     memo: Memo<[(*const Json, Facet); 2]>,
     /// The compiled keys of `patternProperties`; `None` for syntax that `regex` lacks.
     patterns: HashMap<String, Option<regex::Regex>>,
 }
 
 pub(super) fn incompatibilities(reader: Subschema<'_>, writer: Subschema<'_>) -> Findings {
-    Comparison { memo: Memo::new(), patterns: HashMap::new() }.schemas(reader, writer)
+    JsonSchemaComparison { memo: Memo::new(), patterns: HashMap::new() }.schemas(reader, writer)
 }
 
 fn finding(code: &str, reason: impl Into<String>) -> Findings {
@@ -35,7 +35,7 @@ fn assign(index: usize, accepted_by: &[Vec<usize>], owners: &mut [Option<usize>]
     found.inspect(|candidate| owners[*candidate] = Some(index)).is_some()
 }
 
-impl Comparison {
+impl JsonSchemaComparison {
     pub(super) fn schemas(&mut self, reader: Subschema<'_>, writer: Subschema<'_>) -> Findings {
         self.parts(Part::whole(reader), Part::whole(writer))
     }

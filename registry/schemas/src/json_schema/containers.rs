@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 
 use super::Subschema;
-use super::comparison::{Comparison, Findings};
+use super::comparison::{Findings, JsonSchemaComparison};
 use super::facets::{Facet, Part};
 use crate::{Incompatibility, Json};
 
@@ -36,7 +36,7 @@ impl<'a> Undeclared<'a> {
     }
 
     /// Compares the rules of the reader (`self`) and the writer for `members`, such as `ADDITIONAL_ITEMS`.
-    fn compare(self, writer: Self, members: &str, comparison: &mut Comparison) -> Findings {
+    fn compare(self, writer: Self, members: &str, comparison: &mut JsonSchemaComparison) -> Findings {
         let words = members.to_lowercase().replace('_', " ");
         let (change, reason) = match (self, writer) {
             (Self::Open, _) | (_, Self::Closed) => return Vec::new(),
@@ -55,7 +55,12 @@ fn in_field(findings: Findings, name: &str) -> Findings {
 }
 
 /// Compares a `member` (`PROPERTY` or `ITEM`) that only the reader declares.
-fn added(comparison: &mut Comparison, member: &str, own: Subschema<'_>, writer: Undeclared<'_>) -> Findings {
+fn added(
+    comparison: &mut JsonSchemaComparison,
+    member: &str,
+    own: Subschema<'_>,
+    writer: Undeclared<'_>,
+) -> Findings {
     match writer {
         Undeclared::Matches(other) => comparison.schemas(own, other),
         Undeclared::Open if Part::whole(own).facet != Facet::Anything => {
@@ -71,7 +76,7 @@ fn added(comparison: &mut Comparison, member: &str, own: Subschema<'_>, writer: 
 
 /// Compares a `member` that only the writer declares.
 fn removed(
-    comparison: &mut Comparison,
+    comparison: &mut JsonSchemaComparison,
     member: &str,
     reader: Undeclared<'_>,
     other: Subschema<'_>,
@@ -90,7 +95,11 @@ fn members<'a>(schema: Subschema<'a>, keyword: &str) -> &'a [(String, Json)] {
     schema.json.get(keyword).map_or(&[], Json::members)
 }
 
-fn undeclared_property<'a>(comparison: &mut Comparison, schema: Subschema<'a>, name: &str) -> Undeclared<'a> {
+fn undeclared_property<'a>(
+    comparison: &mut JsonSchemaComparison,
+    schema: Subschema<'a>,
+    name: &str,
+) -> Undeclared<'a> {
     let patterns = members(schema, "patternProperties");
     if let Some((_, json)) = patterns.iter().find(|(pattern, _)| comparison.matches(pattern, name)) {
         return Undeclared::Matches(schema.child(json));
@@ -101,7 +110,11 @@ fn undeclared_property<'a>(comparison: &mut Comparison, schema: Subschema<'a>, n
     rule.or(Undeclared::of_unevaluated(schema.get("unevaluatedProperties"))).or(of_patterns)
 }
 
-pub(super) fn objects(comparison: &mut Comparison, reader: Subschema<'_>, writer: Subschema<'_>) -> Findings {
+pub(super) fn objects(
+    comparison: &mut JsonSchemaComparison,
+    reader: Subschema<'_>,
+    writer: Subschema<'_>,
+) -> Findings {
     let by_name = |schema| -> HashMap<_, _> {
         members(schema, "properties").iter().map(|(name, json)| (name, json)).collect()
     };
@@ -146,7 +159,11 @@ pub(super) fn objects(comparison: &mut Comparison, reader: Subschema<'_>, writer
     findings
 }
 
-fn dependencies(comparison: &mut Comparison, reader: Subschema<'_>, writer: Subschema<'_>) -> Findings {
+fn dependencies(
+    comparison: &mut JsonSchemaComparison,
+    reader: Subschema<'_>,
+    writer: Subschema<'_>,
+) -> Findings {
     const KEYWORDS: [&str; 3] = ["dependencies", "dependentRequired", "dependentSchemas"];
     let is_list = |json: &Json| matches!(json, Json::Array(_));
     let mut findings = Vec::new();
@@ -189,7 +206,11 @@ impl<'a> Items<'a> {
     }
 }
 
-pub(super) fn arrays(comparison: &mut Comparison, reader: Subschema<'_>, writer: Subschema<'_>) -> Findings {
+pub(super) fn arrays(
+    comparison: &mut JsonSchemaComparison,
+    reader: Subschema<'_>,
+    writer: Subschema<'_>,
+) -> Findings {
     let own = Items::of(reader);
     let other = Items::of(writer);
     let mut findings = match (own.each, other.each) {

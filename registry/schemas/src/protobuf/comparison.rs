@@ -13,7 +13,7 @@ use crate::compatibility::Memo;
 
 type Findings = Vec<Incompatibility>;
 
-struct Comparison {
+struct ProtobufComparison {
     memo: Memo<[String; 2]>,
 }
 
@@ -23,7 +23,8 @@ pub(super) fn incompatibilities(reader: &FileDescriptor, writer: &FileDescriptor
     let reason = format!("the package is '{own}' in the reader, but '{other}' in the writer");
     let mut findings =
         Vec::from_iter((own != other).then(|| Incompatibility::new("PACKAGE_CHANGED", reason)));
-    findings.extend(Comparison { memo: Memo::new() }.declarations(reader.messages(), writer.messages()));
+    findings
+        .extend(ProtobufComparison { memo: Memo::new() }.declarations(reader.messages(), writer.messages()));
     findings
 }
 
@@ -89,7 +90,7 @@ fn removed_field(field: &FieldDescriptor, reader: &MessageDescriptor) -> Option<
     field.is_required().then(|| Incompatibility::new("REQUIRED_FIELD_REMOVED", reason))
 }
 
-impl Comparison {
+impl ProtobufComparison {
     fn declarations(
         &mut self,
         readers: impl Iterator<Item = MessageDescriptor>,

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use tidemill_connect_api::{DATE, DECIMAL, Header, TopicPartition};
 
 use super::*;
-use crate::elasticsearch::sink::config::Topics;
+use crate::elasticsearch::sink::config::TopicSelection;
 
 fn config() -> DocumentConfig {
     DocumentConfig {
         method: WriteMethod::Insert,
-        key_ignored: Topics::default(),
+        key_ignored: TopicSelection::default(),
         id_without_key: IdWithoutKey::Position,
         on_null: OnNull::Delete,
         version_header: None,
@@ -81,8 +81,10 @@ fn a_record_replaces_the_document_of_its_key_and_a_null_deletes_it() {
 
 #[test]
 fn ignored_keys_use_topic_partition_offset_as_id() {
-    let mut config =
-        DocumentConfig { key_ignored: Topics { all: false, names: vec!["T".to_owned()] }, ..config() };
+    let mut config = DocumentConfig {
+        key_ignored: TopicSelection { all: false, names: vec!["T".to_owned()] },
+        ..config()
+    };
     let record = record(Datum::NULL, object(&[]));
     assert_eq!(lines(&config, &record).unwrap(), "{\"index\":{\"_index\":\"t\",\"_id\":\"T+2+40\"}}\n{}\n");
     config.id_without_key = IdWithoutKey::Generated;
@@ -100,7 +102,7 @@ fn a_header_may_have_the_version() {
 
 #[test]
 fn data_stream_documents_have_one_timestamp() {
-    let all = Topics { all: true, names: Vec::new() };
+    let all = TopicSelection { all: true, names: Vec::new() };
     let mut config = DocumentConfig { time_fields: Some(Vec::new()), key_ignored: all, ..config() };
     let record = record(text("k"), object(&[("@timestamp", Value::Int64(1)), ("at", Value::Int64(2))]));
     let document =

@@ -19,7 +19,7 @@ impl Index {
     fn apply(&mut self, operation: CopyOperation) {
         let version = i64::try_from(operation.change).unwrap();
         if self.0.get(&operation.number).is_none_or(|stored| stored.version < version) {
-            let exists = matches!(operation.step, Step::Write(_));
+            let exists = matches!(operation.step, TierStep::Write(_));
             self.0.insert(operation.number, Document { version, exists });
         }
     }
@@ -78,8 +78,9 @@ fn deliver(changes: &[CountChange], random: &mut SeededRandom) -> Index {
         let mut is_rejected = false;
         for mut operation in operations {
             operation.change += next;
-            is_rejected |= operation.step == Step::Write(1) && stored.is_empty() && index.found().is_empty();
-            if is_rejected && matches!(operation.step, Step::Write(_)) {
+            is_rejected |=
+                operation.step == TierStep::Write(1) && stored.is_empty() && index.found().is_empty();
+            if is_rejected && matches!(operation.step, TierStep::Write(_)) {
                 operation.number = 0;
             }
             match crash.map_or(Ordering::Less, |crash| operation.step.cmp(&crash)) {

@@ -7,7 +7,7 @@ use sqlx::Connection;
 
 use super::migration::Migration;
 use super::shape::{Shape, ShapeColumn};
-use crate::postgres::connection::{Verdict, execute, quoted};
+use crate::postgres::connection::{ErrorClass, execute, quoted};
 use crate::postgres::sink::catalog::{CatalogError, CatalogProblem};
 use crate::postgres::sink::column_text::ColumnKind;
 use crate::postgres::sink::evolution::is_wider;
@@ -160,7 +160,7 @@ impl Migration<'_> {
                     tracing::info!(table = %self.name, "executed {sql}");
                     return savepoint.commit().await;
                 }
-                Err(error) if Verdict::of(&error) == Verdict::Transient => return Err(error),
+                Err(error) if ErrorClass::of(&error) == ErrorClass::Transient => return Err(error),
                 Err(error) => first_error = first_error.or(Some(error)),
             }
             savepoint.rollback().await?;

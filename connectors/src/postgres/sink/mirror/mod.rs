@@ -16,4 +16,4 @@ mod tables;
 pub(super) use column_types::exceeds_modifier;
 pub(super) use naming::find_table;
 pub(super) use shape::Fit;
-pub(super) use tables::{Mirrors, Placement};
+pub(super) use tables::{Mirrors, TablePlacement};

@@ -4,7 +4,7 @@ use sqlx::{Connection, PgConnection};
 use tidemill_connect_api::Record;
 
 use super::registry::{self, Route};
-use crate::change_event::View;
+use crate::change_event::DatumView;
 use crate::postgres::sink::catalog::CatalogError;
 use crate::postgres::sink::options::Options;
 use crate::postgres::sink::table_name::{MAX_NAME_BYTES, TableName};
@@ -35,7 +35,7 @@ pub(super) async fn locate(
 ) -> Result<Option<Located>, CatalogError> {
     let topic = &*record.topic;
     let route = Route::of(record);
-    let source = View::of(&record.value).envelope().map(|envelope| envelope.source);
+    let source = DatumView::of(&record.value).envelope().map(|envelope| envelope.source);
     let source_text = |name: &str| source?.field(name)?.as_text();
     if !options.names_after_source {
         let Ok(text) = options.tables.text(topic, source_text) else {

@@ -42,7 +42,7 @@ impl Route {
 
 /// A row of the registry.
 #[derive(Debug, Clone)]
-pub(super) struct Entry {
+pub(super) struct RegistryEntry {
     pub(super) name: String,
     pub(super) route: Route,
     pub(super) shape: Option<Shape>,
@@ -52,7 +52,7 @@ pub(super) struct Entry {
     pub(super) has_several_sources: bool,
 }
 
-impl Entry {
+impl RegistryEntry {
     pub(super) fn new(name: String, route: Route) -> Self {
         Self {
             name,
@@ -118,7 +118,7 @@ pub(super) fn only_writer_condition(names: &[String]) -> String {
 }
 
 /// Returns an SQL condition that holds until an entry has a shape with another key.
-pub(super) fn same_key_condition(entry: &Entry, shape: &Shape) -> String {
+pub(super) fn same_key_condition(entry: &RegistryEntry, shape: &Shape) -> String {
     let key = serde_json::json!(shape.key).to_string();
     let Route { topic, routed_topic } = &entry.route;
     format!(
@@ -132,13 +132,13 @@ pub(super) fn same_key_condition(entry: &Entry, shape: &Shape) -> String {
 pub(super) async fn entries(
     connection: &mut PgConnection,
     names: &[String],
-) -> Result<Vec<Entry>, sqlx::Error> {
+) -> Result<Vec<RegistryEntry>, sqlx::Error> {
     const SQL: &str = "SELECT * FROM __connect_tables WHERE name = ANY ($1) ORDER BY topic";
     if !exists(connection, "__connect_tables").await? {
         return Ok(Vec::new());
     }
     let rows = sqlx::query(SQL).bind(names).fetch_all(connection).await?;
-    Ok(rows.iter().map(Entry::from_row).collect())
+    Ok(rows.iter().map(RegistryEntry::from_row).collect())
 }
 
 /// Returns the names that a table can have in the registry: with its schema, and without if that finds it too.
@@ -158,7 +158,7 @@ pub(super) async fn spellings(
 
 pub(super) async fn store(
     connection: &mut PgConnection,
-    entry: &Entry,
+    entry: &RegistryEntry,
     options: &Options,
 ) -> Result<(), sqlx::Error> {
     const SQL: &str = "INSERT INTO __connect_tables VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9) \

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use sqlx::PgConnection;
 
-use super::registry::{Entry, Route};
+use super::registry::{RegistryEntry, Route};
 use super::shape::Shape;
 use crate::postgres::sink::options::Options;
 use crate::postgres::sink::rounding::unrounded_type;
@@ -16,7 +16,7 @@ pub(in crate::postgres::sink) struct RoundedColumns(BTreeMap<(String, Route), Ro
 
 #[derive(Clone)]
 struct RoundingTable {
-    entry: Entry,
+    entry: RegistryEntry,
     shape: Shape,
     warnings: Vec<String>,
 }
@@ -26,7 +26,7 @@ impl RoundedColumns {
     pub(super) async fn check(
         &mut self,
         connection: &mut PgConnection,
-        entry: &Entry,
+        entry: &RegistryEntry,
         shape: &Shape,
         options: &Options,
     ) -> Result<(), sqlx::Error> {

@@ -13,7 +13,7 @@ use tidemill_connect_api::TYPE_PARAMETER;
 use tidemill_connect_api::{Record, Schema};
 
 use super::column_types::exceeds_modifier;
-use crate::change_event::View;
+use crate::change_event::DatumView;
 use crate::postgres::sink::column_type::column_type;
 
 /// The types to which a key can change and keep its rows, from narrow to wide.
@@ -123,7 +123,7 @@ impl Shape {
         if record.value.value.is_null() {
             return (!key.is_empty()).then(|| Self { key, ..Self::default() });
         }
-        let envelope = View::of(&record.value).envelope()?;
+        let envelope = DatumView::of(&record.value).envelope()?;
         let row = envelope.after.schema?;
         let is_view = envelope.source.field("connector").and_then(|name| name.as_text()) == Some("tidemill");
         if !is_view && !row.fields().iter().any(|field| field.schema.parameters.contains_key(TYPE_PARAMETER))

@@ -3,8 +3,8 @@
 use sqlx::PgConnection;
 use tidemill_connect_api::{Record, TopicBinding};
 
-use super::registry::{self, Entry, Route};
-use crate::change_event::View;
+use super::registry::{self, RegistryEntry, Route};
+use crate::change_event::DatumView;
 use crate::postgres::sink::catalog::CatalogProblem;
 use crate::postgres::sink::table_name::TableName;
 
@@ -14,11 +14,11 @@ const MERGE_RULES: &str = "Its columns are only added and widened. A key must ne
 /// The writers of a table, as one of its topics sees them.
 pub(super) struct Sharing {
     /// The topic's own entry.
-    pub(super) entry: Entry,
+    pub(super) entry: RegistryEntry,
     /// Whether that entry was found in the registry.
     pub(super) is_registered: bool,
     /// The entries of the other topics, under both spellings of the table's name.
-    others: Vec<Entry>,
+    others: Vec<RegistryEntry>,
     /// Whether the table exists, and the configuration declares other writers.
     has_declared_writers: bool,
     /// An SQL condition that holds until a second topic or source table writes to the table.
@@ -44,7 +44,7 @@ impl Sharing {
         if !is_registered && !others.is_empty() {
             tracing::warn!(topic = %route.topic, "table {name} also has rows of another topic. {MERGE_RULES}");
         }
-        let entry = stored.unwrap_or_else(|| Entry::new(name, route));
+        let entry = stored.unwrap_or_else(|| RegistryEntry::new(name, route));
         let only_writer_condition = registry::only_writer_condition(&spellings);
         let mut sharing = Self { entry, is_registered, others, has_declared_writers, only_writer_condition };
         if let Some(source) = SourceTable::of(record) {
@@ -57,7 +57,7 @@ impl Sharing {
     pub(super) fn note_source(&mut self, source: &str) {
         let first = self.entry.source_table.get_or_insert_with(|| source.to_owned());
         if !self.entry.has_several_sources && first != source {
-            let Entry { name, route, .. } = &self.entry;
+            let RegistryEntry { name, route, .. } = &self.entry;
             tracing::warn!(
                 topic = %route.topic,
                 "table {name} gets rows of a second source table, {source}. {MERGE_RULES}"
@@ -113,7 +113,7 @@ pub(super) struct SourceTable<'a> {
 impl<'a> SourceTable<'a> {
     /// Returns `None` for other records, including the events of a view.
     pub(super) fn of(record: &'a Record) -> Option<Self> {
-        let fields = View::of(&record.value).envelope()?.source.fields()?;
+        let fields = DatumView::of(&record.value).envelope()?.source.fields()?;
         let text = |name: &str| fields.iter().find(|(field, _)| *field == name)?.1.value.as_text();
         if text("connector") == Some("tidemill") {
             return None;

@@ -8,11 +8,11 @@ use tidemill_connect_api::{Record, Schema, TopicBinding};
 
 use super::migration::Migration;
 use super::naming;
-use super::registry::{self, Entry, Route};
+use super::registry::{self, RegistryEntry, Route};
 use super::rounded::RoundedColumns;
 use super::shape::{Fit, Shape};
 use super::sharing::{Sharing, SourceTable};
-use crate::change_event::{TruncateOrder, View, is_truncate};
+use crate::change_event::{DatumView, TruncateOrder, is_truncate};
 use crate::postgres::connection::execute;
 use crate::postgres::sink::catalog::{CatalogError, CatalogProblem, DDL_LOCK};
 use crate::postgres::sink::database::{Database, begin};
@@ -43,11 +43,11 @@ struct Mirror {
     only_writer_condition: String,
     same_key_condition: Option<String>,
     newest: Option<Shape>,
-    seen: Vec<Seen>,
+    seen: Vec<SchemaFit>,
 }
 
 /// The schemas of some records, and how those fit the table.
-struct Seen {
+struct SchemaFit {
     key: Option<Arc<Schema>>,
     value: Option<Arc<Schema>>,
     fit: Arc<Fit>,
@@ -56,7 +56,7 @@ struct Seen {
 }
 
 /// The table for a record.
-pub(in crate::postgres::sink) struct Placement {
+pub(in crate::postgres::sink) struct TablePlacement {
     /// The quoted name.
     pub(in crate::postgres::sink) table: Arc<str>,
     pub(in crate::postgres::sink) fit: Arc<Fit>,
@@ -64,7 +64,7 @@ pub(in crate::postgres::sink) struct Placement {
 
 impl Mirrors {
     /// Returns the placement of a record, if that needs no look at the database.
-    pub(in crate::postgres::sink) fn known(&self, record: &Record) -> Option<Placement> {
+    pub(in crate::postgres::sink) fn known(&self, record: &Record) -> Option<TablePlacement> {
         // Without schemas, a truncate event would pass for a known row and skip the check for a shared table.
         if record.key.value.is_null() && is_truncate(record) {
             return None;
@@ -86,7 +86,7 @@ impl Mirrors {
         let is_newer =
             || Shape::of(record).is_some_and(|shape| supersedes(record, &shape, mirror.newest.as_ref()));
         (seen.is_current || !is_newer())
-            .then(|| Placement { table: Arc::clone(&mirror.table), fit: Arc::clone(&seen.fit) })
+            .then(|| TablePlacement { table: Arc::clone(&mirror.table), fit: Arc::clone(&seen.fit) })
     }
 
     /// Returns an SQL condition that holds while the source of a placed record is the only writer of its table.
@@ -126,7 +126,7 @@ impl Mirrors {
         record: &Record,
         binding: &TopicBinding,
         options: &Options,
-    ) -> Result<Option<Placement>, CatalogError> {
+    ) -> Result<Option<TablePlacement>, CatalogError> {
         let mut transaction = database.connection.begin_with(begin(database.is_replica)).await?;
         execute(&mut transaction, DDL_LOCK.to_owned()).await?;
         let Some(located) = naming::locate(&mut transaction, record, options).await? else {
@@ -181,7 +181,7 @@ impl Mirrors {
         let skips_truncate = binding.partitions > 1 && is_overtaken_truncate(record, newest.as_ref());
         let placement = self.remember(record, sharing, newest, options);
         Ok(Some(if skips_truncate {
-            Placement { fit: Arc::new(Fit::Obsolete), ..placement }
+            TablePlacement { fit: Arc::new(Fit::Obsolete), ..placement }
         } else {
             placement
         }))
@@ -191,7 +191,7 @@ impl Mirrors {
     /// table than `record`.
     fn usable_preview(
         &self,
-        entry: &Entry,
+        entry: &RegistryEntry,
         record: &Record,
         binding: &TopicBinding,
         options: &Options,
@@ -209,12 +209,12 @@ impl Mirrors {
         sharing: Sharing,
         newest: Option<Shape>,
         options: &Options,
-    ) -> Placement {
+    ) -> TablePlacement {
         let Sharing { entry, only_writer_condition, .. } = sharing;
         // A truncate event has no key.
         let shape = Shape::of(record).filter(|_| !is_truncate(record));
         let compared = shape.as_ref().zip(newest.as_ref());
-        let seen = Seen {
+        let seen = SchemaFit {
             key: record.key.schema.clone(),
             value: record.value.schema.clone(),
             fit: Arc::new(compared.map_or(Fit::Whole, |(shape, newest)| shape.fit(newest))),
@@ -223,7 +223,7 @@ impl Mirrors {
         };
         let same_key_condition = newest.as_ref().map(|newest| registry::same_key_condition(&entry, newest));
         let table: Arc<str> = entry.name.into();
-        let placement = Placement { table: Arc::clone(&table), fit: Arc::clone(&seen.fit) };
+        let placement = TablePlacement { table: Arc::clone(&table), fit: Arc::clone(&seen.fit) };
         let only_source = match SourceTable::of(record) {
             // The next source table can have another target.
             Some(source) if options.tables.uses_source() => Some(source.name()),
@@ -251,7 +251,7 @@ impl Mirrors {
 
 /// Returns false for a delete event and a truncate event.
 fn has_row(record: &Record) -> bool {
-    !View::of(&record.value).envelope().is_some_and(|envelope| matches!(envelope.operation, "d" | "t"))
+    !DatumView::of(&record.value).envelope().is_some_and(|envelope| matches!(envelope.operation, "d" | "t"))
 }
 
 /// Returns whether a record is a truncate event that could delete the later rows of other partitions. The earlier rows
@@ -344,7 +344,7 @@ async fn empty_for_new_epoch(
     sharing: &Sharing,
     binding: &TopicBinding,
 ) -> Result<(), CatalogError> {
-    let Entry { name, epoch, is_keyless, .. } = &sharing.entry;
+    let RegistryEntry { name, epoch, is_keyless, .. } = &sharing.entry;
     let is_new_epoch = *epoch != binding.epoch && !binding.epoch.is_empty();
     if !*is_keyless || !is_new_epoch || !registry::exists(migration.connection, name).await? {
         return Ok(());
@@ -364,12 +364,12 @@ async fn empty_for_new_epoch(
 async fn check_not_source(
     connection: &mut PgConnection,
     record: &Record,
-    entry: &Entry,
+    entry: &RegistryEntry,
 ) -> Result<(), CatalogError> {
     const SQL: &str = "SELECT FROM pg_replication_slots s JOIN pg_stat_activity a ON a.datname = s.database \
          WHERE s.database = current_database() AND s.database = $1 AND a.application_name = left('tidemill ' || $2, 63) \
          AND to_regclass($3) = to_regclass(format('%I.%I', $4::text, $5::text)) LIMIT 1";
-    let Some(envelope) = View::of(&record.value).envelope() else { return Ok(()) };
+    let Some(envelope) = DatumView::of(&record.value).envelope() else { return Ok(()) };
     let [Some(database), Some(source), Some(schema), Some(table)] = ["db", "name", "schema", "table"]
         .map(|name| envelope.source.field(name).and_then(|value| value.as_text()))
     else {

@@ -25,14 +25,13 @@ impl SourceTypePropagation {
         })
     }
 
-    /// Adds the source type parameters to the schema of a selected column.
-    pub(crate) fn describe(
+    /// Returns the type name to propagate for a column, or `None` if neither list selects the column.
+    pub(crate) fn selected_type_name<'a>(
         &self,
-        schema: Schema,
         table: &TableName,
         column: &ColumnDefinition,
-        (types, column_type): (&ColumnTypes, &ColumnType),
-    ) -> Schema {
+        types: &'a ColumnTypes,
+    ) -> Option<&'a str> {
         let name = types.known.get(&column.type_id).map_or("", |known| &known.name);
         let is_counted = column.default.as_deref().is_some_and(|default| default.starts_with("nextval("));
         let name = match name {
@@ -41,18 +40,20 @@ impl SourceTypePropagation {
             "int8" if is_counted => "bigserial",
             name => name,
         };
-        let is_described = self.columns.is_match(&format!("{table}.{}", column.name))
+        let is_selected = self.columns.is_match(&format!("{table}.{}", column.name))
             || self.types.is_match(&format!("{table}.{name}"));
-        if !is_described {
-            return schema;
-        }
-        let (length, scale) = size(column_type.name.trim_start_matches('_'), column_type.modifier);
-        schema
-            .parameter("__debezium.source.column.type", name.to_uppercase())
-            .parameter("__debezium.source.column.length", length)
-            .parameter("__debezium.source.column.scale", scale)
-            .parameter("__debezium.source.column.name", &column.name)
+        is_selected.then_some(name)
     }
+}
+
+/// Adds the source type parameters to the schema of a column.
+pub(crate) fn annotate(schema: Schema, column: &str, type_name: &str, column_type: &ColumnType) -> Schema {
+    let (length, scale) = size(column_type.name.trim_start_matches('_'), column_type.modifier);
+    schema
+        .parameter("__debezium.source.column.type", type_name.to_uppercase())
+        .parameter("__debezium.source.column.length", length)
+        .parameter("__debezium.source.column.scale", scale)
+        .parameter("__debezium.source.column.name", column)
 }
 
 /// Returns the length and scale of a column with this type name and modifier.

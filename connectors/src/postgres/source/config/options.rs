@@ -74,13 +74,13 @@ pub(crate) struct SlotLag {
 #[derive(Debug, Clone)]
 pub(crate) struct Publication {
     pub(crate) name: String,
-    pub(crate) creation: Creation,
+    pub(crate) creation: AutocreateMode,
     pub(crate) is_via_root: bool,
 }
 
 /// `publication.autocreate.mode`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Creation {
+pub(crate) enum AutocreateMode {
     AllTables,
     Filtered,
     NoTables,
@@ -350,10 +350,10 @@ impl Publication {
         Self {
             name: settings.text("publication.name").to_owned(),
             creation: match choice(settings, "publication.autocreate.mode").as_str() {
-                "filtered" => Creation::Filtered,
-                "no_tables" => Creation::NoTables,
-                "disabled" => Creation::Disabled,
-                _ => Creation::AllTables,
+                "filtered" => AutocreateMode::Filtered,
+                "no_tables" => AutocreateMode::NoTables,
+                "disabled" => AutocreateMode::Disabled,
+                _ => AutocreateMode::AllTables,
             },
             is_via_root: settings.is_set("publish.via.partition.root"),
         }

@@ -10,10 +10,10 @@ use sqlx::PgConnection;
 use tidemill_connect_api::ConnectorError;
 use tokio::task::JoinHandle;
 
-use super::observation::{Known, Observation, observe};
-use super::tracker::Tracker;
-use crate::postgres::connection::{DescribedError, Verdict, catalog_failure, execute, is_undefined_name};
-use crate::postgres::source::config::options::{Creation, Options};
+use super::observation::{Observation, PreviousCheck, observe};
+use super::tracker::DriftTracker;
+use crate::postgres::connection::{DescribedError, ErrorClass, catalog_failure, execute, is_undefined_name};
+use crate::postgres::source::config::options::{AutocreateMode, Options};
 use crate::postgres::source::replication::connection::PARAMETERS;
 use crate::postgres::source::replication::{publication, replica_identity};
 use crate::postgres::source::start_plan::Start;
@@ -67,7 +67,7 @@ impl Checker {
     /// Observes the tables before a start that has nothing to compare them with, or that takes a new snapshot.
     pub(crate) async fn first_observation(
         &mut self,
-        tracker: &Tracker,
+        tracker: &DriftTracker,
         start: &Start,
     ) -> Result<Option<Observation>, ConnectorError> {
         if !self.options.snapshot.mode.has_changes || (tracker.known().server.is_some() && !start.has_gap) {
@@ -75,7 +75,7 @@ impl Checker {
         }
         let observed = async {
             let mut connection = connect(&self.options).await?;
-            let observation = observe(&mut connection, &self.options, &Known::default()).await?;
+            let observation = observe(&mut connection, &self.options, &PreviousCheck::default()).await?;
             self.connection = Some(connection);
             Ok(Some(observation))
         };
@@ -93,7 +93,12 @@ impl Checker {
     }
 
     /// Starts a check if one is due. Returns an observation once the stream has reached `lsn` beyond it.
-    pub(super) async fn poll(&mut self, tracker: &Tracker, lsn: u64, now: Duration) -> Option<Observation> {
+    pub(super) async fn poll(
+        &mut self,
+        tracker: &DriftTracker,
+        lsn: u64,
+        now: Duration,
+    ) -> Option<Observation> {
         if let Some((check, began)) = self.running.take_if(|(check, _)| check.is_finished()) {
             self.earliest = now + ((now - began).min(INTERVAL) * PAUSE_FACTOR).max(MIN_PAUSE);
             self.finish(check.await.unwrap_or(Err(sqlx::Error::WorkerCrashed)), now);
@@ -115,7 +120,8 @@ impl Checker {
                 self.failing_since = None;
             }
             Err(error) => {
-                let is_temporary = Verdict::of(&error) == Verdict::Transient || is_undefined_name(&error);
+                let is_temporary =
+                    ErrorClass::of(&error) == ErrorClass::Transient || is_undefined_name(&error);
                 let error = DescribedError(error).to_string();
                 tracing::debug!("cannot check the tables: {error}");
                 self.earliest = now + FAILURE_PAUSE;
@@ -130,12 +136,12 @@ async fn connect(options: &Options) -> Result<PgConnection, sqlx::Error> {
     options.server.connect(&options.application_name(), &PARAMETERS).await
 }
 
-async fn check(options: Arc<Options>, connection: Option<PgConnection>, known: Known) -> Outcome {
+async fn check(options: Arc<Options>, connection: Option<PgConnection>, known: PreviousCheck) -> Outcome {
     let mut connection = match connection {
         Some(connection) => connection,
         None => connect(&options).await?,
     };
-    if options.is_exact || options.publication.creation == Creation::Filtered {
+    if options.is_exact || options.publication.creation == AutocreateMode::Filtered {
         let withheld = replica_identity::complete(&mut connection, &options).await?;
         let updates = publication::updates(&mut connection, &options).await?;
         let has_rules_applied =

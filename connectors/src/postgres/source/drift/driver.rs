@@ -13,12 +13,12 @@ use crate::postgres::source::catalog::PublishedTable;
 use crate::postgres::source::config::selection::TableName;
 use crate::postgres::source::events::source_block::Origin;
 use crate::postgres::source::events::table::TableDefinition;
-use crate::postgres::source::task::{Phase, Running};
+use crate::postgres::source::task::{SourcePhase, StartedSource};
 
 /// The pause before a repair whose snapshot has failed starts again.
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
-impl TableSource for Running {
+impl TableSource for StartedSource {
     fn is_table_topic(&self, topic: &str) -> bool {
         self.options.is_table_topic(topic)
     }
@@ -38,7 +38,7 @@ impl TableSource for Running {
 
     fn repair_steps(&self) -> Vec<RepairStep> {
         // A snapshot that is pending now is older than the marks would be.
-        let is_streaming = matches!(self.phase, Phase::Changes { .. }) && self.snapshot.is_none();
+        let is_streaming = matches!(self.phase, SourcePhase::Changes { .. }) && self.snapshot.is_none();
         let is_caught_up = self.changes.position().is_some_and(|lsn| lsn >= self.drift.resumed_lsn);
         self.drift.steps(is_streaming && is_caught_up && self.clock.now().monotonic >= self.checker.retry_at)
     }
@@ -72,7 +72,7 @@ impl TableSource for Running {
     }
 }
 
-impl Running {
+impl StartedSource {
     /// Passes on what the changes so far have revealed.
     pub(crate) fn note_incidents(&mut self) {
         let incidents = std::mem::take(&mut self.changes.incidents);

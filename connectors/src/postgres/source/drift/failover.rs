@@ -3,7 +3,7 @@
 use sqlx::PgConnection;
 use tidemill_connect_api::ConnectorError;
 
-use super::tracker::Tracker;
+use super::tracker::DriftTracker;
 use crate::postgres::connection::failure;
 use crate::postgres::source::replication::connection::end_of_timeline;
 
@@ -11,7 +11,7 @@ use crate::postgres::source::replication::connection::end_of_timeline;
 pub(super) const TIMELINE: &str =
     "CASE WHEN NOT pg_is_in_recovery() THEN left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) END";
 
-impl Tracker {
+impl DriftTracker {
     /// Notes whether the server left the timeline of the last check before `lsn`, at which the task resumes.
     pub(crate) async fn compare_timelines(
         &mut self,

@@ -2,7 +2,7 @@
 
 use super::fingerprint::Description;
 use super::state::{Rows, Stage, TableState};
-use super::tracker::Tracker;
+use super::tracker::DriftTracker;
 use crate::postgres::source::config::selection::TableName;
 
 /// The limit on remembered tables that are not captured.
@@ -32,7 +32,7 @@ pub(crate) enum Incident {
     },
 }
 
-impl Tracker {
+impl DriftTracker {
     pub(super) fn note_incident(&mut self, incident: Incident, lsn: u64) {
         match incident {
             Incident::Ignored { id } if self.ignored.len() < MAX_IGNORED => {

@@ -20,4 +20,4 @@ pub(super) use checker::Checker;
 pub(super) use fingerprint::Description;
 pub(super) use incidents::Incident;
 pub(super) use state::StoredTables;
-pub(super) use tracker::Tracker;
+pub(super) use tracker::DriftTracker;

@@ -9,7 +9,7 @@ use sqlx::{AssertSqlSafe, Connection, PgConnection, Row};
 use super::fingerprint::{Difference, Fingerprint};
 use super::queries;
 use crate::postgres::connection::has_sqlstate;
-use crate::postgres::source::config::options::{Creation, Options};
+use crate::postgres::source::config::options::{AutocreateMode, Options};
 use crate::postgres::source::config::selection::TableName;
 
 /// The state of the server that concerns all tables.
@@ -31,7 +31,7 @@ pub(super) struct ServerState {
 
 /// What the previous check has found.
 #[derive(Default)]
-pub(super) struct Known {
+pub(super) struct PreviousCheck {
     /// `None` before the first check.
     pub(super) server: Option<ServerState>,
     pub(super) tables: BTreeMap<TableName, Arc<Fingerprint>>,
@@ -59,12 +59,12 @@ pub(super) enum Uncaptured {
 
 pub(super) struct ObservedTable {
     pub(super) fingerprint: Arc<Fingerprint>,
-    pub(super) verdict: Verdict,
+    pub(super) verdict: DriftVerdict,
 }
 
 /// Whether the rows of a table still equal their last records.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum DriftVerdict {
     Equal,
     /// The table is new. It has no rows, or the stream has had all of them.
     New,
@@ -110,7 +110,7 @@ struct FileDetails {
 pub(super) async fn observe(
     connection: &mut PgConnection,
     options: &Options,
-    known: &Known,
+    known: &PreviousCheck,
 ) -> Result<Observation, sqlx::Error> {
     // Holding one lock while waiting long for another could make a migration the victim of a deadlock.
     const BEGIN: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL lock_timeout = '200ms'; SET LOCAL jit = off";
@@ -165,9 +165,9 @@ pub(super) async fn observe(
             let risk = "its publication omits inserts, updates or deletes. Run ALTER PUBLICATION .. SET (publish = 'insert, update, delete, truncate')";
             observation.risks.insert(name.clone(), risk.to_owned());
         }
-        let mut judge = Judge { connection: &mut transaction, details: &details };
+        let mut judge = RowInspector { connection: &mut transaction, details: &details };
         let verdict = match known.tables.get(name) {
-            _ if known.server.is_none() => Verdict::Equal,
+            _ if known.server.is_none() => DriftVerdict::Equal,
             Some(old) => judge.changed_table(fingerprint.differences(old, same_filters.is_none())).await?,
             None => judge.new_table(observation.server.filtered_since).await?,
         };
@@ -193,7 +193,7 @@ async fn list_tables(
         }
         let [is_published, is_unlogged, is_partition, is_partitioned, has_children]: [bool; 5] =
             [3, 4, 5, 6, 7].map(|index| row.get(index));
-        let is_wanted = options.publication.creation == Creation::Filtered;
+        let is_wanted = options.publication.creation == AutocreateMode::Filtered;
         if is_published {
             if has_children && !is_partitioned && !options.is_exact {
                 let risk = "its snapshot has the rows of the tables that inherit from it, and their changes go to their own topics";
@@ -212,7 +212,7 @@ async fn list_tables(
             () => Uncaptured::Unpublished,
         };
         let is_split = is_partitioned && has_children && !is_partition && reason == Uncaptured::Partitioning;
-        if is_split && options.publication.creation != Creation::Disabled {
+        if is_split && options.publication.creation != AutocreateMode::Disabled {
             let risk = "its changes go to the topics of its partitions, so its own topic does not follow it. Run ALTER \
                  PUBLICATION .. SET (publish_via_partition_root = true), and set publish.via.partition.root=true";
             observation.risks.insert(name.clone(), risk.to_owned());
@@ -247,21 +247,21 @@ fn generated_risk(
 }
 
 /// Looks at the rows of a table where the catalog leaves its fate open.
-struct Judge<'a> {
+struct RowInspector<'a> {
     connection: &'a mut PgConnection,
     details: &'a Details,
 }
 
-impl Judge<'_> {
-    async fn changed_table(&mut self, differences: Vec<Difference>) -> Result<Verdict, sqlx::Error> {
+impl RowInspector<'_> {
+    async fn changed_table(&mut self, differences: Vec<Difference>) -> Result<DriftVerdict, sqlx::Error> {
         let details = self.details;
         let file = |id: i64| details.files.iter().find(|file| file.id == id);
-        let mut verdict = Verdict::Equal;
+        let mut verdict = DriftVerdict::Equal;
         for difference in differences {
             match difference {
-                Difference::Rows(cause) => return Ok(Verdict::Drifted(cause)),
-                Difference::Columns(cause) if verdict == Verdict::Equal => {
-                    verdict = Verdict::OutdatedColumns(cause)
+                Difference::Rows(cause) => return Ok(DriftVerdict::Drifted(cause)),
+                Difference::Columns(cause) if verdict == DriftVerdict::Equal => {
+                    verdict = DriftVerdict::OutdatedColumns(cause)
                 }
                 Difference::Columns(_) => {}
                 Difference::NewPartition(id) => {
@@ -269,20 +269,20 @@ impl Judge<'_> {
                     if self.has_row(name, &format!("age(xmin) >= age('{attached}'::xid)")).await?
                         != Some(false)
                     {
-                        return Ok(Verdict::Drifted(format!("partition {name} was attached with rows")));
+                        return Ok(DriftVerdict::Drifted(format!("partition {name} was attached with rows")));
                     }
                 }
                 Difference::NewNode(id) => {
                     let Some(file) = file(id) else { continue };
                     if !self.has_kept_its_rows(file).await? {
-                        verdict = Verdict::Emptied;
+                        verdict = DriftVerdict::Emptied;
                     }
-                    if verdict == Verdict::Emptied
+                    if verdict == DriftVerdict::Emptied
                         && file.attached.is_some()
                         && details.files.len() > 1
                         && !self.are_all_new(file)
                     {
-                        return Ok(Verdict::Drifted(format!("partition {} was truncated", file.name)));
+                        return Ok(DriftVerdict::Drifted(format!("partition {} was truncated", file.name)));
                     }
                 }
             }
@@ -310,7 +310,7 @@ impl Judge<'_> {
     }
 
     /// The stream has all rows of a table that has been published, logged and selected since its creation.
-    async fn new_table(&mut self, filtered_since: i64) -> Result<Verdict, sqlx::Error> {
+    async fn new_table(&mut self, filtered_since: i64) -> Result<DriftVerdict, sqlx::Error> {
         let Details { created, named, files, is_listed, .. } = self.details;
         let since = u32::try_from(filtered_since & i64::from(u32::MAX)).unwrap_or_default();
         let is_recent =
@@ -323,10 +323,10 @@ impl Judge<'_> {
                 None => continue,
             };
             if self.has_row(&file.name, &unstreamed).await? != Some(false) {
-                return Ok(Verdict::Drifted("it had rows before it was captured".to_owned()));
+                return Ok(DriftVerdict::Drifted("it had rows before it was captured".to_owned()));
             }
         }
-        Ok(Verdict::New)
+        Ok(DriftVerdict::New)
     }
 
     /// Returns whether a row meets a condition; `None` if the user may not read the file.

@@ -4,10 +4,10 @@ use serde_json::Value as Json;
 use tidemill_connect_api::RepairStep;
 
 use super::state::{Drift, Rows, Stage, TableState};
-use super::tracker::Tracker;
+use super::tracker::DriftTracker;
 use crate::postgres::source::config::selection::TableName;
 
-impl Tracker {
+impl DriftTracker {
     /// Accepts a request for the repair of some topics, and of all reported tables.
     pub(super) fn request(&mut self, id: i64, topics: &[String]) {
         if id <= self.shared.request {

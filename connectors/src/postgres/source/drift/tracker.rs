@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use tidemill_connect_api::{SourceOffset, StoredOffsets};
 
-use super::observation::{Known, Observation, ObservedTable, Uncaptured, Verdict};
+use super::observation::{DriftVerdict, Observation, ObservedTable, PreviousCheck, Uncaptured};
 use super::state::{
     Drift, Rows, SharedState, Stage, StoredTables, TableState, shared_checkpoint, table_checkpoint,
 };
@@ -24,7 +24,7 @@ use crate::postgres::source::start_plan::{Plan, Start};
 pub(super) const FIRST_SNAPSHOT: &str = "its topic had records before the first snapshot";
 
 /// The state of all tables.
-pub(crate) struct Tracker {
+pub(crate) struct DriftTracker {
     pub(super) options: Arc<Options>,
     /// Whether the worker takes part in repairs. Without it, the topics do not hold tables.
     pub(super) is_enabled: bool,
@@ -49,7 +49,7 @@ pub(crate) struct Tracker {
     pub(super) wants_commit: bool,
 }
 
-impl Tracker {
+impl DriftTracker {
     /// Loads the state that belongs to `position`.
     pub(crate) fn load(
         options: &Arc<Options>,
@@ -162,10 +162,10 @@ impl Tracker {
             && snapshot.tables.as_ref().is_none_or(|tables| tables.is_match(&table.to_string()))
     }
 
-    pub(super) fn known(&self) -> Known {
+    pub(super) fn known(&self) -> PreviousCheck {
         let fingerprint =
             |table: &TableState| Some((table.name.clone(), Arc::clone(table.fingerprint.as_ref()?)));
-        Known {
+        PreviousCheck {
             server: self.shared.server.clone(),
             tables: self.tables.values().filter_map(fingerprint).collect(),
         }
@@ -202,7 +202,7 @@ impl Tracker {
         }
         for (name, mut observed) in tables {
             if has_failed_over {
-                observed.verdict = Verdict::Drifted("the database has failed over".to_owned());
+                observed.verdict = DriftVerdict::Drifted("the database has failed over".to_owned());
             }
             self.apply_table(&name, observed, lsn);
         }
@@ -219,7 +219,7 @@ impl Tracker {
         let has_history = is_new && (table.is_gone || table.drift.is_some());
         table.truncated_lsn.take_if(|truncated| *truncated < lsn);
         // The stream can be ahead of the check that explains a redefinition.
-        let is_checked = |redefined: &mut u64| *redefined < lsn || verdict != Verdict::Equal;
+        let is_checked = |redefined: &mut u64| *redefined < lsn || verdict != DriftVerdict::Equal;
         let was_redefined = table.redefined_lsn.take_if(is_checked).is_some();
         table.has_key = !fingerprint.key.is_empty();
         table.has_keyless_rows |= !table.has_key;
@@ -233,13 +233,15 @@ impl Tracker {
         let cause = match verdict {
             _ if has_history => "it was replaced by another table".to_owned(),
             _ if is_new && !self.is_snapshotted(name) => return,
-            Verdict::New if repairs || was_ignored => "it is newly captured".to_owned(),
-            Verdict::Emptied if !was_truncated => {
+            DriftVerdict::New if repairs || was_ignored => "it is newly captured".to_owned(),
+            DriftVerdict::Emptied if !was_truncated => {
                 "it was truncated, or loaded while it was unlogged".to_owned()
             }
-            Verdict::OutdatedColumns(cause) if repairs => cause,
-            Verdict::Drifted(cause) => cause,
-            Verdict::Equal if was_redefined => "its name, key or columns were changed temporarily".to_owned(),
+            DriftVerdict::OutdatedColumns(cause) if repairs => cause,
+            DriftVerdict::Drifted(cause) => cause,
+            DriftVerdict::Equal if was_redefined => {
+                "its name, key or columns were changed temporarily".to_owned()
+            }
             _ if was_ignored => "it has changed under a name that is not captured".to_owned(),
             _ => return,
         };

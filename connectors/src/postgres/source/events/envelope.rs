@@ -90,7 +90,7 @@ pub(crate) fn schema(topic: &str, row: Schema) -> Arc<Schema> {
         ("ts_us", Arc::clone(&time)),
         ("ts_ns", time),
     ];
-    let schema = Schema::new(SchemaKind::Struct(fields.map(field).into()));
+    let schema = struct_of(fields);
     Arc::new(schema.named(&format!("{topic}.Envelope")).versioned(2))
 }
 
@@ -104,12 +104,14 @@ pub(crate) fn message(content: Schema) -> Arc<Schema> {
         ("transaction", Arc::clone(&TRANSACTION)),
         ("message", named(message, "io.debezium.connector.postgresql.Message")),
     ];
-    let schema = Schema::new(SchemaKind::Struct(fields.map(field).into()));
+    let schema = struct_of(fields);
     named(schema, "io.debezium.connector.postgresql.MessageValue")
 }
 
-fn field((name, schema): (&str, Arc<Schema>)) -> Field {
-    Field { name: name.into(), schema }
+/// Builds a struct schema whose fields share the given schemas.
+fn struct_of<const N: usize>(fields: [(&str, Arc<Schema>); N]) -> Schema {
+    let fields = fields.map(|(name, schema)| Field { name: name.into(), schema });
+    Schema::new(SchemaKind::Struct(fields.into()))
 }
 
 fn named(schema: Schema, name: &str) -> Arc<Schema> {

@@ -31,7 +31,7 @@ pub(crate) enum Change {
 }
 
 /// The contents of one change event.
-struct Event {
+struct EventContents {
     operation: &'static str,
     before: Option<Row>,
     after: Option<Row>,
@@ -51,7 +51,7 @@ pub(crate) struct Records {
     message_topic: Arc<str>,
     transaction_topic: Arc<str>,
     /// Event counts of the current transaction; `None` before its first message.
-    counts: Option<Counts>,
+    counts: Option<TransactionCounts>,
     /// The processing time, in epoch milliseconds.
     pub(crate) now_ms: i64,
     /// The commit LSN of the current transaction.
@@ -62,7 +62,7 @@ pub(crate) struct Records {
 }
 
 #[derive(Default)]
-struct Counts {
+struct TransactionCounts {
     total: i64,
     collections: BTreeMap<String, i64>,
 }
@@ -106,22 +106,32 @@ impl Records {
     /// Emits the records of a change. A delete adds a tombstone, and a key change becomes a delete and a
     /// create.
     pub(crate) fn change(&mut self, table: &Table, origin: &Origin, change: Change) {
-        let event = |operation| Event { operation, before: None, after: None, header: None };
+        let event = |operation| EventContents { operation, before: None, after: None, header: None };
         match change {
-            Change::Read(row) => self.push(table, origin, Event { after: Some(row), ..event("r") }),
-            Change::Create(row) => self.push(table, origin, Event { after: Some(row), ..event("c") }),
-            Change::Delete(row) => self.push(table, origin, Event { before: Some(row), ..event("d") }),
+            Change::Read(row) => self.push(table, origin, EventContents { after: Some(row), ..event("r") }),
+            Change::Create(row) => self.push(table, origin, EventContents { after: Some(row), ..event("c") }),
+            Change::Delete(row) => {
+                self.push(table, origin, EventContents { before: Some(row), ..event("d") })
+            }
 
             Change::Update { old: Some(old), new } if old.key != new.key => {
                 let [old_key, new_key] =
                     [("oldkey", &old), ("newkey", &new)].map(|(name, row)| key_header(table, name, row));
-                self.push(table, origin, Event { before: Some(old), header: Some(new_key), ..event("d") });
-                self.push(table, origin, Event { after: Some(new), header: Some(old_key), ..event("c") });
+                self.push(
+                    table,
+                    origin,
+                    EventContents { before: Some(old), header: Some(new_key), ..event("d") },
+                );
+                self.push(
+                    table,
+                    origin,
+                    EventContents { after: Some(new), header: Some(old_key), ..event("c") },
+                );
             }
             Change::Update { old: Some(old), new }
                 if self.options.skips_unchanged && old.fields == new.fields => {}
             Change::Update { old: before, new } => {
-                self.push(table, origin, Event { before, after: Some(new), ..event("u") });
+                self.push(table, origin, EventContents { before, after: Some(new), ..event("u") });
             }
         }
     }
@@ -155,7 +165,7 @@ impl Records {
         order: TruncateOrder,
         header: Option<Header>,
     ) {
-        self.emit(table, origin, Event { operation: "t", before: None, after: None, header });
+        self.emit(table, origin, EventContents { operation: "t", before: None, after: None, header });
         if let Some(event) = self.made.last_mut().filter(|_| table.is_exact) {
             event.headers.extend(order.header().map(empty_header));
             // A comparison reads partition 0 first, so an event there hides no later row of another partition.
@@ -163,7 +173,7 @@ impl Records {
         }
     }
 
-    fn push(&mut self, table: &Table, origin: &Origin, event: Event) {
+    fn push(&mut self, table: &Table, origin: &Origin, event: EventContents) {
         if self.options.emits(event.operation) {
             self.emit(table, origin, event);
         }
@@ -178,8 +188,8 @@ impl Records {
         Header { key: CHANGE_POSITION_HEADER.to_owned(), datum: Datum::schemaless(position.into()) }
     }
 
-    fn emit(&mut self, table: &Table, origin: &Origin, event: Event) {
-        let Event { operation, before, after, mut header } = event;
+    fn emit(&mut self, table: &Table, origin: &Origin, event: EventContents) {
+        let EventContents { operation, before, after, mut header } = event;
         let is_ordered = table.is_exact && !table.has_key();
         if is_ordered && origin.transaction.is_some() {
             header = Some(self.position_header(origin));
@@ -251,7 +261,7 @@ impl Records {
         let (true, None, Some(id)) = (self.options.has_transactions, &self.counts, origin.transaction) else {
             return;
         };
-        self.counts = Some(Counts::default());
+        self.counts = Some(TransactionCounts::default());
         self.push_transaction("BEGIN", &format!("{id}:{}", origin.lsn), origin, [Value::Null, Value::Null]);
     }
 
@@ -267,7 +277,8 @@ impl Records {
 
     /// Emits the `END` record, if the transaction had a `BEGIN` record.
     pub(crate) fn end_transaction(&mut self, origin: &Origin) {
-        let Some((Counts { total, collections }, id)) = self.counts.take().zip(origin.transaction) else {
+        let Some((TransactionCounts { total, collections }, id)) = self.counts.take().zip(origin.transaction)
+        else {
             return;
         };
         let count = |(name, count): (String, _)| Value::Struct(vec![Value::from(name), Value::Int64(count)]);

@@ -62,7 +62,8 @@ impl SourceBlocks {
             Value::Int64(origin.timestamp_us.div_euclid(1000)),
             self.snapshot.get(origin.snapshot, |snapshot| (*snapshot).into()),
             text(&self.database),
-            self.sequence.get((origin.last_commit_lsn, origin.lsn), sequence),
+            self.sequence
+                .get((origin.last_commit_lsn, origin.lsn), |_| sequence(origin.last_commit_lsn, origin.lsn)),
             Value::Int64(origin.timestamp_us),
             Value::Int64(origin.timestamp_us.saturating_mul(1000)),
             text(schema),
@@ -76,7 +77,7 @@ impl SourceBlocks {
     }
 }
 
-fn sequence((last_commit, lsn): &(Option<u64>, u64)) -> Arc<str> {
+fn sequence(last_commit: Option<u64>, lsn: u64) -> Arc<str> {
     // Each change has its own text, and `format!` would grow its buffer twice.
     let mut text = String::with_capacity(48);
     let written = match last_commit {

@@ -122,9 +122,12 @@ impl Table {
             if is_field {
                 let schema = match &mask {
                     Some(mask) => mask.mark(schema.clone()),
-                    None => {
-                        options.described.describe(schema.clone(), &name, &definition, (types, &column_type))
-                    }
+                    None => match options.described.selected_type_name(&name, &definition, types) {
+                        Some(type_name) => {
+                            source_type::annotate(schema.clone(), &definition.name, type_name, &column_type)
+                        }
+                        None => schema.clone(),
+                    },
                 };
                 let is_typed = options.is_exact && mask.is_none();
                 row_fields.push(Field::new(

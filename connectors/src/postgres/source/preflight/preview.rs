@@ -27,10 +27,10 @@ pub(crate) struct Preview {
     /// Row limit per table.
     max_rows: usize,
     /// Set by `start`.
-    reading: Option<Reading>,
+    reading: Option<PreviewReader>,
 }
 
-struct Reading {
+struct PreviewReader {
     options: Arc<Options>,
     catalog: Catalog,
     /// The tables that remain to be read.
@@ -52,7 +52,7 @@ impl SourceTask for Preview {
         _offsets: Arc<dyn StoredOffsets>,
     ) -> BoxFuture<'_, Result<(), ConnectorError>> {
         Box::pin(async move {
-            self.reading = Some(Reading::start(&context).await?);
+            self.reading = Some(PreviewReader::start(&context).await?);
             Ok(())
         })
     }
@@ -83,7 +83,7 @@ impl SourceTask for Preview {
     }
 }
 
-impl Reading {
+impl PreviewReader {
     async fn start(context: &TaskContext) -> Result<Self, ConnectorError> {
         let options = Options::of_task(&context.settings).await?;
         let failed = |error| failure("prepare a preview", error);

@@ -7,7 +7,7 @@ use tidemill_connect_api::ConfigProblem;
 use super::pattern_check::{self, TableColumns};
 use super::table_checks::Tables;
 use crate::postgres::connection::{ConnectionKeys, DescribedError, no_connection, quoted};
-use crate::postgres::source::config::options::{Creation, Options};
+use crate::postgres::source::config::options::{AutocreateMode, Options};
 use crate::postgres::source::config::selection::TableName;
 use crate::postgres::source::replication::connection::PARAMETERS;
 use crate::postgres::source::replication::publication::find;
@@ -17,7 +17,7 @@ const MIN_VERSION: i32 = 14;
 
 /// The state of the server and the user.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Facts {
+struct ServerInfo {
     version: i32,
     wal_level: String,
     is_superuser: bool,
@@ -75,7 +75,7 @@ pub(crate) async fn problems(options: &Options) -> Vec<ConfigProblem> {
     }
 }
 
-async fn look(connection: &mut PgConnection, options: &Options) -> Result<Facts, sqlx::Error> {
+async fn look(connection: &mut PgConnection, options: &Options) -> Result<ServerInfo, sqlx::Error> {
     // Managed cloud services grant replication through their own roles.
     const SERVER: &str = "SELECT current_setting('server_version_num')::int / 10000, \
          current_setting('wal_level'), r.rolsuper OR EXISTS (SELECT FROM pg_roles g WHERE g.rolname = 'rds_superuser' \
@@ -95,7 +95,7 @@ async fn look(connection: &mut PgConnection, options: &Options) -> Result<Facts,
     let publication = find(connection, &options.publication.name).await?;
     let columns = pattern_check::tables(connection).await?;
     let tables = Tables::read(connection, options, version).await?;
-    Ok(Facts {
+    Ok(ServerInfo {
         version,
         wal_level,
         is_superuser,
@@ -111,10 +111,10 @@ async fn look(connection: &mut PgConnection, options: &Options) -> Result<Facts,
     })
 }
 
-fn server_problems(options: &Options, facts: &Facts) -> Vec<ConfigProblem> {
+fn server_problems(options: &Options, facts: &ServerInfo) -> Vec<ConfigProblem> {
     let mut problems = Vec::new();
     let mut wrong = |key: &str, message: String| problems.push(ConfigProblem::new(key, message));
-    let Facts { version, wal_level, .. } = facts;
+    let ServerInfo { version, wal_level, .. } = facts;
     if *version < MIN_VERSION {
         let message = format!("Postgres {version} is too old: {MIN_VERSION} or later is required");
         wrong("database.hostname", message);
@@ -133,7 +133,7 @@ fn server_problems(options: &Options, facts: &Facts) -> Vec<ConfigProblem> {
     problems
 }
 
-fn slot_problem(options: &Options, facts: &Facts) -> Option<ConfigProblem> {
+fn slot_problem(options: &Options, facts: &ServerInfo) -> Option<ConfigProblem> {
     let slot = &options.slot;
     let message = match &facts.slot {
         Some((plugin, _)) if plugin != "pgoutput" => format!(
@@ -156,7 +156,7 @@ fn slot_problem(options: &Options, facts: &Facts) -> Option<ConfigProblem> {
     Some(ConfigProblem::new("slot.name", message))
 }
 
-fn publication_problem(options: &Options, facts: &Facts) -> Option<ConfigProblem> {
+fn publication_problem(options: &Options, facts: &ServerInfo) -> Option<ConfigProblem> {
     let name = quoted(&options.publication.name);
     let names: Vec<String> = facts.selected.iter().map(TableName::quoted).collect();
     let create = match names.as_slice() {
@@ -165,8 +165,8 @@ fn publication_problem(options: &Options, facts: &Facts) -> Option<ConfigProblem
     };
     let message = match (facts.publication, options.publication.creation) {
         (Some(_), _) => return None,
-        (None, Creation::Disabled) => format!("The publication {name} does not exist: run {create}"),
-        (None, Creation::AllTables) if !facts.is_superuser => {
+        (None, AutocreateMode::Disabled) => format!("The publication {name} does not exist: run {create}"),
+        (None, AutocreateMode::AllTables) if !facts.is_superuser => {
             let remedy = format!("set publication.autocreate.mode=filtered, or run {create}");
             format!("Only a superuser can create a publication for all tables: {remedy}")
         }

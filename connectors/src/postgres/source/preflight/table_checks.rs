@@ -8,7 +8,7 @@ use tidemill_connect_api::ConfigProblem;
 use tidemill_connect_api::TableTopic;
 
 use crate::postgres::connection::quoted;
-use crate::postgres::source::config::options::{Creation, Options};
+use crate::postgres::source::config::options::{AutocreateMode, Options};
 use crate::postgres::source::config::selection::{TableName, given};
 use crate::postgres::source::config::topic_names::collision_form;
 use crate::postgres::source::replication::replica_identity::needing_full;
@@ -146,8 +146,8 @@ impl<'a> Tables<'a> {
     /// Returns why Postgres will reject updates and deletes of a table once the connector has published it.
     fn blocked_writes(&self, table: KnownTable<'_>) -> Option<String> {
         let will_be_published = match (self.via_root, self.options.publication.creation) {
-            (None, Creation::AllTables) => true,
-            (_, Creation::Filtered) => {
+            (None, AutocreateMode::AllTables) => true,
+            (_, AutocreateMode::Filtered) => {
                 self.options.selection.has_table(&table.root()) && !table.flag("is_published")
             }
             _ => false,
@@ -266,7 +266,7 @@ impl<'a> Tables<'a> {
 
     fn unpublished(&self, table: KnownTable<'_>) -> Option<String> {
         let root = table.root();
-        let is_maintained = self.options.publication.creation == Creation::Filtered;
+        let is_maintained = self.options.publication.creation == AutocreateMode::Filtered;
         let is_published = table.flag("is_published")
             || (root != table.name()
                 && self.all().any(|other| other.root() == root && other.flag("is_published")));

@@ -1,5 +1,9 @@
 //! Converts the logical replication stream to records, transaction by transaction, and merges in the rows of
 //! incremental snapshots.
+//!
+//! Transactions arrive in commit order. The stream has a resumable position only between transactions: all
+//! transactions that committed before that LSN have been converted. A change is decoded with the latest
+//! `Relation` message of its table, so the caller must resolve a returned [`Lookup`] before the next event.
 
 use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
@@ -13,7 +17,7 @@ use super::deferred_keys::DeferredKeys;
 use super::generated::GeneratedColumns;
 use super::pgoutput::TypeName;
 use super::pgoutput::{DecodeError, Message, Relation, RelationColumn, Tuple, decode};
-use super::reselect::{Request, Reselected};
+use super::reselect::{ReselectQuery, Reselected};
 use super::row_changes::{old_row, row, update};
 use crate::postgres::comparison::TableComparisons;
 use crate::postgres::source::config::options::Options;
@@ -247,7 +251,7 @@ impl Changes {
     }
 
     /// Returns the query that completes an event, if it needs one.
-    pub(crate) fn reselection(&self, event: &ReplicationEvent) -> Option<Request> {
+    pub(crate) fn reselection(&self, event: &ReplicationEvent) -> Option<ReselectQuery> {
         let ReplicationEvent::XLogData { data, .. } = event else { return None };
         let reselection = &self.options.reselection;
         // `K` precedes an old key, `N` a new row; `O` precedes a complete old row, which has the values.

@@ -107,7 +107,7 @@ pub(crate) enum Cell<'a> {
 
 /// Decodes a message.
 pub(crate) fn decode(message: &[u8]) -> Result<Message<'_>, DecodeError> {
-    let mut reader = Reader(message);
+    let mut reader = MessageReader(message);
     let message = match reader.u8()? {
         b'R' => Message::Relation(reader.relation()?),
         b'I' => {
@@ -155,15 +155,15 @@ pub(crate) fn changes_rows(message: &[u8], relation: u32) -> bool {
 impl<'a> Tuple<'a> {
     /// Returns the cells, one for each column of the relation.
     pub(crate) fn cells(self) -> impl Iterator<Item = Result<Cell<'a>, DecodeError>> {
-        let mut reader = Reader(self.bytes);
+        let mut reader = MessageReader(self.bytes);
         (0..self.columns).map(move |_| reader.cell())
     }
 }
 
 /// The unread rest of a message.
-struct Reader<'a>(&'a [u8]);
+struct MessageReader<'a>(&'a [u8]);
 
-impl<'a> Reader<'a> {
+impl<'a> MessageReader<'a> {
     fn take(&mut self, count: usize) -> Result<&'a [u8], DecodeError> {
         let (taken, rest) = self.0.split_at_checked(count).ok_or(DecodeError::Truncated)?;
         self.0 = rest;

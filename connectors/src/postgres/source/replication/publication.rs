@@ -8,7 +8,7 @@ use tidemill_connect_api::ConnectorError;
 
 use super::missed_changes::MissedChanges;
 use crate::postgres::connection::{catalog_failure, execute, failure, quoted};
-use crate::postgres::source::config::options::{Creation, Options};
+use crate::postgres::source::config::options::{AutocreateMode, Options};
 use crate::postgres::source::config::selection::TableName;
 
 /// Returns whether the publication is `FOR ALL TABLES`, or `None` if it does not exist.
@@ -66,7 +66,9 @@ pub(crate) async fn updates(
     options: &Options,
 ) -> Result<Vec<(TableName, String)>, sqlx::Error> {
     let name = &options.publication.name;
-    if options.publication.creation != Creation::Filtered || find(connection, name).await? != Some(false) {
+    if options.publication.creation != AutocreateMode::Filtered
+        || find(connection, name).await? != Some(false)
+    {
         return Ok(Vec::new());
     }
     let selected: BTreeSet<TableName> = selected_tables(connection, options).await?.into_iter().collect();
@@ -159,10 +161,10 @@ fn creation(options: &Options, tables: &[TableName], version: i32) -> Option<Str
     const GENERATED_COLUMNS: i32 = 180_000;
     let tables: Vec<String> = tables.iter().map(|table| format!("ONLY {}", table.quoted())).collect();
     let scope = match options.publication.creation {
-        Creation::AllTables => " FOR ALL TABLES".to_owned(),
-        Creation::Filtered if !tables.is_empty() => format!(" FOR TABLE {}", tables.join(", ")),
-        Creation::NoTables | Creation::Filtered => String::new(),
-        Creation::Disabled => return None,
+        AutocreateMode::AllTables => " FOR ALL TABLES".to_owned(),
+        AutocreateMode::Filtered if !tables.is_empty() => format!(" FOR TABLE {}", tables.join(", ")),
+        AutocreateMode::NoTables | AutocreateMode::Filtered => String::new(),
+        AutocreateMode::Disabled => return None,
     };
     let mut parameters = Vec::new();
     if options.publication.is_via_root {

@@ -9,7 +9,7 @@ use tidemill_connect_api::{ConfigProblem, ConnectorError, Settings};
 
 use super::publication::selected_tables;
 use crate::postgres::connection::{DescribedError, catalog_failure, execute, quoted};
-use crate::postgres::source::config::options::Creation;
+use crate::postgres::source::config::options::AutocreateMode;
 use crate::postgres::source::config::options::Options;
 use crate::postgres::source::config::selection::{TableName, patterns};
 use crate::postgres::source::definitions::key_index;
@@ -148,7 +148,7 @@ pub(crate) async fn complete(
     let mut unpublishable = Vec::new();
     let is_managed = options.is_exact && options.snapshot.mode.has_changes;
     let listed = match options.publication.creation {
-        Creation::Filtered | Creation::AllTables => None,
+        AutocreateMode::Filtered | AutocreateMode::AllTables => None,
         _ => Some(super::publication::published(connection, &options.publication.name).await?),
     };
     for NeedsFull { table, blocks_writes, statement } in needing_full(connection, options).await? {

@@ -14,7 +14,7 @@ use super::changes::CapturedTable;
 use super::pgoutput::{Cell, RelationColumn, Tuple};
 use crate::postgres::comparison::TableComparisons;
 use crate::postgres::connection::{
-    DescribedError, Verdict, failure, has_sqlstate, is_undefined_name, quoted,
+    DescribedError, ErrorClass, failure, has_sqlstate, is_undefined_name, quoted,
 };
 use crate::postgres::source::config::selection::{TableName, patterns};
 
@@ -35,7 +35,7 @@ pub(crate) struct Reselection {
 pub(super) type Reselected = (usize, Cell<'static>);
 
 /// The query for the missing values of one update.
-pub(crate) struct Request {
+pub(crate) struct ReselectQuery {
     table: TableName,
     /// The position and the quoted name of each column.
     columns: Vec<(usize, String)>,
@@ -61,7 +61,7 @@ impl RowKey {
         };
         let error =
             match sqlx::raw_sql(AssertSqlSafe(sql(&self.comparisons))).fetch_all(&mut *connection).await {
-                Err(error) if Verdict::of(&error) != Verdict::Transient => error,
+                Err(error) if ErrorClass::of(&error) != ErrorClass::Transient => error,
                 outcome => return outcome,
             };
         // No message announces that a type was renamed, or that an extension has moved to another schema.
@@ -122,7 +122,7 @@ impl Reselection {
         captured: &CapturedTable,
         old: Option<Tuple<'_>>,
         new: Tuple<'_>,
-    ) -> Option<Request> {
+    ) -> Option<ReselectQuery> {
         let CapturedTable { table, columns, comparisons, rows, .. } = captured;
         let new: Vec<Cell<'_>> = new.cells().collect::<Result<_, _>>().ok()?;
         let old: Vec<Cell<'_>> = old.iter().flat_map(|old| old.cells()).collect::<Result<_, _>>().ok()?;
@@ -152,7 +152,7 @@ impl Reselection {
                 values,
                 comparisons: Arc::clone(comparisons),
             };
-            Request { table: table.name.clone(), columns, key }
+            ReselectQuery { table: table.name.clone(), columns, key }
         })
     }
 
@@ -161,7 +161,7 @@ impl Reselection {
     pub(crate) async fn run(
         &self,
         connection: &mut PgConnection,
-        request: &Request,
+        request: &ReselectQuery,
     ) -> Result<Vec<Reselected>, ConnectorError> {
         let mut outcomes = vec![select(connection, &request.table, &request.columns, &request.key).await?];
         if request.columns.len() > 1
@@ -204,7 +204,7 @@ fn is_migrated(error: &sqlx::Error) -> bool {
     // A key value that is invalid for the new type of its column is a data exception.
     is_undefined_name(error)
         || has_sqlstate(error, &[UNDEFINED_OPERATOR])
-        || Verdict::of(error) == Verdict::Refused
+        || ErrorClass::of(error) == ErrorClass::Refused
 }
 
 /// Reads columns as text. It does not use `COPY`, whose failure leaves the driver's connection unusable.
@@ -218,7 +218,7 @@ pub(super) async fn select(
     let query = format!("SELECT {} FROM {}", names.join(", "), key.rows);
     let rows = match key.fetch(connection, &query).await {
         Ok(rows) => rows,
-        Err(error) if Verdict::of(&error) == Verdict::Transient => {
+        Err(error) if ErrorClass::of(&error) == ErrorClass::Transient => {
             return Err(failure(format!("read a changed row of {table}"), error));
         }
         Err(error) => {

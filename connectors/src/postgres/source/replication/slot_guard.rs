@@ -16,7 +16,7 @@ const MEBIBYTE: u64 = 1024 * 1024;
 
 /// How the task currently uses its slot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Use {
+pub(crate) enum SlotUsage {
     /// It is streaming.
     Reads,
     /// It will stream after the snapshot.
@@ -48,7 +48,7 @@ impl SlotGuard {
         &mut self,
         catalog: &mut Catalog,
         options: &Options,
-        use_of_slot: Use,
+        use_of_slot: SlotUsage,
         gauges: &dyn Gauges,
     ) -> Result<(), ConnectorError> {
         let slot = tokio::time::timeout(QUERY_TIMEOUT, catalog.slot(&options.slot)).await;
@@ -56,7 +56,7 @@ impl SlotGuard {
         gauges.set("ReplicationSlotKeptBytes", slot.as_ref().map_or(0.0, |slot| slot.kept_bytes as f64));
         let behind = slot.as_ref().map_or(0, |slot| slot.end_lsn.saturating_sub(slot.confirmed_lsn));
         gauges.set("BytesBehindSource", behind as f64);
-        if use_of_slot != Use::None {
+        if use_of_slot != SlotUsage::None {
             super::publication::check_not_skipping(&mut catalog.connection, options).await?;
         }
         self.judge(slot.as_ref(), use_of_slot, options)
@@ -65,21 +65,21 @@ impl SlotGuard {
     fn judge(
         &mut self,
         slot: Option<&Slot>,
-        use_of_slot: Use,
+        use_of_slot: SlotUsage,
         options: &Options,
     ) -> Result<(), ConnectorError> {
         let name = &options.slot;
         let Some(slot) = slot else {
-            return if use_of_slot == Use::None {
+            return if use_of_slot == SlotUsage::None {
                 Ok(())
             } else {
                 Err(MissedChanges::NoSlot.into_error(options))
             };
         };
-        if slot.is_lost && use_of_slot != Use::None {
+        if slot.is_lost && use_of_slot != SlotUsage::None {
             return Err(MissedChanges::Removed.into_error(options));
         }
-        if use_of_slot == Use::Reads && !slot.is_active {
+        if use_of_slot == SlotUsage::Reads && !slot.is_active {
             let reason = "the server terminated the replication session";
             return Err(ConnectorError::retriable(format!("read from the replication slot {name}"), reason));
         }

@@ -16,12 +16,12 @@ use crate::postgres::source::drift::Incident;
 use crate::postgres::source::position::SnapshotPosition;
 use crate::postgres::source::snapshot::reader::Snapshot;
 use crate::postgres::source::snapshot::signals::Signal;
-use crate::postgres::source::task::{POLL_TIMEOUT, Phase, Running};
+use crate::postgres::source::task::{POLL_TIMEOUT, SourcePhase, StartedSource};
 
 /// The poll timeout while a check or a repair waits for its next step.
 const BUSY_POLL_TIMEOUT: Duration = Duration::from_millis(50);
 
-impl Running {
+impl StartedSource {
     /// Returns complete transactions, or part of one that exceeds `max.queue.size`.
     pub(crate) async fn read_changes(&mut self) -> Result<SourceBatch, ConnectorError> {
         let is_at_snapshot = self.follow_changes().await?;
@@ -51,7 +51,7 @@ impl Running {
             };
             self.snapshot = Some(due.clone());
             self.end_changes().await;
-            self.phase = Phase::catch_up(&self.options, due, lsn);
+            self.phase = SourcePhase::catch_up(&self.options, due, lsn);
         } else if is_at_snapshot && let Some(next) = self.end_changes().await {
             self.begin_rows(next);
         }
@@ -90,7 +90,7 @@ impl Running {
             {
                 break;
             }
-            let Phase::Changes { stream, next } = &mut self.phase else { return Ok(false) };
+            let SourcePhase::Changes { stream, next } = &mut self.phase else { return Ok(false) };
             let awaits_chunk = self.held.as_ref().is_some_and(|event| self.incremental.holds(event));
             let is_reading = self.incremental.is_reading();
             let held = &mut self.held;
@@ -216,7 +216,8 @@ impl Running {
         self.incremental.discard_chunk();
         self.changes.drop_window();
         self.held = None;
-        let Phase::Changes { stream, next } = std::mem::replace(&mut self.phase, Phase::Rest) else {
+        let SourcePhase::Changes { stream, next } = std::mem::replace(&mut self.phase, SourcePhase::Rest)
+        else {
             return None;
         };
         stream.close().await;

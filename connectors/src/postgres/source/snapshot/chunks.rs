@@ -10,7 +10,7 @@ use std::time::Duration;
 use sqlx::AssertSqlSafe;
 use tidemill_connect_api::ConnectorError;
 
-use super::copy_text::{Copied, cells, copy};
+use super::copy_text::{CopiedRows, cells, copy};
 use super::reader::row;
 use super::window::{SeenTransactions, Window};
 use crate::postgres::comparison::TableComparisons;
@@ -88,7 +88,8 @@ impl ChunkReader {
         let comparisons = self.catalog.comparisons(&request.table.name, request.table.id).await?;
         let restriction =
             publication::restriction(&mut self.catalog.connection, &self.options, &request.table.name);
-        let query = Query::new(request, &columns, &key, comparisons, restriction.await?.filter.as_deref());
+        let query =
+            ChunkQuery::new(request, &columns, &key, comparisons, restriction.await?.filter.as_deref());
         let end = match &request.keys {
             Some(keys) => Some(keys.end.clone()),
             None => {
@@ -100,12 +101,12 @@ impl ChunkReader {
         };
         let last = request.keys.as_ref().and_then(|keys| keys.last.as_deref());
         let chunk_size = self.options.snapshot.chunk_size;
-        let Copied { lines, count } = match &end {
+        let CopiedRows { lines, count } = match &end {
             Some(end) => {
                 let rows = query.rows(last, end, chunk_size);
                 copy(&mut self.catalog.connection, &rows, MAX_BYTES).await?
             }
-            None => Copied::default(),
+            None => CopiedRows::default(),
         };
         let is_rewritten = self.catalog.is_rewritten(request.table.id).await?;
         let mark = format!("COMMIT; SELECT pg_logical_emit_message(true, '{WATERMARK_PREFIX}', '')");
@@ -154,7 +155,7 @@ impl ChunkReader {
 
     /// Checks the condition in a prepared statement, which rejects multiple statements. The `COPY` command
     /// would not.
-    async fn check_condition(&mut self, query: &Query) -> Result<(), ConnectorError> {
+    async fn check_condition(&mut self, query: &ChunkQuery) -> Result<(), ConnectorError> {
         let sql = AssertSqlSafe(format!("SELECT 1 FROM {} WHERE {} LIMIT 0", query.table, query.condition));
         let checked = sqlx::query(sql).fetch_optional(&mut self.catalog.connection).await;
         checked.map(drop).map_err(|error| failure(format!("apply the condition {}", query.condition), error))
@@ -162,7 +163,7 @@ impl ChunkReader {
 }
 
 /// The SQL fragments of a table's chunk queries.
-struct Query {
+struct ChunkQuery {
     table: String,
     columns: String,
     /// The names of the key columns.
@@ -171,7 +172,7 @@ struct Query {
     condition: String,
 }
 
-impl Query {
+impl ChunkQuery {
     fn new(
         request: &ChunkRequest,
         columns: &[String],
@@ -251,8 +252,13 @@ mod tests {
             known: Vec::new(),
         };
         let texts = |texts: [&str; 2]| texts.map(str::to_owned);
-        let query =
-            Query::new(&request, &texts(["id", "x"]), &texts(["x", "id"]), TableComparisons::default(), None);
+        let query = ChunkQuery::new(
+            &request,
+            &texts(["id", "x"]),
+            &texts(["x", "id"]),
+            TableComparisons::default(),
+            None,
+        );
         assert_eq!(
             query.rows(Some(&texts(["it's", "a\\b"])), &texts(["9", "9"]), 10),
             "SELECT \"id\", \"x\" FROM ONLY \"public\".\"a\" WHERE \

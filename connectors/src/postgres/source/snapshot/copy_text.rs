@@ -13,7 +13,7 @@ use crate::postgres::source::replication::pgoutput::{Cell, DecodeError};
 
 /// The rows of a query, up to a size limit.
 #[derive(Debug, Default)]
-pub(crate) struct Copied {
+pub(crate) struct CopiedRows {
     pub(crate) lines: Vec<Bytes>,
     /// The total number of rows, including discarded ones.
     pub(crate) count: usize,
@@ -24,11 +24,11 @@ pub(crate) async fn copy(
     connection: &mut PgConnection,
     query: &str,
     max_bytes: usize,
-) -> Result<Copied, ConnectorError> {
+) -> Result<CopiedRows, ConnectorError> {
     let failed = |error| failure(format!("read rows with {query}"), error);
     let copy = format!("COPY ({query}) TO STDOUT");
     let mut lines = connection.copy_out_raw(&copy).await.map_err(failed)?;
-    let mut copied = Copied::default();
+    let mut copied = CopiedRows::default();
     let mut size = 0;
     while let Some(line) = poll_fn(|context| lines.as_mut().poll_next(context)).await {
         let line = line.map_err(failed)?;

@@ -24,12 +24,12 @@ use crate::postgres::source::position::{IncrementalPosition, KeyRange, Requested
 use crate::postgres::source::replication::pgoutput::changes_rows;
 
 /// The state of incremental snapshots.
-pub(crate) struct Incremental {
+pub(crate) struct IncrementalSnapshots {
     options: Arc<Options>,
     position: IncrementalPosition,
     /// The current table, once it has been looked up.
     table: Option<PublishedTable>,
-    chunk: State,
+    chunk: ChunkState,
     /// The connection, kept here between chunks.
     reader: Option<ChunkReader>,
     /// Rows read from the current table.
@@ -39,7 +39,7 @@ pub(crate) struct Incremental {
 }
 
 /// The state of the current chunk.
-enum State {
+enum ChunkState {
     None,
     Reading(JoinHandle<Result<(ChunkReader, Chunk), ConnectorError>>),
     /// Its rows are waiting to be emitted. Holds the remaining key range, or `None` after the table's last
@@ -47,7 +47,7 @@ enum State {
     Read(Option<KeyRange>),
 }
 
-impl Incremental {
+impl IncrementalSnapshots {
     /// Resumes from a position.
     pub(crate) fn new(options: &Arc<Options>, position: IncrementalPosition) -> Self {
         let options = Arc::clone(options);
@@ -55,7 +55,7 @@ impl Incremental {
             options,
             position,
             table: None,
-            chunk: State::None,
+            chunk: ChunkState::None,
             reader: None,
             rows: 0,
             ended_repairs: Vec::new(),
@@ -69,12 +69,12 @@ impl Incremental {
 
     /// Returns whether a chunk is being read.
     pub(crate) fn is_reading(&self) -> bool {
-        matches!(self.chunk, State::Reading(_))
+        matches!(self.chunk, ChunkState::Reading(_))
     }
 
     /// Returns whether a chunk is being read or is waiting to be emitted.
     pub(crate) fn has_chunk(&self) -> bool {
-        !matches!(self.chunk, State::None)
+        !matches!(self.chunk, ChunkState::None)
     }
 
     /// Returns whether a change must wait for the chunk that is being read.
@@ -95,16 +95,16 @@ impl Incremental {
         known: impl Iterator<Item = u32>,
         catalog: &mut Catalog,
     ) -> Result<(), ConnectorError> {
-        if let State::Read(next) = &mut self.chunk
+        if let ChunkState::Read(next) = &mut self.chunk
             && is_emitted
         {
             match next.take() {
                 Some(next) => self.position.keys = Some(next),
                 None => self.end_table(Ok(())),
             }
-            self.chunk = State::None;
+            self.chunk = ChunkState::None;
         }
-        let (State::None, false) = (&self.chunk, self.position.is_paused) else { return Ok(()) };
+        let (ChunkState::None, false) = (&self.chunk, self.position.is_paused) else { return Ok(()) };
         let Some(asked) = self.position.tables.front().cloned() else { return Ok(()) };
         if self.table.is_none() {
             let tables = catalog.published_tables(&self.options).await?;
@@ -122,7 +122,7 @@ impl Incremental {
         let request = ChunkRequest { table, asked, keys, known: known.collect() };
         let options = Arc::clone(&self.options);
         let reader = self.reader.take();
-        self.chunk = State::Reading(tokio::spawn(async move {
+        self.chunk = ChunkState::Reading(tokio::spawn(async move {
             let mut reader = match reader {
                 Some(reader) => reader,
                 None => ChunkReader::connect(&options).await?,
@@ -136,14 +136,14 @@ impl Incremental {
     /// Waits for the chunk that is being read, or forever if there is none. Returns `None` if its table
     /// cannot be read. Cancellation safe.
     pub(crate) async fn arrival(&mut self) -> Result<Option<Chunk>, ConnectorError> {
-        let State::Reading(reading) = &mut self.chunk else { return std::future::pending().await };
+        let ChunkState::Reading(reading) = &mut self.chunk else { return std::future::pending().await };
         let read = reading.await;
-        self.chunk = State::None;
+        self.chunk = ChunkState::None;
         match read.map_err(|error| ConnectorError::failed("read an incremental snapshot chunk", error))? {
             Ok((reader, mut chunk)) => {
                 self.reader = Some(reader);
                 self.rows += chunk.window.count();
-                self.chunk = State::Read(chunk.next.take());
+                self.chunk = ChunkState::Read(chunk.next.take());
                 Ok(Some(chunk))
             }
             Err(error @ ConnectorError::Retriable { .. }) => Err(error),
@@ -162,7 +162,7 @@ impl Incremental {
 
     /// Discards the current chunk, which will be read again.
     pub(crate) fn discard_chunk(&mut self) {
-        self.chunk = State::None;
+        self.chunk = ChunkState::None;
     }
 
     /// Queues a table for a repair. An earlier repair of it is given up. Returns whether the current chunk is void.

@@ -8,7 +8,7 @@ const INTERVAL: Duration = Duration::from_secs(10);
 
 /// The progress of a snapshot. Times are monotonic.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Progress {
+pub(crate) struct SnapshotProgress {
     pub(crate) tables: usize,
     pub(crate) remaining_tables: usize,
     pub(crate) rows: usize,
@@ -18,7 +18,7 @@ pub(crate) struct Progress {
     told: Duration,
 }
 
-impl Progress {
+impl SnapshotProgress {
     /// Starts tracking a snapshot of the given size.
     pub(crate) fn new(tables: usize, blocks: u64, now: Duration) -> Self {
         Self { tables, remaining_tables: tables, rows: 0, blocks, done_blocks: 0, began: now, told: now }
@@ -44,20 +44,20 @@ impl Progress {
     }
 
     /// Returns the progress in displayable form.
-    pub(crate) fn report(&self, now: Duration) -> Report<'_> {
-        Report { progress: self, duration: self.duration(now) }
+    pub(crate) fn report(&self, now: Duration) -> ProgressReport<'_> {
+        ProgressReport { progress: self, duration: self.duration(now) }
     }
 }
 
 /// A line for the log.
-pub(crate) struct Report<'a> {
-    progress: &'a Progress,
+pub(crate) struct ProgressReport<'a> {
+    progress: &'a SnapshotProgress,
     duration: Duration,
 }
 
-impl fmt::Display for Report<'_> {
+impl fmt::Display for ProgressReport<'_> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Progress { tables, remaining_tables, rows, blocks, done_blocks, .. } = self.progress;
+        let SnapshotProgress { tables, remaining_tables, rows, blocks, done_blocks, .. } = self.progress;
         let seconds = self.duration.as_secs_f64().max(0.001);
         let rate = *rows as f64 / seconds;
         write!(formatter, "{} of {tables} tables, {rows} rows, {rate:.0} rows/s", tables - remaining_tables)?;
@@ -77,7 +77,7 @@ mod tests {
     #[test]
     fn progress_is_reported_periodically_with_an_estimate() {
         let second = Duration::from_secs;
-        let mut progress = Progress::new(3, 1000, second(5));
+        let mut progress = SnapshotProgress::new(3, 1000, second(5));
         assert_eq!(progress.report(second(6)).to_string(), "0 of 3 tables, 0 rows, 0 rows/s");
         progress.add_blocks(250);
         progress.rows = 4000;

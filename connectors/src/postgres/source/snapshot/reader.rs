@@ -60,7 +60,7 @@ pub(crate) struct Snapshot {
     pub(crate) blocks: u64,
     /// Readers start only when the first rows are requested. Earlier, their table locks could block a
     /// migration, which would in turn block the reselection of the changes that precede the snapshot.
-    waiting: Vec<(Reader, Arc<Mutex<Work>>)>,
+    waiting: Vec<(RangeReader, Arc<Mutex<RangeQueue>>)>,
     /// The ranges that readers have started, in order.
     ranges: mpsc::Receiver<RangeRows>,
     current: Option<RangeRows>,
@@ -89,7 +89,7 @@ impl Snapshot {
         exported: ExportedSnapshot,
         from: &SnapshotPosition,
     ) -> Result<Self, ConnectorError> {
-        let mut first = Reader::connect(options, &exported).await?;
+        let mut first = RangeReader::connect(options, &exported).await?;
         let since = first.first_unseen().await?;
         let tables = first.tables(from).await?;
         let restricted = first.catalog.restricted_reads(&tables, options).await?;
@@ -102,10 +102,10 @@ impl Snapshot {
         tracing::info!(tables, blocks, readers = count, lsn = exported.lsn, "starting snapshot");
         let mut readers = vec![first];
         for _ in 1..count {
-            readers.push(Reader::connect(options, &exported).await?);
+            readers.push(RangeReader::connect(options, &exported).await?);
         }
         let (begun, begun_ranges) = mpsc::channel(count);
-        let work = Arc::new(Mutex::new(Work { ranges, table: None, begun }));
+        let work = Arc::new(Mutex::new(RangeQueue { ranges, table: None, begun }));
         Ok(Self {
             lsn: exported.lsn,
             since,
@@ -191,14 +191,14 @@ impl Snapshot {
 }
 
 /// The work queue shared by the readers.
-struct Work {
+struct RangeQueue {
     ranges: Ranges,
     /// The index and description of the most recently started table.
     table: Option<(usize, Description)>,
     begun: mpsc::Sender<RangeRows>,
 }
 
-impl Work {
+impl RangeQueue {
     /// Claims the next range. Returns `None` at the end, or if the snapshot was dropped.
     async fn begin(&mut self) -> Option<(Range, mpsc::Sender<Result<ReadRows, ConnectorError>>)> {
         let range = self.ranges.next()?;
@@ -219,12 +219,12 @@ struct Description {
     relations: Arc<[u32]>,
 }
 
-struct Reader {
+struct RangeReader {
     catalog: Catalog,
     options: Arc<Options>,
 }
 
-impl Reader {
+impl RangeReader {
     async fn connect(options: &Arc<Options>, exported: &ExportedSnapshot) -> Result<Self, ConnectorError> {
         let action = "start the snapshot";
         let connected = options.server.connect(&options.application_name(), &PARAMETERS).await;
@@ -260,7 +260,7 @@ impl Reader {
         self.catalog.stored_tables(tables, &self.options).await
     }
 
-    async fn run(mut self, shared: Arc<Mutex<Work>>) {
+    async fn run(mut self, shared: Arc<Mutex<RangeQueue>>) {
         loop {
             let mut work = shared.lock().await;
             let Some((range, output)) = work.begin().await else { return };
@@ -279,7 +279,11 @@ impl Reader {
     }
 
     /// Describes the table of a range, reusing the previous range's description if possible.
-    async fn describe(&mut self, work: &mut Work, range: &Range) -> Result<Description, ConnectorError> {
+    async fn describe(
+        &mut self,
+        work: &mut RangeQueue,
+        range: &Range,
+    ) -> Result<Description, ConnectorError> {
         if let Some((table, description)) = &work.table
             && *table == range.table
         {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tidemill_connect_api::ConnectorError;
 
-use super::progress::Progress;
+use super::progress::SnapshotProgress;
 use super::reader::{Portion, Snapshot};
 use crate::postgres::source::events::records::{Change, Records};
 use crate::postgres::source::events::source_block::Origin;
@@ -18,14 +18,14 @@ pub(crate) struct RowReader {
     is_begun: bool,
     /// Rows read from the current table.
     rows: usize,
-    pub(crate) progress: Progress,
+    pub(crate) progress: SnapshotProgress,
 }
 
 impl RowReader {
     /// `now_ms` becomes the source timestamp of all records. `now` is monotonic.
     pub(crate) fn new(snapshot: Snapshot, now_ms: i64, now: Duration) -> Self {
         let origin = Origin { timestamp_us: now_ms * 1000, lsn: snapshot.lsn, ..Origin::default() };
-        let progress = Progress::new(snapshot.tables, snapshot.blocks, now);
+        let progress = SnapshotProgress::new(snapshot.tables, snapshot.blocks, now);
         Self { snapshot, origin, is_begun: false, rows: 0, progress }
     }
 
