@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::operators::TOMBSTONE_RETENTION_DAYS;
-use super::plan::{AggregateFunction, Deadline, Field, Node, Operator, Ordering, Reach, ViewPlan};
+use super::plan::{AggregateFunction, Deadline, Field, Node, Operator, Ordering, Reach, Side, ViewPlan};
 use super::scalar::{Function, Scalar};
 
 /// Formats an expression with the names of its columns.
@@ -98,17 +98,22 @@ impl ViewPlan {
                 )
             }
             Operator::Join(join) => {
-                let side = |side: usize| {
+                let key_names = |side: Side| {
                     names(
-                        &self.nodes[node.inputs[side]].fields,
-                        join.keys.iter().map(|key| key.columns[side]),
+                        &self.nodes[node.inputs[side.index()]].fields,
+                        join.keys.iter().map(|key| key.columns[side.index()]),
                     )
                 };
                 let condition = join
                     .condition
                     .as_ref()
                     .map_or_else(String::new, |condition| format!(" and {}", text(condition, &input)));
-                format!("{:?} join on {} = {}{condition}", join.kind, side(0), side(1))
+                format!(
+                    "{:?} join on {} = {}{condition}",
+                    join.kind,
+                    key_names(Side::Left),
+                    key_names(Side::Right)
+                )
             }
             Operator::Sessions(sessions) => {
                 let keys = names(&input, sessions.keys.iter().copied());

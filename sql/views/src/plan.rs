@@ -226,16 +226,18 @@ pub struct Sessions {
 pub struct Join {
     pub kind: JoinKind,
     pub keys: Vec<JoinKey>,
-    /// A further condition on the columns of both inputs.
+    /// The non-equi condition, over the left columns followed by the right columns.
     pub condition: Option<Scalar>,
-    /// For the rows of each input.
+    /// When the stored rows of the left and of the right input expire; `None` keeps them.
     pub(crate) deadlines: [Option<Deadline>; 2],
 }
 
 /// A pair of columns that must be equal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JoinKey {
+    /// The column of the left input, and that of the right input.
     pub columns: [usize; 2],
+    /// Whether NULL equals NULL, as in `IS NOT DISTINCT FROM`.
     pub(crate) matches_null: bool,
 }
 
@@ -258,13 +260,42 @@ impl JoinKind {
         matches!(self, Self::Inner | Self::Left | Self::Right | Self::Full)
     }
 
-    /// Returns whether the output depends on whether a row of input `side` has a match.
-    pub(crate) fn counts_matches(self, side: usize) -> bool {
+    /// Returns whether the output depends on the degree of the rows of `side`: their number of matches.
+    pub(crate) fn needs_degree(self, side: Side) -> bool {
         match self {
             Self::Inner => false,
             Self::Full => true,
-            Self::Right => side == 1,
-            Self::Left | Self::Semi | Self::Anti | Self::Mark => side == 0,
+            Self::Right => side == Side::Right,
+            Self::Left | Self::Semi | Self::Anti | Self::Mark => side == Side::Left,
+        }
+    }
+
+    /// Returns whether the columns of `side` are null in the output for an unmatched row of the other side.
+    pub(crate) fn pads_with_nulls(self, side: Side) -> bool {
+        self.emits_pairs() && self.needs_degree(side.other())
+    }
+}
+
+/// An input of a join.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Side {
+    Left,
+    Right,
+}
+
+impl Side {
+    pub(crate) fn other(self) -> Self {
+        match self {
+            Self::Left => Self::Right,
+            Self::Right => Self::Left,
+        }
+    }
+
+    /// Returns the position of the side in [`Node::inputs`], and in arrays that have an element per side.
+    pub(crate) fn index(self) -> usize {
+        match self {
+            Self::Left => 0,
+            Self::Right => 1,
         }
     }
 }

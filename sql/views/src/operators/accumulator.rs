@@ -1,4 +1,19 @@
 //! Maintains one aggregate call for a group under insertions and retractions.
+//!
+//! ```text
+//! function          accumulator     stores its arguments        update
+//! COUNT, SUM, AVG   count and sum   with DISTINCT               adds each value times its weight
+//! MIN, MAX          the result      if there are retractions    on retraction, reads the next value
+//! scalar subquery   none            always                      reads the only value
+//! others            none            always                      recomputes from all arguments
+//! ```
+//!
+//! The accumulator is a value in the entry of the group. Stored arguments are separate entries, with their
+//! multiplicities. If they are stored, the accumulator receives only the changes of their distinct set: 1
+//! when a multiplicity becomes positive, and -1 when it returns to zero.
+//!
+//! Invariant: the arguments of `MIN` are stored in ascending order and those of `MAX` in descending order, so
+//! the first one is the result.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -12,10 +27,10 @@ use tidemill_sql_core::value::{Decimal, Rounding, Value, nulls};
 use tidemill_sql_standard::values_as;
 
 use super::changes::Change;
-use super::evaluator::{Batcher, Compiler};
+use super::evaluator::{ArrowBatcher, ExpressionCompiler};
 use super::exact_sum::ExactSum;
-use super::interface::{Outcome, Report, Reporter};
-use super::state::{Cursor, Entry, State, check_loaded, corrupt, row_in};
+use super::interface::{Outcome, ReportKind, Reporter};
+use super::state::{OperatorState, PrefixCursor, StateEntry, check_loaded, corrupt, row_in};
 use crate::encoding;
 use crate::plan::{AggregateCall, AggregateFunction as Function, SortKey};
 use crate::scalar::Scalar;
@@ -32,7 +47,7 @@ impl AggregateCall {
 }
 
 /// The rows that a call applies, with their weights.
-type Arguments<'a> = SmallVec<[(&'a [Value], i64); 8]>;
+type WeightedRows<'a> = SmallVec<[(&'a [Value], i64); 8]>;
 
 /// A compiled call.
 #[derive(Clone)]
@@ -42,13 +57,19 @@ pub(super) struct Accumulator {
     columns: Vec<usize>,
     /// The order of the stored arguments; `None` if none are stored.
     order: Option<Vec<SortKey>>,
-    recomputed: Option<(Arc<AggregateFunctionExpr>, Batcher)>,
+    /// DataFusion's implementation, for a function that has no incremental one.
+    recomputed: Option<(Arc<AggregateFunctionExpr>, ArrowBatcher)>,
+    /// The number of input columns.
     width: usize,
     reporter: Reporter,
 }
 
 impl Accumulator {
-    pub(super) fn new(call: &AggregateCall, is_append_only: bool, compiler: &Compiler<'_>) -> Result<Self> {
+    pub(super) fn new(
+        call: &AggregateCall,
+        is_append_only: bool,
+        compiler: &ExpressionCompiler<'_>,
+    ) -> Result<Self> {
         let batcher = compiler.batcher(call.arguments.iter().flat_map(Scalar::used_columns).collect())?;
         let columns: Vec<usize> = batcher.columns.iter().map(|(column, _)| *column).collect();
         let order = match call.function {
@@ -85,14 +106,14 @@ impl Accumulator {
         own: &mut Value,
         changes: &[&Change],
         prefix: &[u8],
-        state: &mut State<'_>,
+        state: &mut OperatorState<'_>,
     ) -> Outcome<Value> {
         let keeps_nulls = matches!(self.call.function, Function::Single | Function::Other(_));
         let applies = |change: &&&Change| {
             self.call.filter.is_none_or(|filter| matches!(change.row[filter], Value::Boolean(true)))
                 && (keeps_nulls || self.columns.iter().all(|column| !change.row[*column].is_null()))
         };
-        let mut rows: Arguments<'_> =
+        let mut rows: WeightedRows<'_> =
             changes.iter().filter(applies).map(|change| (&*change.row, change.weight)).collect();
         if let Some(order) = &self.order {
             rows = self.store(rows, order, prefix, state)?;
@@ -103,8 +124,9 @@ impl Accumulator {
             Function::Single => self.single(prefix, state)?,
             Function::Other(_) => self.recompute(prefix, state)?,
         };
-        let report =
-            |reason: &String| (self.reporter)(Report::Failed, format!("{}: {reason}", self.call.result.name));
+        let report = |reason: &String| {
+            (self.reporter)(ReportKind::Failed, format!("{}: {reason}", self.call.result.name))
+        };
         Ok(result.inspect_err(report).unwrap_or(Value::Null))
     }
 
@@ -155,11 +177,11 @@ impl Accumulator {
     /// Stores the arguments, and returns the changes of the set of distinct ones.
     fn store<'a>(
         &self,
-        rows: Arguments<'a>,
+        rows: WeightedRows<'a>,
         order: &[SortKey],
         prefix: &[u8],
-        state: &mut State<'_>,
-    ) -> Outcome<Arguments<'a>> {
+        state: &mut OperatorState<'_>,
+    ) -> Outcome<WeightedRows<'a>> {
         let mut sums = HashMap::<Vec<u8>, _>::new();
         let mut key = prefix.to_vec();
         for (row, weight) in rows {
@@ -169,12 +191,14 @@ impl Accumulator {
             encoding::write_all(self.columns.iter().map(|column| &row[*column]), &mut key);
             sums.entry_ref(&key[..]).or_insert((row, start, 0)).2 += weight;
         }
-        let mut distinct = Arguments::new();
+        let mut distinct = WeightedRows::new();
         for (key, (row, start, count)) in sums.into_iter().filter(|(_, (.., count))| *count != 0) {
             let values = vec![Value::Bigint(start.try_into().expect("a length fits"))];
-            let before = state.add(&key, Entry { count, needed_until: None, values })?;
+            let before = state.add(&key, StateEntry { count, needed_until: None, values })?;
             let weight = i64::from(before + count > 0) - i64::from(before > 0);
-            distinct.extend((weight != 0).then_some((row, weight)));
+            if weight != 0 {
+                distinct.push((row, weight));
+            }
         }
         Ok(distinct)
     }
@@ -182,10 +206,10 @@ impl Accumulator {
     /// Calls `visit` with the stored arguments and their count, until it returns false.
     fn visit(
         prefix: &[u8],
-        state: &mut State<'_>,
+        state: &mut OperatorState<'_>,
         mut visit: impl FnMut(Vec<Value>, i64, usize) -> Outcome<bool>,
     ) -> Outcome {
-        state.scan(Cursor::new(prefix), |key, entry| {
+        state.scan(PrefixCursor::new(prefix), |key, entry| {
             let start = entry
                 .values
                 .first()
@@ -246,7 +270,7 @@ impl Accumulator {
         own: &mut Value,
         rows: &[(&[Value], i64)],
         prefix: &[u8],
-        state: &mut State<'_>,
+        state: &mut OperatorState<'_>,
     ) -> Outcome<Value> {
         // A better value spares the search for the successor of a retracted one.
         let inserted = rows.iter().filter(|(_, weight)| *weight > 0);
@@ -267,7 +291,7 @@ impl Accumulator {
         Ok(own.clone())
     }
 
-    fn single(&self, prefix: &[u8], state: &mut State<'_>) -> Outcome<Result<Value, String>> {
+    fn single(&self, prefix: &[u8], state: &mut OperatorState<'_>) -> Outcome<Result<Value, String>> {
         let mut value = None;
         let mut total = 0;
         Self::visit(prefix, state, |mut arguments, count, _| {
@@ -282,7 +306,7 @@ impl Accumulator {
         })
     }
 
-    fn recompute(&self, prefix: &[u8], state: &mut State<'_>) -> Outcome<Result<Value, String>> {
+    fn recompute(&self, prefix: &[u8], state: &mut OperatorState<'_>) -> Outcome<Result<Value, String>> {
         let (function, batcher) = self.recomputed.as_ref().expect("the function was compiled");
         let mut rows = Vec::new();
         let mut bytes = 0_usize;
@@ -320,7 +344,7 @@ pub(super) fn update_all(
     values: &mut [Value],
     changes: &[&Change],
     key: &[u8],
-    state: &mut State<'_>,
+    state: &mut OperatorState<'_>,
 ) -> Outcome {
     let (results, states) = values.split_at_mut(calls.len());
     let mut prefix = Vec::new();

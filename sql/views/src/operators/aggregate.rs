@@ -1,17 +1,32 @@
-//! `GROUP BY` and `DISTINCT`.
+//! `GROUP BY` and `DISTINCT`. The output has one row per group: its keys, followed by the results of the
+//! calls.
+//!
+//! The changes of a group update the accumulator of each call (see `accumulator`). If the results differ, the
+//! previous row is retracted and the new one is inserted. That output is held back until the commit (see
+//! `held_output`).
+//!
+//! Invariants:
+//!
+//! * A group is stored, and has an output row, while the sum of its weights is positive. An expired group is
+//!   deleted without a retraction.
+//! * Without `GROUP BY`, partition 0 has exactly one group, even if the input is empty.
+//! * Unless a group is held, its stored results are those that were last emitted.
 //!
 //! ```text
-//! 1 | keys                                 number of rows; the emitted results, then the state of each call
-//! 1 | keys | call | sort keys | arguments  number of rows, for a call that keeps its arguments
+//! entry      key                                             count            values
+//! group      1 | group key                                   number of rows   results, then accumulators
+//! argument   1 | group key | call | sort keys | arguments    multiplicity     offset of `arguments`
 //! ```
+//!
+//! Only the calls that keep their arguments have argument entries.
 
 use tidemill_sql_core::value::{Value, nulls};
 
 use super::accumulator::{Accumulator, update_all};
 use super::changes::{Change, grouped};
-use super::held_output::{HeldOutput, Rows};
-use super::interface::{Operator, Outcome, Step, needed_until};
-use super::state::Entry;
+use super::held_output::{GroupRows, HeldOutput};
+use super::interface::{Operator, Outcome, StepContext, needed_until};
+use super::state::StateEntry;
 use crate::plan::Deadline;
 
 const GROUPS: &[u8] = &[1];
@@ -26,7 +41,7 @@ pub(super) struct Aggregate {
 
 impl Aggregate {
     /// Applies the changes of one group, and replaces its result.
-    fn update(&mut self, key: &[u8], changes: &[&Change], step: &mut Step<'_>) -> Outcome {
+    fn update(&mut self, key: &[u8], changes: &[&Change], step: &mut StepContext<'_>) -> Outcome {
         let stored = step.state.take(key)?;
         let count = stored.as_ref().map_or(0, |entry| entry.count)
             + changes.iter().map(|change| change.weight).sum::<i64>();
@@ -40,29 +55,34 @@ impl Aggregate {
         update_all(&self.calls, &mut values, changes, key, &mut step.state)?;
         // Without GROUP BY there is always one row.
         let exists = count > 0 || self.keys.is_empty();
-        self.held.replace(key, || emitted, Rows::from_iter(exists.then(|| row(&values))), step);
+        let mut current = GroupRows::new();
         if exists {
-            step.state.put(key, Entry { count, needed_until: needed_until(self.deadline, first), values })?;
+            current.push(row(&values));
+        }
+        self.held.replace(key, || emitted, current, step);
+        if exists {
+            step.state
+                .put(key, StateEntry { count, needed_until: needed_until(self.deadline, first), values })?;
         }
         Ok(())
     }
 }
 
 impl Operator for Aggregate {
-    fn start(&mut self, step: &mut Step<'_>) -> Outcome {
+    fn start(&mut self, step: &mut StepContext<'_>) -> Outcome {
         if self.keys.is_empty() && step.partition == 0 && step.state.get(GROUPS)?.is_none() {
             self.update(GROUPS, &[], step)?;
         }
         Ok(())
     }
 
-    fn process(&mut self, _: usize, changes: &[Change], step: &mut Step<'_>) -> Outcome {
+    fn process(&mut self, _: usize, changes: &[Change], step: &mut StepContext<'_>) -> Outcome {
         grouped(changes, GROUPS, &self.keys)
             .iter()
             .try_for_each(|(key, changes)| self.update(key, changes, step))
     }
 
-    fn release(&mut self, step: &mut Step<'_>) {
+    fn release(&mut self, step: &mut StepContext<'_>) {
         self.held.release(step);
     }
 

@@ -15,19 +15,19 @@ pub(crate) struct Change {
     pub weight: i64,
 }
 
-/// A distinct row of some changes.
-pub(crate) struct Sum<'a> {
+/// A distinct row of some changes, with the sum of its weights.
+pub(crate) struct ConsolidatedRow<'a> {
     pub row: &'a Row,
     pub weight: i64,
-    /// The position of the row's encoding.
+    /// The range of the row's encoding in the buffer of [`sums`].
     pub bytes: Range<usize>,
 }
 
 /// Adds up the weights of equal rows, and removes the rows that cancel out. The order of first occurrences is kept. The rows
 /// are encoded into `bytes`.
-pub(crate) fn sums<'a>(changes: &'a [Change], bytes: &mut Vec<u8>) -> Vec<Sum<'a>> {
+pub(crate) fn sums<'a>(changes: &'a [Change], bytes: &mut Vec<u8>) -> Vec<ConsolidatedRow<'a>> {
     let hasher = DefaultHashBuilder::default();
-    let mut sums = Vec::<Sum<'a>>::with_capacity(changes.len());
+    let mut sums = Vec::<ConsolidatedRow<'a>>::with_capacity(changes.len());
     let mut positions = HashTable::<(u64, usize)>::with_capacity(changes.len());
     for Change { row, weight } in changes {
         let start = bytes.len();
@@ -40,7 +40,7 @@ pub(crate) fn sums<'a>(changes: &'a [Change], bytes: &mut Vec<u8>) -> Vec<Sum<'a
             bytes.truncate(start);
         } else {
             positions.insert_unique(hash, (hash, sums.len()), |(hash, _)| *hash);
-            sums.push(Sum { row, weight: *weight, bytes: start..bytes.len() });
+            sums.push(ConsolidatedRow { row, weight: *weight, bytes: start..bytes.len() });
         }
     }
     sums.retain(|sum| sum.weight != 0);
@@ -55,7 +55,8 @@ pub(crate) fn consolidate(changes: &[Change]) -> Vec<Change> {
         .collect()
 }
 
-/// Removes the changes that cancel out. Insertions alone are not compared.
+/// Consolidates changes if any is a retraction. Insertions cannot cancel out, so they are returned as they
+/// are.
 pub(super) fn net(changes: Vec<Change>) -> Vec<Change> {
     if changes.iter().all(|change| change.weight > 0) { changes } else { consolidate(&changes) }
 }

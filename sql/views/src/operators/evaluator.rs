@@ -13,14 +13,14 @@ use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::{Row, Value};
 use tidemill_sql_standard::{array, sql_type, values_as};
 
-use super::interface::{Report, Reporter};
+use super::interface::{ReportKind, Reporter};
 use crate::functions::schema;
 use crate::plan::Field;
 use crate::scalar::Scalar;
 use crate::{Functions, earlier_plans};
 
 /// Compiles the expressions of one operator.
-pub(super) struct Compiler<'a> {
+pub(super) struct ExpressionCompiler<'a> {
     pub(super) functions: &'a Functions,
     /// The columns of all inputs.
     pub(super) fields: &'a [Field],
@@ -29,7 +29,7 @@ pub(super) struct Compiler<'a> {
 
 /// Converts some columns of rows to Arrow.
 #[derive(Clone)]
-pub(super) struct Batcher {
+pub(super) struct ArrowBatcher {
     pub(super) logical: DFSchema,
     pub(super) schema: SchemaRef,
     pub(super) columns: Vec<(usize, SqlType)>,
@@ -38,22 +38,22 @@ pub(super) struct Batcher {
 /// Computes a list of expressions.
 #[derive(Clone)]
 pub(super) struct Evaluator {
-    batcher: Batcher,
-    outputs: Vec<Output>,
+    batcher: ArrowBatcher,
+    outputs: Vec<OutputColumn>,
     reporter: Reporter,
 }
 
 #[derive(Clone)]
-enum Output {
+enum OutputColumn {
     Column(usize),
     Computed(Arc<dyn PhysicalExpr>, SqlType),
 }
 
-impl Compiler<'_> {
-    pub(super) fn batcher(&self, columns: BTreeSet<usize>) -> Result<Batcher> {
+impl ExpressionCompiler<'_> {
+    pub(super) fn batcher(&self, columns: BTreeSet<usize>) -> Result<ArrowBatcher> {
         let logical = schema(self.fields, columns.iter().copied())?;
         let columns = columns.into_iter().map(|column| (column, self.fields[column].kind.clone())).collect();
-        Ok(Batcher { schema: Arc::clone(logical.inner()), logical, columns })
+        Ok(ArrowBatcher { schema: Arc::clone(logical.inner()), logical, columns })
     }
 
     pub(super) fn expression(&self, scalar: &Scalar) -> Result<Expr> {
@@ -63,7 +63,7 @@ impl Compiler<'_> {
         self.functions.expression(scalar)
     }
 
-    pub(super) fn physical(&self, scalar: &Scalar, batcher: &Batcher) -> Result<Arc<dyn PhysicalExpr>> {
+    pub(super) fn physical(&self, scalar: &Scalar, batcher: &ArrowBatcher) -> Result<Arc<dyn PhysicalExpr>> {
         let properties = self.functions.state.execution_props();
         create_physical_expr(
             &self.expression(scalar)?,
@@ -78,13 +78,13 @@ impl Compiler<'_> {
         let batcher = self.batcher(computed.flat_map(Scalar::used_columns).collect())?;
         let output = |scalar: &Scalar| {
             if let Some(column) = scalar.as_column() {
-                return Ok(Output::Column(column));
+                return Ok(OutputColumn::Column(column));
             }
             let physical = self.physical(scalar, &batcher)?;
             let data_type = physical.data_type(&batcher.schema)?;
             let kind = sql_type(&data_type)
                 .ok_or_else(|| plan_datafusion_err!("the type {data_type} is not supported"))?;
-            Ok(Output::Computed(physical, kind))
+            Ok(OutputColumn::Computed(physical, kind))
         };
         Ok(Evaluator {
             outputs: scalars.iter().map(output).collect::<Result<_>>()?,
@@ -94,7 +94,7 @@ impl Compiler<'_> {
     }
 }
 
-impl Batcher {
+impl ArrowBatcher {
     pub(super) fn batch(&self, rows: &[&[Value]]) -> Result<RecordBatch> {
         let column = |(column, kind): &(usize, SqlType)| {
             array(&rows.iter().map(|row| &row[*column]).collect::<Vec<_>>(), kind)
@@ -110,7 +110,7 @@ impl Evaluator {
     /// type, a retraction would no longer match the stored row.
     pub(super) fn check_types(&self, stored: &[Field]) -> Result<()> {
         for (output, field) in self.outputs.iter().zip(stored) {
-            if let Output::Computed(_, kind) = output
+            if let OutputColumn::Computed(_, kind) = output
                 && *kind != field.kind
             {
                 return plan_err!(
@@ -132,9 +132,9 @@ impl Evaluator {
             .map(|output| self.computed(output, rows, batch.as_ref().ok()).into_iter())
             .collect();
         let row = |row: &&[Value]| -> Row {
-            let value = |(output, column): (&Output, &mut std::vec::IntoIter<Value>)| match output {
-                Output::Column(position) => row[*position].clone(),
-                Output::Computed(..) => column.next().unwrap_or(Value::Null),
+            let value = |(output, column): (&OutputColumn, &mut std::vec::IntoIter<Value>)| match output {
+                OutputColumn::Column(position) => row[*position].clone(),
+                OutputColumn::Computed(..) => column.next().unwrap_or(Value::Null),
             };
             self.outputs.iter().zip(&mut columns).map(value).collect()
         };
@@ -145,7 +145,7 @@ impl Evaluator {
     pub(super) fn holds(&self, rows: &[&[Value]]) -> Vec<bool> {
         let is_true = |value: &Value| matches!(value, Value::Boolean(true));
         match &self.outputs[0] {
-            Output::Column(position) => rows.iter().map(|row| is_true(&row[*position])).collect(),
+            OutputColumn::Column(position) => rows.iter().map(|row| is_true(&row[*position])).collect(),
             computed => self
                 .computed(computed, rows, self.batcher.batch(rows).as_ref().ok())
                 .iter()
@@ -154,17 +154,19 @@ impl Evaluator {
         }
     }
 
-    fn computed(&self, output: &Output, rows: &[&[Value]], batch: Option<&RecordBatch>) -> Vec<Value> {
-        let Output::Computed(expression, kind) = output else { return Vec::new() };
+    fn computed(&self, output: &OutputColumn, rows: &[&[Value]], batch: Option<&RecordBatch>) -> Vec<Value> {
+        let OutputColumn::Computed(expression, kind) = output else { return Vec::new() };
         let evaluate = |batch: &RecordBatch| -> Result<Vec<Value>> {
             Ok(values_as(&expression.evaluate(batch)?.into_array(batch.num_rows())?, kind)?)
         };
-        let alone = |row: &&[Value]| {
+        let evaluate_row = |row: &&[Value]| {
             let values = self.batcher.batch(&[row]).and_then(|batch| evaluate(&batch));
             let values =
-                values.inspect_err(|error| (self.reporter)(Report::Failed, error.message().into_owned()));
+                values.inspect_err(|error| (self.reporter)(ReportKind::Failed, error.message().into_owned()));
             values.ok().and_then(|mut values| values.pop()).unwrap_or(Value::Null)
         };
-        batch.and_then(|batch| evaluate(batch).ok()).unwrap_or_else(|| rows.iter().map(alone).collect())
+        batch
+            .and_then(|batch| evaluate(batch).ok())
+            .unwrap_or_else(|| rows.iter().map(evaluate_row).collect())
     }
 }

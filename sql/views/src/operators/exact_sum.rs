@@ -26,7 +26,9 @@ fn grow(parts: &mut Vec<f64>, mut value: f64) {
         (value, *part) = two_sum(value, *part);
         *part != 0.0
     });
-    parts.extend((value != 0.0).then_some(value));
+    if value != 0.0 {
+        parts.push(value);
+    }
 }
 
 /// Rounds the sum of the parts to the nearest double.

@@ -1,10 +1,21 @@
-//! `GROUP BY` a time under `EMIT='FINAL'`. A group is emitted once and deleted when the watermark has passed it, so later operators
-//! see no retractions.
+//! `GROUP BY` a time under `EMIT='FINAL'`.
+//!
+//! Changes update the accumulators of their group as in `aggregate`, but emit nothing. When the watermark has
+//! passed the earliest deadline of a group, no later change can belong to it, so it is emitted and deleted.
+//!
+//! Invariants:
+//!
+//! * A group is emitted at most once, so the output has no retractions.
+//! * Keys start with the deadline, so the complete groups are at the start of the store.
+//! * One call emits a limited number of bytes. The watermark waits until all complete groups are emitted.
 //!
 //! ```text
-//! deadline | keys                                 number of rows; the results, then the state of each call
-//! deadline | keys | call | sort keys | arguments  number of rows, for a call that keeps its arguments
+//! entry      key                                                   count          values
+//! group      deadline | group key                                  row count      results, then accumulators
+//! argument   deadline | group key | call | sort keys | arguments   multiplicity   offset of `arguments`
 //! ```
+//!
+//! Only the calls that keep their arguments have argument entries.
 
 use std::time::Duration;
 
@@ -12,8 +23,8 @@ use tidemill_sql_core::value::nulls;
 
 use super::accumulator::{Accumulator, update_all};
 use super::changes::{Change, grouped};
-use super::interface::{Operator, Outcome, Step, needed_until};
-use super::state::{Entry, corrupt};
+use super::interface::{Operator, Outcome, StepContext, needed_until};
+use super::state::{StateEntry, corrupt};
 use super::time_queue::TimeQueue;
 use crate::plan::Deadline;
 
@@ -23,6 +34,7 @@ pub(super) struct FinalAggregate {
     calls: Vec<Accumulator>,
     deadlines: Vec<Deadline>,
     queue: TimeQueue,
+    /// Whether groups that the watermark has passed may remain in the queue.
     has_backlog: bool,
 }
 
@@ -39,14 +51,14 @@ impl FinalAggregate {
 }
 
 impl Operator for FinalAggregate {
-    fn process(&mut self, _: usize, changes: &[Change], step: &mut Step<'_>) -> Outcome {
+    fn process(&mut self, _: usize, changes: &[Change], step: &mut StepContext<'_>) -> Outcome {
         for (keys, changes) in grouped(changes, &[], &self.keys) {
             // Only a failed expression, which has been reported, leaves a group without a time.
             let times =
                 self.deadlines.iter().filter_map(|deadline| needed_until(Some(*deadline), &changes[0].row));
             let mut key = self.queue.prefix(times.min().unwrap_or(i64::MAX));
             key.extend(keys);
-            let new = || Entry { values: nulls(2 * self.calls.len()), ..Entry::default() };
+            let new = || StateEntry { values: nulls(2 * self.calls.len()), ..StateEntry::default() };
             let mut group = step.state.take(&key)?.unwrap_or_else(new);
             group.count += changes.iter().map(|change| change.weight).sum::<i64>();
             update_all(&self.calls, &mut group.values, &changes, &key, &mut step.state)?;
@@ -57,7 +69,7 @@ impl Operator for FinalAggregate {
         Ok(())
     }
 
-    fn advance(&mut self, step: &mut Step<'_>) -> Outcome {
+    fn advance(&mut self, step: &mut StepContext<'_>) -> Outcome {
         self.has_backlog = self.queue.remove(step.watermark, step, |mut key, entry, step| {
             let keys = key.row(self.keys.len()).ok_or_else(corrupt)?;
             // A longer key belongs to a stored argument.
@@ -70,7 +82,7 @@ impl Operator for FinalAggregate {
         Ok(())
     }
 
-    fn wake(&mut self, step: &mut Step<'_>) -> Outcome {
+    fn wake(&mut self, step: &mut StepContext<'_>) -> Outcome {
         self.advance(step)
     }
 

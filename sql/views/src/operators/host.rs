@@ -1,4 +1,12 @@
-//! Runs an operator as a Streams processor: tracks the watermarks of its inputs, wakes it, and deletes its expired state.
+//! Runs an operator as a Streams processor: tracks the watermarks of its inputs, wakes it, and deletes its
+//! expired state.
+//!
+//! The watermark of an operator is the lowest of its inputs, unless the operator raises it. Invariants:
+//!
+//! * The forwarded watermark only increases, and follows the changes of the same call.
+//! * No watermark is forwarded while the operator has a backlog, so it never overtakes a change.
+//! * An entry expires only when the forwarded watermark has passed its deadline, so a backlog still finds
+//!   the state that it needs. Deletion is lazy, and emits nothing.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -7,8 +15,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use tidemill_streams::{Processor, ProcessorContext, PunctuationId, PunctuationType, Record};
 
-use super::interface::{Message, Operator, Outcome, Step};
-use super::state::{Cursor, State};
+use super::interface::{Message, Operator, Outcome, StepContext};
+use super::state::{OperatorState, PrefixCursor};
 
 /// Each write pays for checking this many entries, which keeps the expired state within a constant factor of the rest.
 const CHECKS_PER_WRITE: usize = 2;
@@ -19,7 +27,7 @@ const MAX_CHANGES: usize = 4_096;
 
 /// A message and the number of the input that it comes from.
 #[derive(Debug, Clone)]
-pub(crate) struct Input {
+pub(crate) struct PortMessage {
     pub(crate) port: usize,
     pub message: Message,
 }
@@ -27,34 +35,35 @@ pub(crate) struct Input {
 type Context<'a, 'b> = ProcessorContext<'a, 'b, (), Message>;
 
 /// The processor of one operator.
-pub(crate) struct Host {
+pub(crate) struct OperatorHost {
     operator: Box<dyn Operator>,
     store: Arc<str>,
     has_started: bool,
     timer: Option<PunctuationId>,
-    /// By input. They are sent again after a restart.
+    /// The watermark of each input. They are not stored, because the inputs resend them after a restart.
     watermarks: Vec<i64>,
     forwarded_watermark: i64,
-    sweeper: Sweeper,
+    sweeper: StateSweeper,
     /// The output of all tasks, in changes.
     emitted: Arc<AtomicU64>,
 }
 
-/// Goes round the state in slices.
-struct Sweeper {
-    cursor: Cursor,
+/// Scans the state in rounds, a few pages per call, and deletes the expired entries.
+struct StateSweeper {
+    cursor: PrefixCursor,
+    /// The number of entries that may still be checked. Writes add to it.
     checks: usize,
-    /// The key of the last expired entry, which takes the keys that start with it along.
+    /// The key of the last expired entry. All keys that start with it are deleted too.
     expired: Option<Bytes>,
     /// The watermark at the start of the latest round. Another round with the same one would find nothing.
     round_watermark: i64,
 }
 
-impl Sweeper {
-    fn sweep(&mut self, state: &mut State<'_>, watermark: i64) -> Outcome {
+impl StateSweeper {
+    fn sweep(&mut self, state: &mut OperatorState<'_>, watermark: i64) -> Outcome {
         self.checks = MAX_CHECKS.min(self.checks + state.writes * CHECKS_PER_WRITE);
         if self.cursor.is_done && watermark > self.round_watermark {
-            self.cursor = Cursor::new(&[]);
+            self.cursor = PrefixCursor::new(&[]);
             self.round_watermark = watermark;
         }
         // An entry and its dependants go together, so that a restart leaves none behind.
@@ -76,15 +85,19 @@ impl Sweeper {
     }
 }
 
-impl Host {
+impl OperatorHost {
     pub(crate) fn new(
         operator: Box<dyn Operator>,
         store: Arc<str>,
         inputs: usize,
         emitted: Arc<AtomicU64>,
     ) -> Self {
-        let sweeper =
-            Sweeper { cursor: Cursor::new(&[]), checks: 0, expired: None, round_watermark: i64::MIN };
+        let sweeper = StateSweeper {
+            cursor: PrefixCursor::new(&[]),
+            checks: 0,
+            expired: None,
+            round_watermark: i64::MIN,
+        };
         Self {
             operator,
             store,
@@ -100,7 +113,7 @@ impl Host {
     fn call(
         &mut self,
         context: &mut Context<'_, '_>,
-        call: impl FnOnce(&mut dyn Operator, &mut Step<'_>) -> Outcome,
+        call: impl FnOnce(&mut dyn Operator, &mut StepContext<'_>) -> Outcome,
     ) -> Outcome {
         let now_ms = context.current_system_time_ms();
         let partition = context.task_id().partition;
@@ -108,9 +121,16 @@ impl Host {
         let store =
             if self.operator.is_stateful() { Some(context.key_value_store(&self.store)?) } else { None };
         let watermark = self.watermarks.iter().copied().min().unwrap_or(i64::MIN);
-        let state = State { store, now_ms, writes: 0 };
-        let mut step =
-            Step { state, output: Vec::new(), partition, now_ms, is_caught_up, watermark, wake_after: None };
+        let state = OperatorState { store, now_ms, writes: 0 };
+        let mut step = StepContext {
+            state,
+            output: Vec::new(),
+            partition,
+            now_ms,
+            is_caught_up,
+            watermark,
+            wake_after: None,
+        };
         if !std::mem::replace(&mut self.has_started, true) {
             self.operator.start(&mut step)?;
         }
@@ -120,7 +140,7 @@ impl Host {
             self.sweeper
                 .sweep(&mut step.state, if advances { step.watermark } else { self.forwarded_watermark })?;
         }
-        let Step { output, watermark, wake_after, .. } = step;
+        let StepContext { output, watermark, wake_after, .. } = step;
         self.emitted.fetch_add(output.len() as u64, Ordering::Relaxed);
         let mut output = output.into_iter();
         while output.len() > 0 {
@@ -139,11 +159,13 @@ impl Host {
 
     fn wake_after(&mut self, delay: Duration, context: &mut Context<'_, '_>) {
         let timer = context.schedule(delay.max(Duration::from_millis(1)), PunctuationType::WallClockTime);
-        self.timer.replace(timer).into_iter().for_each(|earlier| context.cancel(earlier));
+        if let Some(previous) = self.timer.replace(timer) {
+            context.cancel(previous);
+        }
     }
 }
 
-impl Processor<(), Input, (), Message> for Host {
+impl Processor<(), PortMessage, (), Message> for OperatorHost {
     fn init(&mut self, context: &mut Context<'_, '_>) -> Outcome {
         // An operator may have work without input.
         if self.operator.is_stateful() {
@@ -152,12 +174,12 @@ impl Processor<(), Input, (), Message> for Host {
         Ok(())
     }
 
-    fn process(&mut self, record: Record<(), Input>, context: &mut Context<'_, '_>) -> Outcome {
+    fn process(&mut self, record: Record<(), PortMessage>, context: &mut Context<'_, '_>) -> Outcome {
         match record.value {
-            Input { port, message: Message::Changes(changes) } => {
+            PortMessage { port, message: Message::Changes(changes) } => {
                 self.call(context, |operator, step| operator.process(port, &changes, step))
             }
-            Input { port, message: Message::Watermark(time) } => {
+            PortMessage { port, message: Message::Watermark(time) } => {
                 self.watermarks[port] = time.max(self.watermarks[port]);
                 self.call(context, |operator, step| operator.advance(step))
             }

@@ -7,7 +7,7 @@ use tidemill_sql_core::value::{Row, Value};
 use tidemill_streams::ProcessError;
 
 use super::changes::Change;
-use super::state::State;
+use super::state::OperatorState;
 use crate::plan::Deadline;
 
 pub(super) type Outcome<T = ()> = Result<T, ProcessError>;
@@ -22,18 +22,22 @@ pub(crate) enum Message {
 
 /// A reason why a row is missing from a view or has a null.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Report {
+pub(crate) enum ReportKind {
+    /// An expression failed, and was set to null.
     Failed,
+    /// The event time was before the watermark.
     Late,
+    /// The event time is older than the TTL.
     Expired,
 }
 
 /// Counts and logs a report with its message.
-pub(crate) type Reporter = Arc<dyn Fn(Report, String) + Send + Sync>;
+pub(crate) type Reporter = Arc<dyn Fn(ReportKind, String) + Send + Sync>;
 
 /// The environment of one call of an operator.
-pub(crate) struct Step<'a> {
-    pub(super) state: State<'a>,
+pub(crate) struct StepContext<'a> {
+    pub(super) state: OperatorState<'a>,
+    /// The changes that this call emits, in order.
     pub(super) output: Vec<Change>,
     pub(super) partition: i32,
     pub(super) now_ms: i64,
@@ -45,7 +49,7 @@ pub(crate) struct Step<'a> {
     pub(super) wake_after: Option<Duration>,
 }
 
-impl Step<'_> {
+impl StepContext<'_> {
     pub(super) fn emit(&mut self, row: Row, weight: i64) {
         self.output.push(Change { row, weight });
     }
@@ -54,25 +58,25 @@ impl Step<'_> {
 /// An operator in one task. Anything that it needs after a restart must be in its state.
 pub(crate) trait Operator: Send {
     /// Called before anything else, whenever the task starts.
-    fn start(&mut self, _step: &mut Step<'_>) -> Outcome {
+    fn start(&mut self, _step: &mut StepContext<'_>) -> Outcome {
         Ok(())
     }
 
     /// Processes changes of input number `port`.
-    fn process(&mut self, port: usize, changes: &[Change], step: &mut Step<'_>) -> Outcome;
+    fn process(&mut self, port: usize, changes: &[Change], step: &mut StepContext<'_>) -> Outcome;
 
     /// Called when a requested time has passed.
-    fn wake(&mut self, _step: &mut Step<'_>) -> Outcome {
+    fn wake(&mut self, _step: &mut StepContext<'_>) -> Outcome {
         Ok(())
     }
 
     /// Called when the watermark of the inputs has advanced.
-    fn advance(&mut self, _step: &mut Step<'_>) -> Outcome {
+    fn advance(&mut self, _step: &mut StepContext<'_>) -> Outcome {
         Ok(())
     }
 
     /// Emits the output that was held back. Called before each commit.
-    fn release(&mut self, _step: &mut Step<'_>) {}
+    fn release(&mut self, _step: &mut StepContext<'_>) {}
 
     /// Returns whether output is outstanding, which the watermark must not overtake.
     fn has_backlog(&self) -> bool {

@@ -1,12 +1,64 @@
-//! The symmetric hash join of all kinds. A change is matched with the stored rows of the other input, and then stored.
+//! The symmetric hash join: inner, outer, semi, anti and mark joins of two streams of weighted changes.
+//!
+//! # Delta rule
+//!
+//! With the stored rows L and R, and the changes dL and dR:
 //!
 //! ```text
-//! 1 + input | join key | row     number of rows; the number of their matches, if the kind needs it
-//! 3 | sequence number            the weight of a change in the backlog; its input, row and progress
+//! d(L join R) = (dL join R) + ((L + dL) join dR)
 //! ```
 //!
-//! The changes of one call share the stored rows of keys that have few. One call reads a limited amount of state. The
-//! remaining changes wait in the backlog, so a key with millions of matches costs time, but not memory.
+//! So a change first *probes* the stored rows of the other side that have its join key, and is then stored on
+//! its own side. A stored row *matches* if the pair also satisfies the non-equi condition. Each pair is
+//! emitted with the weight of the change times the multiplicity of the stored row. A retraction is a change
+//! with a negative weight, and takes the same path.
+//!
+//! The *degree* of a row is the sum of the multiplicities of its matches. Except in an inner join, a row can
+//! also have an *unpaired output*, which depends only on whether its degree is zero:
+//!
+//! ```text
+//! kind    emits pairs   sides with degrees   degree = 0        degree > 0
+//! inner   yes           none
+//! left    yes           left                 null-padded row   nothing
+//! right   yes           right                null-padded row   nothing
+//! full    yes           both                 null-padded row   nothing
+//! semi    no            left                 nothing           row
+//! anti    no            left                 row               nothing
+//! mark    no            left                 row, FALSE        row, TRUE
+//! ```
+//!
+//! A change emits its own unpaired output at the end of its probe. If the probe moves the degree of a stored
+//! row to or from zero, the previous unpaired output of that row is retracted and the new one is emitted.
+//!
+//! # Invariants
+//!
+//! * A change is stored only when its probe is complete, and no change of the other side starts before then.
+//!   Each pair is therefore emitted once, by the later of its two changes.
+//! * Changes with the same join key are applied in order. The changes of one call come from one side and
+//!   cannot match each other, so those with different keys may be reordered.
+//! * While the backlog is empty, the stored degrees are exact, and the emitted changes add up to the join of
+//!   all input so far.
+//! * A row with NULL in a join key matches nothing and is not stored, unless that key is compared with
+//!   `IS NOT DISTINCT FROM`.
+//! * A row expires only when no later change can match or retract it. Expiry emits nothing, and leaves the
+//!   degrees of other rows unchanged.
+//!
+//! # Bounded memory
+//!
+//! One call builds about [`BUDGET_BYTES`] of pairs at most. Keys with few stored rows are read once and
+//! probed in a batch. A *hot key*, which has more, is probed page by page. When the budget is spent, the
+//! current probe is suspended in the *backlog*, a queue in the state store, and all later changes of both
+//! sides queue after it. Timer calls drain the backlog, and the output watermark waits until it is empty. So
+//! a key with millions of matches costs time, but not memory.
+//!
+//! # State
+//!
+//! ```text
+//! entry       key                   count          values
+//! left row    1 | join key | row    multiplicity   degree, if the side has degrees
+//! right row   2 | join key | row    multiplicity   degree, if the side has degrees
+//! backlog     3 | sequence number   weight         is right side, row, resume key or NULL, degree so far
+//! ```
 
 use std::ops::Range;
 use std::time::Duration;
@@ -17,85 +69,201 @@ use hashbrown::HashMap;
 use tidemill_sql_core::value::{Row, Value, memory_bytes};
 
 use super::changes::{Change, net};
-use super::evaluator::{Compiler, Evaluator};
-use super::interface::{Operator, Outcome, Step, needed_until};
-use super::state::{Cursor, Entry, corrupt, row_in};
+use super::evaluator::{Evaluator, ExpressionCompiler};
+use super::interface::{Operator, Outcome, StepContext, needed_until};
+use super::state::{PrefixCursor, StateEntry, corrupt, row_in};
 use crate::encoding::{self, Reader};
-use crate::plan::{self, JoinKind};
+use crate::plan::{self, JoinKind, Side};
 
+/// The first byte of each kind of state key.
+const LEFT_ROWS: u8 = 1;
+const RIGHT_ROWS: u8 = 2;
 const BACKLOG: &[u8] = &[3];
-/// The estimated size of the rows that one call may combine.
-const BUDGET_BYTES: usize = 8 << 20;
-/// The most stored rows of a key that are read once for all changes of a call.
-const FEW_ROWS: usize = 64;
 
+/// The estimated size of the pairs that one call may build. The last probe or page may exceed it.
+const BUDGET_BYTES: usize = 8 << 20;
+/// A join key is hot if the probed side has more distinct rows for it, or more bytes of them.
+const HOT_KEY_ROWS: usize = 64;
+const HOT_KEY_BYTES: usize = BUDGET_BYTES / HOT_KEY_ROWS;
+
+/// The join operator of one task. Both inputs are partitioned by the join key.
 #[derive(Clone)]
-pub(super) struct Join {
+pub(super) struct SymmetricHashJoin {
+    /// The kind, the key columns, and the deadlines at which the rows of each side expire.
     plan: plan::Join,
+    /// The non-equi condition, over the left columns followed by the right columns.
     condition: Option<Evaluator>,
+    /// The number of columns of each side.
     widths: [usize; 2],
-    /// The sequence numbers in the backlog.
+    /// The sequence numbers of the probes in the backlog. Only the first probe can have made progress.
     backlog: Range<i64>,
 }
 
-/// A change, and the progress of matching it.
-struct Job {
-    side: usize,
+/// An input change that is not stored yet, and the progress of its probe.
+struct PendingProbe {
+    /// The side that the change comes from. It probes the other side.
+    side: Side,
     change: Change,
-    resume_at: Option<Bytes>,
-    matches: i64,
+    /// The state key of the first row that a suspended probe has not read.
+    resume_key: Option<Bytes>,
+    /// The degree of the changed row, counting the matches found so far.
+    degree: i64,
 }
 
-/// A stored row of the other input.
-struct Stored {
+/// A stored row of the probed side. It has the join key of the probe, but may fail the non-equi condition.
+struct StoredRow {
+    /// The state key, under which a changed degree is written back.
     key: Bytes,
-    entry: Entry,
+    /// The multiplicity and the degree.
+    entry: StateEntry,
+    /// The columns, decoded from `key`.
     row: Vec<Value>,
 }
 
-impl Stored {
-    fn new(prefix: &[u8], key: Bytes, entry: Entry) -> Outcome<Self> {
+impl StoredRow {
+    fn decode(prefix: &[u8], key: Bytes, entry: StateEntry) -> Outcome<Self> {
         Ok(Self { row: row_in(&key, prefix.len())?, key, entry })
     }
 }
 
-impl Job {
-    fn to_entry(&self) -> Entry {
-        let resume_at = self.resume_at.as_ref().map_or(Value::Null, |key| Value::Bytes(key[..].into()));
-        let values = vec![
-            Value::Boolean(self.side == 1),
-            Value::Struct(self.change.row.clone()),
-            resume_at,
-            Value::Bigint(self.matches),
-        ];
-        Entry { count: self.change.weight, needed_until: None, values }
+impl PendingProbe {
+    fn new(side: Side, change: Change) -> Self {
+        Self { side, change, resume_key: None, degree: 0 }
     }
 
-    fn of(entry: Entry) -> Option<Self> {
-        let [Value::Boolean(is_right), Value::Struct(row), resume_at, Value::Bigint(matches)] =
+    fn to_backlog_entry(&self) -> StateEntry {
+        let resume_key = self.resume_key.as_ref().map_or(Value::Null, |key| Value::Bytes(key[..].into()));
+        let values = vec![
+            Value::Boolean(self.side == Side::Right),
+            Value::Struct(self.change.row.clone()),
+            resume_key,
+            Value::Bigint(self.degree),
+        ];
+        StateEntry { count: self.change.weight, needed_until: None, values }
+    }
+
+    /// Returns `None` if the entry is corrupt.
+    fn from_backlog_entry(entry: StateEntry) -> Option<Self> {
+        let [Value::Boolean(is_right), Value::Struct(row), resume_key, Value::Bigint(degree)] =
             &entry.values[..]
         else {
             return None;
         };
-        let resume_at =
-            if let Value::Bytes(key) = resume_at { Some(Bytes::copy_from_slice(key)) } else { None };
+        let resume_key =
+            if let Value::Bytes(key) = resume_key { Some(Bytes::copy_from_slice(key)) } else { None };
         Some(Self {
-            side: usize::from(*is_right),
+            side: if *is_right { Side::Right } else { Side::Left },
             change: Change { row: row.clone(), weight: entry.count },
-            resume_at,
-            matches: *matches,
+            resume_key,
+            degree: *degree,
         })
+    }
+
+    /// Returns the changed row joined with a row of the other side, left columns first.
+    fn pair_with(&self, stored: &StoredRow) -> Row {
+        match self.side {
+            Side::Left => self.change.row.iter().chain(&stored.row).cloned().collect(),
+            Side::Right => stored.row.iter().chain(self.change.row.iter()).cloned().collect(),
+        }
     }
 }
 
-fn backlog_key(number: i64) -> Vec<u8> {
+fn backlog_key(sequence_number: i64) -> Vec<u8> {
     let mut key = BACKLOG.to_vec();
-    encoding::write_integer(number.into(), &mut key);
+    encoding::write_integer(sequence_number.into(), &mut key);
     key
 }
 
-impl Join {
-    pub(super) fn new(plan: &plan::Join, left_width: usize, compiler: &Compiler<'_>) -> Result<Self> {
+/// Appends the rows under `prefix` to `stored`, and returns their range. For a hot key, it appends nothing
+/// and returns `None`.
+fn read_unless_hot(
+    prefix: &[u8],
+    stored: &mut Vec<StoredRow>,
+    step: &mut StepContext<'_>,
+) -> Outcome<Option<Range<usize>>> {
+    let start = stored.len();
+    let mut bytes = 0;
+    let mut is_hot = false;
+    step.state.scan(PrefixCursor::new(prefix), |key, entry| {
+        bytes += key.len();
+        stored.push(StoredRow::decode(prefix, key, entry)?);
+        is_hot = stored.len() - start > HOT_KEY_ROWS || bytes > HOT_KEY_BYTES;
+        Ok(!is_hot)
+    })?;
+    if is_hot {
+        stored.truncate(start);
+        return Ok(None);
+    }
+    Ok(Some(start..stored.len()))
+}
+
+impl Operator for SymmetricHashJoin {
+    /// Recovers the bounds of the backlog from the state.
+    fn start(&mut self, step: &mut StepContext<'_>) -> Outcome {
+        step.state.scan(PrefixCursor::new(BACKLOG), |key, _| {
+            let sequence_number: i64 = Reader(&key[BACKLOG.len()..]).integer().ok_or_else(corrupt)?;
+            if self.backlog.is_empty() {
+                self.backlog.start = sequence_number;
+            }
+            self.backlog.end = sequence_number + 1;
+            Ok(true)
+        })
+    }
+
+    fn process(&mut self, port: usize, changes: &[Change], step: &mut StepContext<'_>) -> Outcome {
+        let side = if port == Side::Left.index() { Side::Left } else { Side::Right };
+        let mut budget_bytes = BUDGET_BYTES;
+        let mut probes: Vec<PendingProbe> =
+            net(changes.to_vec()).into_iter().map(|change| PendingProbe::new(side, change)).collect();
+        if !self.has_backlog() {
+            probes = self.probe_in_batch(probes, &mut budget_bytes, step)?;
+        }
+        for mut probe in probes {
+            // No change may overtake the backlog.
+            let is_complete =
+                !self.has_backlog() && self.probe_in_pages(&mut probe, &mut budget_bytes, step)?;
+            if !is_complete {
+                step.state.put(&backlog_key(self.backlog.end), probe.to_backlog_entry())?;
+                self.backlog.end += 1;
+            }
+        }
+        self.finish_call(step);
+        Ok(())
+    }
+
+    /// Resumes the probes of the backlog in order, with a new budget.
+    fn wake(&mut self, step: &mut StepContext<'_>) -> Outcome {
+        let mut budget_bytes = BUDGET_BYTES;
+        while self.has_backlog() && budget_bytes > 0 {
+            let key = backlog_key(self.backlog.start);
+            let entry = step.state.get(&key)?;
+            let mut probe = entry.and_then(PendingProbe::from_backlog_entry).ok_or_else(corrupt)?;
+            if self.probe_in_pages(&mut probe, &mut budget_bytes, step)? {
+                step.state.delete(&key)?;
+                self.backlog.start += 1;
+            } else {
+                step.state.put(&key, probe.to_backlog_entry())?;
+            }
+        }
+        self.finish_call(step);
+        Ok(())
+    }
+
+    fn has_backlog(&self) -> bool {
+        !self.backlog.is_empty()
+    }
+
+    fn has_deadlines(&self) -> bool {
+        self.plan.deadlines.iter().any(Option::is_some)
+    }
+}
+
+impl SymmetricHashJoin {
+    pub(super) fn new(
+        plan: &plan::Join,
+        left_width: usize,
+        compiler: &ExpressionCompiler<'_>,
+    ) -> Result<Self> {
         let condition = plan
             .condition
             .as_ref()
@@ -109,227 +277,206 @@ impl Join {
         })
     }
 
-    /// Returns the prefix of the rows of input `stored` that have the key of a row of input `side`; `None` if it is null.
-    fn prefix(&self, stored: usize, side: usize, row: &[Value]) -> Option<Vec<u8>> {
-        let mut prefix = Vec::with_capacity(16 * row.len());
-        prefix.push(1 + u8::from(stored == 1));
-        for key in &self.plan.keys {
-            let value = Some(&row[key.columns[side]]).filter(|value| key.matches_null || !value.is_null())?;
-            encoding::write(value, &mut prefix);
-        }
-        Some(prefix)
-    }
-
-    /// Returns the output that depends only on whether a row has a match.
-    fn alone(&self, side: usize, row: &[Value], weight: i64, has_match: bool) -> Option<Change> {
-        let padding = std::iter::repeat_n(Value::Null, self.widths[1 - side]);
-        let own = row.iter().cloned();
-        let row: Row = match (self.plan.kind, has_match) {
-            (kind, _) if !kind.counts_matches(side) => return None,
-            (JoinKind::Mark, _) => own.chain([Value::Boolean(has_match)]).collect(),
-            (JoinKind::Semi, true) | (JoinKind::Anti, false) => own.collect(),
-            (JoinKind::Semi, false) | (_, true) => return None,
-            (_, false) if side == 0 => own.chain(padding).collect(),
-            (_, false) => padding.chain(own).collect(),
-        };
-        Some(Change { row, weight })
-    }
-
-    /// Estimates the memory for pairing a job with stored rows.
-    fn cost_bytes(&self, job: &Job, stored: &[Stored]) -> usize {
-        let pair_bytes = memory_bytes(&job.change.row) + size_of::<Value>() * self.widths[1 - job.side];
-        pair_bytes + stored.iter().map(|found| found.key.len() + pair_bytes).sum::<usize>()
-    }
-
-    /// Matches each job with its range of `stored`.
-    fn match_all(
+    /// Completes probes of one side together, reading the stored rows of each join key once. Returns the
+    /// deferred probes in order: those of hot keys, and all that follow the end of the budget.
+    fn probe_in_batch(
         &self,
-        jobs: &mut [Job],
+        probes: Vec<PendingProbe>,
+        budget_bytes: &mut usize,
+        step: &mut StepContext<'_>,
+    ) -> Outcome<Vec<PendingProbe>> {
+        let mut batch = Vec::with_capacity(probes.len());
+        let mut deferred = Vec::new();
+        let mut ranges = Vec::with_capacity(probes.len());
+        // The probes of a key share one copy of its rows, so each sees the degrees that the previous one
+        // left.
+        let mut stored = Vec::new();
+        let mut range_by_prefix = HashMap::<Vec<u8>, Option<Range<usize>>>::new();
+        for probe in probes {
+            let range = match self.key_prefix(probe.side.other(), probe.side, &probe.change.row) {
+                _ if *budget_bytes == 0 => None,
+                // A NULL key has no rows to probe.
+                None => Some(0..0),
+                Some(prefix) if let Some(range) = range_by_prefix.get(&prefix) => range.clone(),
+                Some(prefix) => {
+                    let range = read_unless_hot(&prefix, &mut stored, step)?;
+                    range_by_prefix.entry(prefix).or_insert(range).clone()
+                }
+            };
+            if let Some(range) = range {
+                *budget_bytes = budget_bytes.saturating_sub(self.cost_bytes(&probe, &stored[range.clone()]));
+                ranges.push(range);
+                batch.push(probe);
+            } else {
+                deferred.push(probe);
+            }
+        }
+        self.emit_matches(&mut batch, &ranges, &mut stored, step)?;
+        batch.iter().try_for_each(|probe| self.complete_probe(probe, step))?;
+        Ok(deferred)
+    }
+
+    /// Starts or resumes one probe, and returns whether it is complete. If the budget ends first, the probe
+    /// has a resume key, and the caller must write it to the backlog.
+    fn probe_in_pages(
+        &self,
+        probe: &mut PendingProbe,
+        budget_bytes: &mut usize,
+        step: &mut StepContext<'_>,
+    ) -> Outcome<bool> {
+        if let Some(prefix) = self.key_prefix(probe.side.other(), probe.side, &probe.change.row) {
+            let mut cursor = match probe.resume_key.take() {
+                Some(key) => PrefixCursor::starting_at(&prefix, key),
+                None => PrefixCursor::new(&prefix),
+            };
+            while !cursor.is_done {
+                if *budget_bytes == 0 {
+                    probe.resume_key = Some(cursor.next);
+                    return Ok(false);
+                }
+                let entries = step.state.page(&mut cursor)?;
+                let mut page: Vec<StoredRow> = entries
+                    .into_iter()
+                    .map(|(key, entry)| StoredRow::decode(&prefix, key, entry))
+                    .collect::<Outcome<_>>()?;
+                *budget_bytes = budget_bytes.saturating_sub(self.cost_bytes(probe, &page));
+                let whole_page = 0..page.len();
+                self.emit_matches(std::slice::from_mut(probe), &[whole_page], &mut page, step)?;
+            }
+        }
+        self.complete_probe(probe, step)?;
+        Ok(true)
+    }
+
+    /// Pairs `probes[i]` with each row of `stored[ranges[i]]`. For each match, it updates the degrees of both
+    /// rows, and emits the pair if the kind of join has pairs.
+    fn emit_matches(
+        &self,
+        probes: &mut [PendingProbe],
         ranges: &[Range<usize>],
-        stored: &mut [Stored],
-        step: &mut Step<'_>,
+        stored: &mut [StoredRow],
+        step: &mut StepContext<'_>,
     ) -> Outcome {
         let candidates = || {
-            ranges.iter().enumerate().flat_map(|(job, range)| range.clone().map(move |found| (job, found)))
+            ranges.iter().enumerate().flat_map(|(probe_index, range)| {
+                range.clone().map(move |stored_index| (probe_index, stored_index))
+            })
         };
-        let pair = |(job, found): (usize, usize)| -> Row {
-            let own = jobs[job].change.row.iter();
-            let found = stored[found].row.iter();
-            if jobs[job].side == 0 { own.chain(found) } else { found.chain(own) }.cloned().collect()
-        };
-        let pairs: Vec<Row> = candidates().map(pair).collect();
-        let holds = match &self.condition {
+        // The condition is vectorised, so all pairs are built before any is tested.
+        let pairs: Vec<Row> = candidates()
+            .map(|(probe_index, stored_index)| probes[probe_index].pair_with(&stored[stored_index]))
+            .collect();
+        let are_matches = match &self.condition {
             Some(condition) if !pairs.is_empty() => {
                 condition.holds(&pairs.iter().map(|pair| &**pair).collect::<Vec<_>>())
             }
             _ => vec![true; pairs.len()],
         };
-        for (((job, found), pair), _) in candidates().zip(pairs).zip(holds).filter(|(_, holds)| *holds) {
-            let job = &mut jobs[job];
-            let Stored { key, entry, row } = &mut stored[found];
-            let other = 1 - job.side;
-            let weight = job.change.weight;
-            let count = entry.count;
-            job.matches += count;
-            if self.plan.kind.counts_matches(other) {
-                let before = entry.values.first().and_then(Value::as_bigint).ok_or_else(corrupt)?;
-                if (before > 0) != (before + weight > 0) {
-                    step.output.extend(self.alone(other, row, -count, before > 0));
-                    step.output.extend(self.alone(other, row, count, before <= 0));
-                }
-                entry.values[0] = Value::Bigint(before + weight);
-                step.state.put(key, entry.clone())?;
+        for (((probe_index, stored_index), pair), is_match) in candidates().zip(pairs).zip(are_matches) {
+            if !is_match {
+                continue;
+            }
+            let probe = &mut probes[probe_index];
+            let matched = &mut stored[stored_index];
+            let multiplicity = matched.entry.count;
+            probe.degree += multiplicity;
+            if self.plan.kind.needs_degree(probe.side.other()) {
+                self.add_to_degree(probe.side.other(), matched, probe.change.weight, step)?;
             }
             if self.plan.kind.emits_pairs() {
-                step.emit(pair, weight.saturating_mul(count));
+                step.emit(pair, probe.change.weight.saturating_mul(multiplicity));
             }
         }
         Ok(())
     }
 
-    /// Stores the row of a job that has seen all its matches.
-    fn complete(&self, job: &Job, step: &mut Step<'_>) -> Outcome {
-        let side = job.side;
-        let Change { row, weight } = &job.change;
-        if let Some(mut key) = self.prefix(side, side, row) {
+    /// Adds `weight` to the degree of a stored row of `side`. If the row gains its first match or loses its
+    /// last, its unpaired output is replaced.
+    fn add_to_degree(
+        &self,
+        side: Side,
+        stored: &mut StoredRow,
+        weight: i64,
+        step: &mut StepContext<'_>,
+    ) -> Outcome {
+        let StoredRow { key, entry, row } = stored;
+        let old_degree = entry.values.first().and_then(Value::as_bigint).ok_or_else(corrupt)?;
+        let new_degree = old_degree + weight;
+        if (old_degree > 0) != (new_degree > 0) {
+            step.output.extend(self.unpaired_output(side, row, -entry.count, old_degree));
+            step.output.extend(self.unpaired_output(side, row, entry.count, new_degree));
+        }
+        entry.values[0] = Value::Bigint(new_degree);
+        step.state.put(key, entry.clone())
+    }
+
+    /// Applies a change that has seen all its matches to the state of its own side, and emits its unpaired
+    /// output. A row whose multiplicity reaches zero is deleted.
+    fn complete_probe(&self, probe: &PendingProbe, step: &mut StepContext<'_>) -> Outcome {
+        let side = probe.side;
+        let Change { row, weight } = &probe.change;
+        if let Some(mut key) = self.key_prefix(side, side, row) {
             encoding::write_all(row.iter(), &mut key);
-            let values =
-                Vec::from_iter(self.plan.kind.counts_matches(side).then_some(Value::Bigint(job.matches)));
-            let needed_until = needed_until(self.plan.deadlines[side], row);
-            step.state.add(&key, Entry { count: *weight, needed_until, values })?;
+            let values = if self.plan.kind.needs_degree(side) {
+                vec![Value::Bigint(probe.degree)]
+            } else {
+                Vec::new()
+            };
+            let needed_until = needed_until(self.plan.deadlines[side.index()], row);
+            step.state.add(&key, StateEntry { count: *weight, needed_until, values })?;
         }
-        step.output.extend(self.alone(side, row, *weight, job.matches > 0));
+        step.output.extend(self.unpaired_output(side, row, *weight, probe.degree));
         Ok(())
     }
 
-    /// Appends the rows under a prefix to `stored`, and returns their range; `None` if they are more than [`FEW_ROWS`].
-    fn read_few(
-        prefix: &[u8],
-        stored: &mut Vec<Stored>,
-        step: &mut Step<'_>,
-    ) -> Outcome<Option<Range<usize>>> {
-        let start = stored.len();
-        let mut bytes = 0;
-        let mut is_few = true;
-        step.state.scan(Cursor::new(prefix), |key, entry| {
-            bytes += key.len();
-            stored.push(Stored::new(prefix, key, entry)?);
-            is_few = stored.len() - start <= FEW_ROWS && bytes <= BUDGET_BYTES / FEW_ROWS;
-            Ok(is_few)
-        })?;
-        stored.truncate(if is_few { stored.len() } else { start });
-        Ok(is_few.then_some(start..stored.len()))
-    }
-
-    /// Completes the jobs of one input whose keys have few stored rows, and returns the others. The jobs of a key keep their order.
-    fn run_together(&self, jobs: Vec<Job>, budget: &mut usize, step: &mut Step<'_>) -> Outcome<Vec<Job>> {
-        let mut together = Vec::with_capacity(jobs.len());
-        let mut others = Vec::new();
-        let mut ranges = Vec::with_capacity(jobs.len());
-        let mut stored = Vec::new();
-        let mut read = HashMap::<Vec<u8>, Option<Range<usize>>>::new();
-        for job in jobs {
-            let range = match self.prefix(1 - job.side, job.side, &job.change.row) {
-                _ if *budget == 0 => None,
-                None => Some(0..0),
-                Some(prefix) if let Some(range) = read.get(&prefix) => range.clone(),
-                Some(prefix) => {
-                    let range = Self::read_few(&prefix, &mut stored, step)?;
-                    read.entry(prefix).or_insert(range).clone()
-                }
-            };
-            if let Some(range) = range {
-                *budget = budget.saturating_sub(self.cost_bytes(&job, &stored[range.clone()]));
-                ranges.push(range);
-                together.push(job);
-            } else {
-                others.push(job);
-            }
+    /// Returns the output of a row of `side` with this degree, as in the table at the top of the file.
+    fn unpaired_output(&self, side: Side, row: &[Value], weight: i64, degree: i64) -> Option<Change> {
+        if !self.plan.kind.needs_degree(side) {
+            return None;
         }
-        self.match_all(&mut together, &ranges, &mut stored, step)?;
-        together.iter().try_for_each(|job| self.complete(job, step))?;
-        Ok(others)
+        let has_match = degree > 0;
+        let columns = row.iter().cloned();
+        let null_padding = std::iter::repeat_n(Value::Null, self.widths[side.other().index()]);
+        let row: Row = match (self.plan.kind, has_match) {
+            (JoinKind::Mark, _) => columns.chain([Value::Boolean(has_match)]).collect(),
+            (JoinKind::Semi, true) | (JoinKind::Anti, false) => columns.collect(),
+            (JoinKind::Left | JoinKind::Right | JoinKind::Full, false) => match side {
+                Side::Left => columns.chain(null_padding).collect(),
+                Side::Right => null_padding.chain(columns).collect(),
+            },
+            _ => return None,
+        };
+        Some(Change { row, weight })
     }
 
-    /// Continues a job page by page, and returns whether it is complete.
-    fn run(&self, job: &mut Job, budget: &mut usize, step: &mut Step<'_>) -> Outcome<bool> {
-        if let Some(other) = self.prefix(1 - job.side, job.side, &job.change.row) {
-            let mut cursor = job
-                .resume_at
-                .take()
-                .map_or_else(|| Cursor::new(&other), |key| Cursor::starting_at(&other, key));
-            while !cursor.is_done {
-                if *budget == 0 {
-                    job.resume_at = Some(cursor.next);
-                    return Ok(false);
-                }
-                let page = step
-                    .state
-                    .page(&mut cursor)?
-                    .into_iter()
-                    .map(|(key, entry)| Stored::new(&other, key, entry));
-                let mut page: Vec<Stored> = page.collect::<Outcome<_>>()?;
-                *budget = budget.saturating_sub(self.cost_bytes(job, &page));
-                let all = 0..page.len();
-                self.match_all(std::slice::from_mut(job), &[all], &mut page, step)?;
+    /// Returns the state key prefix of the rows of `stored_side` that have the join key of `row`, which is a
+    /// row of `row_side`. Returns `None` if the join key has a NULL that matches nothing.
+    fn key_prefix(&self, stored_side: Side, row_side: Side, row: &[Value]) -> Option<Vec<u8>> {
+        let mut prefix = Vec::with_capacity(16 * row.len());
+        prefix.push(match stored_side {
+            Side::Left => LEFT_ROWS,
+            Side::Right => RIGHT_ROWS,
+        });
+        for key in &self.plan.keys {
+            let value = &row[key.columns[row_side.index()]];
+            if value.is_null() && !key.matches_null {
+                return None;
             }
+            encoding::write(value, &mut prefix);
         }
-        self.complete(job, step).map(|()| true)
+        Some(prefix)
     }
 
-    fn finish(&self, step: &mut Step<'_>) {
+    /// Estimates the memory for the pairs of a probe with these rows, and for its unpaired output.
+    fn cost_bytes(&self, probe: &PendingProbe, stored: &[StoredRow]) -> usize {
+        let other_width = self.widths[probe.side.other().index()];
+        let pair_bytes = memory_bytes(&probe.change.row) + size_of::<Value>() * other_width;
+        pair_bytes + stored.iter().map(|row| row.key.len() + pair_bytes).sum::<usize>()
+    }
+
+    /// Removes output changes that cancel out, and requests a timer call if there is a backlog.
+    fn finish_call(&self, step: &mut StepContext<'_>) {
         step.output = net(std::mem::take(&mut step.output));
         step.wake_after = self.has_backlog().then_some(Duration::ZERO);
-    }
-}
-
-impl Operator for Join {
-    fn start(&mut self, step: &mut Step<'_>) -> Outcome {
-        step.state.scan(Cursor::new(BACKLOG), |key, _| {
-            let number: i64 = Reader(&key[BACKLOG.len()..]).integer().ok_or_else(corrupt)?;
-            self.backlog = if self.backlog.is_empty() { number } else { self.backlog.start }..number + 1;
-            Ok(true)
-        })
-    }
-
-    fn process(&mut self, side: usize, changes: &[Change], step: &mut Step<'_>) -> Outcome {
-        let mut budget = BUDGET_BYTES;
-        let job = |change| Job { side, change, resume_at: None, matches: 0 };
-        let mut jobs = net(changes.to_vec()).into_iter().map(job).collect();
-        if !self.has_backlog() {
-            jobs = self.run_together(jobs, &mut budget, step)?;
-        }
-        for mut job in jobs {
-            if self.has_backlog() || !self.run(&mut job, &mut budget, step)? {
-                step.state.put(&backlog_key(self.backlog.end), job.to_entry())?;
-                self.backlog.end += 1;
-            }
-        }
-        self.finish(step);
-        Ok(())
-    }
-
-    fn wake(&mut self, step: &mut Step<'_>) -> Outcome {
-        let mut budget = BUDGET_BYTES;
-        while self.has_backlog() && budget > 0 {
-            let key = backlog_key(self.backlog.start);
-            let mut job = step.state.get(&key)?.and_then(Job::of).ok_or_else(corrupt)?;
-            if self.run(&mut job, &mut budget, step)? {
-                step.state.delete(&key)?;
-                self.backlog.start += 1;
-            } else {
-                step.state.put(&key, job.to_entry())?;
-            }
-        }
-        self.finish(step);
-        Ok(())
-    }
-
-    fn has_backlog(&self) -> bool {
-        !self.backlog.is_empty()
-    }
-
-    fn has_deadlines(&self) -> bool {
-        self.plan.deadlines.iter().any(Option::is_some)
     }
 }

@@ -1,21 +1,30 @@
 //! Turns the upserts of a table into changes, by keeping the latest row of each key.
 //!
+//! An upsert retracts the stored row of its key, and inserts its own row unless it is a tombstone. It is
+//! ignored if the stored record comes from another partition and has a later timestamp. A key is in several
+//! partitions after partitions were added, or if its producers have different partitioners. Offsets do not
+//! order such records, so their timestamps do.
+//!
+//! Invariant: the emitted changes add up to the stored rows, of which each key has at most one.
+//!
 //! ```text
-//! 1 | key                  the other columns of the row, then the partition and time of its record
-//! 1 | key                  with a count of 0: the partition and time of a tombstone, and its expiry as the deadline
-//! 2 | expiry | 1 | key     nothing; finds the tombstones that have expired
+//! entry       key                         count   values
+//! row         1 | key                     1       other columns, then the partition and time of the record
+//! tombstone   1 | key                     0       partition and time of the record
+//! expiry      2 | expiry time | 1 | key   0       none
 //! ```
 //!
-//! A key is in several partitions after partitions were added, or if its producers have different partitioners. Offsets
-//! do not order such records, so their timestamps do.
+//! If the plan keeps tombstones, each is stored for [`TOMBSTONE_RETENTION_DAYS`], so that an older record
+//! cannot restore its row. Its deadline is its expiry time on the wall clock. The expiry entries index these
+//! times.
 
 use std::time::Duration;
 
 use tidemill_sql_core::value::Value;
 
 use super::changes::{Change, net};
-use super::interface::{Operator, Outcome, Step, time_ms};
-use super::state::Entry;
+use super::interface::{Operator, Outcome, StepContext, time_ms};
+use super::state::StateEntry;
 use super::time_queue::TimeQueue;
 use crate::encoding;
 use crate::plan::UPSERT_COLUMNS;
@@ -41,7 +50,7 @@ impl Latest {
 }
 
 impl Operator for Latest {
-    fn process(&mut self, _: usize, upserts: &[Change], step: &mut Step<'_>) -> Outcome {
+    fn process(&mut self, _: usize, upserts: &[Change], step: &mut StepContext<'_>) -> Outcome {
         let mut changes = Vec::with_capacity(upserts.len());
         for upsert in upserts {
             let (row, [is_present, partition, _, time]) = upsert
@@ -65,13 +74,15 @@ impl Operator for Latest {
             let origin = [partition.clone(), time.clone()];
             if matches!(is_present, Value::Boolean(true)) {
                 let values = [values, &origin].concat();
-                step.state.put(&key, Entry { count: 1, needed_until: None, values })?;
+                step.state.put(&key, StateEntry { count: 1, needed_until: None, values })?;
                 changes.push(Change { row: row.into(), weight: 1 });
             } else if let Some(expiries) = &mut self.expiries {
                 let expiry_ms = step.now_ms.saturating_add(TOMBSTONE_RETENTION_MS);
-                step.state
-                    .put(&key, Entry { count: 0, needed_until: Some(expiry_ms), values: origin.into() })?;
-                step.state.put(&[expiries.prefix(expiry_ms), key].concat(), Entry::default())?;
+                step.state.put(
+                    &key,
+                    StateEntry { count: 0, needed_until: Some(expiry_ms), values: origin.into() },
+                )?;
+                step.state.put(&[expiries.prefix(expiry_ms), key].concat(), StateEntry::default())?;
             } else if stored.is_some() {
                 step.state.delete(&key)?;
             }
@@ -80,7 +91,7 @@ impl Operator for Latest {
         Ok(())
     }
 
-    fn wake(&mut self, step: &mut Step<'_>) -> Outcome {
+    fn wake(&mut self, step: &mut StepContext<'_>) -> Outcome {
         let Some(expiries) = &mut self.expiries else { return Ok(()) };
         let has_more = expiries.remove(step.now_ms, step, |key, _, step| {
             // The key may have a row or a later tombstone by now.
@@ -104,10 +115,10 @@ mod tests {
     use tidemill_streams::{Consumed, StoreBuilder, StreamsBuilder, TopologyTestDriver};
 
     use super::*;
-    use crate::operators::{EntrySerde, Host, Input, Message};
+    use crate::operators::{Message, OperatorHost, PortMessage, StateEntrySerde};
 
     /// Returns an upsert of a table that has only a key. A negative number deletes the key.
-    fn upsert(id: i64) -> Input {
+    fn upsert(id: i64) -> PortMessage {
         let row = [
             Value::Bigint(id.abs()),
             Value::Boolean(id > 0),
@@ -115,16 +126,20 @@ mod tests {
             Value::Bigint(0),
             Value::Bigint(0),
         ];
-        Input { port: 0, message: Message::Changes(Arc::new(vec![Change { row: row.into(), weight: 1 }])) }
+        PortMessage {
+            port: 0,
+            message: Message::Changes(Arc::new(vec![Change { row: row.into(), weight: 1 }])),
+        }
     }
 
     #[test]
     fn a_tombstone_expires_unless_its_key_was_written_again() {
         let builder = StreamsBuilder::new();
-        builder.add_state_store(StoreBuilder::key_value("latest", bytes(), EntrySerde));
+        builder.add_state_store(StoreBuilder::key_value("latest", bytes(), StateEntrySerde));
         let keeps_tombstones = true;
-        let host =
-            move || Host::new(Box::new(Latest::new(1, keeps_tombstones)), "latest".into(), 1, Arc::default());
+        let host = move || {
+            OperatorHost::new(Box::new(Latest::new(1, keeps_tombstones)), "latest".into(), 1, Arc::default())
+        };
         let ids = builder.stream("ids", Consumed::with(bytes(), Long));
         drop(ids.map(|_, id| ((), upsert(id))).process(host, &["latest"]));
         let driver = TopologyTestDriver::new(&builder.build().unwrap()).unwrap();
@@ -132,7 +147,7 @@ mod tests {
         let wait_days = |days: u64| driver.advance_wall_clock(Duration::from_hours(24 * days)).unwrap();
         let stored_counts = || -> Vec<i64> {
             driver.commit().unwrap();
-            let store = driver.key_value_store::<Bytes, Entry>("latest").unwrap();
+            let store = driver.key_value_store::<Bytes, StateEntry>("latest").unwrap();
             store.all(100).unwrap().iter().map(|entry| entry.value.count).collect()
         };
         [-1, -2, 2, -3].into_iter().for_each(write);

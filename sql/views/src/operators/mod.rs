@@ -32,22 +32,22 @@ use datafusion::common::{Result, internal_err};
 
 pub(crate) use changes::Change;
 pub(crate) use changes::{grouped, sums};
-pub(crate) use host::Host;
-pub(crate) use host::Input;
+pub(crate) use host::OperatorHost;
+pub(crate) use host::PortMessage;
 pub(crate) use interface::Message;
-pub(crate) use interface::{Report, Reporter};
+pub(crate) use interface::{ReportKind, Reporter};
 pub(crate) use latest::TOMBSTONE_RETENTION_DAYS;
-pub(crate) use state::{Entry, EntrySerde, corrupt};
+pub(crate) use state::{StateEntry, StateEntrySerde, corrupt};
 
-use self::evaluator::Compiler;
+use self::evaluator::ExpressionCompiler;
 use self::held_output::HeldOutput;
 use super::Functions;
 use super::plan::{AggregateCall, NodeId, Operator, ViewPlan};
 
 /// Creates the instance of an operator for one task.
-pub(crate) type Factory = Arc<dyn Fn() -> Box<dyn interface::Operator> + Send + Sync>;
+pub(crate) type OperatorFactory = Arc<dyn Fn() -> Box<dyn interface::Operator> + Send + Sync>;
 
-fn factory<O: interface::Operator + Clone + Sync + 'static>(operator: O) -> Factory {
+fn factory<O: interface::Operator + Clone + Sync + 'static>(operator: O) -> OperatorFactory {
     Arc::new(move || Box::new(operator.clone()))
 }
 
@@ -57,11 +57,11 @@ pub(crate) fn compile(
     id: NodeId,
     functions: &Functions,
     reporter: &Reporter,
-) -> Result<Factory> {
+) -> Result<OperatorFactory> {
     let node = &plan.nodes[id];
     let inputs: Vec<_> = node.inputs.iter().map(|input| &plan.nodes[*input]).collect();
     let fields: Vec<_> = inputs.iter().flat_map(|input| input.fields.clone()).collect();
-    let compiler = Compiler { functions, fields: &fields, reporter };
+    let compiler = ExpressionCompiler { functions, fields: &fields, reporter };
     let is_append_only = inputs.iter().all(|input| input.is_append_only);
     let accumulators = |calls: &[AggregateCall]| -> Result<Vec<_>> {
         calls.iter().map(|call| accumulator::Accumulator::new(call, is_append_only, &compiler)).collect()
@@ -105,7 +105,9 @@ pub(crate) fn compile(
             let limit = usize::try_from(*limit).unwrap_or(usize::MAX);
             factory(small_top_n::SmallTopN { ordering: ordering.clone(), limit, held })
         }
-        Operator::Join(join) => factory(join::Join::new(join, inputs[0].fields.len(), &compiler)?),
+        Operator::Join(join) => {
+            factory(join::SymmetricHashJoin::new(join, inputs[0].fields.len(), &compiler)?)
+        }
         &Operator::TopN { ref ordering, ranking, limit } => {
             factory(top_n::TopN { ordering: ordering.clone(), ranking, limit, is_append_only })
         }
@@ -124,7 +126,7 @@ mod tests {
     use crate::plan::{Field, Node};
     use crate::scalar::{Function, Scalar};
 
-    fn compile_call_stored_as(kind: SqlType) -> Result<Factory> {
+    fn compile_call_stored_as(kind: SqlType) -> Result<OperatorFactory> {
         let call = Scalar::literal("text")?.passed_to(Function::Named("octet_length".to_owned()));
         let project = Node {
             operator: Operator::Project { values: vec![call] },

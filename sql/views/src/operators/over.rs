@@ -1,10 +1,26 @@
-//! Window functions. The rows around a change are evaluated before and after it, and the difference is emitted.
+//! Window functions (`OVER`). The output is each input row, followed by the results of the calls.
 //!
-//! With a reach of n rows, 2n are loaded on each side: n that may change, and the n that those depend on. The outer ones are
-//! evaluated without their neighbours, but equally so both times. Preceding rows come from a second copy in reverse order:
+//! A change affects only the results of rows within the [`Reach`] of the calls. The operator loads a slice of
+//! the partition around the change, evaluates it before and after the change, and emits the difference.
 //!
 //! ```text
-//! 2 | partition | inverted position
+//! reach       slice
+//! n rows      2n distinct rows on each side: n whose results may change, and the n that those depend on
+//! session     the rows on each side, up to the first gap
+//! partition   all rows
+//! ```
+//!
+//! The outer n rows are evaluated without all their neighbours. Their results may be wrong, but are the same
+//! both times, and cancel out.
+//!
+//! Invariant: every input row is stored until it is retracted or expires. Results are never stored. Scans
+//! only run forwards, so unless the reach is the partition, a second copy in reverse order provides preceding
+//! rows. `sorted` defines the position.
+//!
+//! ```text
+//! entry          key                                     count          values
+//! row            1 | partition key | position            multiplicity   length of the sort keys in bytes
+//! reversed row   2 | partition key | inverted position   multiplicity   length of the sort keys in bytes
 //! ```
 
 use std::collections::BTreeMap;
@@ -23,10 +39,10 @@ use tidemill_sql_core::value::{Value, nulls};
 use tidemill_sql_standard::values_as;
 
 use super::changes::{Change, consolidate, grouped};
-use super::evaluator::{Batcher, Compiler};
-use super::interface::{Operator, Outcome, Report, Reporter, Step, time_ms};
+use super::evaluator::{ArrowBatcher, ExpressionCompiler};
+use super::interface::{Operator, Outcome, ReportKind, Reporter, StepContext, time_ms};
 use super::sorted::{ROWS, SortedRow};
-use super::state::{Cursor, State, check_loaded};
+use super::state::{OperatorState, PrefixCursor, check_loaded};
 use crate::encoding::invert;
 use crate::plan::{FrameBound, FrameUnits, Ordering, Reach, WindowCall};
 use crate::scalar::Scalar;
@@ -34,18 +50,18 @@ use crate::scalar::Scalar;
 const REVERSED: u8 = 2;
 
 /// Consecutive rows of a partition, by position.
-type Slice = BTreeMap<Vec<u8>, SortedRow>;
+type PartitionSlice = BTreeMap<Vec<u8>, SortedRow>;
 
 #[derive(Clone)]
 pub(super) struct Over {
     ordering: Ordering,
     reach: Reach,
     calls: Vec<(Arc<dyn WindowExpr>, SqlType)>,
-    batcher: Batcher,
+    batcher: ArrowBatcher,
     reporter: Reporter,
 }
 
-fn logical(call: &WindowCall, ordering: &Ordering, compiler: &Compiler<'_>) -> Result<Expr> {
+fn logical(call: &WindowCall, ordering: &Ordering, compiler: &ExpressionCompiler<'_>) -> Result<Expr> {
     let functions = compiler.functions;
     let fun = match call.is_aggregate {
         true => WindowFunctionDefinition::AggregateUDF(functions.aggregate(&call.function)?),
@@ -90,7 +106,7 @@ impl Over {
         ordering: &Ordering,
         calls: &[WindowCall],
         reach: Reach,
-        compiler: &Compiler<'_>,
+        compiler: &ExpressionCompiler<'_>,
     ) -> Result<Self> {
         let used = calls
             .iter()
@@ -144,9 +160,9 @@ impl Over {
         prefix: &[u8],
         first: &SortedRow,
         last: &SortedRow,
-        state: &mut State<'_>,
-    ) -> Outcome<Slice> {
-        let mut slice = Slice::new();
+        state: &mut OperatorState<'_>,
+    ) -> Outcome<PartitionSlice> {
+        let mut slice = PartitionSlice::new();
         let mut bytes = 0_usize;
         let mut keep = |found: SortedRow| {
             bytes = bytes
@@ -154,12 +170,12 @@ impl Over {
             slice.insert(found.position.clone(), found);
             check_loaded(bytes, "a window function").map(|()| true)
         };
-        let mut cursor = Cursor::new(prefix);
+        let mut cursor = PrefixCursor::new(prefix);
         if self.reach != Reach::Partition {
             let start = reversed_key(prefix, &first.position);
             let mut is_needed = self.within_reach(first);
             state.scan(
-                Cursor::starting_at(&start[..prefix.len()], [&*start, &[0]].concat().into()),
+                PrefixCursor::starting_at(&start[..prefix.len()], [&*start, &[0]].concat().into()),
                 |key, entry| {
                     let mut position = key[prefix.len()..].to_vec();
                     invert(&mut position);
@@ -167,7 +183,7 @@ impl Over {
                     Ok(is_needed(&found) && keep(found)?)
                 },
             )?;
-            cursor = Cursor::starting_at(prefix, [prefix, &first.position].concat().into());
+            cursor = PrefixCursor::starting_at(prefix, [prefix, &first.position].concat().into());
         }
         let mut is_needed = self.within_reach(last);
         state.scan(cursor, |key, entry| {
@@ -178,7 +194,7 @@ impl Over {
     }
 
     /// Appends the rows of a slice with their results.
-    fn evaluate(&self, slice: &Slice, weight: i64, output: &mut Vec<Change>) {
+    fn evaluate(&self, slice: &PartitionSlice, weight: i64, output: &mut Vec<Change>) {
         let copies = slice.values().flat_map(|sorted| (0..sorted.count).map(|_| &*sorted.row));
         let rows: Vec<&[Value]> = copies.collect();
         if rows.is_empty() {
@@ -188,7 +204,7 @@ impl Over {
             let values =
                 self.batcher.batch(&rows).and_then(|batch| Ok(values_as(&call.evaluate(&batch)?, kind)?));
             let values =
-                values.inspect_err(|error| (self.reporter)(Report::Failed, error.message().into_owned()));
+                values.inspect_err(|error| (self.reporter)(ReportKind::Failed, error.message().into_owned()));
             values.unwrap_or_else(|_| nulls(rows.len()))
         };
         let results: Vec<Vec<Value>> = self.calls.iter().map(results).collect();
@@ -201,7 +217,7 @@ impl Over {
     }
 
     /// Applies changes that are sorted by position.
-    fn apply(&self, prefix: &[u8], changes: &[SortedRow], step: &mut Step<'_>) -> Outcome {
+    fn apply(&self, prefix: &[u8], changes: &[SortedRow], step: &mut StepContext<'_>) -> Outcome {
         let (Some(first), Some(last)) = (changes.first(), changes.last()) else { return Ok(()) };
         let mut slice = self.load(prefix, first, last, &mut step.state)?;
         let mut difference = Vec::new();
@@ -223,19 +239,27 @@ impl Over {
     }
 
     /// Returns whether few stored rows lie among the changes, so that one slice is cheaper than one for each change.
-    fn are_close(&self, prefix: &[u8], changes: &[SortedRow], state: &mut State<'_>) -> Outcome<bool> {
+    fn are_close(
+        &self,
+        prefix: &[u8],
+        changes: &[SortedRow],
+        state: &mut OperatorState<'_>,
+    ) -> Outcome<bool> {
         let ([first, .., last], Reach::Rows(_)) = (changes, self.reach) else { return Ok(true) };
         let mut allowed = 16 * changes.len();
-        state.scan(Cursor::starting_at(prefix, [prefix, &first.position].concat().into()), |key, _| {
-            allowed -= 1;
-            Ok(allowed > 0 && key[prefix.len()..] < last.position[..])
-        })?;
+        state.scan(
+            PrefixCursor::starting_at(prefix, [prefix, &first.position].concat().into()),
+            |key, _| {
+                allowed -= 1;
+                Ok(allowed > 0 && key[prefix.len()..] < last.position[..])
+            },
+        )?;
         Ok(allowed > 0)
     }
 }
 
 impl Operator for Over {
-    fn process(&mut self, _: usize, changes: &[Change], step: &mut Step<'_>) -> Outcome {
+    fn process(&mut self, _: usize, changes: &[Change], step: &mut StepContext<'_>) -> Outcome {
         for (prefix, changes) in grouped(&consolidate(changes), ROWS, &self.ordering.partition) {
             let mut changes: Vec<_> = changes
                 .iter()

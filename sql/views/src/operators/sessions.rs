@@ -1,18 +1,29 @@
-//! Aggregates an append-only input by session windows, which merge when a row bridges their gap.
+//! Aggregates an append-only input by session windows.
+//!
+//! New rows form a session, which is merged with every stored session of their key that is at most the gap
+//! away. The output rows of those sessions are retracted, and the row of the merged session is inserted. A
+//! session ends one gap after its last row. The output is held back until the commit (see `held_output`).
+//!
+//! Invariants:
+//!
+//! * The stored sessions of one key are more than the gap apart.
+//! * Input rows are not stored, so every call must have an accumulator that can be merged.
 //!
 //! ```text
-//! 1 | keys | inverted start      the time of the last row; the results, then the state of each call
+//! key                                   count                  values
+//! 1 | group key | inverted start time   time of the last row   results, then accumulators
 //! ```
 //!
-//! The latest session comes first, so a scan from the time of a new row finds the sessions that it touches.
+//! The latest session comes first, so a scan from the end of a new session finds the sessions that it
+//! touches.
 
 use tidemill_sql_core::value::{Row, Value, nulls};
 
 use super::accumulator::{Accumulator, update_all};
 use super::changes::{Change, grouped};
-use super::held_output::{HeldOutput, Rows};
-use super::interface::{Operator, Outcome, Step, needed_until, time_ms};
-use super::state::{Cursor, Entry, corrupt};
+use super::held_output::{GroupRows, HeldOutput};
+use super::interface::{Operator, Outcome, StepContext, needed_until, time_ms};
+use super::state::{PrefixCursor, StateEntry, corrupt};
 use crate::encoding::{self, Reader};
 use crate::plan;
 
@@ -53,21 +64,23 @@ impl Sessions {
     }
 
     /// Returns the stored sessions that are within the gap of a new one.
-    fn touched(&self, prefix: &[u8], new: &Session, step: &mut Step<'_>) -> Outcome<Vec<Session>> {
+    fn touched(&self, prefix: &[u8], new: &Session, step: &mut StepContext<'_>) -> Outcome<Vec<Session>> {
         let gap_ms = self.plan.gap_ms;
         let mut found = Vec::new();
         let latest = key(prefix, new.last_ms.saturating_add(gap_ms));
-        step.state.scan(Cursor::starting_at(prefix, latest.into()), |key, entry| {
+        step.state.scan(PrefixCursor::starting_at(prefix, latest.into()), |key, entry| {
             let first_ms = !Reader(&key[prefix.len()..]).integer::<i64>().ok_or_else(corrupt)?;
             let touches = entry.count.saturating_add(gap_ms) >= new.first_ms;
-            found.extend(touches.then_some(Session { first_ms, last_ms: entry.count, values: entry.values }));
+            if touches {
+                found.push(Session { first_ms, last_ms: entry.count, values: entry.values });
+            }
             Ok(touches)
         })?;
         Ok(found)
     }
 
     /// Adds rows that are in time order, and have no gap between them.
-    fn add(&mut self, prefix: &[u8], run: &[&Change], step: &mut Step<'_>) -> Outcome {
+    fn add(&mut self, prefix: &[u8], run: &[&Change], step: &mut StepContext<'_>) -> Outcome {
         let member = &run[0].row;
         let count = self.calls.len();
         let mut new = Session {
@@ -78,7 +91,7 @@ impl Sessions {
         for old in self.touched(prefix, &new, step)? {
             let key = key(prefix, old.first_ms);
             let emitted = self.output(&old, member);
-            self.held.replace(&key, || [emitted].into(), Rows::new(), step);
+            self.held.replace(&key, || [emitted].into(), GroupRows::new(), step);
             step.state.delete(&key)?;
             new.first_ms = new.first_ms.min(old.first_ms);
             new.last_ms = new.last_ms.max(old.last_ms);
@@ -89,13 +102,13 @@ impl Sessions {
         let key = key(prefix, new.first_ms);
         let row = self.output(&new, member);
         let needed_until = needed_until(self.plan.deadline, &row);
-        self.held.replace(&key, Rows::new, [row].into(), step);
-        step.state.put(&key, Entry { count: new.last_ms, needed_until, values: new.values })
+        self.held.replace(&key, GroupRows::new, [row].into(), step);
+        step.state.put(&key, StateEntry { count: new.last_ms, needed_until, values: new.values })
     }
 }
 
 impl Operator for Sessions {
-    fn process(&mut self, _: usize, changes: &[Change], step: &mut Step<'_>) -> Outcome {
+    fn process(&mut self, _: usize, changes: &[Change], step: &mut StepContext<'_>) -> Outcome {
         for (prefix, mut changes) in grouped(changes, SESSIONS, &self.plan.keys) {
             changes.sort_by_key(|change| self.time_of(change));
             let is_near = |one: &&Change, next: &&Change| {
@@ -108,7 +121,7 @@ impl Operator for Sessions {
         Ok(())
     }
 
-    fn release(&mut self, step: &mut Step<'_>) {
+    fn release(&mut self, step: &mut StepContext<'_>) {
         self.held.release(step);
     }
 

@@ -1,17 +1,28 @@
-//! The first few rows of each partition of an append-only input. A change costs one lookup, and no scan.
+//! A Top-N by `ROW_NUMBER` with a small limit, over an append-only input. A change costs a lookup, and no
+//! scan.
+//!
+//! A new row is inserted into the sorted list of its partition, which is then truncated to the limit. Without
+//! retractions, a dropped row never returns. The output is the difference between the previous and the new
+//! ranked list, and is held back until the commit (see `held_output`).
+//!
+//! Invariant: the list has the first `limit` rows of the partition, with one element for each copy of a row.
+//! Rows that tie are ordered by their columns, as in `top_n`.
 //!
 //! ```text
-//! 1 | partition            the number of parts; the rows of the first part, in order
-//! 1 | partition | part     the rows of a further part
+//! entry          key                               count             values
+//! first part     1 | partition key                 number of parts   its rows, in order
+//! further part   1 | partition key | part number   unused            one row
 //! ```
+//!
+//! There is one part, unless the list is larger than [`MAX_ENTRY_BYTES`].
 
 use tidemill_sql_core::value::{Row, Value, memory_bytes};
 
 use super::changes::{Change, grouped};
-use super::held_output::{HeldOutput, Rows};
-use super::interface::{Operator, Outcome, Step, needed_until};
+use super::held_output::{GroupRows, HeldOutput};
+use super::interface::{Operator, Outcome, StepContext, needed_until};
 use super::sorted::ROWS;
-use super::state::{Entry, State, corrupt};
+use super::state::{OperatorState, StateEntry, corrupt};
 use crate::encoding;
 use crate::plan::Ordering;
 
@@ -25,7 +36,7 @@ pub(super) struct SmallTopN {
     pub(super) held: HeldOutput,
 }
 
-fn ranked(top: &[Value]) -> Rows {
+fn ranked(top: &[Value]) -> GroupRows {
     top.iter()
         .zip(1..)
         .map(|(row, rank)| row.elements().iter().cloned().chain([Value::Bigint(rank)]).collect())
@@ -39,7 +50,7 @@ fn part_key(key: &[u8], part: i64) -> Vec<u8> {
 }
 
 /// Returns the first entry of a partition, with the rows of all its parts.
-fn load(key: &[u8], state: &mut State<'_>) -> Outcome<Entry> {
+fn load(key: &[u8], state: &mut OperatorState<'_>) -> Outcome<StateEntry> {
     let mut top = state.get(key)?.unwrap_or_default();
     for part in 1..top.count {
         top.values.extend(state.get(&part_key(key, part))?.ok_or_else(corrupt)?.values);
@@ -48,16 +59,16 @@ fn load(key: &[u8], state: &mut State<'_>) -> Outcome<Entry> {
 }
 
 /// Replaces the entry that [`load`] returned, whose count `top` still has.
-fn save(key: &[u8], mut top: Entry, state: &mut State<'_>) -> Outcome {
+fn save(key: &[u8], mut top: StateEntry, state: &mut OperatorState<'_>) -> Outcome {
     let further =
         if memory_bytes(&top.values) > MAX_ENTRY_BYTES { top.values.split_off(1) } else { Vec::new() };
     let mut count = 1;
     for row in further {
-        state.put(&part_key(key, count), Entry { values: vec![row], ..Entry::default() })?;
+        state.put(&part_key(key, count), StateEntry { values: vec![row], ..StateEntry::default() })?;
         count += 1;
     }
     (count..top.count).try_for_each(|part| state.delete(&part_key(key, part)))?;
-    state.put(key, Entry { count, ..top })
+    state.put(key, StateEntry { count, ..top })
 }
 
 impl SmallTopN {
@@ -92,18 +103,18 @@ impl SmallTopN {
 }
 
 impl Operator for SmallTopN {
-    fn process(&mut self, _: usize, changes: &[Change], step: &mut Step<'_>) -> Outcome {
+    fn process(&mut self, _: usize, changes: &[Change], step: &mut StepContext<'_>) -> Outcome {
         for (key, changes) in grouped(changes, ROWS, &self.ordering.partition) {
-            let Entry { count, values: stored, .. } = load(&key, &mut step.state)?;
+            let StateEntry { count, values: stored, .. } = load(&key, &mut step.state)?;
             let Some(values) = self.inserted(&stored, &changes) else { continue };
             self.held.replace(&key, || ranked(&stored), ranked(&values), step);
             let needed_until = needed_until(self.ordering.deadline, &changes[0].row);
-            save(&key, Entry { count, needed_until, values }, &mut step.state)?;
+            save(&key, StateEntry { count, needed_until, values }, &mut step.state)?;
         }
         Ok(())
     }
 
-    fn release(&mut self, step: &mut Step<'_>) {
+    fn release(&mut self, step: &mut StepContext<'_>) {
         self.held.release(step);
     }
 

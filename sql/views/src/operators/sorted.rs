@@ -1,24 +1,32 @@
 //! Rows in the order of `PARTITION BY` and `ORDER BY`, for `top_n` and `over`.
 //!
 //! ```text
-//! 1 | partition | position      number of rows; the length of the sort keys        position: sort keys | row
+//! key                                   count          values
+//! 1 | partition key | sort keys | row   multiplicity   length of the sort keys in bytes
 //! ```
+//!
+//! The part `sort keys | row` is the *position* of a row. Positions compare as bytes, so a scan of a
+//! partition returns its rows in the order of `ORDER BY`, and rows that tie in the order of their columns.
+//! The row is stored only in the key; the length in the value locates it there.
 
 use tidemill_sql_core::value::{Row, Value};
 
 use super::interface::{Outcome, needed_until};
-use super::state::{Entry, corrupt, row_in};
+use super::state::{StateEntry, corrupt, row_in};
 use crate::encoding;
 use crate::plan::Ordering;
 
+/// The first byte of the key of a row.
 pub(super) const ROWS: &[u8] = &[1];
 
 /// A distinct row of a partition.
 pub(super) struct SortedRow {
+    /// The encoded sort keys, followed by the encoded row.
     pub(super) position: Vec<u8>,
     /// The length of the sort keys in `position`.
     order_bytes: usize,
     pub(super) row: Row,
+    /// The multiplicity of a stored row, or the weight of a change.
     pub(super) count: i64,
 }
 
@@ -31,7 +39,7 @@ impl SortedRow {
         Self { position, order_bytes, row: row.clone(), count }
     }
 
-    pub(super) fn read(position: Vec<u8>, entry: &Entry) -> Outcome<Self> {
+    pub(super) fn read(position: Vec<u8>, entry: &StateEntry) -> Outcome<Self> {
         let order_bytes = entry
             .values
             .first()
@@ -41,9 +49,9 @@ impl SortedRow {
         Ok(Self { row: row_in(&position, order_bytes)?.into(), position, order_bytes, count: entry.count })
     }
 
-    pub(super) fn to_entry(&self, ordering: &Ordering) -> Entry {
+    pub(super) fn to_entry(&self, ordering: &Ordering) -> StateEntry {
         let values = vec![Value::Bigint(self.order_bytes.try_into().expect("a length fits"))];
-        Entry { count: self.count, needed_until: needed_until(ordering.deadline, &self.row), values }
+        StateEntry { count: self.count, needed_until: needed_until(ordering.deadline, &self.row), values }
     }
 
     /// Returns the bytes that are equal for rows that tie.

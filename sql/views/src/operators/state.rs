@@ -1,8 +1,11 @@
-//! The ordered store of one operator in one task.
+//! The ordered key-value store of one operator in one task.
 //!
 //! ```text
-//! key: chosen by the operator          value: version | count | 0, or 1 and the deadline | value..
+//! key     chosen by the operator
+//! value   version | count | 0, or 1 and the deadline | value..
 //! ```
+//!
+//! Each operator documents its keys, and the meaning of `count` and `values` in their [`StateEntry`].
 
 use bytes::Bytes;
 use tidemill_sql_core::value::{Value, memory_bytes};
@@ -21,7 +24,7 @@ const MAX_LOADED_BYTES: usize = 16 << 20;
 
 /// A value in the store.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Entry {
+pub(crate) struct StateEntry {
     /// Usually the multiplicity of the row in the key.
     pub count: i64,
     /// Once the watermark is later, this entry and all whose keys start with its key may be deleted.
@@ -29,25 +32,27 @@ pub(crate) struct Entry {
     pub values: Vec<Value>,
 }
 
-/// The serde of [`Entry`].
-pub(crate) struct EntrySerde;
+/// The serde of [`StateEntry`].
+pub(crate) struct StateEntrySerde;
 
-impl Serde<Entry> for EntrySerde {
-    fn serialize(&self, entry: &Entry, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
+impl Serde<StateEntry> for StateEntrySerde {
+    fn serialize(&self, entry: &StateEntry, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
         output.push(VERSION);
         encoding::write_integer(entry.count.into(), output);
         output.push(entry.needed_until.is_some().into());
-        entry.needed_until.into_iter().for_each(|time| encoding::write_integer(time.into(), output));
+        if let Some(time) = entry.needed_until {
+            encoding::write_integer(time.into(), output);
+        }
         encoding::write_all(&entry.values, output);
         Ok(Presence::Present)
     }
 
-    fn deserialize(&self, bytes: Option<&[u8]>) -> Result<Entry, SerdeError> {
+    fn deserialize(&self, bytes: Option<&[u8]>) -> Result<StateEntry, SerdeError> {
         let read = || {
             let mut reader = Reader(bytes?.strip_prefix(&[VERSION])?);
             let count = reader.integer()?;
             let needed_until = if reader.byte()? == 0 { None } else { Some(reader.integer()?) };
-            Some(Entry { count, needed_until, values: reader.rest()? })
+            Some(StateEntry { count, needed_until, values: reader.rest()? })
         };
         read().ok_or_else(|| SerdeError::Invalid {
             type_name: "the state of a view",
@@ -55,7 +60,7 @@ impl Serde<Entry> for EntrySerde {
         })
     }
 
-    fn owned_bytes(&self, entry: &Entry, _serialized_bytes: usize) -> usize {
+    fn owned_bytes(&self, entry: &StateEntry, _serialized_bytes: usize) -> usize {
         memory_bytes(&entry.values)
     }
 }
@@ -84,8 +89,9 @@ pub(super) fn check_loaded(bytes: usize, operator: &str) -> Outcome {
 }
 
 /// The store of a stateful operator.
-pub(super) struct State<'a> {
-    pub(super) store: Option<&'a mut KeyValueStore<Bytes, Entry>>,
+pub(super) struct OperatorState<'a> {
+    /// `None` for a stateless operator.
+    pub(super) store: Option<&'a mut KeyValueStore<Bytes, StateEntry>>,
     pub(super) now_ms: i64,
     /// The number of entries written so far.
     pub(super) writes: usize,
@@ -93,16 +99,17 @@ pub(super) struct State<'a> {
 
 /// A position in the entries whose keys have a prefix. The byte after the prefix is never 0xFF.
 #[derive(Debug, Clone)]
-pub(super) struct Cursor {
+pub(super) struct PrefixCursor {
     /// The lowest key that was not returned yet.
     pub(super) next: Bytes,
+    /// The upper bound of the scan: the prefix, followed by 0xFF.
     last: Bytes,
     /// Pages start small, because most scans need few entries.
     page_entries: usize,
     pub(super) is_done: bool,
 }
 
-impl Cursor {
+impl PrefixCursor {
     pub(super) fn new(prefix: &[u8]) -> Self {
         Self::starting_at(prefix, Bytes::copy_from_slice(prefix))
     }
@@ -112,23 +119,23 @@ impl Cursor {
     }
 }
 
-impl State<'_> {
-    fn store(&mut self) -> &mut KeyValueStore<Bytes, Entry> {
+impl OperatorState<'_> {
+    fn store(&mut self) -> &mut KeyValueStore<Bytes, StateEntry> {
         self.store.as_mut().expect("only stateful operators use their state")
     }
 
-    pub(super) fn get(&mut self, key: &[u8]) -> Outcome<Option<Entry>> {
+    pub(super) fn get(&mut self, key: &[u8]) -> Outcome<Option<StateEntry>> {
         Ok(self.store().get(&Bytes::copy_from_slice(key))?)
     }
 
-    pub(super) fn put(&mut self, key: &[u8], entry: Entry) -> Outcome {
+    pub(super) fn put(&mut self, key: &[u8], entry: StateEntry) -> Outcome {
         let now_ms = self.now_ms;
         self.writes += 1;
         Ok(self.store().put(&Bytes::copy_from_slice(key), entry, now_ms)?)
     }
 
     /// Deletes and returns an entry. Unlike [`get`](Self::get), it does not clone it, so an update is cheaper this way.
-    pub(super) fn take(&mut self, key: &[u8]) -> Outcome<Option<Entry>> {
+    pub(super) fn take(&mut self, key: &[u8]) -> Outcome<Option<StateEntry>> {
         let now_ms = self.now_ms;
         Ok(self.store().delete(&Bytes::copy_from_slice(key), now_ms)?)
     }
@@ -137,19 +144,19 @@ impl State<'_> {
         self.take(key).map(drop)
     }
 
-    /// Stores `change` with the stored count added to its own, and returns the count from before. An entry without a
-    /// positive count is deleted.
-    pub(super) fn add(&mut self, key: &[u8], change: Entry) -> Outcome<i64> {
+    /// Stores `change` with the stored count added to its own, and returns the previous count. Its values and
+    /// deadline replace the stored ones. An entry without a positive count is deleted.
+    pub(super) fn add(&mut self, key: &[u8], change: StateEntry) -> Outcome<i64> {
         let before = self.take(key)?.map_or(0, |entry| entry.count);
         if let count @ 1.. = before + change.count {
-            self.put(key, Entry { count, ..change })?;
+            self.put(key, StateEntry { count, ..change })?;
         }
         Ok(before)
     }
 
-    /// Returns the next entries, which are none only at the end.
-    pub(super) fn page(&mut self, cursor: &mut Cursor) -> Outcome<Vec<(Bytes, Entry)>> {
-        let mut page = Vec::<(Bytes, Entry)>::new();
+    /// Returns the next page of entries, which is empty only at the end of the scan.
+    pub(super) fn page(&mut self, cursor: &mut PrefixCursor) -> Outcome<Vec<(Bytes, StateEntry)>> {
+        let mut page = Vec::<(Bytes, StateEntry)>::new();
         let mut bytes = 0;
         if cursor.is_done {
             return Ok(page);
@@ -173,8 +180,8 @@ impl State<'_> {
     /// Calls `visit` with each entry until it returns false.
     pub(super) fn scan(
         &mut self,
-        mut cursor: Cursor,
-        mut visit: impl FnMut(Bytes, Entry) -> Outcome<bool>,
+        mut cursor: PrefixCursor,
+        mut visit: impl FnMut(Bytes, StateEntry) -> Outcome<bool>,
     ) -> Outcome {
         let next = std::mem::take(&mut cursor.next);
         let last = cursor.last;

@@ -1,12 +1,15 @@
-//! The operators that keep no rows.
+//! The operators that store no rows.
+//!
+//! Filter, projection, union and unnest are linear: each maps a change to its output rows, which keep its
+//! weight. Expressions are deterministic, so a retraction yields the same rows as its insertion did.
 
 use datafusion::common::Result;
 use tidemill_sql_core::value::{Row, Value};
 
 use super::changes::Change;
-use super::evaluator::{Compiler, Evaluator};
-use super::interface::{Operator, Outcome, Step};
-use super::state::Entry;
+use super::evaluator::{Evaluator, ExpressionCompiler};
+use super::interface::{Operator, Outcome, StepContext};
+use super::state::StateEntry;
 use crate::scalar::Scalar;
 
 fn rows(changes: &[Change]) -> Vec<&[Value]> {
@@ -17,7 +20,7 @@ fn rows(changes: &[Change]) -> Vec<&[Value]> {
 pub(super) struct Filter(pub(super) Evaluator);
 
 impl Operator for Filter {
-    fn process(&mut self, _: usize, changes: &[Change], step: &mut Step<'_>) -> Outcome {
+    fn process(&mut self, _: usize, changes: &[Change], step: &mut StepContext<'_>) -> Outcome {
         let kept = changes.iter().zip(self.0.holds(&rows(changes))).filter(|(_, holds)| *holds);
         step.output.extend(kept.map(|(change, _)| change.clone()));
         Ok(())
@@ -32,7 +35,7 @@ impl Operator for Filter {
 pub(super) struct Project(pub(super) Evaluator);
 
 impl Operator for Project {
-    fn process(&mut self, _: usize, changes: &[Change], step: &mut Step<'_>) -> Outcome {
+    fn process(&mut self, _: usize, changes: &[Change], step: &mut StepContext<'_>) -> Outcome {
         self.0
             .rows(&rows(changes))
             .into_iter()
@@ -50,7 +53,7 @@ impl Operator for Project {
 pub(super) struct Union;
 
 impl Operator for Union {
-    fn process(&mut self, _: usize, changes: &[Change], step: &mut Step<'_>) -> Outcome {
+    fn process(&mut self, _: usize, changes: &[Change], step: &mut StepContext<'_>) -> Outcome {
         step.output.extend_from_slice(changes);
         Ok(())
     }
@@ -60,15 +63,18 @@ impl Operator for Union {
     }
 }
 
+/// Emits a row for each index of the longest array in `columns`. Shorter arrays are padded with nulls.
 #[derive(Clone)]
 pub(super) struct Unnest {
     pub(super) columns: Vec<usize>,
+    /// Whether a null array counts as one null element.
     pub(super) keeps_null: bool,
+    /// Whether an empty array counts as one null element.
     pub(super) keeps_empty: bool,
 }
 
 impl Operator for Unnest {
-    fn process(&mut self, _: usize, changes: &[Change], step: &mut Step<'_>) -> Outcome {
+    fn process(&mut self, _: usize, changes: &[Change], step: &mut StepContext<'_>) -> Outcome {
         for Change { row, weight } in changes {
             let length = |column: &usize| match &row[*column] {
                 Value::Null => usize::from(self.keeps_null),
@@ -90,28 +96,28 @@ impl Operator for Unnest {
     }
 }
 
-/// Its only state is the fact that it has emitted its rows.
+/// Emits constant rows once, in partition 0. Its only state is a marker that it has emitted them.
 #[derive(Clone)]
 pub(super) struct Values(Vec<Row>);
 
 impl Values {
-    pub(super) fn new(rows: &[Vec<Scalar>], compiler: &Compiler<'_>) -> Result<Self> {
+    pub(super) fn new(rows: &[Vec<Scalar>], compiler: &ExpressionCompiler<'_>) -> Result<Self> {
         let row = |values: &Vec<Scalar>| Ok(compiler.evaluator(values)?.rows(&[&[]]).remove(0));
         rows.iter().map(row).collect::<Result<_>>().map(Self)
     }
 }
 
 impl Operator for Values {
-    fn start(&mut self, step: &mut Step<'_>) -> Outcome {
+    fn start(&mut self, step: &mut StepContext<'_>) -> Outcome {
         const EMITTED: &[u8] = &[1];
         if step.partition == 0 && step.state.get(EMITTED)?.is_none() {
             self.0.iter().for_each(|row| step.emit(row.clone(), 1));
-            step.state.put(EMITTED, Entry::default())?;
+            step.state.put(EMITTED, StateEntry::default())?;
         }
         Ok(())
     }
 
-    fn process(&mut self, _: usize, _: &[Change], _: &mut Step<'_>) -> Outcome {
+    fn process(&mut self, _: usize, _: &[Change], _: &mut StepContext<'_>) -> Outcome {
         Ok(())
     }
 }

@@ -6,15 +6,18 @@ use std::time::Duration;
 use tidemill_sql_core::value::Value;
 
 use super::changes::{Change, consolidate};
-use super::interface::{Operator, Outcome, Report, Reporter, Step, needed_until, time_ms};
-use super::state::Entry;
+use super::interface::{Operator, Outcome, ReportKind, Reporter, StepContext, needed_until, time_ms};
+use super::state::StateEntry;
 use super::time_queue::TimeQueue;
 use crate::plan::Deadline;
 
 /// The interval between checks for an idle partition and for expired rows.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The watermark of one source partition: its greatest event time, or the wall clock while it is idle, minus the delay.
+/// Generates the watermark of one source partition, and drops the rows whose event time is before it.
+///
+/// The watermark is the greatest event time, or the wall clock while the partition is idle, minus the delay.
+/// It never decreases, even after a restart: it is stored as the count of the only entry.
 #[derive(Clone)]
 pub(super) struct Watermark {
     time: usize,
@@ -22,6 +25,7 @@ pub(super) struct Watermark {
     idle_timeout_ms: i64,
     reporter: Reporter,
     current: i64,
+    /// The wall-clock time at which the partition last had input or unread records.
     active_at_ms: i64,
 }
 
@@ -39,21 +43,21 @@ impl Watermark {
         }
     }
 
-    fn store(&self, step: &mut Step<'_>) -> Outcome {
+    fn store(&self, step: &mut StepContext<'_>) -> Outcome {
         step.watermark = self.current;
-        step.state.put(Self::KEY, Entry { count: self.current, ..Entry::default() })
+        step.state.put(Self::KEY, StateEntry { count: self.current, ..StateEntry::default() })
     }
 }
 
 impl Operator for Watermark {
-    fn start(&mut self, step: &mut Step<'_>) -> Outcome {
+    fn start(&mut self, step: &mut StepContext<'_>) -> Outcome {
         self.current = step.state.get(Self::KEY)?.map_or(i64::MIN, |entry| entry.count);
         self.active_at_ms = step.now_ms;
         step.watermark = self.current;
         Ok(())
     }
 
-    fn process(&mut self, _: usize, changes: &[Change], step: &mut Step<'_>) -> Outcome {
+    fn process(&mut self, _: usize, changes: &[Change], step: &mut StepContext<'_>) -> Outcome {
         self.active_at_ms = step.now_ms;
         for change in changes {
             let time = time_ms(&change.row[self.time]).unwrap_or(self.current);
@@ -61,7 +65,7 @@ impl Operator for Watermark {
                 let late_ms = self.current - time;
                 let partition = step.partition;
                 (self.reporter)(
-                    Report::Late,
+                    ReportKind::Late,
                     format!(
                         "its event time {time} is {late_ms} ms behind the watermark of partition {partition}"
                     ),
@@ -74,7 +78,7 @@ impl Operator for Watermark {
         self.store(step)
     }
 
-    fn wake(&mut self, step: &mut Step<'_>) -> Outcome {
+    fn wake(&mut self, step: &mut StepContext<'_>) -> Outcome {
         step.wake_after = Some(CHECK_INTERVAL);
         if !step.is_caught_up {
             self.active_at_ms = step.now_ms;
@@ -86,7 +90,10 @@ impl Operator for Watermark {
     }
 }
 
-/// Keeps the rows of a stream for the TTL, and then retracts them.
+/// Emits the rows of a stream, and retracts each when the wall clock passes its event time plus the TTL.
+///
+/// A row that has already expired, or has no time, is dropped. Invariant: the queue has exactly the rows that
+/// were emitted and are not retracted yet, ordered by event time.
 #[derive(Clone)]
 pub(super) struct Expire {
     time: usize,
@@ -102,14 +109,14 @@ impl Expire {
 
     fn report(&self, time: &Value) {
         (self.reporter)(
-            Report::Expired,
+            ReportKind::Expired,
             format!("its event time {} is older than the TTL", time_ms(time).unwrap_or_default()),
         );
     }
 }
 
 impl Operator for Expire {
-    fn process(&mut self, _: usize, changes: &[Change], step: &mut Step<'_>) -> Outcome {
+    fn process(&mut self, _: usize, changes: &[Change], step: &mut StepContext<'_>) -> Outcome {
         for change in changes {
             match time_ms(&change.row[self.time])
                 .filter(|time| *time >= step.now_ms.saturating_sub(self.ttl_ms))
@@ -124,7 +131,7 @@ impl Operator for Expire {
         Ok(())
     }
 
-    fn wake(&mut self, step: &mut Step<'_>) -> Outcome {
+    fn wake(&mut self, step: &mut StepContext<'_>) -> Outcome {
         let has_more = self.queue.release(step.now_ms.saturating_sub(self.ttl_ms), -1, step)?;
         step.output
             .iter()
@@ -134,11 +141,15 @@ impl Operator for Expire {
     }
 }
 
-/// Emits each row once, when the watermark has passed it.
+/// Buffers changes, and emits each row when the watermark has passed its deadline.
+///
+/// An insertion and its retraction cancel out in the queue, and no change follows the deadline of its row, so
+/// the buffered rows are never retracted. A change without a time is emitted immediately.
 #[derive(Clone)]
 pub(super) struct Finalize {
     deadline: Deadline,
     queue: TimeQueue,
+    /// Whether rows that the watermark has passed may remain in the queue.
     has_backlog: bool,
 }
 
@@ -149,7 +160,7 @@ impl Finalize {
 }
 
 impl Operator for Finalize {
-    fn process(&mut self, _: usize, changes: &[Change], step: &mut Step<'_>) -> Outcome {
+    fn process(&mut self, _: usize, changes: &[Change], step: &mut StepContext<'_>) -> Outcome {
         for change in consolidate(changes) {
             match needed_until(Some(self.deadline), &change.row) {
                 Some(time) => self.queue.add(time, &change, step)?,
@@ -159,13 +170,13 @@ impl Operator for Finalize {
         Ok(())
     }
 
-    fn advance(&mut self, step: &mut Step<'_>) -> Outcome {
+    fn advance(&mut self, step: &mut StepContext<'_>) -> Outcome {
         self.has_backlog = self.queue.release(step.watermark, 1, step)?;
         step.wake_after = self.has_backlog.then_some(Duration::ZERO);
         Ok(())
     }
 
-    fn wake(&mut self, step: &mut Step<'_>) -> Outcome {
+    fn wake(&mut self, step: &mut StepContext<'_>) -> Outcome {
         self.advance(step)
     }
 

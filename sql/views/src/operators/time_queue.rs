@@ -1,12 +1,15 @@
-//! Keeps the entries of a store in the order of a time, and removes those that a watermark or the clock has passed.
+//! Keeps the entries of a store in the order of a time, and removes those that a watermark or the clock has
+//! passed.
 //!
 //! ```text
-//! key prefix | time | rest of the key
+//! entry                 key                           count                  values
+//! written by `add`      key prefix | time | row       multiplicity           none
+//! written by a caller   key prefix | time | any key   chosen by the caller   chosen by the caller
 //! ```
 
 use super::changes::Change;
-use super::interface::{Outcome, Step};
-use super::state::{Cursor, Entry, corrupt};
+use super::interface::{Outcome, StepContext};
+use super::state::{PrefixCursor, StateEntry, corrupt};
 use crate::encoding::{self, Reader};
 
 /// The limit on the bytes that are released in one call.
@@ -39,14 +42,14 @@ impl TimeQueue {
     }
 
     /// Stores a change under its time and its row.
-    pub(super) fn add(&mut self, time: i64, change: &Change, step: &mut Step<'_>) -> Outcome {
+    pub(super) fn add(&mut self, time: i64, change: &Change, step: &mut StepContext<'_>) -> Outcome {
         let mut key = self.prefix(time);
         encoding::write_all(change.row.iter(), &mut key);
-        step.state.add(&key, Entry { count: change.weight, ..Entry::default() }).map(drop)
+        step.state.add(&key, StateEntry { count: change.weight, ..StateEntry::default() }).map(drop)
     }
 
     /// Removes the changes from before `end`, and emits them with `sign`. Returns whether there may be more.
-    pub(super) fn release(&mut self, end: i64, sign: i64, step: &mut Step<'_>) -> Outcome<bool> {
+    pub(super) fn release(&mut self, end: i64, sign: i64, step: &mut StepContext<'_>) -> Outcome<bool> {
         self.remove(end, step, |mut key, entry, step| {
             key.rest().map(|row| step.emit(row.into(), sign * entry.count)).ok_or_else(corrupt)
         })
@@ -56,10 +59,10 @@ impl TimeQueue {
     pub(super) fn remove(
         &mut self,
         end: i64,
-        step: &mut Step<'_>,
-        visit: impl Fn(Reader<'_>, Entry, &mut Step<'_>) -> Outcome,
+        step: &mut StepContext<'_>,
+        visit: impl Fn(Reader<'_>, StateEntry, &mut StepContext<'_>) -> Outcome,
     ) -> Outcome<bool> {
-        let mut cursor = Cursor::starting_at(self.key_prefix, self.prefix(self.earliest).into());
+        let mut cursor = PrefixCursor::starting_at(self.key_prefix, self.prefix(self.earliest).into());
         let mut bytes = 0;
         while self.earliest < end && bytes < RELEASED_BYTES {
             if cursor.is_done {

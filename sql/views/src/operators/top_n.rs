@@ -1,12 +1,22 @@
 //! The first rows of each partition: `ORDER BY .. LIMIT`, and a filter on `ROW_NUMBER`, `RANK` or `DENSE_RANK`.
+//!
+//! The *top* of a partition is its rows with a rank up to the limit, each followed by that rank. For each
+//! changed partition, the output is the top after the changes minus the top before them. A row whose rank
+//! changes is therefore retracted and inserted again. The state has the layout of `sorted`.
+//!
+//! Invariants:
+//!
+//! * If the input has retractions, every row is stored until it expires, because it may move into the top.
+//! * If the input is append-only, only the top and the first row below it are stored.
+//! * A change that sorts after the first row below the top cannot affect the top.
 
 use bytes::Bytes;
 use tidemill_sql_core::value::Value;
 
 use super::changes::{Change, consolidate, grouped};
-use super::interface::{Operator, Outcome, Step};
+use super::interface::{Operator, Outcome, StepContext};
 use super::sorted::{ROWS, SortedRow};
-use super::state::{Cursor, check_loaded};
+use super::state::{PrefixCursor, check_loaded};
 use crate::plan::{Ordering, Ranking};
 
 #[derive(Clone)]
@@ -20,14 +30,14 @@ pub(super) struct TopN {
 
 impl TopN {
     /// Emits the top rows of a partition with `sign`, and returns the key of the first row below them.
-    fn emit_top(&self, prefix: &[u8], sign: i64, step: &mut Step<'_>) -> Outcome<Option<Bytes>> {
+    fn emit_top(&self, prefix: &[u8], sign: i64, step: &mut StepContext<'_>) -> Outcome<Option<Bytes>> {
         let limit = i64::try_from(self.limit).unwrap_or(i64::MAX);
         let mut rows = 0_i64;
         let mut rank = 0;
         let mut previous = None::<SortedRow>;
         let mut bytes = 0;
         let mut below = None;
-        step.state.scan(Cursor::new(prefix), |key, entry| {
+        step.state.scan(PrefixCursor::new(prefix), |key, entry| {
             let found = SortedRow::read(key[prefix.len()..].to_vec(), &entry)?;
             let ties = previous.as_ref().is_some_and(|previous| previous.sort_keys() == found.sort_keys());
             rank = match self.ranking {
@@ -56,7 +66,7 @@ impl TopN {
 }
 
 impl Operator for TopN {
-    fn process(&mut self, _: usize, changes: &[Change], step: &mut Step<'_>) -> Outcome {
+    fn process(&mut self, _: usize, changes: &[Change], step: &mut StepContext<'_>) -> Outcome {
         let mut output = Vec::new();
         for (prefix, changes) in grouped(&consolidate(changes), ROWS, &self.ordering.partition) {
             let below = self.emit_top(&prefix, -1, step)?;
@@ -76,7 +86,7 @@ impl Operator for TopN {
                 continue;
             }
             if let Some(below) = self.emit_top(&prefix, 1, step)?.filter(|_| self.is_append_only) {
-                let mut cursor = Cursor::starting_at(&prefix, [&below[..], &[0]].concat().into());
+                let mut cursor = PrefixCursor::starting_at(&prefix, [&below[..], &[0]].concat().into());
                 while !cursor.is_done {
                     step.state.page(&mut cursor)?.iter().try_for_each(|(key, _)| step.state.delete(key))?;
                 }

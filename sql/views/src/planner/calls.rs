@@ -20,14 +20,14 @@ use crate::scalar::{Literal, Scalar};
 const MAX_REACH_ROWS: usize = 10_000;
 
 /// The expressions that an operator reads, as columns.
-pub(super) struct Inputs<'a> {
+pub(super) struct OperandColumns<'a> {
     pub(super) schema: &'a DFSchema,
     pub(super) expressions: Vec<Expr>,
     /// The position and the stored form of each expression.
     pub(super) columns: Vec<(usize, Field)>,
 }
 
-impl Inputs<'_> {
+impl OperandColumns<'_> {
     fn find(&self, expression: &Expr) -> &(usize, Field) {
         let index = self.expressions.iter().position(|known| known == expression);
         &self.columns[index.expect("every operand was made a column")]

@@ -20,7 +20,7 @@ use super::logical;
 
 /// The use of a subquery's rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) enum Use {
+pub(super) enum SubqueryUsage {
     Scalar,
     Exists,
     /// Whether the operand, which is the last argument, compares so with any row.
@@ -31,7 +31,7 @@ pub(super) enum Use {
 #[derive(Debug, PartialEq, Eq, Hash)]
 pub(super) struct HiddenSubquery {
     pub(super) plan: LogicalPlan,
-    pub(super) usage: Use,
+    pub(super) usage: SubqueryUsage,
     pub(super) outer: Vec<Column>,
     signature: Signature,
 }
@@ -54,7 +54,7 @@ impl ScalarUDFImpl for HiddenSubquery {
     }
 
     fn return_type(&self, _: &[DataType]) -> Result<DataType> {
-        Ok(if self.usage == Use::Scalar {
+        Ok(if self.usage == SubqueryUsage::Scalar {
             self.plan.schema().field(0).data_type().clone()
         } else {
             DataType::Boolean
@@ -85,7 +85,7 @@ pub(super) fn outer_columns(plan: &LogicalPlan) -> Result<BTreeMap<Column, Field
 
 fn call(
     subquery: Subquery,
-    usage: Use,
+    usage: SubqueryUsage,
     operand: Option<Expr>,
     schema: &DFSchema,
     budget: &PlanningBudget,
@@ -115,17 +115,22 @@ fn call(
 
 fn hide(expression: Expr, schema: &DFSchema, budget: &PlanningBudget) -> Result<Transformed<Expr>> {
     let (hidden, is_negated) = match expression {
-        Expr::ScalarSubquery(subquery) => (call(subquery, Use::Scalar, None, schema, budget)?, false),
-        Expr::Exists(exists) => (call(exists.subquery, Use::Exists, None, schema, budget)?, exists.negated),
-        Expr::InSubquery(test) => {
-            (call(test.subquery, Use::Any(Operator::Eq), Some(*test.expr), schema, budget)?, test.negated)
+        Expr::ScalarSubquery(subquery) => {
+            (call(subquery, SubqueryUsage::Scalar, None, schema, budget)?, false)
         }
+        Expr::Exists(exists) => {
+            (call(exists.subquery, SubqueryUsage::Exists, None, schema, budget)?, exists.negated)
+        }
+        Expr::InSubquery(test) => (
+            call(test.subquery, SubqueryUsage::Any(Operator::Eq), Some(*test.expr), schema, budget)?,
+            test.negated,
+        ),
         Expr::SetComparison(test) => {
             let is_all = test.quantifier == SetQuantifier::All;
             let operator = if is_all { test.op.negate() } else { Some(test.op) };
             let operator =
                 operator.ok_or_else(|| plan_datafusion_err!("ALL does not support {}", test.op))?;
-            (call(test.subquery, Use::Any(operator), Some(*test.expr), schema, budget)?, is_all)
+            (call(test.subquery, SubqueryUsage::Any(operator), Some(*test.expr), schema, budget)?, is_all)
         }
         other => return Ok(Transformed::no(other)),
     };

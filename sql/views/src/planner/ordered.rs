@@ -116,8 +116,9 @@ pub(super) fn limited(
     let node = translator.graph.top_n(input.node, ordering, Ranking::RowNumber, last);
     let is_kept =
         Scalar::Column(input.width).binary(">", Scalar::literal(i64::try_from(skip).unwrap_or(i64::MAX))?);
+    let conditions = if skip > 0 { vec![is_kept] } else { Vec::new() };
     input
         .extended_by(translator.graph, node)?
-        .filter(translator.graph, Vec::from_iter((skip > 0).then_some(is_kept)))
+        .filter(translator.graph, conditions)
         .truncate(translator.graph, width)
 }

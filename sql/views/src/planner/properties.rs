@@ -73,7 +73,7 @@ impl Properties {
             [key.iter().map(copy_of).collect::<Option<_>>(), key.iter().map(last_copy_of).collect()]
         });
         let time = |(position, value): (usize, &Scalar)| {
-            let shift = Shift::of(value, fields)?;
+            let shift = TimeShift::of(value, fields)?;
             Some((position, self.times.get(&shift.column)?.checked_add(shift.min_ms)?))
         };
         Self {
@@ -100,13 +100,13 @@ fn preserved_column(value: &Scalar, fields: &[Field]) -> Option<usize> {
 
 /// An expression that is a time column plus a bounded amount.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Shift {
+pub(super) struct TimeShift {
     pub(super) column: usize,
     pub(super) min_ms: i64,
     pub(super) max_ms: i64,
 }
 
-impl Shift {
+impl TimeShift {
     pub(super) fn of(value: &Scalar, fields: &[Field]) -> Option<Self> {
         let interval = |value: &Scalar| interval_ms(&value.as_constant()?);
         let plus = |time: &Scalar, min_ms: i64, max_ms: i64| {

@@ -10,7 +10,7 @@ use datafusion::common::Result;
 
 use super::graph::Graph;
 use super::joins;
-use crate::plan::{AggregateCall, AggregateFunction, JoinKind, NodeId, Operator};
+use crate::plan::{AggregateCall, AggregateFunction, JoinKind, NodeId, Operator, Side};
 use crate::scalar::{Function, Scalar};
 
 /// The rows of a query for each row of the domain.
@@ -163,8 +163,8 @@ impl Relation {
         conditions: Vec<Scalar>,
     ) -> Result<Self> {
         let is_correlated = right.is_correlated() || conditions.iter().any(Scalar::is_correlated);
-        let binds =
-            kind != JoinKind::Inner && (is_correlated || (self.is_correlated() && kind.counts_matches(1)));
+        let binds = kind != JoinKind::Inner
+            && (is_correlated || (self.is_correlated() && kind.pads_with_nulls(Side::Left)));
         if binds {
             self = self.bind(graph)?;
             right = right.bind(graph)?;
@@ -182,7 +182,7 @@ impl Relation {
         let node = joins::join(graph, [self.node, right.node], kind, &local)?;
         let added = if kind.emits_pairs() { right.width } else { graph.width(node) - start };
         let mut values = Scalar::columns((0..self.width).chain(start..start + added));
-        if binds && kind.counts_matches(1) {
+        if binds && kind.pads_with_nulls(Side::Left) {
             // Either copy of the domain may be padded.
             let either = |(left, right): (&usize, &usize)| {
                 Scalar::Call(

@@ -12,7 +12,7 @@ use crate::plan::Field;
 use crate::scalar::{Function, Literal, Scalar};
 
 /// The columns that an expression may read.
-pub(super) struct Scope<'a> {
+pub(super) struct ColumnScope<'a> {
     pub(super) schema: &'a DFSchema,
     /// The stored columns of `schema`.
     pub(super) fields: &'a [Field],
@@ -35,7 +35,7 @@ fn negated_if(is_negated: bool, test: Scalar) -> Scalar {
     if is_negated { test.passed_to(Function::Not) } else { test }
 }
 
-impl Scope<'_> {
+impl ColumnScope<'_> {
     /// Converts an expression whose result is stored, so that a column needs no cast.
     pub(super) fn stored(&self, expression: &Expr) -> Result<Scalar> {
         match expression {

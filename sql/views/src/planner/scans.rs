@@ -45,8 +45,10 @@ impl<'a> Scans<'a> {
         let needs_time = self.options.watermark_delay.or(self.options.state_ttl).is_some();
         let mut names = if source.kind == SourceKind::Table {
             key_names(source)
+        } else if needs_time {
+            vec![ROWTIME]
         } else {
-            Vec::from_iter(needs_time.then_some(ROWTIME))
+            Vec::new()
         };
         let others: Vec<&str> = self
             .columns

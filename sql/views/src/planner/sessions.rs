@@ -12,7 +12,7 @@ use crate::plan::{AggregateCall, Deadline, Field, NodeId, Operator, Reach, Sessi
 use crate::scalar::Scalar;
 
 /// The input of an aggregation, in terms of the rows before their sessions are assigned.
-struct Unassigned {
+struct SessionInput {
     node: NodeId,
     /// The columns of the aggregation's input, then any of the partition and the time that are not among them.
     values: Vec<Scalar>,
@@ -26,7 +26,7 @@ fn unassigned(
     input: NodeId,
     keys: &[usize],
     calls: &[AggregateCall],
-) -> Option<Unassigned> {
+) -> Option<SessionInput> {
     let (over, mut values) = match &graph.node(input).operator {
         Operator::Project { values } => (graph.node(graph.node(input).inputs[0]), values.clone()),
         _ => (graph.node(input), Scalar::columns(0..graph.width(input))),
@@ -73,7 +73,7 @@ fn unassigned(
         .map(|&offset_ms| Deadline { column: partition.len() + 1, offset_ms });
     let keys = partition.iter().copied().map(&mut position).collect();
     let sessions = Sessions { keys, time: position(time), gap_ms: *gap_ms, calls: calls.to_vec(), deadline };
-    Some(Unassigned { node, values, sessions, groups })
+    Some(SessionInput { node, values, sessions, groups })
 }
 
 /// Returns the keys and the results of the calls; `None` unless each group is one session and its state can be merged.
@@ -83,7 +83,7 @@ pub(super) fn aggregate(
     keys: &[usize],
     calls: &[AggregateCall],
 ) -> Result<Option<NodeId>> {
-    let Some(Unassigned { node, values, sessions, groups }) = unassigned(graph, input, keys, calls) else {
+    let Some(SessionInput { node, values, sessions, groups }) = unassigned(graph, input, keys, calls) else {
         return Ok(None);
     };
     let input = graph.project(node, values)?;

@@ -11,7 +11,7 @@ use crate::scalar::{Function, Scalar};
 
 /// A subquery and the query around it.
 #[derive(Clone)]
-pub(super) struct Application {
+pub(super) struct DependentJoin {
     pub(super) outer: Relation,
     pub(super) inner: Relation,
     /// The columns of `outer` that `inner` is correlated with.
@@ -31,7 +31,7 @@ fn call(function: AggregateFunction, arguments: Vec<Scalar>, result: Field) -> A
     AggregateCall { function, arguments, filter: None, is_distinct: false, order: Vec::new(), result }
 }
 
-impl Application {
+impl DependentJoin {
     /// Returns the outer columns, followed by the mark or by the visible inner columns.
     pub(super) fn join(
         self,

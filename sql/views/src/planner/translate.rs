@@ -7,13 +7,13 @@ use datafusion::common::{Column, DFSchema, JoinType, NullEquality, NullHandling,
 use datafusion::logical_expr::utils::{merge_schema, split_conjunction};
 use datafusion::logical_expr::{self as logical, Expr, LogicalPlan, Operator, binary_expr};
 
-use super::calls::{self, Inputs};
+use super::calls::{self, OperandColumns};
 use super::graph::Graph;
-use super::hidden_subquery::{HiddenSubquery, Use, outer_columns};
+use super::hidden_subquery::{HiddenSubquery, SubqueryUsage, outer_columns};
 use super::relation::{Correlation, Relation};
-use super::scalars::{Scope, as_type};
+use super::scalars::{ColumnScope, as_type};
 use super::scans::Scans;
-use super::subquery::{Application, Comparison};
+use super::subquery::{Comparison, DependentJoin};
 use super::{ordered, unsupported};
 use crate::plan::{Field, JoinKind, NodeId};
 use crate::scalar::{Function, Scalar};
@@ -28,7 +28,7 @@ pub(super) struct Translator<'a, 'b> {
 }
 
 /// A relation that has columns for subqueries, and the results of those subqueries.
-struct Extended {
+struct ExtendedRelation {
     relation: Relation,
     subqueries: Vec<(Expr, Scalar)>,
 }
@@ -96,8 +96,8 @@ impl<'a, 'b> Translator<'a, 'b> {
         }
     }
 
-    fn scope<'s>(&'s self, extended: &'s Extended, schema: &'s DFSchema) -> Scope<'s> {
-        Scope {
+    fn scope<'s>(&'s self, extended: &'s ExtendedRelation, schema: &'s DFSchema) -> ColumnScope<'s> {
+        ColumnScope {
             schema,
             fields: self.graph.fields(extended.relation.node),
             outer: &self.outer,
@@ -111,8 +111,8 @@ impl<'a, 'b> Translator<'a, 'b> {
         relation: Relation,
         expressions: impl IntoIterator<Item = &'e Expr>,
         schema: &DFSchema,
-    ) -> Result<Extended> {
-        let mut extended = Extended { relation, subqueries: Vec::new() };
+    ) -> Result<ExtendedRelation> {
+        let mut extended = ExtendedRelation { relation, subqueries: Vec::new() };
         let mut found = Vec::new();
         for expression in expressions {
             expression.apply(|part| {
@@ -129,7 +129,7 @@ impl<'a, 'b> Translator<'a, 'b> {
             let added = Scalar::Column(application.outer.width);
             let (relation, result) = match (subquery.usage, comparison) {
                 (_, Some(comparison)) => application.any(self.graph, &comparison)?,
-                (Use::Scalar, None) => {
+                (SubqueryUsage::Scalar, None) => {
                     let stored = &self.graph.fields(application.inner.node)[0];
                     let value = as_type(added, stored, subquery.plan.schema().field(0).data_type())?;
                     (
@@ -163,11 +163,11 @@ impl<'a, 'b> Translator<'a, 'b> {
 
     fn application(
         &mut self,
-        input: &Extended,
+        input: &ExtendedRelation,
         subquery: &HiddenSubquery,
         arguments: &[Expr],
         schema: &DFSchema,
-    ) -> Result<(Application, Option<Comparison>)> {
+    ) -> Result<(DependentJoin, Option<Comparison>)> {
         let scope = self.scope(input, schema);
         let (parameters, operand) = arguments.split_at(subquery.outer.len());
         let parameters: Vec<Scalar> =
@@ -175,9 +175,9 @@ impl<'a, 'b> Translator<'a, 'b> {
         let operand = operand.first().map(|operand| scope.scalar(operand)).transpose()?;
         let (outer, parameters) = input.relation.clone().with_columns(self.graph, &parameters)?;
         let inner = self.correlated(&outer, &subquery.plan, &subquery.outer, &parameters)?;
-        let inner = inner.truncate(self.graph, usize::from(subquery.usage != Use::Exists))?;
+        let inner = inner.truncate(self.graph, usize::from(subquery.usage != SubqueryUsage::Exists))?;
         let mut comparison = None;
-        if let (Use::Any(operator), Some(operand)) = (subquery.usage, operand) {
+        if let (SubqueryUsage::Any(operator), Some(operand)) = (subquery.usage, operand) {
             let value = as_type(
                 Scalar::Column(0),
                 &self.graph.fields(inner.node)[0],
@@ -185,7 +185,7 @@ impl<'a, 'b> Translator<'a, 'b> {
             )?;
             comparison = Some(Comparison { operand, operator, value });
         }
-        Ok((Application { outer, inner, parameters }, comparison))
+        Ok((DependentJoin { outer, inner, parameters }, comparison))
     }
 
     fn stored(
@@ -219,10 +219,14 @@ impl<'a, 'b> Translator<'a, 'b> {
         kept: usize,
         expressions: Vec<Expr>,
         schema: &'s DFSchema,
-    ) -> Result<(Relation, Inputs<'s>)> {
+    ) -> Result<(Relation, OperandColumns<'s>)> {
         let (input, values) = self.stored(input, &expressions, schema)?;
         let mut all = Scalar::columns(0..kept);
-        values.iter().for_each(|value| all.extend((!all.contains(value)).then(|| value.clone())));
+        for value in &values {
+            if !all.contains(value) {
+                all.push(value.clone());
+            }
+        }
         let positions: Vec<usize> =
             values.iter().filter_map(|value| all.iter().position(|known| known == value)).collect();
         let input = input.select(self.graph, all)?.settle(self.graph)?;
@@ -230,7 +234,7 @@ impl<'a, 'b> Translator<'a, 'b> {
             .into_iter()
             .map(|position| (position, self.graph.fields(input.node)[position].clone()))
             .collect();
-        Ok((input, Inputs { schema, expressions, columns }))
+        Ok((input, OperandColumns { schema, expressions, columns }))
     }
 
     fn filter(
@@ -250,7 +254,9 @@ impl<'a, 'b> Translator<'a, 'b> {
             } else {
                 (condition, JoinKind::Semi)
             };
-            let is_join = |usage| usage == Use::Exists || (usage != Use::Scalar && kind == JoinKind::Semi);
+            let is_join = |usage| {
+                usage == SubqueryUsage::Exists || (usage != SubqueryUsage::Scalar && kind == JoinKind::Semi)
+            };
             relation = if let Some((subquery, arguments)) =
                 HiddenSubquery::of(test).filter(|(subquery, _)| is_join(subquery.usage))
             {
@@ -311,7 +317,7 @@ impl<'a, 'b> Translator<'a, 'b> {
         let fields =
             [&self.graph.fields(left.node)[..left.width], &self.graph.fields(right.node)[..right.width]]
                 .concat();
-        let scope = Scope { schema: &schema, fields: &fields, outer: &self.outer, subqueries: &[] };
+        let scope = ColumnScope { schema: &schema, fields: &fields, outer: &self.outer, subqueries: &[] };
         let conditions =
             conditions.into_iter().map(|condition| scope.scalar(condition)).collect::<Result<_>>()?;
         let joined = left.join(self.graph, right, kind, conditions)?;
@@ -356,7 +362,7 @@ impl<'a, 'b> Translator<'a, 'b> {
                 .map(|column| join.left.schema().index_of_column(column))
                 .collect::<Result<_>>()?;
             let inner = self.correlated(&left, &join.right, columns, &parameters)?;
-            Application { outer: left, inner, parameters }.join(self.graph, kind, None)?
+            DependentJoin { outer: left, inner, parameters }.join(self.graph, kind, None)?
         };
         self.filter(joined, if is_unconditional { Vec::new() } else { conditions }, &join.schema)
     }
@@ -384,7 +390,7 @@ impl<'a, 'b> Translator<'a, 'b> {
     }
 
     fn values(&mut self, rows: &[Vec<Expr>], schema: &DFSchema) -> Result<Relation> {
-        let scope = Scope { schema: &DFSchema::empty(), fields: &[], outer: &[], subqueries: &[] };
+        let scope = ColumnScope { schema: &DFSchema::empty(), fields: &[], outer: &[], subqueries: &[] };
         let value = |(value, field): (&Expr, &Arc<datafusion::arrow::datatypes::Field>)| {
             Ok(scope.scalar(value)?.passed_to(Function::Cast(field.data_type().to_string())))
         };

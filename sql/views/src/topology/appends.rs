@@ -6,14 +6,14 @@ use tidemill_sql_ksql::engine::Key;
 use tidemill_streams::{ProcessError, Processor, ProcessorContext, Record};
 
 use super::result::generated_key;
-use crate::operators::{Change, Entry, Message, corrupt};
+use crate::operators::{Change, Message, StateEntry, corrupt};
 
 /// The store of the next number.
 pub(super) const NUMBERS: &str = "row-numbers";
 
-pub(super) struct Appends;
+pub(super) struct AppendProcessor;
 
-impl Processor<(), Message, Key, Option<Row>> for Appends {
+impl Processor<(), Message, Key, Option<Row>> for AppendProcessor {
     fn process(
         &mut self,
         record: Record<(), Message>,
@@ -22,7 +22,7 @@ impl Processor<(), Message, Key, Option<Row>> for Appends {
         let Message::Changes(changes) = record.value else { return Ok(()) };
         let key = Bytes::from_static(&[1]);
         let now_ms = context.current_system_time_ms();
-        let mut next = context.key_value_store::<Bytes, Entry>(NUMBERS)?.get(&key)?.unwrap_or_default();
+        let mut next = context.key_value_store::<Bytes, StateEntry>(NUMBERS)?.get(&key)?.unwrap_or_default();
         let partition = context.task_id().partition;
         for Change { row, weight } in changes.iter() {
             for _ in 0..u64::try_from(*weight).map_err(|_| corrupt())? {
@@ -31,6 +31,6 @@ impl Processor<(), Message, Key, Option<Row>> for Appends {
                 next.count += 1;
             }
         }
-        Ok(context.key_value_store::<Bytes, Entry>(NUMBERS)?.put(&key, next, now_ms)?)
+        Ok(context.key_value_store::<Bytes, StateEntry>(NUMBERS)?.put(&key, next, now_ms)?)
     }
 }

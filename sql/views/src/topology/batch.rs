@@ -14,12 +14,12 @@ pub(super) type Context<'a, 'b> = ProcessorContext<'a, 'b, (), Message>;
 
 /// The changes that have not been forwarded.
 #[derive(Clone)]
-pub(super) struct Batch {
+pub(super) struct ChangeBatch {
     changes: Vec<Change>,
     emitted: Arc<AtomicU64>,
 }
 
-impl Batch {
+impl ChangeBatch {
     /// Creates a batch that adds its forwarded changes to `emitted`.
     pub(super) fn new(emitted: Arc<AtomicU64>) -> Self {
         Self { changes: Vec::new(), emitted }

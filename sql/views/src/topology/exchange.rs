@@ -1,10 +1,13 @@
-//! Moves changes and watermarks through a repartition topic. The format is durable.
+//! Moves changes and watermarks through a repartition topic. The format is durable, and uses `encoding`.
 //!
 //! ```text
-//! changes    1 | (weight | row)..                watermark   2 | sending task | time       see views::encoding
+//! record      value
+//! changes     1 | (weight | row)..
+//! watermark   2 | sending task | time
 //! ```
 //!
-//! A task sends its watermark to every partition. The receiver forwards the lowest of all senders.
+//! A task sends its watermark to every partition, after the changes that precede it. The receiver stores the
+//! watermark of each sender, and forwards the lowest.
 
 use std::sync::Arc;
 
@@ -15,9 +18,9 @@ use tidemill_streams::serde::bytes;
 use tidemill_streams::{ProcessError, Processor, ProcessorContext, Record, Repartitioned};
 
 use super::Messages;
-use super::batch::{Batch, Context};
+use super::batch::{ChangeBatch, Context};
 use crate::encoding::{self, Reader};
-use crate::operators::{Change, Entry, Message, corrupt, sums};
+use crate::operators::{Change, Message, StateEntry, corrupt, sums};
 
 const CHANGES: u8 = 1;
 const WATERMARK: u8 = 2;
@@ -28,7 +31,7 @@ const TIMESTAMP_STEP_MS: i64 = 1_000;
 
 /// A repartition topic of a view.
 #[derive(Clone)]
-pub(super) struct Topic {
+pub(super) struct ExchangeTopic {
     /// Also the name of the store of the senders' watermarks.
     pub(super) name: Arc<str>,
     pub(super) partitions: i32,
@@ -37,8 +40,8 @@ pub(super) struct Topic {
     pub(super) senders: Option<i32>,
 }
 
-impl Topic {
-    pub(super) fn lower(self, input: &Messages, batch: Batch) -> Messages {
+impl ExchangeTopic {
+    pub(super) fn lower(self, input: &Messages, batch: ChangeBatch) -> Messages {
         let addresses: Arc<[Bytes]> = addresses(self.partitions).into();
         let repartitioned =
             Repartitioned::with(bytes(), bytes()).named(&self.name).partitions(self.partitions);
@@ -46,11 +49,15 @@ impl Topic {
         let topic = self.clone();
         let stores = Vec::from_iter(self.senders.map(|_| &*name));
         let sent = input.process(
-            move || Sender { topic: topic.clone(), addresses: Arc::clone(&addresses), watermark: None },
+            move || ExchangeSender {
+                topic: topic.clone(),
+                addresses: Arc::clone(&addresses),
+                watermark: None,
+            },
             &[],
         );
         sent.repartition(repartitioned)
-            .process(move || Receiver { topic: self.clone(), batch: batch.clone() }, &stores)
+            .process(move || ExchangeReceiver { topic: self.clone(), batch: batch.clone() }, &stores)
     }
 
     fn partition_of(&self, row: &[Value], task: i32, key: &mut Vec<u8>) -> i32 {
@@ -78,8 +85,8 @@ fn addresses(partitions: i32) -> Vec<Bytes> {
     found.into_values().collect()
 }
 
-struct Sender {
-    topic: Topic,
+struct ExchangeSender {
+    topic: ExchangeTopic,
     addresses: Arc<[Bytes]>,
     /// Sent with the next commit.
     watermark: Option<i64>,
@@ -92,7 +99,7 @@ fn send(address: &Bytes, value: Vec<u8>, context: &mut SenderContext<'_, '_>) {
     context.forward(Record::new(address.clone(), value.into(), timestamp));
 }
 
-impl Processor<(), Message, Bytes, Bytes> for Sender {
+impl Processor<(), Message, Bytes, Bytes> for ExchangeSender {
     fn process(
         &mut self,
         record: Record<(), Message>,
@@ -114,11 +121,10 @@ impl Processor<(), Message, Bytes, Bytes> for Sender {
             let value = pending.entry(partition).or_insert_with(|| vec![CHANGES]);
             encoding::write_integer(sum.weight.into(), value);
             value.extend_from_slice(&encoded[sum.bytes]);
-            if value.len() >= RECORD_BYTES {
-                pending
-                    .remove(&partition)
-                    .into_iter()
-                    .for_each(|value| send(&self.addresses[partition], value, context));
+            if value.len() >= RECORD_BYTES
+                && let Some(full) = pending.remove(&partition)
+            {
+                send(&self.addresses[partition], full, context);
             }
         }
         pending.into_iter().for_each(|(partition, value)| send(&self.addresses[partition], value, context));
@@ -136,12 +142,12 @@ impl Processor<(), Message, Bytes, Bytes> for Sender {
     }
 }
 
-struct Receiver {
-    topic: Topic,
-    batch: Batch,
+struct ExchangeReceiver {
+    topic: ExchangeTopic,
+    batch: ChangeBatch,
 }
 
-impl Receiver {
+impl ExchangeReceiver {
     /// Records the watermark of a sender, and forwards the lowest once all senders have one.
     fn note_watermark(
         &self,
@@ -151,7 +157,7 @@ impl Receiver {
     ) -> Result<(), ProcessError> {
         let now_ms = context.current_system_time_ms();
         let key = Bytes::from_static(&[1]);
-        let store = context.key_value_store::<Bytes, Entry>(&self.topic.name)?;
+        let store = context.key_value_store::<Bytes, StateEntry>(&self.topic.name)?;
         let mut entry = store.get(&key)?.unwrap_or_default();
         entry.values.resize(
             usize::try_from(self.topic.senders.unwrap_or_default()).unwrap_or_default(),
@@ -166,7 +172,7 @@ impl Receiver {
     }
 }
 
-impl Processor<Bytes, Bytes, (), Message> for Receiver {
+impl Processor<Bytes, Bytes, (), Message> for ExchangeReceiver {
     fn process(
         &mut self,
         record: Record<Bytes, Bytes>,

@@ -22,8 +22,8 @@ use tidemill_sql_ksql::plan::Node;
 use tidemill_streams::serde::bytes;
 use tidemill_streams::{KStream, StoreBuilder};
 
-use self::batch::Batch;
-use crate::operators::{self, EntrySerde, Host, Input, Message, Report, Reporter};
+use self::batch::ChangeBatch;
+use crate::operators::{self, Message, OperatorHost, PortMessage, ReportKind, Reporter, StateEntrySerde};
 use crate::plan::Operator;
 use crate::{Functions, View};
 
@@ -32,10 +32,10 @@ type Messages = KStream<(), Message>;
 fn reporter(problems: &Problems) -> Reporter {
     let problems = problems.clone();
     Arc::new(move |report, message| match report {
-        Report::Failed => problems.add_at("an expression was set to null", None, &message),
-        Report::Late => problems
+        ReportKind::Failed => problems.add_at("an expression was set to null", None, &message),
+        ReportKind::Late => problems
             .add_dropped(TallyKind::Late, &format!("{message}. A longer WATERMARK_DELAY keeps such records")),
-        Report::Expired => problems.add_dropped(TallyKind::Expired, &message),
+        ReportKind::Expired => problems.add_dropped(TallyKind::Expired, &message),
     })
 }
 
@@ -51,39 +51,41 @@ pub(super) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flo
     let functions =
         Functions::new(&view.functions, plan.version, lowering.problems.shared_tally()).map_err(rejected)?;
     view.warn_of_skipped_tombstones(lowering.problems.tally());
-    let add_store = |name: &str| builder.add_state_store(StoreBuilder::key_value(name, bytes(), EntrySerde));
+    let add_store =
+        |name: &str| builder.add_state_store(StoreBuilder::key_value(name, bytes(), StateEntrySerde));
     let mut outputs: Vec<Messages> = Vec::with_capacity(plan.nodes.len());
     for (id, node) in plan.nodes.iter().enumerate() {
         let name: Arc<str> = format!("node-{id}").into();
         let emitted = lowering.problems.tally().emitted_by(id);
         outputs.push(match &node.operator {
-            Operator::Scan(read) => scan::lower(lowering, read, view, Batch::new(emitted))?,
+            Operator::Scan(read) => scan::lower(lowering, read, view, ChangeBatch::new(emitted))?,
             Operator::Exchange { keys, senders } => {
-                let topic = exchange::Topic {
+                let topic = exchange::ExchangeTopic {
                     name,
                     partitions: plan.partitions,
                     width: node.fields.len(),
                     keys: keys.clone(),
                     senders: *senders,
                 };
-                senders.iter().for_each(|_| add_store(&topic.name));
-                topic.lower(&outputs[node.inputs[0]], Batch::new(emitted))
+                if senders.is_some() {
+                    add_store(&topic.name);
+                }
+                topic.lower(&outputs[node.inputs[0]], ChangeBatch::new(emitted))
             }
             _ => {
                 let create = operators::compile(plan, id, &functions, &reporter).map_err(rejected)?;
                 let count = node.inputs.len();
-                let tagged =
-                    node.inputs.iter().enumerate().map(|(port, input)| {
-                        outputs[*input].map_values(move |message| Input { port, message })
-                    });
+                let tagged = node.inputs.iter().enumerate().map(|(port, input)| {
+                    outputs[*input].map_values(move |message| PortMessage { port, message })
+                });
                 let input = tagged
                     .reduce(|merged, next| merged.merge(&next))
                     .ok_or(LoweringError::InvalidPlan("an operator needs an input"))?;
-                let stores = Vec::from_iter(create().is_stateful().then_some(&*name));
+                let stores = if create().is_stateful() { vec![&*name] } else { Vec::new() };
                 stores.iter().for_each(|name| add_store(name));
                 let store = Arc::clone(&name);
                 input.process(
-                    move || Host::new(create(), Arc::clone(&store), count, Arc::clone(&emitted)),
+                    move || OperatorHost::new(create(), Arc::clone(&store), count, Arc::clone(&emitted)),
                     &stores,
                 )
             }
@@ -92,12 +94,14 @@ pub(super) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flo
     let root = outputs.last().ok_or(LoweringError::InvalidPlan("a view needs an operator"))?;
     if plan.only_appends() {
         add_store(appends::NUMBERS);
-        return Ok(Flow::Stream(root.process(|| appends::Appends, &[appends::NUMBERS])));
+        return Ok(Flow::Stream(root.process(|| appends::AppendProcessor, &[appends::NUMBERS])));
     }
     let keys = KeySerde::new(&step.schema, &step.key_format)?;
     let key = plan.key.clone();
     builder.add_state_store(StoreBuilder::<Key, Row>::key_value(STORE, keys.clone(), RowSerde));
     add_store(result::DUPLICATES);
     lowering.keep(MaterializedTable::of_rows(keys));
-    Ok(Flow::Stream(root.process(move || result::Upserts::new(key.clone()), &[STORE, result::DUPLICATES])))
+    Ok(Flow::Stream(
+        root.process(move || result::UpsertProcessor::new(key.clone()), &[STORE, result::DUPLICATES]),
+    ))
 }

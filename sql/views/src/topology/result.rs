@@ -11,14 +11,14 @@ use tidemill_sql_ksql::engine::{Key, STORE};
 use tidemill_streams::{ProcessError, Processor, ProcessorContext, Record};
 
 use crate::encoding::{are_equal, encoded};
-use crate::operators::{Change, Entry, Message, grouped, sums};
+use crate::operators::{Change, Message, StateEntry, grouped, sums};
 
 /// The store of the number of copies of each row, or of the replaced rows of each key.
 pub(super) const DUPLICATES: &str = "duplicates";
 
 type Context<'a, 'b> = ProcessorContext<'a, 'b, Key, Option<Row>>;
 
-pub(super) struct Upserts {
+pub(super) struct UpsertProcessor {
     key: Option<Vec<usize>>,
     /// The number of keys that have replaced rows. Without any, [`DUPLICATES`] need not be read.
     contested_keys: usize,
@@ -43,19 +43,19 @@ fn apply_copies(row: &Row, weight: i64, context: &mut Context<'_, '_>) -> Result
     let digest = Bytes::copy_from_slice(&Sha256::digest(encoded(row))[..16]);
     let prefix = format!("{}-{}", hex::encode(&digest), context.task_id().partition);
     let now_ms = context.current_system_time_ms();
-    let store = context.key_value_store::<Bytes, Entry>(DUPLICATES)?;
+    let store = context.key_value_store::<Bytes, StateEntry>(DUPLICATES)?;
     let before = store.get(&digest)?.map_or(0, |entry| entry.count);
     let after = (before + weight).max(0);
     match after {
         0 => drop(store.delete(&digest, now_ms)?),
-        count => store.put(&digest, Entry { count, ..Entry::default() }, now_ms)?,
+        count => store.put(&digest, StateEntry { count, ..StateEntry::default() }, now_ms)?,
     }
     (before.min(after)..before.max(after)).try_for_each(|number| {
         write(generated_key(format!("{prefix}-{number}")), (weight > 0).then(|| row.clone()), context)
     })
 }
 
-impl Upserts {
+impl UpsertProcessor {
     pub(super) fn new(key: Option<Vec<usize>>) -> Self {
         Self { key, contested_keys: 0 }
     }
@@ -67,7 +67,7 @@ impl Upserts {
         context: &mut Context<'_, '_>,
     ) -> Result<Vec<Value>, ProcessError> {
         let now_ms = context.current_system_time_ms();
-        let store = context.key_value_store::<Bytes, Entry>(DUPLICATES)?;
+        let store = context.key_value_store::<Bytes, StateEntry>(DUPLICATES)?;
         if self.contested_keys == 0 || store.get(key)?.is_none() {
             return Ok(Vec::new());
         }
@@ -102,8 +102,8 @@ impl Upserts {
         let next = if let Some(Value::Struct(row)) = rows.pop() { Some(row) } else { None };
         if !rows.is_empty() {
             let now_ms = context.current_system_time_ms();
-            let store = context.key_value_store::<Bytes, Entry>(DUPLICATES)?;
-            store.put(bytes, Entry { values: rows, ..Entry::default() }, now_ms)?;
+            let store = context.key_value_store::<Bytes, StateEntry>(DUPLICATES)?;
+            store.put(bytes, StateEntry { values: rows, ..StateEntry::default() }, now_ms)?;
             self.contested_keys += 1;
         }
         match (&visible, &next) {
@@ -114,10 +114,10 @@ impl Upserts {
     }
 }
 
-impl Processor<(), Message, Key, Option<Row>> for Upserts {
+impl Processor<(), Message, Key, Option<Row>> for UpsertProcessor {
     fn init(&mut self, context: &mut Context<'_, '_>) -> Result<(), ProcessError> {
         if self.key.is_some() {
-            let mut entries = context.key_value_store::<Bytes, Entry>(DUPLICATES)?.all();
+            let mut entries = context.key_value_store::<Bytes, StateEntry>(DUPLICATES)?.all();
             self.contested_keys = entries.try_fold(0, |count, entry| entry.map(|_| count + 1))?;
         }
         Ok(())

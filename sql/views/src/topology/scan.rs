@@ -10,7 +10,7 @@ use tidemill_sql_ksql::engine::{Key, Lowering, LoweringError, RecordTime, put_be
 use tidemill_streams::{ProcessError, Processor, Record};
 
 use super::Messages;
-use super::batch::{Batch, Context};
+use super::batch::{ChangeBatch, Context};
 use crate::View;
 use crate::operators::{Change, Message};
 use crate::plan::Scan;
@@ -19,7 +19,7 @@ pub(super) fn lower(
     lowering: &Lowering,
     scan: &Scan,
     view: &View,
-    batch: Batch,
+    batch: ChangeBatch,
 ) -> Result<Messages, LoweringError> {
     let source = &view.sources[&scan.source];
     let mut needed = if source.has_change_events() { Needed::Whole } else { Needed::default() };
@@ -39,18 +39,18 @@ pub(super) fn lower(
         .map(locate)
         .collect::<Option<_>>()
         .ok_or(LoweringError::InvalidPlan("a source lacks a column"))?;
-    let batcher = Batcher { source: Arc::clone(source), columns, batch, record_count: 0 };
+    let batcher = ScanProcessor { source: Arc::clone(source), columns, batch, record_count: 0 };
     let record_time = if source.kind == SourceKind::Table { RecordTime::Kafka } else { RecordTime::Event };
     let records = read_source(lowering, source, &needed, record_time, view.spread_warning())?;
     Ok(records.process(move || batcher.clone(), &[]))
 }
 
 #[derive(Clone)]
-struct Batcher {
+struct ScanProcessor {
     source: Arc<Source>,
     /// The positions in the rows of the source.
     columns: Vec<(usize, SqlType)>,
-    batch: Batch,
+    batch: ChangeBatch,
     /// Numbers the upserts. Offsets cannot, because one record can cause several, as a TRUNCATE does.
     record_count: i64,
 }
@@ -65,7 +65,7 @@ fn normalized(value: &Value, kind: &SqlType) -> Value {
     }
 }
 
-impl Batcher {
+impl ScanProcessor {
     /// Returns a row that has only the key of a tombstone.
     fn deleted(&self, key: &Key) -> Row {
         let mut row: Vec<Value> = nulls(self.source.schema.value().count());
@@ -74,7 +74,7 @@ impl Batcher {
     }
 }
 
-impl Processor<Key, Option<Row>, (), Message> for Batcher {
+impl Processor<Key, Option<Row>, (), Message> for ScanProcessor {
     fn process(
         &mut self,
         record: Record<Key, Option<Row>>,
