@@ -30,7 +30,7 @@ pub(crate) use self::started_query::{
 pub(crate) use self::subjects::{Registration, registry_of};
 pub(crate) use self::views::PartitionCounts;
 use tidemill_sql_core::schema::{Column, SqlType};
-use tidemill_sql_ksql::analyzer::{Defaults, Target};
+use tidemill_sql_ksql::analyzer::{Defaults, SinkTarget};
 use tidemill_sql_ksql::ast::{Pause, SourceKind, Statement, name_suggestion};
 use tidemill_sql_ksql::catalog::{Catalog, Source, WindowType};
 use tidemill_sql_ksql::engine::{InsertedRecord, Insertion, SqlError, ValueCodec, insert, is_key, topology};
@@ -160,8 +160,8 @@ impl Session {
     /// # Errors
     /// [`SqlError`] for the first statement that fails. Earlier statements stay applied.
     pub fn execute(&mut self, text: &str) -> Result<Vec<ExecutedStatement>, SqlError> {
-        let (text, statements) =
-            self.with_inferred_columns(self.parsed(text)?, &|_| Ok::<_, SqlError>(()))?;
+        let (text, statements) = self.parsed(text)?;
+        let (text, statements) = self.with_inferred_columns(text, statements, &|_| Ok::<_, SqlError>(()))?;
         statements.iter().map(|parsed| self.execute_checked(parsed, &text)).collect()
     }
 
@@ -256,7 +256,7 @@ impl Session {
             Statement::CreateSourceAs(create) => self.create_as(create, &parsed.text)?,
             Statement::CreateView(create) => self.create_view(create, &parsed.text)?,
             Statement::InsertInto { target, target_span, properties, query } => {
-                let target = Target { name: target, span: *target_span, created: None, properties };
+                let target = SinkTarget { name: target, span: *target_span, created: None, properties };
                 let query = self.planned(query, target)?;
                 self.start(&format!("{INSERT_ID_PREFIX}{}", self.executed), query, &parsed.text)?;
             }
@@ -269,7 +269,8 @@ impl Session {
             Statement::RefreshView(name) => self.for_submitter_of(name, Self::refresh_view)?,
             Statement::RefreshTable(name) => self.for_submitter_of(name, Self::refresh_table)?,
             Statement::AlterSource { kind, name, span, columns } => {
-                self.alter(*kind, (name, *span), columns, &parsed.text)?
+                let existing = self.alterable_source(*kind, name, *span)?;
+                self.add_columns(&existing, columns, &parsed.text)?;
             }
             Statement::AlterSystem { name, value } => {
                 self.system.insert(name.to_string(), value.to_string());

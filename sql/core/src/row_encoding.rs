@@ -75,9 +75,9 @@ fn all(tag: u8, values: &[Value], output: &mut Vec<u8>) {
 }
 
 /// A cursor over serialized bytes. Its methods return `None` if the input is truncated.
-struct Reader<'a>(&'a [u8]);
+struct ByteCursor<'a>(&'a [u8]);
 
-impl Reader<'_> {
+impl ByteCursor<'_> {
     fn take<const N: usize>(&mut self) -> Option<[u8; N]> {
         let (taken, rest) = self.0.split_first_chunk()?;
         self.0 = rest;
@@ -146,10 +146,13 @@ impl Reader<'_> {
     }
 }
 
-fn read<T>(bytes: Option<&[u8]>, values: impl FnOnce(&mut Reader<'_>) -> Option<T>) -> Result<T, SerdeError> {
+fn read<T>(
+    bytes: Option<&[u8]>,
+    values: impl FnOnce(&mut ByteCursor<'_>) -> Option<T>,
+) -> Result<T, SerdeError> {
     let bytes = bytes.ok_or(SerdeError::Null { type_name: "a row" })?;
     let values = bytes.strip_prefix(&[VERSION]).and_then(|bytes| {
-        let mut reader = Reader(bytes);
+        let mut reader = ByteCursor(bytes);
         values(&mut reader).filter(|_| reader.0.is_empty())
     });
     values.ok_or_else(|| SerdeError::Invalid {

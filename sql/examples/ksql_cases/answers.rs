@@ -55,7 +55,7 @@ pub(crate) fn admin(expected: &[BTreeMap<String, Json>], body: &str) -> Result<(
 }
 
 /// Returns the string at a two-level path.
-fn text_at(part: &Json, [outer, inner]: [&str; 2]) -> Option<String> {
+fn text_at(part: &Json, outer: &str, inner: &str) -> Option<String> {
     let Json::Object(fields) = part else { return None };
     let Json::Object(fields) = field(fields, outer)? else { return None };
     Some(field(fields, inner)?.plain())
@@ -63,10 +63,10 @@ fn text_at(part: &Json, [outer, inner]: [&str; 2]) -> Option<String> {
 
 /// Converts Protobuf rows to the text format that cases use.
 fn readable(found: &Json) -> Result<Json, String> {
-    let head = elements(found).first().and_then(|head| text_at(head, ["header", "protoSchema"]));
+    let head = elements(found).first().and_then(|head| text_at(head, "header", "protoSchema"));
     let declaration = head.ok_or_else(|| format!("returned {found}, without a schema"))?;
     let part = |part: &Json| -> Result<Json, String> {
-        let Some(row) = text_at(part, ["row", "protobufBytes"]) else { return Ok(part.clone()) };
+        let Some(row) = text_at(part, "row", "protobufBytes") else { return Ok(part.clone()) };
         let text =
             messages::text(&declaration, &from_base64(&row)?).ok_or("a row does not match the schema")?;
         Ok(Json::Object(vec![("row".to_owned(), Json::Text(text))]))

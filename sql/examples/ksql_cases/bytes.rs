@@ -89,7 +89,8 @@ pub(crate) fn with_window(key: Option<Vec<u8>>, window: Option<&CaseWindow>) -> 
 /// source.
 pub(crate) fn split_window<'a>(
     key: &'a [u8],
-    (kind, size_ms): (&str, Option<u64>),
+    kind: &str,
+    size_ms: Option<u64>,
 ) -> Option<(&'a [u8], CaseWindow)> {
     let (rest, start) = key.split_last_chunk::<8>()?;
     let start = i64::from_be_bytes(*start);

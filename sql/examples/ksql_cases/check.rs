@@ -58,7 +58,7 @@ fn decoded(
     };
     let window = source.window.filter(|_| record.key.is_some());
     let key = match (window, &record.key) {
-        (Some(window), Some(key)) => split_window(key, window).map(|(key, _)| key),
+        (Some((kind, size_ms)), Some(key)) => split_window(key, kind, size_ms).map(|(key, _)| key),
         (_, key) => key.as_deref(),
     };
     let key = decode(key, &source.key_format, &kinds(source, true));
@@ -87,7 +87,8 @@ pub(crate) fn record(
         }
     }
     let window = source.and_then(|source| source.window).zip(found.key.as_deref());
-    let window = window.and_then(|(window, key)| split_window(key, window)).map(|(_, window)| window);
+    let window =
+        window.and_then(|((kind, size_ms), key)| split_window(key, kind, size_ms)).map(|(_, window)| window);
     if expected.window != window {
         return Err(format!("the window is {window:?}, expected {:?}", expected.window));
     }

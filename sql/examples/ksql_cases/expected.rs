@@ -9,7 +9,9 @@ pub(crate) fn read(path: &str, mode: &str) -> Result<BTreeSet<String>, String> {
     for line in text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         let (modes, case) =
             line.split_once(" | ").ok_or_else(|| format!("{path}: expected MODES | CASE, found {line}"))?;
-        cases.extend(modes.split(' ').any(|listed| listed == mode).then(|| case.to_owned()));
+        if modes.split(' ').any(|listed| listed == mode) {
+            cases.insert(case.to_owned());
+        }
     }
     Ok(cases)
 }

@@ -69,11 +69,11 @@ pub(crate) fn run(case: &Case) -> Result<(), String> {
     for query in queries {
         let expected = expected.next();
         let produce = || if waits { cluster.produce(&inputs) } else { Ok(()) };
-        is_refused = asked(&cluster, case, query, (expected, &produce))?;
+        is_refused = asked(&cluster, case, query, expected, &produce)?;
     }
     // The remaining responses are to the same queries, in Protobuf.
     for (query, expected) in queries.iter().zip(expected) {
-        asked(&cluster, case, query, (Some(expected), &|| Ok(())))?;
+        asked(&cluster, case, query, Some(expected), &|| Ok(()))?;
     }
     if case.expected_error.is_some() && !is_refused {
         return Err("expected an error, but the case succeeded".to_owned());
@@ -89,7 +89,8 @@ fn asked(
     cluster: &Cluster,
     case: &Case,
     query: &str,
-    (expected, produce): (Option<&BTreeMap<String, Json>>, Produce<'_>),
+    expected: Option<&BTreeMap<String, Json>>,
+    produce: Produce<'_>,
 ) -> Result<bool, String> {
     let mut problem = String::new();
     let is_protobuf = expected.is_some_and(|expected| expected.contains_key("queryProto"));

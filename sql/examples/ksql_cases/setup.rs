@@ -51,7 +51,7 @@ impl<'a> Setup<'a> {
         let Some(source) = sources.iter().find(|source| source.topic == topic) else { return Ok(()) };
         let has_key = source.columns.iter().any(|column| column.is_key);
         if let Some(key) = record.key.as_ref().filter(|_| has_key && FORMATS.contains(&&*source.key_format)) {
-            let inner = source.window.and_then(|window| split_window(key, window));
+            let inner = source.window.and_then(|(kind, size_ms)| split_window(key, kind, size_ms));
             let (inner, window) = key.split_at(inner.map_or(key.len(), |(inner, _)| inner.len()));
             record.key =
                 Some([&self.registered(source, Side::Key, inner, direction)?, window].concat().into());

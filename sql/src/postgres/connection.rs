@@ -1,4 +1,13 @@
 //! The simple and extended query protocols.
+//!
+//! ```text
+//! simple     Query                                        -> results, ReadyForQuery
+//! extended   Parse, Bind, Describe, Execute, .., Sync     -> results, ReadyForQuery
+//! ```
+//!
+//! An error closes all portals. It ends a simple query; in the extended protocol, all messages up to the
+//! next Sync are skipped. Outside a transaction, portals are also closed at each ReadyForQuery. A prepared
+//! statement lasts until it is closed, deallocated or replaced.
 
 use std::collections::HashMap;
 use std::io;
@@ -25,14 +34,14 @@ use crate::server::MAX_BODY_BYTES;
 const MAX_PREPARED_STATEMENTS: usize = 1_000;
 const MAX_PORTALS: usize = 16;
 
-struct Prepared {
+struct PreparedStatement {
     text: String,
     /// The type of each parameter; 0 if the client gave none.
     types: Vec<u32>,
 }
 
 /// A statement with its parameters. It starts when it is first described or executed.
-struct Bound {
+struct BoundStatement {
     statement: Statement,
     formats: Formats,
     portal: Option<Portal>,
@@ -42,8 +51,8 @@ struct Bound {
 pub(super) struct Connection {
     wire: Wire,
     session: Session,
-    prepared: HashMap<Option<String>, Prepared>,
-    bound: HashMap<Option<String>, Bound>,
+    prepared: HashMap<Option<String>, PreparedStatement>,
+    bound: HashMap<Option<String>, BoundStatement>,
 }
 
 fn unknown(kind: &str, name: Option<&str>) -> Error {
@@ -57,7 +66,6 @@ impl Connection {
 
     pub(super) async fn run(mut self) -> io::Result<()> {
         self.ready().await?;
-        // After an error in the extended protocol, messages are skipped up to the next Sync.
         let mut has_failed = false;
         loop {
             let message = match timeout(self.session.max_idle(), self.wire.receive()).await? {
@@ -166,18 +174,18 @@ impl Connection {
             ));
         }
         types.resize(types.len().max(statement::parameter_count(&text)), 0);
-        self.prepared.insert(name, Prepared { text, types });
+        self.prepared.insert(name, PreparedStatement { text, types });
         Ok(self.wire.send(&Backend::ParseComplete(ParseComplete::new()))?)
     }
 
-    fn prepared(&self, name: Option<&String>) -> Result<&Prepared> {
+    fn prepared(&self, name: Option<&String>) -> Result<&PreparedStatement> {
         self.prepared
             .get(&name.cloned())
             .ok_or_else(|| unknown("prepared statement", name.map(String::as_str)))
     }
 
     fn bind(&mut self, bind: Bind) -> Result {
-        let Prepared { text, types } = self.prepared(bind.statement_name.as_ref())?;
+        let PreparedStatement { text, types } = self.prepared(bind.statement_name.as_ref())?;
         if bind.parameters.len() != types.len() {
             let message = format!(
                 "the statement has {} parameters, but {} were given",
@@ -202,14 +210,14 @@ impl Connection {
         }
         self.bound.insert(
             bind.portal_name,
-            Bound { statement, formats: Formats(bind.result_column_format_codes), portal: None },
+            BoundStatement { statement, formats: Formats(bind.result_column_format_codes), portal: None },
         );
         Ok(self.wire.send(&Backend::BindComplete(BindComplete::new()))?)
     }
 
     /// The columns of a query are found by starting it with placeholder values.
     async fn describe_statement(&mut self, describe: &Describe) -> Result {
-        let Prepared { text, types } = self.prepared(describe.name.as_ref())?;
+        let PreparedStatement { text, types } = self.prepared(describe.name.as_ref())?;
         let literals: Vec<String> = types.iter().map(|oid| parameters::placeholder(*oid)).collect();
         let statement = Statement::read(text, &literals)?;
         let types = types.iter().map(|oid| if *oid == 0 { encoding::TEXT } else { *oid }).collect();
@@ -221,7 +229,7 @@ impl Connection {
         Ok(self.wire.send(&description)?)
     }
 
-    fn take_bound(&mut self, name: Option<&String>) -> Result<Bound> {
+    fn take_bound(&mut self, name: Option<&String>) -> Result<BoundStatement> {
         self.bound.remove(&name.cloned()).ok_or_else(|| unknown("portal", name.map(String::as_str)))
     }
 

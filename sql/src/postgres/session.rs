@@ -58,7 +58,7 @@ pub(super) struct Login {
 
 /// Drivers open transactions by default, so `BEGIN` is accepted. Each statement still takes effect at once.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Transaction {
+enum TransactionState {
     Idle,
     Reading,
     HasWritten,
@@ -69,16 +69,16 @@ pub(super) struct Session {
     server: Arc<Server>,
     login: Login,
     properties: BTreeMap<String, String>,
-    transaction: Transaction,
+    transaction: TransactionState,
 }
 
 impl Session {
     pub(super) fn new(server: Arc<Server>, login: Login) -> Self {
-        Self { server, login, properties: BTreeMap::new(), transaction: Transaction::Idle }
+        Self { server, login, properties: BTreeMap::new(), transaction: TransactionState::Idle }
     }
 
     pub(super) fn is_in_transaction(&self) -> bool {
-        self.transaction != Transaction::Idle
+        self.transaction != TransactionState::Idle
     }
 
     pub(super) fn max_idle(&self) -> Duration {
@@ -148,7 +148,7 @@ impl Session {
                 let mut portal = match statement {
                     Statement::Command { tag, .. } => {
                         if self.is_in_transaction() {
-                            self.transaction = Transaction::HasWritten;
+                            self.transaction = TransactionState::HasWritten;
                         }
                         Portal::done(tag)
                     }
@@ -162,13 +162,14 @@ impl Session {
     }
 
     fn transact(&mut self, statement: &Statement) -> Result<Portal> {
-        let before = std::mem::replace(&mut self.transaction, Transaction::Idle);
+        let before = std::mem::replace(&mut self.transaction, TransactionState::Idle);
         match (statement, before) {
             (Statement::Begin, _) => {
-                self.transaction = if before == Transaction::Idle { Transaction::Reading } else { before };
+                self.transaction =
+                    if before == TransactionState::Idle { TransactionState::Reading } else { before };
                 Ok(Portal::done("BEGIN"))
             }
-            (Statement::Rollback, Transaction::HasWritten) => Err(Error::new(
+            (Statement::Rollback, TransactionState::HasWritten) => Err(Error::new(
                 UNSUPPORTED,
                 "cannot roll back: each statement has already taken effect; use autocommit",
             )),

@@ -29,7 +29,7 @@ pub(super) async fn insert(
     headers: HeaderMap,
     body: Body,
 ) -> HandlerResult {
-    let mut lines = Lines { data: body.into_data_stream(), rest: Vec::new(), has_ended: false };
+    let mut lines = BodyLines { data: body.into_data_stream(), rest: Vec::new(), has_ended: false };
     let mut first = lines.next().await?.into_iter();
     let head: Json = first.next().and_then(|line| serde_json::from_str(&line).ok()).unwrap_or_default();
     let missing = || {
@@ -44,7 +44,7 @@ pub(super) async fn insert(
     let is_array = accepted(&headers).contains(JSON);
     let media_type = if is_array { JSON } else { "application/vnd.ksqlapi.delimited.v1" };
     let waiting = first.collect();
-    let inserts = Inserts { instance, caller, target, lines, waiting, sequence: 0, is_array };
+    let inserts = InsertStream { instance, caller, target, lines, waiting, sequence: 0, is_array };
     let acknowledged = stream::unfold(Some(inserts), |inserts| async move {
         let mut inserts = inserts?;
         let (part, is_last) = inserts.next().await;
@@ -55,14 +55,14 @@ pub(super) async fn insert(
 }
 
 /// Splits a streamed request body into lines.
-struct Lines {
+struct BodyLines {
     data: BodyDataStream,
     /// The incomplete last line.
     rest: Vec<u8>,
     has_ended: bool,
 }
 
-impl Lines {
+impl BodyLines {
     /// Returns the next complete lines, or an empty list at the end of the request.
     async fn next(&mut self) -> Result<Vec<String>, RequestError> {
         while !self.has_ended {
@@ -96,11 +96,11 @@ impl Lines {
 }
 
 /// An `/inserts-stream` request in progress.
-struct Inserts {
+struct InsertStream {
     instance: Arc<Instance>,
     caller: Caller,
     target: String,
-    lines: Lines,
+    lines: BodyLines,
     /// The rows that arrived together with the first line.
     waiting: Vec<String>,
     /// The sequence number of the next row.
@@ -108,7 +108,7 @@ struct Inserts {
     is_array: bool,
 }
 
-impl Inserts {
+impl InsertStream {
     /// Produces the next rows. Returns their acknowledgements, and whether the response is complete.
     async fn next(&mut self) -> (String, bool) {
         let records = match std::mem::take(&mut self.waiting) {

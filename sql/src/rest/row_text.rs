@@ -25,7 +25,7 @@ use crate::server::{RequestError, ResponseEnd, RowStream, kind_json};
 
 /// A response format; the module documentation shows each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Form {
+pub(super) enum ResponseFormat {
     Objects,
     Messages,
     Arrays,
@@ -34,7 +34,7 @@ pub(super) enum Form {
 
 /// Encodes the rows of one response.
 pub(super) struct RowText {
-    form: Form,
+    form: ResponseFormat,
     head: Json,
     end: ResponseEnd,
     kinds: Vec<SqlType>,
@@ -69,11 +69,11 @@ impl RowText {
     ///
     /// # Errors
     /// [`RequestError::BadRequest`] if Protobuf cannot represent the type of a column.
-    pub(super) fn new(answer: &RowStream, form: Form) -> Result<Self, RequestError> {
+    pub(super) fn new(answer: &RowStream, form: ResponseFormat) -> Result<Self, RequestError> {
         let columns = &answer.columns;
         let mut head = json!({ "queryId": answer.id });
         let mut messages = None;
-        if matches!(form, Form::Objects | Form::Messages) {
+        if matches!(form, ResponseFormat::Objects | ResponseFormat::Messages) {
             head["schema"] = schema(answer).into();
             if answer.is_table && !answer.shows_keys {
                 // ksqlDB's clients ignore it; the Tidemill shell uses it to redraw rows in place.
@@ -84,7 +84,7 @@ impl RowText {
             head["columnNames"] = columns.iter().map(|column| Json::from(&*column.name)).collect();
             head["columnTypes"] = columns.iter().map(|column| Json::from(column.kind.to_string())).collect();
         }
-        if form == Form::Messages {
+        if form == ResponseFormat::Messages {
             let columns: Vec<Column> = columns
                 .iter()
                 .map(|column| Column::value(column.name.clone(), column.kind.clone()))
@@ -101,23 +101,25 @@ impl RowText {
     /// Returns the text that precedes the rows.
     pub(super) fn head(&self) -> String {
         match self.form {
-            Form::Objects | Form::Messages => format!("[{}", json!({ "header": self.head })),
-            Form::Arrays => format!("[{}", self.head),
-            Form::Lines => format!("{}\n", self.head),
+            ResponseFormat::Objects | ResponseFormat::Messages => {
+                format!("[{}", json!({ "header": self.head }))
+            }
+            ResponseFormat::Arrays => format!("[{}", self.head),
+            ResponseFormat::Lines => format!("{}\n", self.head),
         }
     }
 
     /// Appends a row with the separator that precedes or follows it.
     pub(super) fn row(&self, row: &AnswerRow, text: &mut String) {
-        if self.form != Form::Lines {
+        if self.form != ResponseFormat::Lines {
             text.push_str(",\n");
         }
-        if matches!(self.form, Form::Objects | Form::Messages) {
+        if matches!(self.form, ResponseFormat::Objects | ResponseFormat::Messages) {
             return self.object(row, text);
         }
         // Only Protobuf encoding can fail.
         let _ = self.values(row, text);
-        if self.form == Form::Lines {
+        if self.form == ResponseFormat::Lines {
             text.push('\n');
         }
     }
@@ -164,14 +166,18 @@ impl RowText {
     /// Appends an inline warning.
     pub(super) fn warning(&self, warning: &str, text: &mut String) {
         let object = json!({ "warning": warning });
-        text.push_str(&if self.form == Form::Lines { format!("{object}\n") } else { format!(",\n{object}") });
+        text.push_str(&if self.form == ResponseFormat::Lines {
+            format!("{object}\n")
+        } else {
+            format!(",\n{object}")
+        });
     }
 
     /// Returns the text that follows the rows.
     pub(super) fn end(&self, message: &str, warnings: &[String]) -> String {
         match self.form {
-            Form::Lines => String::new(),
-            Form::Objects | Form::Messages
+            ResponseFormat::Lines => String::new(),
+            ResponseFormat::Objects | ResponseFormat::Messages
                 if self.end == ResponseEnd::FinalMessage || !warnings.is_empty() =>
             {
                 let mut end = json!({ "finalMessage": message });
@@ -200,7 +206,7 @@ mod tests {
             rows.row(&AnswerRow::Failed("{\"message\":\"m\"}".to_owned()), &mut text);
             text
         };
-        assert_eq!(written(Form::Objects), ",\n{\"errorMessage\":{\"message\":\"m\"}}");
-        assert_eq!(written(Form::Lines), "{\"message\":\"m\"}\n");
+        assert_eq!(written(ResponseFormat::Objects), ",\n{\"errorMessage\":{\"message\":\"m\"}}");
+        assert_eq!(written(ResponseFormat::Lines), "{\"message\":\"m\"}\n");
     }
 }

@@ -14,7 +14,7 @@ use tokio::time::{Instant, timeout_at};
 use super::chunks::body;
 use super::notices::{INTERVAL, Notices};
 use super::response::{HandlerResult, JSON, KSQL_JSON, accepted, media_type, ok, with_warnings};
-use super::row_text::{Form, RowText};
+use super::row_text::{ResponseFormat, RowText};
 use crate::server::{self, Caller, FORWARDED_ROWS, ForwardedRows, Instance, QueryOutput, Request};
 use crate::server::{RequestError, Rows, blocking};
 
@@ -33,11 +33,11 @@ pub(super) async fn query(
 ) -> HandlerResult {
     let accepted = accepted(&headers);
     let form = if accepted.contains(MESSAGES) {
-        Form::Messages
+        ResponseFormat::Messages
     } else if accepted.contains(DELIMITED) {
-        Form::Lines
+        ResponseFormat::Lines
     } else {
-        Form::Objects
+        ResponseFormat::Objects
     };
     answer(instance, caller, &headers, &body, form).await
 }
@@ -50,13 +50,13 @@ pub(super) async fn query_stream(
 ) -> HandlerResult {
     let accepted = accepted(&headers);
     let form = if accepted.contains(MESSAGES) {
-        Form::Messages
+        ResponseFormat::Messages
     } else if accepted.contains(KSQL_JSON) {
-        Form::Objects
+        ResponseFormat::Objects
     } else if accepted.contains(JSON) {
-        Form::Arrays
+        ResponseFormat::Arrays
     } else {
-        Form::Lines
+        ResponseFormat::Lines
     };
     answer(instance, caller, &headers, &body, form).await
 }
@@ -66,19 +66,19 @@ async fn answer(
     caller: Caller,
     headers: &HeaderMap,
     body: &str,
-    form: Form,
+    form: ResponseFormat,
 ) -> HandlerResult {
     // Dropped with this future when the client disconnects.
     let client_token = Arc::new(());
     let mut request = Request {
-        is_protobuf: form == Form::Messages,
+        is_protobuf: form == ResponseFormat::Messages,
         client_token: Some(Arc::downgrade(&client_token)),
         ..Request::read(body, caller)?
     };
     let media_type = match form {
-        Form::Messages => MESSAGES,
-        Form::Lines => DELIMITED,
-        Form::Objects | Form::Arrays => media_type(headers),
+        ResponseFormat::Messages => MESSAGES,
+        ResponseFormat::Lines => DELIMITED,
+        ResponseFormat::Objects | ResponseFormat::Arrays => media_type(headers),
     };
     let warnings = std::mem::take(&mut request.warnings);
     let notices = Notices::new(&request, headers);
@@ -136,11 +136,11 @@ fn forwarded(answer: server::RowStream, encoder: ForwardedRows) -> Body {
 }
 
 /// Builds a response body that streams the rows of a query.
-fn text(answer: server::RowStream, form: Form, notices: Notices) -> Result<Body, RequestError> {
+fn text(answer: server::RowStream, form: ResponseFormat, notices: Notices) -> Result<Body, RequestError> {
     let text = RowText::new(&answer, form)?;
     let head = stream::iter([text.head()]);
     // The delimited format needs one chunk per line; see `chunks`.
-    let most = if form == Form::Lines { 1 } else { ROWS_PER_CHUNK };
+    let most = if form == ResponseFormat::Lines { 1 } else { ROWS_PER_CHUNK };
     let rest = stream::unfold(
         Some((Rows::of(answer), text, notices, Instant::now() + INTERVAL)),
         move |left| async move {

@@ -19,7 +19,7 @@ use serde_json::{Value as Json, json};
 use tidemill_sql_ksql::engine::AnswerRow;
 use tokio::sync::mpsc;
 
-use super::row_text::{Form, RowText, fields};
+use super::row_text::{ResponseFormat, RowText, fields};
 use super::rows::ROWS_PER_CHUNK;
 use crate::server::{Caller, Instance, QueryOutput, Request, RequestError, Rows, blocking};
 
@@ -64,14 +64,14 @@ async fn closed(socket: &mut WebSocket) {
 }
 
 /// The source of a socket's frames.
-enum Frames {
+enum FrameSource {
     Rows(Box<Rows>, RowText, Option<Json>),
     /// The lines of `PRINT`.
     Lines(mpsc::Receiver<String>),
 }
 
 /// Starts the query in the `request` parameter of a URL's query string.
-async fn frames(instance: Arc<Instance>, caller: Caller, query: &str) -> Result<Frames, RequestError> {
+async fn frames(instance: Arc<Instance>, caller: Caller, query: &str) -> Result<FrameSource, RequestError> {
     let request = form_urlencoded::parse(query.as_bytes()).find(|(name, _)| name == "request");
     let missing = || RequestError::BadRequest("Error parsing request: missing request parameter".to_owned());
     let mut request = Request::read(&request.ok_or_else(missing)?.1, caller)?;
@@ -80,14 +80,14 @@ async fn frames(instance: Arc<Instance>, caller: Caller, query: &str) -> Result<
     Ok(match blocking(move || instance.queries.query(&request)).await? {
         QueryOutput::Rows(answer) => {
             let schema = fields(&answer);
-            let text = RowText::new(&answer, Form::Objects)?;
-            Frames::Rows(Box::new(Rows::of(*answer)), text, Some(schema))
+            let text = RowText::new(&answer, ResponseFormat::Objects)?;
+            FrameSource::Rows(Box::new(Rows::of(*answer)), text, Some(schema))
         }
-        QueryOutput::Lines(lines) => Frames::Lines(lines),
+        QueryOutput::Lines(lines) => FrameSource::Lines(lines),
     })
 }
 
-impl Frames {
+impl FrameSource {
     /// Returns the next frames, or an empty list at the end.
     async fn next(&mut self) -> Vec<String> {
         match self {
@@ -112,7 +112,7 @@ impl Frames {
 }
 
 /// Sends all frames, and returns whether the client is still connected.
-async fn send(mut frames: Frames, socket: &mut WebSocket) -> bool {
+async fn send(mut frames: FrameSource, socket: &mut WebSocket) -> bool {
     loop {
         let next = tokio::select! {
             next = frames.next() => next,

@@ -21,13 +21,13 @@ use super::processing_log::ProcessingLog;
 const SHORT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The resources that the queries of a server share.
-pub(crate) struct Shared {
+pub(crate) struct SharedResources {
     /// Threads, connections, fetches and memory for state.
     pub(crate) runtime: SharedRuntime,
     pub(crate) rows: Arc<SharedRows>,
 }
 
-impl Shared {
+impl SharedResources {
     pub(crate) fn new(config: &SqlServerConfig) -> Self {
         let runtime = SharedRuntime::new(config.query_threads, config.state_memory_bytes);
         Self { runtime, rows: Arc::default() }
@@ -46,7 +46,7 @@ pub(crate) struct ServerContext {
     /// Receives the failures of single records.
     pub(crate) problems: ProcessingLog,
     /// The threads and memory that all queries share.
-    pub(crate) shared: Shared,
+    pub(crate) shared: SharedResources,
     pub(crate) is_stopping: AtomicBool,
     cluster_id: String,
     /// The address that other servers use.
@@ -83,7 +83,7 @@ impl ServerContext {
             cluster_id: admin.describe_cluster().map_err(|error| failed(&error))?.cluster_id,
             problems: ProcessingLog::open(&config, &admin, &producer),
             address: config.advertised.clone().unwrap_or_else(|| address.to_string()),
-            shared: Shared::new(&config),
+            shared: SharedResources::new(&config),
             access: AccessControl::new(authorizer, &config.service_id),
             inspector: config.inspector().map_err(|error| failed(&error))?,
             is_stopping: AtomicBool::new(false),

@@ -105,7 +105,8 @@ fn entry(problem: &Problem) -> Json {
     let position = place.map(|place| place.position);
     let mut error = json!({
         "errorMessage": problem.message, "cause": [], "topic": place.map(|place| &*place.topic),
-        "partition": position.map(|(partition, _)| partition), "offset": position.map(|(_, offset)| offset),
+        "partition": position.map(|position| position.partition),
+        "offset": position.map(|position| position.offset),
     });
     let mut logger = logger(&problem.query, problem.step);
     let (kind, name) = match &problem.kind {

@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 
 use serde_json::Value as Json;
 use tidemill_client::Properties;
-use tidemill_sql_ksql::ast::Span;
+use tidemill_sql_ksql::ast::{Query, Span};
 use tidemill_sql_ksql::engine::{SqlError, Tally};
 use tidemill_sql_ksql::expressions::AnalysisError;
 
@@ -48,6 +48,16 @@ pub(crate) struct Request {
     pub(crate) tally: Arc<Tally>,
     /// The warnings of the queries that maintain the tables that it reads.
     pub(crate) inherited: Arc<Tally>,
+}
+
+/// A parsed `SELECT` of a request.
+#[derive(Clone, Copy)]
+pub(crate) struct SelectStatement<'a> {
+    pub(crate) query: &'a Query,
+    /// The text of this statement.
+    pub(crate) text: &'a str,
+    /// The whole text that was parsed, to which the spans of `query` refer.
+    pub(crate) script: &'a str,
 }
 
 /// The error of a request. Each variant lists its ksqlDB `error_code`.

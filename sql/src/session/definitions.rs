@@ -14,8 +14,8 @@ use tidemill_access::Identity;
 pub(super) use self::rebuilds::Rebuild;
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_ksql::analyzer::{
-    PersistentQuery, Target, altered, check_query_upgrade, check_source_upgrade, define, materialized_source,
-    persistent_query,
+    PersistentQuery, SinkTarget, altered, check_query_upgrade, check_source_upgrade, define,
+    materialized_source, persistent_query,
 };
 use tidemill_sql_ksql::ast::ColumnDefinition;
 use tidemill_sql_ksql::ast::{CreateSource, CreateSourceAs, Properties, Query, SourceKind, Span, Statement};
@@ -105,7 +105,7 @@ impl Session {
             );
             return Err(AnalysisError::at(create.span, message));
         }
-        let target = Target { name, span: Span::default(), created: Some(create.kind), properties };
+        let target = SinkTarget { name, span: Span::default(), created: Some(create.kind), properties };
         let mut query = self.planned(&create.query, target)?;
         let first = || self.definitions.get(&create.query.from.name)?.partitions;
         let definition = Definition {
@@ -184,7 +184,7 @@ impl Session {
     pub(super) fn planned(
         &self,
         query: &Query,
-        target: Target<'_>,
+        target: SinkTarget<'_>,
     ) -> Result<PersistentQuery, AnalysisError> {
         let planned = persistent_query(query, target, &self.catalog, &self.defaults)?;
         self.check_not_rebuilding(&planned)?;
@@ -270,13 +270,13 @@ impl Session {
             .map_err(|error| SqlError::in_text(&error.or_at(query.from.span), text, &executed.text))
     }
 
-    pub(super) fn alter(
-        &mut self,
+    /// Returns the source that an `ALTER` statement names, if the statement may add columns to it.
+    pub(super) fn alterable_source(
+        &self,
         kind: SourceKind,
-        (name, span): (&Arc<str>, Span),
-        columns: &[(Arc<str>, SqlType, Span)],
-        text: &Arc<str>,
-    ) -> Result<(), AnalysisError> {
+        name: &Arc<str>,
+        span: Span,
+    ) -> Result<Arc<Source>, AnalysisError> {
         let existing = self.catalog.source(name);
         let existing = existing.ok_or_else(|| {
             let meant = self.catalog.suggestion(name);
@@ -301,9 +301,21 @@ impl Session {
             let message = "ALTER command is not supported for CREATE ... AS statements.";
             return Err(AnalysisError::new(message));
         }
+        Ok(Arc::clone(existing))
+    }
+
+    /// Adds columns to a source that [`Self::alterable_source`] has returned.
+    pub(super) fn add_columns(
+        &mut self,
+        existing: &Source,
+        columns: &[(Arc<str>, SqlType, Span)],
+        text: &Arc<str>,
+    ) -> Result<(), AnalysisError> {
+        let name = &existing.name;
         let altered = altered(existing, columns)?;
+        let definition = self.definitions.get(name).cloned();
         let mut definition =
-            definition.cloned().ok_or_else(|| AnalysisError::new(format!("{name} has no definition")))?;
+            definition.ok_or_else(|| AnalysisError::new(format!("{name} has no definition")))?;
         definition.text = Arc::clone(text);
         if let Some(declaration) = &mut definition.declaration {
             let added = columns.iter().cloned().map(|(name, kind, span)| ColumnDefinition {
@@ -321,7 +333,8 @@ impl Session {
     pub(super) fn drop_source(
         &mut self,
         kind: SourceKind,
-        (name, span): (&Arc<str>, Span),
+        name: &Arc<str>,
+        span: Span,
         if_exists: bool,
     ) -> Result<(), AnalysisError> {
         let (title, other) =

@@ -153,7 +153,7 @@ impl Session {
         for dependent in self.cascade(parsed) {
             changed.statement(&dependent)?;
         }
-        changed.drop_source(*kind, (name, *span), *if_exists)?;
+        changed.drop_source(*kind, name, *span, *if_exists)?;
         *self = changed;
         Ok(())
     }

@@ -24,9 +24,6 @@ use super::{Session, SqlError};
 const MAX_WAITS: usize = 100;
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// A script with its statements.
-type Script = (String, Vec<ParsedStatement>);
-
 /// Returns the text of a property.
 pub(crate) fn property(create: &CreateSource, name: &str) -> Option<String> {
     let value = &create.properties.iter().find(|(known, _)| known.eq_ignore_ascii_case(name))?.1;
@@ -61,7 +58,7 @@ pub(crate) fn declaration(text: &mut String, create: &CreateSource, columns: &[C
 }
 
 /// One side of a statement whose columns come from the registry.
-struct Wanted<'a> {
+struct SchemaLookup<'a> {
     create: &'a CreateSource,
     topic: &'a str,
     side: Side,
@@ -117,9 +114,10 @@ impl Session {
     /// The error of `permit`, or [`SqlError`] if a schema is missing or unusable.
     pub(crate) fn with_inferred_columns<E: From<SqlError>>(
         &self,
-        (mut text, mut statements): Script,
+        mut text: String,
+        mut statements: Vec<ParsedStatement>,
         permit: &dyn Fn(&CreateSource) -> Result<(), E>,
-    ) -> Result<Script, E> {
+    ) -> Result<(String, Vec<ParsedStatement>), E> {
         // A statement may read a topic whose schema an earlier one has yet to register.
         let mut scratch = self.clone();
         let mut executed = 0;
@@ -186,7 +184,7 @@ impl Session {
     ) -> Result<(Vec<Column>, String), AnalysisError> {
         let topic = &property(create, "KAFKA_TOPIC").unwrap_or_default();
         let [key, value] = [(Side::Key, &formats[0]), (Side::Value, &formats[1])]
-            .map(|(side, info)| Wanted { create, topic, side, info });
+            .map(|(side, info)| SchemaLookup { create, topic, side, info });
         let registry = registry_for(
             &self.defaults,
             topic,
@@ -195,7 +193,7 @@ impl Session {
         if debezium::is_format(&value.info.name) {
             return of_change_events(registry, &key, &value);
         }
-        for Wanted { side, info, .. } in [&key, &value] {
+        for SchemaLookup { side, info, .. } in [&key, &value] {
             let side = side.to_string().to_uppercase();
             if !info.is_registered() && property(create, &format!("{side}_SCHEMA_ID")).is_some() {
                 return Err(AnalysisError::new(format!(
@@ -211,8 +209,12 @@ impl Session {
         Ok((columns, String::new()))
     }
 
-    fn of_side(&self, registry: &RegistryClient, wanted: &Wanted<'_>) -> Result<Vec<Column>, AnalysisError> {
-        let Wanted { create, side, info, .. } = *wanted;
+    fn of_side(
+        &self,
+        registry: &RegistryClient,
+        wanted: &SchemaLookup<'_>,
+    ) -> Result<Vec<Column>, AnalysisError> {
+        let SchemaLookup { create, side, info, .. } = *wanted;
         let declared = Vec::from_iter(declared_columns(create, side));
         let has_id = wanted.id().is_some();
         if !declared.is_empty() && !has_id {
@@ -261,10 +263,10 @@ impl Session {
 
 fn of_change_events(
     registry: &RegistryClient,
-    key: &Wanted<'_>,
-    value: &Wanted<'_>,
+    key: &SchemaLookup<'_>,
+    value: &SchemaLookup<'_>,
 ) -> Result<(Vec<Column>, String), AnalysisError> {
-    let imported = |wanted: &Wanted<'_>| -> Result<_, AnalysisError> {
+    let imported = |wanted: &SchemaLookup<'_>| -> Result<_, AnalysisError> {
         let decoder = wanted
             .fetch(registry)?
             .map(|schema| Decoder::new(&schema, None, registered::reading()))
@@ -284,7 +286,7 @@ fn of_change_events(
     Err(value.missing())
 }
 
-impl Wanted<'_> {
+impl SchemaLookup<'_> {
     fn id(&self) -> Option<i32> {
         self.info.properties.get(registered::SCHEMA_ID)?.parse().ok()
     }

@@ -189,7 +189,7 @@ impl Session {
             }
             let subject = side.subject(&topic.name);
             let is_generated = !info.properties.contains_key(registered::SCHEMA_ID);
-            let definition = match definition(registry, (side, &columns), info, wrapping) {
+            let definition = match definition(registry, side, &columns, info, wrapping) {
                 // The columns need the producer's names, for which no new schema can be generated.
                 Err(_) if keeps_existing && is_generated && has_invalid_names(registry, &subject) => continue,
                 definition => definition?,
@@ -216,7 +216,8 @@ fn has_invalid_names(registry: &RegistryClient, subject: &str) -> bool {
 /// Returns the schema with the statement's id if it has all columns, or else the generated schema.
 fn definition(
     registry: &RegistryClient,
-    (side, columns): (Side, &[Column]),
+    side: Side,
+    columns: &[Column],
     info: &FormatInfo,
     wrapping: Option<Wrapping>,
 ) -> Result<SchemaDefinition, AnalysisError> {

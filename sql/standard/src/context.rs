@@ -14,7 +14,7 @@ use tidemill_sql_core::schema::is_pseudo;
 use tidemill_sql_ksql::catalog::Catalog;
 
 use super::planning_budget::PlanningBudget;
-use super::provenance::Stars;
+use super::provenance::StarRewriter;
 use super::shared::{self, QueryResources};
 use super::source_table::source_columns;
 use super::statement::StandardQuery;
@@ -65,7 +65,7 @@ pub async fn logical_plan(
     }
     let mut statement = query.statement;
     if let Statement::Statement(statement) = &mut statement {
-        syntax_pass::apply(&mut Stars { hidden }, statement).map_err(DataFusionError::Plan)?;
+        syntax_pass::apply(&mut StarRewriter { hidden }, statement).map_err(DataFusionError::Plan)?;
     }
     let plan = context.state().statement_to_plan(statement).await?;
     SQLOptions::new()

@@ -36,7 +36,7 @@ struct Growth {
 }
 
 /// An input of a plan node, with the number of terms that replace each of its columns in a condition.
-struct Input<'a> {
+struct PlanInput<'a> {
     plan: &'a LogicalPlan,
     column_terms: Vec<usize>,
 }
@@ -47,14 +47,14 @@ impl Growth {
         plan.apply_subqueries(|subquery| self.visit(subquery).map(|_| TreeNodeRecursion::Continue))?;
         let mut inputs = Vec::new();
         for plan in plan.inputs() {
-            inputs.push(Input { plan, column_terms: self.visit(plan)? });
+            inputs.push(PlanInput { plan, column_terms: self.visit(plan)? });
         }
         let is_condition = matches!(plan, LogicalPlan::Filter(_) | LogicalPlan::Join(_));
         plan.apply_expressions(|expression| self.add(expression, if is_condition { &inputs } else { &[] }))?;
         Ok(output_terms(plan, &inputs))
     }
 
-    fn add(&mut self, expression: &Expr, inputs: &[Input<'_>]) -> Result<TreeNodeRecursion> {
+    fn add(&mut self, expression: &Expr, inputs: &[PlanInput<'_>]) -> Result<TreeNodeRecursion> {
         let mut written = 0;
         expression.apply(|_| {
             written += 1;
@@ -72,7 +72,7 @@ impl Growth {
     }
 }
 
-fn output_terms(plan: &LogicalPlan, inputs: &[Input<'_>]) -> Vec<usize> {
+fn output_terms(plan: &LogicalPlan, inputs: &[PlanInput<'_>]) -> Vec<usize> {
     let count = plan.schema().fields().len();
     let expanded = |expressions: &[Expr]| {
         let terms = expressions.iter().map(|expression| expanded_terms(expression, inputs));
@@ -92,15 +92,15 @@ fn output_terms(plan: &LogicalPlan, inputs: &[Input<'_>]) -> Vec<usize> {
     }
 }
 
-fn column_terms(column: &Column, inputs: &[Input<'_>]) -> usize {
-    let of_input = |input: &Input<'_>| {
+fn column_terms(column: &Column, inputs: &[PlanInput<'_>]) -> usize {
+    let of_input = |input: &PlanInput<'_>| {
         input.column_terms.get(input.plan.schema().maybe_index_of_column(column)?).copied()
     };
     inputs.iter().find_map(of_input).unwrap_or(1)
 }
 
 /// Returns the number of terms of an expression after its operands are repeated and its columns replaced.
-fn expanded_terms(expression: &Expr, inputs: &[Input<'_>]) -> usize {
+fn expanded_terms(expression: &Expr, inputs: &[PlanInput<'_>]) -> usize {
     match expression {
         Expr::Column(column) => return column_terms(column, inputs),
         Expr::Alias(alias) => return expanded_terms(&alias.expr, inputs),

@@ -19,13 +19,13 @@ const QUANTIFIER_COPIES: usize = 5;
 #[derive(Default)]
 pub(super) struct InlinedSize {
     /// The queries that enclose the current node, outermost first.
-    scopes: Vec<Scope>,
+    scopes: Vec<CteScope>,
     /// The number of `ALL` and `ANY` comparisons that enclose the current node.
     quantifiers: u32,
 }
 
 #[derive(Default)]
-struct Scope {
+struct CteScope {
     /// The names of the `WITH` queries that have not been counted yet.
     pending: VecDeque<String>,
     /// The sizes of the others.
@@ -49,7 +49,7 @@ fn is_quantified(expression: &Expr) -> bool {
 
 impl InlinedSize {
     fn add(&mut self, count: Count) -> ControlFlow<String> {
-        let Some(Scope { body, .. }) = self.scopes.last_mut() else { return ControlFlow::Continue(()) };
+        let Some(CteScope { body, .. }) = self.scopes.last_mut() else { return ControlFlow::Continue(()) };
         body.relations += count.relations;
         body.terms = body.terms.saturating_add(count.terms);
         let exceeded = if body.relations > MAX_RELATIONS {
@@ -69,7 +69,7 @@ impl SyntaxPass for InlinedSize {
     fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<String> {
         let definitions = query.with.iter().flat_map(|with| &with.cte_tables);
         let pending = definitions.map(|definition| definition.alias.name.value.clone()).collect();
-        self.scopes.push(Scope { pending, ..Scope::default() });
+        self.scopes.push(CteScope { pending, ..CteScope::default() });
         ControlFlow::Continue(())
     }
 

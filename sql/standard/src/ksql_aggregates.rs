@@ -57,12 +57,12 @@ struct KsqlAggregate {
 }
 
 /// A resolved call. Its arguments are columns followed by constants, such as the 3 of `TOPK(x, 3)`.
-struct Call {
+struct ResolvedCall {
     overload: &'static AggregateOverload,
     kinds: Vec<SqlType>,
 }
 
-impl Call {
+impl ResolvedCall {
     fn columns(&self) -> &[SqlType] {
         &self.kinds[..self.kinds.len() - self.overload.constants]
     }
@@ -86,14 +86,14 @@ impl KsqlAggregate {
         Self { name: name.to_lowercase(), signature: Signature::user_defined(Volatility::Immutable) }
     }
 
-    fn call(&self, types: &[DataType]) -> Result<Call> {
+    fn call(&self, types: &[DataType]) -> Result<ResolvedCall> {
         let unknown = || DataFusionError::Plan(unknown_function(&self.name));
         let function = aggregates::find(&self.name).ok_or_else(unknown)?;
         let call = |kinds: Vec<SqlType>| {
             let arguments: Vec<Argument<'_>> = kinds.iter().cloned().map(Argument::Type).collect();
             let overload = function.resolve(&arguments);
             let overload = overload.map_err(|error| DataFusionError::Plan(error.to_string()))?;
-            Ok::<_, DataFusionError>(Call { overload, kinds })
+            Ok::<_, DataFusionError>(ResolvedCall { overload, kinds })
         };
         let kinds = kinds(types)?;
         // Integer literals are BIGINT in DataFusion, but INTEGER in ksqlDB.
@@ -147,18 +147,18 @@ impl AggregateUDFImpl for KsqlAggregate {
             constants.extend(values_as(&literal.value().to_array()?, kind)?);
         }
         let aggregate = call.make(&constants)?;
-        Ok(Box::new(Group { state: aggregate.initial(), aggregate, columns }))
+        Ok(Box::new(GroupAccumulator { state: aggregate.initial(), aggregate, columns }))
     }
 }
 
 /// The accumulator of one group.
-struct Group {
+struct GroupAccumulator {
     aggregate: Box<dyn Aggregate>,
     columns: Vec<SqlType>,
     state: Value,
 }
 
-impl fmt::Debug for Group {
+impl fmt::Debug for GroupAccumulator {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.debug_struct("Group").field("state", &self.state).finish_non_exhaustive()
     }
@@ -168,7 +168,7 @@ fn scalar(value: &Value, kind: &SqlType) -> Result<ScalarValue> {
     ScalarValue::try_from_array(&array(&[value], kind)?, 0)
 }
 
-impl Accumulator for Group {
+impl Accumulator for GroupAccumulator {
     fn update_batch(&mut self, arguments: &[ArrayRef]) -> Result<()> {
         let columns = arguments.iter().zip(&self.columns).map(|(array, kind)| values_as(array, kind));
         let columns = columns.collect::<Result<Vec<Vec<Value>>, _>>()?;

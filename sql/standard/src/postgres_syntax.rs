@@ -82,10 +82,14 @@ impl SyntaxPass for PostgresSyntax {
         {
             let column = |name: Ident| TableAliasColumnDef { name, data_type: None };
             // The only column of a function has the name of its alias.
-            alias.columns.extend(alias.columns.is_empty().then(|| column(alias.name.clone())));
+            if alias.columns.is_empty() {
+                alias.columns.push(column(alias.name.clone()));
+            }
             if std::mem::take(with_ordinality) {
                 arrays.push(series(vec![one(), call("ARRAY_LENGTH", [array.clone()])]));
-                alias.columns.extend((alias.columns.len() == 1).then(|| column(Ident::new("ORDINALITY"))));
+                if alias.columns.len() == 1 {
+                    alias.columns.push(column(Ident::new("ORDINALITY")));
+                }
             }
         }
         ControlFlow::Continue(())

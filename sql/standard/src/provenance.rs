@@ -16,7 +16,7 @@ use datafusion::sql::sqlparser::ast::{
 use super::syntax_pass::SyntaxPass;
 
 /// The visitor that rewrites `*`.
-pub(super) struct Stars {
+pub(super) struct StarRewriter {
     /// The columns to exclude, by source name.
     pub(super) hidden: BTreeMap<String, Vec<String>>,
 }
@@ -68,7 +68,7 @@ fn joined(operator: &JoinOperator) -> Option<Vec<Ident>> {
     }
 }
 
-impl Stars {
+impl StarRewriter {
     fn relation(&self, factor: &TableFactor, joined: Vec<Ident>) -> Option<Relation> {
         let (source, alias) = match factor {
             TableFactor::Table { name, alias, .. } => (last(name), alias),
@@ -93,7 +93,7 @@ impl Stars {
     }
 }
 
-impl SyntaxPass for Stars {
+impl SyntaxPass for StarRewriter {
     fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<String> {
         let Some(relations) = self.relations(&select.from) else { return ControlFlow::Continue(()) };
         if relations.iter().all(|relation| relation.hidden.is_empty()) {
@@ -136,7 +136,7 @@ mod tests {
         let Statement::Statement(mut query) = StandardQuery::read(text).unwrap().statement else {
             panic!("{text} is more than standard SQL");
         };
-        apply(&mut Stars { hidden: hidden.into() }, &mut query).unwrap();
+        apply(&mut StarRewriter { hidden: hidden.into() }, &mut query).unwrap();
         query.to_string()
     }
 

@@ -26,7 +26,7 @@ enum Constant {
 /// A comparison of a column with constants. `=` may have several values, the other operators one. A `LIKE`
 /// pattern is a prefix followed by `%`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Bound {
+pub(super) struct ColumnPredicate {
     column: String,
     operator: Operator,
     values: Vec<Constant>,
@@ -41,7 +41,7 @@ fn constant(expression: &Expr) -> Option<Constant> {
     }
 }
 
-impl Bound {
+impl ColumnPredicate {
     /// Converts a filter, or returns `None` if it cannot be pushed down.
     pub(super) fn of(condition: &Expr) -> Option<Self> {
         match condition {
@@ -116,15 +116,20 @@ impl Bound {
 }
 
 /// Returns the range of an integer column that satisfies all bounds.
-pub(super) fn range(bounds: &[Bound], column: &str) -> Range<i64> {
-    let ranges = bounds.iter().filter(|bound| bound.column == column).filter_map(Bound::range);
+pub(super) fn range(bounds: &[ColumnPredicate], column: &str) -> Range<i64> {
+    let ranges = bounds.iter().filter(|bound| bound.column == column).filter_map(ColumnPredicate::range);
     ranges.fold(i64::MIN..i64::MAX, |all, one| all.start.max(one.start)..all.end.min(one.end))
 }
 
 /// Builds the pull query that reads a source.
-pub(super) fn pull_query(source: &str, columns: &[Column], bounds: &[Bound], limit: Option<usize>) -> String {
+pub(super) fn pull_query(
+    source: &str,
+    columns: &[Column],
+    bounds: &[ColumnPredicate],
+    limit: Option<usize>,
+) -> String {
     let columns = columns.iter().map(|column| quoted(&column.name)).collect::<Vec<_>>().join(", ");
-    let conditions: Vec<String> = bounds.iter().take(MAX_BOUNDS).map(Bound::text).collect();
+    let conditions: Vec<String> = bounds.iter().take(MAX_BOUNDS).map(ColumnPredicate::text).collect();
     let filter =
         if conditions.is_empty() { String::new() } else { format!(" WHERE {}", conditions.join(" AND ")) };
     let limit = limit.map(|limit| format!(" LIMIT {limit}")).unwrap_or_default();
@@ -151,7 +156,7 @@ mod tests {
             column("it`s").in_list(vec![lit(7), lit(8)], false),
             column("ID").like(lit("i_'s%")),
         ];
-        let bounds: Vec<Bound> = conditions.iter().filter_map(Bound::of).collect();
+        let bounds: Vec<ColumnPredicate> = conditions.iter().filter_map(ColumnPredicate::of).collect();
         assert_eq!(
             pull_query("ORDERS", &columns, &bounds, None),
             "SELECT `ID`, `it``s` FROM `ORDERS` WHERE `ID` IN ('a', 'it''s') AND `it``s` > 5 AND `it``s` IN (7, 8) AND `ID` LIKE 'i%';"
@@ -167,7 +172,7 @@ mod tests {
             column("ID").ilike(lit("a%")),
             column("ID").is_null(),
         ] {
-            assert_eq!(Bound::of(&unclear), None, "{unclear}");
+            assert_eq!(ColumnPredicate::of(&unclear), None, "{unclear}");
         }
     }
 
@@ -179,7 +184,7 @@ mod tests {
             column("N").in_list(vec![lit(12_i64), lit(18_i64), lit(30_i64)], false),
             column("M").eq(lit(1_i64)),
         ];
-        let bounds: Vec<Bound> = conditions.iter().filter_map(Bound::of).collect();
+        let bounds: Vec<ColumnPredicate> = conditions.iter().filter_map(ColumnPredicate::of).collect();
         assert_eq!(range(&bounds, "N"), 12..20);
         assert_eq!(range(&bounds, "M"), 1..2);
         assert_eq!(range(&bounds, "O"), i64::MIN..i64::MAX);

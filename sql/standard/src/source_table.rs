@@ -19,7 +19,7 @@ use tidemill_sql_ksql::catalog::Source;
 use tidemill_sql_ksql::engine::{AnswerRow, QueryError};
 use tokio::sync::mpsc;
 
-use super::pushdown::{Bound, pull_query};
+use super::pushdown::{ColumnPredicate, pull_query};
 use super::reader::{Offsets, SourceReader};
 use super::statement::StandardQuery;
 use super::{columns, table_state, topic_scan};
@@ -90,7 +90,7 @@ impl TableProvider for SourceTable {
     }
 
     fn supports_filters_pushdown(&self, filters: &[&Expr]) -> Result<Vec<TableProviderFilterPushDown>> {
-        let support = |filter: &&Expr| match Bound::of(filter) {
+        let support = |filter: &&Expr| match ColumnPredicate::of(filter) {
             Some(_) => TableProviderFilterPushDown::Inexact,
             None => TableProviderFilterPushDown::Unsupported,
         };
@@ -113,7 +113,7 @@ impl TableProvider for SourceTable {
             // The query only counts rows, but a pull query must select a column.
             columns.extend(self.columns.first().cloned());
         }
-        let bounds: Vec<Bound> = filters.iter().filter_map(Bound::of).collect();
+        let bounds: Vec<ColumnPredicate> = filters.iter().filter_map(ColumnPredicate::of).collect();
         // A stream needs no `LIMIT`: its scan stops when the receiver is dropped.
         let pushed = limit.filter(|_| self.source.kind == SourceKind::Table);
         let scan = SourceScan {
@@ -137,7 +137,7 @@ struct SourceScan {
     /// The types of the columns that `query` selects. `schema` may have fewer columns.
     kinds: Vec<SqlType>,
     schema: SchemaRef,
-    bounds: Vec<Bound>,
+    bounds: Vec<ColumnPredicate>,
     source: Arc<Source>,
     ends: Offsets,
     reader: Arc<dyn SourceReader>,

@@ -19,7 +19,7 @@ use super::pitfalls::Pitfalls;
 use super::postgres_syntax::PostgresSyntax;
 use super::shared::{Templates, with_templates};
 use super::sort_columns::SortColumns;
-use super::syntax_check::Size;
+use super::syntax_check::SizeCheck;
 use super::syntax_pass::{SyntaxPass, apply};
 
 /// Bounds the depth of the syntax tree, so that dropping it cannot overflow any thread's stack.
@@ -92,7 +92,7 @@ impl StandardQuery {
             .and_then(|_| parser.expect_token(&Token::EOF))
             .map_err(ParseError::syntax)?;
         let passes: [&mut dyn SyntaxPass; 7] = [
-            &mut Size::default(),
+            &mut SizeCheck::default(),
             &mut InlinedSize::default(),
             &mut PostgresSyntax,
             &mut Pitfalls,

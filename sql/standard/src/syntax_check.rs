@@ -73,12 +73,12 @@ impl Dialect {
 
 /// The pass that checks the size limits of a query.
 #[derive(Default)]
-pub(super) struct Size {
+pub(super) struct SizeCheck {
     depth: usize,
     relations: usize,
 }
 
-impl Size {
+impl SizeCheck {
     fn add_relation(&mut self) -> ControlFlow<String> {
         self.relations += 1;
         if self.relations > MAX_RELATIONS {
@@ -88,7 +88,7 @@ impl Size {
     }
 }
 
-impl SyntaxPass for Size {
+impl SyntaxPass for SizeCheck {
     fn pre_visit_expr(&mut self, _: &mut Expr) -> ControlFlow<String> {
         self.depth += 1;
         if self.depth > MAX_DEPTH {

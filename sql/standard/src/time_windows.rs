@@ -28,8 +28,10 @@ const MAX_WINDOWS_PER_ROW: i64 = 1_000;
 
 pub(super) fn register(context: &SessionContext) {
     let signature = |arguments| Signature::any(arguments, Volatility::Immutable);
-    context.register_udf(ScalarUDF::new_from_impl(Starts { is_hopping: false, signature: signature(2) }));
-    context.register_udf(ScalarUDF::new_from_impl(Starts { is_hopping: true, signature: signature(3) }));
+    context
+        .register_udf(ScalarUDF::new_from_impl(WindowStarts { is_hopping: false, signature: signature(2) }));
+    context
+        .register_udf(ScalarUDF::new_from_impl(WindowStarts { is_hopping: true, signature: signature(3) }));
     for is_end in [false, true] {
         context.register_udwf(WindowUDF::new_from_impl(SessionBound { is_end, signature: signature(2) }));
     }
@@ -65,7 +67,7 @@ fn times(array: &ArrayRef) -> Result<TimestampMillisecondArray> {
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct Starts {
+struct WindowStarts {
     is_hopping: bool,
     signature: Signature,
 }
@@ -80,7 +82,7 @@ fn slide_and_size(constants: &[Option<&ScalarValue>]) -> Result<(i64, i64)> {
     Ok((slide_ms, size_ms))
 }
 
-impl ScalarUDFImpl for Starts {
+impl ScalarUDFImpl for WindowStarts {
     fn name(&self) -> &str {
         if self.is_hopping { WINDOW_STARTS } else { WINDOW_START }
     }

@@ -9,18 +9,18 @@ use tidemill_client::OffsetSpec;
 use tidemill_sql_core::schema::{ROWOFFSET, ROWPARTITION, ROWTIME};
 use tidemill_sql_ksql::catalog::Source;
 
-use super::pushdown::{self, Bound};
+use super::pushdown::{self, ColumnPredicate};
 use super::reader::{Offsets, Ranges};
 
 /// Returns the offset lookup that finds the start of the scan in each partition.
-pub(super) fn start(bounds: &[Bound], source: &Source) -> OffsetSpec {
+pub(super) fn start(bounds: &[ColumnPredicate], source: &Source) -> OffsetSpec {
     let since = pushdown::range(bounds, ROWTIME).start;
     // With a `TIMESTAMP` column, `ROWTIME` differs from the record timestamps that the broker indexes.
     if since > 0 && source.timestamp.is_none() { OffsetSpec::AtOrAfter(since) } else { OffsetSpec::Earliest }
 }
 
 /// Returns the offset range of each partition that can hold matching records.
-pub(super) fn ranges(bounds: &[Bound], starts: &Offsets, ends: &Offsets) -> Ranges {
+pub(super) fn ranges(bounds: &[ColumnPredicate], starts: &Offsets, ends: &Offsets) -> Ranges {
     let partitions = pushdown::range(bounds, ROWPARTITION);
     let offsets = pushdown::range(bounds, ROWOFFSET);
     let mut ranges = Ranges::new();
@@ -52,7 +52,7 @@ mod tests {
         let starts = offsets(&[5, 0, 0, 7]);
         let ends = offsets(&[100, 100, 8, 7]);
         let read = |conditions: &[Expr]| {
-            let bounds: Vec<Bound> = conditions.iter().filter_map(Bound::of).collect();
+            let bounds: Vec<ColumnPredicate> = conditions.iter().filter_map(ColumnPredicate::of).collect();
             let found = ranges(&bounds, &starts, &ends).into_iter();
             found.map(|(partition, range)| (partition.partition, range)).collect::<Vec<_>>()
         };

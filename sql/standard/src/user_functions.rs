@@ -115,7 +115,8 @@ impl UserFunctions {
         for function in self.0.iter() {
             let signature =
                 Signature::exact(function.parameters.iter().map(arrow_type).collect(), Volatility::Immutable);
-            let adapter = Adapter { function: function.clone(), signature, tally: Arc::clone(tally) };
+            let adapter =
+                UserFunctionAdapter { function: function.clone(), signature, tally: Arc::clone(tally) };
             match function.is_aggregate {
                 true => context.register_udaf(AggregateUDF::new_from_impl(adapter)),
                 false => context.register_udf(ScalarUDF::new_from_impl(adapter)),
@@ -126,27 +127,27 @@ impl UserFunctions {
 
 /// A user's function as one of DataFusion.
 #[derive(Debug, Clone)]
-struct Adapter {
+struct UserFunctionAdapter {
     function: UserFunction,
     signature: Signature,
     tally: Arc<Tally>,
 }
 
-impl PartialEq for Adapter {
+impl PartialEq for UserFunctionAdapter {
     fn eq(&self, other: &Self) -> bool {
         self.function == other.function
     }
 }
 
-impl Eq for Adapter {}
+impl Eq for UserFunctionAdapter {}
 
-impl Hash for Adapter {
+impl Hash for UserFunctionAdapter {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.function.name.hash(state);
     }
 }
 
-impl Adapter {
+impl UserFunctionAdapter {
     /// Returns each row of the arguments as a struct.
     fn rows(&self, arguments: &[ArrayRef]) -> Result<Vec<Value>> {
         let columns =
@@ -184,7 +185,7 @@ impl Adapter {
     }
 }
 
-impl ScalarUDFImpl for Adapter {
+impl ScalarUDFImpl for UserFunctionAdapter {
     fn name(&self) -> &str {
         &self.function.name
     }
@@ -205,7 +206,7 @@ impl ScalarUDFImpl for Adapter {
     }
 }
 
-impl AggregateUDFImpl for Adapter {
+impl AggregateUDFImpl for UserFunctionAdapter {
     fn name(&self) -> &str {
         &self.function.name
     }
@@ -229,25 +230,25 @@ impl AggregateUDFImpl for Adapter {
                 self.function.name.to_uppercase()
             )));
         }
-        Ok(Box::new(Group { adapter: self.clone(), rows: Vec::new(), size_bytes: 0 }))
+        Ok(Box::new(UserAccumulator { adapter: self.clone(), rows: Vec::new(), size_bytes: 0 }))
     }
 }
 
 #[derive(Debug)]
-struct Group {
-    adapter: Adapter,
+struct UserAccumulator {
+    adapter: UserFunctionAdapter,
     rows: Vec<Value>,
     size_bytes: usize,
 }
 
-impl Group {
+impl UserAccumulator {
     fn extend(&mut self, rows: &[Value]) {
         self.size_bytes += memory_bytes(rows);
         self.rows.extend_from_slice(rows);
     }
 }
 
-impl Accumulator for Group {
+impl Accumulator for UserAccumulator {
     fn update_batch(&mut self, arguments: &[ArrayRef]) -> Result<()> {
         self.adapter.rows(arguments).map(|rows| self.extend(&rows))
     }

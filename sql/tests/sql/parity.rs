@@ -42,7 +42,9 @@ fn differences(server: &Server, expressions: &[String]) -> Vec<String> {
             .filter(|(_, answers)| !is_same(answers));
         let before = found.len();
         found.extend(answers.map(|(expression, answers)| format!("{expression}: {answers:?}")));
-        found.extend((found.len() == before).then(|| format!("together: {:?}", both(&chunk.join(", ")))));
+        if found.len() == before {
+            found.push(format!("together: {:?}", both(&chunk.join(", "))));
+        }
     }
     found
 }

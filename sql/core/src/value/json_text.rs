@@ -12,7 +12,8 @@ fn text(text: &str, output: &mut String) {
 }
 
 fn list<T>(
-    (open, close): (char, char),
+    open: char,
+    close: char,
     items: impl Iterator<Item = T>,
     output: &mut String,
     mut write_item: impl FnMut(T, &mut String),
@@ -41,17 +42,17 @@ pub fn write(value: &Value, kind: &SqlType, output: &mut String) {
             text(&time_text(value).unwrap_or_default(), output)
         }
         (Value::Array(elements), SqlType::Array(kind)) => {
-            list(('[', ']'), elements.iter(), output, |element, output| write(element, kind, output));
+            list('[', ']', elements.iter(), output, |element, output| write(element, kind, output));
         }
         (Value::Map(entries), SqlType::Map(_, kind)) => {
-            list(('{', '}'), entries.iter(), output, |(key, value), output| {
+            list('{', '}', entries.iter(), output, |(key, value), output| {
                 text(&simple_text(key).unwrap_or_else(|| "null".to_owned()), output);
                 output.push(':');
                 write(value, kind, output);
             });
         }
         (Value::Struct(values), SqlType::Struct(fields)) => {
-            list(('{', '}'), fields.iter().zip(&**values), output, |(field, value), output| {
+            list('{', '}', fields.iter().zip(&**values), output, |(field, value), output| {
                 text(&field.name, output);
                 output.push(':');
                 write(value, &field.kind, output);
@@ -63,5 +64,5 @@ pub fn write(value: &Value, kind: &SqlType, output: &mut String) {
 
 /// Appends the values of a row as an array.
 pub fn write_row<'a>(values: impl Iterator<Item = (&'a Value, &'a SqlType)>, output: &mut String) {
-    list(('[', ']'), values, output, |(value, kind), output| write(value, kind, output));
+    list('[', ']', values, output, |(value, kind), output| write(value, kind, output));
 }

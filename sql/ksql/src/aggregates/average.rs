@@ -4,7 +4,9 @@ use tidemill_sql_core::schema::{SqlType, StructField};
 use tidemill_sql_core::value::Value;
 
 use super::decimal_average;
-use super::signature::{Aggregate, AggregateFunction, BIGINT, DECIMAL, DOUBLE, INTEGER, Taken, Undo, each};
+use super::signature::{
+    Aggregate, AggregateFunction, BIGINT, DECIMAL, DOUBLE, INTEGER, Undo, UpdateResult, each,
+};
 use crate::functions::Outcome;
 
 pub(super) const AVG: AggregateFunction = AggregateFunction {
@@ -148,7 +150,7 @@ impl Aggregate for Statistic {
         Value::structure(vec![Value::Double(0.0); self.fields.len()])
     }
 
-    fn add(&self, state: &mut Value, columns: &[Value]) -> Taken {
+    fn add(&self, state: &mut Value, columns: &[Value]) -> UpdateResult {
         self.row(state, columns, 1.0);
         Ok(())
     }
@@ -174,7 +176,7 @@ impl Aggregate for Statistic {
 }
 
 impl Undo for Statistic {
-    fn undo(&self, state: &mut Value, columns: &[Value]) -> Taken {
+    fn undo(&self, state: &mut Value, columns: &[Value]) -> UpdateResult {
         self.row(state, columns, -1.0);
         Ok(())
     }

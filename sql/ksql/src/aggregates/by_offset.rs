@@ -8,7 +8,7 @@ use std::slice;
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::Value;
 
-use super::signature::{ANY, Aggregate, AggregateFunction, MakeAggregate, Taken, Undo, overload};
+use super::signature::{ANY, Aggregate, AggregateFunction, MakeAggregate, Undo, UpdateResult, overload};
 use crate::functions::{EvaluationError, Outcome, Parameter, ParameterKind};
 
 pub(super) const EARLIEST_BY_OFFSET: AggregateFunction = AggregateFunction {
@@ -80,7 +80,7 @@ impl Aggregate for ByOffset {
         Value::array(Vec::with_capacity(1))
     }
 
-    fn add(&self, state: &mut Value, columns: &[Value]) -> Taken {
+    fn add(&self, state: &mut Value, columns: &[Value]) -> UpdateResult {
         let is_full = state.elements().len() == self.count.unwrap_or(1);
         if (is_full && !self.is_latest) || (columns[0].is_null() && self.ignores_nulls) {
             return Ok(());

@@ -6,7 +6,7 @@ use std::slice;
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::Value;
 
-use super::signature::{ANY, Aggregate, AggregateFunction, Taken, Undo, each};
+use super::signature::{ANY, Aggregate, AggregateFunction, Undo, UpdateResult, each};
 use crate::functions::Outcome;
 
 pub(super) const COLLECT_LIST: AggregateFunction = AggregateFunction {
@@ -53,7 +53,7 @@ impl Aggregate for Collect {
         Value::array(Vec::new())
     }
 
-    fn add(&self, state: &mut Value, columns: &[Value]) -> Taken {
+    fn add(&self, state: &mut Value, columns: &[Value]) -> UpdateResult {
         let values = state.elements();
         if values.len() < self.limit && !(self.is_set && values.contains(&columns[0])) {
             state.elements_mut().push(columns[0].clone());
@@ -76,7 +76,7 @@ impl Aggregate for Collect {
 }
 
 impl Undo for Collect {
-    fn undo(&self, state: &mut Value, columns: &[Value]) -> Taken {
+    fn undo(&self, state: &mut Value, columns: &[Value]) -> UpdateResult {
         if let Some(index) = state.elements().iter().rposition(|value| value == &columns[0]) {
             state.elements_mut().remove(index);
         }

@@ -3,7 +3,7 @@
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::Value;
 
-use super::signature::{ANY, Aggregate, AggregateFunction, Taken, Undo, each};
+use super::signature::{ANY, Aggregate, AggregateFunction, Undo, UpdateResult, each};
 use crate::functions::Outcome;
 
 pub(super) const COUNT: AggregateFunction = AggregateFunction {
@@ -31,7 +31,7 @@ impl Aggregate for Count {
         Value::Bigint(0)
     }
 
-    fn add(&self, state: &mut Value, columns: &[Value]) -> Taken {
+    fn add(&self, state: &mut Value, columns: &[Value]) -> UpdateResult {
         *state = plus(state, i64::from(!columns[0].is_null()));
         Ok(())
     }
@@ -54,7 +54,7 @@ impl Aggregate for Count {
 }
 
 impl Undo for Count {
-    fn undo(&self, state: &mut Value, columns: &[Value]) -> Taken {
+    fn undo(&self, state: &mut Value, columns: &[Value]) -> UpdateResult {
         *state = plus(state, -i64::from(!columns[0].is_null()));
         Ok(())
     }

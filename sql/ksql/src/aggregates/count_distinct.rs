@@ -12,7 +12,7 @@ use std::sync::Arc;
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::Value;
 
-use super::signature::{ANY, Aggregate, AggregateFunction, Taken, Undo, each};
+use super::signature::{ANY, Aggregate, AggregateFunction, Undo, UpdateResult, each};
 use crate::functions::Outcome;
 
 pub(super) const COUNT_DISTINCT: AggregateFunction = AggregateFunction {
@@ -129,7 +129,7 @@ impl Aggregate for CountDistinct {
         Value::Bytes(Arc::default())
     }
 
-    fn add(&self, state: &mut Value, columns: &[Value]) -> Taken {
+    fn add(&self, state: &mut Value, columns: &[Value]) -> UpdateResult {
         if let (Value::Bytes(registers), false) = (state, columns[0].is_null()) {
             let (register, rank) = place(&columns[0]);
             raise(registers, register, rank);

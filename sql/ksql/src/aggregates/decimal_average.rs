@@ -3,7 +3,7 @@
 use tidemill_sql_core::schema::{SqlType, StructField};
 use tidemill_sql_core::value::{Decimal, Rounding, Value};
 
-use super::signature::{Aggregate, MakeAggregate, Taken, Undo};
+use super::signature::{Aggregate, MakeAggregate, Undo, UpdateResult};
 use crate::functions::{EvaluationError, Outcome};
 
 const MAX_DIGITS: u32 = 38;
@@ -27,7 +27,7 @@ fn parts(state: &Value) -> (Option<Decimal>, i64) {
 }
 
 /// A sum that overflows 38 digits becomes null permanently.
-fn plus(state: &Value, (other_sum, other_count): (Option<Decimal>, i64)) -> Value {
+fn plus(state: &Value, other_sum: Option<Decimal>, other_count: i64) -> Value {
     let (sum, count) = parts(state);
     let sum = sum.zip(other_sum).and_then(|(sum, other)| sum.checked_add(other).ok());
     Value::structure(vec![sum.map_or(Value::Null, Value::Decimal), Value::Bigint(count + other_count)])
@@ -59,9 +59,9 @@ impl Aggregate for DecimalAverage {
         Value::structure(vec![Value::Decimal(Decimal::new(0, self.scale)), Value::Bigint(0)])
     }
 
-    fn add(&self, state: &mut Value, columns: &[Value]) -> Taken {
+    fn add(&self, state: &mut Value, columns: &[Value]) -> UpdateResult {
         if let Some(number) = columns[0].as_decimal() {
-            *state = plus(state, (Some(number), 1));
+            *state = plus(state, Some(number), 1);
         }
         Ok(())
     }
@@ -71,7 +71,8 @@ impl Aggregate for DecimalAverage {
     }
 
     fn merge(&self, left: Value, right: Value) -> Outcome {
-        Ok(plus(&left, parts(&right)))
+        let (sum, count) = parts(&right);
+        Ok(plus(&left, sum, count))
     }
 
     fn result(&self, state: &Value) -> Outcome {
@@ -88,9 +89,9 @@ impl Aggregate for DecimalAverage {
 }
 
 impl Undo for DecimalAverage {
-    fn undo(&self, state: &mut Value, columns: &[Value]) -> Taken {
+    fn undo(&self, state: &mut Value, columns: &[Value]) -> UpdateResult {
         if let Some(number) = columns[0].as_decimal() {
-            *state = plus(state, (Some(number.negated()), -1));
+            *state = plus(state, Some(number.negated()), -1);
         }
         Ok(())
     }

@@ -7,7 +7,7 @@ use tidemill_sql_core::value::Value;
 
 use super::signature::{
     Aggregate, AggregateFunction, BIGINT, BYTES, DATE, DECIMAL, DOUBLE, INTEGER, STRING, TIME, TIMESTAMP,
-    Taken, Undo, each,
+    Undo, UpdateResult, each,
 };
 use crate::functions::{Outcome, Parameter};
 
@@ -49,7 +49,7 @@ impl Aggregate for Extreme {
         Value::Null
     }
 
-    fn add(&self, state: &mut Value, columns: &[Value]) -> Taken {
+    fn add(&self, state: &mut Value, columns: &[Value]) -> UpdateResult {
         let value = &columns[0];
         if state.is_null() || value.compare(state) == Some(self.wins) {
             *state = value.clone();

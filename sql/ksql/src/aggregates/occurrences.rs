@@ -3,7 +3,7 @@
 use tidemill_sql_core::schema::{SqlType, StructField};
 use tidemill_sql_core::value::Value;
 
-use super::signature::{ANY, Aggregate, AggregateFunction, STRING, Taken, Undo, each};
+use super::signature::{ANY, Aggregate, AggregateFunction, STRING, Undo, UpdateResult, each};
 use crate::functions::Outcome;
 
 pub(super) const HISTOGRAM: AggregateFunction = AggregateFunction {
@@ -71,7 +71,7 @@ impl Aggregate for Occurrences {
         Value::array(Vec::new())
     }
 
-    fn add(&self, state: &mut Value, columns: &[Value]) -> Taken {
+    fn add(&self, state: &mut Value, columns: &[Value]) -> UpdateResult {
         self.count(state, &columns[0], 1);
         Ok(())
     }
@@ -101,7 +101,7 @@ impl Aggregate for Occurrences {
 }
 
 impl Undo for Occurrences {
-    fn undo(&self, state: &mut Value, columns: &[Value]) -> Taken {
+    fn undo(&self, state: &mut Value, columns: &[Value]) -> UpdateResult {
         self.count(state, &columns[0], -1);
         Ok(())
     }

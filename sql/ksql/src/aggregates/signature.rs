@@ -94,7 +94,7 @@ pub(super) const TIMESTAMP: Parameter = column(ParameterKind::Timestamp);
 pub(super) const BYTES: Parameter = column(ParameterKind::Bytes);
 
 /// The result of updating a state with a row.
-pub(crate) type Taken = Result<(), EvaluationError>;
+pub(crate) type UpdateResult = Result<(), EvaluationError>;
 
 /// An aggregate function bound to its argument types and constants.
 pub trait Aggregate: Send + Sync {
@@ -111,7 +111,7 @@ pub trait Aggregate: Send + Sync {
     ///
     /// # Errors
     /// [`EvaluationError`], which goes to the processing log. The state is unchanged.
-    fn add(&self, state: &mut Value, columns: &[Value]) -> Taken;
+    fn add(&self, state: &mut Value, columns: &[Value]) -> UpdateResult;
 
     /// Returns the retraction operation, or `None` if the function has none and so cannot aggregate tables.
     fn undo(&self) -> Option<&dyn Undo>;
@@ -141,5 +141,5 @@ pub trait Undo {
     ///
     /// # Errors
     /// [`EvaluationError`] as for [`Aggregate::add`].
-    fn undo(&self, state: &mut Value, columns: &[Value]) -> Taken;
+    fn undo(&self, state: &mut Value, columns: &[Value]) -> UpdateResult;
 }

@@ -6,7 +6,7 @@ use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::{Decimal, Rounding, Value};
 
 use super::signature::{
-    Aggregate, AggregateFunction, BIGINT, DECIMAL, DOUBLE, INTEGER, MakeAggregate, Taken, Undo, each,
+    Aggregate, AggregateFunction, BIGINT, DECIMAL, DOUBLE, INTEGER, MakeAggregate, Undo, UpdateResult, each,
 };
 use crate::functions::{EvaluationError, Outcome, Parameter, ParameterKind};
 
@@ -86,7 +86,7 @@ impl Aggregate for Sum {
         }
     }
 
-    fn add(&self, state: &mut Value, columns: &[Value]) -> Taken {
+    fn add(&self, state: &mut Value, columns: &[Value]) -> UpdateResult {
         Self::all(state, &columns[0], Value::clone);
         Ok(())
     }
@@ -120,7 +120,7 @@ impl Aggregate for Sum {
 }
 
 impl Undo for Sum {
-    fn undo(&self, state: &mut Value, columns: &[Value]) -> Taken {
+    fn undo(&self, state: &mut Value, columns: &[Value]) -> UpdateResult {
         Self::all(state, &columns[0], |number| match number {
             Value::Integer(number) => Value::Integer(number.wrapping_neg()),
             Value::Bigint(number) => Value::Bigint(number.wrapping_neg()),

@@ -7,7 +7,7 @@ use tidemill_sql_core::value::Value;
 
 use super::signature::{
     Aggregate, AggregateFunction, AggregateOverload, BIGINT, BYTES, DATE, DECIMAL, DOUBLE, INTEGER,
-    MakeAggregate, STRING, TIME, TIMESTAMP, Taken, Undo, each, overload,
+    MakeAggregate, STRING, TIME, TIMESTAMP, Undo, UpdateResult, each, overload,
 };
 use crate::functions::{Outcome, Parameter, ParameterKind};
 
@@ -101,7 +101,7 @@ impl Aggregate for Top {
         Value::array(Vec::new())
     }
 
-    fn add(&self, state: &mut Value, columns: &[Value]) -> Taken {
+    fn add(&self, state: &mut Value, columns: &[Value]) -> UpdateResult {
         match columns {
             [Value::Null, ..] => {}
             [only] => self.insert(state, only.clone()),

@@ -11,7 +11,7 @@ use tidemill_sql_core::schema::{
 };
 
 use super::aliases::Aliases;
-use super::projection::{Selected, column, joined_with_and, select, type_of};
+use super::projection::{ProjectedColumn, column, joined_with_and, select, type_of};
 use super::rekey::{fitting_format, is_other_key};
 use super::sources::Sources;
 use crate::aggregates;
@@ -24,7 +24,7 @@ use crate::plan::{Aggregation, Node, Step};
 /// The `GROUP BY`, `SELECT` and `HAVING` expressions of a query, resolved against its sources.
 pub(super) struct Grouping {
     group_by: Vec<Expression>,
-    selected: Vec<Selected>,
+    selected: Vec<ProjectedColumn>,
     having: Option<Expression>,
     /// Whether the query is persistent, in which case the key columns are not copied into the value.
     is_stored: bool,
@@ -40,14 +40,14 @@ fn is_aggregate(expression: &Expression) -> bool {
 }
 
 /// The columns and aggregate calls that the clauses refer to.
-struct Needs {
+struct AggregationInputs {
     /// The column that `COUNT(*)` counts, because it is never null.
     rowtime: Arc<str>,
     columns: Vec<Expression>,
     functions: Vec<Expression>,
 }
 
-impl Needs {
+impl AggregationInputs {
     /// Creates an empty set. After a join, `ROWTIME` is prefixed with a source alias.
     fn new(schema: &Schema) -> Self {
         let times = schema.value().find(|column| column.name.ends_with(ROWTIME));
@@ -103,7 +103,7 @@ impl Grouping {
     pub(super) fn new(
         query: &Query,
         sources: &Sources,
-        selected: Vec<Selected>,
+        selected: Vec<ProjectedColumn>,
         is_stored: bool,
     ) -> Result<Self, AnalysisError> {
         let plain = |expression: &Expression| Ok(sources.plain(&sources.qualified(expression)?));
@@ -216,11 +216,14 @@ impl Grouping {
 
     /// Plans the aggregation of `input`, then `HAVING` and the projection.
     pub(super) fn plan(self, input: Node, query: &Query) -> Result<Node, AnalysisError> {
-        let mut needs = Needs::new(&input.schema);
-        let results = |needs: &mut Needs, selected: &Selected| {
-            Ok(Selected { name: Arc::clone(&selected.name), expression: needs.of(&selected.expression)? })
+        let mut needs = AggregationInputs::new(&input.schema);
+        let results = |needs: &mut AggregationInputs, selected: &ProjectedColumn| {
+            Ok(ProjectedColumn {
+                name: Arc::clone(&selected.name),
+                expression: needs.of(&selected.expression)?,
+            })
         };
-        let results: Vec<Selected> = self
+        let results: Vec<ProjectedColumn> = self
             .selected
             .iter()
             .map(|selected| results(&mut needs, selected))
@@ -230,16 +233,15 @@ impl Grouping {
         }
         let having = self.having.as_ref().map(|having| needs.of(having)).transpose()?;
         let keys = self.keys(&input.schema)?;
-        let key_format = self.key_format(&input, &keys, query);
-        let aggregated =
-            aggregated(input, &needs, (self.group_by.clone(), keys.clone()), (query, key_format))?;
+        let aggregated = self.aggregated(input, &needs, &keys, query)?;
         let filtered = match having {
             Some(condition) => super::clauses::filter(aggregated, condition, "HAVING")
                 .map_err(|error| needs.as_written(error))?,
             None => aggregated,
         };
-        let is_value = |selected: &Selected| !self.is_stored || !self.group_by.contains(&selected.expression);
-        let values: Vec<Selected> = results.into_iter().filter(is_value).collect();
+        let is_value =
+            |selected: &ProjectedColumn| !self.is_stored || !self.group_by.contains(&selected.expression);
+        let values: Vec<ProjectedColumn> = results.into_iter().filter(is_value).collect();
         select(filtered, keys, values)
     }
 
@@ -249,7 +251,7 @@ impl Grouping {
         let mut keys = Vec::new();
         for group in &self.group_by {
             let names = self.selected.iter().filter(|selected| selected.expression == *group);
-            let names: Vec<&Selected> = names.collect();
+            let names: Vec<&ProjectedColumn> = names.collect();
             let name = match (&names[..], &group.kind) {
                 ([selected], _) => Arc::clone(&selected.name),
                 ([], ExpressionKind::Column { name, .. }) => Arc::clone(name),
@@ -283,62 +285,65 @@ impl Grouping {
             ..fitting_format(&KeyFormat { window: None, ..input.key_format.clone() }, &kinds)
         }
     }
+
+    /// Adds the projection of the aggregate arguments, and the aggregation itself.
+    fn aggregated(
+        &self,
+        input: Node,
+        needs: &AggregationInputs,
+        keys: &[Column],
+        query: &Query,
+    ) -> Result<Node, AnalysisError> {
+        let key_format = self.key_format(&input, keys, query);
+        let is_table = input.kind == SourceKind::Table;
+        if is_table && query.window.is_some() {
+            let message = "Windowing not supported for table aggregations.";
+            return Err(AnalysisError::at(query.window_span, message));
+        }
+        let is_keyed = !is_other_key(&input.schema, &self.group_by) && !is_table;
+        let (functions, arguments) = prepared(needs, &input.schema)?;
+        let taken = prepared_columns(&arguments, &input.schema)?;
+        let mut types = Vec::new();
+        for function in &functions {
+            types.push(aggregate_type(function, &taken)?);
+        }
+        if is_table {
+            check_undo(&functions, &types)?;
+        }
+        let own_keys = input.schema.key().cloned().collect();
+        let prepared = select(input, own_keys, arguments)?;
+        let names = needs.columns.iter().filter_map(|column| match &column.kind {
+            ExpressionKind::Column { name, .. } => Some(Arc::clone(name)),
+            _ => None,
+        });
+        let columns: Vec<Arc<str>> = names.collect();
+        let kept = columns
+            .iter()
+            .filter_map(|name| prepared.schema.value().find(|column| column.name == *name).cloned());
+        let results = types.iter().enumerate();
+        let results = results
+            .map(|(index, found)| Column::value(format!("KSQL_AGG_VARIABLE_{index}"), found.result.clone()));
+        let bounds = [WINDOW_START, WINDOW_END].map(|name| Column::value(name, SqlType::Bigint));
+        let bounds = bounds.into_iter().filter(|_| query.window.is_some());
+        let schema =
+            Schema { columns: keys.iter().cloned().chain(kept).chain(results).chain(bounds).collect() };
+        let is_final = query.emit == Some(Emit::Final);
+        let input = Box::new(prepared);
+        let step = Step::Aggregate(Aggregation {
+            input,
+            group_by: self.group_by.clone(),
+            is_keyed,
+            columns,
+            functions,
+            window: query.window,
+            is_final,
+        });
+        Ok(Node { step, schema, kind: SourceKind::Table, key_format })
+    }
 }
 
-/// Adds the projection of the aggregate arguments, and the aggregation itself.
-fn aggregated(
-    input: Node,
-    needs: &Needs,
-    (group_by, keys): (Vec<Expression>, Vec<Column>),
-    (query, key_format): (&Query, KeyFormat),
-) -> Result<Node, AnalysisError> {
-    let is_table = input.kind == SourceKind::Table;
-    if is_table && query.window.is_some() {
-        let message = "Windowing not supported for table aggregations.";
-        return Err(AnalysisError::at(query.window_span, message));
-    }
-    let is_keyed = !is_other_key(&input.schema, &group_by) && !is_table;
-    let (functions, arguments) = prepared(needs, &input.schema)?;
-    let taken = prepared_columns(&arguments, &input.schema)?;
-    let mut types = Vec::new();
-    for function in &functions {
-        types.push(aggregate_type(function, &taken)?);
-    }
-    if is_table {
-        check_undo(&functions, &types)?;
-    }
-    let own_keys = input.schema.key().cloned().collect();
-    let prepared = select(input, own_keys, arguments)?;
-    let names = needs.columns.iter().filter_map(|column| match &column.kind {
-        ExpressionKind::Column { name, .. } => Some(Arc::clone(name)),
-        _ => None,
-    });
-    let columns: Vec<Arc<str>> = names.collect();
-    let kept = columns
-        .iter()
-        .filter_map(|name| prepared.schema.value().find(|column| column.name == *name).cloned());
-    let results = types.iter().enumerate();
-    let results = results
-        .map(|(index, found)| Column::value(format!("KSQL_AGG_VARIABLE_{index}"), found.result.clone()));
-    let bounds = [WINDOW_START, WINDOW_END].map(|name| Column::value(name, SqlType::Bigint));
-    let bounds = bounds.into_iter().filter(|_| query.window.is_some());
-    let schema = Schema { columns: keys.into_iter().chain(kept).chain(results).chain(bounds).collect() };
-    let is_final = query.emit == Some(Emit::Final);
-    let input = Box::new(prepared);
-    let step = Step::Aggregate(Aggregation {
-        input,
-        group_by,
-        is_keyed,
-        columns,
-        functions,
-        window: query.window,
-        is_final,
-    });
-    Ok(Node { step, schema, kind: SourceKind::Table, key_format })
-}
-
-fn prepared_columns(selected: &[Selected], schema: &Schema) -> Result<Vec<Column>, AnalysisError> {
-    let column = |selected: &Selected| {
+fn prepared_columns(selected: &[ProjectedColumn], schema: &Schema) -> Result<Vec<Column>, AnalysisError> {
+    let column = |selected: &ProjectedColumn| {
         Ok(Column::value(Arc::clone(&selected.name), type_of(&selected.expression, schema)?))
     };
     selected.iter().map(column).collect()
@@ -346,8 +351,11 @@ fn prepared_columns(selected: &[Selected], schema: &Schema) -> Result<Vec<Column
 
 /// Returns the aggregate calls, rewritten to refer to the input projection, and the columns of that
 /// projection.
-fn prepared(needs: &Needs, schema: &Schema) -> Result<(Vec<Expression>, Vec<Selected>), AnalysisError> {
-    let mut selected: Vec<Selected> = Vec::new();
+fn prepared(
+    needs: &AggregationInputs,
+    schema: &Schema,
+) -> Result<(Vec<Expression>, Vec<ProjectedColumn>), AnalysisError> {
+    let mut selected: Vec<ProjectedColumn> = Vec::new();
     let mut name_of = |argument: &Expression| {
         if let Some(known) = selected.iter().find(|known| known.expression == *argument) {
             return Arc::clone(&known.name);
@@ -356,7 +364,7 @@ fn prepared(needs: &Needs, schema: &Schema) -> Result<(Vec<Expression>, Vec<Sele
             ExpressionKind::Column { name, .. } => Arc::clone(name),
             _ => format!("KSQL_INTERNAL_COL_{}", selected.len()).into(),
         };
-        selected.push(Selected { name: Arc::clone(&name), expression: argument.clone() });
+        selected.push(ProjectedColumn { name: Arc::clone(&name), expression: argument.clone() });
         name
     };
     for column in &needs.columns {

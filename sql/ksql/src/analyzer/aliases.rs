@@ -18,12 +18,12 @@ fn numbered(name: &str) -> (&str, u32) {
 
 /// Generates unique column names.
 pub(super) struct Aliases {
-    used: BTreeMap<String, Numbers>,
+    used: BTreeMap<String, UsedSuffixes>,
 }
 
 /// The numeric suffixes in use for one name.
 #[derive(Default)]
-struct Numbers {
+struct UsedSuffixes {
     used: BTreeSet<u32>,
     /// No number below it is free.
     next: u32,
@@ -32,7 +32,7 @@ struct Numbers {
 impl Aliases {
     /// Creates a generator that avoids the column names of these schemas.
     pub(super) fn new<'a>(schemas: impl IntoIterator<Item = &'a Schema>) -> Self {
-        let mut used: BTreeMap<String, Numbers> = BTreeMap::new();
+        let mut used: BTreeMap<String, UsedSuffixes> = BTreeMap::new();
         for column in schemas.into_iter().flat_map(|schema| &schema.columns) {
             let (name, number) = numbered(&column.name);
             used.entry(name.to_owned()).or_default().used.insert(number);
@@ -41,7 +41,7 @@ impl Aliases {
     }
 
     fn next(&mut self, name: &str) -> Arc<str> {
-        let Numbers { used, next } = self.used.entry(name.to_owned()).or_default();
+        let UsedSuffixes { used, next } = self.used.entry(name.to_owned()).or_default();
         let number = (*next..).find(|number| !used.contains(number)).unwrap_or_default();
         *next = number;
         used.insert(number);

@@ -4,7 +4,7 @@ use tidemill_sql_core::schema::{Column, ROWTIME, Schema, SqlType, WINDOW_END, WI
 use tidemill_sql_core::value::{Value, parse_time_text};
 
 use super::aggregation::has_aggregate;
-use super::projection::{Selected, column, type_of};
+use super::projection::{ProjectedColumn, column, type_of};
 use super::sources::{NamedSource, Sources};
 use crate::ast::{AliasedSource, Expression, ExpressionKind, Query, SourceKind};
 use crate::expressions::{AnalysisError, Scope, compile};
@@ -106,11 +106,11 @@ pub fn has_table_function(expression: &Expression) -> bool {
 /// Moves table function calls out of the projection into a preceding flat-map step.
 pub(super) fn table_functions(
     input: Node,
-    selected: Vec<Selected>,
-) -> Result<(Node, Vec<Selected>), AnalysisError> {
+    selected: Vec<ProjectedColumn>,
+) -> Result<(Node, Vec<ProjectedColumn>), AnalysisError> {
     let mut calls: Vec<Expression> = Vec::new();
     let mut rewritten = Vec::with_capacity(selected.len());
-    for Selected { name, expression } in selected {
+    for ProjectedColumn { name, expression } in selected {
         let expression = expression.rewritten(&mut |part| {
             let ExpressionKind::Call { function, arguments } = &part.kind else { return Ok(None) };
             if functions::find_table(function).is_none() {
@@ -130,7 +130,7 @@ pub(super) fn table_functions(
             calls.push(part.clone());
             Ok::<_, AnalysisError>(Some(column(&format!("KSQL_SYNTH_{}", calls.len() - 1).into())))
         })?;
-        rewritten.push(Selected { name, expression });
+        rewritten.push(ProjectedColumn { name, expression });
     }
     let Some(first) = calls.first() else { return Ok((input, rewritten)) };
     if input.kind == SourceKind::Table {
@@ -151,7 +151,7 @@ pub(super) fn table_functions(
 /// Rejects table functions and duplicate `GROUP BY` expressions in an aggregation.
 pub(super) fn check_grouped(
     query: &Query,
-    selected: &[Selected],
+    selected: &[ProjectedColumn],
     sources: &Sources,
 ) -> Result<(), AnalysisError> {
     if let Some(selected) = selected.iter().find(|selected| has_table_function(&selected.expression)) {
@@ -173,7 +173,7 @@ pub(super) fn check_grouped(
 pub(super) fn missing_groups(
     query: &Query,
     sources: &Sources,
-    selected: &[Selected],
+    selected: &[ProjectedColumn],
 ) -> Result<Vec<Expression>, AnalysisError> {
     if query.group_by.is_empty() {
         let calls = selected.iter().map(|selected| &selected.expression).filter(|call| has_aggregate(call));

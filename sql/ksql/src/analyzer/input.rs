@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use super::aggregation::{check_functions, has_aggregate};
 use super::clauses::{check_grouped, filter};
-use super::joins::{Joined, check_conditions, source};
-use super::projection::{Selected, Selection, column, missing_key, missing_synthetic_key};
+use super::joins::{JoinedSources, check_conditions, source};
+use super::projection::{ProjectedColumn, Selection, column, missing_key, missing_synthetic_key};
 use super::rekey;
 use super::sources::{NamedSource, Sources};
 use crate::ast::{Expression, ExpressionKind, Query, SelectItem, SourceKind};
@@ -29,15 +29,18 @@ pub(super) struct RequiredKeys {
 
 impl RequiredKeys {
     /// Replaces selected `PARTITION BY` expressions with their key columns.
-    fn in_places(&self, selected: Vec<Selected>) -> Vec<Selected> {
-        let in_place =
-            |selected: Selected| match self.columns.iter().find(|(made, _)| *made == selected.expression) {
-                Some((_, name)) => {
-                    let span = selected.expression.span;
-                    Selected { expression: Expression { span, ..column(name) }, ..selected }
-                }
-                None => selected,
-            };
+    fn in_places(&self, selected: Vec<ProjectedColumn>) -> Vec<ProjectedColumn> {
+        let in_place = |selected: ProjectedColumn| match self
+            .columns
+            .iter()
+            .find(|(made, _)| *made == selected.expression)
+        {
+            Some((_, name)) => {
+                let span = selected.expression.span;
+                ProjectedColumn { expression: Expression { span, ..column(name) }, ..selected }
+            }
+            None => selected,
+        };
         selected.into_iter().map(in_place).collect()
     }
 
@@ -78,15 +81,15 @@ impl RequiredKeys {
 }
 
 /// The input plan and the resolved projection of a query. Shared by persistent and transient queries.
-pub(super) struct Input {
+pub(super) struct QueryInput {
     pub(super) node: Node,
     pub(super) keys: RequiredKeys,
     pub(super) selection: Selection,
-    pub(super) selected: Vec<Selected>,
+    pub(super) selected: Vec<ProjectedColumn>,
     pub(super) has_groups: bool,
 }
 
-impl Input {
+impl QueryInput {
     /// Plans the input and resolves the projection against it.
     pub(super) fn new(query: &Query, sources: &Sources) -> Result<Self, AnalysisError> {
         let selection = Selection::new(&query.select, sources)?;
@@ -110,7 +113,7 @@ fn input(
     let first = &sources.list[0];
     let (node, required) = if sources.is_join() {
         check_conditions(&query.joins, sources)?;
-        let mut joined = Joined::new(first);
+        let mut joined = JoinedSources::new(first);
         for join in &query.joins {
             joined = joined.with(join, sources, selection).map_err(|error| error.or_at(join.on.span))?;
         }

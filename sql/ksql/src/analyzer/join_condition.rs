@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::joins::Joined;
+use super::joins::JoinedSources;
 use super::projection::type_of;
 use super::rekey::is_other_key;
 use super::sources::Sources;
@@ -14,7 +14,7 @@ use crate::expressions::AnalysisError;
 use crate::plan::Node;
 
 /// `ON left = right`, with the source that each side refers to.
-pub(super) struct Condition {
+pub(super) struct JoinCondition {
     pub(super) left: Expression,
     pub(super) right: Expression,
     left_source: Arc<str>,
@@ -23,7 +23,7 @@ pub(super) struct Condition {
     texts: (String, String),
 }
 
-impl Condition {
+impl JoinCondition {
     /// Resolves the `ON` clause of a join.
     pub(super) fn new(join: &JoinedSource, sources: &Sources) -> Result<Self, AnalysisError> {
         let on = sources.qualified(&join.on)?;
@@ -73,7 +73,7 @@ impl Condition {
     }
 
     /// Swaps the sides if necessary, so that the right side refers to the newly joined source.
-    pub(super) fn towards(self, joined: &Joined, new: &Arc<str>) -> Result<Self, AnalysisError> {
+    pub(super) fn towards(self, joined: &JoinedSources, new: &Arc<str>) -> Result<Self, AnalysisError> {
         let turned = if self.right_source == *new {
             self
         } else {
@@ -97,7 +97,7 @@ impl Condition {
     /// Rejects unsupported joins. Returns whether this is a foreign-key join.
     pub(super) fn check(
         &self,
-        joined: &Joined,
+        joined: &JoinedSources,
         right: &Node,
         join: &JoinedSource,
         sources: &Sources,
@@ -134,7 +134,7 @@ impl Condition {
 
     fn check_tables(
         &self,
-        joined: &Joined,
+        joined: &JoinedSources,
         right: &Node,
         kind: JoinKind,
         sources: &Sources,
@@ -198,7 +198,7 @@ fn is_key(side: &Expression, source: &str, sources: &Sources) -> bool {
 }
 
 /// Rewrites column references to their names in the rows joined so far.
-fn sources_column(side: &Expression, joined: &Joined, sources: &Sources) -> Expression {
+fn sources_column(side: &Expression, joined: &JoinedSources, sources: &Sources) -> Expression {
     if joined.is_first() { unqualified(side) } else { sources.plain(side) }
 }
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use tidemill_sql_core::schema::{Column, Schema};
 
 use super::aliases::Aliases;
-use super::join_condition::Condition;
-use super::projection::{Selected, Selection, column, select};
+use super::join_condition::JoinCondition;
+use super::projection::{ProjectedColumn, Selection, column, select};
 use super::rekey::{force_rekey, rekey, reserialize_key};
 use super::sources::{NamedSource, Sources, joined_name};
 use crate::ast::{Expression, ExpressionKind, JoinKind, JoinedSource, SourceKind};
@@ -15,7 +15,7 @@ use crate::expressions::AnalysisError;
 use crate::plan::{Join, JoinMethod, Node, Step};
 
 /// The result of the joins planned so far.
-pub(super) struct Joined {
+pub(super) struct JoinedSources {
     pub(super) node: Node,
     pub(super) aliases: Vec<Arc<str>>,
     /// The qualified expressions that are equal to the key. `keys` holds those that are plain columns.
@@ -38,7 +38,7 @@ pub(super) fn source(known: &NamedSource) -> Node {
     }
 }
 
-impl Joined {
+impl JoinedSources {
     /// Starts with the first source.
     pub(super) fn new(known: &NamedSource) -> Self {
         Self {
@@ -63,7 +63,7 @@ impl Joined {
         sources: &Sources,
         selection: &Selection,
     ) -> Result<Self, AnalysisError> {
-        let condition = Condition::new(join, sources)?;
+        let condition = JoinCondition::new(join, sources)?;
         let condition = condition.towards(&self, &join.source.alias)?;
         let known = sources.find(&join.source.alias);
         let known =
@@ -98,7 +98,7 @@ impl Joined {
 
     /// Returns the expressions that equal the key after the next join, and those of them that are plain
     /// columns.
-    fn equal_to(&self, condition: &Condition) -> (Vec<Expression>, Vec<Expression>) {
+    fn equal_to(&self, condition: &JoinCondition) -> (Vec<Expression>, Vec<Expression>) {
         let both = [&condition.left, &condition.right];
         let keeps_key = both.iter().any(|side| self.equal.contains(side));
         let mut equal = if keeps_key { self.equal.clone() } else { Vec::new() };
@@ -115,7 +115,7 @@ impl Joined {
 
     fn with_foreign(
         self,
-        condition: &Condition,
+        condition: &JoinCondition,
         known: &NamedSource,
         join: &JoinedSource,
         sources: &Sources,
@@ -157,7 +157,7 @@ fn partitioned(node: Node, key: Expression) -> Result<Node, AnalysisError> {
 /// Rejects join conditions that are not an equality between two sources.
 pub(super) fn check_conditions(joins: &[JoinedSource], sources: &Sources) -> Result<(), AnalysisError> {
     joins.iter().try_for_each(|join| {
-        Condition::new(join, sources).map(drop).map_err(|error| error.or_at(join.on.span))
+        JoinCondition::new(join, sources).map(drop).map_err(|error| error.or_at(join.on.span))
     })
 }
 
@@ -171,8 +171,10 @@ fn qualified(alias: &Arc<str>, name: &Arc<str>) -> Expression {
 fn prefixed(node: Node, alias: &str) -> Result<Node, AnalysisError> {
     let rename = |column: &Column| Column { name: joined_name(alias, &column.name), ..column.clone() };
     let keys = node.schema.key().map(rename).collect();
-    let selected =
-        |from: &Column| Selected { name: joined_name(alias, &from.name), expression: column(&from.name) };
+    let selected = |from: &Column| ProjectedColumn {
+        name: joined_name(alias, &from.name),
+        expression: column(&from.name),
+    };
     let values = node.schema.value().map(selected).collect();
     select(node, keys, values)
 }
@@ -222,7 +224,9 @@ fn joined(left: Node, right: Node, join: &JoinedSource, key: Arc<str>) -> Result
     let mut columns = vec![Column::key(Arc::clone(&key), key_type.clone())];
     columns.extend(left.schema.value().chain(right.schema.value()).cloned());
     let appends_key = !columns[1..].iter().any(|column| column.name == key);
-    columns.extend(appends_key.then(|| Column::value(key, key_type)));
+    if appends_key {
+        columns.push(Column::value(key, key_type));
+    }
     let is_table = (left.kind, right.kind) == (SourceKind::Table, SourceKind::Table);
     let kind = if is_table { SourceKind::Table } else { SourceKind::Stream };
     let key_format = left.key_format.clone();

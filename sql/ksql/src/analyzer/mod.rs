@@ -38,7 +38,7 @@ pub use aggregation::has_aggregate;
 pub use clauses::has_table_function;
 pub use definition::{declared_formats, define};
 pub use properties::{PROPERTIES, PROPERTIES_OF_DEFINITIONS, With, check_formats};
-pub use query::{Defaults, PersistentQuery, REBUILD, Target, persistent_query};
+pub use query::{Defaults, PersistentQuery, REBUILD, SinkTarget, persistent_query};
 pub(crate) use transient::KeyPart;
 pub use transient::{SelectedColumn, TransientQuery, materialized_source, transient_query};
 pub use upgrade::{altered, check_query_upgrade, check_source_upgrade};

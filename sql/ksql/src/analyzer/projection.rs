@@ -13,7 +13,7 @@ use crate::plan::{Node, Step};
 
 /// A projected column: its name, and its expression over the input rows.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Selected {
+pub(super) struct ProjectedColumn {
     pub(super) name: Arc<str>,
     pub(super) expression: Expression,
 }
@@ -69,17 +69,21 @@ impl Selection {
     }
 
     /// Returns the projected columns, with `*` expanded against `input`.
-    pub(super) fn resolved(&self, input: &Node, sources: &Sources) -> Result<Vec<Selected>, AnalysisError> {
+    pub(super) fn resolved(
+        &self,
+        input: &Node,
+        sources: &Sources,
+    ) -> Result<Vec<ProjectedColumn>, AnalysisError> {
         let mut selected = Vec::new();
         for item in &self.items {
             match item {
-                SelectItem::Expression { expression, alias } => selected.push(Selected {
+                SelectItem::Expression { expression, alias } => selected.push(ProjectedColumn {
                     name: alias.clone().unwrap_or_else(|| "KSQL_COL_0".into()),
                     expression: sources.plain(expression),
                 }),
                 SelectItem::All { source, span } => {
                     let names = star(input, sources, source.as_deref());
-                    selected.extend(names.iter().map(|name| Selected {
+                    selected.extend(names.iter().map(|name| ProjectedColumn {
                         name: Arc::clone(name),
                         expression: Expression { span: *span, ..column(name) },
                     }));
@@ -112,7 +116,7 @@ fn star(input: &Node, sources: &Sources, source: Option<&str>) -> Vec<Arc<str>> 
     [synthetic, names].concat()
 }
 
-fn fields(base: &Expression, schema: &Schema) -> Result<Vec<Selected>, AnalysisError> {
+fn fields(base: &Expression, schema: &Schema) -> Result<Vec<ProjectedColumn>, AnalysisError> {
     let values: Vec<Column> = schema.value().cloned().collect();
     let kind = compile(base, &Scope::new(&values))?.kind;
     let Some(SqlType::Struct(fields)) = kind else {
@@ -121,7 +125,7 @@ fn fields(base: &Expression, schema: &Schema) -> Result<Vec<Selected>, AnalysisE
     let field = |field: &tidemill_sql_core::schema::StructField| {
         let kind =
             ExpressionKind::Dereference { base: Box::new(base.clone()), field: Arc::clone(&field.name) };
-        Selected { name: Arc::clone(&field.name), expression: Expression { kind, span: base.span } }
+        ProjectedColumn { name: Arc::clone(&field.name), expression: Expression { kind, span: base.span } }
     };
     Ok(fields.iter().map(field).collect())
 }
@@ -140,8 +144,8 @@ fn type_in(expression: &Expression, scope: &Scope<'_>) -> Result<SqlType, Analys
 
 /// Plans the final projection of a query without aggregates. Key columns stay in the key, under their
 /// aliases.
-pub(super) fn project(input: Node, selected: Vec<Selected>) -> Result<Node, AnalysisError> {
-    let key_of = |selected: &Selected| match &selected.expression.kind {
+pub(super) fn project(input: Node, selected: Vec<ProjectedColumn>) -> Result<Node, AnalysisError> {
+    let key_of = |selected: &ProjectedColumn| match &selected.expression.kind {
         ExpressionKind::Column { name, .. } => input.schema.key().find(|key| key.name == *name),
         _ => None,
     };
@@ -167,11 +171,11 @@ pub(super) fn project(input: Node, selected: Vec<Selected>) -> Result<Node, Anal
         }
         keys.extend(names.first().map(|name| Column::key(Arc::clone(name), key.kind.clone())));
     }
-    let is_bound = |selected: &Selected| {
+    let is_bound = |selected: &ProjectedColumn| {
         let is_same = matches!(&selected.expression.kind, ExpressionKind::Column { name, .. } if *name == selected.name);
         is_same && is_window_bound(&selected.name)
     };
-    let values: Vec<Selected> = selected
+    let values: Vec<ProjectedColumn> = selected
         .iter()
         .filter(|selected| key_of(selected).is_none() && !is_bound(selected))
         .cloned()
@@ -180,10 +184,14 @@ pub(super) fn project(input: Node, selected: Vec<Selected>) -> Result<Node, Anal
 }
 
 /// Adds a projection step. It computes the value columns, and can only rename the key columns.
-pub(super) fn select(input: Node, keys: Vec<Column>, values: Vec<Selected>) -> Result<Node, AnalysisError> {
+pub(super) fn select(
+    input: Node,
+    keys: Vec<Column>,
+    values: Vec<ProjectedColumn>,
+) -> Result<Node, AnalysisError> {
     let known: Vec<Column> = input.schema.value().cloned().collect();
     let scope = Scope::new(&known);
-    let typed = |selected: &Selected| {
+    let typed = |selected: &ProjectedColumn| {
         Ok(Column::value(Arc::clone(&selected.name), type_in(&selected.expression, &scope)?))
     };
     let columns = values.iter().map(typed).collect::<Result<Vec<Column>, AnalysisError>>()?;

@@ -7,7 +7,7 @@ use tidemill_sql_core::schema::Schema;
 
 use super::aggregation::Grouping;
 use super::clauses::{check_query, missing_groups, table_functions};
-use super::input::Input;
+use super::input::QueryInput;
 use super::projection::{check_names, missing_key, project};
 use super::properties::With;
 use super::sink::{existing, into_existing, new_sink, with_hint, with_implicit_casts};
@@ -84,7 +84,7 @@ impl Default for Defaults {
 
 /// The stream or table that a query writes to.
 #[derive(Debug, Clone, Copy)]
-pub struct Target<'a> {
+pub struct SinkTarget<'a> {
     pub name: &'a Arc<str>,
     /// The span of the name.
     pub span: Span,
@@ -111,7 +111,7 @@ pub struct PersistentQuery {
 /// [`AnalysisError`] with ksqlDB's message.
 pub fn persistent_query(
     query: &Query,
-    target: Target<'_>,
+    target: SinkTarget<'_>,
     catalog: &Catalog,
     defaults: &Defaults,
 ) -> Result<PersistentQuery, AnalysisError> {
@@ -119,7 +119,7 @@ pub fn persistent_query(
     let existing = existing(target, catalog)?;
     let sources = Sources::new(query, catalog)?;
     check_query(query, &sources)?;
-    let Input { node, keys, selection, selected, has_groups } = Input::new(query, &sources)?;
+    let QueryInput { node, keys, selection, selected, has_groups } = QueryInput::new(query, &sources)?;
     let (input, selected) = table_functions(node, selected)?;
     let selected = match &existing {
         Some(existing) => with_implicit_casts(selected, existing),

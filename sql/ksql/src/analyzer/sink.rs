@@ -7,9 +7,9 @@ use tidemill_sql_core::schema::{Column, Namespace, Schema, SqlType};
 use tidemill_sql_core::value::{Decimal, Rounding};
 
 use super::definition::kind_name;
-use super::projection::Selected;
+use super::projection::ProjectedColumn;
 use super::properties::{With, check_formats, key_format};
-use super::query::{Defaults, Target};
+use super::query::{Defaults, SinkTarget};
 use super::sources::Sources;
 use crate::ast::{ExpressionKind, SourceKind};
 use crate::catalog::{Catalog, Source, Topic};
@@ -36,7 +36,10 @@ pub(super) fn with_hint(error: AnalysisError, has_groups: bool) -> AnalysisError
 }
 
 /// Looks up the target of an `INSERT INTO`. Returns `None` for `CREATE .. AS`.
-pub(super) fn existing(target: Target<'_>, catalog: &Catalog) -> Result<Option<Arc<Source>>, AnalysisError> {
+pub(super) fn existing(
+    target: SinkTarget<'_>,
+    catalog: &Catalog,
+) -> Result<Option<Arc<Source>>, AnalysisError> {
     if target.created.is_some() {
         return Ok(None);
     }
@@ -60,8 +63,11 @@ pub(super) fn existing(target: Target<'_>, catalog: &Catalog) -> Result<Option<A
 }
 
 /// Casts numeric literals to the `DECIMAL` columns of the target that they fit without rounding.
-pub(super) fn with_implicit_casts(mut selected: Vec<Selected>, existing: &Source) -> Vec<Selected> {
-    for Selected { name, expression } in &mut selected {
+pub(super) fn with_implicit_casts(
+    mut selected: Vec<ProjectedColumn>,
+    existing: &Source,
+) -> Vec<ProjectedColumn> {
+    for ProjectedColumn { name, expression } in &mut selected {
         let column = existing.schema.value().find(|column| column.name == *name);
         let Some(target @ &SqlType::Decimal { precision, scale }) = column.map(|column| &column.kind) else {
             continue;
@@ -106,7 +112,7 @@ pub(super) fn into_existing(plan: &Node, existing: &Source) -> Result<Source, An
 /// Returns the stream or table that a query creates.
 pub(super) fn new_sink(
     plan: &Node,
-    target: Target<'_>,
+    target: SinkTarget<'_>,
     with: &With,
     sources: &Sources,
     defaults: &Defaults,

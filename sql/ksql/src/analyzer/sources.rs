@@ -155,7 +155,7 @@ impl Sources {
             if clause == "SELECT" && source.is_none() && self.is_join() && may_be_synthetic_key(name) {
                 return Ok(());
             }
-            Err(self.unresolved(part, (source.as_ref(), &**name), clause))
+            Err(self.unresolved(part, source.as_ref(), name, clause))
         })?;
         used.sort();
         used.dedup();
@@ -166,7 +166,8 @@ impl Sources {
     fn unresolved(
         &self,
         part: &Expression,
-        (source, name): (Option<&Arc<str>>, &str),
+        source: Option<&Arc<str>>,
+        name: &str,
         clause: &str,
     ) -> AnalysisError {
         let is_asked = |known: &&NamedSource| source.is_none_or(|source| *source == known.alias);

@@ -1,6 +1,6 @@
 //! Analyzes the statements of unit tests.
 
-use super::{Defaults, PersistentQuery, Target, define, persistent_query};
+use super::{Defaults, PersistentQuery, SinkTarget, define, persistent_query};
 use crate::ast::Statement;
 use crate::catalog::Catalog;
 use crate::parser::parse;
@@ -14,7 +14,7 @@ pub(crate) fn analyze(text: &str) -> (Catalog, Vec<PersistentQuery>) {
         match &parsed.statement {
             Statement::CreateSource(create) => catalog.put(define(create, &catalog, &defaults).unwrap()),
             Statement::CreateSourceAs(create) => {
-                let target = Target {
+                let target = SinkTarget {
                     name: &create.name,
                     span: create.span,
                     created: Some(create.kind),

@@ -8,9 +8,9 @@ use tidemill_sql_core::schema::{SqlType, WINDOW_END, WINDOW_START, extended};
 
 use super::aggregation::{Grouping, has_aggregate};
 use super::clauses::{check_formats_of_sources, missing_groups, table_functions};
-use super::input::Input;
+use super::input::QueryInput;
 use super::joins::source;
-use super::projection::{Selected, column, select};
+use super::projection::{ProjectedColumn, column, select};
 use super::query::{Defaults, FINAL_WITHOUT_WINDOW, PersistentQuery, WINDOW_WITHOUT_GROUPS};
 use super::sources::{NamedSource, Sources};
 use crate::ast::{Emit, Expression, ExpressionKind, Query, SelectItem, SourceKind, Span};
@@ -74,7 +74,7 @@ pub fn transient_query(query: &Query, catalog: &Catalog) -> Result<TransientQuer
     }
     let sources = Sources::new(query, catalog)?;
     check_formats_of_sources(query, &sources)?;
-    let Input { node, mut selected, has_groups, .. } = Input::new(query, &sources)?;
+    let QueryInput { node, mut selected, has_groups, .. } = QueryInput::new(query, &sources)?;
     // A push query keeps the key of a view, which identifies the row that a tombstone deletes.
     if query.emit.is_none() && query.select.iter().any(|item| matches!(item, SelectItem::All { .. })) {
         selected.retain(|column| !sources.list[0].source.is_hidden(&column.name));
@@ -115,7 +115,7 @@ pub fn transient_query(query: &Query, catalog: &Catalog) -> Result<TransientQuer
     Ok(TransientQuery { plan, columns, limit: query.limit })
 }
 
-fn key_part(selected: &Selected, keys: &[Expression]) -> Option<KeyPart> {
+fn key_part(selected: &ProjectedColumn, keys: &[Expression]) -> Option<KeyPart> {
     if let Some(index) = keys.iter().position(|key| *key == selected.expression) {
         return Some(KeyPart::Column(index));
     }
@@ -149,7 +149,7 @@ pub fn materialized_source(kept: &Source, defaults: &Defaults) -> Result<Persist
     let values = kept
         .schema
         .value()
-        .map(|value| Selected { name: Arc::clone(&value.name), expression: column(&value.name) });
+        .map(|value| ProjectedColumn { name: Arc::clone(&value.name), expression: column(&value.name) });
     let plan = select(input, keys, values.collect())?;
     let sources = vec![Arc::clone(&kept.name)];
     Ok(PersistentQuery { plan, sink: kept.clone(), sources, properties: defaults.for_queries.clone() })

@@ -1,4 +1,8 @@
 //! Lowers `GROUP BY` to stream, table and windowed aggregations.
+//!
+//! The store has the accumulators of each group, or of each group and window. Results are computed from them
+//! downstream. A stream only adds rows. An update of a table retracts the old row from its group and adds the
+//! new one. A row whose grouping key is null or fails to evaluate is reported and belongs to no group.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +33,7 @@ use crate::plan::{Aggregation, Node};
 const DEFAULT_GRACE: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The state of a group: the non-aggregate columns of its last row, then one accumulator per function.
-pub(super) type State = Vec<Value>;
+pub(super) type GroupState = Vec<Value>;
 
 /// Applies the aggregate functions of a query to the state of a group.
 pub(super) struct Aggregator {
@@ -42,7 +46,7 @@ pub(super) struct Aggregator {
 }
 
 impl Aggregator {
-    pub(super) fn initial(&self) -> State {
+    pub(super) fn initial(&self) -> GroupState {
         let columns = self.columns.iter().map(|_| Value::Null);
         columns.chain(self.functions.iter().map(|function| function.function.initial())).collect()
     }
@@ -51,9 +55,9 @@ impl Aggregator {
     fn apply(
         &self,
         row: &Row,
-        mut state: State,
+        mut state: GroupState,
         change: impl Fn(&BoundAggregate, &mut Value, &[Value]) -> Result<(), EvaluationError>,
-    ) -> State {
+    ) -> GroupState {
         for (value, position) in state.iter_mut().zip(&self.columns) {
             value.clone_from(&row[*position]);
         }
@@ -66,23 +70,23 @@ impl Aggregator {
         state
     }
 
-    pub(super) fn add(&self, row: &Row, state: State) -> State {
+    pub(super) fn add(&self, row: &Row, state: GroupState) -> GroupState {
         self.apply(row, state, |function, state, arguments| function.function.add(state, arguments))
     }
 
     /// Encodes a partial aggregate for the repartition topic. Readers distinguish it from an input row by
     /// column count, so a NULL is appended if the counts are equal.
-    pub(super) fn encode_partial(&self, state: State) -> Row {
+    pub(super) fn encode_partial(&self, state: GroupState) -> Row {
         let padding = (state.len() == self.row_length).then_some(Value::Null);
         state.into_iter().chain(padding).collect()
     }
 
     /// Adds a record from the repartition topic, which is either an input row or a partial aggregate.
-    fn take(&self, row: &Row, state: State) -> State {
+    fn take(&self, row: &Row, state: GroupState) -> GroupState {
         if row.len() == self.row_length { self.add(row, state) } else { self.merge(state, row) }
     }
 
-    fn retract(&self, row: &Row, state: State) -> State {
+    fn retract(&self, row: &Row, state: GroupState) -> GroupState {
         self.apply(row, state, |function, state, arguments| match function.function.undo() {
             Some(undo) => undo.undo(state, arguments),
             None => Ok(()),
@@ -90,7 +94,7 @@ impl Aggregator {
     }
 
     /// Merges two states. `right` is the later one and may have trailing padding.
-    fn merge(&self, left: State, right: &[Value]) -> State {
+    fn merge(&self, left: GroupState, right: &[Value]) -> GroupState {
         let mut merged = right[..left.len()].to_vec();
         let states = merged[self.columns.len()..].iter_mut().zip(&self.functions);
         for ((value, function), left) in states.zip(left.into_iter().skip(self.columns.len())) {
@@ -103,7 +107,7 @@ impl Aggregator {
     }
 
     /// Returns the output row of a group.
-    fn result(&self, state: &State, window: Option<tidemill_streams::Window>) -> Row {
+    fn result(&self, state: &GroupState, window: Option<tidemill_streams::Window>) -> Row {
         let columns = state[..self.columns.len()].iter().cloned();
         let functions = self.functions.iter().zip(&state[self.columns.len()..]);
         let results = functions.map(|(function, state)| {
@@ -135,11 +139,14 @@ pub(super) fn aggregate(lowering: &Lowering, node: &Node, step: &Aggregation) ->
     let input = lowering.lower(&step.input)?;
     let result = {
         let aggregator = Arc::clone(&aggregator);
-        move |state: &State, window| aggregator.result(state, window)
+        move |state: &GroupState, window| aggregator.result(state, window)
     };
     lowering.keep(MaterializedTable::of_groups(serde.clone(), step, result));
     match input {
-        Flow::Stream(stream) => of_stream(stream, step, (keys, serde), aggregator, pre_aggregates),
+        Flow::Stream(stream) => {
+            let rows = rows_by_group(&stream, step, keys, &aggregator, pre_aggregates);
+            of_stream(rows, step, serde, aggregator)
+        }
         Flow::Table(table) => Ok(Flow::Table(of_table(&table, keys, serde, aggregator))),
         Flow::Windowed(_) => Err(LoweringError::InvalidPlan("a windowed table cannot be grouped")),
     }
@@ -206,29 +213,35 @@ impl Processor<Key, Option<Row>, Key, Row> for Grouper {
     }
 }
 
-fn of_stream(
-    stream: Stream,
+/// Keys the rows of a stream by their group. With `pre_aggregates`, a record may hold a partial aggregate.
+fn rows_by_group(
+    stream: &Stream,
     step: &Aggregation,
-    (keys, serde): (Vec<Compiled>, KeySerde),
-    aggregator: Arc<Aggregator>,
+    keys: Vec<Compiled>,
+    aggregator: &Arc<Aggregator>,
     pre_aggregates: bool,
-) -> Result<Flow, LoweringError> {
-    let grouped = Grouped::with(serde, RowSerde);
-    let grouped = if step.is_keyed {
-        let rows = keyed_rows(&stream, Some(aggregator.problems.clone()));
-        rows.group_by_key(grouped)
-    } else {
-        let keys = Arc::new(keys);
-        let problems = aggregator.problems.clone();
-        let pre_aggregator = pre_aggregates.then(|| Arc::clone(&aggregator));
-        let grouper = move || Grouper {
-            keys: Arc::clone(&keys),
-            problems: problems.clone(),
-            partial_aggregator: pre_aggregator.clone().map(PartialAggregator::new),
-        };
-        let rows: KStream<Key, Row> = stream.process(grouper, &[]);
-        rows.group_by_key(grouped)
+) -> KStream<Key, Row> {
+    let problems = aggregator.problems.clone();
+    if step.is_keyed {
+        return keyed_rows(stream, Some(problems));
+    }
+    let keys = Arc::new(keys);
+    let pre_aggregator = pre_aggregates.then(|| Arc::clone(aggregator));
+    let grouper = move || Grouper {
+        keys: Arc::clone(&keys),
+        problems: problems.clone(),
+        partial_aggregator: pre_aggregator.clone().map(PartialAggregator::new),
     };
+    stream.process(grouper, &[])
+}
+
+fn of_stream(
+    rows: KStream<Key, Row>,
+    step: &Aggregation,
+    serde: KeySerde,
+    aggregator: Arc<Aggregator>,
+) -> Result<Flow, LoweringError> {
+    let grouped = rows.group_by_key(Grouped::with(serde, RowSerde));
     let initial = {
         let aggregator = Arc::clone(&aggregator);
         move || aggregator.initial()
@@ -237,7 +250,7 @@ fn of_stream(
         let aggregator = Arc::clone(&aggregator);
         move |_: &Key, row: &Row, state| aggregator.take(row, state)
     };
-    let stored = || Materialized::<State>::named(STORE).value_serde(RowSerde);
+    let stored = || Materialized::<GroupState>::named(STORE).value_serde(RowSerde);
     let (emit, default_grace) = if step.is_final {
         (EmitStrategy::OnWindowClose, Duration::ZERO)
     } else {
@@ -253,7 +266,7 @@ fn of_stream(
                 SessionWindows::with_gap(gap).grace(grace.unwrap_or(default_grace.saturating_sub(gap)));
             let merge = {
                 let aggregator = Arc::clone(&aggregator);
-                move |_: &Key, left, right: State| aggregator.merge(left, &right)
+                move |_: &Key, left, right: GroupState| aggregator.merge(left, &right)
             };
             grouped.windowed_by_session(windows).emit_strategy(emit).aggregate(initial, add, merge, stored())
         }
@@ -262,7 +275,7 @@ fn of_stream(
             windows.aggregate(initial, add, retained(stored(), window))
         }
     };
-    let result = move |key: &Windowed<Key>, state: State| aggregator.result(&state, Some(key.window));
+    let result = move |key: &Windowed<Key>, state: GroupState| aggregator.result(&state, Some(key.window));
     Ok(Flow::Windowed(table.map_values_with_key(result)))
 }
 
@@ -289,7 +302,7 @@ pub fn closes_at_ms(window: WindowClause, time_ms: i64) -> i64 {
     end_ms.saturating_add(windows.grace_ms())
 }
 
-fn retained(stored: Materialized<State>, window: WindowClause) -> Materialized<State> {
+fn retained(stored: Materialized<GroupState>, window: WindowClause) -> Materialized<GroupState> {
     match window.retention {
         Some(retention) => stored.retention(retention),
         None => stored,
@@ -324,6 +337,6 @@ fn of_table(
         move |_: &Key, row: &Row, state| aggregator.retract(row, state)
     };
     let table =
-        grouped.aggregate(initial, add, take, Materialized::<State>::named(STORE).value_serde(RowSerde));
+        grouped.aggregate(initial, add, take, Materialized::<GroupState>::named(STORE).value_serde(RowSerde));
     table.map_values(move |state| aggregator.result(&state, None))
 }

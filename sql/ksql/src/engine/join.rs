@@ -1,4 +1,8 @@
 //! Lowers stream-stream, stream-table, table-table and foreign-key joins.
+//!
+//! An output row has the left columns followed by the right columns. An outer join pads the missing side with
+//! nulls. A right join is a left join with its inputs swapped. A stream record with a null key or value is
+//! dropped before the join, even on an outer side.
 
 use std::time::Duration;
 
@@ -26,6 +30,10 @@ struct Joiner {
 }
 
 impl Joiner {
+    fn of(step: &Join) -> Self {
+        Self { left: step.left.schema.value().count(), right: step.right.schema.value().count() }
+    }
+
     fn join(self, left: Option<&Row>, right: Option<&Row>) -> Row {
         let side = |row: Option<&Row>, count: usize| -> Vec<Value> {
             row.map_or_else(|| vec![Value::Null; count], |row| row.to_vec())
@@ -38,7 +46,7 @@ impl Joiner {
 
 /// Adds a join to the topology.
 pub(super) fn join(lowering: &Lowering, node: &Node, step: &Join) -> Result<Flow, LoweringError> {
-    let joiner = Joiner { left: step.left.schema.value().count(), right: step.right.schema.value().count() };
+    let joiner = Joiner::of(step);
     let serde = KeySerde::new(&step.left.schema, &step.left.key_format)?;
     let rows = |stream: &Stream, outer: JoinKind| {
         keyed_rows(stream, [outer, JoinKind::Full].contains(&step.kind).then(|| lowering.problems.at(node)))
@@ -47,9 +55,9 @@ pub(super) fn join(lowering: &Lowering, node: &Node, step: &Join) -> Result<Flow
         (JoinMethod::Streams(within), Flow::Stream(left), Flow::Stream(right)) => Flow::Stream(streams(
             &rows(&left, JoinKind::Left),
             &rows(&right, JoinKind::Right),
-            (step.kind, *within),
+            step,
+            *within,
             serde,
-            joiner,
         )),
         (JoinMethod::StreamTable, Flow::Stream(left), Flow::Table(right)) => {
             let left = rows(&left, JoinKind::Left);
@@ -109,17 +117,18 @@ fn some(stream: KStream<Key, Row>) -> Stream {
 fn streams(
     left: &KStream<Key, Row>,
     right: &KStream<Key, Row>,
-    (kind, within): (JoinKind, JoinWithin),
+    step: &Join,
+    within: JoinWithin,
     serde: KeySerde,
-    joiner: Joiner,
 ) -> Stream {
+    let joiner = Joiner::of(step);
     let windows = JoinWindows::of_time_difference(within.before).before(within.before).after(within.after);
     let windows = match within.grace {
         Some(grace) => windows.grace(grace),
         None => windows.grace(DEFAULT_GRACE).eager(),
     };
     let options = StreamJoined::with(serde, RowSerde, RowSerde);
-    some(match kind {
+    some(match step.kind {
         JoinKind::Inner => left.join(
             right,
             move |left: &Row, right: &Row| joiner.join(Some(left), Some(right)),

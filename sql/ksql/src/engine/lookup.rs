@@ -15,7 +15,7 @@ use crate::expressions::{AnalysisError, Scope, caster, compile};
 const MAX_ALTERNATIVES: usize = 1_000;
 
 /// The constraint that one conjunct expresses.
-enum Bound<'a> {
+enum KeyConstraint<'a> {
     /// The key column at this index equals one of these values.
     Values(usize, Vec<&'a Expression>),
     /// A key column is within a range.
@@ -50,38 +50,40 @@ fn alternatives(condition: &Expression) -> Vec<Vec<&Expression>> {
     }
 }
 
-fn bound<'a>(part: &'a Expression, keys: &[Column]) -> Bound<'a> {
+fn bound<'a>(part: &'a Expression, keys: &[Column]) -> KeyConstraint<'a> {
     let key = |side: &Expression| match &side.kind {
         ExpressionKind::Column { name, .. } => keys.iter().position(|key| key.name == *name),
         _ => None,
     };
     let column = |side: &Expression| match &side.kind {
-        ExpressionKind::Column { name, .. } if is_window_bound(name) => Some(Bound::Window),
-        ExpressionKind::Column { .. } => Some(Bound::Other),
+        ExpressionKind::Column { name, .. } if is_window_bound(name) => Some(KeyConstraint::Window),
+        ExpressionKind::Column { .. } => Some(KeyConstraint::Other),
         _ => None,
     };
     match &part.kind {
         ExpressionKind::In { operand, list } => match key(operand) {
-            Some(index) => Bound::Values(index, list.iter().collect()),
-            None => column(operand).unwrap_or(Bound::Indirect),
+            Some(index) => KeyConstraint::Values(index, list.iter().collect()),
+            None => column(operand).unwrap_or(KeyConstraint::Indirect),
         },
         ExpressionKind::Comparison { operator, left, right } => {
             let found =
                 key(left).map(|index| (index, &**right)).or_else(|| key(right).map(|index| (index, &**left)));
             match (found, operator) {
-                (Some((index, value)), ComparisonOperator::Equal) => Bound::Values(index, vec![value]),
+                (Some((index, value)), ComparisonOperator::Equal) => {
+                    KeyConstraint::Values(index, vec![value])
+                }
                 (
                     Some(_),
                     ComparisonOperator::Less
                     | ComparisonOperator::LessOrEqual
                     | ComparisonOperator::Greater
                     | ComparisonOperator::GreaterOrEqual,
-                ) => Bound::Range,
-                (Some(_), _) => Bound::NotEqual,
-                (None, _) => column(left).or_else(|| column(right)).unwrap_or(Bound::Indirect),
+                ) => KeyConstraint::Range,
+                (Some(_), _) => KeyConstraint::NotEqual,
+                (None, _) => column(left).or_else(|| column(right)).unwrap_or(KeyConstraint::Indirect),
             }
         }
-        _ => Bound::Unclear,
+        _ => KeyConstraint::Unclear,
     }
 }
 
@@ -92,7 +94,7 @@ pub(super) fn keys(condition: &Expression, columns: &[Column]) -> Option<Vec<Key
         let mut found: Vec<Vec<Value>> = vec![Vec::new()];
         for (index, column) in columns.iter().enumerate() {
             let values = parts.iter().find_map(|part| match bound(part, columns) {
-                Bound::Values(known, values) if known == index => Some(values),
+                KeyConstraint::Values(known, values) if known == index => Some(values),
                 _ => None,
             })?;
             let values = values
@@ -139,19 +141,19 @@ pub(super) fn check(
         let mut is_clear = true;
         for part in &parts {
             match bound(part, columns) {
-                Bound::Values(index, _) => known[index] = true,
-                Bound::Range => ranges += 1,
-                Bound::NotEqual => {
+                KeyConstraint::Values(index, _) => known[index] = true,
+                KeyConstraint::Range => ranges += 1,
+                KeyConstraint::NotEqual => {
                     let key = Schema { columns: columns.to_vec() };
                     return Err(AnalysisError::new(format!(
                         "Bound on key columns '[{key}]' must currently be '='. "
                     )));
                 }
-                Bound::Indirect => {
+                KeyConstraint::Indirect => {
                     return Err(AnalysisError::new("A comparison must directly reference a key column."));
                 }
-                Bound::Unclear => is_clear = false,
-                Bound::Window | Bound::Other => {}
+                KeyConstraint::Unclear => is_clear = false,
+                KeyConstraint::Window | KeyConstraint::Other => {}
             }
         }
         let equal = known.iter().filter(|is_known| **is_known).count();

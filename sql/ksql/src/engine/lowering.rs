@@ -173,7 +173,7 @@ impl Lowering {
             Step::Source(source) => self.source(source),
             Step::Filter { input, condition } => self.filter(node, input, condition),
             Step::Select { input, values } => selection::select(self, node, input, values),
-            Step::SelectKey { input, keys, appended } => self.select_key(node, input, (keys, appended)),
+            Step::SelectKey { input, keys, appended } => self.select_key(node, input, keys, appended),
             Step::FlatMap { input, functions } => self.flat_map(node, input, functions),
             Step::Aggregate(step) => aggregate::aggregate(self, node, step),
             Step::Join(step) => join::join(self, node, step),
@@ -222,7 +222,8 @@ impl Lowering {
         &self,
         node: &Node,
         input: &Node,
-        (keys, appended): (&[Expression], &[usize]),
+        keys: &[Expression],
+        appended: &[usize],
     ) -> Result<Flow, LoweringError> {
         let serde = KeySerde::new(&node.schema, &node.key_format)?;
         let stream = match self.lower(input)? {
@@ -291,7 +292,7 @@ impl Lowering {
                 let time = Arc::new(EventTime::new(timestamp, sink, &columns)?);
                 let problems = self.problems.clone();
                 stream.process_values(
-                    move || Stamp { time: Arc::clone(&time), problems: problems.clone() },
+                    move || TimestampAssigner { time: Arc::clone(&time), problems: problems.clone() },
                     &[],
                 )
             }
@@ -356,12 +357,12 @@ impl KeySelector {
 }
 
 /// Sets the timestamp of output records from the `TIMESTAMP` column of the sink.
-struct Stamp {
+struct TimestampAssigner {
     time: Arc<EventTime>,
     problems: Problems,
 }
 
-impl Processor<Key, Option<Row>, Key, Option<Row>> for Stamp {
+impl Processor<Key, Option<Row>, Key, Option<Row>> for TimestampAssigner {
     fn process(
         &mut self,
         record: Record<Key, Option<Row>>,

@@ -26,13 +26,13 @@ pub const STORE: &str = "rows";
 /// The number of store entries per page.
 const PAGE: usize = 1_000;
 
-type Step = Arc<dyn Fn(Row) -> Option<Row> + Send + Sync>;
+type RowTransform = Arc<dyn Fn(Row) -> Option<Row> + Send + Sync>;
 /// Converts the state of a group to its output row.
 type GroupResult = Arc<dyn Fn(&Vec<Value>, Option<Window>) -> Row + Send + Sync>;
 
 /// The contents of the store.
 #[derive(Clone)]
-enum Stored {
+enum StoreContents {
     Rows,
     Groups(GroupResult),
     Windows(GroupResult),
@@ -44,11 +44,11 @@ enum Stored {
 pub struct MaterializedTable {
     /// The key serde of the store.
     keys: KeySerde,
-    stored: Stored,
+    stored: StoreContents,
     /// Whether the hash of a key reliably identifies its partition, which holds if the query itself
     /// repartitions before the store.
     is_placed_by_key: bool,
-    steps: Vec<Step>,
+    steps: Vec<RowTransform>,
 }
 
 /// A row read from the store.
@@ -60,7 +60,7 @@ pub(super) struct MaterializedRow {
 }
 
 /// The rows to read.
-pub(super) enum Wanted {
+pub(super) enum RowLookup {
     /// Point lookups by unwindowed key. `window_starts` bounds the window start times, inclusive, in
     /// milliseconds.
     Keys { keys: Vec<Key>, window_starts: (i64, i64) },
@@ -69,7 +69,7 @@ pub(super) enum Wanted {
 }
 
 /// Describes the rows of a pull query that other servers may hold.
-pub struct Rest {
+pub struct RemoteRows {
     /// The result is complete once it has this many rows, from any server.
     pub whole: usize,
     /// The servers that own the missing keys, if all producers of the table's topic used Kafka's default
@@ -93,15 +93,15 @@ fn rows<E>(
 /// Reads rows from a key-value store.
 fn values<V: Data>(
     store: &ReadOnlyKeyValueStore<Key, V>,
-    wanted: &Wanted,
+    wanted: &RowLookup,
     row: impl Fn(StoreEntry<Key, V>) -> MaterializedRow + Send + 'static,
 ) -> Result<Entries, StateError> {
     match wanted {
-        Wanted::Keys { keys, .. } => {
+        RowLookup::Keys { keys, .. } => {
             let found = keys.iter().filter_map(|key| store.get(key).transpose());
             Ok(rows(found.collect::<Result<Vec<_>, _>>()?.into_iter().map(Ok), row))
         }
-        Wanted::Ranges(ranges) => {
+        RowLookup::Ranges(ranges) => {
             let scans = ranges.iter().map(|range| store.scan(&range.min, range.end.as_deref()));
             Ok(rows(scans.collect::<Result<Vec<_>, _>>()?.into_iter().flatten(), row))
         }
@@ -111,7 +111,7 @@ fn values<V: Data>(
 /// The rows of a table, in pages. A page is empty if the steps filter out all of its rows.
 pub(super) struct MaterializedRows {
     entries: Peekable<Entries>,
-    steps: Vec<Step>,
+    steps: Vec<RowTransform>,
     /// The number of entries read so far, including filtered ones.
     count: usize,
     /// The partitions that are read.
@@ -141,7 +141,7 @@ impl Iterator for MaterializedRows {
 impl MaterializedTable {
     /// Creates a table whose store holds rows.
     pub fn of_rows(keys: KeySerde) -> Self {
-        Self { keys, stored: Stored::Rows, is_placed_by_key: false, steps: Vec::new() }
+        Self { keys, stored: StoreContents::Rows, is_placed_by_key: false, steps: Vec::new() }
     }
 
     /// Creates a table whose store holds aggregation state.
@@ -152,9 +152,9 @@ impl MaterializedTable {
     ) -> Self {
         let result: GroupResult = Arc::new(result);
         let stored = match step.window {
-            None => Stored::Groups(result),
-            Some(WindowClause { kind: WindowKind::Session { .. }, .. }) => Stored::Sessions(result),
-            Some(_) => Stored::Windows(result),
+            None => StoreContents::Groups(result),
+            Some(WindowClause { kind: WindowKind::Session { .. }, .. }) => StoreContents::Sessions(result),
+            Some(_) => StoreContents::Windows(result),
         };
         Self { keys, stored, is_placed_by_key: !step.is_keyed, steps: Vec::new() }
     }
@@ -178,7 +178,7 @@ impl MaterializedTable {
     pub(super) fn find(
         &self,
         application: &Application,
-        wanted: &Wanted,
+        wanted: &RowLookup,
         standbys: &BTreeSet<i32>,
     ) -> Result<MaterializedRows, QueryError> {
         let is_standby = !standbys.is_empty();
@@ -187,7 +187,7 @@ impl MaterializedTable {
         let mut parts = Vec::new();
         let mut partitions = Vec::new();
         for partition in asked {
-            match self.entries(application, (partition, is_standby), wanted) {
+            match self.entries(application, partition, is_standby, wanted) {
                 // The partition has just moved to another server.
                 Err(StateError::NotOpen { .. }) if !is_standby => {}
                 found => {
@@ -208,18 +208,19 @@ impl MaterializedTable {
     pub(super) fn rest(
         &self,
         application: &Application,
-        wanted: &Wanted,
+        wanted: &RowLookup,
         found: &MaterializedRows,
-    ) -> Result<Rest, QueryError> {
+    ) -> Result<RemoteRows, QueryError> {
         let read = found.partitions.clone();
-        let Wanted::Keys { keys, .. } = wanted else {
-            return Ok(Rest { whole: usize::MAX, owners: BTreeSet::new(), read });
+        let RowLookup::Keys { keys, .. } = wanted else {
+            return Ok(RemoteRows { whole: usize::MAX, owners: BTreeSet::new(), read });
         };
         // A key and all its windows are in one partition. Without windows, a key has one row.
-        let is_counted = keys.len() == 1 || matches!(self.stored, Stored::Rows | Stored::Groups(_));
+        let is_counted =
+            keys.len() == 1 || matches!(self.stored, StoreContents::Rows | StoreContents::Groups(_));
         let whole = if is_counted { keys.len() } else { usize::MAX };
         if found.count >= whole {
-            return Ok(Rest { whole: 0, owners: BTreeSet::new(), read });
+            return Ok(RemoteRows { whole: 0, owners: BTreeSet::new(), read });
         }
         let locations = application.store_locations(STORE)?;
         let count = i32::try_from(locations.len()).unwrap_or(i32::MAX);
@@ -234,7 +235,7 @@ impl MaterializedTable {
         }
         let is_here = self.is_placed_by_key && missing.is_empty();
         let owners = locations.into_iter().filter(|location| missing.contains(&location.partition));
-        Ok(Rest {
+        Ok(RemoteRows {
             whole: if is_here { 0 } else { whole },
             owners: owners.filter_map(|location| location.host).collect(),
             read,
@@ -246,8 +247,9 @@ impl MaterializedTable {
     fn entries(
         &self,
         application: &Application,
-        (partition, is_standby): (i32, bool),
-        wanted: &Wanted,
+        partition: i32,
+        is_standby: bool,
+        wanted: &RowLookup,
     ) -> Result<Entries, StateError> {
         let windowed = |result: &GroupResult, scans: Result<Vec<StoreScan<WindowedEntry>>, StateError>| {
             let result = Arc::clone(result);
@@ -258,7 +260,7 @@ impl MaterializedTable {
             Ok(rows(scans?.into_iter().flatten(), row))
         };
         match &self.stored {
-            Stored::Rows => {
+            StoreContents::Rows => {
                 let store = application.key_value_store::<Key, Row>(STORE)?.with_partition(partition);
                 let store = if is_standby { store.with_stale_stores() } else { store };
                 values(&store, wanted, move |StoreEntry { key, value, timestamp }| MaterializedRow {
@@ -268,7 +270,7 @@ impl MaterializedTable {
                     partition,
                 })
             }
-            Stored::Groups(result) => {
+            StoreContents::Groups(result) => {
                 let store = application.key_value_store::<Key, Vec<Value>>(STORE)?.with_partition(partition);
                 let store = if is_standby { store.with_stale_stores() } else { store };
                 let result = Arc::clone(result);
@@ -279,25 +281,25 @@ impl MaterializedTable {
                     partition,
                 })
             }
-            Stored::Windows(result) => {
+            StoreContents::Windows(result) => {
                 let store = application.window_store::<Key, Vec<Value>>(STORE)?.with_partition(partition);
                 let store = if is_standby { store.with_stale_stores() } else { store };
                 let scans = match wanted {
-                    Wanted::Keys { keys, window_starts: (min, last) } => {
+                    RowLookup::Keys { keys, window_starts: (min, last) } => {
                         keys.iter().map(|key| store.scan_key(key, *min, *last)).collect()
                     }
-                    Wanted::Ranges(ranges) => {
+                    RowLookup::Ranges(ranges) => {
                         ranges.iter().map(|range| store.scan(&range.min, range.end.as_deref())).collect()
                     }
                 };
                 windowed(result, scans)
             }
-            Stored::Sessions(result) => {
+            StoreContents::Sessions(result) => {
                 let store = application.session_store::<Key, Vec<Value>>(STORE)?.with_partition(partition);
                 let store = if is_standby { store.with_stale_stores() } else { store };
                 let scans = match wanted {
-                    Wanted::Keys { keys, .. } => keys.iter().map(|key| store.scan_key(key)).collect(),
-                    Wanted::Ranges(ranges) => {
+                    RowLookup::Keys { keys, .. } => keys.iter().map(|key| store.scan_key(key)).collect(),
+                    RowLookup::Ranges(ranges) => {
                         ranges.iter().map(|range| store.scan(&range.min, range.end.as_deref())).collect()
                     }
                 };
@@ -309,6 +311,6 @@ impl MaterializedTable {
     /// Returns whether the keys of a key-value store include their window, which rules out lookups by key
     /// alone.
     pub(super) fn has_windows_in_keys(&self, is_windowed: bool) -> bool {
-        is_windowed && matches!(self.stored, Stored::Rows)
+        is_windowed && matches!(self.stored, StoreContents::Rows)
     }
 }

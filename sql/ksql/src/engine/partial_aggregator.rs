@@ -16,7 +16,7 @@ use tidemill_sql_core::row_encoding::write_all;
 use tidemill_sql_core::value::{Row, memory_bytes};
 use tidemill_streams::{Header, Headers, Record};
 
-use super::aggregate::{Aggregator, State};
+use super::aggregate::{Aggregator, GroupState};
 use super::key::Key;
 
 /// Larger rows are not pre-aggregated: a partial aggregate may hold values of several rows and exceed the
@@ -37,11 +37,11 @@ const MAX_TOTAL_BYTES: usize = 64 << 20;
 /// The total size of all pre-aggregation buffers in this process.
 static TOTAL_BYTES: AtomicUsize = AtomicUsize::new(0);
 
-struct Group {
+struct BufferedGroup {
     /// Holds the first row of the group until a second one arrives.
     record: Record<Key, Row>,
     /// The partial aggregate, once the group has more than one row.
-    state: Option<State>,
+    state: Option<GroupState>,
     /// Memory used by the row or state, and the headers.
     size_bytes: usize,
 }
@@ -49,7 +49,7 @@ struct Group {
 /// The pre-aggregation buffer of one task.
 pub(super) struct PartialAggregator {
     aggregator: Arc<Aggregator>,
-    groups: Vec<Group>,
+    groups: Vec<BufferedGroup>,
     /// Indexes into `groups`, by serialized key.
     places: HashMap<Box<[u8]>, usize>,
     key_bytes: Vec<u8>,
@@ -100,11 +100,11 @@ impl PartialAggregator {
             } else {
                 self.places.insert(self.key_bytes.as_slice().into(), self.groups.len());
             }
-            self.groups.push(Group { record, state: None, size_bytes: row_bytes });
-            self.size_bytes += size_of::<Group>() + row_bytes + self.key_bytes.len();
+            self.groups.push(BufferedGroup { record, state: None, size_bytes: row_bytes });
+            self.size_bytes += size_of::<BufferedGroup>() + row_bytes + self.key_bytes.len();
             return None;
         };
-        let Group { record: group, state, size_bytes } = &mut self.groups[place];
+        let BufferedGroup { record: group, state, size_bytes } = &mut self.groups[place];
         let before = match state.take() {
             Some(state) => state,
             // The partial aggregate replaces the first row.
@@ -146,9 +146,11 @@ impl PartialAggregator {
         // Replacing the map frees its memory.
         self.places = HashMap::new();
         let aggregator = &self.aggregator;
-        std::mem::take(&mut self.groups).into_iter().map(move |Group { record, state, .. }| match state {
-            Some(state) => record.with_value(aggregator.encode_partial(state)),
-            None => record,
+        std::mem::take(&mut self.groups).into_iter().map(move |BufferedGroup { record, state, .. }| {
+            match state {
+                Some(state) => record.with_value(aggregator.encode_partial(state)),
+                None => record,
+            }
         })
     }
 }

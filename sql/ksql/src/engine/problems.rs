@@ -17,7 +17,7 @@ use tidemill_sql_core::schema::{ROWOFFSET, ROWPARTITION};
 use tidemill_sql_core::value::{MAX_ROW_BYTES, Row, Value};
 use tidemill_streams::{RecordMetadata, Topology};
 
-use super::tally::{Kind, Tally};
+use super::tally::{Tally, TallyKind};
 use crate::expressions::Compiled;
 use crate::functions::{EvaluationError, Outcome, check_size};
 use crate::plan::Node;
@@ -32,13 +32,20 @@ const LARGE_BYTES: usize = 64 << 10;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RecordPlace {
     pub topic: Arc<str>,
-    /// Partition and offset.
-    pub position: (i32, i64),
+    pub position: RecordPosition,
+}
+
+/// The position of a record within its topic.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct RecordPosition {
+    pub partition: i32,
+    pub offset: i64,
 }
 
 impl From<RecordMetadata> for RecordPlace {
     fn from(metadata: RecordMetadata) -> Self {
-        Self { topic: metadata.topic, position: (metadata.partition, metadata.offset) }
+        let position = RecordPosition { partition: metadata.partition, offset: metadata.offset };
+        Self { topic: metadata.topic, position }
     }
 }
 
@@ -76,11 +83,11 @@ pub struct Problem {
 pub struct QueryLog {
     queue: SyncSender<Problem>,
     clock: Arc<dyn Clock>,
-    counts: Mutex<Counts>,
+    counts: Mutex<LogCounters>,
 }
 
 #[derive(Debug, Default)]
-struct Counts {
+struct LogCounters {
     /// The total number of per-record problems.
     of_records: u64,
     second: i64,
@@ -235,7 +242,7 @@ impl Problems {
     }
 
     /// Counts and logs a record that a watermark or a TTL removes.
-    pub fn add_dropped(&self, kind: Kind, reason: &str) {
+    pub fn add_dropped(&self, kind: TallyKind, reason: &str) {
         self.tally.add(kind, || reason.to_owned());
         self.log(ProblemKind::Notice, None, format!("a record was dropped: {reason}"));
     }
@@ -246,9 +253,11 @@ impl Problems {
         topology.on_dropped_record(move |dropped| {
             if dropped.is_late {
                 let place = dropped.topic.clone().zip(dropped.offset);
-                let place =
-                    place.map(|(topic, offset)| RecordPlace { topic, position: (dropped.partition, offset) });
-                problems.tally.add(Kind::Late, || {
+                let place = place.map(|(topic, offset)| RecordPlace {
+                    topic,
+                    position: RecordPosition { partition: dropped.partition, offset },
+                });
+                problems.tally.add(TallyKind::Late, || {
                     format!("{}. A longer GRACE PERIOD keeps such records", dropped.reason)
                 });
                 problems.log(ProblemKind::Notice, place, format!("a record was dropped: {}", dropped.reason));
@@ -281,7 +290,8 @@ impl Problems {
         let place = self.places.iter().find_map(|columns| {
             match (row.get(columns.partition)?, row.get(columns.offset)?) {
                 (Value::Integer(partition), Value::Bigint(offset)) => {
-                    Some(RecordPlace { topic: Arc::clone(&columns.topic), position: (*partition, *offset) })
+                    let position = RecordPosition { partition: *partition, offset: *offset };
+                    Some(RecordPlace { topic: Arc::clone(&columns.topic), position })
                 }
                 _ => None,
             }
@@ -294,15 +304,17 @@ impl Problems {
     pub fn add_at(&self, what: &str, place: Option<RecordPlace>, reason: &dyn Display) {
         let message = format!("{what}: {reason}");
         let is_null = what.ends_with("null") || what.starts_with("a function");
-        self.tally
-            .add(if is_null { Kind::Failed } else { Kind::Skipped }, || placed(&message, place.as_ref()));
+        self.tally.add(if is_null { TallyKind::Failed } else { TallyKind::Skipped }, || {
+            placed(&message, place.as_ref())
+        });
         self.log(ProblemKind::Row, place, message);
     }
 
     /// Reports that a part of a record, `key` or `value`, cannot be deserialized.
     pub(super) fn unreadable(&self, part: &'static str, place: RecordPlace, reason: &dyn Display) {
-        self.tally
-            .add(Kind::Skipped, || placed(&format!("its {part} cannot be read: {reason}"), Some(&place)));
+        self.tally.add(TallyKind::Skipped, || {
+            placed(&format!("its {part} cannot be read: {reason}"), Some(&place))
+        });
         self.log(ProblemKind::Unreadable(part), Some(place), format!("a record was skipped: {reason}"));
     }
 
@@ -322,32 +334,33 @@ impl Problems {
 
     /// Evaluates an expression for a row. A failed expression or function call is reported and yields null.
     pub(super) fn value(&self, what: &str, row: &[Value], expression: &Compiled) -> Value {
-        self.value_knowing(what, (row, &[]), expression)
+        self.value_knowing(what, row, &[], expression)
     }
 
     /// Like [`value`](Self::value), but reuses the results of repeated calls cached in `known`.
     pub(super) fn value_knowing(
         &self,
         what: &str,
-        (row, known): (&[Value], &[OnceCell<Value>]),
+        row: &[Value],
+        known: &[OnceCell<Value>],
         expression: &Compiled,
     ) -> Value {
-        let outcome = expression.evaluate_cached((row, known), &|error| self.failed_function(row, error));
+        let outcome = expression.evaluate_cached(row, known, &|error| self.failed_function(row, error));
         self.or_null(what, row, outcome)
     }
 
     /// Evaluates a projection. Fails the query if the computed columns together exceed the memory limit of a
     /// row.
-    pub fn columns(&self, (row, known): (&[Value], &[OnceCell<Value>]), expressions: &[Compiled]) -> Row {
+    pub fn columns(&self, row: &[Value], known: &[OnceCell<Value>], expressions: &[Compiled]) -> Row {
         let mut computed_bytes = 0;
         let column = |expression: &Compiled| {
             if expression.is_column() {
-                return self.value_knowing("a column was set to null", (row, known), expression);
+                return self.value_knowing("a column was set to null", row, known, expression);
             }
             if self.tally.failure().is_some() {
                 return Value::Null;
             }
-            let value = self.value_knowing("a column was set to null", (row, known), expression);
+            let value = self.value_knowing("a column was set to null", row, known, expression);
             computed_bytes += value.size_up_to(MAX_ROW_BYTES);
             self.or_null("a column was set to null", row, check_size(computed_bytes, 1).map(|()| value))
         };
@@ -377,7 +390,8 @@ impl Problems {
 }
 
 fn placed(message: &str, place: Option<&RecordPlace>) -> String {
-    let Some(RecordPlace { topic, position: (partition, offset) }) = place else { return message.to_owned() };
+    let Some(RecordPlace { topic, position }) = place else { return message.to_owned() };
+    let RecordPosition { partition, offset } = position;
     format!("{message} (topic {topic}, partition {partition}, offset {offset})")
 }
 

@@ -10,7 +10,7 @@ use tidemill_streams::Application;
 use super::QueryError;
 use super::answer::{AnswerRow, Pages};
 use super::lookup;
-use super::materialized_table::{MaterializedRow, MaterializedTable, Rest, Wanted};
+use super::materialized_table::{MaterializedRow, MaterializedTable, RemoteRows, RowLookup};
 use super::problems::Problems;
 use super::ranges::{KeyRange, window_starts};
 use super::row_steps::RowSteps;
@@ -110,13 +110,13 @@ fn places(expression: &Expression, rules: PullRules) -> Vec<(String, Span)> {
 /// Chooses the key lookups or range scans that cover `condition`.
 fn wanted(
     condition: Option<&Expression>,
-    kept: &MaterializedTable,
+    table: &MaterializedTable,
     schema: &tidemill_sql_core::schema::Schema,
     window: Option<WindowInfo>,
-) -> Wanted {
+) -> RowLookup {
     let columns = &schema.key().cloned().collect::<Vec<_>>();
-    let Some(condition) = condition else { return Wanted::Ranges(vec![KeyRange::ALL]) };
-    let mut keys = lookup::keys(condition, columns).filter(|_| !kept.has_windows_in_keys(window.is_some()));
+    let Some(condition) = condition else { return RowLookup::Ranges(vec![KeyRange::ALL]) };
+    let mut keys = lookup::keys(condition, columns).filter(|_| !table.has_windows_in_keys(window.is_some()));
     if schema.view_key().is_some() {
         // The fields of a view's key have the names and values of its columns. A generated key is no column.
         let parts = schema.record_key();
@@ -131,10 +131,19 @@ fn wanted(
     match keys {
         Some(keys) => {
             let size_ms = window.map_or(0, WindowInfo::size_ms);
-            Wanted::Keys { keys, window_starts: window_starts(condition, size_ms) }
+            RowLookup::Keys { keys, window_starts: window_starts(condition, size_ms) }
         }
-        None => Wanted::Ranges(kept.ranges(condition, columns)),
+        None => RowLookup::Ranges(table.ranges(condition, columns)),
     }
+}
+
+/// The partitions of a materialized table that are on this server.
+#[derive(Clone, Copy)]
+pub struct LocalTable<'a> {
+    /// Converts the entries of the store to rows.
+    pub table: &'a MaterializedTable,
+    /// The application that holds the store.
+    pub application: &'a Application,
 }
 
 /// Returns the local rows of a pull query, and a description of the rows that other servers may hold. If
@@ -144,11 +153,12 @@ fn wanted(
 /// [`QueryError`] if the query is not supported or the store cannot be read.
 pub fn pull(
     query: &TransientQuery,
-    (kept, application): (&MaterializedTable, &Application),
+    local: LocalTable<'_>,
     rules: PullRules,
     standbys: &BTreeSet<i32>,
     tally: &Arc<Tally>,
-) -> Result<(Pages, Rest), QueryError> {
+) -> Result<(Pages, RemoteRows), QueryError> {
+    let LocalTable { table, application } = local;
     let problems = Problems::pulled(tally);
     let steps = RowSteps::of(&query.plan, &problems)?.ok_or(QueryError::UnsupportedPull)?;
     let source = Arc::clone(query.plan.sources()[0]);
@@ -156,10 +166,10 @@ pub fn pull(
     if !rules.allows_scans {
         lookup::check(query.condition(), &key_columns, rules.allows_ranges)?;
     }
-    let wanted = wanted(query.condition(), kept, &source.schema, source.topic.key.window);
-    let mut found = kept.find(application, &wanted, standbys)?;
+    let wanted = wanted(query.condition(), table, &source.schema, source.topic.key.window);
+    let mut found = table.find(application, &wanted, standbys)?;
     let first = found.next().transpose()?;
-    let rest = kept.rest(application, &wanted, &found)?;
+    let rest = table.rest(application, &wanted, &found)?;
     let row = move |MaterializedRow { key, row, timestamp, partition }: MaterializedRow| {
         let place = [Value::Bigint(timestamp), Value::Integer(partition), Value::Null];
         let mut values = row.to_vec();

@@ -78,7 +78,7 @@ fn merge_overlapping(mut ranges: Vec<KeyRange>) -> Vec<KeyRange> {
 
 /// The direction of an inclusive bound on a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Side {
+enum BoundDirection {
     Above,
     Below,
 }
@@ -91,15 +91,16 @@ fn column_name(side: &Expression) -> Option<&str> {
 }
 
 /// Returns the column that a comparison constrains, and its bounds.
-fn sides(part: &Expression) -> Option<(&str, Vec<(Side, &Expression)>)> {
+fn sides(part: &Expression) -> Option<(&str, Vec<(BoundDirection, &Expression)>)> {
     match &part.kind {
-        ExpressionKind::Between { operand, lower, upper } => {
-            Some((column_name(operand)?, vec![(Side::Above, &**lower), (Side::Below, &**upper)]))
-        }
+        ExpressionKind::Between { operand, lower, upper } => Some((
+            column_name(operand)?,
+            vec![(BoundDirection::Above, &**lower), (BoundDirection::Below, &**upper)],
+        )),
         ExpressionKind::Comparison { operator, left, right } => {
             let (name, value, greater, less) = match column_name(left) {
-                Some(name) => (name, &**right, Side::Above, Side::Below),
-                None => (column_name(right)?, &**left, Side::Below, Side::Above),
+                Some(name) => (name, &**right, BoundDirection::Above, BoundDirection::Below),
+                None => (column_name(right)?, &**left, BoundDirection::Below, BoundDirection::Above),
             };
             let sides = match operator {
                 ComparisonOperator::Equal => vec![(greater, value), (less, value)],
@@ -152,7 +153,8 @@ impl<'a> OrderedKey<'a> {
                 }
             }
             ExpressionKind::In { operand, list } if is_key(operand) => {
-                let equal = |value| self.between(&[(Side::Above, value), (Side::Below, value)]);
+                let equal =
+                    |value| self.between(&[(BoundDirection::Above, value), (BoundDirection::Below, value)]);
                 merge_overlapping(list.iter().flat_map(equal).collect())
             }
             ExpressionKind::Like { operand, pattern, escape } if is_key(operand) => {
@@ -167,13 +169,13 @@ impl<'a> OrderedKey<'a> {
     }
 
     /// Returns the ranges that satisfy all of these bounds.
-    fn between(&self, sides: &[(Side, &Expression)]) -> Vec<KeyRange> {
+    fn between(&self, sides: &[(BoundDirection, &Expression)]) -> Vec<KeyRange> {
         let known = sides.iter().filter_map(|(side, value)| self.bound_ranges(*side, value));
         known.fold(vec![KeyRange::ALL], |all, one| intersect(&all, &one))
     }
 
     /// Returns the ranges that satisfy one bound, or `None` if the value is not a usable constant.
-    fn bound_ranges(&self, side: Side, value: &Expression) -> Option<Vec<KeyRange>> {
+    fn bound_ranges(&self, side: BoundDirection, value: &Expression) -> Option<Vec<KeyRange>> {
         let mut bytes = Vec::new();
         let key = Key::new([constant(value, &self.column.kind)?]);
         if self.serde.serialize(&key, &mut bytes).ok()? == Presence::Null {
@@ -181,8 +183,8 @@ impl<'a> OrderedKey<'a> {
         }
         let is_negative = bytes.first().is_some_and(|first| *first >= NEGATIVE);
         let range = match side {
-            Side::Above => KeyRange::from(&bytes),
-            Side::Below => {
+            BoundDirection::Above => KeyRange::from(&bytes),
+            BoundDirection::Below => {
                 if self.order == ByteOrder::OfValues {
                     // A key that is a prefix ending before a 0 byte may sort after the bound once its window
                     // is appended.
@@ -198,10 +200,10 @@ impl<'a> OrderedKey<'a> {
         let others = KeyRange::up_to(&[NEGATIVE]);
         let negatives = KeyRange::from(&[NEGATIVE]);
         Some(match (side, is_negative) {
-            (Side::Above, true) => vec![others, range],
-            (Side::Above, false) => intersect(&[range], &[others]),
-            (Side::Below, true) => intersect(&[range], &[negatives]),
-            (Side::Below, false) => vec![range, negatives],
+            (BoundDirection::Above, true) => vec![others, range],
+            (BoundDirection::Above, false) => intersect(&[range], &[others]),
+            (BoundDirection::Below, true) => intersect(&[range], &[negatives]),
+            (BoundDirection::Below, false) => vec![range, negatives],
         })
     }
 
@@ -237,8 +239,8 @@ pub(super) fn window_starts(condition: &Expression, size_ms: i64) -> (i64, i64) 
         if let Some(Value::Bigint(time)) = constant(value, &SqlType::Bigint) {
             let start = time.saturating_sub(offset_ms);
             match side {
-                Side::Above => starts.0 = start,
-                Side::Below => starts.1 = start,
+                BoundDirection::Above => starts.0 = start,
+                BoundDirection::Below => starts.1 = start,
             }
         }
     }

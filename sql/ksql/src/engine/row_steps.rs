@@ -74,7 +74,7 @@ fn apply(steps: &[(RowStep, Problems)], row: Row, take: &mut dyn FnMut(Row)) -> 
             let holds = problems.value("a row was skipped", &row, condition);
             holds == Value::Boolean(true) && apply(rest, row, take)
         }
-        RowStep::Select(values) => apply(rest, problems.columns((&row, &[]), values), take),
+        RowStep::Select(values) => apply(rest, problems.columns(&row, &[], values), take),
         RowStep::FlatMap(functions) => {
             flat_map(&row, functions, problems).into_iter().for_each(|row| {
                 apply(rest, row, take);
@@ -87,7 +87,7 @@ fn apply(steps: &[(RowStep, Problems)], row: Row, take: &mut dyn FnMut(Row)) -> 
 /// Expands a row by table functions. Each output row appends one element of every result; shorter results are
 /// padded with nulls.
 pub(super) fn flat_map(row: &Row, functions: &[Compiled], problems: &Problems) -> Vec<Row> {
-    let results = problems.columns((row, &[]), functions);
+    let results = problems.columns(row, &[], functions);
     let count = results.iter().map(|result| result.elements().len()).max().unwrap_or_default();
     if let Err(error) = check_size(count, size_of_val(&**row) + size_of_val(&*results)) {
         problems.tally().fail(&error);

@@ -27,7 +27,8 @@ struct Selection {
 impl Selection {
     /// Compiles the filter and the projected expressions.
     fn new(
-        (condition, values): (Option<(&Expression, Problems)>, &[Expression]),
+        condition: Option<(&Expression, Problems)>,
+        values: &[Expression],
         columns: &[Column],
         problems: Problems,
     ) -> Result<Self, LoweringError> {
@@ -46,11 +47,11 @@ impl Selection {
     fn of(&self, row: &Row) -> Option<Row> {
         let known = empty_call_cache(self.repeated);
         if let Some((condition, problems)) = &self.condition
-            && problems.value_knowing("a row was skipped", (row, &known), condition) != Value::Boolean(true)
+            && problems.value_knowing("a row was skipped", row, &known, condition) != Value::Boolean(true)
         {
             return None;
         }
-        Some(self.problems.columns((row, &known), &self.values))
+        Some(self.problems.columns(row, &known, &self.values))
     }
 }
 
@@ -70,7 +71,7 @@ pub(super) fn select(
     };
     let is_filtered = filter.is_some();
     let columns: Vec<Column> = input.schema.value().cloned().collect();
-    let selection = Arc::new(Selection::new((filter, values), &columns, lowering.problems.at(node))?);
+    let selection = Arc::new(Selection::new(filter, values, &columns, lowering.problems.at(node))?);
     let serde = KeySerde::new(&node.schema, &node.key_format)?;
     let source = lowering.lower(source)?;
     let kept_selection = Arc::clone(&selection);

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use tidemill_date_format::{DateFormat, Dialect, TimeZone};
 use tidemill_registry_client::Side;
 use tidemill_streams::serde::{Input, Presence, Serde, SerdeError};
-use tidemill_streams::{Consumed, Headers, KStream, ProcessError, Processor, ProcessorContext, Record};
+use tidemill_streams::{Consumed, Data, Headers, KStream, ProcessError, Processor, ProcessorContext, Record};
 
 pub(super) use self::record_reader::RecordReader;
 pub(super) use self::schema_headers::with_schema_id;
@@ -29,7 +29,7 @@ use super::key::{Key, KeySerde};
 use super::key_placement::KeyPlacement;
 use super::key_schemas::KeySchemas;
 use super::lowering::{Lowering, is_in_value};
-use super::problems::{Problems, RecordPlace};
+use super::problems::{Problems, RecordPlace, RecordPosition};
 use super::schema_check::SchemaCheck;
 use super::shared_rows::SourceSerde;
 use super::unchanged_columns;
@@ -72,7 +72,7 @@ pub fn read(
     let columns = columns(source);
     let value = SourceSerde::new(source, needed, rows.as_ref())?.guarded(source, problems);
     let key = KeySerde::new(&source.schema, &source.topic_with_subjects().key)?;
-    let mut extension = Extension::new(source, problems);
+    let mut extension = RowExtender::new(source, problems);
     extension.value_format = Some(value.format());
     if spread_warning.is_some() {
         extension.key_schemas = KeySchemas::of(source, problems).map(Arc::new);
@@ -114,6 +114,12 @@ pub fn read(
         row
     };
     Ok(stream.map_values(filled).key_serde(key))
+}
+
+/// Returns the position of the record that is being processed, or zeros if it is not from a topic.
+fn record_position<V: Data>(context: &ProcessorContext<'_, '_, Key, V>) -> RecordPosition {
+    let (partition, offset) = context.record_position().unwrap_or_default();
+    RecordPosition { partition, offset }
 }
 
 fn is_tombstone(kind: SourceKind, record: &Record<Key, Read>) -> bool {
@@ -176,12 +182,12 @@ pub fn columns(source: &Source) -> Vec<Column> {
 
 /// Extracts the event time from the `TIMESTAMP` column.
 pub(super) struct EventTime {
-    place: Place,
+    place: ColumnPosition,
     format: Option<DateFormat>,
 }
 
 /// The position of the column in the key or the value.
-enum Place {
+enum ColumnPosition {
     Key(usize),
     Value(usize),
 }
@@ -194,8 +200,8 @@ impl EventTime {
         columns: &[Column],
     ) -> Result<Self, LoweringError> {
         let is_meant = |column: &Column| column.name == timestamp.name;
-        let in_key = source.schema.key().position(is_meant).map(Place::Key);
-        let place = in_key.or_else(|| columns.iter().position(is_meant).map(Place::Value));
+        let in_key = source.schema.key().position(is_meant).map(ColumnPosition::Key);
+        let place = in_key.or_else(|| columns.iter().position(is_meant).map(ColumnPosition::Value));
         let place = place
             .ok_or_else(|| LoweringError::MissingTimestampColumn { name: timestamp.name.to_string() })?;
         let kind = source.schema.find(&timestamp.name).map(|column| &column.kind);
@@ -213,8 +219,8 @@ impl EventTime {
     /// Returns the event time of a row in milliseconds, or `None` if it is null, invalid or negative.
     pub(super) fn of_row(&self, key: &Key, row: Option<&Row>) -> Option<i64> {
         let value = match self.place {
-            Place::Key(index) => key.columns.as_ref()?.get(index)?,
-            Place::Value(index) => row?.get(index)?,
+            ColumnPosition::Key(index) => key.columns.as_ref()?.get(index)?,
+            ColumnPosition::Value(index) => row?.get(index)?,
         };
         let time = match value {
             Value::Timestamp(time) | Value::Bigint(time) => Some(*time),
@@ -230,7 +236,7 @@ impl EventTime {
 
 /// Appends the columns that are not stored in the record value. A null value stays null.
 #[derive(Clone)]
-struct Extension {
+struct RowExtender {
     source: Arc<Source>,
     /// The number of columns stored in the record value.
     columns: usize,
@@ -251,17 +257,17 @@ struct Extension {
     key_format: Option<Arc<dyn RowFormat>>,
 }
 
-impl Processor<Key, Read, Key, Option<Row>> for Extension {
+impl Processor<Key, Read, Key, Option<Row>> for RowExtender {
     fn process(
         &mut self,
         mut record: Record<Key, Read>,
         context: &mut ProcessorContext<'_, '_, Key, Option<Row>>,
     ) -> Result<(), ProcessError> {
-        let place = context.record_position().unwrap_or_default();
-        if let Some(message) = self.unreadable(&record, place) {
+        let position = record_position(context);
+        if let Some(message) = self.unreadable(&record, position) {
             return Err(ProcessError::user(message));
         }
-        if let Some(row) = self.checked_row(&mut record, place)? {
+        if let Some(row) = self.checked_row(&mut record, position)? {
             context.forward(record.with_value(row));
         }
         Ok(())
@@ -273,7 +279,7 @@ impl Processor<Key, Read, Key, Option<Row>> for Extension {
     }
 }
 
-impl Extension {
+impl RowExtender {
     fn new(source: &Source, problems: &Problems) -> Self {
         let headers = source.schema.value().filter_map(|column| match &column.namespace {
             Namespace::Headers(name) => Some(name.clone()),
@@ -300,7 +306,7 @@ impl Extension {
     }
 
     /// Describes an unreadable record that must not be skipped.
-    fn unreadable(&self, record: &Record<Key, Read>, position: (i32, i64)) -> Option<String> {
+    fn unreadable(&self, record: &Record<Key, Read>, position: RecordPosition) -> Option<String> {
         if !self.must_be_readable {
             return None;
         }
@@ -308,7 +314,7 @@ impl Extension {
         let reason = of_key.or_else(|| record.value.as_ref().err().map(ToString::to_string))?;
         Some(format!(
             "cannot deserialize record {} of {}-{}: {reason} ({FAILS_IF_UNREADABLE})",
-            position.1, self.source.topic.name, position.0
+            position.offset, self.source.topic.name, position.partition
         ))
     }
 
@@ -316,7 +322,7 @@ impl Extension {
     fn checked_row(
         &mut self,
         record: &mut Record<Key, Read>,
-        place: (i32, i64),
+        position: RecordPosition,
     ) -> Result<Option<Option<Row>>, ProcessError> {
         let is_readable = record.key.problem.is_none();
         if self.needs_time
@@ -326,17 +332,18 @@ impl Extension {
         {
             return Err(ProcessError::user(format!(
                 "Fatal user code error in TimestampExtractor callback for record {} of {}-{}: its TIMESTAMP column is null or invalid ({THROWS})",
-                place.1, self.source.topic.name, place.0
+                position.offset, self.source.topic.name, position.partition
             )));
         }
         // The first misplaced key ends the check.
-        if let Some(placement) =
-            self.placement.take_if(|placement| is_readable && placement.is_misplaced(&record.key, place.0))
+        if let Some(placement) = self
+            .placement
+            .take_if(|placement| is_readable && placement.is_misplaced(&record.key, position.partition))
         {
-            self.problems.warn(Some(self.place(place)), &placement.warning);
+            self.problems.warn(Some(self.place(position)), &placement.warning);
         }
         record.key.original_partition = None;
-        Ok(self.row(record, place))
+        Ok(self.row(record, position))
     }
 
     /// Returns the serde for the source's keys, whose warnings it reports from now on.
@@ -351,7 +358,7 @@ impl Extension {
         }
     }
 
-    fn place(&self, position: (i32, i64)) -> RecordPlace {
+    fn place(&self, position: RecordPosition) -> RecordPlace {
         RecordPlace { topic: Arc::clone(&self.source.topic.name), position }
     }
 
@@ -366,13 +373,13 @@ impl Extension {
 
     /// Takes the row out of a record. Returns `None` if the record is skipped, and `Some(None)` for a null
     /// value.
-    fn row(&self, record: &mut Record<Key, Read>, position: (i32, i64)) -> Option<Option<Row>> {
+    fn row(&self, record: &mut Record<Key, Read>, position: RecordPosition) -> Option<Option<Row>> {
         if let Some(reason) = &record.key.problem {
             self.problems.unreadable("key", self.place(position), reason);
             return None;
         }
         if let Some(schemas) = &self.key_schemas {
-            schemas.check(position.0, || self.place(position), &self.problems);
+            schemas.check(position.partition, || self.place(position), &self.problems);
         }
         if let Some(warning) = self.value_format.as_ref().and_then(|format| format.warning()) {
             self.problems.warn(Some(self.place(position)), warning);
@@ -409,9 +416,9 @@ impl Extension {
         mut row: Row,
         record: &Record<Key, Read>,
         event_time: i64,
-        position: (i32, i64),
+        position: RecordPosition,
     ) -> Row {
-        let (partition, offset) = position;
+        let RecordPosition { partition, offset } = position;
         // This copies the row if it is shared with other queries.
         let mut places = Arc::make_mut(&mut row).iter_mut().skip(self.columns);
         let mut put = |value| {

@@ -16,7 +16,7 @@ const MAX_PULLED_BYTES: usize = 128 << 20;
 /// The error counts, warnings and failure of one query.
 #[derive(Debug, Default)]
 pub struct Tally {
-    /// The count and the first message, by [`Kind`].
+    /// The count and the first message, by [`TallyKind`].
     counts: Mutex<[(u64, String); 4]>,
     notes: Mutex<Vec<String>>,
     failure: OnceLock<String>,
@@ -30,13 +30,13 @@ pub struct Tally {
 /// The counts and warnings of a [`Tally`], as one server sends them to another.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct TallySummary {
-    /// The count and the first message, by [`Kind`].
+    /// The count and the first message, by [`TallyKind`].
     counts: Vec<(u64, String)>,
     notes: Vec<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
+pub enum TallyKind {
     Skipped,
     Late,
     /// An expression failed and is null.
@@ -46,7 +46,7 @@ pub enum Kind {
 
 impl Tally {
     /// Counts a problem with a record; only the first message of a kind is kept.
-    pub fn add(&self, kind: Kind, message: impl FnOnce() -> String) {
+    pub fn add(&self, kind: TallyKind, message: impl FnOnce() -> String) {
         let (count, first) = &mut self.counts.lock()[kind as usize];
         if *count == 0 {
             *first = message();
@@ -54,7 +54,7 @@ impl Tally {
         *count += 1;
     }
 
-    pub fn count(&self, kind: Kind) -> u64 {
+    pub fn count(&self, kind: TallyKind) -> u64 {
         self.counts.lock()[kind as usize].0
     }
 
@@ -67,7 +67,9 @@ impl Tally {
     pub fn note(&self, warning: &str) -> bool {
         let mut notes = self.notes.lock();
         let is_new = notes.iter().all(|known| known != warning);
-        notes.extend(is_new.then(|| warning.to_owned()));
+        if is_new {
+            notes.push(warning.to_owned());
+        }
         is_new
     }
 

@@ -40,13 +40,13 @@ impl BoundAggregate {
     }
 }
 
-struct Resolved {
+struct ResolvedAggregate {
     name: &'static str,
     overload: &'static AggregateOverload,
     arguments: Vec<Compiled>,
 }
 
-fn resolved(call: &Expression, columns: &[Column]) -> Result<Resolved, AnalysisError> {
+fn resolved(call: &Expression, columns: &[Column]) -> Result<ResolvedAggregate, AnalysisError> {
     let ExpressionKind::Call { function, arguments } = &call.kind else {
         return Err(AnalysisError::at(call.span, "expected an aggregate function call"));
     };
@@ -61,7 +61,7 @@ fn resolved(call: &Expression, columns: &[Column]) -> Result<Resolved, AnalysisE
         .map(|argument| argument.kind.clone().map_or(Argument::Null, Argument::Type))
         .collect();
     let overload = found.resolve(&kinds).map_err(|error| AnalysisError::at(call.span, error.to_string()))?;
-    Ok(Resolved { name: found.name, overload, arguments })
+    Ok(ResolvedAggregate { name: found.name, overload, arguments })
 }
 
 /// Returns the error message for an unknown function, with a suggestion.
@@ -98,7 +98,7 @@ pub(crate) fn bind_aggregate(
     columns: &[Column],
     properties: &BTreeMap<String, String>,
 ) -> Result<BoundAggregate, AnalysisError> {
-    let Resolved { name, overload, mut arguments } = resolved(call, columns)?;
+    let ResolvedAggregate { name, overload, mut arguments } = resolved(call, columns)?;
     let constants = arguments.split_off(arguments.len().saturating_sub(overload.constants));
     let ExpressionKind::Call { arguments: written, .. } = &call.kind else {
         return Err(AnalysisError::at(call.span, "expected an aggregate function call"));

@@ -17,7 +17,8 @@ fn failed(message: &str) -> EvaluationError {
 /// Compiles a binary operator. The caller adds the expression text to type errors.
 pub(super) fn binary(
     operator: ArithmeticOperator,
-    (left, right): (Compiled, Compiled),
+    left: Compiled,
+    right: Compiled,
     is_in_lambda: bool,
 ) -> Result<Compiled, AnalysisError> {
     let (Some(left_type), Some(right_type)) = (&left.kind, &right.kind) else {

@@ -36,7 +36,7 @@ pub(super) fn call(
     }
     // Lambda parameter types depend on the other arguments, so resolution compiles the bodies on demand.
     let bodies: Vec<RefCell<Option<Compiled>>> = arguments.iter().map(|_| RefCell::default()).collect();
-    let (overload, types) = resolve_call(function, arguments, &values, (scope, &bodies))?;
+    let (overload, types) = resolve_call(function, arguments, &values, scope, &bodies)?;
     let lambdas = bodies.into_iter().filter_map(RefCell::into_inner).collect();
     let values = values.into_iter().zip(&types.arguments);
     let values = values.filter_map(|(value, kind)| Some(converted(value?, kind)));
@@ -59,7 +59,8 @@ fn resolve_call(
     function: &'static Function,
     arguments: &[Expression],
     values: &[Option<Compiled>],
-    (scope, bodies): (&Scope<'_>, &[RefCell<Option<Compiled>>]),
+    scope: &Scope<'_>,
+    bodies: &[RefCell<Option<Compiled>>],
 ) -> Result<(&'static Overload, CallTypes), AnalysisError> {
     let results: Vec<_> =
         arguments.iter().zip(bodies).map(|(argument, body)| lambda_type(argument, scope, body)).collect();

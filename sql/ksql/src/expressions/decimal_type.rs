@@ -6,12 +6,26 @@ use tidemill_sql_core::value::{Decimal, Value};
 use super::scope::Compiled;
 use crate::ast::ArithmeticOperator;
 
+/// The precision and scale of a decimal type.
+#[derive(Clone, Copy, Default)]
+pub(super) struct DecimalDigits {
+    precision: u32,
+    scale: u32,
+}
+
+impl DecimalDigits {
+    /// Returns the number of digits before the decimal point.
+    fn integer_digits(self) -> u32 {
+        self.precision - self.scale
+    }
+}
+
 /// Returns the precision and scale of a numeric type in decimal arithmetic.
-pub(super) fn digits(kind: &SqlType) -> Option<(u32, u32)> {
+pub(super) fn digits(kind: &SqlType) -> Option<DecimalDigits> {
     match kind {
-        SqlType::Decimal { precision, scale } => Some((*precision, *scale)),
-        SqlType::Integer => Some((10, 0)),
-        SqlType::Bigint => Some((19, 0)),
+        SqlType::Decimal { precision, scale } => Some(DecimalDigits { precision: *precision, scale: *scale }),
+        SqlType::Integer => Some(DecimalDigits { precision: 10, scale: 0 }),
+        SqlType::Bigint => Some(DecimalDigits { precision: 19, scale: 0 }),
         _ => None,
     }
 }
@@ -24,9 +38,9 @@ pub(crate) fn decimal_of(value: Decimal) -> SqlType {
 }
 
 /// Returns the smallest decimal type that holds both types.
-pub(crate) fn widened(left: (u32, u32), right: (u32, u32)) -> SqlType {
-    let scale = left.1.max(right.1);
-    SqlType::Decimal { precision: (left.0 - left.1).max(right.0 - right.1) + scale, scale }
+pub(super) fn widened(left: DecimalDigits, right: DecimalDigits) -> SqlType {
+    let scale = left.scale.max(right.scale);
+    SqlType::Decimal { precision: left.integer_digits().max(right.integer_digits()) + scale, scale }
 }
 
 /// Returns the type that holds all of these values, if they are decimals or a mix of decimals and integers.
@@ -38,31 +52,32 @@ pub(super) fn common_decimal<'a>(values: impl Iterator<Item = &'a Compiled>) -> 
         has_decimal |= matches!(kind, SqlType::Decimal { .. });
         // An integer constant needs only its own digits: COALESCE(price, 0) keeps the type of the price.
         let constant = value.constant.as_ref().and_then(Value::as_bigint);
-        let own = constant
-            .map_or_else(|| digits(kind), |number| Some((Decimal::new(number.into(), 0).precision(), 0)))?;
+        let own = match constant {
+            Some(number) => DecimalDigits { precision: Decimal::new(number.into(), 0).precision(), scale: 0 },
+            None => digits(kind)?,
+        };
         common = digits(&widened(common.unwrap_or(own), own));
     }
-    common.filter(|_| has_decimal).map(|(precision, scale)| SqlType::Decimal { precision, scale })
+    common
+        .filter(|_| has_decimal)
+        .map(|DecimalDigits { precision, scale }| SqlType::Decimal { precision, scale })
 }
 
 /// Returns the result type of a decimal operation.
-pub(super) fn result(operator: ArithmeticOperator, left: (u32, u32), right: (u32, u32)) -> SqlType {
-    let (left_precision, left_scale) = left;
-    let (right_precision, right_scale) = right;
-    let wholes = (left_precision - left_scale, right_precision - right_scale);
+pub(super) fn result(operator: ArithmeticOperator, left: DecimalDigits, right: DecimalDigits) -> SqlType {
     let (precision, scale) = match operator {
         ArithmeticOperator::Add | ArithmeticOperator::Subtract => {
-            let scale = left_scale.max(right_scale);
-            (scale + wholes.0.max(wholes.1) + 1, scale)
+            let scale = left.scale.max(right.scale);
+            (scale + left.integer_digits().max(right.integer_digits()) + 1, scale)
         }
-        ArithmeticOperator::Multiply => (left_precision + right_precision + 1, left_scale + right_scale),
+        ArithmeticOperator::Multiply => (left.precision + right.precision + 1, left.scale + right.scale),
         ArithmeticOperator::Divide => {
-            let scale = (left_scale + right_precision + 1).max(6);
-            (wholes.0 + right_scale + scale, scale)
+            let scale = (left.scale + right.precision + 1).max(6);
+            (left.integer_digits() + right.scale + scale, scale)
         }
         ArithmeticOperator::Modulus => {
-            let scale = left_scale.max(right_scale);
-            (wholes.0.min(wholes.1) + scale, scale)
+            let scale = left.scale.max(right.scale);
+            (left.integer_digits().min(right.integer_digits()) + scale, scale)
         }
     };
     SqlType::Decimal { precision, scale }
@@ -74,7 +89,9 @@ mod tests {
 
     #[test]
     fn result_types_hold_all_digits() {
-        let kind = |operator| result(operator, (4, 2), (3, 1)).to_string();
+        let left = DecimalDigits { precision: 4, scale: 2 };
+        let right = DecimalDigits { precision: 3, scale: 1 };
+        let kind = |operator| result(operator, left, right).to_string();
         assert_eq!(kind(ArithmeticOperator::Add), "DECIMAL(5, 2)");
         assert_eq!(kind(ArithmeticOperator::Multiply), "DECIMAL(8, 3)");
         assert_eq!(kind(ArithmeticOperator::Divide), "DECIMAL(9, 6)");

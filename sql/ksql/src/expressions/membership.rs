@@ -46,49 +46,49 @@ pub(super) fn like(operand: Compiled, pattern: Compiled, escape: Option<char>) -
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Part {
+enum LikeToken {
     One(char),
     Any,
     Rest,
 }
 
-fn parts(pattern: &str, escape: Option<char>) -> Result<Vec<Part>, EvaluationError> {
+fn parts(pattern: &str, escape: Option<char>) -> Result<Vec<LikeToken>, EvaluationError> {
     let mut parts = Vec::new();
     let mut characters = pattern.chars();
     while let Some(character) = characters.next() {
         parts.push(match character {
             _ if Some(character) == escape => match characters.next() {
-                Some(escaped) => Part::One(escaped),
+                Some(escaped) => LikeToken::One(escaped),
                 None => {
                     return Err(EvaluationError(
                         "LIKE pattern must not end with escape character!".to_owned(),
                     ));
                 }
             },
-            '%' => Part::Rest,
-            '_' => Part::Any,
-            character => Part::One(character),
+            '%' => LikeToken::Rest,
+            '_' => LikeToken::Any,
+            character => LikeToken::One(character),
         });
     }
     Ok(parts)
 }
 
 /// Matches in time proportional to the product of the lengths, whatever the pattern.
-fn matches(parts: &[Part], text: &[char]) -> bool {
+fn matches(parts: &[LikeToken], text: &[char]) -> bool {
     let mut part = 0;
     let mut position = 0;
     let mut retry = None;
     while position < text.len() {
         match parts.get(part) {
-            Some(Part::Rest) => {
+            Some(LikeToken::Rest) => {
                 retry = Some((part, position));
                 part += 1;
             }
-            Some(Part::Any) if text[position] != '\n' => {
+            Some(LikeToken::Any) if text[position] != '\n' => {
                 part += 1;
                 position += 1;
             }
-            Some(Part::One(character)) if *character == text[position] => {
+            Some(LikeToken::One(character)) if *character == text[position] => {
                 part += 1;
                 position += 1;
             }
@@ -103,7 +103,7 @@ fn matches(parts: &[Part], text: &[char]) -> bool {
             },
         }
     }
-    parts[part..].iter().all(|part| *part == Part::Rest)
+    parts[part..].iter().all(|part| *part == LikeToken::Rest)
 }
 
 #[cfg(test)]

@@ -115,7 +115,7 @@ mod tests {
         let value = |(expression, (_, text)): (&Expression, &(&str, &str))| {
             let row = [Value::text(*text)];
             let compiled = compile(expression, &scope).unwrap();
-            compiled.evaluate_cached((&row, &known), &|_| failed.set(failed.get() + 1)).unwrap()
+            compiled.evaluate_cached(&row, &known, &|_| failed.set(failed.get() + 1)).unwrap()
         };
         let values = parsed.iter().zip(expressions).map(value).collect();
         (values, failed.get())

@@ -198,7 +198,7 @@ impl Compiled {
     /// # Errors
     /// As [`evaluate`](Self::evaluate).
     pub fn evaluate_watched(&self, row: &[Value], failures: &dyn Fn(&EvaluationError)) -> Outcome {
-        self.evaluate_cached((row, &[]), failures)
+        self.evaluate_cached(row, &[], failures)
     }
 
     /// Like `evaluate_watched`, but reads and fills the row's cache of repeated calls.
@@ -207,7 +207,8 @@ impl Compiled {
     /// As [`evaluate`](Self::evaluate).
     pub(crate) fn evaluate_cached(
         &self,
-        (row, known): (&[Value], &[OnceCell<Value>]),
+        row: &[Value],
+        known: &[OnceCell<Value>],
         failures: &dyn Fn(&EvaluationError),
     ) -> Outcome {
         (self.evaluate)(&Frame { row, parameters: &[], failures, known, held_bytes: &Cell::new(0) })

@@ -4,7 +4,7 @@ use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::{DecimalError, Value};
 
 use super::signature::{
-    Body, CallTypes, EvaluationError, Made, Outcome, Overload, Parameter, ParameterKind, Returned,
+    Body, BoundFunction, CallTypes, EvaluationError, Outcome, Overload, Parameter, ParameterKind, Returned,
 };
 use crate::expressions::AnalysisError;
 
@@ -31,7 +31,7 @@ impl Overload {
     pub(super) const fn made(
         parameters: &'static [Parameter],
         returned: ParameterKind,
-        body: fn(&CallTypes) -> Made,
+        body: fn(&CallTypes) -> BoundFunction,
     ) -> Self {
         Self::new(parameters, Returned::Kind(returned), Body::Made(body))
     }

@@ -81,7 +81,7 @@ pub struct CallTypes {
     pub returned: SqlType,
 }
 
-pub(crate) type Made = Box<dyn Fn(&[Value]) -> Outcome + Send + Sync>;
+pub(crate) type BoundFunction = Box<dyn Fn(&[Value]) -> Outcome + Send + Sync>;
 
 /// A function's implementation. The caller has already cast the arguments to the parameter types.
 pub enum Body {
@@ -94,7 +94,7 @@ pub enum Body {
     Plain(fn(&[Value]) -> Outcome),
     /// Instantiated once per call site, with the resolved types. May cache compiled arguments such as
     /// patterns. Handles NULL arguments itself.
-    Made(fn(&CallTypes) -> Made),
+    Made(fn(&CallTypes) -> BoundFunction),
     /// Receives its lambda arguments separately from the values.
     HigherOrder(fn(&[Value], &[Lambda<'_>]) -> Outcome),
 }

@@ -19,7 +19,7 @@ pub(super) fn check(cases: &[(&str, &str)]) {
 
 /// Returns the result of a call as a literal, or its error message.
 pub(super) fn evaluate(call: &str) -> String {
-    let mut reader = Reader { rest: call };
+    let mut reader = LiteralParser { rest: call };
     match reader.expression() {
         Ok((_, value)) if reader.rest.is_empty() => literal(&value),
         Ok(_) => panic!("unexpected {:?} at the end of {call}", reader.rest),
@@ -30,18 +30,18 @@ pub(super) fn evaluate(call: &str) -> String {
 /// Parses a call into its function name and arguments.
 pub(crate) fn arguments(call: &str) -> (&str, Vec<Typed>) {
     let (name, arguments) = call.split_once('(').expect("arguments are in brackets");
-    let (types, values) = Reader { rest: arguments }.list(")").expect("arguments have values");
+    let (types, values) = LiteralParser { rest: arguments }.list(")").expect("arguments have values");
     (name, types.into_iter().zip(values).collect())
 }
 
 /// A value and its type; a plain `NULL` and the unit of an interval have none.
 pub(crate) type Typed = (Option<SqlType>, Value);
 
-struct Reader<'a> {
+struct LiteralParser<'a> {
     rest: &'a str,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> LiteralParser<'a> {
     fn take(&mut self, token: &str) -> bool {
         let rest = self.rest.trim_start().strip_prefix(token);
         self.rest = rest.unwrap_or(self.rest);

@@ -90,8 +90,10 @@ impl Node {
         fn collect<'a>(node: &'a Node, is_keyed: bool, topics: &mut Vec<&'a str>) {
             let is_keyed = match &node.step {
                 Step::Source(source) => {
-                    return topics
-                        .extend((is_keyed && !source.has_schema_in_keys()).then_some(&*source.topic.name));
+                    if is_keyed && !source.has_schema_in_keys() {
+                        topics.push(&*source.topic.name);
+                    }
+                    return;
                 }
                 Step::SelectKey { .. } | Step::View(_) => false,
                 Step::Aggregate(step) => step.is_keyed,

@@ -24,13 +24,13 @@ pub(crate) const MEDIA_TYPE: &str = "application/vnd.tidemill.rows.v1";
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-enum Line {
+enum ResponseLine {
     Row(String),
     End { own: TallySummary, inherited: Vec<String> },
     Failure(String),
 }
 
-impl Line {
+impl ResponseLine {
     fn write(&self, text: &mut String) {
         text.push_str(&json!(self).to_string());
         text.push('\n');
@@ -51,10 +51,10 @@ impl ForwardedRows {
     /// Appends the line of a row.
     pub(crate) fn write_row(row: &AnswerRow, text: &mut String) {
         let line = match row {
-            AnswerRow::Values(values) => Line::Row(STANDARD.encode(encode_row(values))),
-            AnswerRow::Failed(error) => Line::Failure(error.clone()),
+            AnswerRow::Values(values) => ResponseLine::Row(STANDARD.encode(encode_row(values))),
+            AnswerRow::Failed(error) => ResponseLine::Failure(error.clone()),
             AnswerRow::Tombstone(_) | AnswerRow::Written(_) => {
-                Line::Failure(format!("{MEDIA_TYPE} is only for the local rows of a pull query"))
+                ResponseLine::Failure(format!("{MEDIA_TYPE} is only for the local rows of a pull query"))
             }
         };
         line.write(text);
@@ -62,7 +62,7 @@ impl ForwardedRows {
 
     /// Appends the last line.
     pub(crate) fn write_end(&self, text: &mut String) {
-        Line::End { own: self.own.summary(), inherited: self.inherited.warnings() }.write(text);
+        ResponseLine::End { own: self.own.summary(), inherited: self.inherited.warnings() }.write(text);
     }
 
     /// Returns the row in a line, or `None` for the last line, whose warnings are added to those of the request.
@@ -71,7 +71,7 @@ impl ForwardedRows {
     /// The failure of the other server, or the reason for which the line is not a row of `column_count` columns.
     pub(super) fn read(&self, line: &str, column_count: usize) -> Result<Option<AnswerRow>, String> {
         match serde_json::from_str(line).map_err(|error| format!("invalid response: {error}"))? {
-            Line::Row(text) => {
+            ResponseLine::Row(text) => {
                 let bytes = STANDARD.decode(text).map_err(|error| format!("invalid row: {error}"))?;
                 let row = decode_row(&bytes).map_err(|error| error.to_string())?;
                 if row.len() != column_count {
@@ -82,14 +82,14 @@ impl ForwardedRows {
                 }
                 Ok(Some(AnswerRow::Values(row)))
             }
-            Line::End { own, inherited } => {
+            ResponseLine::End { own, inherited } => {
                 self.own.merge(own);
                 for warning in &inherited {
                     self.inherited.note(warning);
                 }
                 Ok(None)
             }
-            Line::Failure(error) => Err(error),
+            ResponseLine::Failure(error) => Err(error),
         }
     }
 }

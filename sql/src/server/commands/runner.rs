@@ -33,7 +33,7 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_FAILURES: usize = 1_000;
 
 /// The state that results from the commands executed so far.
-struct Progress {
+struct AppliedCommands {
     /// The session, with the properties of a request that overrides none.
     session: Arc<Session>,
     /// The number of rebuilds that have cut over.
@@ -49,7 +49,7 @@ struct Progress {
     statuses: BTreeMap<String, CommandStatus>,
 }
 
-impl Progress {
+impl AppliedCommands {
     /// Returns the outcome of the command at `offset`, or `None` while it is pending. A command that is in
     /// the log is executed as soon as it can be read, so only a permanent read error fails it.
     fn outcome(&self, offset: i64) -> Option<Result<(), RequestError>> {
@@ -65,7 +65,7 @@ impl Progress {
 pub(crate) struct CommandRunner {
     context: Arc<ServerContext>,
     log: CommandWriter,
-    progress: Mutex<Progress>,
+    progress: Mutex<AppliedCommands>,
     /// Notified when commands were applied or could not be read.
     advanced: Condvar,
 }
@@ -80,7 +80,7 @@ impl CommandRunner {
             tracing::warn!(%error, "cannot create the processing log stream");
         }
         session.set_number(0);
-        let progress = Progress {
+        let progress = AppliedCommands {
             session: Arc::new(session),
             cutovers: 0,
             next: 0,
@@ -225,7 +225,7 @@ impl CommandRunner {
     pub(crate) fn wait_for(&self, offset: i64) -> Result<(), RequestError> {
         let mut progress = self.progress.lock();
         // Wake-ups without progress do not restart the timeout.
-        let is_awaited = |progress: &mut Progress| progress.outcome(offset).is_none();
+        let is_awaited = |progress: &mut AppliedCommands| progress.outcome(offset).is_none();
         self.advanced.wait_while_for(&mut progress, is_awaited, COMMAND_TIMEOUT);
         progress.outcome(offset).unwrap_or_else(|| {
             Err(RequestError::Behind(format!(
@@ -303,7 +303,7 @@ mod tests {
 
     #[test]
     fn a_command_fails_only_if_it_is_never_read() {
-        let mut progress = Progress {
+        let mut progress = AppliedCommands {
             session: Arc::new(Session::new(&Properties::new())),
             cutovers: 0,
             next: 7,

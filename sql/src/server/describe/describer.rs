@@ -107,7 +107,8 @@ impl Describer {
     pub(crate) fn describe(
         &self,
         caller: &Caller,
-        (parsed, all): (&ParsedStatement, &str),
+        parsed: &ParsedStatement,
+        all: &str,
         session: &Session,
     ) -> Result<Json, RequestError> {
         let text = &*parsed.text;

@@ -39,7 +39,7 @@ pub(crate) struct PushDiagnostics {
 }
 
 #[derive(Debug, Clone, Default)]
-struct Counts {
+struct RecordCounts {
     /// Records in the topics.
     stored: i64,
     /// Records that a persistent query has not committed yet.
@@ -56,7 +56,7 @@ struct Counts {
     window_time_ms: Option<i64>,
 }
 
-impl Counts {
+impl RecordCounts {
     fn of_scan(counts: &ScanCounts) -> Self {
         let counts = [&counts.read, &counts.rows, &counts.kept];
         let [read, rows, kept] = counts.map(|count| count.load(Ordering::Relaxed));
@@ -93,10 +93,10 @@ impl Diagnostics {
         watch: &PushDiagnostics,
     ) -> Result<Vec<String>, RequestError> {
         let counts = match &open.application {
-            Some((application, _)) => Counts::of_topology(application),
-            None => Counts::of_scan(&watch.scanned),
+            Some((application, _)) => RecordCounts::of_topology(application),
+            None => RecordCounts::of_scan(&watch.scanned),
         };
-        let counts = Counts { failed: watch.problems.count(), ..counts };
+        let counts = RecordCounts { failed: watch.problems.count(), ..counts };
         Ok([self.reasons(&watch.query.plan, watch.at_end, counts, None)?, watch.problems.tally().notes()]
             .concat())
     }
@@ -117,7 +117,7 @@ impl Diagnostics {
             Err(error) => return Ok(vec![format!("the query is not running: {error}")]),
         };
         let [_, _, failed] = running.counts();
-        let counts = Counts { failed, ..Counts::of_topology(application) };
+        let counts = RecordCounts { failed, ..RecordCounts::of_topology(application) };
         // A source table is always read from the beginning of its topic.
         let at_end = !skipped_topics(&started.query.plan, &started.properties).is_empty()
             && !started.only_materializes;
@@ -138,7 +138,7 @@ impl Diagnostics {
         &self,
         plan: &Node,
         at_end: bool,
-        counts: Counts,
+        counts: RecordCounts,
         group: Option<&str>,
     ) -> Result<Vec<String>, RequestError> {
         let topics = plan.topics();
@@ -154,7 +154,7 @@ impl Diagnostics {
             (end - starts.iter().map(next).sum::<i64>()).max(0)
         });
         let stored = end - starts.values().sum::<i64>();
-        Ok(reasons(plan, at_end, &Counts { stored, left, ..counts }))
+        Ok(reasons(plan, at_end, &RecordCounts { stored, left, ..counts }))
     }
 }
 
@@ -162,8 +162,8 @@ fn has(plan: &Node, is_meant: fn(&Step) -> bool) -> bool {
     is_meant(&plan.step) || plan.inputs().into_iter().any(|input| has(input, is_meant))
 }
 
-fn reasons(plan: &Node, at_end: bool, counts: &Counts) -> Vec<String> {
-    let Counts { stored, left, read, late, failed, .. } = *counts;
+fn reasons(plan: &Node, at_end: bool, counts: &RecordCounts) -> Vec<String> {
+    let RecordCounts { stored, left, read, late, failed, .. } = *counts;
     let topics = plan.topics().join(", ");
     if read == 0 && left.is_none() {
         return vec![match (stored, at_end) {
@@ -195,7 +195,7 @@ fn reasons(plan: &Node, at_end: bool, counts: &Counts) -> Vec<String> {
 }
 
 /// Reports the rows that each filter of a plan has dropped, in processing order.
-fn filtered(plan: &Node, counts: &Counts) -> Vec<String> {
+fn filtered(plan: &Node, counts: &RecordCounts) -> Vec<String> {
     let own = matches!(plan.step, Step::Filter { .. }).then(|| {
         let clause = plan.clause();
         match counts.conditions.get(clause) {
@@ -209,7 +209,7 @@ fn filtered(plan: &Node, counts: &Counts) -> Vec<String> {
 }
 
 /// Reports the stream time and, for `EMIT FINAL`, when the latest window closes.
-fn of_windows(plan: &Node, counts: &Counts) -> Vec<String> {
+fn of_windows(plan: &Node, counts: &RecordCounts) -> Vec<String> {
     let windowed = plan.aggregation().and_then(|step| Some((step.is_final, step.window?)));
     let Some((is_final, window)) = windowed else { return Vec::new() };
     let text = |time_ms| time_text(&Value::Timestamp(time_ms)).unwrap_or_default();
@@ -235,7 +235,7 @@ mod tests {
     use super::*;
     use crate::session::Session;
 
-    fn diagnosis(query: &str, at_end: bool, counts: &Counts) -> String {
+    fn diagnosis(query: &str, at_end: bool, counts: &RecordCounts) -> String {
         let mut session = Session::new(&BTreeMap::new());
         session
             .execute("CREATE STREAM s (k INT KEY, v INT) WITH (kafka_topic='s', value_format='JSON');")
@@ -248,21 +248,21 @@ mod tests {
     #[test]
     fn a_query_that_has_read_nothing_reports_its_start_offset() {
         const ALL: &str = "SELECT * FROM s EMIT CHANGES;";
-        let stored = Counts { stored: 7, ..Counts::default() };
-        assert_eq!(diagnosis(ALL, true, &Counts::default()), "there are no records in s");
+        let stored = RecordCounts { stored: 7, ..RecordCounts::default() };
+        assert_eq!(diagnosis(ALL, true, &RecordCounts::default()), "there are no records in s");
         assert!(
             diagnosis(ALL, true, &stored)
                 .contains("it skipped the 7 earlier records. SET 'auto.offset.reset'")
         );
         assert_eq!(diagnosis(ALL, false, &stored), "the query is starting to read the 7 records in s");
-        let writes = Counts { left: Some(2), ..stored };
+        let writes = RecordCounts { left: Some(2), ..stored };
         assert_eq!(diagnosis(ALL, false, &writes), "records left to read in s: 2 of 7");
     }
 
     #[test]
     fn a_query_reports_failed_and_filtered_records() {
         let conditions = BTreeMap::from([("WHERE", [8, 3]), ("HAVING", [3, 0])]);
-        let counts = Counts { stored: 9, read: 9, failed: 1, conditions, ..Counts::default() };
+        let counts = RecordCounts { stored: 9, read: 9, failed: 1, conditions, ..RecordCounts::default() };
         let filter = "SELECT k, COUNT(*) FROM s WHERE v > 5 GROUP BY k HAVING COUNT(*) > 7 EMIT CHANGES;";
         let filter = diagnosis(filter, false, &counts);
         assert!(filter.starts_with("records read so far: 9; failed records: 1. "), "{filter}");
@@ -272,7 +272,8 @@ mod tests {
 
     #[test]
     fn a_windowed_query_reports_stream_time_and_when_its_window_closes() {
-        let counts = Counts { read: 9, late: 2, window_time_ms: Some(123_000), ..Counts::default() };
+        let counts =
+            RecordCounts { read: 9, late: 2, window_time_ms: Some(123_000), ..RecordCounts::default() };
         for (window, closes) in [
             ("TUMBLING (SIZE 1 MINUTE)", "00:03:00.000"),
             ("TUMBLING (SIZE 1 MINUTE, GRACE PERIOD 5 SECONDS)", "00:03:05.000"),

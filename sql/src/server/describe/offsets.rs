@@ -33,17 +33,17 @@ pub(super) fn summary(admin: &BlockingAdmin, group: &str) -> Result<Json, AdminE
 
 /// The consumers of a topic.
 #[derive(Debug, Default)]
-pub(crate) struct Readers {
+pub(crate) struct TopicConsumers {
     /// The number of assigned partitions, summed over all groups.
     pub(super) consumers: usize,
     pub(super) groups: BTreeSet<String>,
 }
 
 /// Returns the consumers of each topic.
-pub(crate) fn readers(admin: &BlockingAdmin) -> Result<BTreeMap<Arc<str>, Readers>, AdminError> {
+pub(crate) fn readers(admin: &BlockingAdmin) -> Result<BTreeMap<Arc<str>, TopicConsumers>, AdminError> {
     let groups = admin.list_groups()?;
     let groups: Vec<&str> = groups.iter().map(|group| &*group.group_id).collect();
-    let mut readers: BTreeMap<Arc<str>, Readers> = BTreeMap::new();
+    let mut readers: BTreeMap<Arc<str>, TopicConsumers> = BTreeMap::new();
     if groups.is_empty() {
         return Ok(readers);
     }

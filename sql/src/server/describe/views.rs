@@ -28,7 +28,7 @@ pub(crate) struct ViewListing {
 
 /// The offsets of some topics that a view has committed, and those that are left.
 #[derive(Default)]
-struct Progress {
+struct OffsetProgress {
     done: i64,
     left: i64,
 }
@@ -114,7 +114,7 @@ impl ViewListing {
         std::iter::once(stage).chain(error)
     }
 
-    fn progress(&self, group: &str, topics: &[&str]) -> Result<Progress, RequestError> {
+    fn progress(&self, group: &str, topics: &[&str]) -> Result<OffsetProgress, RequestError> {
         let admin = &self.context.admin;
         let mut left = Ranges::new();
         let mut total = 0;
@@ -123,7 +123,7 @@ impl ViewListing {
         let existing = described.iter().filter(|(_, topic)| topic.is_ok());
         let topics: &[&str] = &existing.map(|(name, _)| name.as_str()).collect::<Vec<_>>();
         if topics.is_empty() {
-            return Ok(Progress::default());
+            return Ok(OffsetProgress::default());
         }
         let committed = admin.list_group_offsets(group, None)?;
         let starts = admin.topic_offsets(topics, OffsetSpec::Earliest)?;
@@ -136,6 +136,6 @@ impl ViewListing {
         retain_unread(&self.context.config, &mut left, POLLS)
             .map_err(|error| RequestError::Failed(error.to_string()))?;
         let left: i64 = left.values().map(|range| range.end - range.start).sum();
-        Ok(Progress { done: total - left, left })
+        Ok(OffsetProgress { done: total - left, left })
     }
 }

@@ -19,7 +19,7 @@ const LENGTH_BYTES: usize = 4;
 const DIGEST_BYTES: usize = 16;
 
 /// The offsets of a partition that are compared.
-pub(super) struct Side {
+pub(super) struct ComparedRange {
     pub(super) partition: TopicPartition,
     pub(super) offsets: Range<i64>,
 }
@@ -41,7 +41,7 @@ struct LastRecords {
 }
 
 impl Difference {
-    pub(super) fn of(reader: &RangeReader<'_>, old: &Side, new: &Side) -> Outcome<Self> {
+    pub(super) fn of(reader: &RangeReader<'_>, old: &ComparedRange, new: &ComparedRange) -> Outcome<Self> {
         let mut entries = Sorter::default();
         for (is_new, side) in [(0, old), (1, new)] {
             reader.read(&side.partition, side.offsets.clone(), |record| {
@@ -82,7 +82,7 @@ impl Difference {
     pub(super) fn visit_written(
         mut self,
         reader: &RangeReader<'_>,
-        new: &Side,
+        new: &ComparedRange,
         mut visit: impl FnMut(RecordRef<'_>, bool) -> Outcome<()>,
     ) -> Outcome<()> {
         let next = |written: &Sorted| {

@@ -11,7 +11,7 @@ use tidemill_sql_ksql::engine::{PartitionedTopics, is_compared_key};
 use tidemill_sql_ksql::plan::Node;
 use tidemill_sql_views::View;
 
-use super::running_query::Host;
+use super::running_query::QueryHost;
 
 /// The read fails after this time without records.
 const MAX_IDLE: Duration = Duration::from_secs(5);
@@ -23,7 +23,7 @@ const FETCH_BYTES: u32 = 1 << 12;
 const MAX_SKIPPED_RECORDS: u32 = 100;
 
 /// Adds the first keys to those of `topics` that need them.
-pub(super) fn add_first_keys(host: &Host<'_>, plan: &Node, topics: &mut PartitionedTopics) {
+pub(super) fn add_first_keys(host: &QueryHost<'_>, plan: &Node, topics: &mut PartitionedTopics) {
     if View::of(plan).is_some_and(|view| view.merges_partitions()) {
         return;
     }
@@ -39,7 +39,7 @@ pub(super) fn add_first_keys(host: &Host<'_>, plan: &Node, topics: &mut Partitio
     }
 }
 
-fn read_first_keys(host: &Host<'_>, table: &Source) -> Result<Vec<Vec<u8>>, Box<dyn Error>> {
+fn read_first_keys(host: &QueryHost<'_>, table: &Source) -> Result<Vec<Vec<u8>>, Box<dyn Error>> {
     let topic = &*table.topic.name;
     let starts = host.admin.topic_offsets(&[topic], OffsetSpec::Earliest)?;
     let ends = host.admin.topic_offsets(&[topic], OffsetSpec::Latest)?;

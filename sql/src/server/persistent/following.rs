@@ -56,14 +56,14 @@ impl SampleKey {
 }
 
 /// What has been read from the topic of a captured table.
-struct Sample {
+struct TopicSample {
     log: TopicLog,
     shape: Option<RecordShape>,
     /// When the source last emptied the topic because its table was gone, in epoch milliseconds.
     dropped_ms: Option<i64>,
 }
 
-impl Sample {
+impl TopicSample {
     /// Returns whether the table was dropped or renamed, and no row has followed.
     fn is_dropped(&self) -> bool {
         let row_ms = self.shape.as_ref().filter(|shape| shape.is_current).map(|shape| shape.timestamp);
@@ -72,7 +72,7 @@ impl Sample {
 }
 
 /// Why the last check has not updated a sample: its submitter may not read the schema of the newest records.
-struct Denial {
+struct SchemaDenial {
     message: String,
     /// The next check uses it again, because a guard logs each denial only once.
     guard: Option<Arc<SchemaGuard>>,
@@ -83,8 +83,8 @@ pub(crate) struct Follower<'a> {
     commands: &'a CommandRunner,
     persistent: &'a PersistentQueries,
     reader: Option<RangeReader<'a>>,
-    samples: BTreeMap<SampleKey, Sample>,
-    denials: BTreeMap<SampleKey, Denial>,
+    samples: BTreeMap<SampleKey, TopicSample>,
+    denials: BTreeMap<SampleKey, SchemaDenial>,
 }
 
 impl<'a> Follower<'a> {
@@ -174,7 +174,7 @@ impl<'a> Follower<'a> {
             let found = match newest_records(reader, format, &log.name, &ranges, guard.as_slice()) {
                 Ok(found) => found,
                 Err(error) if is_denial(&*error) => {
-                    self.denials.insert(key, Denial { message: error.to_string(), guard });
+                    self.denials.insert(key, SchemaDenial { message: error.to_string(), guard });
                     continue;
                 }
                 Err(error) => {
@@ -192,7 +192,7 @@ impl<'a> Follower<'a> {
                 .chain(found.shape.and_then(Result::ok));
             let shape = shapes.max_by_key(|shape| (shape.is_current, shape.timestamp));
             let dropped_ms = found.dropped_ms.max(known.and_then(|known| known.dropped_ms));
-            self.samples.insert(key, Sample { log: log.clone(), shape, dropped_ms });
+            self.samples.insert(key, TopicSample { log: log.clone(), shape, dropped_ms });
         }
         Ok(())
     }
@@ -207,7 +207,7 @@ impl<'a> Follower<'a> {
         if let Some(denial) = self.denials.get(&key) {
             return vec![cannot_follow_warning(table, &denial.message)];
         }
-        if self.samples.get(&key).is_some_and(Sample::is_dropped) {
+        if self.samples.get(&key).is_some_and(TopicSample::is_dropped) {
             return vec![dropped_warning(table)];
         }
         let declaration =

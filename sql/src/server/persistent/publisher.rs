@@ -17,7 +17,7 @@ use tidemill_client::{
 use tidemill_environment::{Clock, SystemClock};
 use tidemill_registry_client::Side as SchemaSide;
 
-use super::difference::{Difference, Side};
+use super::difference::{ComparedRange, Difference};
 use super::query_config::application_id;
 use crate::server::Caller;
 use crate::server::commands::log::Command;
@@ -75,7 +75,7 @@ impl Publisher<'_> {
             member.poll(PAUSE)?;
             Ok(member.assignment().iter().any(|assigned| assigned.partition == 0))
         })?;
-        let mut output = Output::new(self.context, group, &self.replacement.view.topic.name)?;
+        let mut output = TransactionalOutput::new(self.context, group, &self.replacement.view.topic.name)?;
         let claim = usize::try_from(self.submit(Command::transition(self.id, Transition::Claim))?)?;
         let reader = RangeReader::new(self.context)?;
         self.check_claim(claim)?;
@@ -155,17 +155,21 @@ impl Publisher<'_> {
     }
 
     /// Writes the deletes of each partition and then its new rows. Returns the staged offsets that this covers.
-    fn write_difference(&self, reader: &RangeReader<'_>, output: &mut Output) -> Outcome<BTreeMap<i32, i64>> {
+    fn write_difference(
+        &self,
+        reader: &RangeReader<'_>,
+        output: &mut TransactionalOutput,
+    ) -> Outcome<BTreeMap<i32, i64>> {
         let staged = self.log(self.staging())?;
         let published = self.prepare_topic(reader, &staged)?;
         let mut positions = BTreeMap::new();
         for &number in staged.offsets.keys() {
-            let old = Side {
+            let old = ComparedRange {
                 partition: TopicPartition::new(published.name.as_str(), number),
                 offsets: published.range(number),
             };
             let partition = TopicPartition::new(self.staging(), number);
-            let new = Side { offsets: 0..reader.stable_end(&partition)?, partition };
+            let new = ComparedRange { offsets: 0..reader.stable_end(&partition)?, partition };
             // No transaction stays open while the topics are read.
             output.commit()?;
             let mut difference = Difference::of(reader, &old, &new)?;
@@ -226,7 +230,7 @@ impl Publisher<'_> {
         &self,
         reader: &RangeReader<'_>,
         positions: &mut BTreeMap<i32, i64>,
-        output: &mut Output,
+        output: &mut TransactionalOutput,
     ) -> Outcome<i64> {
         let mut count = 0;
         for (&number, position) in positions {
@@ -275,7 +279,7 @@ fn has_misplaced_key(reader: &RangeReader<'_>, log: &TopicLog) -> Outcome<bool> 
 }
 
 /// Writes to the view's topic in transactions.
-struct Output {
+struct TransactionalOutput {
     producer: BlockingProducer,
     topic: Arc<str>,
     clock: SystemClock,
@@ -283,7 +287,7 @@ struct Output {
     begun: Option<Duration>,
 }
 
-impl Output {
+impl TransactionalOutput {
     fn new(context: &ServerContext, transactional_id: &str, topic: &Arc<str>) -> Outcome<Self> {
         let mut config = context.config.producer()?;
         config.transactional_id = Some(transactional_id.to_owned());

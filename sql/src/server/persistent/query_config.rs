@@ -11,7 +11,7 @@ use tidemill_streams::{
 };
 
 use crate::server::config::SqlServerConfig;
-use crate::server::context::Shared;
+use crate::server::context::SharedResources;
 use crate::server::keys;
 
 /// Returns a query's application id, which is its group id and the prefix of its internal topics.
@@ -63,7 +63,7 @@ fn plan_properties(plan: &Node) -> Properties {
 /// plan's.
 pub(crate) fn streams_config(
     config: &SqlServerConfig,
-    shared: &Shared,
+    shared: &SharedResources,
     application_id: String,
     plan: &Node,
     properties: &Properties,
@@ -119,7 +119,7 @@ mod tests {
     #[test]
     fn the_application_id_cannot_be_overridden() {
         let server = SqlServerConfig::new("localhost:9092").unwrap();
-        let shared = Shared::new(&server);
+        let shared = SharedResources::new(&server);
         let asked = Properties::from([("ksql.streams.application.id".to_owned(), "orders".to_owned())]);
         let streams = streams_config(&server, &shared, "own".to_owned(), &plan(), &asked).unwrap();
         assert_eq!(streams.application_id, "own");
@@ -127,7 +127,7 @@ mod tests {
 
     #[test]
     fn pre_aggregation_is_off_if_every_update_is_emitted_or_rejected_rows_are_skipped() {
-        let shared = Shared::new(&SqlServerConfig::new("localhost:9092").unwrap());
+        let shared = SharedResources::new(&SqlServerConfig::new("localhost:9092").unwrap());
         for (key, value, expected) in [
             ("ksql.fail.on.production.error", "true", true),
             ("ksql.fail.on.production.error", "false", false),

@@ -49,19 +49,11 @@ impl QueryErrors {
     }
 
     /// Records the thread failure of a query that writes to `topic`, here and in the processing log.
-    fn note(
-        &self,
-        error: &ThreadError,
-        (topic, thread): (&str, &str),
-        log: &Problems,
-        fails_on_production_error: bool,
-    ) {
+    fn note(&self, error: &ThreadError, topic: &str, kind: ProblemKind, log: &Problems) {
         let message = describe(error, topic);
         self.add(&message, type_of(error));
         self.is_at_record
             .store(matches!(error, ThreadError::Task(TaskError::Deserialize { .. })), Ordering::Relaxed);
-        let is_of_row = fails_on_production_error && error.is_refused_record();
-        let kind = if is_of_row { ProblemKind::Refused } else { ProblemKind::Thread(thread.to_owned()) };
         log.add_of_query(kind, message);
     }
 
@@ -79,7 +71,7 @@ impl QueryErrors {
         let sink = Arc::clone(topic);
         let thread = streams.application_id.clone();
         streams.thread_failures = ThreadFailureHandler::new(move |error| {
-            errors.note(error, (&sink, &thread), &log, fails_on_production_error);
+            errors.note(error, &sink, problem_kind(error, &thread, fails_on_production_error), &log);
             ThreadFailureResponse::ReplaceThread
         });
         if fails_on_production_error {
@@ -95,6 +87,12 @@ impl QueryErrors {
         });
         streams.production_exceptions = leave_out.after_refusal();
     }
+}
+
+/// Classifies a failure of `thread` for the processing log.
+fn problem_kind(error: &ThreadError, thread: &str, fails_on_production_error: bool) -> ProblemKind {
+    let is_of_row = fails_on_production_error && error.is_refused_record();
+    if is_of_row { ProblemKind::Refused } else { ProblemKind::Thread(thread.to_owned()) }
 }
 
 /// Returns an error that occurs now, in ksqlDB's format.
@@ -154,7 +152,7 @@ mod tests {
         for (error, expected) in
             [(ThreadError::Commit(passing), "SYSTEM"), (ThreadError::Panicked, "UNKNOWN")]
         {
-            errors.note(&error, ("o", "copies"), &log, true);
+            errors.note(&error, "o", problem_kind(&error, "copies", true), &log);
             let noted = errors.list().pop().unwrap();
             assert_eq!(noted["type"], expected);
             assert_eq!(noted["errorMessage"], error.to_string());

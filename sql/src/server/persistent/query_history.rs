@@ -11,7 +11,7 @@ use tidemill_streams::{
     BackupMismatch, OFFSET_BACKUP_KEY, StreamsConfig, check_offset_backup, offset_backup_topic,
 };
 
-use super::running_query::Host;
+use super::running_query::QueryHost;
 use super::topic_offsets::{TopicIds, internal_topics, is_hidden_backup, topic_ids};
 use crate::session::StartedQuery;
 
@@ -79,7 +79,7 @@ pub(super) struct QueryHistory<'a> {
 
 impl<'a> QueryHistory<'a> {
     pub(super) fn read(
-        host: &Host<'a>,
+        host: &QueryHost<'a>,
         streams: &'a StreamsConfig,
         started: &'a StartedQuery,
     ) -> Result<Self, AdminError> {

@@ -31,7 +31,7 @@ use tidemill_streams::{ExpiredChangelog, PositionResponse, SourcePosition, Topic
 use super::partition_fit::{PartitionFit, plan_mismatch, state_mismatch};
 use super::query_advice::QueryAdvice;
 use super::query_history::HistoryLoss;
-use super::running_query::Host;
+use super::running_query::QueryHost;
 use super::topic_offsets::TopicIds;
 use crate::session::StartedQuery;
 
@@ -112,7 +112,7 @@ impl QueryTopics {
     pub(super) fn new(
         id: &str,
         started: &StartedQuery,
-        host: &Host<'_>,
+        host: &QueryHost<'_>,
         start_counts: BTreeMap<String, i32>,
     ) -> Self {
         let findings = Findings { topic_ids: started.origin.topic_ids.clone(), ..Findings::default() };

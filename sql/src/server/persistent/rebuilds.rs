@@ -46,13 +46,13 @@ type Offsets = BTreeMap<TopicPartition, i64>;
 /// is reached. One more is needed because a table's rows become visible shortly after their offsets are
 /// committed.
 #[derive(Debug, Default)]
-struct Goal {
+struct CatchUpGoal {
     ends: Offsets,
     /// The number of goals reached. The first goal is empty.
     reached: usize,
 }
 
-impl Goal {
+impl CatchUpGoal {
     /// Marks the goal as reached and sets `ends` as the next one. Returns whether the query has caught up.
     fn reach(&mut self, ends: Offsets) -> bool {
         let topics = ends.keys().map(|partition| &partition.topic).collect::<BTreeSet<_>>().len();
@@ -73,7 +73,7 @@ pub(crate) struct Rebuilds {
 impl Rebuilds {
     /// Cuts over to each rebuild that has caught up. Runs until the server stops.
     pub(crate) fn watch_rebuilds(&self) {
-        let mut goals: BTreeMap<Arc<str>, Goal> = BTreeMap::new();
+        let mut goals: BTreeMap<Arc<str>, CatchUpGoal> = BTreeMap::new();
         std::thread::scope(|scope| {
             let mut publishers: BTreeMap<Arc<str>, ScopedJoinHandle<'_, ()>> = BTreeMap::new();
             while !self.context.is_stopping.load(Ordering::Acquire) {
@@ -116,7 +116,7 @@ impl Rebuilds {
         }
     }
 
-    fn cut_over_if_caught_up(&self, id: &str, started: &StartedQuery, goal: &mut Goal) {
+    fn cut_over_if_caught_up(&self, id: &str, started: &StartedQuery, goal: &mut CatchUpGoal) {
         match self.has_caught_up(id, started, goal) {
             Ok(true) if self.commands.check_commands().is_ok() => {}
             Ok(_) => return,
@@ -138,7 +138,7 @@ impl Rebuilds {
         &self,
         id: &str,
         started: &StartedQuery,
-        goal: &mut Goal,
+        goal: &mut CatchUpGoal,
     ) -> Result<bool, Box<dyn Error>> {
         let group = application_id(&self.context.config, id);
         self.persistent.get(id).inspect(|running| running.share_withheld(&self.context.admin));
@@ -212,11 +212,11 @@ mod tests {
 
     #[test]
     fn a_query_has_caught_up_after_one_goal_per_topic_and_one_more() {
-        let mut goal = Goal::default();
+        let mut goal = CatchUpGoal::default();
         assert!(!goal.reach(ends(&[("orders", 7)])), "nothing was read");
         assert!(!goal.reach(ends(&[("orders", 9)])), "the first seven were just read");
         assert!(goal.reach(ends(&[("orders", 12)])), "new input does not delay the cutover");
-        let mut goal = Goal::default();
+        let mut goal = CatchUpGoal::default();
         assert!(!goal.reach(ends(&[("orders", 7), ("by-item", 0)])));
         assert!(!goal.reach(ends(&[("orders", 7), ("by-item", 7)])), "the repartition topic is unread");
         assert!(!goal.reach(ends(&[("orders", 7), ("by-item", 7)])));

@@ -10,7 +10,7 @@ use tidemill_sql_ksql::engine::Problems;
 use tidemill_sql_ksql::plan::Node;
 
 use super::query_topics::used_sources;
-use super::running_query::{Host, RunningQuery};
+use super::running_query::{QueryHost, RunningQuery};
 use super::topic_offsets::topic_ids;
 use crate::server::context::ServerContext;
 use crate::server::request::Request;
@@ -100,8 +100,13 @@ impl PersistentQueries {
                 let problems =
                     self.context.problems.problems(id, &started.query.plan, &others).with_schema_guard(guard);
                 let ServerContext { config, admin, inspector, shared, .. } = &*self.context;
-                let host =
-                    Host { config, address: self.context.advertised_address(), admin, inspector, shared };
+                let host = QueryHost {
+                    config,
+                    address: self.context.advertised_address(),
+                    admin,
+                    inspector,
+                    shared,
+                };
                 let query = RunningQuery::start(&host, id, started.clone(), problems, earlier_runs.get(id));
                 self.running.write().insert(Arc::clone(id), Arc::new(query));
             }

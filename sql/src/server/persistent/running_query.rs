@@ -25,7 +25,7 @@ use super::topic_offsets::{internal_topics, skip_to_end, topic_ids};
 use super::withheld_rows::{self, RemoteReason};
 use crate::server::Caller;
 use crate::server::config::SqlServerConfig;
-use crate::server::context::Shared;
+use crate::server::context::SharedResources;
 use crate::server::statements::topics::{NeededTopic, find};
 use crate::session::StartedQuery;
 
@@ -33,13 +33,13 @@ use crate::session::StartedQuery;
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The server that a query runs on.
-pub(crate) struct Host<'a> {
+pub(crate) struct QueryHost<'a> {
     pub(crate) config: &'a SqlServerConfig,
     /// The address at which other servers query this server's tables.
     pub(crate) address: &'a str,
     pub(crate) admin: &'a BlockingAdmin,
     pub(crate) inspector: &'a BlockingLogInspector,
-    pub(crate) shared: &'a Shared,
+    pub(crate) shared: &'a SharedResources,
 }
 
 /// A persistent query on this server, or the error that prevented it from starting.
@@ -86,13 +86,13 @@ impl RunningQuery {
     /// Starts a query's topology. If that fails, the result holds the error, and the registry retries later.
     /// A restart keeps the warnings of the `earlier` run.
     pub(super) fn start(
-        host: &Host<'_>,
+        host: &QueryHost<'_>,
         id: &str,
         started: StartedQuery,
         problems: Problems,
         earlier: Option<&EarlierRun>,
     ) -> Self {
-        let Host { config, address, admin, shared, .. } = *host;
+        let QueryHost { config, address, admin, shared, .. } = *host;
         let counts = source_partitions(admin, &started.query.plan);
         let topics = Arc::new(QueryTopics::new(id, &started, host, counts.clone()));
         if let Some(earlier) = earlier {
@@ -323,7 +323,7 @@ impl RunningQuery {
 fn run(
     topology: &Topology,
     streams: &StreamsConfig,
-    host: &Host<'_>,
+    host: &QueryHost<'_>,
     started: &StartedQuery,
     topics: &Arc<QueryTopics>,
 ) -> Result<Application, QueryError> {

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use tidemill_http_server::ServerConfig;
 use tidemill_sql_ksql::analyzer::TransientQuery;
-use tidemill_sql_ksql::engine::{MaterializedTable, Pages, PullRules, QueryError, STORE, pull};
+use tidemill_sql_ksql::engine::{LocalTable, MaterializedTable, Pages, PullRules, QueryError, STORE, pull};
 use tidemill_streams::{Application, ApplicationState, KeyLocation};
 use tokio::task::block_in_place;
 
@@ -29,7 +29,7 @@ const MAX_CHECKS: u32 = 700;
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// Partitions by owning server.
-type Parts<'a> = BTreeMap<&'a str, BTreeSet<i32>>;
+type PartitionsByServer<'a> = BTreeMap<&'a str, BTreeSet<i32>>;
 
 /// The table of one pull query, as seen from this server.
 pub(super) struct SharedTable<'a> {
@@ -59,8 +59,7 @@ impl SharedTable<'_> {
         if !asked.is_empty() {
             return self.read_assigned(&asked).and_then(StartedRead::of);
         }
-        let (pages, rest) =
-            pull(self.query, (self.kept, self.application), self.rules, &standbys, &self.request.tally)?;
+        let (pages, rest) = pull(self.query, self.local(), self.rules, &standbys, &self.request.tally)?;
         let mut begun = StartedRead::of(pages)?;
         if forwarding::forwarded_topic(self.request).is_some() || begun.count() >= rest.whole {
             return Ok(begun);
@@ -69,7 +68,7 @@ impl SharedTable<'_> {
         // and one that has left since is not read twice.
         let locations = self.application.store_locations(STORE)?;
         let is_known = self.application.hosts().iter().any(|host| host.endpoint == self.own);
-        let mut missing = Parts::new();
+        let mut missing = PartitionsByServer::new();
         for KeyLocation { partition, host, .. } in &locations {
             if let Some(host) = host
                 && !rest.read.contains(partition)
@@ -80,7 +79,7 @@ impl SharedTable<'_> {
         if self.request.must_not_wait && !missing.is_empty() {
             return Err(QueryError::NotLocal { server: self.own.to_owned() });
         }
-        let (owners, others): (Parts<'_>, Parts<'_>) =
+        let (owners, others): (PartitionsByServer<'_>, PartitionsByServer<'_>) =
             missing.into_iter().partition(|(host, _)| rest.owners.contains(*host));
         // If the rows need not be counted, they are read lazily, so that a slow server does not delay the
         // others.
@@ -103,6 +102,10 @@ impl SharedTable<'_> {
         Ok(begun)
     }
 
+    fn local(&self) -> LocalTable<'_> {
+        LocalTable { table: self.kept, application: self.application }
+    }
+
     fn forwarded(&self) -> ForwardedQuery<'_> {
         ForwardedQuery {
             http: self.http,
@@ -115,7 +118,7 @@ impl SharedTable<'_> {
     /// Queries the servers concurrently, and waits until all have started to respond.
     fn query_servers(
         &self,
-        parts: &Parts<'_>,
+        parts: &PartitionsByServer<'_>,
         locations: &[KeyLocation],
         begin: fn(Pages) -> Result<StartedRead, QueryError>,
     ) -> Vec<Result<StartedRead, QueryError>> {
@@ -143,13 +146,7 @@ impl SharedTable<'_> {
         for _ in 0..MAX_CHECKS {
             let open = self.application.open_partitions(STORE);
             if partitions.iter().all(|partition| open.contains(partition)) {
-                let (pages, _) = pull(
-                    self.query,
-                    (self.kept, self.application),
-                    self.rules,
-                    partitions,
-                    &self.request.tally,
-                )?;
+                let (pages, _) = pull(self.query, self.local(), self.rules, partitions, &self.request.tally)?;
                 return Ok(pages);
             }
             if self.request.must_not_wait
@@ -175,7 +172,7 @@ impl SharedTable<'_> {
         }
         let available = self.available_partitions();
         let mut here = BTreeSet::new();
-        let mut elsewhere = Parts::new();
+        let mut elsewhere = PartitionsByServer::new();
         let lost = locations.iter().filter(|location| partitions.contains(&location.partition));
         for KeyLocation { partition, standby_hosts, .. } in lost {
             let follower = standby_hosts.iter().find(|follower| **follower != self.own);
@@ -208,8 +205,7 @@ impl SharedTable<'_> {
         if let Some(missing) = partitions.difference(&self.available_partitions()).next() {
             return Err(QueryError::NoStandby { server: self.own.to_owned(), missing: *missing });
         }
-        let (pages, _) =
-            pull(self.query, (self.kept, self.application), self.rules, partitions, &self.request.tally)?;
+        let (pages, _) = pull(self.query, self.local(), self.rules, partitions, &self.request.tally)?;
         StartedRead::of(pages)
     }
 }

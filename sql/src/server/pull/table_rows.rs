@@ -47,7 +47,7 @@ const MAX_RETRIES: usize = 300;
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// The query that holds the rows of a table.
-struct Serving {
+struct ServingQuery {
     id: Arc<str>,
     /// `None` if the table is read from its topic.
     maintainer: Option<Arc<RunningQuery>>,
@@ -194,7 +194,8 @@ impl PullQueries {
         &self,
         query: &Arc<TransientQuery>,
         source: &Source,
-        (properties, request): (&Properties, &Request),
+        properties: &Properties,
+        request: &Request,
     ) -> Result<mpsc::Receiver<AnswerRow>, QueryError> {
         let mut retries = 0;
         loop {
@@ -217,14 +218,14 @@ impl PullQueries {
     }
 
     /// Finds the query that holds the rows of a table, and waits for one that is being handed over.
-    fn serving(&self, source: &Source, request: &Request) -> Result<Serving, QueryError> {
+    fn serving(&self, source: &Source, request: &Request) -> Result<ServingQuery, QueryError> {
         let name = || source.name.to_string();
         for _ in 0..MAX_RETRIES {
             let session = self.commands.current();
             let Some((id, started)) = session.serving_query(&source.name).filter(|_| source.is_read_only)
             else {
                 let maintainer = self.persistent.maintainer(source);
-                return Ok(Serving {
+                return Ok(ServingQuery {
                     id: "".into(),
                     maintainer,
                     revision: Arc::clone(&source.topic.name),
@@ -234,7 +235,7 @@ impl PullQueries {
             let running = self.persistent.get(id).filter(|running| running.runs(started));
             let revision = Arc::clone(if started.is_successor { id } else { &source.topic.name });
             let is_changing = started.is_successor || session.replacement_of(&source.name).is_some();
-            let serving = |maintainer| Serving {
+            let serving = |maintainer| ServingQuery {
                 id: Arc::clone(id),
                 maintainer,
                 revision: Arc::clone(&revision),
@@ -269,7 +270,7 @@ impl PullQueries {
     fn read(
         &self,
         query: &Arc<TransientQuery>,
-        server: &Serving,
+        server: &ServingQuery,
         properties: &Properties,
         request: &Request,
     ) -> Result<mpsc::Receiver<AnswerRow>, QueryError> {

@@ -4,7 +4,7 @@ use tidemill_access::{AclOperation, Operation, Resource};
 use tidemill_sql_ksql::ast::CreateView;
 use tidemill_sql_ksql::ast::{CreateSourceAs, Statement};
 
-use super::step::{LogStep, Step};
+use super::step::{LogStep, StatementStep};
 use crate::server::access::AccessControl;
 use crate::server::access::{Caller, sources};
 use crate::server::request::RequestError;
@@ -15,11 +15,11 @@ pub(super) fn authorize_step(
     access: &AccessControl,
     caller: &Caller,
     statement: &Statement,
-    step: &Step,
+    step: &StatementStep,
     session: &Session,
 ) -> Result<(), RequestError> {
     match step {
-        Step::Log(step) => {
+        StatementStep::Log(step) => {
             let LogStep { topic, deleted, .. } = &**step;
             access.authorize(caller, Operation::Alter, Resource::Server)?;
             if let (Some(topic), Statement::CreateSource(_)) = (topic, statement) {
@@ -29,10 +29,10 @@ pub(super) fn authorize_step(
                 access.authorize(caller, Operation::Alter, Resource::Topic(topic))?;
             }
         }
-        Step::Insert(record) => {
+        StatementStep::Insert(record) => {
             access.authorize(caller, Operation::Write, Resource::Topic(&record.topic))?;
         }
-        Step::Describe(_) | Step::Respond(_) | Step::Nothing => {}
+        StatementStep::Describe(_) | StatementStep::Respond(_) | StatementStep::Nothing => {}
     }
     match statement {
         Statement::CreateSourceAs(CreateSourceAs { name: target, query, .. })

@@ -27,7 +27,7 @@ const CONFLICT: u16 = 409;
 const UNREACHABLE: u16 = 500;
 
 /// The worker at `ksql.connect.url`.
-struct Worker<'a> {
+struct ConnectWorker<'a> {
     url: &'a str,
     /// Sends the caller's credentials.
     client: Client,
@@ -46,7 +46,7 @@ impl WorkerError {
     }
 }
 
-impl Worker<'_> {
+impl ConnectWorker<'_> {
     /// Sends a request and returns the response body, or null if it is empty.
     fn request(&self, method: Method, path: &str, body: Option<&Json>) -> Result<Json, WorkerError> {
         let unreachable = |reason: &dyn std::fmt::Display| WorkerError {
@@ -122,9 +122,12 @@ pub(crate) struct ConnectorStatements {
 }
 
 impl ConnectorStatements {
-    fn worker(&self, caller: &Caller) -> Worker<'_> {
+    fn worker(&self, caller: &Caller) -> ConnectWorker<'_> {
         let config = &self.context.config;
-        Worker { url: &config.connect_url, client: caller.client(&config.http, Timeouts::total(TIMEOUT)) }
+        ConnectWorker {
+            url: &config.connect_url,
+            client: caller.client(&config.http, Timeouts::total(TIMEOUT)),
+        }
     }
 
     /// Validates a `CREATE CONNECTOR` with the worker, before any statement of the request is executed.
@@ -210,7 +213,7 @@ impl ConnectorStatements {
 
     fn describe_connector(
         &self,
-        worker: &Worker<'_>,
+        worker: &ConnectWorker<'_>,
         name: &str,
         session: &Session,
         text: &str,

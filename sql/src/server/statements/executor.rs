@@ -20,7 +20,7 @@ use super::inserts::Inserts;
 use super::schemas::{SchemaChanges, subjects_of};
 use super::settings;
 use super::step::{
-    LogStep, Step, check_property, command_id, command_of, deleted_topic, no_op_response,
+    LogStep, StatementStep, check_property, command_id, command_of, deleted_topic, no_op_response,
     replacement_consequence,
 };
 use super::table_logs::QueryLogs;
@@ -38,7 +38,7 @@ use crate::server::request::{Request, RequestError};
 use crate::session::{ExecutedStatement, Session, StartedQuery};
 
 /// The result of a request.
-pub(crate) struct Executed {
+pub(crate) struct ExecutedRequest {
     /// ksqlDB's entity for each statement that has one.
     pub(crate) entities: Vec<Json>,
     /// A warning for each property that has no effect.
@@ -62,7 +62,7 @@ impl StatementExecutor {
     /// # Errors
     /// [`RequestError`] for the first statement that fails. After a validation error nothing has been
     /// executed; after an execution error the earlier statements remain in effect.
-    pub(crate) fn execute(&self, request: &Request) -> Result<Executed, RequestError> {
+    pub(crate) fn execute(&self, request: &Request) -> Result<ExecutedRequest, RequestError> {
         if let Some(after) = request.after {
             self.commands.wait_for(after)?;
         }
@@ -123,7 +123,7 @@ impl StatementExecutor {
         for (parsed, step) in steps {
             answers.extend(self.execute_step(&request.caller, &parsed, step, &text)?);
         }
-        Ok(Executed { entities: answers, warnings })
+        Ok(ExecutedRequest { entities: answers, warnings })
     }
 
     /// Validates a statement on a copy of the session, and returns its step.
@@ -133,7 +133,7 @@ impl StatementExecutor {
         session: &mut Session,
         text: &str,
         properties: &BTreeMap<String, String>,
-    ) -> Result<Step, RequestError> {
+    ) -> Result<StatementStep, RequestError> {
         let statement = &parsed.statement;
         if matches!(statement, Statement::Query(_) | Statement::Print(_)) {
             return Err(RequestError::Endpoint {
@@ -144,7 +144,7 @@ impl StatementExecutor {
         let placed = |error: RequestError| error.at(parsed.subject, text, &parsed.text);
         check_property(statement).map_err(placed)?;
         if let Some(answer) = no_op_response(parsed, session) {
-            return Ok(Step::Respond(answer));
+            return Ok(StatementStep::Respond(answer));
         }
         let deleted = topic_to_delete(parsed, session).map_err(placed)?;
         let id = command_id(statement);
@@ -156,7 +156,7 @@ impl StatementExecutor {
                     | Statement::UndefineVariable(_)
             );
         if !changes {
-            return Ok(Step::Describe(Box::new(session.clone())));
+            return Ok(StatementStep::Describe(Box::new(session.clone())));
         }
         let dropped = deleted.as_ref().map(|_| subjects_of(statement, session)).unwrap_or_default();
         let consequence = session.consequence(statement);
@@ -170,8 +170,8 @@ impl StatementExecutor {
             |topic: &str| find(&self.context.admin, topic).ok().flatten().map(|found| partitions(&found));
         session.check_partitions(parsed, text, &count).map_err(refused)?;
         match (executed, id) {
-            (ExecutedStatement::Inserted(record), _) => Ok(Step::Insert(record)),
-            (ExecutedStatement::Done, None) => Ok(Step::Nothing),
+            (ExecutedStatement::Inserted(record), _) => Ok(StatementStep::Insert(record)),
+            (ExecutedStatement::Done, None) => Ok(StatementStep::Nothing),
             (ExecutedStatement::Done, Some(id)) => {
                 let topic = needed_topic(statement, &before, session);
                 let command = command_of(parsed, session, properties);
@@ -184,7 +184,7 @@ impl StatementExecutor {
                     check_transactions(&command.properties, self.context.has_transactions)
                         .map_err(|message| refused(SqlError(message)))?;
                 }
-                Ok(Step::Log(Box::new(LogStep {
+                Ok(StatementStep::Log(Box::new(LogStep {
                     id,
                     command,
                     topic,
@@ -202,14 +202,14 @@ impl StatementExecutor {
     fn check_topics(
         &self,
         caller: &Caller,
-        steps: &[(ParsedStatement, Step)],
+        steps: &[(ParsedStatement, StatementStep)],
         text: &str,
     ) -> Result<(), RequestError> {
         // Topics that an earlier statement creates or deletes, whose current state is therefore irrelevant.
         let mut changed: BTreeSet<&str> = BTreeSet::new();
         let mut removed: BTreeSet<&str> = BTreeSet::new();
         for (parsed, step) in steps {
-            let Step::Log(step) = step else { continue };
+            let StatementStep::Log(step) = step else { continue };
             let LogStep { topic, deleted, new_query, .. } = &**step;
             self.commands.check_commands()?;
             if let Some(topic) = topic.as_ref().filter(|topic| removed.contains(topic.name())) {
@@ -244,15 +244,17 @@ impl StatementExecutor {
         &self,
         caller: &Caller,
         parsed: &ParsedStatement,
-        step: Step,
+        step: StatementStep,
         text: &str,
     ) -> Result<Option<Json>, RequestError> {
         match step {
-            Step::Nothing => Ok(None),
-            Step::Respond(answer) => Ok(Some(answer)),
-            Step::Insert(record) => self.inserts.insert(record).map(|()| None),
-            Step::Describe(session) => self.describer.describe(caller, (parsed, text), &session).map(Some),
-            Step::Log(step) => self.log(caller, parsed, *step, text).map(Some),
+            StatementStep::Nothing => Ok(None),
+            StatementStep::Respond(answer) => Ok(Some(answer)),
+            StatementStep::Insert(record) => self.inserts.insert(record).map(|()| None),
+            StatementStep::Describe(session) => {
+                self.describer.describe(caller, parsed, text, &session).map(Some)
+            }
+            StatementStep::Log(step) => self.log(caller, parsed, *step, text).map(Some),
         }
     }
 

@@ -58,7 +58,7 @@ enum InferenceError {
 }
 
 #[derive(Debug, thiserror::Error)]
-enum Refusal {
+enum ScriptInferenceError {
     #[error(transparent)]
     Request(RequestError),
     #[error(transparent)]
@@ -103,11 +103,12 @@ impl ColumnInference {
         if text.len() > length {
             (text, statements) = parse(&text)?;
         }
-        let permit = |create: &CreateSource| self.permit(create, caller).map_err(Refusal::Request);
+        let permit =
+            |create: &CreateSource| self.permit(create, caller).map_err(ScriptInferenceError::Request);
         let (text, mut statements) =
-            session.with_inferred_columns((text, statements), &permit).map_err(|refusal| match refusal {
-                Refusal::Request(error) => error,
-                Refusal::Statement(error) => RequestError::statement(error, script),
+            session.with_inferred_columns(text, statements, &permit).map_err(|refusal| match refusal {
+                ScriptInferenceError::Request(error) => error,
+                ScriptInferenceError::Statement(error) => RequestError::statement(error, script),
             })?;
         for (parsed, is_inferred) in statements.iter_mut().zip(are_inferred) {
             if let Statement::CreateSource(create) = &mut parsed.statement {

@@ -21,7 +21,7 @@ use crate::server::request::RequestError;
 use crate::session::{Session, StartedQuery};
 
 /// The action for one statement. Steps run after all statements of the request have been validated.
-pub(super) enum Step {
+pub(super) enum StatementStep {
     Log(Box<LogStep>),
     Insert(InsertedRecord),
     /// Runs a statement that bypasses the command log, against this session.

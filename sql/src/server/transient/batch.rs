@@ -123,7 +123,8 @@ impl BatchQueries {
             client_token: None,
             ..request.clone()
         };
-        let reader: Arc<dyn SourceReader> = Arc::new(Reader { queries: Arc::clone(self), session, request });
+        let reader: Arc<dyn SourceReader> =
+            Arc::new(BatchSourceReader { queries: Arc::clone(self), session, request });
         let answer = self.engine.execute(query, &catalog, &reader, requester)?;
         let id = format!("query_{}", rand::random::<u64>());
         let mut answer = self.open_queries.register(id, answer.columns, answer.rows, open);
@@ -133,19 +134,19 @@ impl BatchQueries {
 }
 
 /// Reads the sources of one batch query.
-struct Reader {
+struct BatchSourceReader {
     queries: Arc<BatchQueries>,
     session: Arc<Session>,
     request: Request,
 }
 
-impl fmt::Debug for Reader {
+impl fmt::Debug for BatchSourceReader {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.debug_struct("Reader").finish_non_exhaustive()
     }
 }
 
-impl Reader {
+impl BatchSourceReader {
     fn planned(&self, query: &str) -> Result<Arc<TransientQuery>, QueryError> {
         let (_, statements) = self.session.parsed(query)?;
         match statements.first().map(|parsed| &parsed.statement) {
@@ -157,12 +158,12 @@ impl Reader {
     }
 }
 
-impl SourceReader for Reader {
+impl SourceReader for BatchSourceReader {
     fn table_rows(&self, query: &str) -> Result<mpsc::Receiver<AnswerRow>, QueryError> {
         let planned = self.planned(query)?;
         let request = Request { text: query.to_owned(), ..self.request.clone() };
         let properties = self.queries.commands.properties(&request.properties);
-        self.queries.pull.table_rows(&planned, planned.plan.sources()[0], (&properties, &request))
+        self.queries.pull.table_rows(&planned, planned.plan.sources()[0], &properties, &request)
     }
 
     fn stream_rows(&self, query: &str, ranges: Ranges) -> Result<mpsc::Receiver<AnswerRow>, QueryError> {

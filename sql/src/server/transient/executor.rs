@@ -5,11 +5,10 @@ use std::sync::Arc;
 use tidemill_access::{Operation, Resource};
 use tidemill_client::Properties;
 use tidemill_sql_ksql::analyzer::{TransientQuery, admit_query, transient_query};
-use tidemill_sql_ksql::ast::{Query, SourceKind, Statement};
+use tidemill_sql_ksql::ast::{SourceKind, Statement};
 use tidemill_sql_ksql::catalog::Source;
 use tidemill_sql_ksql::engine::{QueryError, SqlError, check_pull};
 use tidemill_sql_ksql::expressions::AnalysisError;
-use tidemill_sql_ksql::parser::ParsedStatement;
 
 use super::batch::BatchQueries;
 use super::batch::{computes_over_view, is_beyond_pull};
@@ -22,7 +21,7 @@ use crate::server::access::sources;
 use crate::server::commands::runner::CommandRunner;
 use crate::server::context::ServerContext;
 use crate::server::pull::table_rows::PullQueries;
-use crate::server::request::{Request, RequestError};
+use crate::server::request::{Request, RequestError, SelectStatement};
 use crate::session::Session;
 
 /// Executes the queries of `/query`, `/query-stream` and WebSocket requests.
@@ -56,7 +55,8 @@ impl QueryExecutor {
             return Some(Err(refused));
         }
         request.must_not_wait = true;
-        let answer = self.answer(query, parsed, (&session, &text), request);
+        let select = SelectStatement { query, text: &parsed.text, script: &text };
+        let answer = self.answer(select, &session, request);
         request.must_not_wait = false;
         Some(Ok(QueryOutput::Rows(Box::new(answer.ok()?))))
     }
@@ -109,7 +109,8 @@ impl QueryExecutor {
                     let refused = RequestError::Statement { message, text: parsed.text.to_string() };
                     return self.batch.run_as_batch(session, request, refused, true);
                 }
-                match self.answer(query, parsed, (&session, &text), request) {
+                let select = SelectStatement { query, text: &parsed.text, script: &text };
+                match self.answer(select, &session, request) {
                     Err(refused) if is_beyond_pull(query) => {
                         self.batch.run_as_batch(session, request, refused, true)
                     }
@@ -135,20 +136,19 @@ impl QueryExecutor {
         }
     }
 
-    /// Starts a parsed pull or push query. `text` is the whole request, for error positions.
+    /// Starts a parsed pull or push query.
     ///
     /// # Errors
     /// [`RequestError`] if the query is invalid or cannot start.
     pub(crate) fn answer(
         &self,
-        query: &Query,
-        parsed: &ParsedStatement,
-        (session, text): (&Session, &str),
+        select: SelectStatement<'_>,
+        session: &Session,
         request: &Request,
     ) -> Result<RowStream, RequestError> {
-        let refused = |error: &AnalysisError| {
-            RequestError::statement(SqlError::in_text(error, text, &parsed.text), &parsed.text)
-        };
+        let SelectStatement { query, text, script } = select;
+        let refused =
+            |error: &AnalysisError| RequestError::statement(SqlError::in_text(error, script, text), text);
         admit_query(query).map_err(|error| refused(&error))?;
         let properties = session.properties();
         let source = session.catalog().source(&query.from.name).cloned();
@@ -179,11 +179,10 @@ impl QueryExecutor {
         };
         match source {
             Some(source) if query.emit.is_none() && source.kind == SourceKind::Table => {
-                self.pull(&planned, &source, (properties, request)).map_err(failed)
+                self.pull(&planned, &source, properties, request).map_err(failed)
             }
             _ => {
-                let asked = (&*parsed.text, request);
-                let answer = self.push.read(&planned, query.emit.is_none(), properties, asked);
+                let answer = self.push.read(&planned, select, properties, request);
                 answer.map(|answer| answer.holding(slot)).map_err(failed)
             }
         }
@@ -194,11 +193,12 @@ impl QueryExecutor {
         &self,
         query: &Arc<TransientQuery>,
         source: &Source,
-        asked: (&Properties, &Request),
+        properties: &Properties,
+        request: &Request,
     ) -> Result<RowStream, QueryError> {
-        let rows = self.pull.table_rows(query, source, asked)?;
+        let rows = self.pull.table_rows(query, source, properties, request)?;
         let id = format!("query_{}", rand::random::<u64>());
-        let open = OpenQuery::of(asked.1);
+        let open = OpenQuery::of(request);
         let mut answer = self.open_queries.register(id, query.columns.clone(), rows, open);
         answer.limit = query.limit;
         answer.shows_keys = true;

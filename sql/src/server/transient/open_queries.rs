@@ -49,7 +49,7 @@ pub(crate) struct RowStream {
     /// Notified when `/close-query`, a cutover or shutdown closes the query.
     pub(crate) closed: Arc<Notify>,
     /// Closes the query when dropped.
-    _guard: Guard,
+    _guard: OpenQueryGuard,
     /// The `ksql.max.push.queries` slot of a push query.
     _slot: Option<OwnedSemaphorePermit>,
 }
@@ -99,12 +99,12 @@ impl OpenQuery {
     }
 }
 
-struct Guard {
+struct OpenQueryGuard {
     queries: Arc<OpenQueries>,
     id: String,
 }
 
-impl Drop for Guard {
+impl Drop for OpenQueryGuard {
     fn drop(&mut self) {
         // Locked first, so that a stopping server finds the query either open or closing.
         let mut closing = self.queries.closing.lock();
@@ -157,7 +157,7 @@ impl OpenQueries {
             rows,
             tally,
             closed,
-            _guard: Guard { queries: Arc::clone(self), id: id.clone() },
+            _guard: OpenQueryGuard { queries: Arc::clone(self), id: id.clone() },
             _slot: None,
             id,
         }

@@ -83,7 +83,7 @@ fn guess_key(bytes: Option<&[u8]>) -> (String, String) {
 }
 
 /// Decodes the keys and values that have a registered schema.
-struct Schemas {
+struct SchemaDecoders {
     registry: Option<RegistryClient>,
     topic: String,
     guard: Option<Arc<SchemaGuard>>,
@@ -93,7 +93,7 @@ struct Schemas {
     problem: Option<String>,
 }
 
-impl Schemas {
+impl SchemaDecoders {
     /// Returns the name of the format and the JSON.
     fn decode(&mut self, record: &RecordRef<'_>, side: Side) -> Option<(&'static str, String)> {
         let bytes = wire::of_record(record, side).ok()??;
@@ -122,7 +122,7 @@ impl Schemas {
     }
 }
 
-fn line(record: &RecordRef<'_>, partition: i32, is_first: bool, schemas: &mut Schemas) -> String {
+fn line(record: &RecordRef<'_>, partition: i32, is_first: bool, schemas: &mut SchemaDecoders) -> String {
     let (key_format, key) = schemas
         .decode(record, Side::Key)
         .map_or_else(|| guess_key(record.key), |(format, key)| (format.to_owned(), key));
@@ -139,7 +139,7 @@ fn line(record: &RecordRef<'_>, partition: i32, is_first: bool, schemas: &mut Sc
 async fn print_records(
     consumer: Consumer,
     print: PrintTopic,
-    mut schemas: Schemas,
+    mut schemas: SchemaDecoders,
     lines: mpsc::Sender<String>,
 ) {
     let mut seen = 0_u64;
@@ -213,7 +213,7 @@ pub(crate) fn print_topic(
     begin(&consumer, &ends(&context.admin, &[&print.topic])?, !print.from_beginning)
         .map_err(|error| refused(error.to_string()))?;
     let (sender, lines) = mpsc::channel(LINES);
-    let schemas = Schemas {
+    let schemas = SchemaDecoders {
         registry: context.config.registry.clone(),
         topic: print.topic.to_string(),
         guard: context.schema_guard(caller.submitter()),

@@ -25,7 +25,7 @@ use crate::server::persistent::query_config::{application_id, skipped_topics, st
 use crate::server::persistent::query_errors::is_permanent;
 use crate::server::persistent::registry::PersistentQueries;
 use crate::server::persistent::topic_offsets::{ends, skip_to_end};
-use crate::server::request::Request;
+use crate::server::request::{Request, SelectStatement};
 use crate::server::statements::table_logs::note_lost_rows;
 
 /// The number of failures at one record that end a push query. Their backoffs add up to about 25 seconds.
@@ -39,14 +39,16 @@ pub(crate) struct PushQueries {
 }
 
 impl PushQueries {
-    /// Starts a query over topics. With `ends_now` it is a pull query that stops at the current end offsets.
+    /// Starts `query`, the plan of `select`. Without `EMIT` it is a pull query that stops at the current end
+    /// offsets.
     pub(crate) fn read(
         &self,
         query: &Arc<TransientQuery>,
-        ends_now: bool,
+        select: SelectStatement<'_>,
         properties: &Properties,
-        (text, request): (&str, &Request),
+        request: &Request,
     ) -> Result<RowStream, QueryError> {
+        let ends_now = select.query.emit.is_none();
         let topics = query.plan.topics();
         let properties = &with_isolation(query, properties);
         let skipped = skipped_topics(&query.plan, properties);
@@ -101,7 +103,7 @@ impl PushQueries {
         let watch =
             (!ends_now).then(|| PushDiagnostics { query: Arc::clone(query), at_end, scanned, problems });
         let mut open = OpenQuery::of(request);
-        open.text = text.to_owned();
+        open.text = select.text.to_owned();
         open.application = application;
         open.watch = watch;
         let mut answer = self.open_queries.register(id, query.columns.clone(), receiver, open);

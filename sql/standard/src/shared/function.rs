@@ -20,7 +20,7 @@ use tidemill_sql_ksql::ast::{Expression, ExpressionKind};
 use tidemill_sql_ksql::engine::{Tally, TallyKind};
 use tidemill_sql_ksql::functions::EvaluationError;
 
-use super::template::{Typed, placeholder, substituted, typed};
+use super::template::{CompiledTemplate, placeholder, substituted, typed};
 use crate::columns::{array, arrow_type, values_as};
 
 /// The most nodes of a fused template, which is compiled again for each part that joins it.
@@ -91,7 +91,7 @@ pub(super) struct TemplateFunction {
     mode: Mode,
     signature: Signature,
     resources: QueryResources,
-    last: Mutex<Option<(Vec<DataType>, Arc<Typed>)>>,
+    last: Mutex<Option<(Vec<DataType>, Arc<CompiledTemplate>)>>,
 }
 
 impl TemplateFunction {
@@ -119,7 +119,7 @@ impl TemplateFunction {
     }
 
     /// Compiles the template. Type coercion may still change the types of the arguments after planning.
-    fn typed(&self, types: &[DataType]) -> Result<Arc<Typed>> {
+    fn typed(&self, types: &[DataType]) -> Result<Arc<CompiledTemplate>> {
         let mut last = self.last.lock();
         if let Some((_, typed)) = last.as_ref().filter(|(known, _)| known == types) {
             return Ok(Arc::clone(typed));
@@ -131,14 +131,15 @@ impl TemplateFunction {
         let mut typed = compile(types)?;
         if let (Mode::Quotient, [dividend @ .., DataType::Decimal128(_, scale)]) = (self.mode, types) {
             let divisor = DataType::Decimal128(DIVISOR_PRECISION.max(scale.unsigned_abs()), *scale);
-            typed = Typed { arguments: typed.arguments, ..compile(&[dividend, &[divisor]].concat())? };
+            typed =
+                CompiledTemplate { arguments: typed.arguments, ..compile(&[dividend, &[divisor]].concat())? };
         }
         let typed = Arc::new(typed);
         *last = Some((types.to_vec(), Arc::clone(&typed)));
         Ok(typed)
     }
 
-    fn evaluate(&self, typed: &Typed, row: &[Value]) -> Result<Value> {
+    fn evaluate(&self, typed: &CompiledTemplate, row: &[Value]) -> Result<Value> {
         if self.mode == Mode::Strict && row.iter().any(Value::is_null) {
             return Ok(Value::Null);
         }

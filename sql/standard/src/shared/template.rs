@@ -8,7 +8,7 @@ use tidemill_sql_ksql::expressions::{AnalysisError, Compiled, Scope, compile};
 use crate::columns::sql_type;
 
 /// A template that can be evaluated.
-pub(super) struct Typed {
+pub(super) struct CompiledTemplate {
     /// The template, with the casts that its arguments need.
     pub(super) expression: Expression,
     pub(super) compiled: Compiled,
@@ -50,7 +50,7 @@ pub(super) fn typed(
     template: &Expression,
     types: &[DataType],
     is_final: bool,
-) -> Result<Typed, AnalysisError> {
+) -> Result<CompiledTemplate, AnalysisError> {
     let kind = |data_type: &DataType| {
         let is_interval = matches!(data_type, DataType::Interval(_) | DataType::Duration(_));
         sql_type(data_type)
@@ -66,7 +66,12 @@ pub(super) fn typed(
             .collect();
         let compiled = compile(&expression, &Scope::new(&columns))?;
         let returned = compiled.kind.clone().unwrap_or(SqlType::String);
-        Ok::<_, AnalysisError>(Typed { expression, compiled, arguments: arguments.to_vec(), returned })
+        Ok::<_, AnalysisError>(CompiledTemplate {
+            expression,
+            compiled,
+            arguments: arguments.to_vec(),
+            returned,
+        })
     };
     let given = typed(template.clone(), &arguments);
     if is_final {
@@ -75,7 +80,7 @@ pub(super) fn typed(
     match (given, &template.kind) {
         // In a continuous query the result would wrap around.
         (
-            Ok(Typed { returned: SqlType::Integer, .. }),
+            Ok(CompiledTemplate { returned: SqlType::Integer, .. }),
             ExpressionKind::Arithmetic { operator, left, right },
         ) if !matches!(operator, ArithmeticOperator::Divide | ArithmeticOperator::Modulus) => {
             let left = Box::new(cast((**left).clone(), SqlType::Bigint));

@@ -87,7 +87,8 @@ fn bracketed(tokens: &[TokenWithSpan]) -> Option<(usize, Vec<usize>)> {
             Token::LParen | Token::LBracket => depth += 1,
             Token::RParen | Token::RBracket if depth == 1 => return Some((position, outer)),
             Token::RParen | Token::RBracket => depth -= 1,
-            _ => outer.extend((depth == 1).then_some(position)),
+            _ if depth == 1 => outer.push(position),
+            _ => {}
         }
     }
     None

@@ -79,10 +79,10 @@ pub(in crate::formats) enum Coercion {
 }
 
 /// For each field of a Connect struct, its column or SQL field, if it has one.
-pub(in crate::formats) type Fields = Vec<Option<Target>>;
+pub(in crate::formats) type Fields = Vec<Option<FieldTarget>>;
 
 #[derive(Debug)]
-pub(in crate::formats) struct Target {
+pub(in crate::formats) struct FieldTarget {
     pub(in crate::formats) position: usize,
     pub(in crate::formats) name: Arc<str>,
     coercion: Coercion,
@@ -98,7 +98,7 @@ pub(in crate::formats) struct Scalar {
     rules: Rules,
 }
 
-impl Target {
+impl FieldTarget {
     #[inline]
     pub(in crate::formats) fn apply(&self, value: ConnectValue) -> Result<Value, FormatError> {
         match (&self.coercion, value) {
@@ -175,7 +175,7 @@ impl Coercion {
             let is_free = |field: &Field| columns.iter().all(|(other, _)| **other != field.name);
             let similar = || fields.iter().position(|field| denotes(name, &field.name) && is_free(field));
             if let Some(index) = fields.iter().position(|field| field.name == **name).or_else(similar) {
-                targets[index] = Some(Target {
+                targets[index] = Some(FieldTarget {
                     position,
                     name: Arc::clone(name),
                     coercion: Self::new(&fields[index].schema, kind, rules),

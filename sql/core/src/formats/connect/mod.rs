@@ -13,7 +13,7 @@ mod schema;
 mod unions;
 mod values;
 
-pub(super) use coercion::{Coercion, Fields, Rules, Target};
+pub(super) use coercion::{Coercion, FieldTarget, Fields, Rules};
 pub(super) use json_values::{JsonReader, extends};
 pub(super) use oneofs::Regrouping;
 pub(super) use renames::Renaming;

@@ -17,14 +17,14 @@ use crate::value::Value;
 pub(in crate::formats) struct ChangeReader {
     /// The fields of the key or the row. Empty for a bare key.
     row: Fields,
-    layout: Layout,
+    layout: ChangeLayout,
 }
 
-enum Layout {
+enum ChangeLayout {
     /// The value of a key's only field, as the transform `ExtractField$Key` leaves it.
     BareKey(Coercion),
-    /// For each field, its conversion to text and its column's type.
-    Key(Vec<(Coercion, SqlType)>),
+    /// A key, with one check for each field.
+    Key(Vec<PrecisionCheck>),
     /// For each field of the envelope, whether it is `after` (true) or `op` (false).
     Envelope(Vec<Option<bool>>),
     /// A row without an envelope, with the position of `__deleted`.
@@ -43,14 +43,14 @@ impl ChangeReader {
                 let wanted = fields
                     .iter()
                     .map(|field| ["after", "op"].contains(&&*field.name).then(|| &*field.name == "after"));
-                Self { row: of(&fields[after].schema), layout: Layout::Envelope(wanted.collect()) }
+                Self { row: of(&fields[after].schema), layout: ChangeLayout::Envelope(wanted.collect()) }
             }
             (SchemaKind::Struct(_), ..) => {
-                Self { row: of(schema), layout: Layout::Row(schema.position("__deleted")) }
+                Self { row: of(schema), layout: ChangeLayout::Row(schema.position("__deleted")) }
             }
             (_, [only], _) if is_key => Self {
                 row: Fields::new(),
-                layout: Layout::BareKey(Coercion::new(schema, &only.kind, Rules::ChangeEvents)),
+                layout: ChangeLayout::BareKey(Coercion::new(schema, &only.kind, Rules::ChangeEvents)),
             },
             _ => return Err(FormatError::MissingRow),
         })
@@ -66,11 +66,12 @@ impl ChangeReader {
         }
         let precision_check = |(field, target): (&Field, &Option<_>)| {
             let column: &Column =
-                &columns[target.as_ref().map(|target: &connect::Target| target.position)?];
-            Some((Coercion::new(&field.schema, &SqlType::String, Rules::ChangeEvents), column.kind.clone()))
+                &columns[target.as_ref().map(|target: &connect::FieldTarget| target.position)?];
+            let as_text = Coercion::new(&field.schema, &SqlType::String, Rules::ChangeEvents);
+            Some(PrecisionCheck { as_text, column_type: column.kind.clone() })
         };
         let checks = fields.iter().zip(&row).map(precision_check).collect::<Option<_>>();
-        Ok(Self { layout: Layout::Key(checks.ok_or(FormatError::UndeclaredKeyField { known })?), row })
+        Ok(Self { layout: ChangeLayout::Key(checks.ok_or(FormatError::UndeclaredKeyField { known })?), row })
     }
 
     /// Decodes a key, or the row after a change. Returns false for a delete.
@@ -81,11 +82,11 @@ impl ChangeReader {
         places: &mut [Value],
     ) -> Result<bool, FormatError> {
         let row = match &self.layout {
-            Layout::BareKey(coercion) => {
+            ChangeLayout::BareKey(coercion) => {
                 places[0] = coercion.apply(decoder.decode(payload)?)?;
                 return Ok(true);
             }
-            Layout::Envelope(wanted) => {
+            ChangeLayout::Envelope(wanted) => {
                 let mut after = ConnectValue::Null;
                 let mut operation = ConnectValue::Null;
                 let is_present = decoder.decode_fields(payload, wanted, |is_after, value| {
@@ -99,10 +100,10 @@ impl ChangeReader {
                     _ => after,
                 }
             }
-            Layout::Key(_) | Layout::Row(_) => decoder.decode(payload)?,
+            ChangeLayout::Key(_) | ChangeLayout::Row(_) => decoder.decode(payload)?,
         };
         let ConnectValue::Struct(values) = row else { return Ok(false) };
-        if let Layout::Row(Some(position)) = self.layout
+        if let ChangeLayout::Row(Some(position)) = self.layout
             && [ConnectValue::Boolean(true), "true".into()].contains(&values[position])
         {
             return Ok(false);
@@ -110,13 +111,15 @@ impl ChangeReader {
         for (index, (target, value)) in self.row.iter().zip(values).enumerate() {
             let Some(target) = target else { continue };
             places[target.position] = match &self.layout {
-                Layout::Key(checks) if loses_precision(&checks[index], &value) => {
+                ChangeLayout::Key(checks) if checks[index].loses_precision(&value) => {
                     return Err(FormatError::KeyPrecision {
                         name: target.name.to_string(),
-                        kind: checks[index].1.clone(),
+                        kind: checks[index].column_type.clone(),
                     });
                 }
-                Layout::Envelope(_) | Layout::Row(_) if PLACEHOLDER.matches(&value) => unavailable(),
+                ChangeLayout::Envelope(_) | ChangeLayout::Row(_) if PLACEHOLDER.matches(&value) => {
+                    unavailable()
+                }
                 _ => target.apply(value)?,
             };
         }
@@ -124,8 +127,16 @@ impl ChangeReader {
     }
 }
 
-fn loses_precision((as_text, kind): &(Coercion, SqlType), value: &ConnectValue) -> bool {
-    has_more_digits(kind, || as_text.apply(value.clone()).ok())
+/// Detects the values of a key field that have more digits than its column keeps.
+struct PrecisionCheck {
+    as_text: Coercion,
+    column_type: SqlType,
+}
+
+impl PrecisionCheck {
+    fn loses_precision(&self, value: &ConnectValue) -> bool {
+        has_more_digits(&self.column_type, || self.as_text.apply(value.clone()).ok())
+    }
 }
 
 /// Infers the columns, key columns first, and their logical types from the schemas of keys and values.

@@ -61,7 +61,7 @@ impl KeyEncoding {
 }
 
 /// A value of a key.
-struct Field<'a> {
+struct KeyField<'a> {
     /// A slice of the key.
     json: &'a str,
     /// `None` for a window bound, which is not a column.
@@ -69,22 +69,22 @@ struct Field<'a> {
 }
 
 /// Returns the fields of a payload in the order of its text. A payload that is not an object is its only field.
-fn fields<'a>(payload: &'a RawValue, columns: &'a [Column]) -> Vec<Field<'a>> {
+fn fields<'a>(payload: &'a RawValue, columns: &'a [Column]) -> Vec<KeyField<'a>> {
     let Some(values) = object(payload) else {
-        return vec![Field { json: payload.get(), kind: columns.first().map(|column| &column.kind) }];
+        return vec![KeyField { json: payload.get(), kind: columns.first().map(|column| &column.kind) }];
     };
     let mut fields = Vec::with_capacity(values.len());
     for (name, json) in &values {
         let is_its_column =
             |column: &&Column| find(&values, &column.name).is_some_and(|(found, _)| found == name);
         let kind = columns.iter().find(is_its_column).map(|column| &column.kind);
-        fields.push(Field { json: RawValue::get(json), kind });
+        fields.push(KeyField { json: RawValue::get(json), kind });
     }
     fields.sort_unstable_by_key(|field| field.json.as_ptr());
     fields
 }
 
-impl Field<'_> {
+impl KeyField<'_> {
     fn span_in(&self, key: &[u8]) -> Range<usize> {
         let start = self.json.as_ptr().addr() - key.as_ptr().addr();
         start..start + self.json.len()

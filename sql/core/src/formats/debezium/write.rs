@@ -47,7 +47,7 @@ pub(super) fn object<'a>(
     values: &[Value],
     output: &mut Vec<u8>,
 ) -> Result<(), FormatError> {
-    list(*b"{}", fields.zip(values), output, |((name, kind), value), output| {
+    list(b'{', b'}', fields.zip(values), output, |((name, kind), value), output| {
         write_text(output, &field_name(name));
         output.push(b':');
         write(value, kind, output)
@@ -71,10 +71,10 @@ fn write(value: &Value, kind: &SqlType, output: &mut Vec<u8>) -> Result<(), Form
         (Value::String(text), _) => write_text(output, text),
         (Value::Bytes(bytes), _) => write_bytes(output, bytes),
         (Value::Array(values), SqlType::Array(kind)) => {
-            list(*b"[]", values.iter(), output, |value, output| write(value, kind, output))?;
+            list(b'[', b']', values.iter(), output, |value, output| write(value, kind, output))?;
         }
         (Value::Map(entries), SqlType::Map(_, kind)) => {
-            list(*b"{}", entries.iter(), output, |(key, value), output| {
+            list(b'{', b'}', entries.iter(), output, |(key, value), output| {
                 write_text(output, if let Value::String(key) = key { key } else { "null" });
                 output.push(b':');
                 write(value, kind, output)
@@ -89,14 +89,17 @@ fn write(value: &Value, kind: &SqlType, output: &mut Vec<u8>) -> Result<(), Form
 }
 
 fn list<T>(
-    [open, close]: [u8; 2],
+    open: u8,
+    close: u8,
     items: impl Iterator<Item = T>,
     output: &mut Vec<u8>,
     mut write: impl FnMut(T, &mut Vec<u8>) -> Result<(), FormatError>,
 ) -> Result<(), FormatError> {
     output.push(open);
     for (index, item) in items.enumerate() {
-        output.extend((index > 0).then_some(b','));
+        if index > 0 {
+            output.push(b',');
+        }
         write(item, output)?;
     }
     output.push(close);

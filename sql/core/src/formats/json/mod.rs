@@ -13,7 +13,7 @@ use crate::formats::SchemaError;
 use crate::schema::{Needed, SqlType};
 use crate::value::Value;
 use node::Fields;
-use reader::Reader;
+use reader::JsonCursor;
 
 pub(super) const FORMAT: Format = Format {
     name: "JSON",
@@ -67,7 +67,7 @@ impl RowFormat for JsonRows {
         if !self.is_unwrapped && text.trim_ascii() == "null" {
             return Ok(false);
         }
-        let mut reader = Reader::new(text);
+        let mut reader = JsonCursor::new(text);
         match &*self.fields.fields {
             [only] if self.is_unwrapped => places[0] = only.read(&mut reader)?,
             _ => self.fields.read(&mut reader, places)?,

@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use smallvec::SmallVec;
 
 use super::problem::Problem;
-use super::reader::Reader;
+use super::reader::JsonCursor;
 use crate::formats::scalar::{decimal, from_bigint, from_text};
 use crate::schema::{Needed, SqlType};
 use crate::value::{Decimal, DecimalError, Rounding, Row, Value, nulls};
@@ -63,7 +63,7 @@ impl Node {
         }
     }
 
-    pub(super) fn read(&self, reader: &mut Reader<'_>) -> Result<Value, Problem> {
+    pub(super) fn read(&self, reader: &mut JsonCursor<'_>) -> Result<Value, Problem> {
         match (self, reader.peek()) {
             (_, Some(b'n')) => reader.word("null").map(|()| Value::Null),
             (Self::Scalar(SqlType::String), _) => text(reader).map(|text| Value::String(text.into())),
@@ -114,7 +114,7 @@ impl Node {
     }
 
     /// Validates a value as [`read`](Self::read) does, without building it.
-    fn check(&self, reader: &mut Reader<'_>) -> Result<(), Problem> {
+    fn check(&self, reader: &mut JsonCursor<'_>) -> Result<(), Problem> {
         match (self, reader.peek()) {
             (Self::Scalar(SqlType::String), _) => reader.skip(),
             (Self::Array(element), Some(b'[')) => elements(reader, |reader| element.check(reader)),
@@ -145,8 +145,8 @@ impl Node {
 
 /// Reads an array and adds the element index to the path of any error.
 fn elements(
-    reader: &mut Reader<'_>,
-    mut element: impl FnMut(&mut Reader<'_>) -> Result<(), Problem>,
+    reader: &mut JsonCursor<'_>,
+    mut element: impl FnMut(&mut JsonCursor<'_>) -> Result<(), Problem>,
 ) -> Result<(), Problem> {
     let mut index = 0;
     reader.array(|reader| {
@@ -158,8 +158,8 @@ fn elements(
 
 /// Reads a map and adds the key to the path of any error.
 fn values(
-    reader: &mut Reader<'_>,
-    mut value: impl FnMut(&mut Reader<'_>, &str) -> Result<(), Problem>,
+    reader: &mut JsonCursor<'_>,
+    mut value: impl FnMut(&mut JsonCursor<'_>, &str) -> Result<(), Problem>,
 ) -> Result<(), Problem> {
     reader.object(|reader| {
         let key = reader.name()?;
@@ -171,7 +171,7 @@ fn mismatch(found: &str, required: &str) -> Problem {
     Problem::new(format!("Can't convert type. sourceType: {found}, requiredType: {required}"))
 }
 
-fn number(kind: &SqlType, reader: &mut Reader<'_>) -> Result<Value, Problem> {
+fn number(kind: &SqlType, reader: &mut JsonCursor<'_>) -> Result<Value, Problem> {
     match kind {
         SqlType::Double => {
             reader.number()?.parse().map(Value::Double).map_err(|_| mismatch("NUMBER", "DOUBLE"))
@@ -202,7 +202,7 @@ fn whole_part(text: &str) -> Result<i64, Problem> {
 }
 
 /// Reads any value as a string. Objects remain JSON.
-fn text<'a>(reader: &mut Reader<'a>) -> Result<Cow<'a, str>, Problem> {
+fn text<'a>(reader: &mut JsonCursor<'a>) -> Result<Cow<'a, str>, Problem> {
     match reader.peek() {
         Some(b'"') => reader.string(),
         Some(b'{') => {
@@ -227,7 +227,7 @@ fn text<'a>(reader: &mut Reader<'a>) -> Result<Cow<'a, str>, Problem> {
 }
 
 /// Copies a value without the spaces between its tokens.
-fn compact(reader: &mut Reader<'_>, output: &mut String) -> Result<(), Problem> {
+fn compact(reader: &mut JsonCursor<'_>, output: &mut String) -> Result<(), Problem> {
     let begin = |output: &mut String, start| {
         if !output.ends_with(start) {
             output.push(',');
@@ -265,7 +265,7 @@ pub(super) fn quoted(text: &str) -> String {
 
 impl Field {
     /// Reads the field's value. An unneeded field is only validated and yields NULL.
-    pub(super) fn read(&self, reader: &mut Reader<'_>) -> Result<Value, Problem> {
+    pub(super) fn read(&self, reader: &mut JsonCursor<'_>) -> Result<Value, Problem> {
         if self.is_needed { self.node.read(reader) } else { self.node.check(reader).map(|()| Value::Null) }
     }
 }
@@ -295,7 +295,7 @@ impl Fields {
     }
 
     /// Reads an object into `places`, which holds one NULL per field. Missing fields stay NULL.
-    pub(super) fn read(&self, reader: &mut Reader<'_>, places: &mut [Value]) -> Result<(), Problem> {
+    pub(super) fn read(&self, reader: &mut JsonCursor<'_>, places: &mut [Value]) -> Result<(), Problem> {
         self.each(reader, |field, index, reader| {
             places[index] = field.read(reader)?;
             Ok(())
@@ -308,8 +308,8 @@ impl Fields {
     /// unless the object has an exact match for that field.
     fn each(
         &self,
-        reader: &mut Reader<'_>,
-        mut read: impl FnMut(&Field, usize, &mut Reader<'_>) -> Result<(), Problem>,
+        reader: &mut JsonCursor<'_>,
+        mut read: impl FnMut(&Field, usize, &mut JsonCursor<'_>) -> Result<(), Problem>,
     ) -> Result<(), Problem> {
         // A bit for each field.
         let mut are_exact: SmallVec<[u64; 1]> = SmallVec::from_elem(0, self.fields.len().div_ceil(64));
@@ -317,7 +317,7 @@ impl Fields {
         reader.object(|reader| {
             let FieldMatch { exact, other } = self.meant(reader, next)?;
             let other = other.filter(|index| are_exact[index / 64] & (1 << (index % 64)) == 0);
-            let mut read = |index, reader: &mut Reader<'_>| {
+            let mut read = |index, reader: &mut JsonCursor<'_>| {
                 let field = &self.fields[index];
                 next = index + 1;
                 read(field, index, reader).map_err(|problem| problem.within(&format!(".{}", field.name)))
@@ -340,7 +340,7 @@ impl Fields {
 
     /// Reads a name and returns the fields it matches. Objects usually follow the column order, so the search
     /// starts at `next`.
-    fn meant(&self, reader: &mut Reader<'_>, next: usize) -> Result<FieldMatch, Problem> {
+    fn meant(&self, reader: &mut JsonCursor<'_>, next: usize) -> Result<FieldMatch, Problem> {
         reader.peek();
         for field in self.fields[next..].iter().take(EXPECTED_FIELDS) {
             if let Some((spelling, meant)) = field.spelling.get()

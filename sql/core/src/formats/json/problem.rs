@@ -4,17 +4,17 @@ use crate::formats::FormatError;
 
 /// The path is built from the inside out. Boxed, so that the `Result` of every read stays small.
 #[derive(Debug)]
-pub(super) struct Problem(Box<Texts>);
+pub(super) struct Problem(Box<ProblemDetails>);
 
 #[derive(Debug)]
-struct Texts {
+struct ProblemDetails {
     message: String,
     path: String,
 }
 
 impl Problem {
     pub(super) fn new(message: impl Into<String>) -> Self {
-        Self(Box::new(Texts { message: message.into(), path: String::new() }))
+        Self(Box::new(ProblemDetails { message: message.into(), path: String::new() }))
     }
 
     /// Prepends a path segment.

@@ -12,13 +12,13 @@ const MAX_DEPTH: u32 = 500;
 /// Any number with this many digits fits in an `i64`.
 const SHORT_DIGITS: usize = 18;
 
-pub(super) struct Reader<'a> {
+pub(super) struct JsonCursor<'a> {
     text: &'a str,
     position: usize,
     depth: u32,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> JsonCursor<'a> {
     pub(super) fn new(text: &'a str) -> Self {
         Self { text, position: 0, depth: 0 }
     }
@@ -277,7 +277,7 @@ mod tests {
         #[test]
         fn accepts_the_same_input_as_serde_json(parts in prop::collection::vec(prop::sample::select(PARTS), 0..12)) {
             let text = parts.concat();
-            let mut reader = Reader::new(&text);
+            let mut reader = JsonCursor::new(&text);
             let is_json = reader.skip().is_ok() && reader.peek().is_none();
             prop_assert_eq!(is_json, serde_json::from_str::<serde::de::IgnoredAny>(&text).is_ok(), "{}", text);
         }
@@ -285,25 +285,25 @@ mod tests {
         #[test]
         fn strings_round_trip(text in any::<String>()) {
             let json = serde_json::to_string(&text).unwrap();
-            prop_assert_eq!(Reader::new(&json).string().unwrap(), text);
+            prop_assert_eq!(JsonCursor::new(&json).string().unwrap(), text);
         }
     }
 
     #[test]
     fn escapes_become_characters() {
         let text = r#""\u00e9\ud83d\ude00\ud83d\n\/""#;
-        assert_eq!(Reader::new(text).string().unwrap(), "é😀\u{fffd}\n/");
+        assert_eq!(JsonCursor::new(text).string().unwrap(), "é😀\u{fffd}\n/");
     }
 
     #[test]
     fn deep_nesting_is_an_error() {
-        assert!(Reader::new(&"[".repeat(100_000)).skip().is_err());
-        assert!(Reader::new(&"{\"a\":".repeat(100_000)).skip().is_err());
+        assert!(JsonCursor::new(&"[".repeat(100_000)).skip().is_err());
+        assert!(JsonCursor::new(&"{\"a\":".repeat(100_000)).skip().is_err());
     }
 
     #[test]
     fn the_escape_after_an_unpaired_surrogate_is_kept() {
         let text = r#""\ud83d\u0041\ud83d\ud83d\ude00""#;
-        assert_eq!(Reader::new(text).string().unwrap(), "\u{fffd}A\u{fffd}😀");
+        assert_eq!(JsonCursor::new(text).string().unwrap(), "\u{fffd}A\u{fffd}😀");
     }
 }

@@ -17,8 +17,8 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 
 pub use inference::{Inference, holds_column, infer_columns};
 
-use self::reader::Reader;
-use self::writer::Writer;
+use self::reader::RegisteredReader;
+use self::writer::RegisteredWriter;
 use super::{Features, Format, FormatError, FormatOptions, RowFormat, SchemaError, debezium, json, protobuf};
 use crate::formats::{FormatInfo, Wrapping};
 use crate::schema::{Column, Needed, SqlType};
@@ -92,7 +92,8 @@ pub fn definition(
     wrapping: Option<Wrapping>,
 ) -> Result<SchemaDefinition, SchemaError> {
     let definition =
-        Writer::new(super::find(&info.name)?, columns, &FormatOptions::of(info, wrapping))?.definition;
+        RegisteredWriter::new(super::find(&info.name)?, columns, &FormatOptions::of(info, wrapping))?
+            .definition;
     ParsedSchema::parse(definition.schema_type, &definition.schema, &[]).map_err(|reason| {
         let format =
             if definition.schema_type == SchemaType::Avro { "Avro" } else { definition.schema_type.name() };
@@ -130,9 +131,9 @@ fn make(
     options: &FormatOptions,
 ) -> Result<Box<dyn RowFormat>, SchemaError> {
     columns.iter().try_for_each(|column| (format.check)(&column.kind))?;
-    let writer = Writer::new(format, columns, options)?;
+    let writer = RegisteredWriter::new(format, columns, options)?;
     Ok(Box::new(RegisteredRows {
-        reader: Reader::new(format, columns, options),
+        reader: RegisteredReader::new(format, columns, options),
         writer,
         count: columns.len(),
     }))
@@ -152,8 +153,8 @@ pub fn with_registry<T, E: Into<FormatError>>(
 }
 
 struct RegisteredRows {
-    reader: Reader,
-    writer: Writer,
+    reader: RegisteredReader,
+    writer: RegisteredWriter,
     count: usize,
 }
 

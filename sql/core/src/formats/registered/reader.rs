@@ -12,7 +12,7 @@ use tidemill_registry_client::{
 use super::json_rows::JsonRows;
 use super::versions::imported_versions;
 use super::{SUBJECT, reading, schema_type, with_registry};
-use crate::formats::connect::{Coercion, Fields, Regrouping, Renaming, Rules, Target, resolve_root};
+use crate::formats::connect::{Coercion, FieldTarget, Fields, Regrouping, Renaming, Rules, resolve_root};
 use crate::formats::debezium::{self, ChangeReader};
 use crate::formats::{Format, FormatError, FormatOptions, row_type};
 use crate::schema::{Column, Needed, SqlType};
@@ -21,7 +21,7 @@ use crate::value::Value;
 /// The number of schemas for which one reader keeps its plans.
 const MAX_PLANS: usize = 100;
 
-pub(super) struct Reader {
+pub(super) struct RegisteredReader {
     registry: Option<RegistryClient>,
     /// Selects the context of a schema id.
     subject: Option<String>,
@@ -32,33 +32,33 @@ pub(super) struct Reader {
     has_change_events: bool,
     reads_envelope: bool,
     pub(super) needed: Needed,
-    plans: Mutex<Plans>,
+    plans: Mutex<DecodePlanCache>,
     /// The first reason why values may be lost.
     warning: OnceLock<String>,
     /// Set if release 0.2 gives other values.
     upgrade_warning: OnceLock<String>,
 }
 
-struct Plans {
+struct DecodePlanCache {
     /// The plan of the last record. Consecutive records nearly always share it.
-    last: Option<Arc<Plan>>,
-    /// By [`Plan::header`].
-    recent: SchemaCache<Vec<u8>, Arc<Plan>>,
+    last: Option<Arc<DecodePlan>>,
+    /// By [`DecodePlan::header`].
+    recent: SchemaCache<Vec<u8>, Arc<DecodePlan>>,
 }
 
 /// Decodes the records of one schema, or of one Protobuf message.
-struct Plan {
+struct DecodePlan {
     /// The bytes before the value: the schema id and any message indexes.
     header: Vec<u8>,
-    reading: Reading,
+    reading: PayloadDecoder,
 }
 
-enum Reading {
+enum PayloadDecoder {
     Json(JsonRows),
-    Binary { decoder: Decoder, shape: Shape },
+    Binary { decoder: Decoder, shape: RowMapping },
 }
 
-enum Shape {
+enum RowMapping {
     Unwrapped(Coercion),
     Fields(Fields),
     Regrouped(Regrouping, Fields),
@@ -67,7 +67,7 @@ enum Shape {
     ChangeEvent(ChangeReader),
 }
 
-impl Shape {
+impl RowMapping {
     /// See [`Coercion::find`].
     fn find<'a, T>(&'a self, pick: &impl Fn(&'a Coercion) -> Option<T>) -> Option<T> {
         match self {
@@ -91,7 +91,7 @@ impl Shape {
     }
 }
 
-impl Reader {
+impl RegisteredReader {
     pub(super) fn new(format: &Format, columns: &[Column], options: &FormatOptions) -> Self {
         Self {
             registry: options.registry.clone(),
@@ -105,7 +105,7 @@ impl Reader {
             needed: Needed::Whole,
             warning: OnceLock::new(),
             upgrade_warning: OnceLock::new(),
-            plans: Mutex::new(Plans { last: None, recent: SchemaCache::new(MAX_PLANS) }),
+            plans: Mutex::new(DecodePlanCache { last: None, recent: SchemaCache::new(MAX_PLANS) }),
         }
     }
 
@@ -120,38 +120,38 @@ impl Reader {
         let plan = last.map_or_else(|| self.plan(bytes), Ok)?;
         let payload = &bytes[plan.header.len()..];
         let (decoder, shape) = match &plan.reading {
-            Reading::Json(rows) => return rows.read(payload, places, &self.warning),
-            Reading::Binary { decoder, shape } => (decoder, shape),
+            PayloadDecoder::Json(rows) => return rows.read(payload, places, &self.warning),
+            PayloadDecoder::Binary { decoder, shape } => (decoder, shape),
         };
-        let mut store = |target: &Target, value| -> Result<(), FormatError> {
+        let mut store = |target: &FieldTarget, value| -> Result<(), FormatError> {
             places[target.position] = target.apply(value)?;
             Ok(())
         };
         match shape {
-            Shape::Unwrapped(coercion) => {
+            RowMapping::Unwrapped(coercion) => {
                 places[0] = coercion.apply(decoder.decode(payload)?)?;
                 Ok(true)
             }
-            Shape::Fields(fields) => decoder.decode_fields(payload, fields, store),
-            Shape::Regrouped(regrouping, fields) => {
+            RowMapping::Fields(fields) => decoder.decode_fields(payload, fields, store),
+            RowMapping::Regrouped(regrouping, fields) => {
                 let ConnectValue::Struct(values) = decoder.decode(payload)? else { return Ok(false) };
                 for (target, value) in fields.iter().zip(regrouping.apply(values)) {
                     target.as_ref().map_or(Ok(()), |target| store(target, value))?;
                 }
                 Ok(true)
             }
-            Shape::Union(coercion) => {
+            RowMapping::Union(coercion) => {
                 let Value::Struct(row) = coercion.apply(decoder.decode(payload)?)? else {
                     return Ok(false);
                 };
                 places[..row.len()].clone_from_slice(&row);
                 Ok(true)
             }
-            Shape::ChangeEvent(reader) => reader.read(decoder, payload, places),
+            RowMapping::ChangeEvent(reader) => reader.read(decoder, payload, places),
         }
     }
 
-    fn plan(&self, bytes: &[u8]) -> Result<Arc<Plan>, FormatError> {
+    fn plan(&self, bytes: &[u8]) -> Result<Arc<DecodePlan>, FormatError> {
         // Only Protobuf needs the schema to find the end of the header.
         let (_, payload) = wire::split_identifier(bytes)?;
         let of_id = self.plans.lock().recent.get(&bytes[..bytes.len() - payload.len()]);
@@ -163,7 +163,7 @@ impl Reader {
         Ok(plan)
     }
 
-    fn fetched_plan(&self, registry: &RegistryClient, bytes: &[u8]) -> Result<Arc<Plan>, FormatError> {
+    fn fetched_plan(&self, registry: &RegistryClient, bytes: &[u8]) -> Result<Arc<DecodePlan>, FormatError> {
         let (writer, mut payload) = registry.writer_in(self.subject.as_deref(), bytes, self.schema_type)?;
         let mut message = None;
         if let ParsedSchema::Protobuf(schema) = &writer.schema {
@@ -176,9 +176,12 @@ impl Reader {
             return Ok(plan);
         }
         let reading = match &writer.schema {
-            ParsedSchema::Json(_) => {
-                Reading::Json(JsonRows::new(&writer.schema, &self.columns, &self.needed, self.is_unwrapped))
-            }
+            ParsedSchema::Json(_) => PayloadDecoder::Json(JsonRows::new(
+                &writer.schema,
+                &self.columns,
+                &self.needed,
+                self.is_unwrapped,
+            )),
             schema => {
                 let decoder = Decoder::new(schema, message.as_deref(), reading())
                     .map_err(|error| RecordError::unreadable_schema(writer.id, error))?;
@@ -199,10 +202,10 @@ impl Reader {
                         writer.id
                     ));
                 }
-                Reading::Binary { decoder, shape }
+                PayloadDecoder::Binary { decoder, shape }
             }
         };
-        let plan = Arc::new(Plan { header: header.to_vec(), reading });
+        let plan = Arc::new(DecodePlan { header: header.to_vec(), reading });
         self.plans.lock().recent.insert(header.to_vec(), Arc::clone(&plan), writer.text_bytes);
         Ok(plan)
     }
@@ -238,7 +241,7 @@ impl Reader {
         Ok(renaming.apply(schema, &self.row_type, &versions))
     }
 
-    fn shape(&self, schema: &Schema) -> Result<Shape, FormatError> {
+    fn shape(&self, schema: &Schema) -> Result<RowMapping, FormatError> {
         let is_struct = matches!(schema.kind, tidemill_connect_api::SchemaKind::Struct(_));
         let rules = match self.schema_type {
             Some(SchemaType::Protobuf) => Rules::Protobuf,
@@ -247,11 +250,11 @@ impl Reader {
         };
         match &self.columns[..] {
             _ if self.has_change_events && !self.reads_envelope => {
-                ChangeReader::new(schema, &self.columns).map(Shape::ChangeEvent)
+                ChangeReader::new(schema, &self.columns).map(RowMapping::ChangeEvent)
             }
             // A Protobuf wrapper message is decoded as its value.
             [only] if self.is_unwrapped || !is_struct => {
-                Ok(Shape::Unwrapped(Coercion::new(schema, &only.kind, rules)))
+                Ok(RowMapping::Unwrapped(Coercion::new(schema, &only.kind, rules)))
             }
             _ if !is_struct => Err(FormatError::Data(format!(
                 "the record is a single {}, not a record with fields",
@@ -261,7 +264,7 @@ impl Reader {
                 if rules == Rules::Avro
                     && let Some(coercion) = resolve_root(schema, columns)
                 {
-                    return Ok(Shape::Union(coercion));
+                    return Ok(RowMapping::Union(coercion));
                 }
                 let columns: Vec<_> = columns.iter().map(|column| (&column.name, &column.kind)).collect();
                 let rules = if self.has_change_events { Rules::ChangeEvents } else { rules };
@@ -274,9 +277,9 @@ impl Reader {
                 Ok(match rules.regrouping(schema.fields(), &columns) {
                     Some(regrouping) => {
                         let targets = needed_targets(&regrouping.fields);
-                        Shape::Regrouped(regrouping, targets)
+                        RowMapping::Regrouped(regrouping, targets)
                     }
-                    None => Shape::Fields(needed_targets(schema.fields())),
+                    None => RowMapping::Fields(needed_targets(schema.fields())),
                 })
             }
         }

@@ -19,7 +19,7 @@ use crate::value::Value;
 /// ksqlDB's name for an Avro record.
 const DEFAULT_AVRO_NAME: &str = "io.confluent.ksql.avro_schemas.KsqlDataSourceSchema";
 
-pub(super) struct Writer {
+pub(super) struct RegisteredWriter {
     format: FormatOptions,
     options: Options,
     /// The schema that the columns generate, in Connect's form and in the registry's.
@@ -28,18 +28,18 @@ pub(super) struct Writer {
     /// Whether rows are wrapped in change events.
     has_envelope: bool,
     /// Set by the first record.
-    target: OnceLock<Target>,
+    target: OnceLock<WriterSchema>,
     /// Set by the first record whose text is written as another JSON type.
     pub(super) warning: OnceLock<String>,
 }
 
-struct Target {
+struct WriterSchema {
     header: Vec<u8>,
     schema: Arc<Schema>,
     encoder: Encoder,
 }
 
-impl Writer {
+impl RegisteredWriter {
     pub(super) fn new(
         format: &Format,
         columns: &[Column],
@@ -117,7 +117,7 @@ impl Writer {
 
     /// Chooses the schema with the given id, or the generated one if the subject has it. Otherwise the subject's latest
     /// version is kept if it has all columns, so that inserting into a producer's topic does not change its schema.
-    fn choose(&self, registry: &RegistryClient) -> Result<Target, RegistryError> {
+    fn choose(&self, registry: &RegistryClient) -> Result<WriterSchema, RegistryError> {
         if let Some(id) = self.format.properties.get(SCHEMA_ID).and_then(|id| id.parse().ok()) {
             return Ok(self.adapted_to(&registry.schema(id)?.for_writing()?)?);
         }
@@ -145,7 +145,7 @@ impl Writer {
         Ok(self.target_of(&registry.schema(id)?.for_writing()?, Arc::clone(&self.schema), None)?)
     }
 
-    fn adapted_to(&self, registered: &RegisteredSchema) -> Result<Target, InvalidSchema> {
+    fn adapted_to(&self, registered: &RegisteredSchema) -> Result<WriterSchema, InvalidSchema> {
         let id = registered.id;
         let found = registered.schema.schema_type();
         let own = self.definition.schema_type;
@@ -172,8 +172,12 @@ impl Writer {
         registered: &RegisteredSchema,
         schema: Arc<Schema>,
         message: Option<&str>,
-    ) -> Result<Target, InvalidSchema> {
+    ) -> Result<WriterSchema, InvalidSchema> {
         let encoder = Encoder::new(Arc::clone(&schema), &registered.schema, message, self.options)?;
-        Ok(Target { header: [&wire::header(registered.id)[..], &encoder.prefix()].concat(), schema, encoder })
+        Ok(WriterSchema {
+            header: [&wire::header(registered.id)[..], &encoder.prefix()].concat(),
+            schema,
+            encoder,
+        })
     }
 }

@@ -12,7 +12,7 @@ use tidemill_streams::serde::{bytes, nullable};
 use tidemill_streams::{Consumed, ProcessError, Processor, Record, StreamsBuilder};
 
 use super::withheld::{Context, TableStore};
-use super::{Extension, Stream, columns, places};
+use super::{RowExtender, Stream, columns, places, record_position};
 use crate::catalog::Source;
 use crate::engine::LoweringError;
 use crate::engine::key::{Key, KeySerde};
@@ -39,17 +39,17 @@ pub(crate) fn read(
     envelope.topic.value.info.properties.insert(ENVELOPE.to_owned(), String::new());
     let value = SourceSerde::new(&envelope, &Needed::Whole, None)?.guarded(source, problems);
     let consumed = Consumed::with(nullable(bytes()), value);
-    let extension = Extension::new(source, problems);
+    let extension = RowExtender::new(source, problems);
     let store = TableStore::add(builder, &extension.source, problems);
     let name = store.name.clone();
-    let copies = Copies { extension, store };
+    let copies = KeylessRows { extension, store };
     let rows = builder.stream(&source.topic.name, consumed).process(move || copies.clone(), &[&name]);
     Ok(rows.key_serde(KeySerde::new(&source.schema, &source.internal_key_format())?))
 }
 
 #[derive(Clone)]
-struct Copies {
-    extension: Extension,
+struct KeylessRows {
+    extension: RowExtender,
     store: TableStore,
 }
 
@@ -67,7 +67,7 @@ fn count_of(entry: &Row) -> i64 {
     entry.first().and_then(Value::as_bigint).unwrap_or_default()
 }
 
-impl Copies {
+impl KeylessRows {
     /// Changes the number of copies of a row, and returns the key of the added or removed copy; `None` if there is no
     /// copy to remove.
     fn count(
@@ -120,7 +120,7 @@ impl Copies {
         {
             let padded = new.iter().cloned().chain(std::iter::repeat(Value::Null));
             let record = Record::new(key, Ok(None), time);
-            let position = context.record_position().unwrap_or_default();
+            let position = record_position(context);
             let row = self.extension.completed(
                 padded.take(places(&self.extension.source)).collect(),
                 &record,
@@ -133,7 +133,7 @@ impl Copies {
     }
 }
 
-impl Processor<Option<Bytes>, Read, Key, Option<Row>> for Copies {
+impl Processor<Option<Bytes>, Read, Key, Option<Row>> for KeylessRows {
     fn init(&mut self, context: &mut Context<'_, '_>) -> Result<(), ProcessError> {
         self.store.open(context)
     }

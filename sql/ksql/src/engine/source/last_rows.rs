@@ -1,4 +1,8 @@
 //! Keeps the last row of each key of a table of change events, to restore TOASTed values and to apply TRUNCATE.
+//!
+//! An unchanged TOASTed column takes its value from the stored row. TRUNCATE emits a tombstone for each
+//! stored row, and is applied only if the topic has one partition. An unreadable record does not change the
+//! stored row, unless it is a delete.
 
 use std::sync::Arc;
 
@@ -10,7 +14,7 @@ use tidemill_streams::serde::Serde;
 use tidemill_streams::{KStream, ProcessError, Processor, ProcessorContext, Record, StreamsBuilder};
 
 use super::withheld::{Context, TableStore};
-use super::{Extension, Stream};
+use super::{RowExtender, Stream, record_position};
 use crate::engine::key::{Key, KeySerde};
 use crate::engine::problems::Problems;
 use crate::engine::unchanged_columns::fill;
@@ -18,7 +22,7 @@ use crate::engine::value_serde::Read;
 
 /// The effect of a record.
 #[derive(Debug, Clone)]
-enum Event {
+enum RowChange {
     Row(Option<Row>),
     Truncate,
     Unreadable(String),
@@ -28,37 +32,38 @@ enum Event {
 pub(crate) fn read(
     builder: &StreamsBuilder,
     records: &KStream<Key, Read>,
-    extension: Extension,
+    extension: RowExtender,
     keys: KeySerde,
 ) -> Stream {
     let store = TableStore::add(builder, &extension.source, &extension.problems);
     let name = store.name.clone();
     let rows = LastRows { store, keys: keys.clone(), problems: extension.problems.clone() };
-    let events = records.process_values(move || Events(extension.clone()), &[]);
+    let events = records.process_values(move || ChangeClassifier(extension.clone()), &[]);
     events.process_values(move || rows.clone(), &[&name]).key_serde(keys)
 }
 
-struct Events(Extension);
+/// Converts each record to its effect on the table.
+struct ChangeClassifier(RowExtender);
 
-impl Processor<Key, Read, Key, Event> for Events {
+impl Processor<Key, Read, Key, RowChange> for ChangeClassifier {
     fn process(
         &mut self,
         mut record: Record<Key, Read>,
-        context: &mut ProcessorContext<'_, '_, Key, Event>,
+        context: &mut ProcessorContext<'_, '_, Key, RowChange>,
     ) -> Result<(), ProcessError> {
         let Self(extension) = self;
-        let place = context.record_position().unwrap_or_default();
+        let position = record_position(context);
         let is_truncate = matches!(record.value, Err(FormatError::Truncate));
         let is_delete = matches!(record.value, Ok(None));
-        let event = match extension.unreadable(&record, place) {
+        let event = match extension.unreadable(&record, position) {
             // The table had no key at that time.
             _ if extension.source.origin.is_preset && record.key.is_null() => None,
             _ if is_truncate && extension.problems.has_one_partition(&extension.source.topic.name) => {
-                Some(Event::Truncate)
+                Some(RowChange::Truncate)
             }
-            Some(_) if is_delete && extension.problems.is_persistent() => Some(Event::Row(None)),
-            Some(reason) => Some(Event::Unreadable(reason)),
-            None => extension.checked_row(&mut record, place)?.map(Event::Row),
+            Some(_) if is_delete && extension.problems.is_persistent() => Some(RowChange::Row(None)),
+            Some(reason) => Some(RowChange::Unreadable(reason)),
+            None => extension.checked_row(&mut record, position)?.map(RowChange::Row),
         };
         if let Some(event) = event {
             context.forward(record.with_value(event));
@@ -66,7 +71,7 @@ impl Processor<Key, Read, Key, Event> for Events {
         Ok(())
     }
 
-    fn flush(&mut self, _: &mut ProcessorContext<'_, '_, Key, Event>) -> Result<(), ProcessError> {
+    fn flush(&mut self, _: &mut ProcessorContext<'_, '_, Key, RowChange>) -> Result<(), ProcessError> {
         self.0.check_not_failed()
     }
 }
@@ -89,22 +94,22 @@ impl LastRows {
     }
 }
 
-impl Processor<Key, Event, Key, Option<Row>> for LastRows {
+impl Processor<Key, RowChange, Key, Option<Row>> for LastRows {
     fn init(&mut self, context: &mut Context<'_, '_>) -> Result<(), ProcessError> {
         self.store.open(context)
     }
 
     fn process(
         &mut self,
-        mut record: Record<Key, Event>,
+        mut record: Record<Key, RowChange>,
         context: &mut Context<'_, '_>,
     ) -> Result<(), ProcessError> {
         let key = self.store_key(&record.key)?;
         let time = record.timestamp;
-        let mut row = match std::mem::replace(&mut record.value, Event::Truncate) {
-            Event::Row(row) => row,
-            Event::Unreadable(reason) => return self.store.withhold(&key, reason, context),
-            Event::Truncate => {
+        let mut row = match std::mem::replace(&mut record.value, RowChange::Truncate) {
+            RowChange::Row(row) => row,
+            RowChange::Unreadable(reason) => return self.store.withhold(&key, reason, context),
+            RowChange::Truncate => {
                 return self.store.clear(context, |key, _, context| {
                     let key: Key = self.keys.deserialize(Some(key)).map_err(ProcessError::user)?;
                     context.forward(Record::new(key, None, time));

@@ -10,12 +10,12 @@ use tidemill_sql_core::value::Row;
 use tidemill_streams::serde::{Input, Serde, SerdeError};
 use tidemill_streams::{Header, Headers, Record};
 
-use super::{EventTime, Extension, SourceKeySerde, columns};
+use super::{EventTime, RowExtender, SourceKeySerde, columns};
 use crate::catalog::Source;
 use crate::engine::LoweringError;
 use crate::engine::key::{Key, KeySerde};
 use crate::engine::key_schemas::KeySchemas;
-use crate::engine::problems::Problems;
+use crate::engine::problems::{Problems, RecordPosition};
 use crate::engine::shared_rows::SourceSerde;
 
 /// Converts the records of a source to rows without a topology, with the same results.
@@ -23,7 +23,7 @@ pub(in crate::engine) struct RecordReader {
     key: SourceKeySerde,
     internal_key: KeySerde,
     value: SourceSerde,
-    extension: Extension,
+    extension: RowExtender,
 }
 
 impl RecordReader {
@@ -39,7 +39,8 @@ impl RecordReader {
         let key_schemas = KeySchemas::of(source, problems).map(Arc::new);
         let value = SourceSerde::new(source, needed, None)?.guarded(source, problems);
         let value_format = Some(value.format());
-        let mut extension = Extension { time, key_schemas, value_format, ..Extension::new(source, problems) };
+        let mut extension =
+            RowExtender { time, key_schemas, value_format, ..RowExtender::new(source, problems) };
         Ok(Self {
             key: extension.key_serde(KeySerde::new(&source.schema, &source.topic_with_subjects().key)?),
             internal_key: KeySerde::new(&source.schema, &source.internal_key_format())?,
@@ -83,7 +84,7 @@ impl RecordReader {
             return Ok(None);
         }
         let mut record = record.with_headers(headers);
-        let row = self.extension.row(&mut record, (partition, read.offset));
+        let row = self.extension.row(&mut record, RecordPosition { partition, offset: read.offset });
         Ok(row.map(|row| (record.key, row)))
     }
 }

@@ -7,7 +7,7 @@ use tidemill_sql_core::value::{Value, simple_text, time_text};
 
 use crate::functions::argument_cache::ArgumentCache;
 use crate::functions::overload::string;
-use crate::functions::signature::{EvaluationError, Made, Parameter};
+use crate::functions::signature::{BoundFunction, EvaluationError, Parameter};
 
 pub(super) const PATTERN: Parameter = string("pattern");
 pub(super) const ZONE: Parameter = string("timeZone");
@@ -17,12 +17,14 @@ pub(super) const DATE_LETTERS: &str = "yuMLdDEzVZXx";
 
 /// Builds the body of a function that takes a value, a pattern and an optional time zone. `call` returns
 /// `None` if the value does not match the pattern.
-pub(super) fn with_pattern(call: fn(&Value, &DateFormat, &TimeZone) -> Option<Value>) -> Made {
+pub(super) fn with_pattern(call: fn(&Value, &DateFormat, &TimeZone) -> Option<Value>) -> BoundFunction {
     with_dialect(|pattern| compile(pattern, Dialect::DateTimeFormatter), call)
 }
 
 /// Like `with_pattern`, for `SimpleDateFormat` patterns.
-pub(super) fn with_simple_pattern(call: fn(&Value, &DateFormat, &TimeZone) -> Option<Value>) -> Made {
+pub(super) fn with_simple_pattern(
+    call: fn(&Value, &DateFormat, &TimeZone) -> Option<Value>,
+) -> BoundFunction {
     with_dialect(|pattern| compile(pattern, Dialect::SimpleDateFormat), call)
 }
 
@@ -38,7 +40,7 @@ pub(in crate::functions) fn find_zone(name: &str) -> Result<TimeZone, Evaluation
 fn with_dialect(
     compile: fn(&str) -> Result<DateFormat, EvaluationError>,
     call: fn(&Value, &DateFormat, &TimeZone) -> Option<Value>,
-) -> Made {
+) -> BoundFunction {
     let patterns = ArgumentCache::new(compile);
     let zones = ArgumentCache::new(find_zone);
     let utc = Arc::from("UTC");

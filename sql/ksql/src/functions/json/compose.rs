@@ -7,7 +7,7 @@ use tidemill_sql_core::value::{Value, simple_text, time_text};
 use tidemill_text::NumberText;
 
 use super::super::overload::mismatch;
-use super::super::signature::{CallTypes, EvaluationError, Made, Outcome};
+use super::super::signature::{BoundFunction, CallTypes, EvaluationError, Outcome};
 use super::document::{Json, unique};
 
 pub(super) fn concat(values: &[Value]) -> Outcome {
@@ -40,7 +40,7 @@ fn quoted(text: &str) -> String {
     serde_json::Value::from(text).to_string()
 }
 
-pub(super) fn to_json(types: &CallTypes) -> Made {
+pub(super) fn to_json(types: &CallTypes) -> BoundFunction {
     let kind = types.arguments.first().cloned().unwrap_or(SqlType::String);
     Box::new(move |values| match values {
         [value] => Ok(Value::text(json(value, &kind)?)),

@@ -4,14 +4,14 @@ use tidemill_sql_core::value::Value;
 
 use super::super::argument_cache::ArgumentCache;
 use super::super::overload::mismatch;
-use super::super::signature::{EvaluationError, Made, Outcome};
+use super::super::signature::{BoundFunction, EvaluationError, Outcome};
 use super::document::Json;
 
 pub(in crate::functions) fn path(text: &str) -> Result<Vec<String>, EvaluationError> {
     steps(text).ok_or_else(|| EvaluationError(format!("Invalid JSON path: '{text}'")))
 }
 
-pub(super) fn extract() -> Made {
+pub(super) fn extract() -> BoundFunction {
     let paths = ArgumentCache::new(path);
     Box::new(move |values| match values {
         [Value::Null, _] | [_, Value::Null] => Ok(Value::Null),

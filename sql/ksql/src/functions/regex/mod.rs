@@ -13,7 +13,7 @@ use tidemill_sql_core::value::Value;
 
 use super::argument_cache::ArgumentCache;
 use super::overload::{integer, mismatch, string};
-use super::signature::{Function, Made, Outcome, Overload, ParameterKind};
+use super::signature::{BoundFunction, Function, Outcome, Overload, ParameterKind};
 
 const STRINGS: ParameterKind = ParameterKind::Array(&ParameterKind::String);
 
@@ -64,7 +64,7 @@ pub(super) const FUNCTIONS: &[Function] = &[
 ];
 
 /// Builds a NULL-propagating function body whose pattern is the argument at `position`.
-fn with_pattern(position: usize, calculate: fn(&Pattern, &[Value]) -> Outcome) -> Made {
+fn with_pattern(position: usize, calculate: fn(&Pattern, &[Value]) -> Outcome) -> BoundFunction {
     let patterns = ArgumentCache::new(Pattern::compile);
     Box::new(move |values| match values.get(position) {
         _ if values.iter().any(Value::is_null) => Ok(Value::Null),

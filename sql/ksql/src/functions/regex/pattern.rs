@@ -17,7 +17,7 @@ pub(in crate::functions) enum Pattern {
 }
 
 /// Byte ranges of the whole match, followed by those of its capture groups.
-pub(super) type Covered = SmallVec<[Option<Range<usize>>; 3]>;
+pub(super) type MatchRanges = SmallVec<[Option<Range<usize>>; 3]>;
 
 impl Pattern {
     pub(in crate::functions) fn compile(pattern: &str) -> Result<Self, EvaluationError> {
@@ -55,7 +55,7 @@ impl Pattern {
         &self,
         text: &str,
         groups: usize,
-    ) -> impl Iterator<Item = Result<(Range<usize>, Covered), EvaluationError>> {
+    ) -> impl Iterator<Item = Result<(Range<usize>, MatchRanges), EvaluationError>> {
         let mut next = Some(0);
         iter::from_fn(move || {
             let covered = match self.find(text, next.take()?, groups).transpose()? {
@@ -72,7 +72,7 @@ impl Pattern {
         })
     }
 
-    fn find(&self, text: &str, start: usize, groups: usize) -> Result<Option<Covered>, EvaluationError> {
+    fn find(&self, text: &str, start: usize, groups: usize) -> Result<Option<MatchRanges>, EvaluationError> {
         match self {
             Self::Plain(regex) => {
                 let mut slots: SmallVec<[_; 6]> = smallvec![None; 2 * (groups + 1)];
