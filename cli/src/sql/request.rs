@@ -73,6 +73,12 @@ pub(crate) struct SqlClient {
     client: Client,
 }
 
+/// Returns the texts of the `Warning` headers.
+pub(super) fn header_warnings(response: &Response) -> impl Iterator<Item = &str> {
+    let headers = response.headers.get_all("warning").iter();
+    headers.filter_map(|header| header.to_str().ok()?.strip_prefix("299 - \"")?.strip_suffix('"'))
+}
+
 impl Settings {
     fn request(&self, statement: &str) -> Json {
         json!({
@@ -109,24 +115,27 @@ impl SqlClient {
         &self.url
     }
 
-    /// Executes statements other than queries, and returns one response entity for each.
+    /// Executes statements other than queries, and returns their response entities. An `INSERT .. VALUES` has none, so its
+    /// warnings are printed.
     ///
     /// # Errors
     /// Fails if the server is unreachable, or with the server's message if it rejects a statement.
     pub(crate) fn execute(&self, statements: &str, settings: &Settings) -> anyhow::Result<Vec<Json>> {
         let mut answer = self.post("/ksql", statements, &settings.request(statements))?;
         let text = answer.text().with_context(|| self.unreachable())?;
-        serde_json::from_str(&text).with_context(|| self.unreachable())
+        let entities: Vec<Json> = serde_json::from_str(&text).with_context(|| self.unreachable())?;
+        // Otherwise the first entity repeats these warnings.
+        if entities.is_empty() {
+            header_warnings(&answer).for_each(|warning| crate::output::warn(&warning));
+        }
+        Ok(entities)
     }
 
     /// Submits a `SET` statement for validation and prints the server's warnings. Returns true if there were
     /// none.
     pub(super) fn check_set(&self, statement: &str, settings: &Settings) -> anyhow::Result<bool> {
         let answer = self.post("/ksql", statement, &settings.request(statement))?;
-        let headers = answer.headers.get_all("warning").iter();
-        let warnings: Vec<&str> = headers
-            .filter_map(|header| header.to_str().ok()?.strip_prefix("299 - \"")?.strip_suffix('"'))
-            .collect();
+        let warnings: Vec<&str> = header_warnings(&answer).collect();
         warnings.iter().for_each(crate::output::warn);
         Ok(warnings.is_empty())
     }

@@ -65,6 +65,7 @@ impl From<RequestError> for Error {
         let message = error.to_string();
         let code = match error {
             RequestError::Forbidden(_) | RequestError::ForbiddenTopic(_) => INSUFFICIENT_PRIVILEGE,
+            RequestError::Canceled => CANCELED,
             RequestError::TooManyQueries => "53000",
             RequestError::Failed(_) | RequestError::Behind(_) | RequestError::Connect { .. } => INTERNAL,
             _ if message.contains("Syntax Error") => SYNTAX,

@@ -30,7 +30,7 @@ pub(super) fn ok(headers: &HeaderMap, body: &Json) -> HandlerResult {
 /// Returns the HTTP status and ksqlDB's `error_code` for an error.
 pub(super) fn codes(error: &RequestError) -> (StatusCode, u32) {
     match error {
-        RequestError::BadRequest(_) => (StatusCode::BAD_REQUEST, 40_000),
+        RequestError::BadRequest(_) | RequestError::Canceled => (StatusCode::BAD_REQUEST, 40_000),
         RequestError::Statement { .. } => (StatusCode::BAD_REQUEST, 40_001),
         RequestError::Endpoint { .. } => (StatusCode::BAD_REQUEST, 40_002),
         RequestError::TooManyQueries => (StatusCode::BAD_REQUEST, 40_003),

@@ -66,6 +66,9 @@ pub(crate) enum RequestError {
     /// 40000
     #[error("{0}")]
     BadRequest(String),
+    /// 40000. The client has canceled the statement or has left, and nothing was executed.
+    #[error("canceling statement due to user request")]
+    Canceled,
     /// 40001
     #[error("{message}")]
     Statement { message: String, text: String },

@@ -217,7 +217,7 @@ fn text_that_is_written_as_another_json_type_has_a_warning() {
     assert_eq!(row(&fixture, "source", &schema, &json!({ "w": "123" }), ""), json!(["123"]));
     row(&fixture, "target", &schema, &json!({ "w": "first" }), "");
 
-    // The response to an `INSERT` carries its warnings in the entity of the next statement.
+    // The response to an `INSERT` has no entity, so the request's first entity lists its warnings.
     let inserted =
         |text| server.execute(&format!("INSERT INTO target VALUES ('{text}'); SHOW TYPES;")).to_string();
     assert!(!inserted("plain").contains(WARNING));
@@ -239,4 +239,13 @@ fn a_string_in_place_of_an_object_keeps_its_type_in_a_copy() {
     row(&fixture, "target", &schema, &json!({ "w": 123 }), "");
     fixture.server.execute("INSERT INTO target SELECT * FROM source;");
     fixture.server.expect("SELECT w->_additional_properties FROM target;", &json!([["123"], ["\"123\""]]));
+}
+
+#[test]
+fn a_recursive_object_is_written_without_a_warning() {
+    let fixture = start();
+    let list = object(json!({ "next": { "$ref": "#" } }));
+    row(&fixture, "list", &list, &json!({ "next": {} }), "");
+    let entities = fixture.server.execute("INSERT INTO list VALUES ('{}'); SHOW TYPES;");
+    assert_eq!(entities[0]["warnings"], json!([]));
 }

@@ -10,6 +10,7 @@ use tidemill_http::{Client, Method, Timeouts};
 use super::project::Project;
 use crate::arguments::Pair;
 use crate::hint::{StatementError, Unreachable};
+use crate::sql::request::header_warnings;
 
 const KSQL_JSON: &str = "application/vnd.ksql.v1+json";
 /// The server responds only after it has executed all statements of a file.
@@ -74,6 +75,7 @@ impl MigrationClient {
         let text = answer.text().with_context(|| self.unreachable())?;
         let json: Json = serde_json::from_str(&text).unwrap_or_default();
         if answer.status.is_success() {
+            header_warnings(&answer).for_each(|warning| crate::output::warn(&warning));
             return Ok(json);
         }
         let message = json["message"].as_str().map(str::to_owned);

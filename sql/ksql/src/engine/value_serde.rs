@@ -77,8 +77,7 @@ impl Serde<Option<Row>> for ValueSerde {
         if let Some(reason) = self.writer.as_ref().and_then(|writer| writer.problems.tally().failure()) {
             return Err(SerdeError::Invalid { type_name: "a value of the topic", reason: reason.to_owned() });
         }
-        let Some(row) = row else { return Ok(Presence::Null) };
-        let written = self.format.write(row, output);
+        let written = row.as_ref().map_or(Ok(false), |row| self.format.write(row, output));
         let written = written.map_err(|error| error.into_serde("a value of the topic"))?;
         if let Some(WritingQuery { problems, key_format }) = &self.writer {
             for warning in self.format.warning().into_iter().chain(key_format.warning()) {

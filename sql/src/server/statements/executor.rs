@@ -21,7 +21,7 @@ use super::schemas::{SchemaChanges, subjects_of};
 use super::settings;
 use super::step::{
     LogStep, StatementStep, check_property, command_id, command_of, deleted_topic, no_op_response,
-    replacement_consequence,
+    plans_views, replacement_consequence,
 };
 use super::table_logs::QueryLogs;
 use super::topics::{NeededTopic, find, needed_topic, partition_counts, partitions};
@@ -97,6 +97,10 @@ impl StatementExecutor {
                             );
                         }
                         let step = self.step(&parsed, &mut session, &text, &properties);
+                        // Canceled planning makes a valid view, or a reader of a replaced one, look invalid.
+                        if plans_views(&parsed.statement) && request.is_abandoned() {
+                            return Err(RequestError::Canceled);
+                        }
                         let step = step.map_err(|error| error.with_hint(session.view_hint(&parsed.text)))?;
                         authorize_step(
                             &self.context.access,
@@ -119,6 +123,9 @@ impl StatementExecutor {
             return Err(RequestError::BadRequest(message.to_owned()));
         }
         self.check_topics(&request.caller, &steps, &text)?;
+        if steps.iter().any(|(_, step)| matches!(step, StatementStep::Log(_) | StatementStep::Insert(_))) {
+            steps.iter_mut().for_each(|(_, step)| step.ignore_client());
+        }
         let mut answers = Vec::new();
         for (parsed, step) in steps {
             answers.extend(self.execute_step(&request.caller, &parsed, step, &text)?);

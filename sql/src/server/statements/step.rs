@@ -31,6 +31,15 @@ pub(super) enum StatementStep {
     Nothing,
 }
 
+impl StatementStep {
+    /// Makes the step complete even if the client leaves, so that a request with changes does not end halfway.
+    pub(super) fn ignore_client(&mut self) {
+        if let Self::Describe(session) = self {
+            **session = Session::clone(session).with_client(None);
+        }
+    }
+}
+
 /// Registers `schemas`, creates `topic`, writes the command under `id`, and then deletes the topic `deleted`.
 pub(super) struct LogStep {
     pub(super) id: String,
@@ -46,6 +55,11 @@ pub(super) struct LogStep {
 
 fn word(kind: SourceKind) -> &'static str {
     if kind == SourceKind::Stream { "stream" } else { "table" }
+}
+
+/// Returns whether the validation of a statement plans a view.
+pub(super) fn plans_views(statement: &Statement) -> bool {
+    matches!(statement, Statement::CreateView(_) | Statement::RefreshView(_) | Statement::RefreshTable(_))
 }
 
 /// Returns the command id of a statement, or `None` if the statement is not logged.

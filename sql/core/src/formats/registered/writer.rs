@@ -109,8 +109,8 @@ impl RegisteredWriter {
             if path.is_empty() { "the record".to_owned() } else { format!("property {}", path.join(".")) };
         self.warning.get_or_init(|| {
             format!(
-                "the schema gives {place} no type, and its text is valid JSON, so it is written as that JSON value: the text \
-                 123 becomes a number. To write a string, use TO_JSON_STRING, or give it a type in the schema"
+                "the text of {place} is valid JSON, so it is written as that JSON value, as is all such text without a type in \
+                 the schema: 123 becomes a number. Unless that is intended, give it a type, or pass it through TO_JSON_STRING"
             )
         });
     }
