@@ -385,7 +385,7 @@ mod tests {
     }
 
     #[test]
-    fn readers_at_the_same_time_share_their_longest_time() {
+    fn concurrent_runs_sum_records_and_take_the_longest_duration() {
         let run = |records, seconds| Ok(Ran { records, seconds, ..Ran::default() });
         let all = together([run(3, 1.0), run(4, 2.0)].into_iter()).unwrap();
         assert_eq!((all.records, all.seconds), (7, 2.0));

@@ -129,7 +129,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_figure_has_the_median_the_range_and_an_advantage_in_the_direction_of_its_metric() {
+    fn summary_reports_median_range_and_advantage() {
         let runs = |values: &[f64]| {
             values.iter().map(|value| vec![(PER_SECOND, *value), (SECONDS, *value)]).collect()
         };

@@ -351,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_meta_file_says_what_is_missing() {
+    fn invalid_meta_file_reports_missing_key_or_unsupported_version() {
         let dir = tempfile::tempdir().unwrap();
         fs::write(dir.path().join(META), "version=1\nnode.id=1\n").unwrap();
         assert!(open(dir.path(), 1, None).unwrap_err().to_string().contains("cluster.id is missing"));

@@ -36,7 +36,7 @@ mod tests {
     }
 
     #[test]
-    fn causes_follow_in_order_and_repetitions_are_left_out() {
+    fn error_chain_lists_causes_in_order_without_repetition() {
         let root = Told { told: "no space", cause: None };
         let same = Told { told: "cannot write", cause: Some(Box::new(root)) };
         let top = Told { told: "cannot write", cause: Some(Box::new(same)) };

@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn an_ignored_variable_that_asks_for_protection_is_an_error() {
+    fn ignored_security_variables_are_rejected() {
         let check = |name: &str, value: &str| {
             check_image_variables("KSQL_", [(name.into(), value.into())].into_iter(), &BTreeMap::new())
         };

@@ -168,7 +168,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_without_a_broker_is_named() {
+    fn connection_error_includes_the_broker_address() {
         let free = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
         let error = reach(&free.to_string()).unwrap_err();
         assert_eq!(error.to_string(), format!("cannot connect to a broker at {free}"));

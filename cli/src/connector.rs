@@ -308,7 +308,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_source_of_postgres_has_a_slot_and_others_have_none() {
+    fn only_postgres_sources_have_a_persistent_slot() {
         let class = "io.debezium.connector.postgresql.PostgresConnector";
         assert_eq!(slot_of(&json!({ "connector.class": class })).as_deref(), Some("debezium"));
         assert_eq!(

@@ -349,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn the_tally_knows_first_and_last_offset_of_each_partition() {
+    fn the_tally_tracks_the_offset_range_of_each_partition() {
         let written =
             |partition, offset| RecordMetadata { topic: Arc::from("t"), partition, offset, timestamp: 0 };
         let mut tally = DeliveryTally::default();

@@ -43,7 +43,7 @@ mod tests {
     const MS_A_DAY: i64 = 86_400_000;
 
     #[test]
-    fn known_points_in_time_read_and_write_alike() {
+    fn known_timestamps_round_trip() {
         for (text, ms) in [
             ("1970-01-01T00:00:00Z", 0),
             ("1969-12-31T23:59:59.999Z", -1),

@@ -90,7 +90,7 @@ mod tests {
         "2013,1,1,517,515,2,830,819,11,UA,1545,N14228,EWR,IAH,227,1400,5,15,2013-01-01T10:00:00Z";
 
     #[test]
-    fn a_line_of_the_file_is_a_flight_and_its_short_form_reads_back() {
+    fn flight_parses_from_csv_and_its_display_form_round_trips() {
         let flight = Flight::from_csv(LINE).unwrap();
         assert_eq!(flight.to_string(), "EWR,1357034400000,2");
         assert_eq!(flight.to_string().parse(), Ok(flight));
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn days_are_counted_as_the_calendar_has_them() {
+    fn dates_convert_to_days_since_the_epoch() {
         let days_since_epoch = |year: i32, month: i32, day: i32| {
             hour_ms(&format!("{year}-{month:02}-{day:02}T00:00:00Z")).unwrap() / 86_400_000
         };

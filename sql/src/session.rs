@@ -458,7 +458,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn json_becomes_the_bytes_of_the_topic_and_comes_back() {
+    fn value_codec_round_trips_json() {
         let mut session = Session::new(&BTreeMap::new());
         let statement = "CREATE STREAM s (k STRING KEY, a INTEGER, b STRING) WITH (kafka_topic='t', value_format='DELIMITED');";
         session.execute(statement).unwrap();

@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn a_timer_that_is_set_again_goes_off_once_and_later() {
+    fn rescheduled_timer_fires_only_at_its_new_deadline() {
         let mut timers = TimerQueue::default();
         timers.schedule("group", Duration::from_millis(10));
         timers.schedule("group", Duration::from_millis(30));

@@ -421,7 +421,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_come_in_the_order_of_their_epochs_and_name_topics_one_way() {
+    fn session_rejects_a_wrong_epoch_or_a_switch_to_topic_ids() {
         let mut session = open(&[(0, 0)]);
         assert_eq!(session.check(1, false), Ok(()));
         assert_eq!(session.check(2, false), Err(ErrorCode::InvalidFetchSessionEpoch));

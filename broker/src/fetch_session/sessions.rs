@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_that_was_overtaken_is_not_answered_with_data() {
+    fn superseded_fetch_gets_invalid_fetch_session_epoch() {
         let sessions = FetchSessions::new(10, 1);
         let id = ask(&sessions, request(0, 0, &[0])).unwrap().session_id;
         let mut slow = request(id, 1, &[1]);

@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn an_offset_with_its_own_expiry_goes_by_that() {
+    fn expire_timestamp_overrides_the_retention_period() {
         let mut store = OffsetStore::default();
         store.apply(&key("g", "t"), Some(CommittedOffset { expire_timestamp_ms: Some(10), ..offset(0) }));
         let expired = |since| {

@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn closing_tells_every_durable_waiter_why() {
+    fn close_reports_its_reason_to_durability_waiters() {
         let mut waiters = Waiters::new(PARTITION);
         let mut released = waiters.park_durable(5);
         waiters.close(Closed::SyncFailed);

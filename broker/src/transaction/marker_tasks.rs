@@ -96,7 +96,7 @@ mod tests {
     type BoxedWrite = std::pin::Pin<Box<dyn Future<Output = ()> + Send>>;
 
     #[tokio::test]
-    async fn a_task_that_panics_begins_again_until_its_markers_are_written() {
+    async fn marker_task_restarts_after_a_panic() {
         let (mut tasks, begun) = tasks(2);
         tasks.begin(decided_for_tests("id"));
         while tasks.tend().await.is_some() {}
@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_task_that_is_ended_does_not_begin_again() {
+    async fn cancelled_marker_task_does_not_restart() {
         let (mut tasks, begun) = tasks(0);
         tasks.begin(decided_for_tests("id"));
         tasks.end_all().await;

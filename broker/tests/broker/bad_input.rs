@@ -82,7 +82,7 @@ fn frames_of_impossible_size_close_the_connection() {
 }
 
 #[test]
-fn a_request_cut_at_any_byte_closes_the_connection_and_harms_nobody() {
+fn truncated_request_closes_the_connection_without_effect() {
     let broker = TestBroker::start();
     broker.connect().create_topic("orders", 1, &[]);
     let whole = [
@@ -152,7 +152,7 @@ fn damaged_batches_are_refused_by_name_and_nothing_is_stored() {
 }
 
 #[test]
-fn a_batch_that_lies_about_its_records_is_refused() {
+fn batch_with_a_wrong_record_count_returns_invalid_record() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);
@@ -222,7 +222,7 @@ fn too_large_batches_and_unknown_acks_are_refused() {
 }
 
 #[test]
-fn null_where_it_is_not_allowed_is_answered_or_closes() {
+fn null_records_and_null_keys_in_compacted_topics_return_invalid_record() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);

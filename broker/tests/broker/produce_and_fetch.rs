@@ -103,7 +103,7 @@ fn pipelined_requests_are_answered_in_order() {
 }
 
 #[test]
-fn a_flood_of_small_requests_in_one_piece_is_answered_to_the_last() {
+fn thousands_of_pipelined_requests_all_get_responses_in_order() {
     let broker = TestBroker::start();
     let mut client = broker.connect();
     client.create_topic("orders", 1, &[]);
@@ -120,7 +120,7 @@ fn a_flood_of_small_requests_in_one_piece_is_answered_to_the_last() {
 }
 
 #[test]
-fn one_replica_is_enough_whatever_min_insync_replicas_says() {
+fn min_insync_replicas_is_capped_at_the_replication_factor() {
     let broker = TestBroker::start();
     let mut client = broker.connect();
     client.create_topic("orders", 1, &[("min.insync.replicas", "2")]);

@@ -237,7 +237,7 @@ fn a_transaction_ends_although_topics_of_it_were_deleted() {
 }
 
 #[test]
-fn a_decided_transaction_with_a_topic_that_is_gone_is_finished_by_a_restart() {
+fn decided_transaction_with_a_deleted_topic_completes_after_a_restart() {
     let (mut broker, mut wire) = broker(&[]);
     wire.create_topic("gone", 1, &[]);
     let producer = init(&mut wire);

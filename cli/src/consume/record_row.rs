@@ -168,7 +168,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_stays_text_and_other_bytes_become_hexadecimal() {
+    fn non_utf8_bytes_are_printed_as_hex() {
         assert_eq!(json_of(Some("é".as_bytes())), json!("é"));
         assert_eq!(json_of(Some(&[0, 255])), json!({ "hex": "00ff" }));
         assert_eq!(json_of(None), Value::Null);

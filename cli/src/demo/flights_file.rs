@@ -137,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn january_comes_with_the_program() {
+    fn the_bundled_flights_are_complete_and_sorted() {
         let flights = read(None).unwrap();
         assert_eq!(flights.len(), 27_004);
         assert!(flights.is_sorted_by_key(|flight| flight.time_hour.as_str()));

@@ -143,7 +143,7 @@ mod tests {
         Progress { total: 27_004, connector: 12_000, topology: 9, view: 6, elapsed: Duration::from_secs(2) };
 
     #[test]
-    fn the_picture_shows_the_newest_hours_first() {
+    fn the_progress_screen_shows_the_newest_hours_first() {
         let expected = "  \
   connector   12,000 of 27,004 flights             6,000 per second
   topology    9 of 27,004 flights                      4 per second

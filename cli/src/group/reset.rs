@@ -227,7 +227,7 @@ mod tests {
         PartitionOffsets { committed: Some(50), start: 10, end: 100, at_time: None };
 
     #[test]
-    fn each_target_has_its_position() {
+    fn each_reset_target_resolves_to_its_offset() {
         let at_time = PartitionOffsets { at_time: Some(70), ..BOUNDS };
         for (target, bounds, expected) in [
             (ResetTarget::Earliest, BOUNDS, 10),
@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn a_position_outside_of_the_log_becomes_its_nearest_end() {
+    fn reset_offsets_are_clamped_to_the_log() {
         assert_eq!(new_position(ResetTarget::Offset(3), BOUNDS), Some(10));
         assert_eq!(new_position(ResetTarget::Offset(i64::MAX), BOUNDS), Some(100));
         assert_eq!(new_position(ResetTarget::Shift(i64::MIN), BOUNDS), Some(10));
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn a_partition_without_position_is_not_shifted() {
+    fn a_partition_without_a_committed_offset_is_not_shifted() {
         assert_eq!(new_position(ResetTarget::Shift(1), PartitionOffsets { committed: None, ..BOUNDS }), None);
     }
 }

@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_are_completed_in_their_case_and_sources_where_they_belong() {
+    fn completion_keeps_case_and_offers_sources_after_from() {
         let list = |names: &[&str]| -> Vec<String> { names.iter().map(|name| (*name).to_owned()).collect() };
         let known = ServerNames {
             sources: list(&["ORDERS", "`orders`"]),

@@ -57,7 +57,7 @@ mod tests {
     const STATEMENT: &str = "SELECT id,\n\tprice FROM orders;";
 
     #[test]
-    fn the_caret_is_under_the_place_that_a_message_names() {
+    fn the_caret_marks_the_line_and_column_of_the_error() {
         let expected = "cannot be resolved.\nStatement:  price FROM orders;\n            ^";
         for place in ["Line: 2, Col: 2: ", "line 2:2: "] {
             let message = format!("{place}cannot be resolved.\nStatement: SELECT id,\n\tprice FROM orders;");
@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_without_a_place_has_the_beginning_of_the_statement() {
+    fn an_error_without_a_position_shows_the_first_line_of_the_statement() {
         assert_eq!(explain(STATEMENT, "Too many queries."), "Too many queries.\nStatement: SELECT id,");
     }
 
@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn a_caret_that_is_there_stays() {
+    fn an_existing_caret_is_kept() {
         let message = "line 1:8: Syntax Error\nStatement: SELECT;\n                 ^ expected FROM";
         assert_eq!(explain("SELECT;", message), message);
     }

@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn a_description_has_the_types_of_statements() {
+    fn a_source_description_shows_types_in_sql_syntax() {
         let string = json!({ "type": "STRING", "fields": null, "memberSchema": null });
         let address = json!({ "type": "STRUCT", "fields": [{ "name": "CITY", "schema": string }] });
         let price = json!({ "type": "DECIMAL", "parameters": { "precision": 4, "scale": 2 } });

@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_those_of_columns_and_not_of_fields() {
+    fn column_names_exclude_nested_struct_fields() {
         assert_eq!(column_names(SCHEMA), ["ID", "A`B", "V"]);
     }
 

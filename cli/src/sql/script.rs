@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn words_are_those_outside_of_quotes_and_comments() {
+    fn word_splitting_skips_quotes_and_comments() {
         assert_eq!(
             words("select é_1,'emit' from a.b -- emit\nLIMIT 3;"),
             ["SELECT", "É_1", "FROM", "A", "B", "LIMIT", "3"]

@@ -17,7 +17,7 @@ fn a_broker_rejects_settings_whose_guarantee_it_cannot_give() {
 }
 
 #[test]
-fn a_data_directory_of_apache_kafka_is_named_and_left_unchanged() {
+fn an_apache_kafka_data_directory_is_rejected_and_left_unchanged() {
     let dir = tempfile::tempdir().unwrap();
     let marker = dir.path().join(".kafka_cleanshutdown");
     std::fs::write(&marker, r#"{"version":0,"brokerEpoch":7}"#).unwrap();
@@ -28,7 +28,7 @@ fn a_data_directory_of_apache_kafka_is_named_and_left_unchanged() {
 }
 
 #[test]
-fn a_properties_file_means_the_same_however_it_was_saved() {
+fn properties_files_accept_common_encodings_and_line_endings() {
     let text = "num.partitions=7 \n# caf\u{e9}\nlog.retention.hour=1\n";
     let utf16 = |unit: fn(u16) -> [u8; 2]| format!("\u{feff}{text}").encode_utf16().flat_map(unit).collect();
     let variants: [Vec<u8>; 6] = [

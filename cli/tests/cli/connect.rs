@@ -118,7 +118,7 @@ fn verify_lists_the_differing_keys_and_fails_until_they_are_repaired() {
 }
 
 #[test]
-fn a_preview_shows_what_would_arrive_and_leaves_nothing_behind() {
+fn preview_prints_records_without_creating_the_connector() {
     let broker = Broker::start();
     let files = tempfile::tempdir().unwrap();
     let worker = Worker::start(&broker, files.path());

@@ -35,7 +35,7 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(100);
 const MAX_STALLED_STEPS: u32 = 2_400;
 
 #[test]
-fn the_copy_equals_the_input_in_order_whatever_is_killed() {
+fn the_copy_equals_the_input_after_copier_and_broker_kills() {
     let program = ChildProgram::new(process::run_copier);
     let records = rounds::<u64>(12, 200) * RECORDS_A_ROUND;
     let seed = seed(83);

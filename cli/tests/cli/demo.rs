@@ -105,7 +105,7 @@ fn explore_serves_the_view_until_a_signal() {
 }
 
 #[test]
-fn a_file_that_holds_no_flights_is_refused_by_name() {
+fn invalid_flights_file_error_includes_the_path() {
     let scratch = tempfile::tempdir().unwrap();
     let file = scratch.path().join("other.csv");
     std::fs::write(&file, "a,b\n1,2\n").unwrap();

@@ -56,7 +56,7 @@ impl Dev {
 }
 
 #[test]
-fn orders_page_views_and_users_are_there_at_once_and_after_a_restart() {
+fn sample_data_is_available_at_startup_and_after_a_restart() {
     let folder = tempfile::tempdir().unwrap();
     let dev = Dev::start(folder.path());
     let orders = dev.ask("SELECT orderid, address->city FROM orders EMIT CHANGES LIMIT 3;");
@@ -102,7 +102,7 @@ fn locked_data_dir_error_suggests_running_server_or_other_dir() {
 }
 
 #[test]
-fn a_port_in_use_is_named_with_its_option() {
+fn dev_port_conflict_error_includes_the_address_and_option() {
     let folder = tempfile::tempdir().unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();

@@ -35,7 +35,7 @@ fn a_group_continues_where_it_stopped_and_shows_its_lag() {
 }
 
 #[test]
-fn positions_move_only_when_execute_is_given() {
+fn reset_offsets_is_a_dry_run_without_execute() {
     let broker = broker_with_records();
     broker.rows(&["consume", "t", "--group", "g"]);
     let position = || broker.rows(&["group", "describe", "g"])[0]["committed_offset"].as_i64().unwrap();
@@ -59,7 +59,7 @@ fn positions_move_only_when_execute_is_given() {
 }
 
 #[test]
-fn a_group_can_be_given_positions_before_it_reads() {
+fn reset_offsets_can_initialize_a_new_group() {
     let broker = broker_with_records();
     broker
         .run(&["group", "reset-offsets", "new", "--to-offset", "8", "--execute"])
@@ -69,7 +69,7 @@ fn a_group_can_be_given_positions_before_it_reads() {
 }
 
 #[test]
-fn a_group_is_deleted_and_one_that_does_not_exist_is_named() {
+fn a_deleted_group_is_reported_as_not_found() {
     let broker = broker_with_records();
     broker.rows(&["consume", "t", "--group", "g"]);
     broker.run(&["group", "delete", "g"]).succeeded();

@@ -33,7 +33,7 @@ const PAUSE: Duration = Duration::from_secs(3);
 const SHORT_SESSIONS: [&str; 2] = ["-X", "group.min.session.timeout.ms=500"];
 
 #[test]
-fn every_record_counts_once_whoever_is_killed() {
+fn records_are_counted_once_after_instance_and_broker_kills() {
     let program = ChildProgram::new(process::run_instance);
     let rounds: u64 = rounds(6, 200);
     let seed = seed(97);

@@ -112,7 +112,7 @@ fn reading_begins_at_an_offset_a_time_or_the_beginning_and_ends_at_a_count() {
 }
 
 #[test]
-fn following_sees_records_that_come_later() {
+fn consume_with_follow_reads_new_records() {
     let broker = broker_with_three_records();
     std::thread::scope(|scope| {
         let reader =
@@ -136,7 +136,7 @@ fn records_print_as_aligned_lines_and_as_a_json_array() {
 }
 
 #[test]
-fn a_wrong_property_is_refused_and_an_unknown_one_named() {
+fn invalid_client_properties_fail_and_unknown_ones_warn() {
     let broker = broker_with_three_records();
     broker.run(&["produce", "t", "--value", "v", "-X", "linger.ms=soon"]).failed(1, &["linger.ms=soon"]);
     let outcome = broker.run(&["consume", "t", "-X", "lingerms=1"]);

@@ -16,7 +16,7 @@ fn refused(dir: &Path, arguments: &[&str]) -> Outcome {
 }
 
 #[test]
-fn a_broker_says_where_it_listens_and_stops_gracefully_on_sigterm_and_sigint() {
+fn a_broker_prints_its_address_and_stops_gracefully_on_sigterm_and_sigint() {
     let dir = tempfile::tempdir().unwrap();
     for signal in [Signal::TERM, Signal::INT] {
         let broker = Broker::start_with(dir.path(), "127.0.0.1:0", &[]);
@@ -29,7 +29,7 @@ fn a_broker_says_where_it_listens_and_stops_gracefully_on_sigterm_and_sigint() {
 }
 
 #[test]
-fn a_port_in_use_is_named() {
+fn broker_port_conflict_error_includes_the_address_and_option() {
     let dir = tempfile::tempdir().unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();
@@ -37,7 +37,7 @@ fn a_port_in_use_is_named() {
 }
 
 #[test]
-fn a_locked_data_directory_is_named() {
+fn locked_data_directory_error_includes_the_path() {
     let dir = tempfile::tempdir().unwrap();
     let _broker = Broker::start_with(dir.path(), "127.0.0.1:0", &[]);
     let data = dir.path().join("data");
@@ -46,7 +46,7 @@ fn a_locked_data_directory_is_named() {
 }
 
 #[test]
-fn a_data_directory_of_another_cluster_is_named() {
+fn cluster_id_mismatch_error_includes_both_ids() {
     let dir = tempfile::tempdir().unwrap();
     let first = ["-X", "cluster.id=AAAAAAAAAAAAAAAAAAAAAQ"];
     drop(Broker::start_with(dir.path(), "127.0.0.1:0", &first));
@@ -60,7 +60,7 @@ fn a_data_directory_of_another_cluster_is_named() {
 }
 
 #[test]
-fn a_data_directory_that_cannot_be_written_is_named() {
+fn unwritable_data_directory_error_includes_the_path() {
     let dir = tempfile::tempdir().unwrap();
     // A file in its place refuses even root, whom permissions do not stop.
     std::fs::write(dir.path().join("file"), "").unwrap();
@@ -78,7 +78,7 @@ fn a_data_directory_that_cannot_be_written_is_named() {
 }
 
 #[test]
-fn an_unknown_key_is_warned_about_and_a_wrong_value_refused_by_name() {
+fn unknown_broker_keys_warn_and_invalid_values_fail() {
     let dir = tempfile::tempdir().unwrap();
     let broker = Broker::start_with(dir.path(), "127.0.0.1:0", &["-X", "log.retention.hour=3"]);
     assert!(broker.log().contains("log.retention.hour"), "{}", broker.log());

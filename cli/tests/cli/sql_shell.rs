@@ -41,7 +41,7 @@ fn a_script_prints_tables() {
 }
 
 #[test]
-fn a_script_ends_at_its_first_mistake_and_shows_the_place() {
+fn a_script_stops_at_its_first_error_and_shows_the_position() {
     let folder = tempfile::tempdir().unwrap();
     let script =
         format!("{ORDERS} SELECT item,\n  cost FROM orders; CREATE STREAM late AS SELECT * FROM orders;");
@@ -109,7 +109,7 @@ fn a_shell_on_another_cluster_has_a_server_but_no_broker_of_its_own() {
 }
 
 #[test]
-fn a_server_that_is_not_there_is_named() {
+fn unreachable_sql_server_error_includes_the_address_and_a_hint() {
     let folder = tempfile::tempdir().unwrap();
     let address = free_address().to_string();
     shell(folder.path(), &["--server", &address, "-e", "SHOW STREAMS;"], "")
@@ -117,7 +117,7 @@ fn a_server_that_is_not_there_is_named() {
 }
 
 #[test]
-fn a_script_runs_as_people_save_it_or_its_error_names_the_file_and_line() {
+fn script_files_tolerate_editor_variations_and_errors_include_file_and_line() {
     let folder = tempfile::tempdir().unwrap();
     let run_file = |text: &str| {
         std::fs::write(folder.path().join("script.sql"), text).unwrap();

@@ -87,7 +87,7 @@ fn topic_errors_include_the_name_and_a_hint() {
 }
 
 #[test]
-fn without_a_broker_every_command_says_how_to_start_one() {
+fn unreachable_broker_errors_suggest_starting_one() {
     let address = free_address().to_string();
     for arguments in
         [&["topic", "list"][..], &["produce", "t", "--value", "v"], &["consume", "t"], &["group", "list"]]
@@ -99,7 +99,7 @@ fn without_a_broker_every_command_says_how_to_start_one() {
 }
 
 #[test]
-fn a_command_called_wrongly_exits_with_2() {
+fn usage_errors_exit_with_2() {
     for arguments in
         [&["topic"][..], &["topic", "create"], &["nonsense"], &["topic", "list", "-o", "xml"], &[]]
     {

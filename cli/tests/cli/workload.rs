@@ -100,7 +100,7 @@ fn partitions() -> Vec<TopicPartition> {
 }
 
 #[test]
-fn histories_of_transactions_polls_and_kills_hold_what_is_promised() {
+fn transactional_histories_have_no_anomalies_under_broker_kills() {
     let rounds: u64 = rounds(3, 40);
     let seed = seed(71);
     let mut random = SeededRandom::new(seed);

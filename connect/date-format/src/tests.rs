@@ -30,7 +30,7 @@ fn times_are_written_as_in_java() {
 }
 
 #[test]
-fn a_fraction_has_as_many_digits_as_letters() {
+fn fractional_seconds_follow_the_pattern_width_and_dialect() {
     let written =
         |dialect| DateFormat::new("S SSSSSS", dialect).unwrap().format(TIME_MS, &TimeZone::UTC).unwrap();
     assert_eq!(written(SimpleDateFormat), "864 000864");
@@ -91,7 +91,7 @@ fn the_dialects_differ_in_what_they_accept() {
 }
 
 #[test]
-fn a_part_in_brackets_may_be_missing() {
+fn bracketed_pattern_sections_are_optional() {
     let milliseconds = |text| {
         parse("HH:mm[:ss[.SSS]]", DateTimeFormatter, text).and_then(|time: Fields| time.milliseconds_of_day())
     };

@@ -79,7 +79,7 @@ mod tests {
         \xf8\x06\x08T\xe0\x02\x00\x00xp\x00\x00\x00\x02k1uq\x00~\x00\x02\x00\x00\x00\x02v1uq\x00~\x00\x02\x00\x00\x00\x02k2px";
 
     #[test]
-    fn a_map_of_java_is_read_and_written() {
+    fn java_serialized_maps_round_trip() {
         let entries = BTreeMap::from([("k1".into(), "v1".into())]);
         assert_eq!(read(OF_JAVA).unwrap(), entries);
         let written = write(&entries);

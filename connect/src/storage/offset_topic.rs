@@ -170,7 +170,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_partition_is_the_same_whatever_the_order_of_its_fields() {
+    fn source_partition_keys_ignore_field_order() {
         let mut state = OffsetState::default();
         state.apply(br#"["a",{"server":"x","db":"y"}]"#, Some(br#"{"lsn":1}"#), 0);
         state.apply(br#"["a",{"db":"y","server":"x"}]"#, Some(br#"{"lsn":2}"#), 1);

@@ -108,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dots_are_steps_unless_backticks_surround_them() {
+    fn field_paths_split_at_dots_outside_backticks() {
         let steps = |path: &str| parse(path).map(|steps| steps.join("|"));
         assert_eq!(steps("a").as_deref(), Some("a"));
         assert_eq!(steps("a.b.c").as_deref(), Some("a|b|c"));

@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_topic_ends_with_the_day() {
+    fn the_record_date_is_appended_to_the_topic() {
         let mut route = try_build("TimestampRouter", &[]).unwrap();
         let given = Record { timestamp: Some(1_483_425_001_864), ..record(Datum::NULL) };
         assert_eq!(&*route.apply(given).unwrap().unwrap().topic, "t-20170103");

@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn a_java_key_store_is_refused_with_the_command_that_converts_it() {
+    fn java_key_store_error_suggests_the_conversion_command() {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), [0xFE, 0xED, 0xFE, 0xED]).unwrap();
         let file = PemFile::named("elastic.https.ssl.truststore.location", file.path().to_str().unwrap());

@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn files_outside_of_the_folder_are_refused_however_they_are_named() {
+    fn paths_that_escape_the_directory_are_rejected() {
         let dir = tempfile::tempdir().unwrap();
         let inside = dir.path().join("in");
         let outside = dir.path().join("out");

@@ -48,7 +48,7 @@ fn routes() -> Vec<(&'static str, String)> {
 }
 
 #[test]
-fn every_route_of_a_worker_asks_before_it_answers() {
+fn every_worker_route_requires_authorization() {
     let workers = Workers::start(1, |_| false);
     let routes = routes();
     assert!(routes.contains(&("PATCH", "/connectors/name/config".to_owned())), "{routes:?}");
@@ -60,7 +60,7 @@ fn every_route_of_a_worker_asks_before_it_answers() {
 }
 
 #[test]
-fn a_connector_is_its_owners_alone_whichever_worker_is_asked() {
+fn connector_authorization_applies_on_every_worker() {
     let workers = Workers::start(2, |access| match access.resource {
         Resource::Connector(name) if name.starts_with("payroll") => access.authorization == Some(OWNER),
         _ => true,

@@ -267,14 +267,14 @@ fn refusal(broker: &TestBroker) -> String {
 }
 
 #[test]
-fn a_second_standalone_worker_is_refused() {
+fn a_second_standalone_worker_is_rejected() {
     let connect = Connect::start();
     let error = refusal(&connect.broker);
     assert!(error.contains("would run every connector a second time"), "{error}");
 }
 
 #[test]
-fn a_worker_refuses_storage_topics_that_expire_or_have_no_order() {
+fn a_worker_rejects_an_uncompacted_offset_topic_and_a_partitioned_config_topic() {
     for (topic, partitions, expected) in
         [("connect-offsets", 1, "cleanup.policy=compact"), ("connect-configs", 3, "3 partitions")]
     {

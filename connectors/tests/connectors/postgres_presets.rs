@@ -284,7 +284,7 @@ fn a_sink_without_topics_and_two_sources_with_one_prefix_are_reported() {
 }
 
 #[test]
-fn a_user_with_only_select_is_told_when_it_loses_that_privilege() {
+fn a_revoked_select_privilege_fails_the_task_until_it_is_granted_again() {
     let source = Source::start(
         "CREATE TABLE t (id int PRIMARY KEY, secret int GENERATED ALWAYS AS (-id) STORED,
            g int GENERATED ALWAYS AS (id) STORED); INSERT INTO t VALUES (1);

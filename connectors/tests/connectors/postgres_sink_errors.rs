@@ -137,7 +137,7 @@ pub(crate) fn refusal(connect: &Connect, config: &Json) -> String {
 }
 
 #[test]
-fn a_configuration_that_cannot_work_is_refused_with_the_fix() {
+fn invalid_sink_configurations_are_rejected_with_a_fix() {
     let connect = Connect::start();
     let server = PostgresServer::start();
     server.query("CREATE TABLE t (id int); CREATE ROLE ann LOGIN PASSWORD 'right'; CREATE ROLE bob LOGIN");

@@ -196,7 +196,7 @@ fn table_and_column_filters_custom_keys_and_masks_apply() {
 }
 
 #[test]
-fn heartbeats_come_without_changes_and_may_run_sql() {
+fn an_idle_source_emits_heartbeats_and_runs_the_action_query() {
     let source = Source::start("CREATE TABLE beats (at timestamptz PRIMARY KEY)");
     source.create(&no_rows(json!({
         "heartbeat.interval.ms": "50", "heartbeat.action.query": "INSERT INTO beats VALUES (now())",

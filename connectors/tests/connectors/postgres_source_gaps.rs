@@ -76,7 +76,7 @@ fn a_delete_without_its_key_fails_the_task_instead_of_naming_another_row() {
 }
 
 #[test]
-fn long_and_renamed_keys_are_those_of_the_change() {
+fn toasted_and_renamed_key_columns_keep_the_record_key() {
     let source = started("CREATE TABLE t (id text PRIMARY KEY, n int)", &json!({}));
     let mut topic = source.topic("db.public.t");
     source.server.query(&format!("INSERT INTO t VALUES (left({LONG_TEXT}, 2240), 0); UPDATE t SET n = 1"));
@@ -152,7 +152,7 @@ fn a_snapshot_skips_foreign_partitions_and_reads_empty_strings() {
 }
 
 #[test]
-fn the_timeouts_of_the_database_end_no_session() {
+fn database_timeouts_do_not_terminate_source_sessions() {
     let source = Source::start(TABLE);
     for timeout in source
         .server
@@ -173,7 +173,7 @@ fn the_timeouts_of_the_database_end_no_session() {
 }
 
 #[test]
-fn both_remedies_replace_the_placeholder_by_the_value() {
+fn replica_identity_full_and_reselect_replace_the_toast_placeholder() {
     let class = "io.debezium.processors.reselect.ReselectColumnsPostProcessor";
     let sql = format!(
         "CREATE TABLE t (id int PRIMARY KEY, n int, a text, b text); INSERT INTO t VALUES (1, 0, {LONG_TEXT}, {LONG_TEXT})"

@@ -28,7 +28,7 @@ fn all_problems_are_reported_together_with_sql_fixes() {
 }
 
 #[test]
-fn a_server_without_logical_replication_is_refused_with_the_setting() {
+fn a_server_without_logical_replication_is_rejected_with_the_wal_level_fix() {
     let mut source = Source::start("SELECT 1");
     source.server.settings.push("wal_level=replica".to_owned());
     source.server.restart();

@@ -167,7 +167,7 @@ fn a_sink_reports_the_rows_of_a_topic_that_it_no_longer_reads() {
 }
 
 #[test]
-fn a_sink_writes_the_topic_to_which_it_returns_again() {
+fn a_sink_rewrites_a_topic_when_it_resubscribes() {
     let sql = format!("{TABLE}; CREATE TABLE u (LIKE t INCLUDING ALL); INSERT INTO u VALUES (1, 0)");
     let copy = DatabaseCopy::start(&sql, "SELECT", &json!({}));
     copy.create_sink("report", json!({ "topics": "db.public.t", "collection.name.format": "report" }));

@@ -70,7 +70,7 @@ fn change_documents(method: &str, lateness: Option<Duration>) {
 }
 
 #[test]
-fn a_server_that_fails_in_every_way_ends_with_the_last_value_of_each_key() {
+fn the_index_has_the_last_value_of_each_key_despite_server_faults() {
     change_documents("insert", Some(Duration::from_millis(2 * READ_TIMEOUT_MS)));
 }
 

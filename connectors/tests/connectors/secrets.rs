@@ -119,7 +119,7 @@ fn failed(connect: &Connect, name: &str) -> Json {
 }
 
 #[test]
-fn secrets_reach_the_task_and_nobody_else() {
+fn secrets_reach_the_task_but_not_responses_or_logs() {
     let log = Log::start();
     let mut connect = Connect::start();
     let secrets = connect.dir.path().join("secrets");

@@ -48,7 +48,7 @@ fn records_that_the_source_did_not_write_are_listed_and_repaired() {
 }
 
 #[test]
-fn concurrent_writes_are_no_differences() {
+fn verification_does_not_report_concurrent_writes() {
     let copy = DatabaseCopy::start(TABLES, "SELECT", &json!({}));
     copy.wait_until_equal(&["t", "log"]);
     let Source { server, connect } = &copy.0;

@@ -47,7 +47,7 @@ fn views_count_for_the_region_where_the_user_lives_now() -> Result<()> {
 }
 
 #[test]
-fn a_card_that_is_used_too_often_raises_one_alarm_when_the_session_is_over() -> Result<()> {
+fn frequent_card_use_raises_one_alarm_when_the_session_closes() -> Result<()> {
     let driver = TopologyTestDriver::new(&fraud::topology()?)?;
     let payments = driver.input_topic(fraud::PAYMENTS, string(), i64());
     let alarms = driver.output_topic(fraud::ALARMS, session_windowed(string()), i64());
@@ -65,7 +65,7 @@ fn a_card_that_is_used_too_often_raises_one_alarm_when_the_session_is_over() -> 
 }
 
 #[test]
-fn orders_are_shipped_when_paid_and_reminded_of_when_not() -> Result<()> {
+fn paid_orders_are_shipped_and_unpaid_orders_get_a_reminder() -> Result<()> {
     const MINUTE: i64 = 60_000;
     let driver = TopologyTestDriver::new(&payments::topology()?)?;
     let orders = driver.input_topic(payments::ORDERS, string(), string());

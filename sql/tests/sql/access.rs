@@ -18,7 +18,7 @@ fn routes() -> Vec<(&'static str, String)> {
 }
 
 #[test]
-fn every_route_asks_before_it_answers() {
+fn every_route_requires_authorization() {
     let cluster = Cluster::start();
     let server = cluster.server_with_authorizer("a", |_| false);
     let routes = routes();
@@ -33,7 +33,7 @@ fn every_route_asks_before_it_answers() {
 }
 
 #[test]
-fn a_refused_topic_is_neither_read_nor_written_nor_deleted_on_any_way() {
+fn denied_topic_cannot_be_read_written_or_deleted() {
     let cluster = Cluster::start();
     let server = cluster.server_with_authorizer("a", |access| access.resource != Resource::Topic("payroll"));
     for (name, topic) in [("PAYROLL", "payroll"), ("ORDERS", "orders")] {

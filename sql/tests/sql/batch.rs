@@ -81,7 +81,7 @@ const TABLE: &str =
     "CREATE TABLE T (ID INT PRIMARY KEY, V INT) WITH (KAFKA_TOPIC='t', VALUE_FORMAT='JSON', PARTITIONS=1);";
 
 #[test]
-fn a_query_that_needs_too_much_memory_is_refused_and_others_are_not() {
+fn only_queries_over_the_batch_memory_limit_fail() {
     let cluster = Cluster::start();
     let server = cluster.server_with("a", &[("tidemill.history.memory.bytes", "200000")]);
     server.execute(NUMBERS);

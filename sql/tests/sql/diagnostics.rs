@@ -100,7 +100,7 @@ fn a_decimal_sum_is_null_while_it_overflows_and_exact_afterwards() {
 }
 
 #[test]
-fn statements_that_can_never_work_are_refused() {
+fn invalid_constant_arguments_and_timestamp_columns_are_rejected() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     server.execute(

@@ -157,7 +157,7 @@ fn a_view_without_a_backup_stops_until_it_is_refreshed() {
 }
 
 #[test]
-fn a_view_without_a_backup_continues_with_a_warning_if_told_to_skip() {
+fn view_without_an_offset_backup_warns_when_resumed_with_skip() {
     let cluster = Cluster::start();
     stop_without_backup(&cluster);
     cluster.broker.expire_groups();

@@ -11,7 +11,7 @@ const SETUP: &str = "
     INSERT INTO s VALUES ('a', 1);";
 
 #[test]
-fn deep_queries_are_answered_or_refused() {
+fn deeply_nested_queries_return_a_result_or_an_error() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     server.execute(SETUP);

@@ -62,7 +62,7 @@ fn an_expiring_table_gets_a_warning_and_a_view_keeps_its_history() {
 }
 
 #[test]
-fn a_view_stops_at_expired_records_until_told_to_skip() {
+fn view_stops_at_expired_records_until_resumed_with_skip() {
     let cluster = Cluster::start();
     let server = with_table(&cluster);
     let id = server.execute(COUNT)[0]["commandStatus"]["queryId"].take();
@@ -211,7 +211,7 @@ fn an_automatic_refresh_waits_for_a_deleted_topic() {
 }
 
 #[test]
-fn a_server_refuses_a_command_topic_that_cannot_keep_its_statements() {
+fn server_rejects_a_misconfigured_or_truncated_command_topic() {
     for (partitions, expected) in [(1, "retention.ms=-1"), (6, "6 partitions")] {
         let cluster = Cluster::start();
         cluster.broker.create_topic(COMMANDS, partitions);

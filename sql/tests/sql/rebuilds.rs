@@ -32,7 +32,7 @@ fn rows_of(server: &Server, columns: usize) -> Vec<Json> {
 }
 
 #[test]
-fn a_table_is_rebuilt_through_a_restart_and_changes_over_with_all_its_rows() {
+fn table_rebuild_survives_a_restart_and_cuts_over_with_all_rows() {
     let cluster = Cluster::start();
     // A rebuild starts from the beginning despite these settings.
     let resets = ["ksql.streams.auto.offset.reset", "ksql.streams.consumer.auto.offset.reset"];
@@ -83,7 +83,7 @@ fn a_table_is_rebuilt_through_a_restart_and_changes_over_with_all_its_rows() {
 }
 
 #[test]
-fn servers_change_over_to_a_rebuild_without_mixing_its_rows_with_those_before() {
+fn rebuild_cutover_does_not_mix_old_and_new_rows() {
     let cluster = Cluster::start();
     // Transactions leave markers after the last records.
     let exactly_once = [("ksql.streams.processing.guarantee", "exactly_once_v2")];

@@ -232,7 +232,7 @@ fn stored_commands_of_version_7_are_replayed() {
 }
 
 #[test]
-fn a_change_names_the_input_that_it_waits_for() {
+fn pending_view_replacement_names_the_input_that_blocks_it() {
     let cluster = Cluster::start();
     let server = cluster.plain_server("a");
     server.execute(&format!(

@@ -24,7 +24,7 @@ fn queries_resume_after_a_restart() {
 }
 
 #[test]
-fn servers_of_one_service_know_the_same_statements() {
+fn servers_of_one_service_share_the_catalog() {
     let cluster = Cluster::start();
     let one = cluster.server("one");
     let other = cluster.server("other");

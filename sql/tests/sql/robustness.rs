@@ -101,7 +101,7 @@ fn every_statement_of_the_corpus_is_accepted() {
 }
 
 #[test]
-fn changed_statements_have_a_plan_or_an_error_within_a_second() {
+fn mutated_statements_yield_a_plan_or_an_error_within_a_second() {
     as_in_a_server(|| {
         let statements: Vec<&str> = parts().into_iter().flat_map(str::lines).collect();
         let (count, accepted) = tried("changed", |random| mutation::changed(&statements, random));

@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_that_cannot_be_read_is_named() {
+    fn source_changelog_deserialization_error_reports_the_offset() {
         let refused = (changelog().read)(&record(Some(b"pier"), Some(b"high")), 9);
         assert!(matches!(refused, Err(QueueError::Deserialize { offset: 4, .. })));
     }

@@ -302,7 +302,7 @@ mod tests {
     const ONE: Option<&[u8]> = Some(&[0, 0, 0, 0, 0, 0, 0, 1]);
 
     #[test]
-    fn a_run_ends_where_another_queue_would_be_served() {
+    fn run_ends_before_a_record_past_the_timestamp_limit() {
         let mut queue = queue();
         let records = [record(0, 5, ONE), record(1, 9, ONE), record(2, 7, ONE)];
         queue.push(&records, 3, &mut |_, _| ()).unwrap();
@@ -347,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_without_event_time_is_refused_unless_an_extractor_finds_one() {
+    fn negative_timestamp_is_rejected_unless_an_extractor_replaces_it() {
         let refused = queue().push(&[record(4, -1, ONE)], 5, &mut |_, _| ());
         assert!(matches!(refused, Err(QueueError::InvalidTimestamp { offset: 4, timestamp: -1 })));
         let mut queue = queue();

@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn stream_time_begins_at_zero_and_missed_intervals_are_one_call() {
+    fn stream_time_punctuation_starts_at_zero_and_skips_missed_intervals() {
         let mut punctuations = Punctuations::default();
         let id = punctuations.schedule(3, TEN, PunctuationType::StreamTime, START);
         let mut due = |now_ms| punctuations.take_due(PunctuationType::StreamTime, now_ms);
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn wall_clock_time_begins_now_and_a_cancelled_one_ends() {
+    fn wall_clock_punctuation_starts_after_one_interval_and_can_be_cancelled() {
         let mut punctuations = Punctuations::default();
         let id = punctuations.schedule(3, TEN, PunctuationType::WallClockTime, START);
         assert_eq!(punctuations.take_due(PunctuationType::WallClockTime, 1_009), None);

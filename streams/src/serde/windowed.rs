@@ -173,7 +173,7 @@ mod tests {
     use crate::serde::string;
 
     #[test]
-    fn the_window_follows_the_key_and_does_not_choose_the_partition() {
+    fn windowed_key_round_trips_and_is_partitioned_by_its_inner_key() {
         let serde = time_windowed(string(), Duration::from_secs(1));
         let key = Windowed { key: "JFK".to_owned(), window: Window { start_ms: 1_000, end_ms: 2_000 } };
         let mut bytes = Vec::new();
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_too_short_for_a_window_are_refused() {
+    fn truncated_windowed_key_is_rejected() {
         let serde = time_windowed(string(), Duration::from_secs(1));
         assert!(matches!(serde.deserialize(Some(b"short")), Err(SerdeError::Invalid { .. })));
     }

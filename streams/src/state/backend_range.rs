@@ -73,7 +73,7 @@ mod tests {
     use crate::state::changes::Changes;
 
     #[test]
-    fn portions_join_without_gap_or_repetition() {
+    fn chunked_range_scan_returns_each_key_once() {
         let backend = MemoryBackend::new(Vec::new());
         let key = |number: u32| Bytes::copy_from_slice(&number.to_be_bytes());
         let mut changes = Changes::default();

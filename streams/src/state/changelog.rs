@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn restoring_what_was_logged_gives_the_stored_value() {
+    fn changelog_record_round_trips_through_restore() {
         for kind in [StoreKind::KeyValue, VERSIONED, StoreKind::Buffer] {
             let changes = restored(kind, Some(b"value"));
             let logged = logged_change(kind, changes.iter().next().unwrap()).unwrap();
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn the_deletion_of_a_versioned_key_is_a_version_and_its_removal_is_not_logged() {
+    fn tombstone_version_is_logged_but_version_expiry_is_not() {
         let changes = restored(VERSIONED, None);
         let deletion = changes.iter().next().unwrap();
         assert_eq!(logged_change(VERSIONED, deletion).unwrap().value, None);

@@ -177,7 +177,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn nulls_leave_nothing_and_changes_read_back_in_their_order() {
+    fn changes_keep_insertion_order_and_skip_null_serializations() {
         let mut changes = Changes::of(3, [(b"b", Some(b"1")), (b"a", None)]);
         let null = changes.put(3, b"c", 7, |bytes| {
             bytes.push(1);
@@ -193,7 +193,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn the_last_change_of_each_key_comes_in_the_order_of_keys() {
+    fn latest_change_of_each_key_is_returned_in_key_order() {
         let long = b"12345678b".as_slice();
         let mut changes = Changes::of(1, [(long, Some(b"1")), (b"12345678a", Some(b"2")), (long, None)]);
         changes.set(0, b"z", Some(b"3"));

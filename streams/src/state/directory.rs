@@ -352,7 +352,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_second_user_of_a_state_directory_is_refused_until_the_first_leaves() {
+    fn state_directory_is_locked_until_dropped() {
         let folder = tempfile::tempdir().unwrap();
         let first = StateDirectory::open(folder.path(), "flights").unwrap();
         let refused = StateDirectory::open(folder.path(), "flights").unwrap_err();
@@ -377,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn state_that_was_not_in_use_for_long_is_wiped() {
+    fn long_unused_task_state_is_deleted() {
         let folder = tempfile::tempdir().unwrap();
         let directory = Arc::new(StateDirectory::open(folder.path(), "flights").unwrap());
         let task = directory.claim(TaskId { sub_topology: 0, partition: 0 }).unwrap();

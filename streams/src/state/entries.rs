@@ -453,7 +453,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_written_once_a_commit_however_often_it_changed() {
+    fn changed_key_is_written_once_per_commit() {
         let mut entries = entries();
         let key = entries.add(b"a");
         for (value, timestamp) in [(1, 5), (2, 9)] {

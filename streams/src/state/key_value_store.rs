@@ -305,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn a_prefix_of_the_greatest_bytes_has_no_end() {
+    fn prefix_of_0xff_bytes_has_no_upper_bound() {
         assert_eq!(end_of_prefix(b"a\xff").as_deref(), Some(b"b".as_slice()));
         assert_eq!(end_of_prefix(b"\xff"), None);
     }

@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn a_database_is_made_with_the_first_commit_and_found_by_the_next_owner() {
+    fn database_is_created_by_the_first_commit_and_can_be_reopened() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("rocksdb");
         let database = open(&path);

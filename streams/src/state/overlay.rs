@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_of_a_run_are_read_together_and_equal_ones_share_a_position() {
+    fn batch_lookup_gives_equal_keys_one_position() {
         let backend = Arc::new(MemoryBackend::new(Vec::new()));
         let mut overlay = overlay(&backend);
         set(&mut overlay, b"b", Some(2));

@@ -339,7 +339,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn fetches_equal_those_of_a_plain_map_whatever_is_in_memory(steps in proptest::collection::vec(step(), 1..60)) {
+        fn fetches_match_a_model_across_commits_evictions_and_reopens(steps in proptest::collection::vec(step(), 1..60)) {
             let backend = Arc::new(MemoryBackend::new(Vec::new()));
             let mut overlay = open(&backend, -1);
             let mut model: BTreeMap<(&[u8], i64), i64> = BTreeMap::new();

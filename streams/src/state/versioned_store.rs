@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn each_time_has_the_value_that_was_valid_then() {
+    fn get_as_of_returns_the_version_valid_at_the_timestamp() {
         let mut store = store(100);
         let key = "tea".to_owned();
         assert_eq!(store.put(&key, Some(3), 30).unwrap(), Put::Stored { old: None, is_latest: true });

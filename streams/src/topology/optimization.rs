@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn optimizations_are_all_none_or_a_list_and_anything_else_is_named() {
+    fn optimization_setting_is_parsed_and_errors_name_its_key() {
         let two = Optimization { reuse_source_topics: false, ..Optimization::ALL };
         assert_eq!("single.store.self.join, merge.repartition.topics".parse::<Optimization>().unwrap(), two);
         assert_eq!("none".parse::<Optimization>().unwrap(), Optimization::default());

@@ -100,7 +100,7 @@ fn restart_resumes_from_the_last_commit() {
 }
 
 #[test]
-fn state_that_is_gone_is_restored_from_the_changelog() {
+fn missing_local_state_is_restored_from_the_changelog() {
     let cluster = Cluster::start();
     cluster.create_topic("words", 2);
     cluster.create_topic("word-counts", 2);
@@ -121,7 +121,7 @@ fn state_that_is_gone_is_restored_from_the_changelog() {
 }
 
 #[test]
-fn state_that_is_ahead_of_a_replaced_changelog_is_not_believed() {
+fn state_ahead_of_a_recreated_changelog_is_discarded() {
     let cluster = Cluster::start();
     cluster.create_topic("words", 2);
     cluster.create_topic("word-counts", 2);
@@ -190,7 +190,7 @@ fn two_threads_share_the_tasks() {
 }
 
 #[test]
-fn a_panic_ends_the_application_and_not_the_process_and_its_work_is_done_again() {
+fn panic_fails_only_the_application_and_restart_reprocesses() {
     let cluster = Cluster::start();
     cluster.create_topic("words", 2);
     cluster.create_topic("word-counts", 2);
@@ -249,7 +249,7 @@ fn errors_name_missing_source_and_mismatched_internal_topics() {
 }
 
 #[test]
-fn a_second_application_on_the_same_state_directory_is_refused() {
+fn locked_state_directory_rejects_a_second_application() {
     let cluster = Cluster::start();
     cluster.create_topic("words", 1);
     let config = cluster.config("counting", &cluster.state_dir("one"));

@@ -46,7 +46,7 @@ fn sums() -> TopologyTestDriver {
 }
 
 #[test]
-fn topics_that_are_joined_must_have_as_many_partitions_as_each_other() {
+fn joined_topics_must_be_copartitioned() {
     let cluster = Cluster::start();
     cluster.create_topic("orders", 3);
     cluster.create_topic("customers", 2);

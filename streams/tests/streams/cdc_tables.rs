@@ -265,7 +265,7 @@ fn a_null_document_is_none() {
 }
 
 #[test]
-fn a_float_that_json_lacks_is_read_as_a_string() {
+fn nan_column_is_read_as_a_string() {
     #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
     struct Row {
         ratio: String,

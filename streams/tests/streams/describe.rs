@@ -52,7 +52,7 @@ fn a_windowed_count_by_a_new_key_is_two_sub_topologies() {
 }
 
 #[test]
-fn generated_names_of_stores_do_not_name_the_nodes_of_their_repartition_topic() {
+fn repartition_nodes_of_an_unnamed_store_get_generated_names() {
     let builder = StreamsBuilder::new();
     builder
         .stream("words", Consumed::with(string(), string()))

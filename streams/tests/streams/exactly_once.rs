@@ -95,7 +95,7 @@ fn records_count_once_through_restarts() {
 }
 
 #[test]
-fn what_a_crash_interrupts_counts_once() {
+fn records_count_once_across_crashes() {
     let cluster = cluster();
     let met = Arc::new(AtomicUsize::new(0));
     for crash in 1..=4 {
@@ -150,7 +150,7 @@ fn records_count_once_while_instances_come_and_go() {
 }
 
 #[test]
-fn a_fenced_producer_is_replaced_and_its_work_done_again() {
+fn fenced_producer_is_replaced_and_records_are_reprocessed() {
     let cluster = cluster();
     let application = cluster.start_application(&counting(|_| {}), &config(&cluster));
     for round in 1..=3 {

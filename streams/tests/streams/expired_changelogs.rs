@@ -124,7 +124,7 @@ fn reports_of_restore(topology: &Topology, config: &StreamsConfig) -> String {
 }
 
 #[test]
-fn a_restore_is_reported_only_if_the_deleted_records_can_be_of_open_windows() {
+fn restore_reports_deleted_records_only_if_windows_may_be_open() {
     let cases: [(&[i64], i64, bool); 4] = [
         (&[96, 96], 1, true),
         (&[96, 96], 2, true),

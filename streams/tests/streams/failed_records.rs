@@ -81,17 +81,17 @@ fn poison_among_words(is_exactly_once: bool) {
 }
 
 #[test]
-fn everything_but_a_poisonous_record_counts_once_with_transactions() {
+fn poison_record_is_skipped_and_others_count_once_with_transactions() {
     poison_among_words(true);
 }
 
 #[test]
-fn everything_but_a_poisonous_record_counts_once_without_transactions() {
+fn poison_record_is_skipped_and_others_count_once_without_transactions() {
     poison_among_words(false);
 }
 
 #[test]
-fn a_dead_letter_says_where_the_record_was_and_why_it_failed() {
+fn dead_letter_headers_report_source_and_error() {
     let driver = driver(&counting());
     let words = ["ebb", "poison", "ebb"].map(|word| Record::new(None, word.to_owned(), 7)).to_vec();
     driver.input_topic("words", nullable(string()), string()).pipe_queued(words).unwrap();
@@ -114,7 +114,7 @@ fn a_dead_letter_says_where_the_record_was_and_why_it_failed() {
 }
 
 #[test]
-fn an_aggregate_outlives_the_panic_of_its_aggregator() {
+fn aggregator_panic_preserves_the_aggregate() {
     let builder = StreamsBuilder::new();
     let add =
         |sum: i64, number: &i64| if *number < 0 { panic!("{number} is negative") } else { sum + number };
@@ -269,7 +269,7 @@ fn failed_async_calls_are_skipped_and_order_is_kept() {
 }
 
 #[test]
-fn a_handler_may_choose_by_the_error() {
+fn failure_handler_response_can_depend_on_the_error() {
     let handler = RecordFailureHandler::new(|error| match error.downcast_ref() {
         Some(TaskError::Panicked { message, .. }) if message.contains("poison") => with_dead_letters(),
         _ => RecordFailureResponse::Fail,

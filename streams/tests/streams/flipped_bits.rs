@@ -142,7 +142,7 @@ fn state_with_a_corrupt_block_is_restored_at_the_start_after_its_discovery() {
 }
 
 #[test]
-fn corrupt_state_without_a_changelog_is_kept_and_named() {
+fn corrupt_state_without_a_changelog_is_kept_and_reported() {
     let counted = Counted::new(Materialized::named("counts").logging_disabled());
     counted.damage(".sst", truncated);
     let application = counted.start(&counted.good()).unwrap();
@@ -153,7 +153,7 @@ fn corrupt_state_without_a_changelog_is_kept_and_named() {
 }
 
 #[test]
-fn a_flipped_bit_in_the_state_directory_never_gives_a_wrong_answer() {
+fn bit_flip_in_the_state_directory_never_gives_a_wrong_result() {
     let flips = setting("TIDEMILL_STATE_FLIPS", FLIPS);
     let counted = Counted::new(Materialized::named("counts"));
     let Counted { cluster, expected, .. } = &counted;

@@ -61,7 +61,7 @@ fn parcels(application: &Application, place: &str) -> Option<i64> {
 }
 
 #[test]
-fn a_global_store_has_the_whole_topic_before_the_first_record_is_processed_and_after_a_restart() {
+fn global_store_is_loaded_before_processing_and_after_restart() {
     let cluster = Cluster::start();
     for (topic, partitions) in [("reports", 3), ("places", 2), ("vans", 2), ("loads", 1)] {
         cluster.create_topic(topic, partitions);

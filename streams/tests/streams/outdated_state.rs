@@ -109,7 +109,7 @@ fn a_store_that_has_changed_elsewhere_is_restored_from_the_start() {
 }
 
 #[test]
-fn a_store_that_returns_with_every_change_is_kept() {
+fn readded_store_keeps_its_complete_local_state() {
     let cluster = deployed_with_expired_changelog();
     drop(start(&cluster, "one", renumbered));
     assert_eq!(add_customer(&cluster, "one", customers, "c"), ["a", "c"]);

@@ -123,7 +123,7 @@ fn deleted_topic_is_unassigned_and_others_continue() {
 }
 
 #[test]
-fn a_topic_that_is_deleted_while_its_records_are_processed_ends_no_thread() {
+fn deleting_a_topic_during_processing_fails_no_thread() {
     for is_exactly_once in [false, true] {
         let cluster = Cluster::start();
         for topic in ["visits-pier", "visits-quay", "copied"] {

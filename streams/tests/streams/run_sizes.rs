@@ -80,7 +80,7 @@ fn records() -> impl Strategy<Value = Vec<(Option<String>, i64, i64)>> {
 
 proptest! {
     #[test]
-    fn any_batching_writes_what_single_records_write(records in records(), seed in any::<u64>(), every in any::<bool>()) {
+    fn output_is_independent_of_run_size(records in records(), seed in any::<u64>(), every in any::<bool>()) {
         let emission = if every { Emission::EveryUpdate } else { Emission::Coalesced };
         let one_by_one = written(&records, emission, RunSize::AtMost(1));
         prop_assert_eq!(&written(&records, emission, RunSize::Random(seed)), &one_by_one);

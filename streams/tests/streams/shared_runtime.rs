@@ -78,7 +78,7 @@ fn many_applications_share_a_few_threads_and_keep_offsets_of_their_own() {
 }
 
 #[test]
-fn an_application_that_fails_leaves_the_thread_to_the_others() {
+fn failed_application_does_not_stop_others_on_a_shared_thread() {
     let cluster = cluster();
     let runtime = SharedRuntime::new(1, STATE_BYTES);
     let builder = StreamsBuilder::new();

@@ -51,7 +51,7 @@ fn rows(rows: &[(&str, i64)]) -> BTreeMap<String, i64> {
 }
 
 #[test]
-fn a_table_is_restored_from_its_topic_as_far_as_that_was_processed() {
+fn source_table_is_restored_up_to_the_committed_offset() {
     let cluster = cluster();
     let application = cluster.start_application(&levels(), &config(&cluster, &cluster.state_dir("one")));
     cluster.produce_keyed("levels", [(Some("pier"), "4", 1), (Some("quay"), "7", 2)]);

@@ -152,7 +152,7 @@ fn threads_can_be_added_and_removed() {
 }
 
 #[test]
-fn one_application_stops_all_of_its_group() {
+fn shut_down_application_response_stops_every_instance() {
     let cluster = cluster();
     let other =
         cluster.start_application(&counting(|| {}), &cluster.config("visits", &cluster.state_dir("one")));
@@ -202,7 +202,7 @@ fn standby_takes_over_when_the_active_instance_leaves() {
 }
 
 #[test]
-fn tasks_move_to_a_newcomer_when_it_has_caught_up() {
+fn tasks_move_to_a_new_instance_once_it_has_caught_up() {
     let cluster = cluster();
     let config = |instance: &str| StreamsConfig {
         acceptable_recovery_lag: 0,

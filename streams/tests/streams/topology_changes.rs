@@ -298,7 +298,7 @@ fn orphaned_state_is_reported_until_its_changelog_is_deleted() {
 }
 
 #[test]
-fn a_store_that_returns_is_complete_only_with_its_changelog() {
+fn readded_store_gets_a_warning_if_its_changelog_was_deleted() {
     let other: Define = |builder| drop(grouped(builder, "returns").count(Materialized::named("returned")));
     let deployments = Deployments::new();
     deployments.deploy("shop", count);
@@ -367,7 +367,7 @@ fn a_rejected_change_can_be_accepted_once() {
 }
 
 #[test]
-fn the_record_of_version_1_is_read_without_its_optional_fields() {
+fn version_1_topology_record_is_read_without_optional_fields() {
     const STORED: &str = include_str!("../fixtures/topology-1.json");
     let deployments = Deployments::new();
     deployments.deploy("shop", count_by::<Total>);

@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn default_idempotence_gives_way_to_explicit_acks_but_explicit_idempotence_does_not() {
+    fn acks_1_disables_default_idempotence_but_conflicts_with_explicit_idempotence() {
         assert!(!read(&[("acks", "1")]).unwrap().enable_idempotence);
         let error = read(&[("acks", "1"), ("enable.idempotence", "true")]).unwrap_err();
         assert_eq!(

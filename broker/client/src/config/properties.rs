@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn a_secure_address_is_not_used_in_plain_text() {
+    fn sasl_ssl_bootstrap_address_is_rejected_with_plaintext_protocol() {
         assert!(producer(&[("bootstrap.servers", "SASL_SSL://localhost:9092")]).is_err());
     }
 }

@@ -110,7 +110,7 @@ fn nothing_is_joined_before_the_first_poll() {
 }
 
 #[test]
-fn the_member_id_that_the_coordinator_demands_is_used_at_once() {
+fn member_id_required_rejoins_immediately_with_the_assigned_id() {
     let mut world = World::new(false, None);
     world.member.on_poll(world.now);
     let (number, _) = world.expect_join();
@@ -189,7 +189,7 @@ fn a_static_member_sends_no_leave_group() {
 }
 
 #[test]
-fn a_fenced_member_stays_fenced_and_others_may_try_again() {
+fn fenced_instance_id_is_permanent_but_authorization_failure_can_be_cleared() {
     let mut world = stable(false);
     world.beat(Err(refused(ErrorCode::FencedInstanceId)));
     assert_eq!(world.member.failure(), Some(ErrorCode::FencedInstanceId));
@@ -264,7 +264,7 @@ fn an_evicted_member_keeps_its_identity_until_it_rejoins() {
 }
 
 #[test]
-fn work_that_the_owner_did_not_finish_is_there_again() {
+fn unfinished_rebalance_work_is_requeued_unless_obsolete() {
     let mut world = World::new(false, None);
     world.member.on_poll(world.now);
     let (number, _) = world.expect_join();

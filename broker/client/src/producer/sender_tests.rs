@@ -383,7 +383,7 @@ proptest! {
 }
 
 #[test]
-fn a_producer_id_is_not_asked_for_when_nothing_waits_for_it() {
+fn producer_id_is_not_requested_without_pending_batches() {
     let mut sender = Sender::new(settings(), SeededRandom::new(1));
     let mut source = Source::default();
     source.add(0, 1, ms(0));

@@ -77,7 +77,7 @@ fn paused_partitions_return_nothing_until_they_are_resumed() {
 }
 
 #[test]
-fn auto_offset_reset_says_where_to_begin_and_none_is_an_error() {
+fn auto_offset_reset_latest_starts_at_the_end_and_none_fails() {
     let name = topic("reset", 1);
     fill(&name, 1, 10);
     let latest = consumer(|config| config.auto_offset_reset = AutoOffsetReset::Latest);
@@ -149,7 +149,7 @@ fn committed_offsets_are_where_another_consumer_of_the_group_begins() {
 }
 
 #[test]
-fn the_lag_is_what_is_left_to_read() {
+fn lag_counts_records_not_yet_polled() {
     let name = topic("lag", 1);
     fill(&name, 1, 30);
     let partition = TopicPartition::new(name.as_str(), 0);

@@ -286,7 +286,7 @@ fn removing_a_static_member_needs_its_member_id() {
 }
 
 #[test]
-fn a_pattern_finds_topics_that_exist_and_those_that_come() {
+fn pattern_subscription_matches_existing_and_new_topics() {
     let prefix = fresh("pattern");
     let create = |suffix: &str| {
         let name = format!("{prefix}.{suffix}");

@@ -68,7 +68,7 @@ fn key_headers_timestamp_and_nulls_arrive_as_sent() {
 }
 
 #[test]
-fn keys_go_where_murmur2_says_and_keep_their_order() {
+fn keyed_records_are_partitioned_by_murmur2_and_stay_ordered() {
     let name = topic("keys", 5);
     let producer = producer(|_| ());
     let mut deliveries = Vec::new();
@@ -105,7 +105,7 @@ fn without_keys_records_spread_over_the_partitions_in_whole_batches() {
 }
 
 #[test]
-fn round_robin_and_own_partitioners_decide() {
+fn round_robin_and_custom_partitioners_choose_the_partition() {
     #[derive(Debug)]
     struct Last;
     impl Partitioner for Last {

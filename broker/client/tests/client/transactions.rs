@@ -178,7 +178,7 @@ fn a_zombie_is_fenced_and_what_it_left_open_is_aborted() {
 }
 
 #[test]
-fn operations_out_of_place_are_refused_and_change_nothing() {
+fn transaction_operations_in_the_wrong_state_fail_without_effect() {
     let name = topic("places", 1);
     let plain = producer(|_| ());
     assert_eq!(plain.begin_transaction(), Err(TransactionError::NotTransactional));
@@ -350,7 +350,7 @@ fn rewind(consumer: &BlockingConsumer) {
 }
 
 #[test]
-fn copying_in_transactions_over_cut_connections_is_exactly_once() {
+fn transactional_copy_is_exactly_once_despite_disconnects() {
     for version in VERSIONS {
         let input = topic("input", 2);
         let output = topic("output", 2);

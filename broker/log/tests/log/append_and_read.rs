@@ -157,7 +157,7 @@ fn stored_bytes_are_the_received_ones_except_offset_and_epoch() {
 }
 
 #[test]
-fn the_broker_sets_the_time_where_the_topic_says_so() {
+fn log_append_time_overrides_record_timestamps() {
     let folder =
         LogFolder::new(LogConfig { timestamp_type: TimestampType::LogAppendTime, ..LogConfig::default() });
     let mut log = folder.open(true);

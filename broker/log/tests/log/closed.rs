@@ -96,7 +96,7 @@ fn a_closed_log_beyond_its_checkpoint_is_verified_without_loss() {
 }
 
 #[test]
-fn a_copy_of_a_log_in_use_opens_with_its_torn_end_cut_and_so_does_one_without_a_checkpoint() {
+fn copy_of_an_open_log_truncates_its_torn_tail_with_or_without_a_checkpoint() {
     let folder = folder();
     let mut log = folder.open(true);
     fill(&mut log, 3);

@@ -85,7 +85,7 @@ fn a_fetch_at_an_offset_that_was_compacted_away_returns_the_next_batch() {
 }
 
 #[test]
-fn the_end_of_a_pass_stays_visible_when_all_its_records_are_gone() {
+fn compaction_retains_the_last_batch_when_it_is_empty() {
     let folder = LogFolder::new(config());
     let mut log = folder.open(false);
     append(&mut log, keyed(&[("a", Some("1"))])).unwrap();
@@ -138,7 +138,7 @@ fn a_tombstone_stays_past_its_horizon_until_every_replica_has_it() {
 }
 
 #[test]
-fn aborted_records_go_at_once_and_their_marker_when_nothing_needs_it() {
+fn compaction_removes_aborted_records_before_their_marker() {
     let folder = LogFolder::new(config());
     let mut log = folder.open(false);
     let data = |sequence| BatchOptions {
@@ -175,7 +175,7 @@ fn aborted_records_go_at_once_and_their_marker_when_nothing_needs_it() {
 }
 
 #[test]
-fn an_open_transaction_holds_a_pass_back_and_so_does_what_is_not_synced() {
+fn compaction_stops_at_open_transactions_and_the_high_watermark() {
     let folder = LogFolder::new(config());
     let mut log = folder.open(false);
     append(&mut log, keyed(&[("a", Some("1"))])).unwrap();
@@ -198,7 +198,7 @@ fn an_open_transaction_holds_a_pass_back_and_so_does_what_is_not_synced() {
 }
 
 #[test]
-fn the_last_batch_of_a_producer_stays_empty_so_that_its_sequence_goes_on() {
+fn compaction_retains_an_empty_batch_with_the_last_producer_sequence() {
     let folder = LogFolder::new(config());
     let mut log = folder.open(false);
     let options = BatchOptions { producer: identity(7, 3, 0), ..BatchOptions::default() };
@@ -249,7 +249,7 @@ fn batches_keep_their_codec_and_small_segments_are_merged() {
 }
 
 #[test]
-fn a_small_map_covers_a_prefix_and_the_next_pass_goes_on_there() {
+fn full_key_map_ends_the_pass_and_the_next_pass_resumes() {
     let folder = LogFolder::new(config());
     let mut log = folder.open(false);
     for round in 0..40 {

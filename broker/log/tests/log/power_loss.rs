@@ -256,7 +256,7 @@ fn no_acknowledged_record_is_lost_by_power_losses() {
 }
 
 #[test]
-fn without_syncs_the_same_lives_lose_records() {
+fn power_loss_simulation_detects_data_loss_without_syncs() {
     let count = seeds();
     let losses = (0..count).filter(|seed| live(*seed, true).is_err()).count();
     assert!(losses as u64 > count / 2, "only {losses} of {count} lives without syncs lost records");

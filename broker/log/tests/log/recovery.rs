@@ -56,7 +56,7 @@ fn a_tail_torn_at_any_byte_of_the_last_two_batches_leaves_the_exact_prefix_twice
 }
 
 #[test]
-fn garbage_behind_the_last_batch_is_cut() {
+fn garbage_after_the_last_batch_is_truncated() {
     let folder = LogFolder::new(LogConfig::default());
     ten_batches(&folder);
     let path = folder.path().join(FIRST_LOG);
@@ -72,7 +72,7 @@ fn garbage_behind_the_last_batch_is_cut() {
 }
 
 #[test]
-fn a_flipped_bit_before_valid_batches_refuses_and_names_the_place() {
+fn bit_flip_before_valid_batches_fails_recovery_with_its_position() {
     let folder = LogFolder::new(LogConfig::default());
     let starts = ten_batches(&folder);
     let path = folder.path().join(FIRST_LOG);
@@ -140,7 +140,7 @@ fn damage_in_an_older_segment_refuses_as_well() {
 }
 
 #[test]
-fn lost_or_torn_side_files_are_made_again() {
+fn missing_or_torn_auxiliary_files_are_rebuilt() {
     let folder =
         LogFolder::new(LogConfig { segment_bytes: 400, index_interval_bytes: 1, ..LogConfig::default() });
     let mut log = folder.open(true);

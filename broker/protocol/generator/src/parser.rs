@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn a_struct_name_in_both_messages_is_told_apart() {
+    fn struct_name_shared_by_request_and_response_is_prefixed() {
         let schema = parse("example", SCHEMA).unwrap();
         assert_eq!(schema.messages[0].structs[1].name, "ExampleRequestItem");
         assert_eq!(schema.messages[1].structs[1].name, "ExampleResponseItem");

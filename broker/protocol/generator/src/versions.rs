@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn conditions_say_no_more_than_needed() {
+    fn version_conditions_omit_redundant_bounds() {
         let all = versions("4-18");
         assert_eq!(versions("4-18").condition(all), None);
         assert_eq!(versions("4-14").condition(all).unwrap(), "version <= 14");

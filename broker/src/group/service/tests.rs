@@ -246,7 +246,7 @@ async fn acknowledged_commits_survive_a_restart() {
 }
 
 #[tokio::test]
-async fn no_answer_leaves_before_the_log_is_durable_not_even_to_a_reader() {
+async fn commit_and_fetch_responses_wait_until_the_log_is_durable() {
     let log = MemoryLog::new();
     let service = Arc::new(service(&log));
     loaded(&service).await;
@@ -273,7 +273,7 @@ async fn no_answer_leaves_before_the_log_is_durable_not_even_to_a_reader() {
 }
 
 #[tokio::test]
-async fn requests_during_the_load_are_told_to_try_again() {
+async fn loading_shard_returns_coordinator_load_in_progress() {
     let log = MemoryLog::new();
     log.close_to_readers(true);
     let service = service(&log);
@@ -358,7 +358,7 @@ async fn offsets_of_a_transaction_wait_for_its_marker_over_a_restart() {
 }
 
 #[tokio::test]
-async fn a_fenced_producer_is_refused_and_the_shard_goes_on() {
+async fn fenced_producer_is_rejected_without_failing_other_requests() {
     let log = MemoryLog::new();
     let service = Arc::new(service(&log));
     loaded(&service).await;

@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_that_holds_what_was_acknowledged_is_clean() {
+    fn a_log_with_all_acknowledged_records_passes_the_check() {
         assert!(check(&log(), &log()).is_clean());
         assert!(check(&log()[..2], &log()).is_clean(), "more than was acknowledged may be there");
     }
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stamp_survives_the_way_through_a_record() {
+    fn stamps_round_trip() {
         let stamp = Stamp { producer: 3, sequence: u64::MAX };
         assert_eq!(Stamp::from_bytes(&stamp.to_bytes()), stamp);
     }

@@ -18,7 +18,7 @@ const GROUP: &str = "cashier";
 const ID: &str = "cashier-1";
 
 #[test]
-fn a_delayed_end_leaves_later_transactions_untouched() {
+fn a_delayed_end_txn_does_not_affect_later_transactions() {
     let rounds: u64 = rounds(10, 200);
     let seed = seed(47);
     let mut random = SeededRandom::new(seed);

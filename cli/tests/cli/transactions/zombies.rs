@@ -14,7 +14,7 @@ const PARTITIONS: i32 = 3;
 const GROUP: &str = "cashier";
 
 #[test]
-fn a_replaced_producer_writes_commits_and_ends_nothing() {
+fn a_fenced_producer_cannot_write_commit_offsets_or_end_a_transaction() {
     let rounds: u64 = rounds(6, 200);
     let seed = seed(31);
     let mut random = SeededRandom::new(seed);

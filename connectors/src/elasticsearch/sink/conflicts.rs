@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_gets_the_stored_version_once_that_is_passed() {
+    fn a_rejected_record_is_resent_with_the_stored_version_once_the_sink_passes_its_offset() {
         let conflicts = assigned();
         reject(&conflicts, 3, Some(9));
         conflicts.note_position(&partition(), 10);

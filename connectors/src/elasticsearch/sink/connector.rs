@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn both_connectors_need_an_address_only_and_have_defaults_of_their_own() {
+    fn both_connectors_require_only_a_url_and_have_their_own_defaults() {
         let elasticsearch = read(SearchSink::elasticsearch(), &[]).ok().unwrap();
         let opensearch = read(SearchSink::opensearch(), &[]).ok().unwrap();
         assert_eq!(elasticsearch.documents.on_null, OnNull::Fail);
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn the_keys_of_the_connector_for_opensearch_choose_streams_and_ids() {
+    fn opensearch_keys_configure_data_streams_and_document_ids() {
         let streams = [("data.stream.enabled", "true"), ("data.stream.prefix", "logs")];
         let config = read(SearchSink::opensearch(), &streams).ok().unwrap();
         assert_eq!(config.target.name("Web").unwrap(), "logs-web");

@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_has_as_many_bytes_as_allowed_or_one_operation() {
+    fn a_bulk_request_respects_the_byte_limit_but_has_at_least_one_operation() {
         let mut lane = lane(&[1, 2, 3]);
         lane.max_bytes = 4;
         assert_eq!(body(&mut lane), "0 1 ");

@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_document_fits_the_schema_that_follows_from_it() {
+    fn a_document_conforms_to_its_inferred_schema() {
         let document = json!({
             "id": 7, "rate": 1.5, "nothing": null, "empty": [], "tags": ["a", null], "mixed": [1, "b"], "sizes": [1, 2.5],
             "items": [{ "n": 1 }, { "n": 2.5, "s": "x" }], "address": { "zip": 1 },

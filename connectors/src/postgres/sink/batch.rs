@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn few_giant_rows_fill_a_batch_as_many_small_ones_do() {
+    fn a_batch_is_limited_by_record_count_and_by_bytes() {
         let mut batch = batch("a", 0..2);
         assert!(batch.is_full(2) && !batch.is_full(3));
         batch.text.resize(MAX_BYTES, 0);

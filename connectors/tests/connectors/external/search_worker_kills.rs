@@ -11,7 +11,7 @@ use crate::topics::{Read, consume, consume_until};
 use crate::worker::Connect;
 
 #[test]
-fn killed_workers_miss_no_document_of_a_search_server() {
+fn the_elasticsearch_source_misses_no_document_after_worker_kills() {
     const TOPIC: &str = "es_killed";
     let program = WorkerProgram::new();
     let mut connect = Connect::start();

@@ -65,7 +65,7 @@ fn files(folder: &Path) -> Vec<Vec<u8>> {
 }
 
 #[test]
-fn passwords_of_servers_are_nowhere_but_with_the_servers() {
+fn connector_passwords_do_not_leak() {
     let program = WorkerProgram::new();
     let mut source =
         Source::start("CREATE TABLE items (id serial PRIMARY KEY); INSERT INTO items DEFAULT VALUES");

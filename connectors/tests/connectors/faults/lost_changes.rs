@@ -23,7 +23,7 @@ fn do_as_told(source: &Source, failure: &str) {
 }
 
 #[test]
-fn a_task_whose_changes_are_gone_ends_with_what_to_do_and_that_helps() {
+fn a_lost_slot_fails_the_task_with_recovery_steps_that_work() {
     let source = Source::start("CREATE TABLE items (id serial PRIMARY KEY)");
     source.create(&json!({}));
     source.wait_for_changes();

@@ -92,7 +92,7 @@ fn transaction(number: usize) -> String {
 }
 
 #[test]
-fn no_change_is_missing_nor_comes_twice_however_often_the_database_crashes() {
+fn changes_are_captured_exactly_once_across_database_crashes() {
     let restarts: usize = rounds(2, 50);
     let transactions: usize = rounds(20, 1_000);
     let mut source = Source::start(&format!(

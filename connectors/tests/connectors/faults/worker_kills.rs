@@ -76,7 +76,7 @@ fn killed_workers_write_every_row_once_if_they_write_in_transactions() {
 }
 
 #[test]
-fn a_snapshot_whose_worker_is_killed_halfway_goes_on_there() {
+fn a_snapshot_resumes_after_its_worker_is_killed() {
     let program = WorkerProgram::new();
     // Each row fills a block, so the snapshot reads three block ranges.
     const ROWS: usize = 9_000;

@@ -83,7 +83,7 @@ mod tests {
     use crate::schema::Column;
 
     #[test]
-    fn values_have_the_bytes_of_kafkas_clients() {
+    fn encoding_matches_the_kafka_serializers() {
         let values: [(SqlType, Value, &[u8]); 5] = [
             (SqlType::Integer, Value::Integer(-2), &[255, 255, 255, 254]),
             (SqlType::Bigint, Value::Bigint(258), &[0, 0, 0, 0, 0, 0, 1, 2]),

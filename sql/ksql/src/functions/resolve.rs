@@ -334,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_name_the_alternatives_and_the_name_that_was_meant() {
+    fn errors_list_overloads_and_suggest_a_function_name() {
         let error = resolve(&REDUCE, &[Argument::Null]).map(|_| ()).unwrap_err().to_string();
         assert!(
             error.contains("\nValid alternatives are:\nreduce(ARRAY<T> x, S x, LAMBDA (S, T) => S x)\n"),

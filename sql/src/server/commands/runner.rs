@@ -302,7 +302,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_command_fails_only_if_it_is_never_read() {
+    fn pending_command_fails_only_on_a_permanent_read_error() {
         let mut progress = AppliedCommands {
             session: Arc::new(Session::new(&Properties::new())),
             cutovers: 0,

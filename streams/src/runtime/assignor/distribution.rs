@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn of_two_threads_that_share_state_the_owner_keeps_a_task() {
+    fn task_stays_with_its_owner_when_threads_share_state() {
         let all = tasks(1, 2);
         let id = ids(&all);
         let mut members = [member("a", &id), member("a", &id)];

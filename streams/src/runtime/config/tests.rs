@@ -9,7 +9,7 @@ fn properties(entries: &[(&str, &str)]) -> Properties {
 }
 
 #[test]
-fn streams_keys_are_read_and_the_others_are_left_to_the_clients() {
+fn streams_keys_are_parsed_and_client_keys_are_passed_through() {
     let given = [
         ("application.id", "flights"),
         ("bootstrap.servers", "localhost:9092"),
@@ -25,7 +25,7 @@ fn streams_keys_are_read_and_the_others_are_left_to_the_clients() {
 }
 
 #[test]
-fn exactly_once_means_transactions_and_short_commits_unless_told_otherwise() {
+fn exactly_once_enables_transactions_and_shortens_the_default_commit_interval() {
     let mut given = properties(&[
         ("application.id", "a"),
         ("bootstrap.servers", "localhost:9092"),
@@ -61,7 +61,7 @@ fn transaction_timeout_exceeds_commit_interval() {
 }
 
 #[test]
-fn handlers_of_exceptions_have_the_names_of_kafka_streams() {
+fn exception_handlers_accept_kafka_streams_class_names() {
     let package = "org.apache.kafka.streams.errors";
     let response = |name: &str| {
         let name = format!("{package}.{name}ProcessingExceptionHandler");
@@ -76,7 +76,7 @@ fn handlers_of_exceptions_have_the_names_of_kafka_streams() {
 }
 
 #[test]
-fn a_cache_of_no_bytes_means_every_update() {
+fn zero_cache_size_emits_every_update() {
     let given = properties(&[("application.id", "a"), ("statestore.cache.max.bytes", "0")]);
     assert_eq!(StreamsConfig::from_properties(&given).unwrap().emission, Emission::EveryUpdate);
 }
@@ -183,7 +183,7 @@ fn configured_waits_replace_the_low_latency_defaults() {
 }
 
 #[test]
-fn a_thread_fetches_little_ahead_unless_configured() {
+fn fetch_limits_default_to_4_mib_and_are_configurable() {
     let limits = |key: &str, value: &str| {
         let mut config = StreamsConfig::new("counting", "localhost:9092");
         config.client_properties.insert(key.to_owned(), value.to_owned());

@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn deleted_records_matter_unless_the_clock_or_the_next_record_shows_that_they_had_expired() {
+    fn changelog_gap_is_a_loss_unless_its_windows_had_expired() {
         let unlimited = TopicLimits::default();
         let by_age = TopicLimits { max_age_ms: Some(34 * HOUR_MS), ..unlimited };
         let by_size = TopicLimits { has_size_limit: true, ..by_age };
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn a_gap_between_versions_matters_if_it_is_within_the_history() {
+    fn versioned_changelog_gap_is_a_loss_within_history_retention() {
         assert_eq!(
             [gap(100, 95), gap(100, 90)].map(|gap| gap.may_hold_versions(RETENTION_MS)),
             [true, false]

@@ -166,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_source_topic_counts_up_to_the_committed_offset() {
+    fn source_topic_restore_range_ends_at_the_committed_offset() {
         let range = LogRange::of_source(3, 20, 12);
         assert_eq!(
             range,

@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_time_reads_back_and_other_metadata_is_none() {
+    fn partition_time_round_trips_and_unknown_metadata_is_ignored() {
         assert_eq!(encode(258, None), "AgAAAAAAAAEC");
         assert_eq!(decode(&encode(258, Some(7))), 258);
         assert_eq!([None, Some(7)].map(|frontier| decode_frontier(&encode(258, frontier))), [None, Some(7)]);

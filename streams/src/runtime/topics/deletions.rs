@@ -118,7 +118,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_outdated_broker_confirms_nothing() {
+    fn topic_id_is_confirmed_only_if_all_brokers_agree() {
         let response = |ids: [Option<&str>; 3]| {
             Sightings::from_iter(
                 ["a", "b", "c"].map(str::to_owned).into_iter().zip(ids.map(|id| id.map(str::to_owned))),

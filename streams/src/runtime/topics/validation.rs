@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn a_changelog_may_keep_windows_as_long_as_their_store_longer_or_for_ever() {
+    fn changelog_retention_must_cover_store_retention() {
         let retention_ms = (60_000 + ADDITIONAL_RETENTION_MS).to_string();
         let configs = vec![(RETENTION_MS, retention_ms)];
         let topic = InternalTopic {

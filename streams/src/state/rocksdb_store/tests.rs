@@ -39,7 +39,7 @@ fn keys(backend: &RocksDbBackend, store: usize, min: &[u8], end: Option<&[u8]>) 
 }
 
 #[test]
-fn a_flushed_commit_is_there_after_reopening_with_its_checkpoint() {
+fn flushed_commit_and_checkpoint_survive_reopening() {
     let folder = tempfile::tempdir().unwrap();
     let checkpoint = checkpoint(7, 40);
     let backend = open(folder.path());
@@ -123,7 +123,7 @@ fn lookups_work_with_partitioned_filters() {
 }
 
 #[test]
-fn a_scan_is_ordered_by_bytes_and_ends_before_its_end() {
+fn scan_is_in_byte_order_and_excludes_its_end() {
     let folder = tempfile::tempdir().unwrap();
     let backend = open(folder.path());
     let mut changes = Changes::of(3, [(b"b", Some(b"")), (b"a", Some(b"")), (b"c", Some(b""))]);
@@ -150,7 +150,7 @@ fn compaction_removes_windows_that_the_committed_stream_time_expired() {
 }
 
 #[test]
-fn a_store_that_left_the_topology_does_not_keep_the_database_from_opening() {
+fn database_opens_after_a_store_is_removed_from_the_topology() {
     let folder = tempfile::tempdir().unwrap();
     drop(open(folder.path()));
     let fewer = &layouts(None)[..1];
@@ -159,7 +159,7 @@ fn a_store_that_left_the_topology_does_not_keep_the_database_from_opening() {
 }
 
 #[test]
-fn a_store_named_like_the_family_of_checkpoints_has_one_of_its_own() {
+fn store_named_default_does_not_share_the_checkpoint_column_family() {
     let folder = tempfile::tempdir().unwrap();
     let layouts = [StoreLayout { index: 3, name: "default".into(), expiry: None }];
     let open = || RocksDbBackend::open(folder.path(), &layouts, &StateMemory::new(1024 * 1024)).unwrap();

@@ -63,7 +63,7 @@ fn cogrouped_streams_match_kafka_streams() {
 }
 
 #[test]
-fn joins_of_streams_answer_as_kafka_streams() {
+fn stream_stream_joins_match_kafka_streams() {
     assert_same_output("stream_joins", stream_joins::build);
 }
 

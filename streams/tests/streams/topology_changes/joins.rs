@@ -53,7 +53,7 @@ fn a_join_keeps_its_type_and_its_subscriptions() {
 }
 
 #[test]
-fn the_record_of_a_join_is_written_unchanged() {
+fn topology_record_of_a_join_matches_its_fixture() {
     let deployments = Deployments::new();
     deployments.deploy("shop", left_join);
     let written = deployments.cluster.read_all(&topology_topic("shop")).remove(0).1.unwrap();

@@ -14,7 +14,7 @@ fn a_change_of_logging_does_not_hide_a_misreading() {
 }
 
 #[test]
-fn logging_that_was_turned_off_needs_a_reset_to_return() {
+fn reenabling_logging_requires_a_reset() {
     let deployments = Deployments::new();
     deployments.deploy("shop", count);
     for _ in 0..2 {

@@ -73,7 +73,7 @@ fn every_planted_anomaly_is_found() {
 }
 
 #[test]
-fn each_anomaly_is_planted_in_some_way() {
+fn every_anomaly_has_a_mutation() {
     let planted: BTreeSet<Anomaly> = PLANTS.iter().map(|(anomaly, _, _)| *anomaly).collect();
     assert_eq!(planted.len(), 21, "add a mutation for every variant of Anomaly");
 }

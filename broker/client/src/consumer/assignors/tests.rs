@@ -83,7 +83,7 @@ fn sticky_keeps_what_members_had_when_one_joins() {
 }
 
 #[test]
-fn cooperative_sticky_gives_nothing_to_a_joiner_that_others_still_own() {
+fn cooperative_sticky_assigns_partitions_only_after_revocation() {
     let owner = MemberSubscription { owned: of_t(&[0, 1, 2, 3]), generation: 1, ..member("a", &["t"]) };
     let view = cluster(&[("t", 4)]);
     let first = CooperativeStickyAssignor.assign(&view, &[owner, member("b", &["t"])]).unwrap();

@@ -198,7 +198,7 @@ fn offsets_in_a_topic_that_stays_unknown_leave_only_the_abort() {
 }
 
 #[test]
-fn the_worst_error_of_an_answer_decides() {
+fn most_severe_partition_error_determines_the_transaction_error() {
     let mut world = World::open(1);
     [0, 1, 2].into_iter().for_each(|slot| world.machine.want(slot));
     let call = world.call();

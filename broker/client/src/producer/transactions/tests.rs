@@ -12,7 +12,7 @@ use super::fixtures::{TIMEOUT, World, named, offsets};
 use crate::producer::effects::Gate;
 
 #[test]
-fn version_1_tells_the_coordinator_of_each_partition_once_before_its_first_batch() {
+fn protocol_1_adds_each_partition_once_before_its_first_batch() {
     let mut world = World::open(1);
     assert_eq!(world.machine.take_gate(), Some(Gate::Partitions(BTreeSet::new())));
     [3, 4].into_iter().for_each(|slot| world.machine.want(slot));
@@ -28,7 +28,7 @@ fn version_1_tells_the_coordinator_of_each_partition_once_before_its_first_batch
 }
 
 #[test]
-fn version_1_tells_the_coordinator_of_a_group_once_and_version_2_never() {
+fn add_offsets_to_txn_is_sent_once_in_protocol_1_and_never_in_protocol_2() {
     for (version, first) in [(1, Some(Call::AddOffsets { group_id: Arc::from("g") })), (2, None)] {
         let mut world = World::open(version);
         for round in 0..2 {
@@ -172,7 +172,7 @@ fn an_end_is_not_over_before_the_new_epoch_was_handed_on() {
 }
 
 #[test]
-fn a_closed_producer_aborts_what_is_open_and_gives_up_after_a_while() {
+fn close_aborts_the_open_transaction_with_a_timeout() {
     let mut world = World::open(2);
     world.machine.on_produce();
     world.machine.close();

@@ -19,7 +19,7 @@ fn both_layouts_of_a_string_are_read() {
 }
 
 #[test]
-fn null_where_it_is_not_allowed_names_field_and_place() {
+fn unexpected_null_reports_field_and_byte_position() {
     let mut reader = reader(b"\x07\x00");
     reader.read_i8("Topic.kind").unwrap();
     let error = reader.read_string(true, "Topic.name").unwrap_err();
@@ -78,7 +78,7 @@ fn arrays_share_one_allowance() {
 }
 
 #[test]
-fn a_string_that_is_not_utf_8_says_where() {
+fn invalid_utf_8_reports_the_valid_prefix_length() {
     let error = kind(reader(b"\x04ab\xff").read_string(true, "s"));
     assert_eq!(error, DecodeErrorKind::InvalidUtf8 { valid_bytes: 2 });
 }

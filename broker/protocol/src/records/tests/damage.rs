@@ -73,7 +73,7 @@ fn any_flipped_bit_behind_the_prefix_fails_the_checksum() {
 }
 
 #[test]
-fn a_record_count_that_lies_is_found_and_allocates_nothing() {
+fn wrong_record_count_is_rejected() {
     let batch = decode_one(sample(Compression::None));
     let mut header = *batch.header();
     header.record_count = i32::MAX;
@@ -88,7 +88,7 @@ fn a_record_count_that_lies_is_found_and_allocates_nothing() {
 }
 
 #[test]
-fn a_header_count_that_lies_is_found() {
+fn wrong_header_count_is_rejected() {
     let mut builder = BatchBuilder::new(BatchOptions::default());
     builder.try_append(0, None, None, &[]).unwrap();
     let batch = decode_one(builder.build().unwrap());

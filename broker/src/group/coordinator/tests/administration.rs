@@ -131,7 +131,7 @@ fn offsets_of_a_group_that_only_commits_expire_from_their_commit() {
 }
 
 #[test]
-fn a_commit_that_names_its_own_retention_expires_by_that() {
+fn commit_retention_time_overrides_the_broker_default() {
     let mut bench = Bench::new(short_retention());
     bench.commit(&Commit { retention_time_ms: 90_000, version: 4, ..Commit::simple() });
     bench.advance(MINUTE_MS);

@@ -17,7 +17,7 @@ impl Bench {
 }
 
 #[test]
-fn members_of_a_stable_group_go_on_after_a_restart() {
+fn stable_group_keeps_members_and_assignments_after_a_restart() {
     let mut bench = Bench::new(config());
     let members = bench.stable_group(2);
     bench.reload(config());

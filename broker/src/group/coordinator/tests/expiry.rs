@@ -103,7 +103,7 @@ fn expiry_writes_offset_tombstones_then_a_group_tombstone() {
 }
 
 #[test]
-fn the_retention_of_a_commit_goes_on_over_a_restart() {
+fn restart_does_not_reset_offset_retention() {
     let mut bench = Bench::new(short_retention());
     bench.commit(&Commit::simple());
     bench.advance_minutes(RETENTION_MINUTES - 10);

@@ -107,7 +107,7 @@ fn each_member_votes_for_its_first_protocol_that_all_support() {
 }
 
 #[test]
-fn the_first_rebalance_waits_and_waits_longer_when_somebody_joins() {
+fn joining_member_extends_the_initial_rebalance_delay() {
     let delay = Duration::from_secs(3);
     let mut bench = Bench::new(crate::config::broker_config::GroupCoordinatorConfig {
         initial_rebalance_delay: delay,
@@ -138,7 +138,7 @@ fn the_first_rebalance_waits_no_longer_than_the_rebalance_timeout() {
 }
 
 #[test]
-fn a_newcomer_makes_everybody_join_again() {
+fn new_member_triggers_a_rebalance() {
     let mut bench = Bench::new(config());
     let members = bench.stable_group(2);
     let (newcomer, token) = bench.join_new();
@@ -200,7 +200,7 @@ fn a_member_that_missed_the_answer_to_its_join_gets_it_again() {
 }
 
 #[test]
-fn a_second_join_of_a_waiting_member_answers_the_first() {
+fn duplicate_join_fails_the_parked_join_with_rebalance_in_progress() {
     let mut bench = Bench::new(config());
     let members = bench.stable_group(2);
     let waiting = bench.join(&Joiner::member(&members[0]));

@@ -67,7 +67,7 @@ fn a_sync_of_a_stranger_or_another_generation_or_protocol_is_refused() {
 }
 
 #[test]
-fn a_sync_during_a_rebalance_is_told_to_join() {
+fn sync_during_a_rebalance_returns_rebalance_in_progress() {
     let mut bench = Bench::new(config());
     let members = bench.stable_group(2);
     bench.join_new();
@@ -76,7 +76,7 @@ fn a_sync_during_a_rebalance_is_told_to_join() {
 }
 
 #[test]
-fn a_waiting_follower_is_told_to_join_when_the_group_changes() {
+fn new_member_fails_a_parked_sync_with_rebalance_in_progress() {
     let mut bench = Bench::new(config());
     let (_, follower) = two_before_sync(&mut bench);
     let waiting = bench.sync(&follower, 2, &[]);

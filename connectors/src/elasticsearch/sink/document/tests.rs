@@ -92,7 +92,7 @@ fn ignored_keys_use_topic_partition_offset_as_id() {
 }
 
 #[test]
-fn a_header_may_have_the_version() {
+fn the_external_version_can_come_from_a_header() {
     let config = DocumentConfig { version_header: Some("v".to_owned()), ..config() };
     let mut record = record(text("k"), object(&[]));
     assert!(lines(&config, &record).unwrap_err().to_string().contains("external.version.header"));

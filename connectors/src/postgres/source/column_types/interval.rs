@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn intervals_have_the_numbers_and_texts_of_debezium() {
+    fn interval_microseconds_and_iso_strings_match_debezium() {
         let both = |text| {
             let interval = Interval::read(text).unwrap();
             (interval.approximate_micros(), interval.iso_text())

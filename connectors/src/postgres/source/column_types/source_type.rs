@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lengths_and_scales_are_those_of_the_driver_in_java() {
+    fn lengths_and_scales_match_the_jdbc_driver() {
         assert_eq!(size("numeric", (5 << 16 | 2) + 4), (5, 2));
         assert_eq!(size("varchar", 14), (10, 0));
         assert_eq!((size("timestamp", -1), size("timestamp", 0)), ((29, 6), (22, 0)));

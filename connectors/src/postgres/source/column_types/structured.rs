@@ -149,7 +149,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_type_has_the_parts_of_its_text() {
+    fn temporal_values_are_parsed_into_struct_fields() {
         let text = |kind: Structured, text| {
             Datum::new(kind.schema().into(), kind.read(text, 6).unwrap()).to_string()
         };

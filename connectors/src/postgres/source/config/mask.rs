@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_are_masked_shortened_and_hashed() {
+    fn strings_are_masked_truncated_and_hashed() {
         assert_eq!(masked("column.mask.with.3.chars", "Žofie"), "***");
         assert_eq!(masked("column.truncate.to.2.chars", "Žofie"), "Žo");
         let hash = masked("column.mask.hash.v2.SHA-256.with.salt.pepper", "abc");
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rule_that_is_not_known_is_refused() {
+    fn invalid_mask_rules_are_rejected() {
         for key in ["column.mask.with.x.chars", "column.mask.hash.CRC.with.salt.x", "column.truncate.to.9"] {
             assert_eq!(MaskRule::new(key, ".*").unwrap_err().key, key);
         }

@@ -235,7 +235,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_slot_that_another_session_has_may_be_free_later() {
+    fn an_active_slot_error_is_retriable() {
         let error = |text: &str| failure("read", PgWireError::Server(text.to_owned()));
         let active = "replication slot \"a\" is active for PID 7 (SQLSTATE 55006)";
         assert!(matches!(error(active), ConnectorError::Retriable { .. }));

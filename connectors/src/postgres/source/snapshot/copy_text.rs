@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_has_cells_with_nulls_and_escapes() {
+    fn copy_lines_decode_nulls_and_escapes() {
         let texts: Vec<String> = cells(b"1\t\\N\ta\\tb\\\\N\\n\t\tz\n")
             .map(|cell| match cell.unwrap() {
                 Cell::Text(text) => text.into_owned(),

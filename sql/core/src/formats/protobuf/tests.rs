@@ -75,7 +75,7 @@ fn values_have_the_bytes_of_the_specification() {
 }
 
 #[test]
-fn times_and_decimals_are_messages_of_google_and_confluent() {
+fn times_and_decimals_use_google_and_confluent_message_types() {
     let money = SqlType::Decimal { precision: 4, scale: 2 };
     let decimal = |text: &str| Value::Decimal(text.parse().unwrap());
     let values: [(SqlType, Value, &[u8]); 8] = [
@@ -249,7 +249,7 @@ ____
 
 proptest! {
     #[test]
-    fn no_bytes_make_the_reader_panic(bytes in prop::collection::vec(prop_oneof![0..32_u8, any::<u8>()], 0..40)) {
+    fn reader_does_not_panic_on_arbitrary_bytes(bytes in prop::collection::vec(prop_oneof![0..32_u8, any::<u8>()], 0..40)) {
         let kinds = [
             SqlType::Date,
             SqlType::Time,

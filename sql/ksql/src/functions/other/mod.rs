@@ -74,7 +74,7 @@ mod tests {
     use super::super::testing::check;
 
     #[test]
-    fn other_functions_have_their_results() {
+    fn as_value_and_geo_distance_are_evaluated() {
         check(&[
             ("AS_VALUE('a')", "'a'"),
             ("ROUND(GEO_DISTANCE(37.4439, -122.1663, 51.5257, -0.1122), 1)", "8.6347E3"),

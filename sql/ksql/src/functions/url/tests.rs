@@ -3,7 +3,7 @@
 use super::super::testing::check;
 
 #[test]
-fn urls_have_parts() {
+fn url_components_are_extracted() {
     let cases = [
         ("PROTOCOL", "http://test@confluent.io:8080/nested%20path?q=2", "'http'"),
         ("HOST", "http://test@confluent.io:8080/nested%20path?q=2", "'confluent.io'"),

@@ -61,7 +61,7 @@ fn a_query_has_all_its_clauses() {
 }
 
 #[test]
-fn words_that_begin_a_clause_are_also_names() {
+fn clause_keywords_are_accepted_as_identifiers() {
     let aliased = query("select emit emit from partition emit emit changes;");
     assert_eq!(
         (&*aliased.from.name, &*aliased.from.alias, aliased.emit),
@@ -200,7 +200,7 @@ fn oversized_input_is_rejected() {
 }
 
 #[test]
-fn an_error_far_into_a_line_has_its_caret() {
+fn error_caret_is_aligned_in_a_very_long_line() {
     let indent = " ".repeat(70_000);
     assert!(error(&format!("{indent}?")).contains(&format!("\n{indent}           ^")));
 }
