@@ -1,8 +1,8 @@
 //! The Postgres types of columns, and the text and binary forms of values. Arrays, maps and structs are `json`.
 
 use pgwire::messages::data::FieldDescription;
+use tidemill_sql_core::formats::response_json;
 use tidemill_sql_core::schema::SqlType;
-use tidemill_sql_core::value::write_json;
 use tidemill_sql_core::value::{Decimal, Value, time_text};
 
 pub(super) const BOOL: u32 = 16;
@@ -88,11 +88,7 @@ pub(super) fn text(value: &Value, kind: &SqlType) -> Option<String> {
             ms % 1_000
         )),
         Value::Date(_) | Value::Timestamp(_) => without_zero_fraction(&time_text(value)?).replace('T', " "),
-        Value::Array(_) | Value::Map(_) | Value::Struct(_) => {
-            let mut json = String::new();
-            write_json(value, kind, &mut json);
-            json
-        }
+        Value::Array(_) | Value::Map(_) | Value::Struct(_) => response_json(value, kind),
     })
 }
 

@@ -15,9 +15,8 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value as Json, json};
-use tidemill_sql_core::formats::{self, FormatError, RowFormat};
+use tidemill_sql_core::formats::{self, FormatError, RowFormat, response_json};
 use tidemill_sql_core::schema::{Column, SqlType, quoted};
-use tidemill_sql_core::value::write_json_row;
 use tidemill_sql_ksql::analyzer::SelectedColumn;
 use tidemill_sql_ksql::engine::AnswerRow;
 
@@ -152,7 +151,14 @@ impl RowText {
             }
         };
         let Some(messages) = &self.messages else {
-            write_json_row(values.iter().zip(&self.kinds), text);
+            text.push('[');
+            for (index, (value, kind)) in values.iter().zip(&self.kinds).enumerate() {
+                if index > 0 {
+                    text.push(',');
+                }
+                text.push_str(&response_json(value, kind));
+            }
+            text.push(']');
             return Ok(());
         };
         let mut message = Vec::new();

@@ -2,7 +2,8 @@
 //! `protobuf`, and the `registered` ones.
 //!
 //! `info` names a format and its properties, and `creation` looks it up and runs the common checks. `scalar` parses scalar
-//! values for the text formats, `connect` converts values for the binary ones, and `error` defines the errors.
+//! values for the text formats, `json_writer` writes all JSON, `connect` converts values for the binary formats, and
+//! `error` defines the errors.
 
 mod connect;
 mod creation;
@@ -11,6 +12,7 @@ mod delimited;
 mod error;
 mod info;
 mod json;
+mod json_writer;
 mod kafka;
 mod none;
 mod protobuf;
@@ -29,6 +31,7 @@ use creation::create;
 pub use creation::{find, rows};
 pub use error::{FormatError, SchemaError};
 pub use info::{FormatInfo, Wrapping};
+pub use json_writer::{JsonWriter, response_json};
 pub use protobuf::messages;
 
 /// All formats that statements can name.

@@ -1,9 +1,8 @@
 //! Runtime SQL values and rows. `decimal` implements `DECIMAL`, `size` the per-row memory limit, and `text`
-//! and `time_text` convert to and from strings, and `json_text` to the JSON of responses.
+//! and `time_text` convert to and from strings.
 //! `public` has their form for user-defined functions.
 
 mod decimal;
-mod json_text;
 mod public;
 mod size;
 mod text;
@@ -15,7 +14,6 @@ use std::mem;
 use std::sync::Arc;
 
 pub use decimal::{Decimal, DecimalError, Rounding};
-pub use json_text::{write as write_json, write_row as write_json_row};
 pub use public::SqlValue;
 pub use size::MAX_ROW_BYTES;
 pub use text::simple_text;

@@ -31,12 +31,13 @@ pub use column_types::{ColumnTypes, fits, read_column_types, write_column_types}
 pub use key_encoding::{ANY_NOTATION, KeyEncoding};
 pub use read::is_unavailable;
 pub(super) use read::{rounded, temporal};
+pub(super) use schema::field_name;
 pub use schema::infer_columns;
 pub use shape::RecordShape;
 pub(super) use write::zoned_text;
 
 use self::schema::ConnectSchema;
-use super::{Features, Format, FormatError, RowFormat, json};
+use super::{Features, Format, FormatError, JsonWriter, RowFormat, json};
 use crate::schema::{Column, Namespace};
 use crate::value::Value;
 
@@ -172,7 +173,7 @@ impl RowFormat for ChangeEvents {
             value => value.clone(),
         };
         let values: Vec<Value> = values.iter().zip(&self.zoned).map(zoned).collect();
-        write::object(fields, &values, output)?;
+        JsonWriter::CHANGE_EVENT.write_struct(fields, &values, output)?;
         output.extend_from_slice(if self.is_key { b"}" } else { b"}}" });
         Ok(true)
     }

@@ -134,7 +134,7 @@ fn sql_name(name: &str) -> String {
 }
 
 /// The inverse of [`sql_name`].
-pub(super) fn field_name(name: &str) -> String {
+pub(in crate::formats) fn field_name(name: &str) -> String {
     if name.bytes().any(|byte| byte.is_ascii_lowercase()) {
         name.to_owned()
     } else {

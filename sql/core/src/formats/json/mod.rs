@@ -1,16 +1,15 @@
 //! The `JSON` format: an object with a field for each column, or the unwrapped value of a single column.
 //!
-//! `reader` tokenizes the text, `node` decodes typed values, `writer` encodes them, and `problem` is the
-//! error type.
+//! `reader` tokenizes the text, `node` decodes typed values, and `problem` is the error type.
 
 mod node;
 mod problem;
 mod reader;
-mod writer;
 
+use super::json_writer::{JsonWriter, write_list};
 use super::{Features, Format, FormatError, RowFormat};
 use crate::formats::SchemaError;
-use crate::schema::{Needed, SqlType};
+use crate::schema::{Column, Needed, SqlType};
 use crate::value::Value;
 use node::Fields;
 use reader::JsonCursor;
@@ -30,7 +29,11 @@ pub(super) const FORMAT: Format = Format {
     make: |columns, options| {
         columns.iter().try_for_each(|column| check(&column.kind))?;
         let fields = Fields::new(columns.iter().map(|column| (&column.name, &column.kind)));
-        Ok(Box::new(JsonRows { fields, is_unwrapped: options.is_unwrapped }))
+        Ok(Box::new(JsonRows {
+            fields,
+            columns: columns.iter().map(WrittenColumn::new).collect(),
+            is_unwrapped: options.is_unwrapped,
+        }))
     },
 };
 
@@ -45,7 +48,21 @@ fn check(kind: &SqlType) -> Result<(), SchemaError> {
 
 struct JsonRows {
     fields: Fields,
+    columns: Vec<WrittenColumn>,
     is_unwrapped: bool,
+}
+
+/// A column with its quoted name and colon, which every record repeats.
+struct WrittenColumn {
+    label: Vec<u8>,
+    kind: SqlType,
+}
+
+impl WrittenColumn {
+    fn new(column: &Column) -> Self {
+        let label = format!("{}:", serde_json::Value::from(&*column.name));
+        Self { label: label.into_bytes(), kind: column.kind.clone() }
+    }
 }
 
 impl RowFormat for JsonRows {
@@ -80,10 +97,13 @@ impl RowFormat for JsonRows {
     }
 
     fn write(&self, values: &[Value], output: &mut Vec<u8>) -> Result<bool, FormatError> {
-        match (&*self.fields.fields, values) {
+        match (&*self.columns, values) {
             ([_], [Value::Null]) if self.is_unwrapped => return Ok(false),
-            ([only], [value]) if self.is_unwrapped => writer::write(&only.node, value, output)?,
-            _ => writer::write_fields(&self.fields, values, output)?,
+            ([only], [value]) if self.is_unwrapped => JsonWriter::RECORD.write(value, &only.kind, output)?,
+            _ => write_list(*b"{}", self.columns.iter().zip(values), output, |(column, value), output| {
+                output.extend_from_slice(&column.label);
+                JsonWriter::RECORD.write(value, &column.kind, output)
+            })?,
         }
         Ok(true)
     }

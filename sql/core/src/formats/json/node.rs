@@ -31,8 +31,6 @@ pub(super) struct Fields {
 
 pub(super) struct Field {
     pub(super) name: Arc<str>,
-    /// The quoted name and colon, for writing.
-    pub(super) label: Vec<u8>,
     /// Whether the field also matches names in other cases.
     is_upper_case: bool,
     /// The first spelling seen, with quotes and colon, and the fields it matches. Most records repeat it.
@@ -274,7 +272,6 @@ impl Fields {
     pub(super) fn new<'a>(fields: impl Iterator<Item = (&'a Arc<str>, &'a SqlType)>) -> Self {
         let field = |(name, kind): (&Arc<str>, &SqlType)| Field {
             name: Arc::clone(name),
-            label: format!("{}:", quoted(name)).into_bytes(),
             is_upper_case: name.to_uppercase() == **name,
             spelling: OnceLock::new(),
             is_needed: true,
