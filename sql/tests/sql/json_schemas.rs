@@ -242,10 +242,13 @@ fn a_string_in_place_of_an_object_keeps_its_type_in_a_copy() {
 }
 
 #[test]
-fn a_recursive_object_is_written_without_a_warning() {
+fn text_for_a_recursive_property_that_may_be_a_string_has_a_warning() {
     let fixture = start();
-    let list = object(json!({ "next": { "$ref": "#" } }));
-    row(&fixture, "list", &list, &json!({ "next": {} }), "");
-    let entities = fixture.server.execute("INSERT INTO list VALUES ('{}'); SHOW TYPES;");
-    assert_eq!(entities[0]["warnings"], json!([]));
+    let mut list = object(json!({ "next": { "$ref": "#/$defs/link" } }));
+    let link = object(json!({ "next": { "$ref": "#/$defs/link" } }));
+    list["$defs"] = json!({ "link": { "anyOf": [typed("string"), link] } });
+    row(&fixture, "list", &list, &json!({ "next": "end" }), "");
+    let link = "STRUCT(`IO.CONFLUENT.CONNECT.JSON.ONEOF.FIELD.1` := STRUCT(next := '{}'))";
+    let entities = fixture.server.execute(&format!("INSERT INTO list VALUES ({link}); SHOW TYPES;"));
+    assert!(entities[0]["warnings"].to_string().contains("is valid JSON"), "{entities}");
 }

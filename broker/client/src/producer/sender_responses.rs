@@ -106,8 +106,8 @@ impl<B: Clone + Divisible> Sender<B> {
         self.effects.push(Effect::Finish { payload: batch.payload, outcome: Err(failure) });
     }
 
-    /// A sequence error is retried regardless of `retries`; another error only if it is retriable and retries
-    /// are left.
+    /// A recoverable sequence error is retried regardless of `retries`; another error only if it is retriable
+    /// and retries are left.
     fn may_retry(&mut self, slot: SlotId, index: usize, code: ErrorCode) -> bool {
         let attempts = self.partition(slot).batches[index].attempts;
         self.is_recoverable_sequence_error(index, code)

@@ -5,7 +5,6 @@ use base64::engine::general_purpose::STANDARD;
 use tidemill_connect_api::{DECIMAL, Field, Schema, SchemaKind, Value};
 use tidemill_schemas::{InvalidData, Json};
 
-use super::merging::is_opaque;
 use super::{ADDITIONAL_PROPERTIES, EMBEDDED, is_object};
 use crate::Options;
 use crate::mapping::{JSON_UNION, digits, mismatch, or_default, parse_json, union_member};
@@ -75,16 +74,13 @@ pub(crate) fn encode(value: &Value, schema: &Schema, options: &Options) -> Resul
     })
 }
 
-/// Returns the path of a field without a type whose text is written as a JSON value other than that string. The path of the
-/// root is empty. Text that is meant as JSON is exempt: [`ADDITIONAL_PROPERTIES`], and an object or array that the schema
-/// declares but Connect has no type for, such as a recursive one.
+/// Returns the path of a field of unknown or varying type whose text is written as a JSON value other than that string. The
+/// path of the root is empty. [`ADDITIONAL_PROPERTIES`] is exempt, because its text is always meant as JSON.
 #[must_use]
 pub fn path_of_parsed_text<'a>(value: &Value, schema: &'a Schema) -> Option<Vec<&'a str>> {
     match (value, &schema.kind) {
         (Value::String(text), _) => {
-            let json = schema.parameters.get(EMBEDDED).and_then(|_| parse_json(text).ok())?;
-            let is_declared = is_opaque(schema) && matches!(json, Json::Object(_) | Json::Array(_));
-            (!is_declared).then(Vec::new)
+            (schema.parameters.contains_key(EMBEDDED) && parse_json(text).is_ok()).then(Vec::new)
         }
         (Value::Array(values), SchemaKind::Array(element)) => {
             values.iter().find_map(|value| path_of_parsed_text(value, element))

@@ -134,17 +134,21 @@ impl JsonWriter {
         members: impl Iterator<Item = Member<'a>>,
         output: &mut Vec<u8>,
     ) -> Result<(), FormatError> {
-        let write_member = |member: Member<'_>, output: &mut Vec<u8>| {
-            write_text(output, &member.name);
-            output.push(b':');
-            self.write(member.value, member.kind, output)
-        };
         if !self.sorts_members {
-            return write_list(*b"{}", members, output, write_member);
+            return write_list(*b"{}", members, output, |member, output| {
+                write_name(&member.name, output);
+                self.write(member.value, member.kind, output)
+            });
         }
-        let mut members: Vec<Member<'_>> = members.collect();
-        members.sort_by(|one, other| one.name.cmp(&other.name));
-        write_list(*b"{}", members.into_iter(), output, write_member)
+        // Different keys of a map can have one name, so the values break ties.
+        let written = members.map(|member| Ok((member.name, self.text(member.value, member.kind)?)));
+        let mut written = written.collect::<Result<Vec<_>, FormatError>>()?;
+        written.sort();
+        write_list(*b"{}", written.into_iter(), output, |(name, json), output| {
+            write_name(&name, output);
+            output.extend_from_slice(json.as_bytes());
+            Ok(())
+        })
     }
 
     fn key_name<'a>(&self, key: &'a Value) -> Cow<'a, str> {
@@ -197,6 +201,11 @@ pub(super) fn write_list<T>(
     Ok(())
 }
 
+fn write_name(name: &str, output: &mut Vec<u8>) {
+    write_text(output, name);
+    output.push(b':');
+}
+
 fn write_serialized(scalar: &impl serde::Serialize, output: &mut Vec<u8>) {
     serde_json::to_writer(output, scalar).expect("a scalar serializes to JSON in memory");
 }
@@ -234,5 +243,13 @@ mod tests {
         ] {
             assert_eq!(writer.text(&row, &kind).unwrap(), expected);
         }
+    }
+
+    #[test]
+    fn members_with_one_name_are_sorted_by_value() {
+        let kind = SqlType::Map(Box::new(SqlType::String), Box::new(SqlType::Integer));
+        let map =
+            Value::Map(vec![(Value::Null, Value::Integer(2)), (Value::text(""), Value::Integer(1))].into());
+        assert_eq!(JsonWriter::FUNCTION.text(&map, &kind).unwrap(), r#"{"":1,"":2}"#);
     }
 }

@@ -123,7 +123,7 @@ impl StatementExecutor {
             return Err(RequestError::BadRequest(message.to_owned()));
         }
         self.check_topics(&request.caller, &steps, &text)?;
-        if steps.iter().any(|(_, step)| matches!(step, StatementStep::Log(_) | StatementStep::Insert(_))) {
+        if !steps.iter().all(|(parsed, _)| matches!(parsed.statement, Statement::Explain(_))) {
             steps.iter_mut().for_each(|(_, step)| step.ignore_client());
         }
         let mut answers = Vec::new();

@@ -32,7 +32,7 @@ pub(super) enum StatementStep {
 }
 
 impl StatementStep {
-    /// Makes the step complete even if the client leaves, so that a request with changes does not end halfway.
+    /// Makes the step complete even if the client leaves, so that a script does not end halfway.
     pub(super) fn ignore_client(&mut self) {
         if let Self::Describe(session) = self {
             **session = Session::clone(session).with_client(None);

@@ -109,8 +109,9 @@ impl RegisteredWriter {
             if path.is_empty() { "the record".to_owned() } else { format!("property {}", path.join(".")) };
         self.warning.get_or_init(|| {
             format!(
-                "the text of {place} is valid JSON, so it is written as that JSON value, as is all such text without a type in \
-                 the schema: 123 becomes a number. Unless that is intended, give it a type, or pass it through TO_JSON_STRING"
+                "the text of {place} is valid JSON, so it is written as that JSON value: 123 as a number, and quoted text \
+                 without its quotes. That is right for JSON text, such as an object or the result of TO_JSON_STRING. To write \
+                 other text unchanged, pass it through TO_JSON_STRING, or give each such property the type string in the schema"
             )
         });
     }
