@@ -247,8 +247,8 @@ fn text_for_a_recursive_property_that_may_be_a_string_has_a_warning() {
     let mut list = object(json!({ "next": { "$ref": "#/$defs/link" } }));
     let link = object(json!({ "next": { "$ref": "#/$defs/link" } }));
     list["$defs"] = json!({ "link": { "anyOf": [typed("string"), link] } });
-    row(&fixture, "list", &list, &json!({ "next": "end" }), "");
+    row(&fixture, "chain", &list, &json!({ "next": "end" }), "");
     let link = "STRUCT(`IO.CONFLUENT.CONNECT.JSON.ONEOF.FIELD.1` := STRUCT(next := '{}'))";
-    let entities = fixture.server.execute(&format!("INSERT INTO list VALUES ({link}); SHOW TYPES;"));
+    let entities = fixture.server.execute(&format!("INSERT INTO chain VALUES ({link}); SHOW TYPES;"));
     assert!(entities[0]["warnings"].to_string().contains("is valid JSON"), "{entities}");
 }

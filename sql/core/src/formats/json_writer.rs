@@ -233,7 +233,7 @@ mod tests {
             Value::Double(1e-5),
             Value::Decimal("1.50".parse().unwrap()),
             Value::Date(1),
-            Value::map_by_text(vec![(Value::Null, Value::Double(f64::NEG_INFINITY))]),
+            Value::Map(vec![(Value::Null, Value::Double(f64::NEG_INFINITY))].into()),
         ]);
         for (writer, expected) in [
             (JsonWriter::RECORD, r#"{"X":0.00001,"D":1.50,"T":1,"M":{"null":"-Infinity"}}"#),
