@@ -134,10 +134,28 @@ fn smoke(Test(name, driver, topics, _): &Test, classpath: &str, guarantee: &str)
     let mut text = String::new();
     log.rewind().unwrap();
     log.read_to_string(&mut text).unwrap();
-    let verified = status.success() && text.lines().any(|line| line == "SUCCESS");
-    let end: Vec<&str> = text.lines().rev().take(60).collect();
-    assert!(verified, "{name}, {guarantee}:\n{}", end.into_iter().rev().collect::<Vec<_>>().join("\n"));
-    println!("smoke: {name}, {guarantee}: {kills} processes killed, Kafka's driver verified every result");
+    // A failure is followed by thousands of input records, which would hide it.
+    let lines: Vec<&str> =
+        text.lines().filter(|line| !line.contains("ConsumerRecord(topic = data,")).collect();
+    let verdict = if lines.contains(&"SUCCESS") && status.success() {
+        "verified every result"
+    } else if guarantee == "at_least_once" && kills > 0 && has_only_repeated_final_results(&lines) {
+        "found only a repeated final result"
+    } else {
+        panic!("{name}, {guarantee}:\n{}", lines[lines.len().saturating_sub(60)..].join("\n"));
+    };
+    println!("smoke: {name}, {guarantee}: {kills} processes killed, Kafka's driver {verdict}");
+}
+
+/// Returns whether the driver has run all its checks, and has objected only to a second result of a suppressed window.
+///
+/// Without transactions, a kill between that output and its commit repeats it. The driver allows such duplicates in every
+/// other topic.
+fn has_only_repeated_final_results(lines: &[&str]) -> bool {
+    let count = |text: &str| lines.iter().filter(|line| line.contains(text)).count();
+    let repeats = count("non-unique result:");
+    let has_lost_records = count("missedRecords") + count("PROCESSED-LESS-THAN-GENERATED") > 0;
+    repeats > 0 && count("fail:") == repeats && !has_lost_records && count("verifying topic 'cnt'") > 0
 }
 
 fn kill(process: &mut Child) {
