@@ -55,6 +55,11 @@ class ProtocolChange {
         }
         int records = 2 * MEMBERS * PARTITIONS;
         Calls.await("all records", () -> application.deliveries.size() == records || !application.problems.isEmpty());
+        // A consumer that closes during a rebalance reports its partitions as lost, so each rebalance ends first.
+        while (!isStatic && application.members.size() > 1) {
+            application.stop(application.members.get(0));
+            application.awaitShare(PARTITIONS / application.members.size());
+        }
         application.stopAll();
         calls.record(name + ": problems", () -> application.problems);
         calls.record(name + ": deliveries", () -> application.deliveries.values().stream().mapToInt(count -> count).sum());
