@@ -5,6 +5,14 @@
 //! flight, so a retry of any of them gets its original offset. An unknown producer, for example after
 //! retention or expiry, may start at any sequence number. Open transactions bound the last stable offset.
 //!
+//! A batch of a known producer is checked in this order:
+//!
+//! 1. A lower epoch than the producer's is fenced.
+//! 2. A batch with the epoch and sequence range of a retained batch is a duplicate, and is not appended
+//!    again.
+//! 3. The first sequence number must follow the producer's last one, or be 0 in a new epoch.
+//! 4. While the producer has an open transaction, the batch must be transactional.
+//!
 //! The state is rebuilt by replaying the log's batches, starting from a [`snapshot`] if there is one.
 
 pub(crate) mod snapshot;

@@ -6,6 +6,10 @@
 //! ```
 //!
 //! A leader is chosen from the ISR, then from the ELR. Both lists hold only replicas with every committed record.
+//!
+//! After every change, the ISR has only active brokers, the leader is a member of the ISR or there is none,
+//! and the ELR is empty unless the ISR is below its minimum. Every record increases the partition epoch, and
+//! a change of the leader also increases the leader epoch.
 
 use tidemill_protocol::ErrorCode;
 

@@ -2,6 +2,9 @@
 //!
 //! All changes, whether live or replayed, go through [`OffsetStore::apply`]. Offsets of open transactions are
 //! kept separately, by producer id, until their marker arrives (`pending_offsets`).
+//!
+//! Of two commits for a partition, the one whose record is later in the log wins. The position of a
+//! transaction's marker does not matter.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

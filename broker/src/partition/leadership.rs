@@ -1,5 +1,14 @@
 //! A leader's view of its followers: their progress, the high watermark, and the ISR changes to propose. No I/O.
 //!
+//! * The high watermark advances to the lowest log end offset of the leader, the ISR, and any follower that
+//!   is about to join it. It does not advance while the ISR is below `min.insync.replicas` (KIP-966).
+//! * A follower is proposed for the ISR when its broker is active and it has reached both the high watermark
+//!   and the start of the leader epoch. It then has every record that any leader has committed.
+//! * A follower is proposed for removal when it lacks records and has not caught up for
+//!   `replica.lag.time.max.ms`. A fetch counts as caught up if it reaches the leader's log end offset as of
+//!   this or the previous fetch.
+//! * At most one proposal is pending, until the partition epoch changes.
+//!
 //! The ISR changes only through the controller. While a proposal is pending, the high watermark waits for the members of
 //! both the old and the proposed ISR, so either outcome is safe (KIP-497).
 

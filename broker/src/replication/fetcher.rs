@@ -1,4 +1,17 @@
 //! Copies the records of all partitions that one other broker leads, with one Fetch request at a time.
+//!
+//! A request reports each partition's log end offset and the leader epoch of its last batch. If the leader's
+//! log agrees up to there, the leader takes that offset as the follower's progress and returns the following
+//! batches. Otherwise it returns the diverging epoch, and the follower truncates and fetches again (KIP-595).
+//!
+//! # Invariants
+//!
+//! * Fetched records are appended, and synced if the partition requires it, before the next request reports
+//!   them.
+//! * A response changes a log only while this broker still follows in the leader epoch of the request.
+//! * A follower's high watermark never exceeds its log end offset.
+//! * A partition that fails or is throttled leaves the fetch session for a time, and the others continue. A
+//!   failed request delays all partitions, and the next one is a full request.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

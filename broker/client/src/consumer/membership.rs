@@ -13,6 +13,11 @@
 //! ([`OwnerWork`]). If the owner does not poll for `max.poll.interval.ms`, the member leaves the group, and
 //! the next poll reports its partitions as lost. Requests are numbered, and responses to obsolete requests
 //! are dropped.
+//!
+//! JoinGroup is sent only after the owner has released the partitions that the member cannot keep: all of
+//! them under the eager protocol or after a lost membership, and otherwise those of unsubscribed topics. A
+//! cooperative member revokes the partitions that its new assignment lacks, and then rejoins so that they can
+//! be reassigned (KIP-429).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

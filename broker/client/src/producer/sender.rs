@@ -3,6 +3,16 @@
 //! It does no I/O: partitions are indexes ([`SlotId`]), batches are opaque payloads, and responses and time
 //! are parameters. It groups batches into requests, tracks in-flight batches, retries, reassigns sequence
 //! numbers and expires batches. Open batches stay in the [`BatchSource`] until they are due.
+//!
+//! # Invariants
+//!
+//! * The batches of a partition are first sent in the order of their creation, and never to two brokers at
+//!   once.
+//! * A broker has at most `max.in.flight.requests.per.connection` requests in flight. A partition also has at
+//!   most five batches in flight, which is as many as a broker can deduplicate.
+//! * An idempotent producer sends nothing without a producer id. `tracked` has the rules for sequence
+//!   numbers.
+//! * A batch fails after `delivery.timeout.ms`, even if it is in flight and may still be written.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;

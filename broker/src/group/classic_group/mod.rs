@@ -13,6 +13,10 @@
 //! created, when the leader assigns, when a static member is replaced in a stable group (KIP-345), and when
 //! the group becomes empty.
 //!
+//! A generation consists of the members that rejoined before the rebalance timeout, and of the static members
+//! whose sessions have not expired. Its leader is always a member that rejoined. SyncGroup and Heartbeat
+//! requests of another generation are rejected, so a member gets only the assignment of the current one.
+//!
 //! Reading order: `members`, `state`, `join` (KIP-394, KIP-345, KIP-814), `rebalance`, `sync`, `heartbeat`,
 //! `leave`, `persistence`, `description`, `upgrade`.
 

@@ -1,4 +1,7 @@
 //! `cogroup`: aggregates several grouped streams into one table.
+//!
+//! Each input has its own aggregator, and all of them update the same aggregate of a key in one shared store.
+//! The rules for windows and late records are those of the corresponding aggregation of a single stream.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;

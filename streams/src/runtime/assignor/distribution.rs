@@ -1,8 +1,19 @@
 //! Computes the active, standby and warm-up tasks of each group member, as a pure function.
 //!
-//! Tasks are balanced per sub-topology and overall. Where balance allows, a task stays with its owner or goes
-//! to the member with the most recent state. If the target member lags while another member is caught up, the
-//! task runs on the caught-up member and the target gets a warm-up replica until it has caught up (KIP-441).
+//! The assignment has three steps (KIP-441):
+//!
+//! 1. *Balance.* Each task gets a target member, so that the members' shares of a sub-topology differ by at
+//!    most one task. Where that allows, the target is the current owner, or else the member with the most
+//!    recent state.
+//! 2. *Warm up.* A member is caught up on a task if its lag is at most `acceptable.recovery.lag`. If the
+//!    target is not caught up and another member is, the task runs on that member instead. For at most
+//!    `max.warmup.replicas` such tasks, the target gets a warm-up replica.
+//! 3. *Replicate.* Each stateful task gets up to `num.standby.replicas` standbys, preferably on the members
+//!    with the most recent state, then on the least loaded ones.
+//!
+//! Every task is active on exactly one member. A standby is never placed in a process that already has the
+//! task as an active, warm-up or standby task. Step 2 can leave the active tasks unbalanced until a later
+//! rebalance.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

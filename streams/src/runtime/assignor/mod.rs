@@ -5,6 +5,9 @@
 //! offsets. Rebalancing is cooperative: a task that moves is revoked in one rebalance and assigned in the
 //! next (KIP-429).
 //!
+//! A member gets the partitions of a task only when no other member reports owning any of them. Until then it
+//! keeps the task's state, if any, up to date as a standby.
+//!
 //! While a changed topology is rolled out, only the members with the leader's task layout (`deployment`) get tasks.
 
 mod deployment;

@@ -6,6 +6,14 @@
 //! left open blocks the restore until it commits or aborts. State that is ahead of its changelog belongs to a
 //! deleted changelog and is wiped. A standby is restored the same way without an end offset, except that a
 //! table restored from its source topic stops at the committed offset of the active task.
+//!
+//! # Invariants
+//!
+//! * An active task is returned for processing only when all its changelogs have been read to their end
+//!   offsets and the changes have been written to the stores.
+//! * Changes are buffered, and written together with the offset that follows them. A task that is removed
+//!   loses its buffer, and its next restore reads those records again.
+//! * The restore consumer is assigned exactly the changelogs that have not been read to their end.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;

@@ -7,9 +7,18 @@
 //!                                                    right table -> foreign table join /
 //! ```
 //!
-//! A left row subscribes to the right row that it references, which may be in another task. Responses carry
-//! the hash of the left value (`messages`) and the foreign key (`key_header`), so that outdated ones can be
-//! dropped. `subscribers` runs in the tasks of the right table, `referrer` in those of the left table.
+//! The result for a left key is `joiner(left row, right row of its foreign key)`. Without that right row, an
+//! inner join has no result, and a left join passes `None`.
+//!
+//! * An update of a left row subscribes to its foreign key, and unsubscribes from the previous one if that
+//!   differs.
+//! * An update of a right row is sent to all its subscribers.
+//! * A response is joined with the *current* left row. Responses from different right tasks can arrive out of
+//!   order, so one is dropped unless it matches that row's foreign key (`key_header`) or the hash of its
+//!   value (`messages`).
+//!
+//! The two rows may be in different tasks. `subscribers` runs in the tasks of the right table, `referrer` in
+//! those of the left table.
 
 mod key_header;
 mod messages;
