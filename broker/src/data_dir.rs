@@ -323,14 +323,14 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_in_use_is_refused() {
+    fn a_locked_directory_is_rejected() {
         let dir = tempfile::tempdir().unwrap();
         let _first = DirectoryLock::acquire(dir.path()).unwrap();
         assert!(matches!(DirectoryLock::acquire(dir.path()), Err(DataDirError::Locked { .. })));
     }
 
     #[test]
-    fn a_directory_of_another_cluster_or_node_is_refused_by_name() {
+    fn cluster_or_node_id_mismatch_error_reports_both_ids() {
         let dir = tempfile::tempdir().unwrap();
         drop(open(dir.path(), 1, Some("mine")).unwrap());
         let error = open(dir.path(), 1, Some("other")).unwrap_err();

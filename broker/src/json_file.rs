@@ -119,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_round_trips_and_damage_or_a_newer_version_is_reported() {
+    fn a_file_round_trips_and_corruption_or_a_newer_version_is_reported() {
         let disk = SimulatedDisk::new(0, SimulatedFaults::default());
         let path = Path::new("/state.json");
         assert_eq!(load::<Vec<u8>>(&disk, path).unwrap(), None);

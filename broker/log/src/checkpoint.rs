@@ -242,7 +242,7 @@ mod tests {
     use crate::storage::{Disk, SimulatedDisk, SimulatedFaults};
 
     #[test]
-    fn a_truncation_voids_the_tickets_before_it() {
+    fn a_sync_from_before_a_truncation_does_not_raise_the_recovery_point() {
         let folder = tempfile::tempdir().unwrap();
         let disk = Disk::default();
         let file = CheckpointFile::open(&disk, folder.path().join(NAME)).unwrap();
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_or_newer_file_is_refused_by_name() {
+    fn a_corrupt_or_newer_checkpoint_is_rejected_with_the_reason() {
         let folder = tempfile::tempdir().unwrap();
         let disk = Disk::default();
         let path = folder.path().join(NAME);

@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_cut_anywhere_counts_as_missing() {
+    fn a_truncated_epoch_file_counts_as_missing() {
         let (_folder, disk, epochs) = epochs(&[(2, 0), (5, 10)]);
         let content = std::fs::read(&epochs.path).unwrap();
         // The file is still valid without its last newline.
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn an_epoch_that_wrote_nothing_leaves_no_trace() {
+    fn an_epoch_without_records_is_replaced_by_the_next() {
         let (_folder, _disk, epochs) = epochs(&[(1, 0), (2, 10), (3, 10)]);
         assert_eq!(end(&epochs, 2), Some((1, 10)));
     }

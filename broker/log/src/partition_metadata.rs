@@ -68,7 +68,7 @@ mod tests {
     use crate::storage::Disk;
 
     #[test]
-    fn the_topic_id_reads_back_and_a_damaged_file_is_refused() {
+    fn the_topic_id_round_trips_and_a_corrupt_file_is_rejected() {
         let folder = tempfile::tempdir().unwrap();
         let disk = Disk::default();
         assert_eq!(PartitionMetadata::read(&disk, folder.path()).unwrap(), None);

@@ -139,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sizes_outside_the_limit_are_refused() {
+    fn sizes_outside_the_limit_are_rejected() {
         assert_eq!(frame_size([0, 0, 1, 0], 256), Ok(256));
         assert_eq!(frame_size([0, 0, 1, 1], 256), Err(FrameSizeError::TooLarge { size: 257, limit: 256 }));
         assert_eq!(frame_size([0xff; 4], 256), Err(FrameSizeError::Negative { size: -1 }));

@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_api_is_named() {
+    fn unknown_api_key_error_reports_the_key() {
         let error =
             RequestHeader::decode(&mut Reader::new(Bytes::from_static(&[0x7f, 0, 0, 0]))).unwrap_err();
         assert_eq!(error.kind, DecodeErrorKind::UnknownApiKey { key: 0x7f00 });

@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn damage_is_an_error() {
+    fn a_malformed_record_is_rejected() {
         for damaged in
             [&b""[..], b"{}", b"null", b"{\"version\":1,\"oldest_reader\":1,\"changes\":[{\"type\":\"x\"}]}"]
         {

@@ -458,7 +458,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_that_contradicts_the_image_is_refused() {
+    fn a_change_that_contradicts_the_image_is_rejected() {
         let image = MetadataImage::default().after(&[created("orders", 1)]).unwrap();
         assert!(matches!(image.after(&[created("orders", 2)]), Err(ApplyError::TopicExists { .. })));
         assert!(matches!(image.after(&[partition(9, 0)]), Err(ApplyError::UnknownTopic { .. })));

@@ -281,7 +281,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_replica_leaves_unless_it_is_the_last_or_only_corrupt_and_needed_for_writes() {
+    fn the_remedy_for_a_failed_replica_depends_on_the_fault_and_the_isr() {
         use FaultKind::{Corrupt, Transient, Unsynced};
         for (kind, isr, leader, expected) in [
             (Transient, &[1, 2][..], Some(1), Remedy::LeaveIsr),

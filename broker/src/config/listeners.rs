@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_that_cannot_be_read_is_named() {
+    fn malformed_listener_error_includes_the_address() {
         for bad in ["PLAINTEXT:9092", "PLAINTEXT://host", "PLAINTEXT://host:70000", "NOBODY://host:1"] {
             let message = parse(&[bad]).unwrap_err().to_string();
             assert!(message.contains(bad) && message.contains("listeners"), "{message}");

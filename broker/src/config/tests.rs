@@ -57,7 +57,7 @@ fn every_line_of_both_tables_is_a_key_whose_default_it_accepts() {
 }
 
 #[test]
-fn a_topic_key_and_the_broker_keys_behind_it_have_the_same_default() {
+fn a_topic_key_and_its_broker_synonym_have_the_same_default() {
     for key in registry::topic_keys() {
         let defaults: Vec<String> = key
             .broker_keys
@@ -115,7 +115,7 @@ fn unknown_keys_and_keys_without_effect_are_warned_about_by_name() {
 }
 
 #[test]
-fn a_wrong_broker_value_is_refused_with_key_value_and_expectation() {
+fn invalid_broker_value_error_reports_key_value_and_expectation() {
     for (key, value, expected) in [
         ("num.partitions", "0", "at least 1"),
         ("socket.request.max.bytes", "big", "type INT"),

@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn a_step_that_is_too_large_for_one_batch_becomes_several() {
+    fn records_beyond_the_batch_size_limit_start_a_new_batch() {
         let large = "x".repeat(MAX_BATCH_BYTES / 2);
         let batches = packed(vec![
             LogEntry::Record(record(&large)),

@@ -21,7 +21,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hash_codes_are_javas() {
+    fn hash_codes_match_java() {
         // Computed with Java 17's String.hashCode.
         for (text, hash) in
             [("", 0), ("a", 97), ("group", 98_629_247), ("polygenelubricants", i32::MIN), ("é😀", 1_996_812)]
@@ -31,7 +31,7 @@ mod tests {
     }
 
     #[test]
-    fn every_group_has_a_partition_even_the_one_whose_hash_has_no_absolute_value() {
+    fn partition_of_handles_the_minimum_hash_code() {
         assert_eq!(partition_of("polygenelubricants", 50), 0);
         assert_eq!(partition_of("group", 50), 47);
         assert_eq!(partition_of("group", 1), 0);

@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn timers_go_off_in_the_order_of_their_deadlines() {
+    fn timers_fire_in_deadline_order() {
         let mut timers = TimerQueue::default();
         timers.schedule("late", Duration::from_millis(20));
         timers.schedule("early", Duration::from_millis(10));

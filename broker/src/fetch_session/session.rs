@@ -435,7 +435,7 @@ mod tests {
     }
 
     #[test]
-    fn topics_by_id_are_told_apart_by_id() {
+    fn topics_without_names_are_distinguished_by_id() {
         let by_id = |byte| FetchTopic { topic_id: Uuid([byte; 16]), ..topic("", &[(0, 0)]) };
         let session = FetchSession::open(&[by_id(1), by_id(2)], true);
         assert_eq!(session.wanted(), [by_id(1), by_id(2)]);

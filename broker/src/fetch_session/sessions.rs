@@ -277,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn a_session_that_was_closed_meanwhile_is_still_answered_once() {
+    fn a_fetch_in_progress_completes_after_its_session_is_closed() {
         let sessions = FetchSessions::new(10, 1);
         let id = ask(&sessions, request(0, 0, &[0])).unwrap().session_id;
         let mut slow = request(id, 1, &[1]);

@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn deleting_the_last_offset_of_a_group_forgets_the_group() {
+    fn deleting_the_last_offset_of_a_group_removes_the_group() {
         let mut store = OffsetStore::default();
         store.apply(&key("g", "a"), Some(offset(0)));
         store.apply(&key("g", "b"), Some(offset(0)));
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn of_two_commits_the_later_record_counts_whenever_its_transaction_ends() {
+    fn the_commit_with_the_higher_record_offset_wins() {
         let mut store = OffsetStore::default();
         let at = |record_offset| CommittedOffset { record_offset, offset: record_offset, ..offset(0) };
         store.apply_committed(&key("g", "t"), at(5));
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn an_offset_expires_when_its_retention_is_over_and_nobody_reads_the_topic() {
+    fn only_offsets_of_unsubscribed_topics_expire_after_the_retention() {
         let mut store = OffsetStore::default();
         store.apply(&key("g", "read"), Some(offset(0)));
         store.apply(&key("g", "unread"), Some(offset(0)));

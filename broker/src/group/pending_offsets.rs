@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn a_deleted_offset_is_forgotten_in_every_transaction() {
+    fn a_deleted_offset_is_removed_from_every_transaction() {
         let mut pending = PendingOffsets::default();
         pending.insert(1, key("g", "t"), offset());
         pending.insert(2, key("g", "t"), offset());

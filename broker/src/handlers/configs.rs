@@ -224,7 +224,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn replacing_overrides_stores_only_what_differs() {
+    fn replacing_overrides_stores_only_changed_keys() {
         let overrides = |pairs: &[(&str, &str)]| -> Overrides {
             pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
         };

@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_at_its_limit_is_turned_away_until_one_of_its_connections_ends() {
+    fn an_address_at_its_limit_is_rejected_until_a_connection_closes() {
         let open = ConnectionsByAddress::default();
         let [here, there] = [IpAddr::from([10, 0, 0, 1]), IpAddr::from([10, 0, 0, 2])];
         let first = open.admit(here, 2).unwrap();
@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn an_override_holds_for_the_address_it_names() {
+    fn a_limit_override_applies_only_to_its_address() {
         let overrides = "10.0.0.1:5, ::1:7,nonsense";
         assert_eq!(override_for(IpAddr::from([10, 0, 0, 1]), overrides), Some(5));
         assert_eq!(override_for("::1".parse().unwrap(), overrides), Some(7));

@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_buffer_is_used_again_when_its_frames_are_gone() {
+    fn a_buffer_is_reused_after_its_frames_are_dropped() {
         let buffers = FrameBuffers::default();
         let mut buffer = buffers.take();
         buffer.extend_from_slice(b"frame");

@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn two_frames_that_arrive_together_come_out_one_by_one() {
+    fn frames_from_one_read_are_returned_separately() {
         let buffers = FrameBuffers::default();
         let mut reader = reader_holding(b"\0\0\0\x02ab\0\0\0\x01c", &buffers);
         assert_eq!(reader.take_buffered().unwrap().unwrap(), "ab");

@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_reads_back_and_one_that_is_cut_counts_as_empty() {
+    fn a_checkpoint_round_trips_and_a_truncated_one_counts_as_empty() {
         let folder = tempfile::tempdir().unwrap();
         let disk = Disk::default();
         let path = path(folder.path());

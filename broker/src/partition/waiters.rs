@@ -173,7 +173,7 @@ mod tests {
     const PARTITION: PartitionId = PartitionId { topic_id: tidemill_protocol::Uuid::ZERO, index: 3 };
 
     #[test]
-    fn a_session_is_parked_once_and_learns_which_partition_woke_it() {
+    fn a_session_is_parked_once_and_records_the_partition_that_woke_it() {
         let mut waiters = Waiters::new(PARTITION);
         let waiter = FetchWaiter::new();
         for _ in 0..2 {
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn fetches_that_were_answered_do_not_pile_up() {
+    fn completed_fetch_waiters_are_purged() {
         let mut waiters = Waiters::new(PARTITION);
         for _ in 0..10_000 {
             waiters.park_fetch(&FetchWaiter::new());

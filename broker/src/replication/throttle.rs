@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_transfer_blocks_its_side_until_the_rate_allows_it_less_one_burst() {
+    fn bytes_beyond_the_burst_throttle_only_their_own_side() {
         let throttles = Throttles::default();
         let at = Duration::from_secs;
         throttles.record(Side::Leader, 5000, 1000, at(100));

@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn idle_clients_are_forgotten() {
+    fn quota_buckets_of_idle_clients_are_evicted() {
         let limits = limits(&[(None, Some("<default>"), 100.0)]);
         let quotas = Quotas::new(Duration::from_secs(10));
         for second in 0..10_000 {

@@ -399,7 +399,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_partition_is_an_array_between_nodes() {
+    fn a_topic_partition_serializes_as_a_json_array() {
         let partition = TopicPartition { topic: "orders".into(), index: 3 };
         assert_eq!(serde_json::to_string(&partition).unwrap(), r#"["orders",3]"#);
         assert_eq!(serde_json::from_str::<TopicPartition>(r#"["orders",3]"#).unwrap(), partition);

@@ -45,7 +45,7 @@ fn an_unknown_api_or_version_closes_the_connection() {
 }
 
 #[test]
-fn an_unknown_version_of_api_versions_is_answered_in_version_0() {
+fn an_unsupported_api_versions_request_gets_a_version_0_response() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     let mut bytes = encode_request(&named_client(), 3, 77);
@@ -107,7 +107,7 @@ fn truncated_request_closes_the_connection_without_effect() {
 }
 
 #[test]
-fn bytes_behind_a_request_are_ignored_as_kafka_does() {
+fn trailing_bytes_of_a_request_are_ignored_as_in_kafka() {
     let broker = TestBroker::start();
     let mut request = encode_request(&fetch_request("orders", 0, 0), 12, 1);
     request.push(0);
@@ -119,7 +119,7 @@ fn bytes_behind_a_request_are_ignored_as_kafka_does() {
 }
 
 #[test]
-fn damaged_batches_are_refused_by_name_and_nothing_is_stored() {
+fn corrupt_batches_are_rejected_with_a_message_and_not_stored() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);
@@ -177,7 +177,7 @@ fn a_batch_that_cannot_be_decompressed_is_rejected() {
 }
 
 #[test]
-fn a_control_batch_from_a_client_is_refused() {
+fn a_control_batch_from_a_client_is_rejected() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);
@@ -197,7 +197,7 @@ fn crc32c(bytes: &[u8]) -> u32 {
 }
 
 #[test]
-fn a_compression_bomb_is_refused_and_the_broker_goes_on() {
+fn a_compression_bomb_is_rejected_and_the_broker_keeps_serving() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);
@@ -211,7 +211,7 @@ fn a_compression_bomb_is_refused_and_the_broker_goes_on() {
 }
 
 #[test]
-fn too_large_batches_and_unknown_acks_are_refused() {
+fn oversized_batches_and_invalid_acks_are_rejected() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("small", 1, &[("max.message.bytes", "100")]);
@@ -243,7 +243,7 @@ fn null_records_and_null_keys_in_compacted_topics_return_invalid_record() {
 }
 
 #[test]
-fn unknown_topics_and_internal_topics_are_refused() {
+fn unknown_topics_and_invalid_topic_names_are_rejected() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     let refused = wire.produce("absent", batch(&["a"]), -1);

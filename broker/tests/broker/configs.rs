@@ -100,7 +100,7 @@ fn segments_may_be_as_small_as_before_kafka_4_and_no_smaller() {
 }
 
 #[test]
-fn wrong_keys_and_values_are_refused_by_name() {
+fn invalid_config_errors_include_the_key_or_value() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);
@@ -169,7 +169,7 @@ fn an_empty_list_of_keys_describes_all_keys() {
 }
 
 #[test]
-fn an_unsupported_resource_is_named_with_its_alternative_in_every_request() {
+fn unsupported_resource_errors_suggest_an_alternative_in_every_config_api() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     for (resource_type, subject, alternative) in [

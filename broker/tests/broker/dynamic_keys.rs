@@ -245,19 +245,19 @@ fn observe(case: &Case, resource_type: i8, name: &str, key: &str) {
 }
 
 #[test]
-fn at_topic_level() {
+fn dynamic_keys_take_effect_at_topic_level() {
     for case in CASES.iter().filter(|case| TOPIC.find(case.0).is_some()) {
         observe(case, 2, NAME, case.0);
     }
 }
 
 #[test]
-fn at_broker_level() {
+fn dynamic_keys_take_effect_at_broker_level() {
     CASES.iter().for_each(|case| observe(case, 4, "1", broker_key(case.0)));
 }
 
 #[test]
-fn at_cluster_level() {
+fn dynamic_keys_take_effect_at_cluster_level() {
     CASES.iter().for_each(|case| observe(case, 4, "", broker_key(case.0)));
 }
 

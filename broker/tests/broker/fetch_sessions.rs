@@ -78,7 +78,7 @@ fn a_session_sends_only_changes() {
 }
 
 #[test]
-fn a_waiting_request_of_a_session_is_answered_by_the_append() {
+fn an_append_completes_a_waiting_incremental_fetch() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 2, &[]);
@@ -91,7 +91,7 @@ fn a_waiting_request_of_a_session_is_answered_by_the_append() {
 }
 
 #[test]
-fn requests_out_of_order_and_of_unknown_sessions_are_refused() {
+fn wrong_session_epochs_and_unknown_session_ids_are_rejected() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);

@@ -108,7 +108,7 @@ fn committed(wire: &mut Wire) -> Vec<(String, i64)> {
 }
 
 #[test]
-fn a_member_commits_and_goes_on_after_the_broker_restarted() {
+fn membership_and_offsets_survive_a_broker_restart() {
     let mut broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);
@@ -136,7 +136,7 @@ fn a_member_commits_and_goes_on_after_the_broker_restarted() {
 }
 
 #[test]
-fn a_deleted_topic_takes_its_offsets_along() {
+fn deleting_a_topic_removes_its_committed_offsets() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);
@@ -151,7 +151,7 @@ fn a_deleted_topic_takes_its_offsets_along() {
 }
 
 #[test]
-fn a_member_that_waits_in_a_rebalance_does_not_hold_up_the_stop() {
+fn a_parked_join_does_not_block_shutdown() {
     let mut broker = TestBroker::start();
     let mut wire = broker.connect();
     find_coordinator(&mut wire);

@@ -121,7 +121,7 @@ fn a_log_that_cannot_be_compacted_does_not_stop_the_others() {
 }
 
 #[test]
-fn a_bit_that_flips_is_found_by_the_scrub_and_refused_and_nothing_else_is() {
+fn the_scrubber_finds_a_bit_flip_and_only_that_batch_is_unreadable() {
     let broker = TestBroker::with(BUSY);
     let mut wire = broker.connect();
     wire.create_topic("facts", 1, &[("internal.segment.bytes", "200"), ("retention.ms", "-1")]);
@@ -146,7 +146,7 @@ fn a_bit_that_flips_is_found_by_the_scrub_and_refused_and_nothing_else_is() {
 }
 
 #[test]
-fn retention_that_is_changed_takes_effect_at_once() {
+fn altered_retention_takes_effect_without_a_restart() {
     let broker = TestBroker::with(BUSY);
     let mut wire = broker.connect();
     wire.create_topic("events", 1, &[("internal.segment.bytes", "200"), ("retention.ms", "-1")]);
@@ -165,7 +165,7 @@ fn retention_that_is_changed_takes_effect_at_once() {
 }
 
 #[test]
-fn limits_codec_and_timestamps_that_are_changed_take_effect_at_once() {
+fn altered_size_limit_codec_and_timestamp_settings_apply_to_the_next_append() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("events", 1, &[]);
@@ -208,7 +208,7 @@ fn untimed(value: &str) -> Bytes {
 }
 
 #[test]
-fn segments_close_by_a_size_or_age_that_is_changed() {
+fn segments_roll_by_the_altered_size_and_age() {
     let broker = TestBroker::with(BUSY);
     let mut wire = broker.connect();
     wire.create_topic("events", 1, &[("retention.ms", "-1")]);

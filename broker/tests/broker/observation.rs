@@ -6,7 +6,7 @@ use tidemill_testkit::{HttpClient, TestBroker, fetch_request};
 use crate::batches::{batch, records};
 
 #[test]
-fn metrics_count_what_was_produced_and_fetched() {
+fn metrics_count_produce_and_fetch_traffic() {
     let broker = TestBroker::with(&[("http.listener", "127.0.0.1:0")]);
     let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);

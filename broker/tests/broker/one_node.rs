@@ -76,7 +76,7 @@ fn a_partition_stays_in_the_only_data_directory() {
 }
 
 #[test]
-fn replicas_are_on_the_one_broker_and_nowhere_else() {
+fn reassignment_accepts_only_the_single_broker() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("t", 1, &[]);

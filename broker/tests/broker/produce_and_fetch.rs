@@ -12,7 +12,7 @@ use tidemill_testkit::{TestBroker, encode_request, fetch_request, produce_reques
 use crate::batches::{batch, batch_with, records};
 
 #[test]
-fn what_was_acknowledged_is_fetched_in_order() {
+fn acknowledged_records_are_fetched_in_order() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);
@@ -42,7 +42,7 @@ fn a_fetch_inside_a_batch_returns_the_whole_batch() {
 }
 
 #[test]
-fn the_first_batch_comes_even_if_it_is_larger_than_the_limits() {
+fn the_first_batch_is_returned_even_if_it_exceeds_the_fetch_limits() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);
@@ -57,7 +57,7 @@ fn the_first_batch_comes_even_if_it_is_larger_than_the_limits() {
 }
 
 #[test]
-fn a_waiting_fetch_is_answered_by_the_append_not_by_its_timeout() {
+fn an_append_completes_a_waiting_fetch() {
     let broker = TestBroker::start();
     let mut producer = broker.connect();
     producer.create_topic("orders", 1, &[]);
@@ -86,7 +86,7 @@ fn offsets_outside_the_log_are_out_of_range_and_others_are_still_served() {
 }
 
 #[test]
-fn pipelined_requests_are_answered_in_order() {
+fn pipelined_requests_get_responses_in_order() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);
@@ -129,7 +129,7 @@ fn min_insync_replicas_is_capped_at_the_replication_factor() {
 }
 
 #[test]
-fn acks_zero_gets_no_answer_and_the_record_arrives() {
+fn acks_zero_appends_without_a_response() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);
@@ -151,7 +151,7 @@ fn idempotent() -> InitProducerIdRequest {
 }
 
 #[test]
-fn an_idempotent_duplicate_gets_the_first_answer_and_a_gap_is_refused() {
+fn a_duplicate_batch_returns_its_original_offset_and_a_sequence_gap_is_rejected() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);
@@ -188,7 +188,7 @@ fn producer_ids_are_never_given_out_twice() {
 }
 
 #[test]
-fn offsets_are_found_by_time_and_by_special_times() {
+fn list_offsets_finds_earliest_latest_max_timestamp_and_by_timestamp() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);
@@ -211,7 +211,7 @@ fn offsets_are_found_by_time_and_by_special_times() {
 }
 
 #[test]
-fn every_version_of_the_data_apis_is_answered() {
+fn produce_fetch_and_list_offsets_work_in_every_version() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);

@@ -155,7 +155,7 @@ fn describe(wire: &mut Wire, topic: &str, index: i32) -> PartitionResponse {
 }
 
 #[test]
-fn an_open_transaction_hides_itself_and_what_follows_until_it_ends() {
+fn read_committed_stops_at_an_open_transaction_until_it_ends() {
     let (_broker, mut wire) = broker();
     wire.produce(TOPIC, batch(&["before"]), -1);
     let mut producer = Producer::start(&mut wire, "open");
@@ -193,7 +193,7 @@ fn only_overlapping_aborted_transactions_are_returned_in_offset_order() {
 }
 
 #[test]
-fn a_waiting_read_committed_fetch_counts_what_is_stable_and_is_answered_by_the_marker() {
+fn a_commit_marker_completes_a_waiting_read_committed_fetch() {
     let (broker, mut wire) = broker();
     let mut producer = Producer::start(&mut wire, "open");
     producer.produce(&mut wire, "inside");

@@ -45,7 +45,7 @@ fn a_clean_restart_keeps_the_leader_epoch_and_an_unclean_one_raises_it() {
 }
 
 #[test]
-fn a_directory_in_use_a_port_in_use_and_a_foreign_directory_are_refused_by_name() {
+fn startup_errors_identify_a_locked_directory_a_used_port_and_a_wrong_node_id() {
     let broker = TestBroker::start();
     let refused = Broker::start(broker.config()).err().unwrap().to_string();
     assert!(refused.contains("in use by another broker"), "{refused}");

@@ -36,7 +36,7 @@ fn delete(wire: &mut Wire, name: &str) -> i16 {
 }
 
 #[test]
-fn no_list_of_topics_means_all_and_an_empty_list_means_none() {
+fn metadata_returns_all_topics_for_a_null_list_and_none_for_an_empty_one() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("a", 2, &[]);
@@ -84,7 +84,7 @@ fn the_address_that_the_client_used_is_advertised() {
 }
 
 #[test]
-fn asking_for_an_unknown_topic_creates_it_where_allowed() {
+fn metadata_auto_creates_an_unknown_topic_if_the_request_allows_it() {
     let broker = TestBroker::with(&[("num.partitions", "3")]);
     let mut wire = broker.connect();
     let refused = metadata(&mut wire, Some(&["new"]), false, 12);
@@ -117,7 +117,7 @@ fn a_recreated_topic_has_a_new_id_and_no_old_records() {
 }
 
 #[test]
-fn partitions_can_be_added_and_not_taken_away() {
+fn partition_count_can_only_increase() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 2, &[]);

@@ -158,7 +158,7 @@ pub(crate) fn until_state(wire: &mut Wire, state: &str) -> TransactionState {
 }
 
 #[test]
-fn a_transaction_of_the_first_protocol_is_seen_when_it_is_committed_and_never_when_it_is_aborted() {
+fn protocol_1_exposes_committed_transactions_and_hides_aborted_ones() {
     let (_broker, mut wire) = broker(&[]);
     let producer = init(&mut wire);
     for (number, is_committed) in (0..).zip([true, false, true]) {
@@ -180,7 +180,7 @@ fn a_transaction_of_the_first_protocol_is_seen_when_it_is_committed_and_never_wh
 }
 
 #[test]
-fn the_second_protocol_adds_partitions_as_the_producer_writes_and_raises_the_epoch_at_every_end() {
+fn protocol_2_adds_partitions_on_produce_and_bumps_the_epoch_on_end_txn() {
     let (_broker, mut wire) = broker(&[]);
     let first = init(&mut wire);
     assert_eq!(produce(&mut wire, PRODUCE_V2, &produce_of(first, 0, "a")), 0);
@@ -225,7 +225,7 @@ fn a_late_end_of_an_earlier_epoch_leaves_later_transactions_untouched() {
 }
 
 #[test]
-fn a_new_producer_fences_the_one_before_and_aborts_its_transaction() {
+fn a_new_producer_fences_its_predecessor_and_aborts_its_transaction() {
     let (broker, mut wire) = broker(&[]);
     let mut zombie_wire = broker.connect();
     let zombie = init(&mut zombie_wire);
@@ -285,7 +285,7 @@ fn a_batch_of_a_transaction_that_its_coordinator_does_not_know_never_reaches_the
 }
 
 #[test]
-fn an_open_transaction_goes_on_after_a_restart_and_a_decided_one_is_finished() {
+fn an_open_transaction_survives_a_restart_and_a_prepared_one_completes() {
     let (mut broker, mut wire) = broker(&[]);
     let producer = init(&mut wire);
     assert_eq!(add(&mut wire, producer, &[0, 1]), 0);
@@ -369,7 +369,7 @@ fn transactions_are_listed_and_described_and_an_administrator_ends_them() {
 }
 
 #[test]
-fn the_second_protocol_is_a_finalized_feature() {
+fn transaction_version_2_is_a_finalized_feature() {
     let (_broker, mut wire) = broker(&[]);
     let request = ApiVersionsRequest {
         client_software_name: "test".to_owned(),

@@ -88,7 +88,7 @@ fn key_separator_and_tombstone_options_work() {
 }
 
 #[test]
-fn reading_begins_at_an_offset_a_time_or_the_beginning_and_ends_at_a_count() {
+fn consume_honours_start_position_and_record_count_options() {
     let broker = broker_with_three_records();
     for (arguments, expected) in [
         (&["--from-beginning"][..], &["a", "b", "c"][..]),

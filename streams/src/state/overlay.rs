@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn a_range_merges_changes_with_what_is_stored() {
+    fn a_range_merges_uncommitted_changes_with_stored_entries() {
         let backend = Arc::new(MemoryBackend::new(Vec::new()));
         let mut overlay = overlay(&backend);
         for (key, value) in [(b"a", 1), (b"c", 3), (b"e", 5)] {

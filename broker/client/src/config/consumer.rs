@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn a_heartbeat_slower_than_the_session_is_refused() {
+    fn heartbeat_interval_must_be_below_the_session_timeout() {
         assert!(read(&[("heartbeat.interval.ms", "45000")]).is_err());
     }
 }

@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn an_explicit_delivery_timeout_below_its_parts_is_refused() {
+    fn delivery_timeout_must_cover_linger_and_request_timeout() {
         assert!(read(&[("delivery.timeout.ms", "1000")]).is_err());
         assert!(read(&[("delivery.timeout.ms", "1000"), ("request.timeout.ms", "900")]).is_ok());
     }

@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_out_of_range_is_refused_with_key_value_and_range() {
+    fn out_of_range_error_reports_key_value_and_range() {
         let error = producer(&[("retries", "-1")]).unwrap_err();
         assert_eq!(error.to_string(), "retries=-1: expected a value of at least 0");
     }

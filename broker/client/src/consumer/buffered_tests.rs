@@ -85,7 +85,7 @@ fn drain(buffered: &mut Buffered, isolation_level: IsolationLevel, mut position:
 }
 
 #[test]
-fn of_interleaved_transactions_only_the_aborted_ones_are_hidden_each_up_to_its_marker() {
+fn read_committed_skips_only_the_aborted_among_interleaved_transactions() {
     let log = || {
         Log::default()
             .data(1, ["1a", "1b"]) // 0: aborted at 7
@@ -149,7 +149,7 @@ fn an_aborted_transaction_is_hidden_across_fetches_until_its_marker() {
 }
 
 #[test]
-fn a_batch_is_handed_out_in_parts_from_any_position_and_each_part_holds_its_own_records_only() {
+fn a_batch_is_split_across_polls_from_any_position() {
     let mut log = Log::default();
     let values: Vec<String> = (0..10).map(|number| number.to_string()).collect();
     let records: Vec<(Option<&[u8]>, &[u8])> = values.iter().map(|value| (None, value.as_bytes())).collect();

@@ -93,7 +93,7 @@ fn answered(fetcher: &mut Fetcher, targets: Vec<FetchTarget>, answer: FetchResul
 }
 
 #[test]
-fn without_a_committed_offset_the_reset_decides_then_records_are_fetched() {
+fn auto_offset_reset_applies_without_a_committed_offset() {
     let mut fetcher = fetcher(AutoOffsetReset::Earliest);
     let view = cluster(&[("t", 1)]);
     fetcher.add(only(0), true, false);
@@ -108,7 +108,7 @@ fn without_a_committed_offset_the_reset_decides_then_records_are_fetched() {
 }
 
 #[test]
-fn a_committed_offset_is_where_fetching_begins() {
+fn fetching_starts_at_the_committed_offset() {
     let mut fetcher = fetcher(AutoOffsetReset::None);
     let view = cluster(&[("t", 1)]);
     fetcher.add(only(0), true, false);

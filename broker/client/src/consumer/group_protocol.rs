@@ -120,7 +120,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_subscription_and_an_assignment_survive_the_wire() {
+    fn subscription_and_assignment_round_trip() {
         let subscription = Subscription {
             topics: vec!["a".to_owned(), "b".to_owned()],
             user_data: Some(Bytes::from_static(b"x")),
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn empty_bytes_are_an_empty_assignment_and_damaged_bytes_an_error() {
+    fn empty_assignment_bytes_decode_and_corrupt_ones_fail() {
         assert_eq!(decode_assignment(Bytes::new()).unwrap(), (Vec::new(), None));
         assert!(decode_assignment(Bytes::from_static(&[0, 1, 0, 0, 0, 9])).is_err());
     }

@@ -124,7 +124,7 @@ fn member_id_required_rejoins_immediately_with_the_assigned_id() {
 }
 
 #[test]
-fn an_eager_member_gives_everything_up_before_it_joins_again() {
+fn an_eager_member_revokes_all_partitions_before_rejoining() {
     let mut world = stable(false);
     world.beat(Err(refused(ErrorCode::RebalanceInProgress)));
     assert!(world.drain().is_empty(), "not before the owner gave up");
@@ -136,7 +136,7 @@ fn an_eager_member_gives_everything_up_before_it_joins_again() {
 }
 
 #[test]
-fn a_cooperative_member_joins_at_once_and_keeps_what_it_owns() {
+fn a_cooperative_member_rejoins_without_revoking() {
     let mut world = stable(true);
     world.beat(Err(refused(ErrorCode::RebalanceInProgress)));
     assert_eq!(world.member.take_work(), None);
@@ -144,7 +144,7 @@ fn a_cooperative_member_joins_at_once_and_keeps_what_it_owns() {
 }
 
 #[test]
-fn a_cooperative_member_that_gave_something_up_joins_once_more() {
+fn a_cooperative_member_rejoins_after_a_revocation() {
     let mut world = stable(true);
     world.beat(Err(refused(ErrorCode::RebalanceInProgress)));
     let (number, _) = world.expect_join();
@@ -157,7 +157,7 @@ fn a_cooperative_member_that_gave_something_up_joins_once_more() {
 }
 
 #[test]
-fn a_member_that_is_not_known_any_more_has_lost_its_partitions() {
+fn unknown_member_id_and_illegal_generation_lose_the_partitions() {
     for code in [ErrorCode::UnknownMemberId, ErrorCode::IllegalGeneration] {
         let mut world = stable(true);
         world.beat(Err(refused(code)));
@@ -203,7 +203,7 @@ fn fenced_instance_id_is_permanent_but_authorization_failure_can_be_cleared() {
 }
 
 #[test]
-fn a_coordinator_that_moves_is_asked_again_after_the_backoff() {
+fn join_is_retried_with_backoff_after_not_coordinator() {
     let mut world = World::new(false, None);
     world.member.on_poll(world.now);
     let (number, _) = world.expect_join();
@@ -282,7 +282,7 @@ fn unfinished_rebalance_work_is_requeued_unless_obsolete() {
 }
 
 #[test]
-fn a_membership_is_confirmed_as_of_the_last_heartbeat_that_was_answered() {
+fn only_a_successful_heartbeat_confirms_the_membership() {
     let mut world = stable(true);
     world.beat(Ok(()));
     let answered = world.now;

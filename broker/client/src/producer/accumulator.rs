@@ -430,7 +430,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_closed_accumulator_refuses_records_and_is_empty_only_when_all_were_taken() {
+    fn a_closed_accumulator_rejects_appends_and_keeps_its_batches_until_drained() {
         let batch = BatchOptions::default();
         let options = AccumulatorOptions { batch_size: 1_024, linger: Duration::from_secs(60), batch };
         let accumulator = Accumulator::new(options, BufferMemory::new(1 << 20), SeededRandom::new(1));

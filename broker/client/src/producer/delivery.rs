@@ -317,7 +317,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_record_of_a_batch_learns_its_own_offset() {
+    fn each_delivery_reports_the_offset_of_its_record() {
         let batch = Arc::new(BatchDelivery::new(TopicPartition::new("t", 3)));
         let place = |offset_delta| RecordPosition { offset_delta, timestamp: 7 };
         let seen = Arc::new(Mutex::new(Vec::new()));
@@ -341,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn callbacks_have_run_when_a_waiter_learns_the_outcome_and_a_panic_in_one_stops_no_other() {
+    fn callbacks_run_before_futures_complete_and_their_panics_are_isolated() {
         let batch = Arc::new(BatchDelivery::new(TopicPartition::new("t", 3)));
         let place = RecordPosition { offset_delta: 0, timestamp: 7 };
         batch.on_finish(place, Box::new(|_| panic!("a callback of the user's")));

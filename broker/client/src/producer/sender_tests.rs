@@ -145,7 +145,7 @@ pub(super) fn sequences(request: &Request) -> Vec<(i16, i32)> {
 }
 
 #[test]
-fn a_batch_waits_for_linger_and_goes_along_with_one_that_is_due() {
+fn a_lingering_batch_is_sent_with_a_ready_batch_for_the_same_broker() {
     let mut world = World::new(settings(), 2);
     world.source.add(0, 0, world.now);
     world.sender.wake(0);
@@ -216,7 +216,7 @@ fn a_lost_sequence_restarts_under_the_next_epoch() {
 }
 
 #[test]
-fn a_refused_batch_fails_alone() {
+fn a_rejected_batch_fails_alone() {
     let mut world = World::new(settings(), 1);
     world.add(0, 0..2);
     world.drain();
@@ -398,7 +398,7 @@ fn producer_id_is_not_requested_without_pending_batches() {
 }
 
 #[test]
-fn without_retries_an_unanswered_batch_fails_and_an_unsent_one_waits() {
+fn zero_retries_fails_a_batch_only_after_it_was_sent() {
     let mut world = World::new(SenderSettings { idempotent: false, retries: 0, ..settings() }, 1);
     world.add(0, 0..1);
     world.drain();

@@ -63,7 +63,7 @@ fn concurrent_calls_for_different_topics_all_succeed() {
 }
 
 #[test]
-fn partitions_can_be_added_but_not_taken_away() {
+fn partition_count_can_only_increase() {
     let admin = admin();
     let name = topic("grow", 2);
     let grow = |total| NewPartitions { total, assignments: Vec::new() };
@@ -171,7 +171,7 @@ fn groups_are_listed_described_and_deleted_with_their_offsets() {
 }
 
 #[test]
-fn a_frozen_bootstrap_server_is_bypassed_and_then_asked_last() {
+fn an_unresponsive_bootstrap_server_is_skipped_and_then_tried_last() {
     // The kernel accepts connections, but nothing answers them.
     let frozen = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     frozen.set_nonblocking(true).unwrap();

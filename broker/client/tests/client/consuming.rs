@@ -94,7 +94,7 @@ fn auto_offset_reset_latest_starts_at_the_end_and_none_fails() {
 }
 
 #[test]
-fn a_position_behind_deleted_records_is_reset() {
+fn a_position_below_the_log_start_is_reset() {
     let name = topic("deleted", 1);
     fill(&name, 1, 100);
     let partition = TopicPartition::new(name.as_str(), 0);
@@ -127,7 +127,7 @@ fn offsets_are_found_by_time_and_at_both_ends() {
 }
 
 #[test]
-fn committed_offsets_are_where_another_consumer_of_the_group_begins() {
+fn another_consumer_of_the_group_resumes_at_the_committed_offset() {
     let name = topic("committed", 1);
     let group = fresh("group");
     fill(&name, 1, 20);

@@ -50,7 +50,7 @@ fn settle(members: &[&BlockingConsumer], wanted: &[TopicPartition], most: usize)
 }
 
 #[test]
-fn with_every_assignor_members_join_and_leave_and_share_everything() {
+fn every_assignor_rebalances_evenly_as_members_join_and_leave() {
     for assignor in ASSIGNORS {
         let name = topic("share", 6);
         let group = fresh("group");
@@ -189,7 +189,7 @@ impl RebalanceListener for Events {
 }
 
 #[test]
-fn cooperative_members_give_up_only_what_moves() {
+fn cooperative_members_revoke_only_reassigned_partitions() {
     let name = topic("moves", 4);
     let group = fresh("group");
     let events = Arc::new(Events::default());
@@ -320,7 +320,7 @@ fn a_commit_skips_a_deleted_topic_of_a_pattern_subscription() {
 }
 
 #[test]
-fn positions_survive_in_commits_and_closing_commits_what_was_polled() {
+fn close_commits_the_polled_position_and_the_next_member_resumes_there() {
     let name = topic("commits", 1);
     let group = fresh("group");
     fill(&name, 1, 100);
@@ -356,7 +356,7 @@ fn a_non_member_cannot_commit_to_an_active_group() {
 }
 
 #[test]
-fn consumers_that_share_connections_read_everything_and_commit_each_for_itself() {
+fn consumers_with_shared_connections_read_and_commit_independently() {
     let name = topic("shared", 2);
     fill(&name, 2, 500);
     let shared = SharedConnections::default();

@@ -16,7 +16,7 @@ use crate::cluster::{
 use crate::proxy::Proxy;
 
 #[test]
-fn every_codec_carries_records_there_and_back() {
+fn records_round_trip_with_every_codec() {
     for codec in Compression::ALL {
         let name = topic("codec", 1);
         let producer = producer(|config| config.compression = codec);
@@ -160,7 +160,7 @@ fn clones_send_from_many_threads_and_nothing_is_lost() {
 }
 
 #[test]
-fn cut_connections_neither_lose_nor_duplicate_nor_reorder() {
+fn disconnects_neither_lose_nor_duplicate_nor_reorder_records() {
     let name = topic("cuts", 3);
     let proxy = Proxy::start(&bootstrap());
     let producer = producer(|config| {
@@ -274,7 +274,7 @@ fn an_oversized_batch_is_split_and_delivered() {
 }
 
 #[test]
-fn typed_producers_go_through_their_serialisers() {
+fn typed_producers_use_their_serializers() {
     let name = topic("typed", 1);
     let producer = producer(|_| ());
     let typed: TypedProducer<str, i64> =

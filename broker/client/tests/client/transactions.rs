@@ -153,7 +153,7 @@ fn read_committed_position_and_lag_skip_markers_and_stop_at_open_transactions() 
 }
 
 #[test]
-fn a_zombie_is_fenced_and_what_it_left_open_is_aborted() {
+fn a_zombie_is_fenced_and_its_open_transaction_is_aborted() {
     for version in VERSIONS {
         let name = topic("zombie", 1);
         let id = fresh("id");
@@ -206,7 +206,7 @@ fn transaction_operations_in_the_wrong_state_fail_without_effect() {
 }
 
 #[test]
-fn a_failed_record_lets_the_transaction_only_be_aborted_and_the_next_one_succeeds() {
+fn a_failed_record_requires_an_abort_and_the_next_transaction_succeeds() {
     for version in VERSIONS {
         let name = fresh("failed");
         let small = tidemill_client::NewTopic::new(&name, 1).config("max.message.bytes", "1000");
@@ -229,7 +229,7 @@ fn a_failed_record_lets_the_transaction_only_be_aborted_and_the_next_one_succeed
 }
 
 #[test]
-fn an_abort_drops_what_was_not_sent_and_a_close_aborts_what_is_open() {
+fn abort_drops_unsent_records_and_close_aborts_the_open_transaction() {
     for version in VERSIONS {
         let name = topic("dropped", 1);
         let producer = transactional(&fresh("id"), version, |config| {

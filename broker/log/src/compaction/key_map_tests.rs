@@ -25,7 +25,7 @@ fn every_key_has_its_last_offset_and_no_other_key_has_one() {
 }
 
 #[test]
-fn a_full_map_takes_no_new_key_and_still_updates_those_it_has() {
+fn a_full_map_rejects_new_keys_and_updates_existing_ones() {
     let mut map = KeyMap::new(options(24 * 100), u64::MAX);
     let mut count = 0;
     while map.put(format!("key {count}").as_bytes(), count) == Ok(()) {

@@ -213,7 +213,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_manifest_reads_back_and_one_that_is_cut_or_newer_is_refused() {
+    fn a_manifest_round_trips_and_a_truncated_or_newer_one_is_rejected() {
         let manifest = Manifest { base_offset: 7, end_offset: 1_000, has_transactions: true };
         let text = manifest.encode();
         assert_eq!(text, "tidemill-swap 1 1\noffsets 7 1000\ntransaction_index 1\n");

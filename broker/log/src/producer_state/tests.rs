@@ -61,7 +61,7 @@ fn retries_of_the_last_five_batches_return_their_original_offset() {
 }
 
 #[test]
-fn a_gap_an_old_epoch_and_a_new_epoch_that_begins_late_are_refused() {
+fn sequence_gaps_old_epochs_and_nonzero_first_sequences_are_rejected() {
     let mut states = six_batches();
     assert!(matches!(
         states.check_batch(&header(0, 61, 1, 0)),
@@ -79,7 +79,7 @@ fn a_gap_an_old_epoch_and_a_new_epoch_that_begins_late_are_refused() {
 }
 
 #[test]
-fn an_unknown_producer_begins_anywhere_and_sequences_wrap_to_zero() {
+fn an_unknown_producer_starts_at_any_sequence_and_sequences_wrap_to_zero() {
     let mut states = ProducerStates::default();
     let last = header(0, i32::MAX - 1, 2, 0);
     assert_eq!(states.check_batch(&last), Ok(Verdict::Append));
@@ -134,7 +134,7 @@ fn an_idle_producer_expires_unless_its_transaction_is_open() {
 }
 
 #[test]
-fn a_snapshot_keeps_everything_and_one_cut_at_any_byte_is_refused() {
+fn a_snapshot_round_trips_and_a_truncated_one_is_rejected() {
     let mut states = six_batches();
     let mut other = transactional(header(4, 0, 3, 700), false);
     other.producer_id = 10;

@@ -75,7 +75,7 @@ fn a_read_stops_before_its_limits_and_returns_whole_batches() {
 }
 
 #[test]
-fn offsets_outside_the_log_are_refused_and_its_end_reads_nothing() {
+fn reads_outside_the_log_are_out_of_range_and_a_read_at_its_end_is_empty() {
     let folder = LogFolder::new(small());
     let mut log = fifty_batches(&folder);
     log.delete_records_before(31).unwrap();
@@ -99,7 +99,7 @@ fn a_region_stays_readable_after_its_segment_is_deleted() {
 }
 
 #[test]
-fn a_time_finds_the_first_record_that_is_not_older_also_in_compressed_batches() {
+fn timestamp_lookup_finds_the_first_record_at_or_after_it_with_every_codec() {
     for codec in Compression::ALL {
         let folder = LogFolder::new(small());
         let mut log = folder.open(true);
@@ -126,7 +126,7 @@ fn a_time_finds_the_first_record_that_is_not_older_also_in_compressed_batches() 
 }
 
 #[test]
-fn times_out_of_order_find_the_first_offset_that_is_not_older() {
+fn timestamp_lookup_handles_out_of_order_timestamps() {
     let folder = LogFolder::new(small());
     let mut log = folder.open(true);
     let times = [5, 3, 9, 9, 1, 7, 12, 2, 30, 4];
@@ -168,7 +168,7 @@ fn log_append_time_overrides_record_timestamps() {
 }
 
 #[test]
-fn the_topics_codec_replaces_the_producers() {
+fn batches_are_recompressed_with_the_topic_codec() {
     let codec = Compression::Lz4;
     let compression = TopicCompression::Codec { codec, level: None };
     let folder = LogFolder::new(LogConfig { compression, ..LogConfig::default() });

@@ -123,7 +123,7 @@ fn copy_of_an_open_log_truncates_its_torn_tail_with_or_without_a_checkpoint() {
 }
 
 #[test]
-fn a_closed_log_that_lost_what_was_synced_or_whose_last_offset_was_altered_is_refused() {
+fn a_closed_log_that_does_not_end_at_its_recovery_point_fails_to_open() {
     let folder = folder();
     let mut log = folder.open(true);
     fill(&mut log, 2);

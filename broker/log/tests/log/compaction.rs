@@ -279,7 +279,7 @@ fn full_key_map_ends_the_pass_and_the_next_pass_resumes() {
 }
 
 #[test]
-fn lags_bound_a_pass_from_both_sides() {
+fn compaction_honours_the_min_and_max_compaction_lag() {
     let hour = Duration::from_hours(1);
     let folder = LogFolder::new(LogConfig { min_compaction_lag: hour, ..config() });
     let mut log = folder.open(false);
@@ -340,7 +340,7 @@ fn a_copy_of_concurrently_changed_segments_is_discarded() {
 }
 
 #[test]
-fn a_pass_that_is_told_to_stop_leaves_the_log_as_it_was() {
+fn an_interrupted_compaction_leaves_the_log_unchanged() {
     let folder = LogFolder::new(config());
     let mut log = folder.open(false);
     for round in 0..10 {
@@ -379,7 +379,7 @@ fn a_topic_that_is_compacted_and_deleted_also_loses_old_segments() {
 }
 
 #[test]
-fn damage_in_front_of_a_pass_stops_it_before_anything_changes() {
+fn a_corrupt_batch_fails_compaction_and_leaves_the_segment_unchanged() {
     let folder = LogFolder::new(config());
     let mut log = folder.open(false);
     append(&mut log, keyed(&[("a", Some("1"))])).unwrap();

@@ -323,7 +323,7 @@ fn seeds() -> u64 {
 }
 
 #[test]
-fn a_compacted_log_gives_the_table_of_the_whole_log_whatever_happened_to_it() {
+fn compaction_preserves_the_latest_values_under_random_operations() {
     for seed in 0..seeds() {
         let mut life = Life::new(seed);
         for step in 0..60 + life.random.below(150) {

@@ -98,7 +98,7 @@ fn a_quiet_segment_rolls_when_it_is_old_enough() {
 }
 
 #[test]
-fn a_truncated_log_ends_at_a_batch_and_forgets_what_came_after() {
+fn truncation_ends_at_a_batch_boundary_and_discards_later_state() {
     let folder =
         LogFolder::new(LogConfig { segment_bytes: 400, index_interval_bytes: 1, ..LogConfig::default() });
     let mut log = folder.open(true);
@@ -134,7 +134,7 @@ fn on_simulated(disk: &Arc<SimulatedDisk>) -> PartitionLog {
 }
 
 #[test]
-fn after_a_failed_sync_the_log_refuses_writes_until_it_is_opened_again() {
+fn a_failed_sync_rejects_writes_until_the_log_is_reopened() {
     let disk = Arc::new(SimulatedDisk::new(1, SimulatedFaults::default()));
     let mut log = on_simulated(&disk);
     append(&mut log, batch(&[b"a"])).unwrap();
@@ -162,7 +162,7 @@ fn after_a_failed_sync_the_log_refuses_writes_until_it_is_opened_again() {
 }
 
 #[test]
-fn a_full_disk_refuses_the_batch_and_accepts_it_when_there_is_room() {
+fn an_append_fails_on_a_full_disk_and_succeeds_once_space_is_freed() {
     let disk = Arc::new(SimulatedDisk::new(1, SimulatedFaults::default()));
     let mut log = on_simulated(&disk);
     append(&mut log, batch(&[b"a"])).unwrap();

@@ -12,7 +12,7 @@ fn small() -> LogConfig {
 }
 
 #[test]
-fn a_retry_is_answered_with_the_first_offset_also_after_a_restart() {
+fn a_duplicate_batch_returns_its_original_offset_across_restarts() {
     let folder = LogFolder::new(small());
     let mut log = folder.open(true);
     let sent: Vec<_> =

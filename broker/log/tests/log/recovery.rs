@@ -123,7 +123,7 @@ fn a_lost_sector_is_truncated_even_if_the_next_batch_starts_in_it() {
 }
 
 #[test]
-fn damage_in_an_older_segment_refuses_as_well() {
+fn corruption_in_an_older_segment_fails_recovery() {
     let folder = LogFolder::new(LogConfig { segment_bytes: 300, ..LogConfig::default() });
     let mut log = folder.open(true);
     for number in 0..10u8 {
@@ -173,7 +173,7 @@ fn missing_or_torn_auxiliary_files_are_rebuilt() {
 }
 
 #[test]
-fn a_damaged_checkpoint_refuses_by_name() {
+fn corrupt_checkpoint_error_names_the_file() {
     let folder = LogFolder::new(LogConfig::default());
     folder.open(true).delete_records_before(0).unwrap();
     fs::write(folder.path().join("tidemill-checkpoint"), "what").unwrap();

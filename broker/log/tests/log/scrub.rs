@@ -97,7 +97,7 @@ fn consume(log: &PartitionLog) -> Served {
 }
 
 #[test]
-fn a_scrub_names_file_position_and_offset_and_the_log_refuses_that_batch_alone() {
+fn a_scrub_locates_a_corrupt_batch_and_only_reads_of_that_batch_fail() {
     let (folder, batches) = prepared();
     let path = folder.path().join("00000000000000000000.log");
     let position = batches[&0].size_bytes() as u64;

@@ -17,7 +17,7 @@ fn refusal(config: LogConfig, records: Bytes) -> AppendError {
 }
 
 #[test]
-fn a_malformed_batch_is_refused_by_its_fault() {
+fn a_malformed_batch_is_rejected_with_a_specific_error() {
     let good = batch(&[b"a", b"b"]);
     let with = |change: &dyn Fn(&mut Vec<u8>)| {
         let mut bytes = good.to_vec();
@@ -78,7 +78,7 @@ fn a_batch_that_breaks_a_rule_is_an_invalid_record() {
 }
 
 #[test]
-fn sizes_and_times_outside_the_topics_bounds_are_refused() {
+fn batch_sizes_and_timestamps_beyond_the_topic_limits_are_rejected() {
     let config = LogConfig { max_message_bytes: 100, ..LogConfig::default() };
     let error = refusal(config, batch(&[&[0; 100]]));
     assert!(matches!(error, AppendError::Invalid(ValidationError::TooLarge { limit: 100, .. })));

@@ -320,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn a_malformed_line_is_named() {
+    fn parse_errors_report_the_line_and_reason() {
         let error =
             parse("example", "api 7 Example\nrequest 0 flexible 0+\n  Name string maybe\n").unwrap_err();
         assert_eq!(error, ParseError { line: 3, reason: "maybe is not a valid version range".to_owned() });

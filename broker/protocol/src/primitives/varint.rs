@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn bits_beyond_the_width_are_refused() {
+    fn bits_beyond_the_width_are_rejected() {
         assert_eq!(decode_unsigned_varint(&[0xff; 5]), Err(VarintError::TooLong { bits: 32 }));
         assert_eq!(
             decode_unsigned_varint(&[0xff, 0xff, 0xff, 0xff, 0x1f]),

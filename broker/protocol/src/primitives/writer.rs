@@ -327,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn a_string_longer_than_kafka_allows_is_refused() {
+    fn a_string_longer_than_kafka_allows_is_rejected() {
         for flexible in [false, true] {
             let error = Writer::new().write_string(flexible, &"x".repeat(40_000), "Topic.name").unwrap_err();
             assert_eq!(error.to_string(), "Topic.name has length 40000, more than 32767");
@@ -335,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn the_size_of_a_tagged_field_goes_in_front_of_it() {
+    fn a_tagged_field_is_prefixed_with_its_size() {
         let mut writer = Writer::new();
         let tags = writer.start_tagged_fields();
         let tag = writer.start_tag(tags, 3);

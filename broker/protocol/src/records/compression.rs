@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn every_codec_returns_what_it_was_given() {
+    fn every_codec_round_trips() {
         let content: Vec<u8> = (0..200_000u32).map(|number| (number / 100).to_le_bytes()[0]).collect();
         for codec in Compression::ALL {
             for size in [0, 1, 100, 32 * 1024, 32 * 1024 + 1, content.len()] {
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn content_beyond_the_limit_is_refused_by_every_codec() {
+    fn content_beyond_the_limit_is_rejected_by_every_codec() {
         let bomb = vec![0; 8 << 20];
         for codec in Compression::ALL {
             let input = compressed(codec, &bomb);
@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn input_cut_at_any_byte_is_an_error_or_a_prefix_and_never_a_panic() {
+    fn truncated_input_gives_an_error_or_a_prefix_without_panicking() {
         let content: Vec<u8> = (0..300u32).flat_map(u32::to_le_bytes).collect();
         for codec in Compression::ALL {
             let input = compressed(codec, &content);
@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn names_and_numbers_lead_back_to_their_codec() {
+    fn codec_names_and_ids_round_trip() {
         for codec in Compression::ALL {
             assert_eq!(Compression::from_id(codec.id()), Some(codec));
             assert_eq!(Compression::from_name(codec.name()), Some(codec));

@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn a_short_or_foreign_control_record_is_refused_and_a_longer_value_accepted() {
+    fn a_short_or_foreign_control_record_is_rejected_and_a_longer_value_accepted() {
         let marker = EndTransactionMarker { committed: true, coordinator_epoch: 7 };
         for end in 0..4 {
             assert!(ControlType::from_key(&marker.key()[..end]).is_err());

@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn every_optional_field_of_the_header_is_stepped_over_and_members_follow_each_other() {
+    fn optional_header_fields_are_skipped_and_members_are_concatenated() {
         let fields = GzBuilder::new().extra(vec![1, 0, 2]).filename("name").comment("comment");
         let mut input = member(b"first, ", fields);
         input.extend(member(b"second", GzBuilder::new()));

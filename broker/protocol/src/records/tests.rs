@@ -107,7 +107,7 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes_are_decoded_or_refused_without_a_panic(
+    fn any_bytes_are_decoded_or_rejected_without_a_panic(
         bytes in prop::collection::vec(any::<u8>(), 0..200),
         magic in prop_oneof![Just(2u8), any::<u8>()],
     ) {
@@ -127,7 +127,7 @@ proptest! {
     }
 
     #[test]
-    fn kafka_protocol_reads_what_is_built_here(records in prop::collection::vec(record(), 1..10)) {
+    fn the_kafka_protocol_crate_decodes_our_batches(records in prop::collection::vec(record(), 1..10)) {
         let producer = Some(ProducerIdentity { id: 9, epoch: 3, base_sequence: 12 });
         let options = BatchOptions { producer, base_offset: 40, leader_epoch: 6, ..BatchOptions::default() };
         let mut bytes = build(options, &records);
@@ -150,7 +150,7 @@ proptest! {
     }
 
     #[test]
-    fn batches_of_kafka_protocol_are_read_here(records in prop::collection::vec(record(), 1..10)) {
+    fn batches_of_the_kafka_protocol_crate_are_decoded(records in prop::collection::vec(record(), 1..10)) {
         let theirs: Vec<_> = (0..).zip(&records).map(|(index, record)| their_record(index, record)).collect();
         let mut bytes = BytesMut::new();
         let options = other::RecordEncodeOptions { version: 2, compression: other::Compression::None };
@@ -191,7 +191,7 @@ fn their_record(index: i32, record: &OwnedRecord) -> other::Record {
 }
 
 #[test]
-fn placing_a_batch_leaves_its_checksum_valid() {
+fn assigning_base_offset_and_leader_epoch_keeps_the_checksum_valid() {
     let batch = decode_one(sample(Compression::Zstd));
     let prefix = batch.header().placement_prefix(1 << 40, 17);
     let placed = decode_one([&prefix, &batch.bytes()[PREFIX_BYTES..]].concat().into());
@@ -210,7 +210,7 @@ fn the_append_time_replaces_every_timestamp_and_renews_the_checksum() {
 }
 
 #[test]
-fn compaction_keeps_offsets_and_range_when_records_go() {
+fn a_compacted_batch_keeps_its_record_offsets_and_offset_range() {
     let options = BatchOptions { base_offset: 100, ..BatchOptions::default() };
     let full = decode_one(build(
         options.clone(),
@@ -235,7 +235,7 @@ fn compaction_keeps_offsets_and_range_when_records_go() {
 }
 
 #[test]
-fn a_full_batch_takes_no_more_but_its_first_record_always_fits() {
+fn only_the_first_record_may_exceed_the_batch_size_limit() {
     let mut builder = BatchBuilder::new(BatchOptions { size_limit: 100, ..BatchOptions::default() });
     assert_eq!(builder.try_append(0, None, Some(&[0; 500]), &[]), Some(0));
     assert_eq!(builder.try_append(0, None, None, &[]), None);

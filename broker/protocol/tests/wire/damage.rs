@@ -23,7 +23,7 @@ fn for_samples(check: impl Fn(&Case, i16, Bytes)) {
 }
 
 #[test]
-fn a_message_cut_at_any_byte_is_an_error() {
+fn a_truncated_message_is_an_error() {
     for_samples(|case, version, bytes| {
         for length in 0..bytes.len() {
             let outcome = (case.decode)(bytes.slice(..length), version);
@@ -33,7 +33,7 @@ fn a_message_cut_at_any_byte_is_an_error() {
 }
 
 #[test]
-fn bytes_behind_a_message_are_an_error() {
+fn trailing_bytes_after_a_message_are_an_error() {
     for_samples(|case, version, bytes| {
         let continued = Bytes::from([&bytes, &[0u8][..]].concat());
         let error = (case.ours)(continued, version).unwrap_err();

@@ -70,7 +70,7 @@ proptest! {
 }
 
 #[test]
-fn the_size_in_front_of_a_frame_counts_the_holes() {
+fn the_frame_size_includes_deferred_records() {
     let frame = response(&[vec![Some(vec![1; 1000])]], &|_| Records::Deferred(1000), 12);
     let bytes = sent(frame, [vec![1; 1000]].into_iter());
     assert_eq!(frame_size(bytes[..4].try_into().unwrap(), 10_000), Ok(bytes.len() - 4));

@@ -56,7 +56,7 @@ fn an_ignorable_field_is_dropped_where_the_version_lacks_it() {
 }
 
 #[test]
-fn null_is_refused_where_the_version_does_not_allow_it() {
+fn null_is_rejected_where_the_version_does_not_allow_it() {
     let request = MetadataRequest { topics: None, ..MetadataRequest::default() };
     assert!(encode(&request, 1).is_ok());
     let error = encode(&request, 0).unwrap_err();
@@ -68,7 +68,7 @@ fn null_is_refused_where_the_version_does_not_allow_it() {
 }
 
 #[test]
-fn defaults_are_kafkas() {
+fn field_defaults_match_kafka() {
     let request = FetchRequest::default();
     assert_eq!((request.replica_id, request.max_bytes, request.session_epoch), (-1, i32::MAX, -1));
     assert_eq!(request.cluster_id, None);
@@ -78,7 +78,7 @@ fn defaults_are_kafkas() {
 }
 
 #[test]
-fn a_version_outside_the_range_is_refused() {
+fn a_version_outside_the_range_is_rejected() {
     let error = encode(&FetchRequest::default(), 3).unwrap_err();
     assert_eq!(error.to_string(), "FetchRequest does not support version 3, only 4 to 18");
 }

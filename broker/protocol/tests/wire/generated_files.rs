@@ -9,7 +9,7 @@ fn without_formatting(text: &str) -> String {
 }
 
 #[test]
-fn committed_files_equal_what_the_generator_writes() {
+fn generated_files_are_up_to_date() {
     let protocol = Path::new(env!("CARGO_MANIFEST_DIR"));
     let schemas = tidemill_protocol_generator::load(&protocol.join("schemas")).unwrap();
     let files = tidemill_protocol_generator::generate(&schemas);

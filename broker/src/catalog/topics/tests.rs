@@ -36,20 +36,20 @@ fn omitted_counts_use_the_broker_defaults() {
 }
 
 #[test]
-fn a_second_topic_of_the_same_name_is_refused() {
+fn a_duplicate_topic_name_is_rejected() {
     let image = create_in(&MetadataImage::default(), &named("orders")).unwrap();
     assert_eq!(create_in(&image, &named("orders")), Err(TopicError::Exists { name: "orders".into() }));
 }
 
 #[test]
-fn names_that_metrics_cannot_tell_apart_collide() {
+fn names_that_differ_only_in_dots_and_underscores_collide() {
     let image = create_in(&MetadataImage::default(), &named("my.topic")).unwrap();
     assert!(matches!(create_in(&image, &named("my_topic")), Err(TopicError::Collides { .. })));
     assert!(create_in(&image, &named("mytopic")).is_ok());
 }
 
 #[test]
-fn more_replicas_than_brokers_and_impossible_counts_are_refused() {
+fn invalid_replication_factors_and_partition_counts_are_rejected() {
     let image = MetadataImage::default();
     for factor in [0, -5, 2, i16::MAX] {
         let topic = NewTopic { replication_factor: Some(factor), ..named("a") };

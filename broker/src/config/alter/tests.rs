@@ -37,7 +37,7 @@ fn values_are_set_and_deleted_by_key() {
 }
 
 #[test]
-fn a_wrong_topic_alteration_is_refused_as_a_whole_with_kafkas_code() {
+fn an_invalid_topic_alteration_is_rejected_with_kafkas_error_code() {
     let sources = Sources::default();
     let null = Alteration { name: "retention.ms".to_owned(), operation: 0, value: None };
     let twice = [set("retention.ms", 0, "1"), set("retention.ms", 0, "2")];

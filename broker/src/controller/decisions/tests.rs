@@ -262,7 +262,7 @@ fn the_preferred_leader_returns_when_it_is_in_sync() {
 }
 
 #[test]
-fn registration_is_refused_for_a_duplicate_id_or_another_quorum() {
+fn registration_is_rejected_for_a_duplicate_id_or_another_quorum() {
     let cluster = Cluster::new();
     let duplicate = register(&cluster.0, &cluster.request(1, "other disk"), true).unwrap_err();
     assert!(

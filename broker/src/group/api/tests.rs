@@ -182,7 +182,7 @@ async fn a_join_error_encodes_in_every_version() {
 }
 
 #[tokio::test]
-async fn the_one_member_of_an_old_leave_has_its_error_at_the_top() {
+async fn leave_group_v0_returns_the_member_error_at_the_top_level() {
     let request = LeaveGroupRequest {
         group_id: "group".to_owned(),
         member_id: "nobody".to_owned(),
@@ -203,7 +203,7 @@ async fn a_heartbeat_succeeds_while_the_shard_is_loading() {
 }
 
 #[tokio::test]
-async fn offsets_of_topics_and_partitions_that_do_not_exist_are_refused_one_by_one() {
+async fn offset_commit_rejects_unknown_partitions_individually() {
     let unknown = ErrorCode::UnknownTopicOrPartition.code();
     let topics = vec![commit_topic("topic", Uuid::ZERO, &[0, 9]), commit_topic("other", Uuid::ZERO, &[0])];
     assert_eq!(commit(&Groups::new(), topics, 9).await, [vec![0, unknown], vec![unknown]]);
@@ -240,7 +240,7 @@ async fn commit_in_transaction(
 }
 
 #[tokio::test]
-async fn transactional_offsets_of_partitions_that_do_not_exist_are_refused_one_by_one() {
+async fn txn_offset_commit_rejects_unknown_partitions_individually() {
     let unknown = ErrorCode::UnknownTopicOrPartition.code();
     let request = TxnOffsetCommitRequest { group_id: "group".to_owned(), ..Default::default() };
     for version in super::txn_offset_commit::VERSIONS {
@@ -250,7 +250,7 @@ async fn transactional_offsets_of_partitions_that_do_not_exist_are_refused_one_b
 }
 
 #[tokio::test]
-async fn a_transactional_commit_without_a_group_or_a_producer_is_refused() {
+async fn a_transactional_commit_without_a_group_or_a_producer_is_rejected() {
     let unknown = ErrorCode::UnknownTopicOrPartition.code();
     let valid = TxnOffsetCommitRequest { group_id: "group".to_owned(), ..Default::default() };
     let refused = [
@@ -367,7 +367,7 @@ async fn offsets_of_partitions_that_do_not_exist_cannot_be_deleted() {
 }
 
 #[tokio::test]
-async fn a_group_that_does_not_exist_is_dead_and_since_version_6_an_error() {
+async fn an_unknown_group_is_described_as_dead_with_an_error_from_version_6() {
     for version in super::describe_groups::VERSIONS {
         let request = DescribeGroupsRequest {
             groups: vec!["nothing".to_owned()],
@@ -382,7 +382,7 @@ async fn a_group_that_does_not_exist_is_dead_and_since_version_6_an_error() {
 }
 
 #[tokio::test]
-async fn groups_are_listed_in_every_version_or_not_at_all() {
+async fn list_groups_works_in_every_version_and_fails_while_loading() {
     let groups = Groups::new();
     join(&groups, "", 9).await;
     let response = super::list_groups::handle(&groups, ListGroupsRequest::default()).await;

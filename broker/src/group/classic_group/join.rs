@@ -341,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn of_protocols_with_one_name_the_first_counts() {
+    fn duplicate_protocol_names_keep_the_first_entry() {
         let protocol = |name: &str, metadata: &'static [u8]| JoinGroupRequestProtocol {
             name: name.to_owned(),
             metadata: Bytes::from_static(metadata),

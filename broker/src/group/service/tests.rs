@@ -302,7 +302,7 @@ async fn a_failed_append_fails_requests_and_reloads_the_shard() {
 }
 
 #[tokio::test]
-async fn a_parked_join_is_answered_when_the_service_stops() {
+async fn stopping_the_service_fails_a_parked_join() {
     let log = MemoryLog::new();
     let service = Arc::new(service(&log));
     loaded(&service).await;
@@ -323,7 +323,7 @@ async fn a_parked_join_is_answered_when_the_service_stops() {
 }
 
 #[tokio::test]
-async fn offsets_of_deleted_topics_are_forgotten() {
+async fn deleting_a_topic_removes_its_offsets() {
     let log = MemoryLog::new();
     let service = service(&log);
     loaded(&service).await;
@@ -381,7 +381,7 @@ async fn fenced_producer_is_rejected_without_failing_other_requests() {
 }
 
 #[tokio::test]
-async fn a_marker_is_answered_when_it_is_durable() {
+async fn a_marker_is_acknowledged_only_when_it_is_durable() {
     let log = MemoryLog::new();
     let service = Arc::new(service(&log));
     loaded(&service).await;

@@ -463,7 +463,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_source_topic_is_named() {
+    fn missing_source_topic_error_includes_its_name() {
         let error = plan(&topology(), "app", &HashMap::new()).unwrap_err();
         assert_eq!(error.to_string(), "source topics do not exist: clicks; create them first");
     }

@@ -26,7 +26,7 @@ fn partitions_of<'a>(assigned: &'a BTreeMap<String, MemberAssignment>, member: &
 }
 
 #[test]
-fn range_gives_neighbours_and_the_first_members_one_more() {
+fn range_assigns_contiguous_partitions_and_the_remainder_to_the_first_members() {
     let members = [member("b", &["t"]), member("a", &["t"]), member("c", &["u"])];
     let assigned = RangeAssignor.assign(&cluster(&[("t", 3), ("u", 1)]), &members).unwrap();
     assert_eq!(partitions_of(&assigned, "a"), of_t(&[0, 1]));
@@ -48,7 +48,7 @@ fn static_members_are_ordered_by_their_instance_id() {
 }
 
 #[test]
-fn round_robin_passes_over_members_without_the_topic() {
+fn round_robin_skips_unsubscribed_members() {
     let members = [member("a", &["t"]), member("b", &["t", "u"])];
     let assigned = RoundRobinAssignor.assign(&cluster(&[("t", 2), ("u", 2)]), &members).unwrap();
     assert_eq!(partitions_of(&assigned, "a"), of_t(&[0]));
@@ -56,7 +56,7 @@ fn round_robin_passes_over_members_without_the_topic() {
 }
 
 #[test]
-fn sticky_keeps_what_members_had_when_one_joins() {
+fn sticky_moves_only_the_share_of_a_new_member() {
     let one = StickyAssignor::default();
     let two = StickyAssignor::default();
     let view = cluster(&[("t", 6)]);
@@ -97,7 +97,7 @@ fn cooperative_sticky_assigns_partitions_only_after_revocation() {
 }
 
 #[test]
-fn of_two_claims_the_younger_generation_wins() {
+fn conflicting_ownership_is_resolved_by_the_higher_generation() {
     let old = MemberSubscription { owned: of_t(&[0, 1]), generation: 1, ..member("a", &["t"]) };
     let young = MemberSubscription { owned: of_t(&[1]), generation: 2, ..member("b", &["t"]) };
     let assigned = CooperativeStickyAssignor.assign(&cluster(&[("t", 2)]), &[old, young]).unwrap();

@@ -8,7 +8,7 @@ use super::fixtures::{World, ms, named, offsets, partition};
 use crate::producer::effects::Failure;
 
 #[test]
-fn a_failed_batch_leaves_only_the_abort_and_version_1_then_takes_another_epoch() {
+fn a_failed_batch_requires_an_abort_and_in_protocol_1_an_epoch_bump() {
     for code in [
         ErrorCode::TransactionAbortable,
         ErrorCode::InvalidProducerEpoch,
@@ -165,7 +165,7 @@ fn aborting_an_unconfirmed_transaction_accepts_invalid_txn_state() {
 }
 
 #[test]
-fn a_group_that_refuses_the_member_leaves_only_the_abort() {
+fn group_errors_in_txn_offset_commit_require_an_abort() {
     for code in [
         ErrorCode::IllegalGeneration,
         ErrorCode::UnknownMemberId,
@@ -185,7 +185,7 @@ fn a_group_that_refuses_the_member_leaves_only_the_abort() {
 }
 
 #[test]
-fn offsets_in_a_topic_that_stays_unknown_leave_only_the_abort() {
+fn a_persistently_unknown_topic_in_txn_offset_commit_requires_an_abort() {
     let mut world = World::open(2);
     let operation = world.machine.send_offsets(offsets("g")).unwrap();
     for _ in 0..6 {
@@ -236,7 +236,7 @@ fn an_unknown_partition_is_retried_with_those_that_were_not_attempted() {
 }
 
 #[test]
-fn a_producer_id_that_the_coordinator_forgot_is_replaced_while_aborting() {
+fn an_expired_producer_id_is_replaced_during_the_abort() {
     let mut world = World::open(2);
     let operation = world.machine.send_offsets(offsets("g")).unwrap();
     let call = world.call();

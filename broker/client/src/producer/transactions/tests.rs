@@ -74,7 +74,7 @@ fn version_2_opens_the_gate_immediately_and_adopts_the_epoch_from_end_txn() {
 }
 
 #[test]
-fn a_transaction_that_wrote_nothing_ends_without_a_call() {
+fn an_empty_transaction_sends_no_end_txn() {
     for version in [1, 2] {
         let mut world = World::open(version);
         world.machine.commit().unwrap();
@@ -88,7 +88,7 @@ fn a_transaction_that_wrote_nothing_ends_without_a_call() {
 }
 
 #[test]
-fn nothing_ends_before_every_batch_has_settled() {
+fn end_txn_waits_for_outstanding_batches() {
     for commits in [true, false] {
         let mut world = World::open(2);
         world.machine.on_produce();
@@ -158,7 +158,7 @@ fn an_abort_completes_only_after_unsent_batches_are_dropped() {
 }
 
 #[test]
-fn an_end_is_not_over_before_the_new_epoch_was_handed_on() {
+fn a_commit_completes_only_after_the_sender_has_the_new_epoch() {
     let mut world = World::open(2);
     world.machine.on_produce();
     world.machine.commit().unwrap();

@@ -34,14 +34,14 @@ fn byte_strings_are_slices_of_the_frame() {
 }
 
 #[test]
-fn lengths_below_minus_one_are_refused() {
+fn lengths_below_minus_one_are_rejected() {
     let negative = DecodeErrorKind::NegativeLength { length: -2 };
     assert_eq!(kind(reader(b"\xff\xfe").read_string(false, "s")), negative);
     assert_eq!(kind(reader(b"\xff\xff\xff\xfe").read_bytes(false, "b")), negative);
 }
 
 #[test]
-fn lengths_beyond_the_input_are_refused() {
+fn lengths_beyond_the_input_are_rejected() {
     assert_eq!(
         kind(reader(b"\x7f\xffab").read_string(false, "s")),
         DecodeErrorKind::UnexpectedEnd { needed: 0x7fff, remaining: 2 }
@@ -53,7 +53,7 @@ fn lengths_beyond_the_input_are_refused() {
 }
 
 #[test]
-fn a_string_longer_than_kafka_allows_is_refused() {
+fn a_string_longer_than_kafka_allows_is_rejected() {
     // 40,001 as a variable-length integer.
     let bytes = [&[0xc1, 0xb8, 0x02], &[b'x'; 40_000][..]].concat();
     let error = Reader::new(Bytes::from(bytes)).read_string(true, "s").unwrap_err();
@@ -61,7 +61,7 @@ fn a_string_longer_than_kafka_allows_is_refused() {
 }
 
 #[test]
-fn counts_beyond_the_input_are_refused_before_an_element_is_read() {
+fn counts_beyond_the_input_are_rejected_before_an_element_is_read() {
     let result = reader(b"\x04\x00\x00").read_array(true, 1, "a", |_| -> Result<u8, _> { unreachable!() });
     let expected = DecodeErrorKind::CountBeyondInput { count: 3, min_element_bytes: 1, remaining: 2 };
     assert_eq!(kind(result), expected);

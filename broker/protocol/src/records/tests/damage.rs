@@ -23,7 +23,7 @@ fn first_error(batch: &RecordBatch) -> RecordError {
 }
 
 #[test]
-fn a_batch_cut_at_any_byte_is_incomplete() {
+fn a_truncated_batch_is_incomplete() {
     let bytes = sample(Compression::None);
     for end in 1..bytes.len() {
         let mut input = bytes.slice(..end);
@@ -37,7 +37,7 @@ fn a_batch_cut_at_any_byte_is_incomplete() {
 }
 
 #[test]
-fn records_cut_at_any_byte_are_malformed_whatever_the_codec() {
+fn truncated_records_are_malformed_with_every_codec() {
     let batch = decode_one(sample(Compression::None));
     let payload = batch.payload();
     for end in 0..payload.len() {
@@ -59,7 +59,7 @@ fn records_cut_at_any_byte_are_malformed_whatever_the_codec() {
 }
 
 #[test]
-fn any_flipped_bit_behind_the_prefix_fails_the_checksum() {
+fn a_bit_flip_after_the_prefix_is_detected() {
     let bytes = sample(Compression::None);
     for position in 17..bytes.len() {
         let mut flipped = bytes.to_vec();
@@ -104,7 +104,7 @@ fn wrong_header_count_is_rejected() {
 }
 
 #[test]
-fn a_wrong_version_length_or_offset_range_is_named() {
+fn invalid_magic_length_and_offset_delta_have_specific_errors() {
     let bytes = sample(Compression::None);
     let with = |position: usize, replacement: &[u8]| {
         let mut changed = bytes.to_vec();
@@ -122,7 +122,7 @@ fn a_wrong_version_length_or_offset_range_is_named() {
 }
 
 #[test]
-fn a_compressed_bomb_is_refused_at_the_limit() {
+fn a_compressed_bomb_is_rejected_at_the_limit() {
     let bomb = OwnedRecord { timestamp: 0, key: None, value: Some(vec![0; 4 << 20]), headers: Vec::new() };
     for compression in [Compression::Gzip, Compression::Snappy, Compression::Lz4, Compression::Zstd] {
         let options = BatchOptions { compression, ..BatchOptions::default() };

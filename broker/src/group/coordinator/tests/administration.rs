@@ -141,7 +141,7 @@ fn commit_retention_time_overrides_the_broker_default() {
 }
 
 #[test]
-fn offsets_of_deleted_topics_are_forgotten() {
+fn deleting_a_topic_removes_its_offsets() {
     let mut bench = Bench::new(config());
     bench.commit(&Commit::simple());
     let output = bench.shard.on_topics_deleted(bench.now, &["other".to_owned()]);

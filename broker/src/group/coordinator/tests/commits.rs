@@ -111,7 +111,7 @@ pub(super) fn topic_with(indexes: &[i32]) -> Option<Vec<OffsetFetchRequestTopics
 }
 
 #[test]
-fn what_is_committed_is_fetched_with_its_epoch_and_metadata() {
+fn offset_fetch_returns_the_committed_offset_epoch_and_metadata() {
     let mut bench = Bench::new(config());
     assert_eq!(bench.commit(&Commit { metadata: "note".to_owned(), ..Commit::simple() }), ErrorCode::None);
     let fetched = bench.fetch(topic_with(&[0, 1]));
@@ -124,7 +124,7 @@ fn what_is_committed_is_fetched_with_its_epoch_and_metadata() {
 }
 
 #[test]
-fn a_group_that_does_not_exist_has_no_offsets_and_that_is_no_error() {
+fn offset_fetch_of_an_unknown_group_succeeds_without_offsets() {
     let mut bench = Bench::new(config());
     let fetched = bench.fetch(topic_with(&[0]));
     assert_eq!((fetched.error_code, fetched.topics[0].partitions[0].committed_offset), (0, -1));
@@ -142,7 +142,7 @@ fn members_commit_in_their_generation_only() {
 }
 
 #[test]
-fn members_may_commit_before_they_give_partitions_up_but_not_while_the_leader_assigns() {
+fn commits_succeed_in_preparing_rebalance_and_fail_in_completing_rebalance() {
     let mut bench = Bench::new(config());
     let members = bench.stable_group(1);
     let (newcomer, token) = bench.join_new();
@@ -173,7 +173,7 @@ fn an_unknown_group_is_reported_from_version_9() {
 }
 
 #[test]
-fn metadata_that_is_too_long_is_refused_for_its_partition() {
+fn oversized_offset_metadata_is_rejected() {
     let mut bench = Bench::new(config());
     let fits = Commit { metadata: "é".repeat(4_096), ..Commit::simple() };
     assert_eq!(bench.commit(&fits), ErrorCode::None);

@@ -30,7 +30,7 @@ fn stable_group_keeps_members_and_assignments_after_a_restart() {
 }
 
 #[test]
-fn members_that_do_not_come_back_after_a_restart_are_removed() {
+fn sessions_of_loaded_members_expire_after_a_restart() {
     let mut bench = Bench::new(config());
     bench.stable_group(2);
     bench.reload(config());

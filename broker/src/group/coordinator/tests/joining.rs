@@ -12,7 +12,7 @@ fn code(error: ErrorCode) -> i16 {
 }
 
 #[test]
-fn a_newcomer_is_given_a_member_id_and_must_come_back_with_it() {
+fn a_new_member_must_rejoin_with_its_assigned_member_id() {
     let mut bench = Bench::new(config());
     let token = bench.join(&Joiner::default());
     let response = bench.joined(token).unwrap();
@@ -35,7 +35,7 @@ fn a_client_before_version_4_joins_without_a_member_id() {
 }
 
 #[test]
-fn a_member_id_that_is_not_used_in_time_is_forgotten() {
+fn a_pending_member_id_expires() {
     let mut bench = Bench::new(config());
     let token = bench.join(&Joiner::default());
     let member_id = bench.joined(token).unwrap().member_id;
@@ -53,7 +53,7 @@ fn a_member_of_a_group_that_does_not_exist_is_unknown() {
 }
 
 #[test]
-fn a_session_timeout_out_of_bounds_is_refused() {
+fn a_session_timeout_out_of_bounds_is_rejected() {
     for session_timeout_ms in [5_999, 1_800_001, -1] {
         let mut bench = Bench::new(config());
         let token = bench.join(&Joiner { session_timeout_ms, ..Joiner::default() });
@@ -62,14 +62,14 @@ fn a_session_timeout_out_of_bounds_is_refused() {
 }
 
 #[test]
-fn a_group_without_a_name_is_refused() {
+fn an_empty_group_id_is_rejected() {
     let mut bench = Bench::new(config());
     let token = bench.ask(Joiner::default().request(""));
     assert_eq!(bench.joined(token).unwrap().error_code, code(ErrorCode::InvalidGroupId));
 }
 
 #[test]
-fn another_protocol_type_or_no_common_protocol_is_refused() {
+fn another_protocol_type_or_no_common_protocol_is_rejected() {
     let mut bench = Bench::new(config());
     bench.stable_group(1);
     for joiner in [
@@ -84,7 +84,7 @@ fn another_protocol_type_or_no_common_protocol_is_refused() {
 }
 
 #[test]
-fn a_join_that_is_refused_does_not_create_a_group() {
+fn a_rejected_join_does_not_create_a_group() {
     let mut bench = Bench::new(config());
     let token = bench.join(&Joiner { protocols: Vec::new(), ..Joiner::default() });
     assert_eq!(bench.joined(token).unwrap().error_code, code(ErrorCode::InconsistentGroupProtocol));
@@ -170,7 +170,7 @@ fn members_that_do_not_join_again_in_time_are_removed() {
 }
 
 #[test]
-fn a_follower_that_joins_a_stable_group_unchanged_learns_its_generation() {
+fn an_unchanged_follower_rejoins_a_stable_group_without_a_rebalance() {
     let mut bench = Bench::new(config());
     let members = bench.stable_group(2);
     let token = bench.join(&Joiner::member(&members[1]));
@@ -190,7 +190,7 @@ fn a_leader_or_a_changed_follower_that_joins_a_stable_group_starts_a_rebalance()
 }
 
 #[test]
-fn a_member_that_missed_the_answer_to_its_join_gets_it_again() {
+fn a_retried_join_returns_the_same_response() {
     let mut bench = Bench::new(config());
     let (member_id, token) = bench.join_new();
     let first = bench.joined(token).unwrap();
@@ -210,7 +210,7 @@ fn duplicate_join_fails_the_parked_join_with_rebalance_in_progress() {
 }
 
 #[test]
-fn a_group_takes_no_more_members_than_its_limit() {
+fn a_join_beyond_group_max_size_is_rejected() {
     let limited = crate::config::broker_config::GroupCoordinatorConfig { max_size: 2, ..config() };
     let mut bench = Bench::new(limited);
     let members = bench.stable_group(2);

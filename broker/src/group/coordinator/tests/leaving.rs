@@ -57,7 +57,7 @@ fn a_leave_completes_the_rebalance_for_waiting_members() {
 }
 
 #[test]
-fn a_member_that_leaves_while_it_waits_is_answered() {
+fn leaving_fails_a_parked_join_with_unknown_member_id() {
     let mut bench = Bench::new(config());
     let members = bench.stable_group(2);
     let token = bench.join(&Joiner::member(&members[0]));

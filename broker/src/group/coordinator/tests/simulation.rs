@@ -421,7 +421,7 @@ impl Client {
 }
 
 #[test]
-fn groups_stay_consistent_and_never_get_stuck_whatever_their_members_do() {
+fn groups_stay_consistent_and_converge_under_random_member_actions() {
     for seed in 0..crate::simulation::scaled_seeds(SEEDS) {
         let mut world = World::new(seed);
         let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {

@@ -68,7 +68,7 @@ fn a_restarted_leader_sees_the_members_and_skips_the_assignment() {
 }
 
 #[test]
-fn a_restarted_leader_before_version_9_believes_that_another_leads() {
+fn a_restarted_leader_before_version_9_rejoins_as_a_follower() {
     let mut bench = Bench::new(config());
     let (old, _) = two_static(&mut bench);
     let token = bench.join(&Joiner { version: 8, ..Joiner::instance("a") });
@@ -140,7 +140,7 @@ fn an_administrator_removes_static_members_by_instance() {
 }
 
 #[test]
-fn an_instance_id_that_is_too_long_to_be_one_is_refused() {
+fn an_oversized_instance_id_is_rejected() {
     let mut bench = Bench::new(config());
     let request = Joiner::instance(&"x".repeat(250)).request("group");
     let refused = bench

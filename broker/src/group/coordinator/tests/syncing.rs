@@ -42,7 +42,7 @@ fn a_member_the_leader_omits_gets_an_empty_assignment() {
 }
 
 #[test]
-fn a_sync_of_a_stranger_or_another_generation_or_protocol_is_refused() {
+fn sync_rejects_an_unknown_member_and_a_wrong_generation_or_protocol() {
     let mut bench = Bench::new(config());
     let members = bench.stable_group(1);
     for (member_id, generation_id, error) in [
@@ -109,7 +109,7 @@ fn a_heartbeat_counts_while_the_group_waits_for_the_assignment() {
 }
 
 #[test]
-fn a_heartbeat_of_a_stranger_or_another_generation_is_refused() {
+fn heartbeat_rejects_an_unknown_member_and_a_wrong_generation() {
     let mut bench = Bench::new(config());
     assert_eq!(bench.heartbeat("stranger", 1), ErrorCode::UnknownMemberId);
     let members = bench.stable_group(1);
@@ -141,7 +141,7 @@ fn a_heartbeat_during_a_rebalance_still_keeps_the_session() {
 }
 
 #[test]
-fn a_group_whose_last_member_dies_is_empty_and_stored_so() {
+fn a_group_becomes_empty_when_its_last_session_expires() {
     let mut bench = Bench::new(config());
     bench.stable_group(1);
     bench.advance(10_000);

@@ -94,7 +94,7 @@ impl Bench {
 }
 
 #[test]
-fn an_offset_of_a_transaction_counts_from_its_commit_marker_on() {
+fn a_transactional_offset_becomes_visible_at_its_commit_marker() {
     let mut bench = Bench::new(config());
     let commit = TransactionalCommit { metadata: "note".to_owned(), ..TransactionalCommit::default() };
     assert_eq!(bench.commit_in_transaction(&commit), ErrorCode::None);
@@ -108,7 +108,7 @@ fn an_offset_of_a_transaction_counts_from_its_commit_marker_on() {
 }
 
 #[test]
-fn an_offset_of_an_aborted_transaction_never_counts() {
+fn offsets_of_an_aborted_transaction_are_discarded() {
     let mut bench = Bench::new(config());
     bench.commit(&Commit::simple());
     bench.commit_in_transaction(&TransactionalCommit::default());
@@ -141,7 +141,7 @@ fn duplicate_and_spurious_markers_change_nothing() {
 }
 
 #[test]
-fn of_a_plain_commit_and_one_of_a_transaction_the_later_one_counts() {
+fn the_later_of_a_plain_and_a_transactional_commit_wins() {
     let mut bench = Bench::new(config());
     bench.commit_in_transaction(&TransactionalCommit::default());
     bench.commit(&Commit::simple());
@@ -153,7 +153,7 @@ fn of_a_plain_commit_and_one_of_a_transaction_the_later_one_counts() {
 }
 
 #[test]
-fn of_two_transactions_the_later_record_counts_and_not_the_later_marker() {
+fn transactional_commits_apply_in_record_order_not_marker_order() {
     let mut bench = Bench::new(config());
     for (producer_id, offset) in [(1, 10), (2, 20)] {
         let commit = TransactionalCommit { producer_id, offset, ..TransactionalCommit::default() };
@@ -230,7 +230,7 @@ fn an_open_transaction_survives_a_restart_and_its_marker_counts_after_it() {
 }
 
 #[test]
-fn a_deleted_offset_does_not_come_back_with_its_transaction() {
+fn a_commit_marker_does_not_restore_a_deleted_offset() {
     let mut bench = Bench::new(config());
     bench.commit_in_transaction(&TransactionalCommit::default());
     assert_eq!(bench.delete_offset(), (ErrorCode::None, Some(ErrorCode::None)));
@@ -239,7 +239,7 @@ fn a_deleted_offset_does_not_come_back_with_its_transaction() {
 }
 
 #[test]
-fn a_deleted_topic_does_not_come_back_with_a_transaction() {
+fn a_commit_marker_does_not_restore_offsets_of_a_deleted_topic() {
     let mut bench = Bench::new(config());
     bench.commit(&Commit::simple());
     bench.commit_in_transaction(&TransactionalCommit::default());
@@ -251,7 +251,7 @@ fn a_deleted_topic_does_not_come_back_with_a_transaction() {
 }
 
 #[test]
-fn a_deleted_group_does_not_come_back_with_a_transaction() {
+fn a_commit_marker_does_not_restore_a_deleted_group() {
     let mut bench = Bench::new(config());
     bench.commit_in_transaction(&TransactionalCommit::default());
     assert_eq!(bench.delete(GROUP), ErrorCode::None);

@@ -89,7 +89,7 @@ fn a_fenced_producer_cannot_abort_its_successors_transaction() {
 }
 
 #[test]
-fn after_the_last_epoch_comes_a_new_producer_id() {
+fn epoch_exhaustion_allocates_a_new_producer_id() {
     let mut bench = Bench::new();
     bench.producer(initialize(None, Some(7)));
     bench.shard.transactions.get_mut(ID).unwrap().producer.epoch = i16::MAX - 2;
@@ -106,7 +106,7 @@ fn after_the_last_epoch_comes_a_new_producer_id() {
 }
 
 #[test]
-fn an_unused_id_is_forgotten_and_one_with_an_open_transaction_is_not() {
+fn an_idle_transactional_id_expires_unless_its_transaction_is_open() {
     let mut bench = Bench::new();
     let week = bench.shard.config.id_expiration;
     let producer = bench.producer(initialize(None, Some(7)));

@@ -401,7 +401,7 @@ impl World {
 }
 
 #[test]
-fn every_transaction_has_one_outcome_whatever_becomes_of_its_producer_and_coordinator() {
+fn every_transaction_has_one_outcome_under_producer_and_coordinator_failures() {
     let mut committed = 0;
     let seeds = crate::simulation::scaled_seeds(SEEDS);
     for seed in 0..seeds {
