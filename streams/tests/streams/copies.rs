@@ -53,7 +53,8 @@ fn standbys_are_queryable_with_stale_stores() {
     let keys: Vec<String> = (0..KEYS).map(|key| format!("key-{key}")).collect();
     cluster.produce_keyed("visits", keys.iter().map(|key| (Some(key.as_str()), "x", 1)));
 
-    let are_shared = |[one, two]: &[[usize; 3]; 2]| {
+    let are_shared = |found: &[[usize; 3]; 2]| {
+        let [one, two] = found;
         one[0] > 0
             && two[0] > 0
             && one[0] + two[0] == KEYS

@@ -195,7 +195,8 @@ fn zombie_thread_is_fenced() {
     };
     wait_for("all counts", in_both, |counts| *counts == expected(8));
     let words = || [&first, &second].map(|application| counts(application).len());
-    wait_for("half of the tasks", words, |[first, second]| {
+    wait_for("half of the tasks", words, |word_counts| {
+        let [first, second] = word_counts;
         *first > 0 && *second > 0 && first + second == WORDS
     });
     produce(&cluster, 4);

@@ -11,6 +11,7 @@ mod foreign_key_join;
 mod group_by;
 mod group_by_key;
 mod join_buffer;
+mod join_kind;
 mod join_names;
 mod join_spec;
 mod map;

@@ -9,6 +9,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use super::join_buffer::JoinBuffer;
+use super::join_kind::JoinKind;
 use crate::drop_reason::DropReason;
 use crate::dsl::kstream::KnownSerdes;
 use crate::dsl::roles::operator_role;
@@ -60,7 +61,7 @@ impl<K: Data, V: Data> KStream<K, V> {
         J: Fn(&V, &V2) -> R + Send + Sync + 'static,
     {
         let joiner = Arc::new(move |value: &V, row: Option<&V2>| row.map(|row| joiner(value, row)));
-        self.look_up(table, joiner, joined, false)
+        self.look_up(table, joiner, joined, JoinKind::Inner)
     }
 
     /// Left-joins each record with the table row of its key, or with `None` (Java: `leftJoin(KTable, ..)`).
@@ -95,7 +96,7 @@ impl<K: Data, V: Data> KStream<K, V> {
         J: Fn(&V, Option<&V2>) -> R + Send + Sync + 'static,
     {
         let joiner = Arc::new(move |value: &V, row: Option<&V2>| Some(joiner(value, row)));
-        self.look_up(table, joiner, joined, true)
+        self.look_up(table, joiner, joined, JoinKind::Left)
     }
 
     /// Inner-joins each record with the global table row whose key `selector` returns (Java:
@@ -130,7 +131,7 @@ impl<K: Data, V: Data> KStream<K, V> {
         J: Fn(&V, &V2) -> R + Send + Sync + 'static,
     {
         let joiner = Arc::new(move |value: &V, row: Option<&V2>| row.map(|row| joiner(value, row)));
-        self.look_up_global(table, Arc::new(selector), joiner, false)
+        self.look_up_global(table, Arc::new(selector), joiner, JoinKind::Inner)
     }
 
     /// Left-joins each record with the global table row whose key `selector` returns, or with `None` (Java:
@@ -164,7 +165,7 @@ impl<K: Data, V: Data> KStream<K, V> {
         J: Fn(&V, Option<&V2>) -> R + Send + Sync + 'static,
     {
         let joiner = Arc::new(move |value: &V, row: Option<&V2>| Some(joiner(value, row)));
-        self.look_up_global(table, Arc::new(selector), joiner, true)
+        self.look_up_global(table, Arc::new(selector), joiner, JoinKind::Left)
     }
 
     fn look_up<V2: Data, R: Data>(
@@ -172,11 +173,14 @@ impl<K: Data, V: Data> KStream<K, V> {
         table: &KTable<K, V2>,
         joiner: Joiner<V, V2, R>,
         joined: Joined<K, V>,
-        is_left: bool,
+        kind: JoinKind,
     ) -> KStream<K, R> {
         let stream = self.copartitioned(joined.name.clone(), joined.key.clone(), joined.value.clone());
         let sources = stream.join_sources(&table.sources);
-        let prefix = if is_left { "KSTREAM-LEFTJOIN-" } else { "KSTREAM-JOIN-" };
+        let prefix = match kind {
+            JoinKind::Inner => "KSTREAM-JOIN-",
+            JoinKind::Left => "KSTREAM-LEFTJOIN-",
+        };
         let name = self.graph.borrow_mut().name_or_generate(joined.name.as_deref(), prefix);
         let TableValues { mut stores, lookup } = table.view.values();
         let key = joined.key.or_else(|| stream.key.clone());
@@ -193,7 +197,7 @@ impl<K: Data, V: Data> KStream<K, V> {
         let operator = LookupJoin {
             rows: Arc::new(SameKey { table: lookup, keys: key.clone() }),
             joiner,
-            is_left,
+            kind,
             values: value,
             buffer,
         };
@@ -201,7 +205,7 @@ impl<K: Data, V: Data> KStream<K, V> {
         let mut graph = self.graph.borrow_mut();
         graph.note_store_lookup();
         let node = graph.add_node(name, role, &[stream.node]);
-        if is_left {
+        if kind == JoinKind::Left {
             graph.use_null_keys(node);
         }
         drop(graph);
@@ -213,7 +217,7 @@ impl<K: Data, V: Data> KStream<K, V> {
         table: &GlobalKTable<K2, V2>,
         selector: KeySelector<K, V, K2>,
         joiner: Joiner<V, V2, R>,
-        is_left: bool,
+        kind: JoinKind,
     ) -> KStream<K, R> {
         let mut graph = self.graph.borrow_mut();
         let name = graph.name_or_generate(self.next_name.as_deref(), "KSTREAM-LEFTJOIN-");
@@ -221,12 +225,12 @@ impl<K: Data, V: Data> KStream<K, V> {
         let operator = LookupJoin {
             rows: Arc::new(SelectedKey { store: table.store, selector, keys, types: PhantomData::<fn(V2)> }),
             joiner,
-            is_left,
+            kind,
             values: self.value.clone(),
             buffer: None,
         };
         let node = graph.add_node(name, operator_role(Vec::new(), move |_| operator.clone()), &[self.node]);
-        if is_left {
+        if kind == JoinKind::Left {
             graph.use_null_keys(node);
         }
         drop(graph);
@@ -297,7 +301,7 @@ impl<K: Data, V: Data, K2: Data, V2: Data> RowLookup<K, V, V2> for SelectedKey<K
 struct LookupJoin<K, V, V2, R> {
     rows: Arc<dyn RowLookup<K, V, V2>>,
     joiner: Joiner<V, V2, R>,
-    is_left: bool,
+    kind: JoinKind,
     values: Option<Arc<dyn Serde<V>>>,
     buffer: Option<JoinBuffer>,
 }
@@ -307,7 +311,7 @@ impl<K, V, V2, R> Clone for LookupJoin<K, V, V2, R> {
         Self {
             rows: Arc::clone(&self.rows),
             joiner: Arc::clone(&self.joiner),
-            is_left: self.is_left,
+            kind: self.kind,
             values: self.values.clone(),
             buffer: self.buffer.clone(),
         }
@@ -321,7 +325,7 @@ impl<K: Data, V: Data, V2: Data, R: Data> LookupJoin<K, V, V2, R> {
         context: &mut OperatorContext<'_>,
     ) -> Result<Option<Record<K, R>>, ProcessError> {
         let found = self.rows.find(context.stores, &record)?;
-        if matches!(found, LookupResult::NoKey) && !self.is_left {
+        if matches!(found, LookupResult::NoKey) && self.kind == JoinKind::Inner {
             context.drops.add(context.metrics, DropReason::NullKey, record.offset());
             return Ok(None);
         }

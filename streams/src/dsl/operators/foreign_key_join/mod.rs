@@ -35,6 +35,7 @@ use self::messages::{
 };
 use self::referrer::{ResponseResolver, SubscriptionSender};
 use self::subscribers::{ForeignTableJoin, SubscriptionJoin, SubscriptionReceiver};
+use super::join_kind::JoinKind;
 use super::{TableInput, add_table_source};
 use crate::dsl::kstream::KnownSerdes;
 use crate::dsl::operators::Sink;
@@ -58,8 +59,7 @@ type Extractor<K, V, KO> = Arc<dyn Fn(&K, &V) -> Option<KO> + Send + Sync>;
 struct JoinSpec<K, V, KO, VO, R> {
     extractor: Extractor<K, V, KO>,
     joiner: Joiner<V, VO, R>,
-    /// Whether a left row without a match has a result.
-    is_left: bool,
+    kind: JoinKind,
 }
 
 impl<K: Data, V: Data> KTable<K, V> {
@@ -104,7 +104,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         let joiner = Arc::new(move |value: &V, row: Option<&VO>| row.map(|row| joiner(value, row)));
         self.join_referred(
             other,
-            JoinSpec { extractor: Arc::new(extractor), joiner, is_left: false },
+            JoinSpec { extractor: Arc::new(extractor), joiner, kind: JoinKind::Inner },
             materialized,
         )
     }
@@ -128,7 +128,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         let joiner = Arc::new(move |value: &V, row: Option<&VO>| Some(joiner(value, row)));
         self.join_referred(
             other,
-            JoinSpec { extractor: Arc::new(extractor), joiner, is_left: true },
+            JoinSpec { extractor: Arc::new(extractor), joiner, kind: JoinKind::Left },
             materialized,
         )
     }
@@ -151,8 +151,8 @@ impl<K: Data, V: Data> KTable<K, V> {
             return add_table_source(&self.graph, input, names.result, names.store, materialized);
         };
         drop(graph);
-        let JoinSpec { extractor, joiner, is_left } = spec;
-        let subscriptions = self.add_left_side(&names, &serdes, Arc::clone(&extractor), is_left);
+        let JoinSpec { extractor, joiner, kind } = spec;
+        let subscriptions = self.add_left_side(&names, &serdes, Arc::clone(&extractor), kind);
         let responses = other.add_right_side(&names, &serdes, subscriptions);
 
         // The responses are resolved in the tasks of the left table.
@@ -169,7 +169,7 @@ impl<K: Data, V: Data> KTable<K, V> {
             extractor: Arc::clone(&extractor),
             foreign_keys: Arc::clone(&serdes.foreign_key),
             keys: Arc::clone(&serdes.key),
-            is_left,
+            kind,
             subscriptions: Sink::new(
                 topic.resolve(setup.application_id),
                 Arc::new(nullable(Arc::clone(&serdes.foreign_key))),
@@ -190,19 +190,23 @@ impl<K: Data, V: Data> KTable<K, V> {
         names: &ForeignKeyJoinNames,
         serdes: &ForeignKeySerdes<K, V, KO, VO>,
         extractor: Extractor<K, V, KO>,
-        is_left: bool,
+        kind: JoinKind,
     ) -> usize {
         let send = SubscriptionSender {
             extractor,
             foreign_keys: Arc::clone(&serdes.foreign_key),
             values: Arc::clone(&serdes.value),
-            is_left,
+            kind,
             is_versioned: self.view.is_versioned(),
         };
         let mut graph = self.graph.borrow_mut();
         let role = operator_role(Vec::new(), move |_| send.clone());
         let send = graph.add_node(names.send.clone(), role, &[self.node]);
-        graph.note_table_join(send, if is_left { "left" } else { "inner" });
+        let kind_name = match kind {
+            JoinKind::Inner => "inner",
+            JoinKind::Left => "left",
+        };
+        graph.note_table_join(send, kind_name);
         add_subscription_topic(&mut graph, names, send, serdes)
     }
 

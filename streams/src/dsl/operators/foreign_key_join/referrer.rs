@@ -9,6 +9,7 @@ use super::key_header::{key_bytes, take_foreign_key};
 use super::messages::{Instruction, Response, Subscription, ValueHash, hash_of};
 use super::{Extractor, Joiner};
 use crate::drop_reason::DropReason;
+use crate::dsl::operators::join_kind::JoinKind;
 use crate::dsl::operators::to::Sink;
 use crate::dsl::table_view::Lookup;
 use crate::operator::ProcessError;
@@ -21,7 +22,7 @@ pub(super) struct SubscriptionSender<K, V, KO> {
     pub(super) extractor: Extractor<K, V, KO>,
     pub(super) foreign_keys: Arc<dyn Serde<KO>>,
     pub(super) values: Arc<dyn Serde<V>>,
-    pub(super) is_left: bool,
+    pub(super) kind: JoinKind,
     pub(super) is_versioned: bool,
 }
 
@@ -31,7 +32,7 @@ impl<K, V, KO> Clone for SubscriptionSender<K, V, KO> {
             extractor: Arc::clone(&self.extractor),
             foreign_keys: Arc::clone(&self.foreign_keys),
             values: Arc::clone(&self.values),
-            is_left: self.is_left,
+            kind: self.kind,
             is_versioned: self.is_versioned,
         }
     }
@@ -66,7 +67,7 @@ impl<K: Data, V: Data, KO: Data> SubscriptionSender<K, V, KO> {
         let old_key = foreign_key(change.old.as_ref());
         let new_key = foreign_key(change.new.as_ref());
         let moves = old_key.is_some() && !self.is_same(old_key.as_ref(), new_key.as_ref())?;
-        if self.is_left {
+        if self.kind == JoinKind::Left {
             let mut instructions = Vec::new();
             if moves {
                 instructions.push((old_key, Instruction::Delete));
@@ -135,7 +136,7 @@ pub(super) struct ResponseResolver<K, V, KO, VO, R> {
     pub(super) extractor: Extractor<K, V, KO>,
     pub(super) foreign_keys: Arc<dyn Serde<KO>>,
     pub(super) keys: Arc<dyn Serde<K>>,
-    pub(super) is_left: bool,
+    pub(super) kind: JoinKind,
     /// Writes to the topic of subscriptions.
     pub(super) subscriptions: Sink<Option<KO>, Subscription<K>>,
     /// The dropped deletions, by serialized key.
@@ -167,8 +168,10 @@ impl<K: Data, V: Data, KO: Data, VO: Data, R: Data> Operator for ResponseResolve
             {
                 // Nothing is lost, so there is no warning: a newer response follows.
                 context.metrics.dropped_records += 1;
-                let is_deletion =
-                    if self.is_left { record.value.hash.is_none() } else { record.value.value.is_none() };
+                let is_deletion = match self.kind {
+                    JoinKind::Inner => record.value.value.is_none(),
+                    JoinKind::Left => record.value.hash.is_none(),
+                };
                 if is_deletion {
                     self.dropped_deletions
                         .insert(key_bytes(&*self.keys, Some(&record.key))?, record.with_value(()));
@@ -201,7 +204,7 @@ impl<K: Data, V: Data, KO: Data, VO: Data, R: Data> ResponseResolver<K, V, KO, V
         context: &mut OperatorContext<'_>,
     ) -> Result<(), ProcessError> {
         let current = self.table.get(context.stores, &dropped.key)?.map(|(value, _)| value);
-        if self.is_left && current.is_some() {
+        if self.kind == JoinKind::Left && current.is_some() {
             // Every row of a left join gets a response.
             return Ok(());
         }
