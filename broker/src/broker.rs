@@ -22,7 +22,7 @@ use crate::config::listeners::{Listener, SecurityProtocol};
 use crate::data_dir::{DataDirError, DirectoryLock};
 use crate::environment::{Environment, Tcp};
 use crate::network::listener::Acceptor;
-use crate::opening::{self, Plan};
+use crate::opening::{self, StartupPlan};
 use crate::partition::background::BackgroundThreads;
 use crate::security::authorizer::warn_if_exposed;
 use crate::tasks::{DRAIN_LIMIT, Tasks};
@@ -78,12 +78,12 @@ fn listen_hint(error: &io::Error) -> &'static str {
 
 /// A running broker. Dropping it stops it.
 pub struct Broker {
-    running: Option<Box<Running>>,
+    running: Option<Box<RunningBroker>>,
     address: SocketAddr,
     http_address: Option<SocketAddr>,
 }
 
-struct Running {
+struct RunningBroker {
     network: Runtime,
     /// In a cluster, the runtime of the quorum and the heartbeats.
     control: Option<Runtime>,
@@ -99,7 +99,7 @@ impl Broker {
     /// # Errors
     /// [`StartError`] naming the directory, address or setting at fault. Nothing is left running.
     pub fn start(config: BrokerConfig) -> Result<Self, StartError> {
-        let mut plan = Plan::new(config)?;
+        let mut plan = StartupPlan::new(config)?;
         let network = runtime("network", plan.config.network.threads)?;
         let control = plan.cluster.as_ref().map(|_| runtime("control", 1)).transpose()?;
         let control_handle = control.as_ref().unwrap_or(&network).handle().clone();
@@ -141,7 +141,7 @@ impl Broker {
         tracing::info!(%address, node_id = state.node_id, cluster_id = state.cluster_id(), "{message}");
         drop(inside);
         Ok(Self {
-            running: Some(Box::new(Running { network, control, tasks, background, lock })),
+            running: Some(Box::new(RunningBroker { network, control, tasks, background, lock })),
             address,
             http_address,
         })
@@ -153,7 +153,7 @@ impl Broker {
     /// # Errors
     /// [`StartError::Partition`] if a log cannot be opened. The node will not become ready.
     pub fn wait_until_ready(&self, timeout: Duration) -> Result<bool, StartError> {
-        let Some(Running { network, tasks, .. }) = self.running.as_deref() else { return Ok(false) };
+        let Some(RunningBroker { network, tasks, .. }) = self.running.as_deref() else { return Ok(false) };
         let Some(cluster) = &tasks.broker().cluster else { return Ok(true) };
         let mut startup = cluster.startup.subscribe();
         network.block_on(async {
@@ -198,7 +198,7 @@ impl Broker {
 
     fn stop(&mut self) {
         let Some(running) = self.running.take() else { return };
-        let Running { network, control, tasks, background, lock } = *running;
+        let RunningBroker { network, control, tasks, background, lock } = *running;
         drop(background);
         let state = network.block_on(tasks.stop());
         for runtime in control.into_iter().chain([network]) {

@@ -15,7 +15,7 @@ use tokio::sync::watch;
 use crate::catalog::change::Change;
 use crate::catalog::cluster::{BrokerImage, PartitionImage};
 use crate::catalog::image::MetadataImage;
-use crate::catalog::metadata::{CommitError, Committed, Metadata};
+use crate::catalog::metadata::{CommitError, CommittedDecision, Metadata};
 use crate::catalog::producer_ids::ProducerIds;
 use crate::catalog::topics::{self, NewTopic, Placement, TopicError};
 use crate::cluster::node::Cluster;
@@ -251,7 +251,7 @@ impl BrokerState {
         if let Some(cluster) = &self.cluster {
             return Box::pin(proposals::propose(self, cluster, decide)).await;
         }
-        let Committed { result, old, new } = blocking(|| {
+        let CommittedDecision { result, old, new } = blocking(|| {
             let committed = self.metadata.commit(self.clock.now(), decide, Some(&self.partitions))?;
             self.metadata.with_latest(|image| coordinators::follow(self, image));
             self.reload_listeners_if_altered(&committed.old, &committed.new);

@@ -20,7 +20,7 @@ use crate::catalog::producer_ids::ProducerIds;
 use crate::catalog::security::SecurityImage;
 use crate::catalog::topics::RESERVED_NAME;
 use crate::cluster;
-use crate::cluster::opening::Opened;
+use crate::cluster::opening::OpenedDataDir;
 use crate::config::broker_config::{BrokerConfig, FlushBeforeAck};
 use crate::config::cluster_config::ClusterConfig;
 use crate::config::consumer_groups::ConsumerGroupConfig;
@@ -55,7 +55,7 @@ use crate::transaction::service::TransactionService;
 const MAX_OPEN_LOG_FILES: usize = 8_192;
 
 /// A checked configuration, before anything is opened.
-pub(crate) struct Plan {
+pub(crate) struct StartupPlan {
     pub(crate) config: BrokerConfig,
     pub(crate) cluster: Option<ClusterConfig>,
     pub(crate) data_dir: PathBuf,
@@ -63,7 +63,7 @@ pub(crate) struct Plan {
     pub(crate) listeners: Vec<Listener>,
 }
 
-impl Plan {
+impl StartupPlan {
     pub(crate) fn new(config: BrokerConfig) -> Result<Self, StartError> {
         let [data_dir] = config.log_dirs.as_slice() else {
             return Err(StartError::SeveralLogDirs { found: config.log_dirs.len() });
@@ -78,7 +78,7 @@ impl Plan {
 
 /// Opens the data directory and the metadata. A standalone broker also opens all partitions.
 pub(crate) fn open(
-    plan: Plan,
+    plan: StartupPlan,
     mut environment: Environment,
     stopping: watch::Receiver<bool>,
 ) -> Result<BrokerState, StartError> {
@@ -103,7 +103,7 @@ pub(crate) fn open(
         flush_before_ack: flush_before_ack(&plan),
         log_config_of: log_config_of(config),
     });
-    let opened = Opened { data_dir: &data_dir, disk: &disk, metadata: &metadata };
+    let opened = OpenedDataDir { data_dir: &data_dir, disk: &disk, metadata: &metadata };
     let cluster = cluster::opening::open(&plan, &environment, opened, &mut random)?;
     let listeners = secure_listeners(&plan, &metadata.image())?;
     let policy = authorizer::policy(&config.fixed).map_err(|error| metadata_error(path, error))?;
@@ -150,7 +150,7 @@ pub(crate) fn open(
 
 /// Records the start in the local metadata log and opens all partitions. Returns the resulting image.
 fn start_standalone(
-    plan: &Plan,
+    plan: &StartupPlan,
     metadata: &Metadata,
     partitions: &Partitions,
     clean: bool,
@@ -195,7 +195,7 @@ pub(crate) fn metadata_error(
     StartError::Metadata { path: path.to_owned(), source: source.into() }
 }
 
-fn open_metadata(plan: &Plan, environment: &Environment, clean: bool) -> Result<Metadata, StartError> {
+fn open_metadata(plan: &StartupPlan, environment: &Environment, clean: bool) -> Result<Metadata, StartError> {
     let path = &plan.data_dir;
     let storage = &environment.storage;
     let opened = MetadataLog::open(Arc::clone(storage), path, clean, environment.clock.now());
@@ -211,13 +211,16 @@ fn open_metadata(plan: &Plan, environment: &Environment, clean: bool) -> Result<
 }
 
 /// Returns `None` if a node of a cluster has the default, which depends on the replication factor.
-fn flush_before_ack(plan: &Plan) -> Option<FlushBeforeAck> {
+fn flush_before_ack(plan: &StartupPlan) -> Option<FlushBeforeAck> {
     let mode = plan.config.topics.flush_before_ack;
     let is_set = mode != FlushBeforeAck::All || plan.config.fixed.contains_key("log.flush.before.ack");
     (is_set || plan.cluster.is_none()).then_some(mode)
 }
 
-fn secure_listeners(plan: &Plan, image: &MetadataImage) -> Result<Vec<Arc<SecuredListener>>, StartError> {
+fn secure_listeners(
+    plan: &StartupPlan,
+    image: &MetadataImage,
+) -> Result<Vec<Arc<SecuredListener>>, StartError> {
     let layers = BrokerLayers::new(image, plan.config.node_id, &plan.config.fixed);
     let secured = |listener| {
         SecuredListener::new(listener, layers).map(Arc::new).map_err(|error| listen_error(listener, error))

@@ -12,7 +12,7 @@ use crate::catalog::image::MIN_ISR;
 use crate::cluster::node::{Cluster, Startup};
 use crate::cluster::{failed_replicas, lifecycle, metadata_feed, replicas};
 use crate::config::layers::BrokerLayers;
-use crate::controller::decisions::Founding;
+use crate::controller::decisions::FormationSettings;
 use crate::controller::service::Controller;
 use crate::controller::{duties, formation, freshness};
 use crate::environment::in_background;
@@ -179,7 +179,7 @@ async fn run_controller_role(broker: Arc<BrokerState>) {
     let config = &cluster.config;
     let peers = cluster.control.peers();
     let fixed = &broker.config.fixed;
-    let founding = Founding {
+    let founding = FormationSettings {
         quorum_id: data_dir::random_id(broker.random.lock().as_mut()).to_string(),
         min_isr: fixed.get(MIN_ISR).map_or("1", |value| value.trim()).to_owned(),
         initial_users: initial_users::changes(fixed).unwrap_or_default(),

@@ -73,16 +73,16 @@ pub(crate) fn random() -> SeededRandom {
 }
 
 /// A future that uses the network runtime's timers, regardless of the executor that polls it.
-pub(crate) struct Within<F> {
+pub(crate) struct InNetworkRuntime<F> {
     future: Pin<Box<F>>,
 }
 
 /// Lets any executor poll `future`.
-pub(crate) fn within<F: Future>(future: F) -> Within<F> {
-    Within { future: Box::pin(future) }
+pub(crate) fn within<F: Future>(future: F) -> InNetworkRuntime<F> {
+    InNetworkRuntime { future: Box::pin(future) }
 }
 
-impl<F: Future> Future for Within<F> {
+impl<F: Future> Future for InNetworkRuntime<F> {
     type Output = F::Output;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {

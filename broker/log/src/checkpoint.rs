@@ -56,12 +56,12 @@ pub(crate) struct Checkpoint {
     pub(crate) log_start_offset: i64,
     pub(crate) recovery_point: i64,
     /// `None` if the file is missing or has version 1.
-    pub(crate) verified: Option<Verified>,
+    pub(crate) verified: Option<VerifiedOffsets>,
 }
 
 /// The offsets from which segment contiguity and batch timestamps are known to be valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct Verified {
+pub(crate) struct VerifiedOffsets {
     /// Gaps between segments below this offset come from compaction or were accepted by an operator.
     pub(crate) contiguous_from: i64,
     /// Batches below this offset may have a wrong `maxTimestamp`. The time index has the correct one.
@@ -135,14 +135,18 @@ impl CheckpointFile {
     }
 
     /// Stores the verified offsets; durable on return.
-    pub(crate) fn set_verified(&self, storage: &dyn Storage, verified: Verified) -> Result<(), StorageError> {
+    pub(crate) fn set_verified(
+        &self,
+        storage: &dyn Storage,
+        verified: VerifiedOffsets,
+    ) -> Result<(), StorageError> {
         let mut state = self.state();
         let checkpoint = Checkpoint { verified: Some(verified), ..state.written };
         self.write(storage, &mut state, checkpoint)
     }
 
     /// Sets the verified offsets in memory; the next write stores them.
-    pub(crate) fn defer_verified(&self, verified: Verified) {
+    pub(crate) fn defer_verified(&self, verified: VerifiedOffsets) {
         let mut state = self.state();
         state.written.verified = Some(verified);
         state.is_certain = false;
@@ -188,7 +192,7 @@ impl CheckpointFile {
         let mut text = format!(
             "{NAME} {version} {OLDEST_READER}\nlog_start_offset {log_start_offset}\nrecovery_point {recovery_point}\n"
         );
-        if let Some(Verified { contiguous_from, timestamps_from }) = verified {
+        if let Some(VerifiedOffsets { contiguous_from, timestamps_from }) = verified {
             text += &format!("contiguous_from {contiguous_from}\ntimestamps_from {timestamps_from}\n");
         }
         state.is_certain = false;
@@ -228,7 +232,7 @@ fn parse(path: &std::path::Path, text: &str) -> Result<Checkpoint, CheckpointErr
         recovery_point: number(3, "recovery_point")?,
         verified: match version {
             "1" => None,
-            _ => Some(Verified {
+            _ => Some(VerifiedOffsets {
                 contiguous_from: number(4, "contiguous_from")?,
                 timestamps_from: number(5, "timestamps_from")?,
             }),

@@ -25,7 +25,7 @@ pub use open::{OpenError, OpenOptions};
 pub use read::{Chunk, FileRegion, LogRead, ReadError};
 pub use sync::{SyncError, SyncOutcome, SyncTicket};
 
-use crate::checkpoint::{CheckpointFile, Verified};
+use crate::checkpoint::{CheckpointFile, VerifiedOffsets};
 use crate::config::LogConfig;
 use crate::leader_epochs::{EpochOffset, LeaderEpochs};
 use crate::producer_state::{ProducerState, ProducerStates};
@@ -187,7 +187,7 @@ impl PartitionLog {
         self.checkpoint.written().recovery_point.min(self.synced_offset())
     }
 
-    pub(crate) fn verified(&self) -> Verified {
+    pub(crate) fn verified(&self) -> VerifiedOffsets {
         self.checkpoint.written().verified.unwrap_or_default()
     }
 

@@ -154,7 +154,7 @@ impl ProducerState {
 
 /// The result of a successful sequence check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum SequenceCheck {
     /// The batch is next in sequence.
     Append,
     /// The batch is a duplicate of this stored one.
@@ -195,10 +195,10 @@ impl ProducerStates {
     }
 
     /// Checks the epoch and sequence number of a client's data batch.
-    pub(crate) fn check_batch(&self, header: &BatchHeader) -> Result<Verdict, ProducerError> {
+    pub(crate) fn check_batch(&self, header: &BatchHeader) -> Result<SequenceCheck, ProducerError> {
         let producer_id = header.producer_id;
         let Some(state) = self.get(producer_id) else {
-            return Ok(Verdict::Append);
+            return Ok(SequenceCheck::Append);
         };
         let BatchHeader { producer_epoch: epoch, base_sequence: found, .. } = *header;
         if epoch < state.epoch {
@@ -208,7 +208,7 @@ impl ProducerStates {
         if epoch == state.epoch
             && let Some(stored) = state.batches.iter().find(|stored| is_same_batch(stored, header))
         {
-            return Ok(Verdict::Duplicate(*stored));
+            return Ok(SequenceCheck::Duplicate(*stored));
         }
         let expected = if last_sequence < 0 { 0 } else { sequence_after(last_sequence, 1) };
         if found != expected {
@@ -218,7 +218,7 @@ impl ProducerStates {
             Some(first_offset) if !header.attributes.is_transactional() => {
                 Err(ProducerError::NotTransactional { producer_id, first_offset })
             }
-            _ => Ok(Verdict::Append),
+            _ => Ok(SequenceCheck::Append),
         }
     }
 

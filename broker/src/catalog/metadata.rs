@@ -41,7 +41,7 @@ pub(crate) enum CommitError {
 }
 
 /// The result of a decision, and the images before and after its changes.
-pub(crate) struct Committed<T> {
+pub(crate) struct CommittedDecision<T> {
     pub(crate) result: T,
     pub(crate) old: Arc<MetadataImage>,
     pub(crate) new: Arc<MetadataImage>,
@@ -102,12 +102,12 @@ impl Metadata {
         now: Now,
         decide: impl FnOnce(&MetadataImage) -> (Vec<Change>, T),
         partitions: Option<&Partitions>,
-    ) -> Result<Committed<T>, CommitError> {
+    ) -> Result<CommittedDecision<T>, CommitError> {
         let mut log = self.log.lock();
         let old = self.image();
         let (changes, result) = decide(&old);
         if changes.is_empty() {
-            return Ok(Committed { result, new: Arc::clone(&old), old });
+            return Ok(CommittedDecision { result, new: Arc::clone(&old), old });
         }
         let new = Arc::new(old.after(&changes).map_err(CommitError::Apply)?);
         if let Some(partitions) = partitions {
@@ -122,7 +122,7 @@ impl Metadata {
         }
         stored.map_err(CommitError::Log)?;
         self.publish(Arc::clone(&new));
-        Ok(Committed { result, old, new })
+        Ok(CommittedDecision { result, old, new })
     }
 
     /// Closes the log so that the next start needs no recovery.

@@ -48,14 +48,14 @@ enum Remedy {
 
 /// The state of a failed replica's log.
 #[derive(Debug, Clone, Copy)]
-struct Failure {
+struct ReplicaFailure {
     kind: FaultKind,
     is_open: bool,
 }
 
 impl Remedy {
-    fn of(failure: Failure, state: &PartitionImage, min_isr: usize, node_id: i32) -> Self {
-        let Failure { kind, is_open } = failure;
+    fn of(failure: ReplicaFailure, state: &PartitionImage, min_isr: usize, node_id: i32) -> Self {
+        let ReplicaFailure { kind, is_open } = failure;
         if kind == FaultKind::Lost {
             return Self::GiveUpLog;
         }
@@ -200,7 +200,7 @@ impl Repairs<'_> {
         let node_id = self.broker.node_id;
         let topic = image.topic_by_id(id.topic_id)?;
         let state = topic.partition(id.index).filter(|state| state.replicas.contains(&node_id))?;
-        let failure = Failure { kind, is_open: self.broker.partitions.get(id).is_some() };
+        let failure = ReplicaFailure { kind, is_open: self.broker.partitions.get(id).is_some() };
         Some(Remedy::of(failure, state, state.min_isr(image.min_isr(topic)), node_id))
     }
 
@@ -294,7 +294,7 @@ mod tests {
             (Corrupt, &[], None, Remedy::Wait),
         ] {
             let state = PartitionImage { isr: isr.to_vec(), leader, ..PartitionImage::new(vec![1, 2, 3], 0) };
-            let failure = Failure { kind, is_open: true };
+            let failure = ReplicaFailure { kind, is_open: true };
             assert_eq!(Remedy::of(failure, &state, 2, 1), expected, "{kind:?} with {isr:?}");
         }
     }
@@ -308,7 +308,7 @@ mod tests {
                 leader: isr.first().copied(),
                 ..PartitionImage::new(vec![1, 2], 0)
             };
-            Remedy::of(Failure { kind, is_open: false }, &state, 2, 1)
+            Remedy::of(ReplicaFailure { kind, is_open: false }, &state, 2, 1)
         };
         assert_eq!(remedy(FaultKind::Transient, &[1], &[2]), Remedy::StepAside);
         assert_eq!(remedy(FaultKind::Transient, &[2], &[1]), Remedy::StepAside);

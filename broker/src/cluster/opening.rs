@@ -20,7 +20,7 @@ use crate::data_dir::{DataDir, random_id};
 use crate::disk::watch::DiskWatch;
 use crate::environment::Environment;
 use crate::json_file::{CachedJsonFile, JsonFileError};
-use crate::opening::{Plan, listen_error, metadata_error};
+use crate::opening::{StartupPlan, listen_error, metadata_error};
 use crate::partition::high_watermarks;
 use crate::peer::messages::Register;
 use crate::peer::pool::Peers;
@@ -31,7 +31,7 @@ use crate::security::outgoing::OutgoingSecurity;
 
 /// The parts of the data directory that every node opens first.
 #[derive(Clone, Copy)]
-pub(crate) struct Opened<'a> {
+pub(crate) struct OpenedDataDir<'a> {
     pub(crate) data_dir: &'a DataDir,
     pub(crate) disk: &'a Arc<DiskWatch>,
     pub(crate) metadata: &'a Metadata,
@@ -40,12 +40,12 @@ pub(crate) struct Opened<'a> {
 /// Returns `None` for a standalone broker. Otherwise `metadata` is left with the image that applies until the node has the
 /// cluster's.
 pub(crate) fn open(
-    plan: &Plan,
+    plan: &StartupPlan,
     environment: &Environment,
-    opened: Opened<'_>,
+    opened: OpenedDataDir<'_>,
     random: &mut dyn Random,
 ) -> Result<Option<Cluster>, StartError> {
-    let Opened { data_dir, disk, metadata } = opened;
+    let OpenedDataDir { data_dir, disk, metadata } = opened;
     let Some(config) = plan.cluster.clone() else { return Ok(None) };
     let path = &plan.data_dir;
     let node_id = plan.config.node_id;
@@ -137,7 +137,12 @@ fn broker_role(
     Ok(BrokerRole { register, peers, high_watermarks, last_seen })
 }
 
-fn registration(plan: &Plan, inter_broker: &Listener, data_dir: &DataDir, incarnation: u64) -> Registration {
+fn registration(
+    plan: &StartupPlan,
+    inter_broker: &Listener,
+    data_dir: &DataDir,
+    incarnation: u64,
+) -> Registration {
     let address = |name: &str| advertised(plan, name, &plan.config.advertised_listeners);
     Registration {
         incarnation,
@@ -155,7 +160,7 @@ fn registration(plan: &Plan, inter_broker: &Listener, data_dir: &DataDir, incarn
 
 /// Returns the address at which others reach a listener. As in Kafka, the bound address or else the host name supplies any
 /// part that is not configured.
-fn advertised(plan: &Plan, name: &str, configured: &[Listener]) -> Address {
+fn advertised(plan: &StartupPlan, name: &str, configured: &[Listener]) -> Address {
     let known = || configured.iter().chain(&plan.listeners).filter(|listener| listener.name == name);
     let host = known()
         .map(|listener| listener.host.clone())

@@ -16,7 +16,7 @@ use crate::catalog::recovery;
 use crate::coordinators;
 use crate::environment::blocking;
 use crate::error_chain::chain;
-use crate::partition::directories::Opening;
+use crate::partition::directories::PartitionOpenMode;
 use crate::partition::strays;
 
 /// The interval between attempts to open a replica, for example on a full disk.
@@ -24,7 +24,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The progress of the replicas.
 #[derive(Default)]
-struct Applied {
+struct AppliedReplicas {
     image: Arc<MetadataImage>,
     /// Whether some replica of `image` could not be opened.
     is_incomplete: bool,
@@ -34,7 +34,7 @@ struct Applied {
 pub(crate) async fn run(broker: &BrokerState, cluster: &Cluster) {
     let mut committed = cluster.committed.subscribe();
     let mut epochs = cluster.epoch.subscribe();
-    let mut applied = Applied::default();
+    let mut applied = AppliedReplicas::default();
     loop {
         let image = Arc::clone(&committed.borrow_and_update());
         let registered = image.brokers().get(&broker.node_id).map(|own| own.epoch);
@@ -93,7 +93,7 @@ fn record_epoch(cluster: &Cluster, epoch: i64) -> bool {
     stored.is_ok()
 }
 
-impl Applied {
+impl AppliedReplicas {
     /// Returns an error only at startup.
     fn follow(
         &mut self,
@@ -134,8 +134,11 @@ impl Applied {
         let high_watermarks = if is_first { &role.high_watermarks } else { &no_checkpoint };
         let has_repairs = partitions.begin_repairs();
         let known = if self.is_incomplete || has_repairs { &none } else { &self.image };
-        let opened =
-            partitions.open_assigned(known, image, Opening::Replica { clean, high_watermarks, is_recovered });
+        let opened = partitions.open_assigned(
+            known,
+            image,
+            PartitionOpenMode::Replica { clean, high_watermarks, is_recovered },
+        );
         *self = Self { image: Arc::clone(image), is_incomplete: opened.is_err() };
         match opened {
             Ok(()) => cluster.health.clear(Problem::Replicas),

@@ -162,24 +162,24 @@ fn parse_listener(
     address: &str,
     protocols: &BTreeMap<String, SecurityProtocol>,
 ) -> Result<Listener, ConfigError> {
-    let Address { name, host, port } = split_address(key, address)?;
+    let ParsedListener { name, host, port } = split_address(key, address)?;
     let protocol = protocols.get(&name).copied().ok_or_else(|| {
         invalid(key, address, "a listener name that listener.security.protocol.map maps to a protocol")
     })?;
     Ok(Listener { name, protocol, host: host.to_owned(), port })
 }
 
-struct Address<'a> {
+struct ParsedListener<'a> {
     name: String,
     host: &'a str,
     port: u16,
 }
 
-fn split_address<'a>(key: &str, address: &'a str) -> Result<Address<'a>, ConfigError> {
+fn split_address<'a>(key: &str, address: &'a str) -> Result<ParsedListener<'a>, ConfigError> {
     let malformed = || invalid(key, address, "NAME://HOST:PORT");
     let (name, location) = address.split_once("://").ok_or_else(malformed)?;
     let (host, port) = location.rsplit_once(':').ok_or_else(malformed)?;
-    Ok(Address {
+    Ok(ParsedListener {
         name: name.trim().to_ascii_uppercase(),
         host: host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host),
         port: port.trim().parse().map_err(|_| malformed())?,

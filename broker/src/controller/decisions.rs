@@ -18,14 +18,18 @@ mod tests;
 const MAX_AUTOMATIC_MOVES: usize = 16;
 
 /// The settings that a new cluster stores.
-pub(crate) struct Founding {
+pub(crate) struct FormationSettings {
     pub(crate) quorum_id: String,
     pub(crate) min_isr: String,
     pub(crate) initial_users: Vec<Change>,
 }
 
 /// Returns the first record: the metadata of a standalone broker, if any, with all its partitions offline.
-pub(super) fn form(image: &MetadataImage, mut changes: Vec<Change>, founding: &Founding) -> Vec<Change> {
+pub(super) fn form(
+    image: &MetadataImage,
+    mut changes: Vec<Change>,
+    founding: &FormationSettings,
+) -> Vec<Change> {
     let (None, Ok(imported)) = (image.quorum_id(), image.after(&changes)) else { return Vec::new() };
     if !imported.security().has_had_credentials {
         changes.extend_from_slice(&founding.initial_users);

@@ -45,8 +45,8 @@ pub(crate) fn identity(broker: &BrokerState, cluster: &Cluster, controller: &Con
 pub(crate) async fn run(broker: &BrokerState, cluster: &Cluster, controller: Arc<Controller>) {
     while !controller.quorum.has_log() {
         match form(broker, cluster, &controller).await {
-            Ok(Progress::HasQuorum) => break,
-            Ok(Progress::Waiting) => cluster.health.clear(Problem::Formation),
+            Ok(FormationProgress::HasQuorum) => break,
+            Ok(FormationProgress::Waiting) => cluster.health.clear(Problem::Formation),
             Err(message) => cluster.health.report(Problem::Formation, message),
         }
         tokio::time::sleep(RETRY_INTERVAL).await;
@@ -78,13 +78,17 @@ pub(crate) async fn report_failure(cluster: &Cluster, controller: &Controller) {
     cluster.health.report(Problem::StoppedVoter, message);
 }
 
-enum Progress {
+enum FormationProgress {
     /// Another voter will form the quorum.
     Waiting,
     HasQuorum,
 }
 
-async fn form(broker: &BrokerState, cluster: &Cluster, controller: &Controller) -> Result<Progress, String> {
+async fn form(
+    broker: &BrokerState,
+    cluster: &Cluster,
+    controller: &Controller,
+) -> Result<FormationProgress, String> {
     let own = identity(broker, cluster, controller);
     let voters = &cluster.config.voters;
     let request = PeerRequest::Identify;
@@ -98,7 +102,7 @@ async fn form(broker: &BrokerState, cluster: &Cluster, controller: &Controller) 
                          without it; empty this directory and lose those topics, or, if the other voters have no data \
                          worth keeping, empty theirs"
                 .to_owned()),
-            false => Ok(Progress::HasQuorum),
+            false => Ok(FormationProgress::HasQuorum),
         };
     }
     if let Some(role) = &cluster.voter {
@@ -116,7 +120,7 @@ async fn form(broker: &BrokerState, cluster: &Cluster, controller: &Controller) 
         (None, _) => identities.iter().map(|(_, identity)| identity.id).min(),
     };
     if founder != Some(own.id) {
-        return Ok(Progress::Waiting);
+        return Ok(FormationProgress::Waiting);
     }
     if own.has_standalone_data {
         blocking(|| broker.metadata.move_to_quorum(broker.clock.now())).map_err(|error| chain(&error))?;
@@ -130,7 +134,7 @@ async fn form(broker: &BrokerState, cluster: &Cluster, controller: &Controller) 
     let voters: BTreeMap<_, _> = identities.into_iter().map(voter).collect();
     tracing::info!(voters = own.configured.join(","), "forming a new quorum");
     controller.quorum.initialize(voters).await.map_err(|error| format!("cannot form the quorum: {error}"))?;
-    Ok(Progress::HasQuorum)
+    Ok(FormationProgress::HasQuorum)
 }
 
 /// Returns the reason why this node could not work in a new quorum. Its formation cannot be undone, so every voter must

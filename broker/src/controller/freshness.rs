@@ -31,7 +31,7 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The responses to one report of this voter's count.
 #[derive(Default)]
-struct Responses {
+struct StartCountResponses {
     /// The node ids of the other controllers that have responded.
     nodes: BTreeSet<i32>,
     /// Whether one of them runs Raft and has a log.
@@ -130,12 +130,12 @@ async fn report(
     cluster: &Cluster,
     own: StartsReport,
     addresses: &BTreeMap<Address, Option<i32>>,
-) -> Responses {
+) -> StartCountResponses {
     let request = PeerRequest::ReportStarts(own);
     let peers = cluster.control.peers();
     let calls =
         addresses.keys().map(|address| peers.call(address, &request, cluster.config.election_timeout));
-    let mut responses = Responses::default();
+    let mut responses = StartCountResponses::default();
     for ((address, node_id), response) in addresses.iter().zip(join_all(calls).await) {
         match response {
             Ok(KnownStarts { node_id, .. }) if node_id == own.voter.node_id => {}
@@ -155,7 +155,7 @@ async fn report(
         }
     }
     #[cfg(test)]
-    let responses = Responses {
+    let responses = StartCountResponses {
         is_outdated: crate::simulation::Bug::TrustedBackup.instead(responses.is_outdated, false),
         ..responses
     };

@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 use tidemill_environment::Clock;
 use tidemill_protocol::ErrorCode;
 
-use super::decisions::{self, Founding};
+use super::decisions::{self, FormationSettings};
 use super::offline_election::{self, UncleanElection};
 use super::sessions::Sessions;
 use super::voters;
@@ -31,7 +31,7 @@ pub(crate) struct Controller {
     pub(crate) quorum: QuorumNode,
     pub(super) config: Arc<ClusterConfig>,
     pub(super) peers: Peers,
-    pub(super) founding: Founding,
+    pub(super) founding: FormationSettings,
     clock: Arc<dyn Clock>,
     pub(super) sessions: Mutex<Sessions>,
     /// The end of the committed log when this controller first reached the active one.
@@ -49,7 +49,7 @@ impl Controller {
         quorum: QuorumNode,
         config: Arc<ClusterConfig>,
         peers: Peers,
-        founding: Founding,
+        founding: FormationSettings,
         clock: Arc<dyn Clock>,
     ) -> Self {
         Self {

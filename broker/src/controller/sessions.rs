@@ -14,7 +14,7 @@ use crate::quorum::stored::VoterId;
 #[derive(Debug, Default)]
 pub(super) struct Sessions {
     term: u64,
-    brokers: BTreeMap<i32, Session>,
+    brokers: BTreeMap<i32, BrokerSession>,
     /// The controllers that are not voters, by node id.
     pub(super) controllers: BTreeMap<i32, Announcement>,
     /// The voters that did not answer when another directory claimed their node id, and the time. They count as down.
@@ -26,7 +26,7 @@ pub(super) struct Sessions {
 }
 
 #[derive(Debug)]
-struct Session {
+struct BrokerSession {
     heard_at: Duration,
     /// The broker epoch that `log_ends` were reported in.
     epoch: i64,
@@ -52,7 +52,7 @@ impl Sessions {
     }
 
     pub(super) fn begin(&mut self, broker: i32, now: Duration) {
-        self.brokers.insert(broker, Session { heard_at: now, epoch: -1, log_ends: BTreeMap::new() });
+        self.brokers.insert(broker, BrokerSession { heard_at: now, epoch: -1, log_ends: BTreeMap::new() });
     }
 
     pub(super) fn note_heartbeat(&mut self, heartbeat: &Heartbeat, now: Duration) {
@@ -62,8 +62,11 @@ impl Sessions {
             .iter()
             .chain(&heartbeat.incomplete_log_ends)
             .map(|(key, end)| (*key, Some(*end)));
-        let session =
-            Session { heard_at: now, epoch: heartbeat.epoch, log_ends: unopened.chain(opened).collect() };
+        let session = BrokerSession {
+            heard_at: now,
+            epoch: heartbeat.epoch,
+            log_ends: unopened.chain(opened).collect(),
+        };
         self.brokers.insert(heartbeat.broker, session);
     }
 

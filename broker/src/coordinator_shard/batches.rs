@@ -13,7 +13,7 @@ const MAX_BATCH_BYTES: usize = 512 * 1024;
 
 /// Packs entries into batches, in order.
 pub(super) fn batches(entries: impl Iterator<Item = LogEntry>, now_ms: i64) -> Vec<Bytes> {
-    let mut packed = Packed { open: None, batches: Vec::new(), now_ms };
+    let mut packed = BatchPacker { open: None, batches: Vec::new(), now_ms };
     for entry in entries {
         match entry {
             LogEntry::Record(record) => packed.add(None, &record),
@@ -25,14 +25,14 @@ pub(super) fn batches(entries: impl Iterator<Item = LogEntry>, now_ms: i64) -> V
     packed.batches
 }
 
-struct Packed {
+struct BatchPacker {
     /// The open batch and the transaction it belongs to, if any.
     open: Option<(Option<TransactionProducer>, BatchBuilder)>,
     batches: Vec<Bytes>,
     now_ms: i64,
 }
 
-impl Packed {
+impl BatchPacker {
     fn add(&mut self, transaction: Option<TransactionProducer>, record: &CoordinatorRecord) {
         if self.open.as_ref().is_some_and(|(open, _)| *open != transaction) {
             self.close();

@@ -70,7 +70,7 @@ pub(super) struct ShardTask<S: Shard, L> {
 }
 
 /// Why a shard stopped serving.
-enum Stopped {
+enum StopReason {
     /// The queue was closed because the leader changed or the broker is shutting down.
     Closed,
     /// The log failed.
@@ -78,7 +78,7 @@ enum Stopped {
 }
 
 /// A loaded shard and its held replies.
-struct Serving<S: Shard> {
+struct LoadedShard<S: Shard> {
     shard: S,
     held: HeldReplies<S::Reply>,
     end_offset: i64,
@@ -116,8 +116,8 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
                 Err(stopped) => stopped,
             };
             match stopped {
-                Stopped::Closed => return self.answer_all(ErrorCode::CoordinatorNotAvailable),
-                Stopped::LogFailed(error) => {
+                StopReason::Closed => return self.answer_all(ErrorCode::CoordinatorNotAvailable),
+                StopReason::LogFailed(error) => {
                     if std::mem::replace(&mut logged, error.to_string()) != logged && !self.jobs.is_closed() {
                         tracing::warn!(coordinator = S::NAME, %error, "cannot use the coordinator's log; reloading the shard");
                     }
@@ -136,26 +136,28 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
     }
 
     /// Replays the log into a new shard. Meanwhile requests fail with COORDINATOR_LOAD_IN_PROGRESS.
-    async fn load(&mut self) -> Result<Serving<S>, Stopped> {
+    async fn load(&mut self) -> Result<LoadedShard<S>, StopReason> {
         // Wait until the last writes of the previous shard instance are durable.
         let durable = self.log.when_durable(self.log.end_offset());
         let durable = self.refuse_until(durable, ErrorCode::CoordinatorLoadInProgress).await;
-        durable.ok_or(Stopped::Closed)?.map_err(Stopped::LogFailed)?;
+        durable.ok_or(StopReason::Closed)?.map_err(StopReason::LogFailed)?;
         let log = Arc::clone(&self.log);
         let config = self.config.clone();
         let loading = crate::environment::in_background(move || replay::<S, L>(log.as_ref(), config));
-        let loaded =
-            self.refuse_until(loading, ErrorCode::CoordinatorLoadInProgress).await.ok_or(Stopped::Closed)?;
+        let loaded = self
+            .refuse_until(loading, ErrorCode::CoordinatorLoadInProgress)
+            .await
+            .ok_or(StopReason::Closed)?;
         // A panic is a replay bug. The shard stays unavailable, but the broker keeps running.
         let loaded = loaded.map_err(|panic| ShardLogError::Unavailable { reason: panic.to_string() });
-        let (mut shard, end_offset) = loaded.and_then(|loaded| loaded).map_err(Stopped::LogFailed)?;
+        let (mut shard, end_offset) = loaded.and_then(|loaded| loaded).map_err(StopReason::LogFailed)?;
         shard.note_end_offset(end_offset);
         let output = shard.finish_loading(self.clock.now());
         tracing::debug!(coordinator = S::NAME, end_offset, entries = shard.entry_count(), "loaded a shard");
-        let mut serving = Serving { shard, held: HeldReplies::default(), end_offset, durable: None };
-        self.append(&mut serving, output).await.map_err(Stopped::LogFailed)?;
+        let mut serving = LoadedShard { shard, held: HeldReplies::default(), end_offset, durable: None };
+        self.append(&mut serving, output).await.map_err(StopReason::LogFailed)?;
         let forgotten = serving.shard.on_topics_deleted(self.clock.now(), &self.deleted_topics);
-        self.append(&mut serving, forgotten).await.map_err(Stopped::LogFailed)?;
+        self.append(&mut serving, forgotten).await.map_err(StopReason::LogFailed)?;
         self.deleted_topics.clear();
         Ok(serving)
     }
@@ -174,7 +176,7 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
         }
     }
 
-    async fn serve(&mut self, mut serving: Serving<S>) -> Stopped {
+    async fn serve(&mut self, mut serving: LoadedShard<S>) -> StopReason {
         loop {
             let deadline = serving.shard.next_deadline();
             let until_deadline = deadline.map(|deadline| deadline.saturating_sub(self.clock.now().monotonic));
@@ -199,7 +201,7 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
     }
 
     /// At shutdown, waits for pending records to become durable and sends their replies.
-    async fn finish(&mut self, mut serving: Serving<S>) -> Stopped {
+    async fn finish(&mut self, mut serving: LoadedShard<S>) -> StopReason {
         while let Some(durable) = serving.durable.take() {
             let sent = match durable.await {
                 Ok(()) => self.append(&mut serving, Output::default()).await,
@@ -210,7 +212,7 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
                 break;
             }
         }
-        Stopped::Closed
+        StopReason::Closed
     }
 
     /// Handles `job` and the jobs already queued after it.
@@ -262,7 +264,7 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
     /// Appends the records of a step and sends the replies that are durable.
     async fn append(
         &mut self,
-        serving: &mut Serving<S>,
+        serving: &mut LoadedShard<S>,
         output: Output<S::Reply, S::Entry>,
     ) -> Result<(), ShardLogError> {
         let entries = output.records.into_iter().map(S::Entry::into);
@@ -284,10 +286,10 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
     }
 
     /// Discards a shard whose records were lost. Its held replies must never be sent.
-    fn discard_shard(&mut self, mut serving: Serving<S>, error: ShardLogError) -> Stopped {
+    fn discard_shard(&mut self, mut serving: LoadedShard<S>, error: ShardLogError) -> StopReason {
         let lost = serving.held.discard().len() + serving.shard.into_parked().len();
         tracing::debug!(coordinator = S::NAME, lost, "discarded replies whose records were not durable");
-        Stopped::LogFailed(error)
+        StopReason::LogFailed(error)
     }
 
     fn answer_all(&mut self, error: ErrorCode) {

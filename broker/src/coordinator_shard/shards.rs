@@ -25,11 +25,11 @@ pub struct Shards<S: Shard> {
     config: S::Config,
     clock: Arc<dyn Clock>,
     reload_pause: Duration,
-    queues: RwLock<Queues<S>>,
+    queues: RwLock<ShardQueues<S>>,
     tasks: Mutex<Vec<JoinHandle<()>>>,
 }
 
-struct Queues<S: Shard> {
+struct ShardQueues<S: Shard> {
     /// The number of partitions, on all brokers; 0 until the topic exists.
     count: i32,
     /// By partition: the leader epoch and the queue. A shard ends when its queue is dropped.
@@ -60,7 +60,7 @@ impl<S: Shard> Shards<S> {
     /// Creates a coordinator with no shards.
     #[must_use]
     pub fn new(config: S::Config, clock: Arc<dyn Clock>) -> Self {
-        let queues = RwLock::new(Queues { count: 0, running: BTreeMap::new(), is_stopped: false });
+        let queues = RwLock::new(ShardQueues { count: 0, running: BTreeMap::new(), is_stopped: false });
         Self { config, clock, reload_pause: RELOAD_PAUSE, queues, tasks: Mutex::default() }
     }
 
@@ -189,7 +189,7 @@ impl<S: Shard> Shards<S> {
 
     /// Stops every shard and releases the logs. Pending requests fail with COORDINATOR_NOT_AVAILABLE.
     pub async fn stop(&self) {
-        *self.queues.write() = Queues { count: 0, running: BTreeMap::new(), is_stopped: true };
+        *self.queues.write() = ShardQueues { count: 0, running: BTreeMap::new(), is_stopped: true };
         let tasks = std::mem::take(&mut *self.tasks.lock());
         for task in tasks {
             // A task that panicked has reported it.

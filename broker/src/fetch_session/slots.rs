@@ -30,7 +30,7 @@ pub struct SessionSlots<S> {
     limits: SlotLimits,
     /// Ids are random, so that an id from before a restart is unlikely to be reused.
     random: SeededRandom,
-    slots: HashMap<i32, Slot<S>>,
+    slots: HashMap<i32, SessionSlot<S>>,
     by_last_use: BTreeSet<(Duration, i32)>,
     /// Sessions old enough to be evicted for a larger one, smallest first.
     by_size: BTreeSet<(usize, i32)>,
@@ -39,7 +39,7 @@ pub struct SessionSlots<S> {
 }
 
 #[derive(Debug)]
-struct Slot<S> {
+struct SessionSlot<S> {
     session: S,
     size: usize,
     opened: Duration,
@@ -73,7 +73,7 @@ impl<S: Clone> SessionSlots<S> {
             self.evictions += 1;
         }
         let id = self.unused_id();
-        self.slots.insert(id, Slot { session: make(), size, opened: now, last_used: now });
+        self.slots.insert(id, SessionSlot { session: make(), size, opened: now, last_used: now });
         self.by_last_use.insert((now, id));
         self.partitions += size;
         Some(id)

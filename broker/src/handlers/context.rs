@@ -7,7 +7,7 @@ use tidemill_access::{AclOperation, CLUSTER_NAME, Identity, Permissions, Resourc
 use tidemill_protocol::ErrorCode;
 
 use super::call::Call;
-use super::throttle::Mute;
+use super::throttle::MuteDeadline;
 use crate::broker_state::{BrokerState, Endpoint};
 
 /// Connection and request details passed to a handler.
@@ -19,14 +19,14 @@ pub(crate) struct RequestContext {
     pub(crate) version: i16,
     /// The client's permissions when the request started.
     pub(crate) permissions: Permissions,
-    pub(crate) mute: Mute,
+    pub(crate) mute: MuteDeadline,
 }
 
 impl RequestContext {
     /// Creates the context of a new, anonymous connection.
     pub(crate) fn new(peer: SocketAddr, endpoint: Endpoint) -> Self {
         let permissions = Permissions::unrestricted(Identity::anonymous(peer.ip()));
-        Self { peer, endpoint, client_id: None, version: 0, permissions, mute: Mute::default() }
+        Self { peer, endpoint, client_id: None, version: 0, permissions, mute: MuteDeadline::default() }
     }
 
     /// Records the authenticated user. The permissions are looked up when a request begins.

@@ -13,7 +13,7 @@ use tidemill_protocol::messages::end_txn::{EndTxnRequest, EndTxnResponse};
 use super::{RequestContext, errors};
 use crate::broker_state::BrokerState;
 use crate::transaction::coordinator::{TransactionReply, TransactionRequest};
-use crate::transaction::transactional_id::{End, Producer};
+use crate::transaction::transactional_id::{EndTxnParameters, Producer};
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=5;
 /// First version that supports PRODUCER_FENCED.
@@ -48,7 +48,7 @@ async fn end(
     let raises_epoch = context.version >= RAISES_EPOCH_SINCE;
     let ask = |fresh_id| TransactionRequest::End {
         transactional_id: transactional_id.clone(),
-        request: End { producer, committed, raises_epoch, fresh_id },
+        request: EndTxnParameters { producer, committed, raises_epoch, fresh_id },
     };
     match broker.ask_with_producer_id(&transactional_id, ask).await? {
         TransactionReply::Producer(producer) => Ok(producer),

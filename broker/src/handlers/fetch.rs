@@ -19,7 +19,7 @@ use tidemill_protocol::messages::fetch::{
 use tidemill_protocol::{ErrorCode, Records};
 
 use super::RequestContext;
-use super::fetch_reader::{Budget, FetchReader, FetchedPartition};
+use super::fetch_reader::{FetchReader, FetchedPartition, ResponseBudget};
 use super::fetch_selection::{SelectedPartition, Selection, TopicTargets};
 use super::leader_hints::{Hint, LeaderHints};
 use super::throttle::Throttle;
@@ -38,12 +38,12 @@ pub(super) const TOPIC_IDS_SINCE: i16 = 13;
 const HINTS_SINCE: i16 = 16;
 
 /// A response and the record data for its deferred `records` fields.
-pub(super) struct Reply {
+pub(super) struct FetchReply {
     pub(super) response: FetchResponse,
     pub(super) fillings: Vec<Vec<Chunk>>,
 }
 
-impl Reply {
+impl FetchReply {
     fn failed(error: ErrorCode) -> Self {
         Self {
             response: FetchResponse { error_code: error.code(), ..FetchResponse::default() },
@@ -54,7 +54,7 @@ impl Reply {
 
 /// One round of reading all partitions.
 #[derive(Default)]
-struct Round {
+struct ReadRound {
     response: FetchResponse,
     fillings: Vec<Vec<Chunk>>,
     size_bytes: u64,
@@ -68,13 +68,13 @@ pub(super) async fn handle(
     broker: &BrokerState,
     context: &RequestContext,
     mut request: FetchRequest,
-) -> Reply {
+) -> FetchReply {
     if request.replica_state.replica_id >= 0
         && let Some(cluster) = &broker.cluster
         && context.cluster_allows(AclOperation::ClusterAction)
     {
         if request.cluster_id.as_deref().is_some_and(|id| id != broker.cluster_id()) {
-            return Reply::failed(ErrorCode::InconsistentClusterId);
+            return FetchReply::failed(ErrorCode::InconsistentClusterId);
         }
         // Client quotas do not apply to replication.
         let sessions = cluster.follower_sessions.of(&request, || broker.random.lock().next_u64());
@@ -96,7 +96,7 @@ async fn read_in_session(
     context: &RequestContext,
     request: &FetchRequest,
     sessions: &FetchSessions,
-) -> Reply {
+) -> FetchReply {
     let by_id = context.version >= TOPIC_IDS_SINCE;
     match sessions.resume(broker.clock.now().monotonic, request, by_id) {
         Ok(ticket) => {
@@ -108,7 +108,7 @@ async fn read_in_session(
             }
             reply
         }
-        Err(error) => Reply::failed(error),
+        Err(error) => FetchReply::failed(error),
     }
 }
 
@@ -118,7 +118,7 @@ async fn read(
     context: &RequestContext,
     request: &FetchRequest,
     mut selection: Selection<'_>,
-) -> Reply {
+) -> FetchReply {
     let deadline = tokio::time::Instant::now() + milliseconds(request.max_wait_ms);
     let min_bytes = u64::try_from(request.min_bytes).unwrap_or(0);
     let has_partitions = selection.is_in_session() || !selection.topics.is_empty();
@@ -156,7 +156,7 @@ async fn read(
     if round.urgent && context.version >= HINTS_SINCE {
         add_hints(LeaderHints::new(broker, &context.endpoint), &mut round.response);
     }
-    Reply { response: round.response, fillings: round.fillings }
+    FetchReply { response: round.response, fillings: round.fillings }
 }
 
 /// Waits for more records. Returns false at the deadline or at shutdown.
@@ -211,13 +211,13 @@ fn count(broker: &BrokerState, topics: &[TopicTargets], response: &FetchResponse
 }
 
 /// Reads every partition once. The first read of a partition also checks the reader's position.
-fn read_all(reader: &FetchReader<'_>, limit: u32, topics: &mut [TopicTargets]) -> Round {
-    let mut round = Round::default();
+fn read_all(reader: &FetchReader<'_>, limit: u32, topics: &mut [TopicTargets]) -> ReadRound {
+    let mut round = ReadRound::default();
     for topic in topics {
         let mut partitions = Vec::with_capacity(topic.targets.len());
         for SelectedPartition { wanted, partition, is_checked } in &mut topic.targets {
             let left = u32::try_from(u64::from(limit).saturating_sub(round.size_bytes)).unwrap_or(u32::MAX);
-            let budget = Budget { left, first: round.size_bytes == 0 };
+            let budget = ResponseBudget { left, first: round.size_bytes == 0 };
             let found = match partition {
                 Ok(partition) => {
                     let is_first = !std::mem::replace(is_checked, true);

@@ -13,7 +13,7 @@ use crate::cluster::node::Cluster;
 use crate::partition::leader::{Isolation, Leader, PartitionRead, ReadOptions};
 use crate::partition::leadership::FollowerFetch;
 use crate::partition::partition::Partition;
-use crate::replication::throttle::Side;
+use crate::replication::throttle::ThrottleSide;
 
 /// First version that supports Zstandard (KIP-110).
 const ZSTD_SINCE: i16 = 10;
@@ -28,7 +28,7 @@ pub(super) struct FetchReader<'a> {
 
 /// The remaining response size, and whether the response is still empty.
 #[derive(Clone, Copy)]
-pub(super) struct Budget {
+pub(super) struct ResponseBudget {
     pub(super) left: u32,
     pub(super) first: bool,
 }
@@ -131,11 +131,11 @@ impl<'a> FetchReader<'a> {
         &self,
         partition: &Leader,
         wanted: &FetchPartition,
-        budget: Budget,
+        budget: ResponseBudget,
     ) -> FetchedPartition {
         let now = self.broker.clock.now().monotonic;
         let throttle = self.follower.as_ref().and_then(|(cluster, replica)| {
-            let rate = Side::Leader.rate(
+            let rate = ThrottleSide::Leader.rate(
                 self.broker,
                 &self.broker.metadata.image(),
                 partition.id(),
@@ -143,7 +143,8 @@ impl<'a> FetchReader<'a> {
             )?;
             Some((&cluster.throttles, rate))
         });
-        let is_throttled = throttle.is_some_and(|(throttles, _)| throttles.is_exceeded(Side::Leader, now));
+        let is_throttled =
+            throttle.is_some_and(|(throttles, _)| throttles.is_exceeded(ThrottleSide::Leader, now));
         let read = partition.read(ReadOptions {
             fetch_offset: wanted.fetch_offset,
             max_bytes: if is_throttled {
@@ -177,7 +178,7 @@ impl<'a> FetchReader<'a> {
         };
         let size_bytes = read.size_bytes;
         if let Some((throttles, rate)) = throttle {
-            throttles.record(Side::Leader, size_bytes as usize, rate, now);
+            throttles.record(ThrottleSide::Leader, size_bytes as usize, rate, now);
         }
         if self.follower.is_some() {
             // Followers have no use for the field, but need this offset for compaction.

@@ -13,7 +13,7 @@ use tidemill_protocol::messages::init_producer_id::{InitProducerIdRequest, InitP
 use super::{RequestContext, errors};
 use crate::broker_state::BrokerState;
 use crate::transaction::coordinator::{TransactionReply, TransactionRequest};
-use crate::transaction::transactional_id::{Initialize, Producer};
+use crate::transaction::transactional_id::{InitParameters, Producer};
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=5;
 /// First version that supports PRODUCER_FENCED.
@@ -60,7 +60,7 @@ async fn initialize(
     let timeout_ms = request.transaction_timeout_ms;
     let ask = |fresh_id| TransactionRequest::Initialize {
         transactional_id: transactional_id.clone(),
-        request: Initialize { timeout_ms, current, fresh_id },
+        request: InitParameters { timeout_ms, current, fresh_id },
     };
     match broker.ask_with_producer_id(&transactional_id, ask).await? {
         TransactionReply::Producer(producer) => Ok(producer),

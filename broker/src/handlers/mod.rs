@@ -14,7 +14,7 @@ use self::call::Call;
 use self::throttle::Throttle;
 use crate::broker_state::BrokerState;
 use crate::catalog::security::QuotaKind;
-use crate::network::connection::{Outcome, Pending};
+use crate::network::connection::{Pending, RequestOutcome};
 use crate::network::response_writer::EncodedResponse;
 
 mod add_offsets_to_txn;
@@ -239,8 +239,10 @@ pub(crate) async fn start<'a>(
             Ok(Box::pin(async move {
                 match submitted.answer(broker, throttle_time_ms).await {
                     produce::ProduceOutcome::Respond(response) => outcome(call.encode(&response, Vec::new())),
-                    produce::ProduceOutcome::NoResponse => Outcome::Silence,
-                    produce::ProduceOutcome::Close => Outcome::Close(RequestError::UnacknowledgedProduce),
+                    produce::ProduceOutcome::NoResponse => RequestOutcome::Silence,
+                    produce::ProduceOutcome::Close => {
+                        RequestOutcome::Close(RequestError::UnacknowledgedProduce)
+                    }
                 }
             }))
         }
@@ -269,13 +271,13 @@ fn start_unlisted<'a>(
             true => Ok(peer::handle(broker, &context, &frame).await),
             false => raft_voters::handle(broker, &context, frame).await,
         };
-        response.map_or_else(Outcome::Close, Outcome::RespondRaw)
+        response.map_or_else(RequestOutcome::Close, RequestOutcome::RespondRaw)
     }))
 }
 
-fn outcome(response: Result<EncodedResponse, RequestError>) -> Outcome {
+fn outcome(response: Result<EncodedResponse, RequestError>) -> RequestOutcome {
     match response {
-        Ok(response) => Outcome::Respond(response),
-        Err(error) => Outcome::Close(error),
+        Ok(response) => RequestOutcome::Respond(response),
+        Err(error) => RequestOutcome::Close(error),
     }
 }

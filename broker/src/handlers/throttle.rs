@@ -16,7 +16,7 @@ use crate::security::quotas::Quota;
 
 /// The monotonic time in milliseconds until which a connection starts no request; 0 if it is not muted.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Mute(Arc<AtomicU64>);
+pub(crate) struct MuteDeadline(Arc<AtomicU64>);
 
 /// The quotas of one request, and the longest throttle time that they have caused.
 pub(super) struct Throttle<'a> {
@@ -25,7 +25,7 @@ pub(super) struct Throttle<'a> {
     time: Duration,
 }
 
-impl Mute {
+impl MuteDeadline {
     /// Returns the remaining time, if there is any.
     pub(crate) fn remaining(&self, clock: &dyn Clock) -> Option<Duration> {
         let until_ms = Some(self.0.load(Ordering::Relaxed)).filter(|until_ms| *until_ms > 0)?;

@@ -14,7 +14,7 @@ use crate::group::turn::Reply;
 use crate::partition::partition::{PartitionId, Role};
 use crate::peer::messages::{PartitionKey, PeerRequest};
 
-struct Committed {
+struct GroupOffset {
     labels: Labels,
     partition: PartitionKey,
     leader: Option<i32>,
@@ -34,7 +34,7 @@ pub(crate) fn high_watermarks(
 }
 
 /// Asks each leader once. The partitions of a leader that does not respond are missing.
-async fn ask_leaders(broker: &BrokerState, committed: &[Committed]) -> BTreeMap<PartitionKey, i64> {
+async fn ask_leaders(broker: &BrokerState, committed: &[GroupOffset]) -> BTreeMap<PartitionKey, i64> {
     let mut by_leader = BTreeMap::<i32, BTreeSet<PartitionKey>>::new();
     for one in committed {
         one.leader.map(|leader| by_leader.entry(leader).or_default().insert(one.partition));
@@ -48,7 +48,7 @@ async fn ask_leaders(broker: &BrokerState, committed: &[Committed]) -> BTreeMap<
     join_all(by_leader.into_iter().map(ask)).await.into_iter().flatten().collect()
 }
 
-async fn committed_by(broker: &BrokerState, group_id: &str) -> Vec<Committed> {
+async fn committed_by(broker: &BrokerState, group_id: &str) -> Vec<GroupOffset> {
     let group = OffsetFetchRequestGroup {
         group_id: group_id.to_owned(),
         topics: None,
@@ -64,7 +64,7 @@ async fn committed_by(broker: &BrokerState, group_id: &str) -> Vec<Committed> {
     let known = offsets.filter(|(_, one)| one.committed_offset >= 0).filter_map(|(name, one)| {
         let topic = image.topic(name)?;
         let index = one.partition_index;
-        Some(Committed {
+        Some(GroupOffset {
             labels: [vec![("consumergroup", group_id.to_owned())], labels(name, index)].concat(),
             partition: PartitionId { topic_id: topic.id, index }.into(),
             leader: topic.partition(index)?.leader,
@@ -90,8 +90,9 @@ pub(crate) async fn collect(broker: &BrokerState, registry: &mut Registry) {
         }
     }
     let ends = ask_leaders(broker, &committed).await;
-    let lag =
-        |one: &Committed| Some((one.labels.clone(), (ends.get(&one.partition)? - one.offset).max(0) as f64));
+    let lag = |one: &GroupOffset| {
+        Some((one.labels.clone(), (ends.get(&one.partition)? - one.offset).max(0) as f64))
+    };
     gauge(
         registry,
         "kafka_consumergroup_lag",

@@ -20,7 +20,7 @@ use super::transport::{TLS_READ_BYTES, TlsSocket, Transport};
 use crate::broker_state::BrokerState;
 use crate::handlers::api_versions;
 use crate::handlers::call::Call;
-use crate::security::exchange::{Exchange, Rejection, Step};
+use crate::security::exchange::{Exchange, SaslRejection, SaslStep};
 use crate::security::listeners::{ListenerSecurity, Tls};
 use crate::security::mechanisms::Mechanisms;
 
@@ -38,7 +38,7 @@ pub(crate) enum AuthenticationError {
     #[error("the mechanism {0:?} is not enabled (sasl.enabled.mechanisms)")]
     Mechanism(String),
     #[error(transparent)]
-    Rejected(Rejection),
+    Rejected(SaslRejection),
     #[error("the client re-authenticated as another user")]
     PrincipalChanged,
     #[error("the SASL session has expired, and the client did not re-authenticate")]
@@ -46,7 +46,7 @@ pub(crate) enum AuthenticationError {
 }
 
 /// The result of a SASL exchange.
-pub(super) struct Session {
+pub(super) struct SaslSession {
     pub(super) user: String,
     pub(super) expires: Option<Instant>,
 }
@@ -91,7 +91,7 @@ impl Authenticator<'_, '_> {
         &mut self,
         mechanisms: &Mechanisms,
         first: Option<Bytes>,
-    ) -> Result<Session, ConnectionError> {
+    ) -> Result<SaslSession, ConnectionError> {
         let limit = FrameLimit { bytes: mechanisms.max_frame_bytes, key: "sasl.server.max.receive.size" };
         let usual = self.frames.replace_limit(limit);
         let mut call = Call::read(match first {
@@ -129,18 +129,18 @@ impl Authenticator<'_, '_> {
         exchange: &mut Exchange<'_>,
         name: &str,
         is_bare: bool,
-    ) -> Result<Session, ConnectionError> {
+    ) -> Result<SaslSession, ConnectionError> {
         loop {
             let frame = self.next_frame().await?;
             let (call, message) = if is_bare { (None, frame) } else { unwrap_message(frame)? };
             let mut response = SaslAuthenticateResponse::default();
             let (message, session) = match self.step(exchange, &message) {
-                Ok(Step::Challenge(message)) => (message, None),
-                Ok(Step::Done { message, user, lifetime }) => {
+                Ok(SaslStep::Challenge(message)) => (message, None),
+                Ok(SaslStep::Done { message, user, lifetime }) => {
                     response.session_lifetime_ms = lifetime
                         .map_or(0, |lifetime| i64::try_from(lifetime.as_millis()).unwrap_or(i64::MAX));
                     let expires = lifetime.and_then(|lifetime| Instant::now().checked_add(lifetime));
-                    (message, Some(Session { user, expires }))
+                    (message, Some(SaslSession { user, expires }))
                 }
                 Err(error) => {
                     tokio::time::sleep(self.security.failure_delay).await;
@@ -170,12 +170,12 @@ impl Authenticator<'_, '_> {
         }
     }
 
-    fn step(&self, exchange: &mut Exchange<'_>, message: &[u8]) -> Result<Step, AuthenticationError> {
+    fn step(&self, exchange: &mut Exchange<'_>, message: &[u8]) -> Result<SaslStep, AuthenticationError> {
         let image = self.broker.metadata.image();
         let now = self.broker.clock.now();
         let step = crate::environment::blocking(|| exchange.step(message, image.security(), now));
         match step.map_err(AuthenticationError::Rejected)? {
-            Step::Done { user, .. } if self.current_user.is_some_and(|current| current != user) => {
+            SaslStep::Done { user, .. } if self.current_user.is_some_and(|current| current != user) => {
                 Err(AuthenticationError::PrincipalChanged)
             }
             step => Ok(step),

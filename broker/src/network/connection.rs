@@ -44,7 +44,7 @@ mod tests;
 const MAX_REQUESTS_IN_FLIGHT: usize = 16;
 
 /// The result of a request.
-pub(crate) enum Outcome {
+pub(crate) enum RequestOutcome {
     /// Send this response.
     Respond(EncodedResponse),
     /// Send these bytes as a frame, for an API that the protocol crate does not list.
@@ -56,7 +56,7 @@ pub(crate) enum Outcome {
 }
 
 /// A started request.
-pub(crate) type Pending<'a> = Pin<Box<dyn Future<Output = Outcome> + Send + 'a>>;
+pub(crate) type Pending<'a> = Pin<Box<dyn Future<Output = RequestOutcome> + Send + 'a>>;
 
 /// The reason for an abnormal end of a connection.
 #[derive(Debug, thiserror::Error)]
@@ -241,21 +241,21 @@ impl<'a> Connection<'a> {
     async fn answer(
         &mut self,
         request: Option<InFlight<'_>>,
-        outcome: Outcome,
+        outcome: RequestOutcome,
     ) -> Result<(), ConnectionError> {
         request
             .into_iter()
             .for_each(|done| self.broker.metrics.requests.note(done.api, done.begun.elapsed()));
         match outcome {
-            Outcome::Respond(response) => {
+            RequestOutcome::Respond(response) => {
                 self.responses.write(&mut self.transport, response).await.map_err(ConnectionError::Write)
             }
-            Outcome::RespondRaw(body) => {
+            RequestOutcome::RespondRaw(body) => {
                 self.flush().await?;
                 self.transport.send_frame(&body).await.map_err(ConnectionError::Write)
             }
-            Outcome::Silence => Ok(()),
-            Outcome::Close(error) => Err(error.into()),
+            RequestOutcome::Silence => Ok(()),
+            RequestOutcome::Close(error) => Err(error.into()),
         }
     }
 
@@ -265,7 +265,7 @@ impl<'a> Connection<'a> {
 }
 
 /// Returns the outcome of the oldest in-flight request if it is ready.
-async fn poll_once(in_flight: &mut VecDeque<InFlight<'_>>) -> Option<Outcome> {
+async fn poll_once(in_flight: &mut VecDeque<InFlight<'_>>) -> Option<RequestOutcome> {
     let mut oldest = pin!(oldest(in_flight));
     poll_fn(|context| match oldest.as_mut().poll(context) {
         Poll::Ready(outcome) => Poll::Ready(Some(outcome)),
@@ -289,7 +289,7 @@ struct InFlight<'a> {
     _memory: Option<OwnedSemaphorePermit>,
 }
 
-async fn oldest(in_flight: &mut VecDeque<InFlight<'_>>) -> Outcome {
+async fn oldest(in_flight: &mut VecDeque<InFlight<'_>>) -> RequestOutcome {
     match in_flight.front_mut() {
         Some(request) => (&mut request.future).await,
         None => std::future::pending().await,

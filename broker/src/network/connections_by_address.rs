@@ -15,14 +15,14 @@ pub(crate) struct ConnectionsByAddress(Arc<Mutex<HashMap<IpAddr, usize>>>);
 
 /// A connection that is counted until this is dropped.
 #[derive(Debug)]
-pub(super) struct Admitted {
+pub(super) struct AdmittedConnection {
     address: IpAddr,
     open: ConnectionsByAddress,
 }
 
 impl ConnectionsByAddress {
     /// Counts a connection from `address`. Returns `None` if the address is already at `limit`.
-    pub(super) fn admit(&self, address: IpAddr, limit: usize) -> Option<Admitted> {
+    pub(super) fn admit(&self, address: IpAddr, limit: usize) -> Option<AdmittedConnection> {
         let address = address.to_canonical();
         let mut open = self.0.lock();
         let count = open.get(&address).copied().unwrap_or(0);
@@ -30,11 +30,11 @@ impl ConnectionsByAddress {
             return None;
         }
         open.insert(address, count + 1);
-        Some(Admitted { address, open: self.clone() })
+        Some(AdmittedConnection { address, open: self.clone() })
     }
 }
 
-impl Drop for Admitted {
+impl Drop for AdmittedConnection {
     fn drop(&mut self) {
         let mut open = self.open.0.lock();
         if let Some(count) = open.get_mut(&self.address) {

@@ -19,12 +19,12 @@ const LARGE_REQUEST_BYTES: usize = 4 << 20;
 /// The two pools: a quarter of the limit for ordinary requests, the rest for large ones.
 #[derive(Debug)]
 pub(crate) struct RequestMemory {
-    ordinary: Pool,
-    large: Pool,
+    ordinary: MemoryPool,
+    large: MemoryPool,
 }
 
 #[derive(Debug)]
-struct Pool {
+struct MemoryPool {
     size_bytes: usize,
     free: Arc<Semaphore>,
 }
@@ -41,7 +41,7 @@ impl RequestMemory {
     pub(super) fn with_limit(limit_bytes: usize) -> Self {
         let pool = |size_bytes: usize| {
             let size_bytes = size_bytes.clamp(1, Semaphore::MAX_PERMITS);
-            Pool { size_bytes, free: Arc::new(Semaphore::new(size_bytes)) }
+            MemoryPool { size_bytes, free: Arc::new(Semaphore::new(size_bytes)) }
         };
         Self { ordinary: pool(limit_bytes / 4), large: pool(limit_bytes / 4 * 3) }
     }

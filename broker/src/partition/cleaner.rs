@@ -42,11 +42,11 @@ pub(crate) struct Cleaner {
     pace: Arc<IoPace>,
     seed: u128,
     checkpoint_path: PathBuf,
-    progress: Mutex<Progress>,
+    progress: Mutex<CleanerProgress>,
 }
 
 #[derive(Default)]
-struct Progress {
+struct CleanerProgress {
     /// Partitions that are being compacted.
     busy: HashSet<PartitionId>,
     /// Partitions whose compaction failed.
@@ -69,7 +69,7 @@ impl Cleaner {
             let mut random = broker.random.lock();
             (u128::from(random.next_u64()) << 64) | u128::from(random.next_u64())
         };
-        let progress = Mutex::new(Progress { cleaned, ..Progress::default() });
+        let progress = Mutex::new(CleanerProgress { cleaned, ..CleanerProgress::default() });
         Self { broker, pace, seed, checkpoint_path, progress }
     }
 

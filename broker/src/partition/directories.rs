@@ -70,7 +70,7 @@ impl OpenPartitionError {
 
 /// Whether a partition is new or must exist.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Opening<'a> {
+pub(crate) enum PartitionOpenMode<'a> {
     New,
     Existing {
         clean: bool,
@@ -100,7 +100,7 @@ pub(super) struct OpenRequest<'a> {
     pub(super) topic: &'a TopicImage,
     pub(super) index: i32,
     pub(super) config: LogConfig,
-    pub(super) opening: Opening<'a>,
+    pub(super) opening: PartitionOpenMode<'a>,
     /// The records from this offset on are dropped.
     pub(super) trusted_end: Option<i64>,
     /// Whether the replica may be eligible as a leader, so that an empty log must not take its place.
@@ -154,24 +154,26 @@ impl Directories {
         }
         let storage = Arc::clone(&self.storage);
         let (mut log, report) = match opening {
-            Opening::New => PartitionLog::open(storage, &path, config, OpenOptions { clean: true }, now),
-            Opening::Replica { clean, .. } if missing_segments == MissingSegments::Rejected => {
+            PartitionOpenMode::New => {
+                PartitionLog::open(storage, &path, config, OpenOptions { clean: true }, now)
+            }
+            PartitionOpenMode::Replica { clean, .. } if missing_segments == MissingSegments::Rejected => {
                 PartitionLog::open_complete(storage, &path, config, OpenOptions { clean }, now)
             }
-            Opening::Replica { .. } if missing_segments == MissingSegments::Accepted => {
+            PartitionOpenMode::Replica { .. } if missing_segments == MissingSegments::Accepted => {
                 let on_loss = accepted_loss::recorder(&*self.storage, &path)?;
                 PartitionLog::open_reporting_loss(storage, &path, config, on_loss, now)
             }
-            Opening::Replica { clean, .. } => {
+            PartitionOpenMode::Replica { clean, .. } => {
                 PartitionLog::open(storage, &path, config, OpenOptions { clean }, now)
             }
-            Opening::Existing { clean } => {
+            PartitionOpenMode::Existing { clean } => {
                 PartitionLog::open_existing(storage, &path, config, OpenOptions { clean }, now)
             }
         }?;
         let lost_offsets = match opening {
-            Opening::Replica { .. } => accepted_loss::load(&*self.storage, &path)?,
-            Opening::New | Opening::Existing { .. } => 0,
+            PartitionOpenMode::Replica { .. } => accepted_loss::load(&*self.storage, &path)?,
+            PartitionOpenMode::New | PartitionOpenMode::Existing { .. } => 0,
         };
         if !is_marked {
             PartitionMetadata { topic_id: topic.id }.write(&*self.storage, &path)?;
@@ -196,7 +198,7 @@ impl Directories {
         image: &MetadataImage,
         topic: &TopicImage,
         index: i32,
-        opening: Opening<'_>,
+        opening: PartitionOpenMode<'_>,
     ) -> Result<bool, OpenPartitionReason> {
         let topic_id = topic.id;
         let path = &self.path_of(&topic.name, index);
@@ -205,7 +207,7 @@ impl Directories {
         };
         match (opening, image.topic_by_id(found)) {
             _ if found == topic_id => Ok(true),
-            (Opening::Existing { .. }, _) => {
+            (PartitionOpenMode::Existing { .. }, _) => {
                 Err(OpenPartitionReason::OtherTopic { found, expected: topic_id })
             }
             (_, Some(owner)) => Err(OpenPartitionReason::SameDirectory(Arc::clone(&owner.name))),

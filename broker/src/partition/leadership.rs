@@ -35,13 +35,13 @@ pub(crate) struct Leadership {
     min_isr: usize,
     /// The log end offset when the epoch began. The previous leader may have committed everything below it.
     epoch_start_offset: i64,
-    followers: BTreeMap<i32, Follower>,
+    followers: BTreeMap<i32, FollowerState>,
     /// The ISR that was proposed for the current partition epoch.
     proposed: Option<Vec<i32>>,
 }
 
 #[derive(Debug, Default)]
-struct Follower {
+struct FollowerState {
     /// `None` until its first fetch.
     progress: Option<FollowerFetch>,
     /// The last time at which the leader had no record that the follower has not copied since.
@@ -182,7 +182,7 @@ impl Leadership {
 
     /// Proposes to remove the followers that have not caught up for `max_lag`.
     pub(crate) fn remove_lagging(&mut self, end_offset: i64, max_lag: Duration, now: Duration) {
-        let is_lagging = |follower: &Follower| {
+        let is_lagging = |follower: &FollowerState| {
             follower.progress.is_none_or(|progress| progress.end_offset < end_offset)
                 && follower.caught_up_at.is_some_and(|at| now.saturating_sub(at) > max_lag)
         };

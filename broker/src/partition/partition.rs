@@ -63,7 +63,7 @@ enum Provenance {
 
 /// The metadata and configuration that apply to a replica.
 #[derive(Debug, Clone)]
-pub(crate) struct Assignment {
+pub(crate) struct ReplicaAssignment {
     pub(crate) node_id: i32,
     pub(crate) state: Arc<PartitionImage>,
     /// Capped at the replication factor.
@@ -170,8 +170,8 @@ impl Partition {
     }
 
     /// Applies the partition's committed metadata. Blocks on disk I/O if the replica must now sync its log.
-    pub(crate) fn assign(&self, assignment: Assignment, now: Duration) {
-        let Assignment { node_id, state, min_isr, syncs } = assignment;
+    pub(crate) fn assign(&self, assignment: ReplicaAssignment, now: Duration) {
+        let ReplicaAssignment { node_id, state, min_isr, syncs } = assignment;
         let log = self.write_log();
         let role = match state.leader {
             Some(leader) if leader == node_id => Role::Leader { epoch: state.leader_epoch },

@@ -9,10 +9,12 @@ use parking_lot::{Mutex, RwLock};
 use tidemill_environment::{Clock, Now};
 use tidemill_log::{ACCEPT_DATA_LOSS, LogConfig, PartitionLog, Storage};
 
-use super::directories::{Directories, MissingSegments, OpenPartitionError, OpenRequest, OpenedLog, Opening};
+use super::directories::{
+    Directories, MissingSegments, OpenPartitionError, OpenRequest, OpenedLog, PartitionOpenMode,
+};
 use super::fault::{Fault, FaultKind};
 use super::high_watermarks::HighWatermark;
-use super::partition::{Assignment, Partition, PartitionId, Role};
+use super::partition::{Partition, PartitionId, ReplicaAssignment, Role};
 use super::waiters::Closed;
 use super::{accepted_loss, parallel, set_aside};
 use crate::catalog::image::{MetadataImage, TopicImage};
@@ -29,7 +31,7 @@ pub(crate) type LogConfigOf =
 pub(crate) struct Partitions {
     by_id: RwLock<BTreeMap<PartitionId, Arc<Partition>>>,
     /// In a cluster, the assigned replicas that are not open.
-    unopened: Mutex<BTreeMap<PartitionId, Unopened>>,
+    unopened: Mutex<BTreeMap<PartitionId, UnopenedReplica>>,
     /// The failed replicas that have given up their logs.
     repairs: Mutex<BTreeSet<PartitionId>>,
     node_id: i32,
@@ -40,7 +42,7 @@ pub(crate) struct Partitions {
 }
 
 /// A replica that could not be opened, or that was closed for a repair.
-struct Unopened {
+struct UnopenedReplica {
     topic: Arc<str>,
     fault: Fault,
     log: KnownLog,
@@ -58,8 +60,10 @@ struct KnownLog {
 
 impl KnownLog {
     /// Returns the facts before the first attempt to open a log.
-    fn of(id: PartitionId, opening: Opening<'_>) -> Self {
-        let Opening::Replica { high_watermarks, is_recovered, .. } = opening else { return Self::default() };
+    fn of(id: PartitionId, opening: PartitionOpenMode<'_>) -> Self {
+        let PartitionOpenMode::Replica { high_watermarks, is_recovered, .. } = opening else {
+            return Self::default();
+        };
         let high_watermark = high_watermarks.get(&id).copied().unwrap_or(0);
         Self { high_watermark, must_exist: is_recovered || high_watermark > 0, trusted_end: None }
     }
@@ -187,14 +191,14 @@ impl Partitions {
                 tracing::error!(error = chain(&error), "cannot set a corrupt replica aside");
             }
             let log = KnownLog { trusted_end, ..KnownLog::default() };
-            self.unopened.lock().insert(id, Unopened { topic, fault, log });
+            self.unopened.lock().insert(id, UnopenedReplica { topic, fault, log });
         }
         !requested.is_empty()
     }
 
     /// Opens every partition of `image`, several at a time; `clean` skips the scan for torn tails.
     pub(crate) fn open_all(&self, image: &MetadataImage, clean: bool) -> Result<(), OpenPartitionError> {
-        self.open_each(image, added(&MetadataImage::default(), image), Opening::Existing { clean })
+        self.open_each(image, added(&MetadataImage::default(), image), PartitionOpenMode::Existing { clean })
     }
 
     /// Creates the partitions that `new` adds to `old`: all of them, or none.
@@ -203,7 +207,8 @@ impl Partitions {
         old: &MetadataImage,
         new: &MetadataImage,
     ) -> Result<(), OpenPartitionError> {
-        self.open_each(new, added(old, new), Opening::New).inspect_err(|_| self.discard_added(old, new))
+        self.open_each(new, added(old, new), PartitionOpenMode::New)
+            .inspect_err(|_| self.discard_added(old, new))
     }
 
     /// Deletes the partitions that `new` has and `old` does not.
@@ -255,7 +260,7 @@ impl Partitions {
         &self,
         old: &MetadataImage,
         new: &MetadataImage,
-        opening: Opening<'_>,
+        opening: PartitionOpenMode<'_>,
     ) -> Result<(), OpenPartitionError> {
         let is_missing = |&(topic, index): &(&TopicImage, i32)| {
             self.get(PartitionId { topic_id: topic.id, index }).is_none()
@@ -294,20 +299,22 @@ impl Partitions {
         if !state.adding.is_empty() && state.is_only_copy(self.node_id) {
             accepted_loss::prepare_for_followers(partition);
         }
-        partition
-            .assign(Assignment { node_id: self.node_id, state, min_isr, syncs }, self.clock.now().monotonic);
+        partition.assign(
+            ReplicaAssignment { node_id: self.node_id, state, min_isr, syncs },
+            self.clock.now().monotonic,
+        );
     }
 
     fn open_each(
         &self,
         image: &MetadataImage,
         wanted: Vec<(&TopicImage, i32)>,
-        opening: Opening<'_>,
+        opening: PartitionOpenMode<'_>,
     ) -> Result<(), OpenPartitionError> {
         let failed = Mutex::new(None);
         parallel::for_each(wanted, |(topic, index)| {
             // One broken replica must not keep a broker in a cluster from serving the others.
-            let go_on = failed.lock().is_none() || matches!(opening, Opening::Replica { .. });
+            let go_on = failed.lock().is_none() || matches!(opening, PartitionOpenMode::Replica { .. });
             if go_on && let Err(error) = self.open(image, topic, index, opening) {
                 failed.lock().get_or_insert(error);
             }
@@ -358,7 +365,7 @@ impl Partitions {
         image: &MetadataImage,
         topic: &TopicImage,
         index: i32,
-        opening: Opening<'_>,
+        opening: PartitionOpenMode<'_>,
     ) -> Result<(), OpenPartitionError> {
         let id = PartitionId { topic_id: topic.id, index };
         let (config, flush_policy) = (self.log_config_of)(topic, image);
@@ -370,15 +377,15 @@ impl Partitions {
             OpenRequest { topic, index, config, opening, trusted_end, must_exist, missing_segments };
         let opened = self.directories.open(image, request, self.clock.now());
         let OpenedLog { log, lost_offsets } = opened.inspect_err(|error| {
-            if matches!(opening, Opening::Replica { .. }) {
+            if matches!(opening, PartitionOpenMode::Replica { .. }) {
                 let topic = Arc::clone(&topic.name);
-                self.unopened.lock().insert(id, Unopened { topic, fault: error.fault(), log: known });
+                self.unopened.lock().insert(id, UnopenedReplica { topic, fault: error.fault(), log: known });
             }
         })?;
         let high_watermark = match opening {
-            Opening::Replica { .. } => known.high_watermark,
+            PartitionOpenMode::Replica { .. } => known.high_watermark,
             // A standalone broker has committed everything that it has recovered.
-            Opening::New | Opening::Existing { .. } => log.end_offset(),
+            PartitionOpenMode::New | PartitionOpenMode::Existing { .. } => log.end_offset(),
         };
         let partition = Arc::new(Partition::new(id, Arc::clone(&topic.name), log, high_watermark));
         partition.set_lost_offsets(lost_offsets);

@@ -38,20 +38,20 @@ pub(super) struct AppendJob {
 /// A shard's threads and their job queue.
 pub(super) struct Shard {
     jobs: mpsc::Sender<AppendThreadMessage>,
-    lane: Arc<Lane>,
+    lane: Arc<AppendLane>,
     threads: Mutex<Vec<JoinHandle<()>>>,
 }
 
 /// A message to the append thread.
 enum AppendThreadMessage {
-    Append(AppendJob, Waiting),
+    Append(AppendJob, QueuedBatchGuard),
     /// Exit after the jobs queued before this one.
     Stop,
 }
 
 /// State shared by inline appends and the append thread.
-struct Lane {
-    turn: Mutex<Turn>,
+struct AppendLane {
+    turn: Mutex<AppendTurn>,
     /// Batches that were handed to the thread and are not appended yet.
     waiting: AtomicUsize,
     syncs: SyncList,
@@ -60,21 +60,21 @@ struct Lane {
 
 /// Held while a batch is appended.
 #[derive(Default)]
-struct Turn {
+struct AppendTurn {
     stopped: bool,
 }
 
 /// Counts a batch as queued until it is appended or dropped.
-struct Waiting(Arc<Lane>);
+struct QueuedBatchGuard(Arc<AppendLane>);
 
-impl Waiting {
-    fn new(lane: &Arc<Lane>) -> Self {
+impl QueuedBatchGuard {
+    fn new(lane: &Arc<AppendLane>) -> Self {
         lane.waiting.fetch_add(1, Ordering::AcqRel);
         Self(Arc::clone(lane))
     }
 }
 
-impl Drop for Waiting {
+impl Drop for QueuedBatchGuard {
     fn drop(&mut self) {
         self.0.waiting.fetch_sub(1, Ordering::AcqRel);
     }
@@ -88,7 +88,7 @@ impl Shard {
         sync_times_ms: Histogram,
     ) -> std::io::Result<Self> {
         let (jobs, queue) = mpsc::channel(queue_length.max(1));
-        let lane = Arc::new(Lane {
+        let lane = Arc::new(AppendLane {
             turn: Mutex::default(),
             waiting: AtomicUsize::new(0),
             syncs: SyncList::default(),
@@ -123,7 +123,7 @@ impl Shard {
 
     /// Hands a job to the append thread, waiting while its queue is full.
     pub(super) async fn enqueue(&self, job: AppendJob) {
-        let waiting = Waiting::new(&self.lane);
+        let waiting = QueuedBatchGuard::new(&self.lane);
         if let Err(mpsc::error::SendError(AppendThreadMessage::Append(refused, _))) =
             self.jobs.send(AppendThreadMessage::Append(job, waiting)).await
         {
@@ -154,7 +154,7 @@ fn is_compressed(records: &[u8]) -> bool {
     records.get(22).is_some_and(|attributes| attributes & 0b111 != 0)
 }
 
-impl Lane {
+impl AppendLane {
     fn append_all(&self, mut queue: mpsc::Receiver<AppendThreadMessage>) {
         while let Some(AppendThreadMessage::Append(job, waiting)) = queue.blocking_recv() {
             let turn = self.turn.lock();

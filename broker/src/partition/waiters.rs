@@ -12,11 +12,11 @@ use super::partition::PartitionId;
 #[derive(Debug, Default)]
 pub(crate) struct FetchWaiter {
     changed: Notify,
-    partitions: Mutex<Awaited>,
+    partitions: Mutex<AwaitedPartitions>,
 }
 
 #[derive(Debug, Default)]
-struct Awaited {
+struct AwaitedPartitions {
     /// The partitions that will wake the waiter.
     parked: BTreeSet<PartitionId>,
     /// The partitions that have woken it, or that have more to read.

@@ -26,10 +26,10 @@ pub(crate) struct Peers {
     cluster_id: String,
     network: Arc<dyn Network>,
     security: Arc<OutgoingSecurity>,
-    nodes: Mutex<BTreeMap<Address, Arc<Node>>>,
+    nodes: Mutex<BTreeMap<Address, Arc<NodeConnections>>>,
 }
 
-struct Node {
+struct NodeConnections {
     permits: Semaphore,
     /// With the time of their last use, oldest first.
     idle: Mutex<Vec<(Instant, PeerConnection)>>,
@@ -66,7 +66,7 @@ impl Peers {
         timeout: Duration,
     ) -> Result<T, PeerError> {
         let node = Arc::clone(self.nodes.lock().entry(address.clone()).or_insert_with(|| {
-            Arc::new(Node { permits: Semaphore::new(MAX_CONNECTIONS), idle: Mutex::default() })
+            Arc::new(NodeConnections { permits: Semaphore::new(MAX_CONNECTIONS), idle: Mutex::default() })
         }));
         let exchange = async {
             let _permit = node.permits.acquire().await;
@@ -93,7 +93,7 @@ impl Peers {
     }
 }
 
-impl Node {
+impl NodeConnections {
     fn take_idle(&self) -> Option<PeerConnection> {
         let mut idle = self.idle.lock();
         idle.retain(|(since, connection)| since.elapsed() < IDLE_LIMIT && !connection.has_expired());

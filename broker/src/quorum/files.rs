@@ -25,7 +25,7 @@ pub(crate) struct VoterFiles {
 }
 
 /// The state after the last entry of a voter's log, whether or not that entry is committed.
-pub(crate) struct Latest {
+pub(crate) struct LatestVoterState {
     pub(crate) image: MetadataImage,
     pub(crate) members: Members,
 }
@@ -46,7 +46,7 @@ impl VoterFiles {
     }
 
     /// Applies the whole log to a copy of the snapshot. Call it before Raft starts.
-    pub(crate) fn latest(&self) -> io::Result<Latest> {
+    pub(crate) fn latest(&self) -> io::Result<LatestVoterState> {
         let mut image = MetadataImage::clone(&self.metadata.image());
         let mut members = self.metadata.members();
         for entry in self.log.entries_from(self.metadata.applied_end()) {
@@ -58,13 +58,13 @@ impl VoterFiles {
                 EntryPayload::Normal(_) | EntryPayload::Blank => {}
             }
         }
-        Ok(Latest { image, members })
+        Ok(LatestVoterState { image, members })
     }
 
     /// Replaces the log with a snapshot of the recovered metadata, in which this voter is the only one. It can be repeated
     /// after a crash.
     pub(crate) fn recover(&self, starts: &VoterStarts, wall_ms: i64) -> io::Result<()> {
-        let Latest { image, members } = self.latest()?;
+        let LatestVoterState { image, members } = self.latest()?;
         let id = self.log.id();
         let own = members.nodes.get(&id).ok_or_else(|| io::Error::other("this controller is not a voter"))?;
         for other in members.nodes.keys().filter(|other| **other != id) {

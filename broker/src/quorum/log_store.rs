@@ -31,7 +31,7 @@ pub(crate) struct LogStore {
     /// Locked during a write.
     files: Arc<Mutex<LogFiles>>,
     /// Never locked during I/O, so that a hanging disk blocks no reader.
-    cache: Arc<Mutex<Cache>>,
+    cache: Arc<Mutex<LogCache>>,
     disk: VoterDisk,
     clock: Arc<dyn Clock>,
 }
@@ -43,7 +43,7 @@ struct LogFiles {
 }
 
 /// The content of the files.
-struct Cache {
+struct LogCache {
     state: State,
     entries: BTreeMap<u64, EntryOf<Types>>,
 }
@@ -94,7 +94,7 @@ impl LogStore {
         }
         let mut files = LogFiles { storage, state_path, log };
         files.delete_purged(state.purged, &*clock)?;
-        let cache = Cache { state, entries: files.load_entries()? };
+        let cache = LogCache { state, entries: files.load_entries()? };
         Ok(Self { files: Arc::new(Mutex::new(files)), cache: Arc::new(Mutex::new(cache)), disk, clock })
     }
 

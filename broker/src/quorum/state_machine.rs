@@ -28,7 +28,7 @@ const RECENT_RECORDS: usize = 64;
 /// The committed metadata of one voter. Clones share it.
 #[derive(Clone)]
 pub(crate) struct StateMachine {
-    applied: Arc<Mutex<Applied>>,
+    applied: Arc<Mutex<AppliedLog>>,
     image: watch::Sender<Arc<MetadataImage>>,
     storage: Arc<dyn Storage>,
     disk: VoterDisk,
@@ -37,7 +37,7 @@ pub(crate) struct StateMachine {
 }
 
 #[derive(Default)]
-struct Applied {
+struct AppliedLog {
     last: Option<LogIdOf<Types>>,
     membership: StoredMembershipOf<Types>,
     /// The records that led to the current image.
@@ -98,7 +98,7 @@ impl StateMachine {
     }
 
     /// Returns whether the record took effect. The result is the same on every voter.
-    fn apply_record(&self, applied: &mut Applied, record: Record) -> bool {
+    fn apply_record(&self, applied: &mut AppliedLog, record: Record) -> bool {
         applied.bytes_since_snapshot += change::encode(&record.changes).len();
         let image = self.image();
         let Some(Ok(next)) = (image.end_offset() == record.base).then(|| image.after(&record.changes)) else {
@@ -115,10 +115,10 @@ impl StateMachine {
     fn restore(&self, snapshot: &StoredSnapshot) -> io::Result<()> {
         let image = MetadataImage::from_changes(&snapshot.changes, snapshot.end_offset).map_err(failed)?;
         let mut applied = self.applied.lock();
-        *applied = Applied {
+        *applied = AppliedLog {
             last: snapshot.applied.map(Into::into),
             membership: snapshot.membership(),
-            ..Applied::default()
+            ..AppliedLog::default()
         };
         self.image.send_replace(Arc::new(image));
         Ok(())

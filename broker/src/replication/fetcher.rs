@@ -25,7 +25,7 @@ use tokio::sync::watch;
 
 use super::follower::{self, FollowError};
 use super::session::FollowerSession;
-use super::throttle::Side;
+use super::throttle::ThrottleSide;
 use crate::broker_state::BrokerState;
 use crate::catalog::cluster::Address;
 use crate::catalog::image::MetadataImage;
@@ -46,12 +46,12 @@ const THROTTLE_CHECK: Duration = Duration::from_millis(50);
 
 /// A partition, and the leader epoch in which this broker follows it.
 #[derive(Debug, Clone)]
-pub(super) struct Followed {
+pub(super) struct FollowedPartition {
     pub(super) partition: Arc<Partition>,
     pub(super) epoch: i32,
 }
 
-impl PartialEq for Followed {
+impl PartialEq for FollowedPartition {
     fn eq(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.partition, &other.partition) && self.epoch == other.epoch
     }
@@ -63,16 +63,16 @@ pub(super) struct FetcherAssignment {
     pub(super) address: Address,
     pub(super) broker_epoch: i64,
     /// Sorted by id.
-    pub(super) partitions: Vec<Followed>,
+    pub(super) partitions: Vec<FollowedPartition>,
 }
 
 #[derive(Debug, Default)]
-struct Backoff {
+struct FetchBackoff {
     failures: u32,
     until: Duration,
 }
 
-impl Backoff {
+impl FetchBackoff {
     /// Returns whether the failure should be logged.
     fn fail(&mut self, now: Duration, max: Duration) -> bool {
         self.until = now + (MIN_BACKOFF * 2_u32.pow(self.failures.min(16))).min(max.max(MIN_BACKOFF));
@@ -81,14 +81,14 @@ impl Backoff {
     }
 }
 
-struct Fetcher<'a> {
+struct ReplicaFetcher<'a> {
     broker: &'a BrokerState,
     cluster: &'a Cluster,
     leader: i32,
     work: FetcherAssignment,
     connection: Option<PeerConnection>,
-    backoff: Backoff,
-    backoffs: BTreeMap<PartitionId, Backoff>,
+    backoff: FetchBackoff,
+    backoffs: BTreeMap<PartitionId, FetchBackoff>,
     session: FollowerSession,
     /// The position of the partition that comes first in the next full request, which is the one that always gets a batch.
     first: usize,
@@ -100,13 +100,13 @@ pub(super) async fn run(broker: Arc<BrokerState>, leader: i32, mut work: watch::
     let mut session = FollowerSession::default();
     loop {
         session.reset();
-        let mut fetcher = Fetcher {
+        let mut fetcher = ReplicaFetcher {
             broker: &broker,
             cluster,
             leader,
             work: work.borrow_and_update().clone(),
             connection: None,
-            backoff: Backoff::default(),
+            backoff: FetchBackoff::default(),
             backoffs: BTreeMap::new(),
             session,
             first: 0,
@@ -123,7 +123,7 @@ pub(super) async fn run(broker: Arc<BrokerState>, leader: i32, mut work: watch::
     }
 }
 
-impl Fetcher<'_> {
+impl ReplicaFetcher<'_> {
     fn now(&self) -> Duration {
         self.broker.clock.now().monotonic
     }
@@ -144,7 +144,7 @@ impl Fetcher<'_> {
             let sent = tokio::time::timeout(limit, self.send(&request)).await;
             match sent.unwrap_or(Err(PeerError::Timeout(limit))).inspect_err(|_| self.session.reset()) {
                 Ok(response) => {
-                    self.backoff = Backoff::default();
+                    self.backoff = FetchBackoff::default();
                     self.session.advance(response.session_id);
                     return response;
                 }
@@ -179,8 +179,8 @@ impl Fetcher<'_> {
         let id = partition.id();
         if let Some(pause) = self.backoffs.get(&id).and_then(|backoff| backoff.until.checked_sub(now)) {
             Some(pause + Duration::from_millis(1))
-        } else if self.cluster.throttles.is_exceeded(Side::Follower, now)
-            && Side::Follower.rate(self.broker, image, id, self.broker.node_id).is_some()
+        } else if self.cluster.throttles.is_exceeded(ThrottleSide::Follower, now)
+            && ThrottleSide::Follower.rate(self.broker, image, id, self.broker.node_id).is_some()
         {
             Some(THROTTLE_CHECK)
         } else {
@@ -197,7 +197,7 @@ impl Fetcher<'_> {
         let mut topics = Vec::<FetchTopic>::new();
         let mut forgotten_topics_data = Vec::new();
         for position in self.session.take_pending(self.work.partitions.len(), self.first) {
-            let Followed { partition, epoch } = &self.work.partitions[position];
+            let FollowedPartition { partition, epoch } = &self.work.partitions[position];
             let PartitionId { topic_id, index } = partition.id();
             if let Some(pause) = self.pause_of(partition, &image, now) {
                 wait = wait.min(pause);
@@ -259,8 +259,10 @@ impl Fetcher<'_> {
                 let size_bytes = data.records.as_ref().map_or(0, Records::size_bytes);
                 if size_bytes > 0 {
                     self.first = position + 1;
-                    if let Some(rate) = Side::Follower.rate(self.broker, &image, id, self.broker.node_id) {
-                        self.cluster.throttles.record(Side::Follower, size_bytes, rate, self.now());
+                    if let Some(rate) =
+                        ThrottleSide::Follower.rate(self.broker, &image, id, self.broker.node_id)
+                    {
+                        self.cluster.throttles.record(ThrottleSide::Follower, size_bytes, rate, self.now());
                     }
                 }
                 let followed = &self.work.partitions[position];

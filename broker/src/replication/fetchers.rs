@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use super::fetcher::{self, FetcherAssignment, Followed};
+use super::fetcher::{self, FetcherAssignment, FollowedPartition};
 use crate::broker_state::BrokerState;
 use crate::catalog::image::MetadataImage;
 use crate::partition::partition::{PartitionId, Role};
@@ -72,7 +72,7 @@ fn work_by_leader(
                 broker_epoch: own.epoch,
                 partitions: Vec::new(),
             });
-            work.partitions.push(Followed { partition, epoch });
+            work.partitions.push(FollowedPartition { partition, epoch });
         }
     }
     work

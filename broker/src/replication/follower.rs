@@ -8,7 +8,7 @@ use tidemill_protocol::messages::fetch::{EpochEndOffset, PartitionData};
 use tidemill_protocol::records::RecordBatch;
 use tidemill_protocol::{ErrorCode, Records};
 
-use super::fetcher::Followed;
+use super::fetcher::FollowedPartition;
 use crate::broker_state::BrokerState;
 use crate::environment::blocking;
 use crate::partition::group_commit::AppendFailure;
@@ -28,10 +28,10 @@ pub(super) enum FollowError {
 
 pub(super) async fn apply(
     broker: &BrokerState,
-    followed: &Followed,
+    followed: &FollowedPartition,
     data: PartitionData,
 ) -> Result<(), FollowError> {
-    let &Followed { ref partition, epoch } = followed;
+    let &FollowedPartition { ref partition, epoch } = followed;
     let repair = |change: &dyn Fn(&mut PartitionLog, Now) -> Result<(), MaintenanceError>| {
         blocking(|| partition.repair(epoch, |log| change(log, broker.clock.now()))).map_err(FollowError::Log)
     };
@@ -97,7 +97,11 @@ fn is_compacted(mut batches: Bytes, mut next_offset: i64) -> bool {
     false
 }
 
-async fn append(broker: &BrokerState, followed: &Followed, records: Bytes) -> Result<(), FollowError> {
+async fn append(
+    broker: &BrokerState,
+    followed: &FollowedPartition,
+    records: Bytes,
+) -> Result<(), FollowError> {
     // A leader that was deposed while it sent the response may have sent its successor's batches (KAFKA-18723).
     let mut rest = records.clone();
     while let Ok(Some(batch)) = RecordBatch::decode_next(&mut rest) {
@@ -114,7 +118,7 @@ async fn append(broker: &BrokerState, followed: &Followed, records: Bytes) -> Re
 }
 
 fn truncate(
-    followed: &Followed,
+    followed: &FollowedPartition,
     log: &mut PartitionLog,
     offset: i64,
     now: Now,

@@ -13,12 +13,12 @@ const BURST: Duration = Duration::from_secs(1);
 
 /// The end of a transfer at which a limit applies.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Side {
+pub(crate) enum ThrottleSide {
     Leader,
     Follower,
 }
 
-impl Side {
+impl ThrottleSide {
     /// Returns this broker's limit in bytes per second, if it applies to the traffic of `follower` in a partition.
     pub(crate) fn rate(
         self,
@@ -52,12 +52,12 @@ impl Side {
 pub(crate) struct Throttles([Mutex<Duration>; 2]);
 
 impl Throttles {
-    pub(crate) fn is_exceeded(&self, side: Side, now: Duration) -> bool {
+    pub(crate) fn is_exceeded(&self, side: ThrottleSide, now: Duration) -> bool {
         *self.0[side as usize].lock() > now
     }
 
     /// Charges a transfer at `rate` bytes per second.
-    pub(crate) fn record(&self, side: Side, size_bytes: usize, rate: u64, now: Duration) {
+    pub(crate) fn record(&self, side: ThrottleSide, size_bytes: usize, rate: u64, now: Duration) {
         let mut used_until = self.0[side as usize].lock();
         *used_until = (*used_until).max(now.saturating_sub(BURST))
             + Duration::from_secs_f64(size_bytes as f64 / rate as f64);
@@ -72,9 +72,9 @@ mod tests {
     fn bytes_beyond_the_burst_throttle_only_their_own_side() {
         let throttles = Throttles::default();
         let at = Duration::from_secs;
-        throttles.record(Side::Leader, 5000, 1000, at(100));
-        assert!(throttles.is_exceeded(Side::Leader, at(103)));
-        assert!(!throttles.is_exceeded(Side::Leader, at(104)));
-        assert!(!throttles.is_exceeded(Side::Follower, at(100)));
+        throttles.record(ThrottleSide::Leader, 5000, 1000, at(100));
+        assert!(throttles.is_exceeded(ThrottleSide::Leader, at(103)));
+        assert!(!throttles.is_exceeded(ThrottleSide::Leader, at(104)));
+        assert!(!throttles.is_exceeded(ThrottleSide::Follower, at(100)));
     }
 }

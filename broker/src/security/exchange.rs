@@ -26,7 +26,7 @@ const INVALID_TOKEN: &str = r#"{"status":"invalid_token"}"#;
 
 /// Why a client is rejected. The text is for the broker's log only.
 #[derive(Debug, Clone, thiserror::Error)]
-pub(crate) enum Rejection {
+pub(crate) enum SaslRejection {
     /// The message is invalid, whichever user it names.
     #[error(transparent)]
     Message(#[from] SaslError),
@@ -39,7 +39,7 @@ pub(crate) enum Rejection {
 }
 
 /// The result of one client message.
-pub(crate) enum Step {
+pub(crate) enum SaslStep {
     /// Send this message and wait for the next.
     Challenge(String),
     /// Send this message; the client is authenticated.
@@ -56,7 +56,7 @@ enum ExchangeState {
     Initial,
     AwaitingProof(Box<ScramServer>),
     /// The client has been sent an error challenge, and must acknowledge it.
-    Rejected(Rejection),
+    Rejected(SaslRejection),
 }
 
 impl<'a> Exchange<'a> {
@@ -65,7 +65,7 @@ impl<'a> Exchange<'a> {
     }
 
     /// Returns the reason if the client has already been told that it is rejected.
-    pub(crate) fn rejection(&self) -> Option<&Rejection> {
+    pub(crate) fn rejection(&self) -> Option<&SaslRejection> {
         if let ExchangeState::Rejected(rejection) = &self.state { Some(rejection) } else { None }
     }
 
@@ -75,11 +75,11 @@ impl<'a> Exchange<'a> {
         message: &[u8],
         image: &SecurityImage,
         now: Now,
-    ) -> Result<Step, Rejection> {
+    ) -> Result<SaslStep, SaslRejection> {
         let max_session = self.mechanism.max_session;
         let done = |user: &str, message: Result<String, SaslError>| match message {
-            Ok(message) => Ok(Step::Done { message, user: user.to_owned(), lifetime: max_session }),
-            Err(error) => Err(Rejection::Credentials { user: user.chars().take(100).collect(), error }),
+            Ok(message) => Ok(SaslStep::Done { message, user: user.to_owned(), lifetime: max_session }),
+            Err(error) => Err(SaslRejection::Credentials { user: user.chars().take(100).collect(), error }),
         };
         match (&self.state, &self.mechanism.verifier) {
             (ExchangeState::Rejected(rejection), _) => Err(rejection.clone()),
@@ -98,7 +98,7 @@ impl<'a> Exchange<'a> {
                 let server = ScramServer::new(*hash, request, credential);
                 let challenge = server.challenge().to_owned();
                 self.state = ExchangeState::AwaitingProof(Box::new(server));
-                Ok(Step::Challenge(challenge))
+                Ok(SaslStep::Challenge(challenge))
             }
             (ExchangeState::Initial, Verifier::OAuthBearer(validator)) => {
                 self.check_token(validator, message, now)
@@ -111,13 +111,13 @@ impl<'a> Exchange<'a> {
         validator: &TokenValidator,
         message: &[u8],
         now: Now,
-    ) -> Result<Step, Rejection> {
+    ) -> Result<SaslStep, SaslRejection> {
         let request = BearerRequest::parse(message)?;
         let token = match validator.validate(request.token, now.monotonic) {
             Ok(token) => token,
             Err(error) => {
                 self.state = ExchangeState::Rejected(error.into());
-                return Ok(Step::Challenge(INVALID_TOKEN.to_owned()));
+                return Ok(SaslStep::Challenge(INVALID_TOKEN.to_owned()));
             }
         };
         request.check_subject(&token.subject)?;
@@ -129,6 +129,6 @@ impl<'a> Exchange<'a> {
             if until_expiry_ms > 0 { distance } else { validator.clock_skew().saturating_sub(distance) };
         let remaining = remaining.max(Duration::from_millis(1));
         let lifetime = self.mechanism.max_session.map_or(remaining, |limit| limit.min(remaining));
-        Ok(Step::Done { message: String::new(), user: token.subject, lifetime: Some(lifetime) })
+        Ok(SaslStep::Done { message: String::new(), user: token.subject, lifetime: Some(lifetime) })
     }
 }

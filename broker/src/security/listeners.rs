@@ -51,12 +51,12 @@ pub(crate) struct SecuredListener {
     pub(crate) config: Listener,
     current: RwLock<Arc<ListenerSecurity>>,
     /// The inputs of the last attempt, so that a failure is reported once.
-    last_read: Mutex<Inputs>,
+    last_read: Mutex<SecurityInputs>,
 }
 
 /// The security keys of a listener, and the content of the files that they name.
 #[derive(PartialEq, Eq)]
-pub(super) struct Inputs {
+pub(super) struct SecurityInputs {
     pub(super) keys: Properties,
     files: Vec<Option<Vec<u8>>>,
 }
@@ -64,7 +64,7 @@ pub(super) struct Inputs {
 impl SecuredListener {
     /// Reads the listener's keys and files.
     pub(crate) fn new(config: &Listener, layers: BrokerLayers<'_>) -> Result<Self, ListenerError> {
-        let inputs = Inputs::read(config, layers);
+        let inputs = SecurityInputs::read(config, layers);
         let current = RwLock::new(Arc::new(ListenerSecurity::new(config, &inputs.keys)?));
         Ok(Self { config: config.clone(), current, last_read: Mutex::new(inputs) })
     }
@@ -76,7 +76,7 @@ impl SecuredListener {
 
     /// Checks that a configuration change leaves the listener usable. Blocks on disk I/O.
     pub(crate) fn validate(&self, layers: BrokerLayers<'_>) -> Result<(), ListenerError> {
-        let keys = Inputs::read(&self.config, layers).keys;
+        let keys = SecurityInputs::read(&self.config, layers).keys;
         if keys == self.last_read.lock().keys {
             return Ok(());
         }
@@ -86,7 +86,7 @@ impl SecuredListener {
     /// Applies changed keys and files. Invalid ones leave the current settings in use. Blocks on disk I/O.
     pub(crate) fn reload(&self, layers: BrokerLayers<'_>) {
         let mut last_read = self.last_read.lock();
-        let inputs = Inputs::read(&self.config, layers);
+        let inputs = SecurityInputs::read(&self.config, layers);
         if inputs == *last_read {
             return;
         }
@@ -101,7 +101,7 @@ impl SecuredListener {
     }
 }
 
-impl Inputs {
+impl SecurityInputs {
     pub(super) fn read(listener: &Listener, layers: BrokerLayers<'_>) -> Self {
         const PREFIXES: [&str; 6] =
             ["ssl.", "sasl.", "java.security.", "principal.", "connection", "socket.connection."];

@@ -7,7 +7,7 @@ use parking_lot::{Mutex, RwLock};
 use tidemill_credentials::{ScramHash, TlsKeys, UnusableKey, client_config};
 use tokio_rustls::TlsConnector;
 
-use super::listeners::{Inputs, ListenerError};
+use super::listeners::{ListenerError, SecurityInputs};
 use super::mechanisms::{self, JAAS};
 use crate::config::layers::BrokerLayers;
 use crate::config::listeners::{Listener, SecurityProtocol};
@@ -34,7 +34,7 @@ pub(crate) struct OutgoingSecurity {
     listener: Listener,
     mechanism_key: &'static str,
     current: RwLock<Arc<Credentials>>,
-    last_read: Mutex<Inputs>,
+    last_read: Mutex<SecurityInputs>,
 }
 
 impl OutgoingSecurity {
@@ -44,7 +44,7 @@ impl OutgoingSecurity {
         mechanism_key: &'static str,
         layers: BrokerLayers<'_>,
     ) -> Result<Self, ListenerError> {
-        let inputs = Inputs::read(listener, layers);
+        let inputs = SecurityInputs::read(listener, layers);
         let credentials = read(listener, mechanism_key, &inputs.keys)
             .map_err(|error| ListenerError::new(listener, error))?;
         let current = RwLock::new(Arc::new(credentials));
@@ -58,7 +58,7 @@ impl OutgoingSecurity {
     /// Applies changed keys and files. Invalid ones leave the current credentials in use. Blocks on disk I/O.
     pub(crate) fn reload(&self, layers: BrokerLayers<'_>) {
         let mut last_read = self.last_read.lock();
-        let inputs = Inputs::read(&self.listener, layers);
+        let inputs = SecurityInputs::read(&self.listener, layers);
         if inputs != *last_read {
             match read(&self.listener, self.mechanism_key, &inputs.keys) {
                 Ok(credentials) => *self.current.write() = Arc::new(credentials),

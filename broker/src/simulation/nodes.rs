@@ -23,7 +23,7 @@ use crate::disk::watch::DiskState;
 use crate::environment::{Environment, Network, Socket};
 use crate::error_chain::chain;
 use crate::network::listener::Acceptor;
-use crate::opening::{self, Plan};
+use crate::opening::{self, StartupPlan};
 use crate::partition::cleaner::Cleaner;
 use crate::partition::io_pace::IoPace;
 use crate::partition::partition::{Partition, PartitionId};
@@ -113,7 +113,7 @@ impl Node {
     }
 
     async fn run(self: Rc<Self>) -> turmoil::Result {
-        let plan = Plan::new(self.config())?;
+        let plan = StartupPlan::new(self.config())?;
         let mut acceptors = Vec::new();
         for listener in &plan.listeners {
             acceptors.push(Acceptor::Simulated(

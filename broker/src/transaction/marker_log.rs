@@ -81,19 +81,19 @@ pub(crate) struct MarkerAttempts(Mutex<AttemptsByProducer>);
 
 #[derive(Debug, Default)]
 struct AttemptsByProducer {
-    latest: BTreeMap<i64, (Instant, Arc<tokio::sync::Mutex<Attempt>>)>,
+    latest: BTreeMap<i64, (Instant, Arc<tokio::sync::Mutex<MarkerAttempt>>)>,
     /// The size at which expired entries are next removed.
     prune_at: usize,
 }
 
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Attempt {
+struct MarkerAttempt {
     coordinator_epoch: i32,
     number: u64,
 }
 
 impl MarkerAttempts {
-    fn of(&self, producer_id: i64) -> Arc<tokio::sync::Mutex<Attempt>> {
+    fn of(&self, producer_id: i64) -> Arc<tokio::sync::Mutex<MarkerAttempt>> {
         let mut all = self.0.lock();
         if all.latest.len() >= all.prune_at {
             all.latest.retain(|_, (used_at, _)| used_at.elapsed() < ATTEMPT_RETENTION);
@@ -109,7 +109,7 @@ impl MarkerAttempts {
 /// Carries out a coordinator's attempt, unless a later one has arrived. Returns an error code for each partition.
 pub(crate) async fn write_in_order(broker: &BrokerState, request: MarkerWrite) -> Vec<ErrorCode> {
     let MarkerWrite { marker, attempt, partitions } = request;
-    let attempt = Attempt { coordinator_epoch: marker.coordinator_epoch, number: attempt };
+    let attempt = MarkerAttempt { coordinator_epoch: marker.coordinator_epoch, number: attempt };
     let latest = broker.marker_attempts.of(marker.producer.id);
     // Held until the markers are appended, so that a later attempt cannot overtake this one.
     let mut latest = latest.lock().await;

@@ -83,7 +83,7 @@ impl From<ErrorCode> for TransitionError {
 
 /// The parameters of InitProducerId.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Initialize {
+pub(crate) struct InitParameters {
     /// `transaction.timeout.ms` of the producer.
     pub(crate) timeout_ms: i32,
     /// The producer's current id and epoch, if it has any (KIP-360).
@@ -94,7 +94,7 @@ pub(crate) struct Initialize {
 
 /// The result of InitProducerId.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Initialized {
+pub(crate) enum InitOutcome {
     /// The transactional id belongs to this producer.
     As(Producer),
     /// The previous producer's open transaction is being aborted. The client must retry.
@@ -103,7 +103,7 @@ pub(crate) enum Initialized {
 
 /// The parameters of EndTxn.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct End {
+pub(crate) struct EndTxnParameters {
     pub(crate) producer: Producer,
     pub(crate) committed: bool,
     /// Whether the client accepts a bumped epoch in the response (EndTxn version 5, KIP-890).
@@ -114,7 +114,7 @@ pub(crate) struct End {
 
 /// Whether a record of the new state must be appended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Change {
+pub(crate) enum StateChange {
     Append,
     Nothing,
 }
@@ -166,9 +166,9 @@ impl Transaction {
     /// written.
     pub(crate) fn initialize(
         &mut self,
-        request: &Initialize,
+        request: &InitParameters,
         now_ms: i64,
-    ) -> Result<Initialized, TransitionError> {
+    ) -> Result<InitOutcome, TransitionError> {
         if !request.current.is_none_or(|current| self.knows(current)) {
             return Err(ErrorCode::ProducerFenced.into());
         }
@@ -182,7 +182,7 @@ impl Transaction {
                     return Err(ErrorCode::ProducerFenced.into());
                 }
                 self.abort_and_fence(now_ms);
-                Ok(Initialized::AbortsFirst)
+                Ok(InitOutcome::AbortsFirst)
             }
             TransactionState::Empty | TransactionState::CompleteCommit | TransactionState::CompleteAbort => {
                 self.next_producer(request)?;
@@ -191,7 +191,7 @@ impl Transaction {
                 self.start_ms = -1;
                 self.updated_ms = now_ms;
                 self.client_version = 0;
-                Ok(Initialized::As(self.producer))
+                Ok(InitOutcome::As(self.producer))
             }
         }
     }
@@ -211,7 +211,7 @@ impl Transaction {
             || (current.id == self.previous_id && current.is_exhausted())
     }
 
-    fn next_producer(&mut self, request: &Initialize) -> Result<(), TransitionError> {
+    fn next_producer(&mut self, request: &InitParameters) -> Result<(), TransitionError> {
         let Producer { id, epoch } = self.producer;
         let same_epoch = request.current.is_none_or(|current| current.epoch == epoch);
         if self.producer.is_exhausted() && same_epoch {
@@ -243,10 +243,10 @@ impl Transaction {
         producer: Producer,
         partitions: &BTreeSet<TopicPartition>,
         now_ms: i64,
-    ) -> Result<Change, ErrorCode> {
+    ) -> Result<StateChange, ErrorCode> {
         self.check_open(producer)?;
         if self.state == TransactionState::Ongoing && partitions.is_subset(&self.partitions) {
-            return Ok(Change::Nothing);
+            return Ok(StateChange::Nothing);
         }
         if self.state != TransactionState::Ongoing {
             self.start_ms = now_ms;
@@ -257,7 +257,7 @@ impl Transaction {
         // The producer uses the current epoch, so the previous one is no longer needed.
         self.last_epoch = -1;
         self.client_version = 0;
-        Ok(Change::Append)
+        Ok(StateChange::Append)
     }
 
     /// Returns those of `partitions` that are not in the transaction.
@@ -302,7 +302,11 @@ impl Transaction {
     /// # Errors
     /// INVALID_TXN_STATE if the state does not allow this outcome, CONCURRENT_TRANSACTIONS while markers are
     /// being written, or an error from [`Self::check_producer`].
-    pub(crate) fn end(&mut self, request: &End, now_ms: i64) -> Result<Change, TransitionError> {
+    pub(crate) fn end(
+        &mut self,
+        request: &EndTxnParameters,
+        now_ms: i64,
+    ) -> Result<StateChange, TransitionError> {
         if request.raises_epoch && self.was_ended_by(request.producer) {
             return Ok(self.repeat(request.committed)?);
         }
@@ -335,9 +339,9 @@ impl Transaction {
         self.client_version >= EPOCH_PER_TRANSACTION && (raised || renewed)
     }
 
-    fn repeat(&self, committed: bool) -> Result<Change, ErrorCode> {
+    fn repeat(&self, committed: bool) -> Result<StateChange, ErrorCode> {
         if self.state.completed() == Some(committed) {
-            Ok(Change::Nothing)
+            Ok(StateChange::Nothing)
         } else if self.state.preparing() == Some(committed) {
             Err(ErrorCode::ConcurrentTransactions)
         } else {
@@ -345,7 +349,7 @@ impl Transaction {
         }
     }
 
-    fn decide(&mut self, request: &End, now_ms: i64) -> Result<Change, TransitionError> {
+    fn decide(&mut self, request: &EndTxnParameters, now_ms: i64) -> Result<StateChange, TransitionError> {
         if request.raises_epoch {
             if self.producer.is_exhausted() {
                 self.next_id = request.fresh_id.ok_or(TransitionError::NeedsProducerId)?;
@@ -359,7 +363,7 @@ impl Transaction {
         }
         self.state = TransactionState::prepare(request.committed);
         self.updated_ms = now_ms;
-        Ok(Change::Append)
+        Ok(StateChange::Append)
     }
 
     /// Moves the open transaction to PrepareAbort and bumps the epoch to fence its producer.

@@ -13,7 +13,7 @@ use tokio::sync::{Notify, watch};
 use super::Metadata;
 use super::brokers::{Brokers, Lane};
 use super::failures;
-use super::refresh::{self, Interest};
+use super::refresh::{self, MetadataInterest};
 use super::shared::Share;
 use crate::config::{ConfigError, ConnectionConfig};
 use crate::connection::{self, Backoff, BrokerAddress, CallError, Channel};
@@ -41,7 +41,7 @@ pub(super) struct ClusterState {
     /// Present if the client shares connections with others.
     share: Option<Share>,
     pub(super) published: watch::Sender<Arc<Metadata>>,
-    pub(super) interest: Mutex<Interest>,
+    pub(super) interest: Mutex<MetadataInterest>,
     pub(super) wanted: Arc<Notify>,
     pub(super) last_error: Mutex<Option<String>>,
     /// The TLS or SASL failure of the latest metadata request.
@@ -68,7 +68,7 @@ impl Cluster {
             brokers: Brokers::new(config.clone()),
             share: config.shared.as_ref().and_then(|shared| shared.join(&config)),
             published: watch::Sender::new(Arc::new(Metadata::default())),
-            interest: Mutex::new(Interest { may_create, ..Interest::default() }),
+            interest: Mutex::new(MetadataInterest { may_create, ..MetadataInterest::default() }),
             wanted: Arc::new(Notify::new()),
             last_error: Mutex::new(None),
             rejection: watch::Sender::new(None),

@@ -15,10 +15,10 @@ use crate::network;
 /// How long a failure is remembered if the broker is not contacted again.
 const RETENTION: Duration = Duration::from_secs(300);
 
-static FAILURES: LazyLock<Mutex<HashMap<BrokerAddress, Failure>>> = LazyLock::new(Mutex::default);
+static FAILURES: LazyLock<Mutex<HashMap<BrokerAddress, ConnectionFailure>>> = LazyLock::new(Mutex::default);
 
 #[derive(Clone, Copy)]
-struct Failure {
+struct ConnectionFailure {
     at: Duration,
     is_logged: bool,
 }
@@ -58,6 +58,6 @@ fn insert(address: &BrokerAddress, is_logged: bool) -> bool {
     let mut failures = FAILURES.lock();
     failures.retain(|_, failure| at.saturating_sub(failure.at) < RETENTION);
     let was_logged = failures.get(address).is_some_and(|failure| failure.is_logged);
-    failures.insert(address.clone(), Failure { at, is_logged: is_logged || was_logged });
+    failures.insert(address.clone(), ConnectionFailure { at, is_logged: is_logged || was_logged });
     was_logged
 }

@@ -15,7 +15,7 @@ use crate::network;
 
 /// The metadata that a client needs.
 #[derive(Debug, Default)]
-pub(super) struct Interest {
+pub(super) struct MetadataInterest {
     /// Topics by name.
     pub(super) topics: BTreeSet<Arc<str>>,
     /// Every topic of the cluster, for subscriptions by pattern.
@@ -86,7 +86,7 @@ async fn refresh(client: &ClusterState) -> bool {
     }
 }
 
-fn metadata_request(interest: &Interest) -> MetadataRequest {
+fn metadata_request(interest: &MetadataInterest) -> MetadataRequest {
     let named = |name: &Arc<str>| MetadataRequestTopic {
         name: Some(name.to_string()),
         ..MetadataRequestTopic::default()

@@ -14,7 +14,7 @@ const MAX_DECOMPRESSED_BYTES: usize = 256 * 1024 * 1024;
 
 /// A transaction that was aborted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Aborted {
+pub(super) struct AbortedTransaction {
     pub(super) producer_id: i64,
     pub(super) first_offset: i64,
 }
@@ -24,7 +24,7 @@ pub(super) struct Aborted {
 struct FetchedRecords {
     rest: Bytes,
     /// Aborted transactions that begin at or after the next batch, in order of their first offset.
-    aborted: VecDeque<Aborted>,
+    aborted: VecDeque<AbortedTransaction>,
     high_watermark: i64,
 }
 
@@ -108,7 +108,7 @@ impl Buffered {
     }
 
     /// Adds the complete batches of a Fetch response.
-    pub(super) fn push(&mut self, records: Bytes, aborted: Vec<Aborted>, high_watermark: i64) {
+    pub(super) fn push(&mut self, records: Bytes, aborted: Vec<AbortedTransaction>, high_watermark: i64) {
         self.size_bytes += records.len();
         let mut aborted = aborted;
         aborted.sort_unstable_by_key(|transaction| transaction.first_offset);
@@ -200,7 +200,7 @@ impl Buffered {
 /// Advances the set of aborted transactions to `batch`, and returns whether the batch must be hidden.
 fn note_aborted(
     aborting: &mut HashSet<i64>,
-    aborted: &mut VecDeque<Aborted>,
+    aborted: &mut VecDeque<AbortedTransaction>,
     batch: &RecordBatch,
     options: ReadOptions,
 ) -> Result<bool, BatchError> {

@@ -3,7 +3,7 @@
 use bytes::{Bytes, BytesMut};
 use tidemill_protocol::records::{BatchBuilder, BatchOptions, EndTransactionMarker, ProducerIdentity};
 
-use super::buffered::{Aborted, Buffered, ReadOptions};
+use super::buffered::{AbortedTransaction, Buffered, ReadOptions};
 use crate::TopicPartition;
 use crate::config::IsolationLevel;
 
@@ -64,9 +64,9 @@ impl Log {
     }
 }
 
-fn aborted(of: &[(i64, i64)]) -> Vec<Aborted> {
+fn aborted(of: &[(i64, i64)]) -> Vec<AbortedTransaction> {
     let of = of.iter();
-    of.map(|&(producer_id, first_offset)| Aborted { producer_id, first_offset }).collect()
+    of.map(|&(producer_id, first_offset)| AbortedTransaction { producer_id, first_offset }).collect()
 }
 
 /// Takes everything from `position` on; the values, and the position behind them.

@@ -10,7 +10,7 @@ use tokio::sync::{mpsc, oneshot};
 use super::errors::CommitError;
 use super::handle::Consumer;
 use super::membership::Membership;
-use super::state::{ConsumerCore, Subscription};
+use super::state::{ConsumerCore, SubscriptionMode};
 use crate::cluster::{CoordinatorError, CoordinatorLink};
 use crate::committed::{self, CommitIdentity};
 use crate::network;
@@ -92,7 +92,7 @@ async fn commit(
 fn is_gone(shared: &ConsumerCore, topic: &str) -> bool {
     let state = shared.state.lock();
     let reads_others = |member: &Membership| !member.topics().contains(topic);
-    matches!(state.subscription, Subscription::Pattern { .. })
+    matches!(state.subscription, SubscriptionMode::Pattern { .. })
         && state.membership.as_ref().is_some_and(reads_others)
 }
 

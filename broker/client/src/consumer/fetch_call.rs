@@ -13,7 +13,7 @@ use tidemill_protocol::messages::fetch::{
 use tidemill_protocol::primitives::Records;
 use tidemill_protocol::{ErrorCode, Uuid};
 
-use super::buffered::Aborted;
+use super::buffered::AbortedTransaction;
 use super::fetch_plan::FetchTarget;
 use super::fetcher::FetchResult;
 use super::shared_fetches::FetchKey;
@@ -173,7 +173,7 @@ fn answer(row: PartitionData, whole: ErrorCode) -> FetchResult {
         last_stable_offset: row.last_stable_offset,
         diverging_end: (row.diverging_epoch.end_offset >= 0).then_some(row.diverging_epoch.end_offset),
         aborted: aborted
-            .map(|row| Aborted { producer_id: row.producer_id, first_offset: row.first_offset })
+            .map(|row| AbortedTransaction { producer_id: row.producer_id, first_offset: row.first_offset })
             .collect(),
         records: match row.records {
             Some(Records::Inline(bytes)) => bytes,

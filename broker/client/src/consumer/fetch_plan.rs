@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::partition_state::{Partition, Phase, Position, ResetTo};
+use super::partition_state::{FetchPhase, PartitionState, Position, ResetTo};
 use crate::TopicPartition;
 use crate::cluster::Metadata;
 
@@ -46,7 +46,7 @@ pub(super) enum FetchEffect {
 
 /// The requests collected by one call of `drain`.
 #[derive(Default)]
-pub(super) struct Plan {
+pub(super) struct FetchPlan {
     pub(super) now_ms: i64,
     pub(super) fetches: BTreeMap<i32, Vec<FetchTarget>>,
     pub(super) resets: BTreeMap<i32, Vec<ResetTarget>>,
@@ -56,7 +56,7 @@ pub(super) struct Plan {
     pub(super) wake_at: Option<Duration>,
 }
 
-impl Plan {
+impl FetchPlan {
     /// Makes the driver drain again no later than `at`.
     pub(super) fn wake_no_later_than(&mut self, at: Duration) {
         self.wake_at = Some(self.wake_at.map_or(at, |known| known.min(at)));
@@ -66,11 +66,11 @@ impl Plan {
     pub(super) fn add(
         &mut self,
         partition: &TopicPartition,
-        state: &Partition,
+        state: &PartitionState,
         view: &Metadata,
         busy_nodes: &BTreeSet<i32>,
     ) {
-        if state.phase == Phase::AwaitCommitted {
+        if state.phase == FetchPhase::AwaitCommitted {
             self.committed.push((partition.clone(), state.generation));
             return;
         }
@@ -83,7 +83,7 @@ impl Plan {
         // After a failure the leader may have changed.
         self.leaderless |= state.failures > 0;
         match state.phase {
-            Phase::AwaitReset(to) => self.resets.entry(leader).or_default().push(ResetTarget {
+            FetchPhase::AwaitReset(to) => self.resets.entry(leader).or_default().push(ResetTarget {
                 partition: partition.clone(),
                 generation: state.generation,
                 timestamp: match to {
@@ -95,7 +95,7 @@ impl Plan {
                 },
                 leader_epoch,
             }),
-            Phase::Fetching if !busy_nodes.contains(&leader) => {
+            FetchPhase::Fetching if !busy_nodes.contains(&leader) => {
                 self.fetches.entry(leader).or_default().push(FetchTarget {
                     partition: partition.clone(),
                     generation: state.generation,

@@ -9,7 +9,7 @@ use super::buffered::fetched_end;
 use super::errors::PollError;
 use super::fetch_plan::{FetchTarget, ResetTarget};
 use super::fetcher::{FetchResult, Fetcher};
-use super::partition_state::{Partition, Phase, Position, ResetTo};
+use super::partition_state::{FetchPhase, PartitionState, Position, ResetTo};
 use crate::config::AutoOffsetReset;
 use crate::list_offsets::LATEST;
 use crate::{OffsetAndMetadata, OffsetAndTimestamp, TopicPartition};
@@ -56,7 +56,7 @@ impl Fetcher {
                 self.start_at(&target.partition, position);
             }
             // No record is at or after the timestamp, so start at the end of the log.
-            Ok(None) => state.phase = Phase::AwaitReset(ResetTo::Timestamp(LATEST)),
+            Ok(None) => state.phase = FetchPhase::AwaitReset(ResetTo::Timestamp(LATEST)),
             Err(code) if code.is_retriable() => self.back_off(&target.partition, now),
             Err(code) => self.stop(&target.partition, code),
         }
@@ -86,7 +86,7 @@ impl Fetcher {
             Ok(None) => match reset {
                 Some(phase) => state.phase = phase,
                 None => {
-                    state.phase = Phase::Stopped;
+                    state.phase = FetchPhase::Stopped;
                     self.report(PollError::NoOffset { partition: partition.clone() });
                 }
             },
@@ -136,7 +136,7 @@ impl Fetcher {
             }
             Err(source) => {
                 let offset = state.fetch.offset;
-                state.phase = Phase::Stopped;
+                state.phase = FetchPhase::Stopped;
                 self.report(PollError::Corrupt { partition: partition.clone(), offset, source });
             }
         }
@@ -159,7 +159,7 @@ impl Fetcher {
                 state.phase = phase;
             }
             None => {
-                state.phase = Phase::Stopped;
+                state.phase = FetchPhase::Stopped;
                 self.report(PollError::OffsetOutOfRange { partition: partition.clone(), offset });
             }
         }
@@ -173,7 +173,7 @@ impl Fetcher {
         if self.settings.reset == AutoOffsetReset::None {
             let partition = partition.clone();
             if let Some(state) = self.partitions.get_mut(&partition) {
-                state.phase = Phase::Stopped;
+                state.phase = FetchPhase::Stopped;
             }
             self.report(PollError::Truncated { partition, offset, end_offset });
         } else {
@@ -190,7 +190,7 @@ impl Fetcher {
 
     fn stop(&mut self, partition: &TopicPartition, code: ErrorCode) {
         if let Some(state) = self.partitions.get_mut(partition) {
-            state.phase = Phase::Stopped;
+            state.phase = FetchPhase::Stopped;
         }
         self.report(PollError::Refused { partition: partition.clone(), code });
     }
@@ -204,7 +204,7 @@ impl Fetcher {
         state.not_before = now + self.settings.backoff.delay(state.failures, &mut self.random);
     }
 
-    fn current(&mut self, partition: &TopicPartition, generation: u64) -> Option<&mut Partition> {
+    fn current(&mut self, partition: &TopicPartition, generation: u64) -> Option<&mut PartitionState> {
         self.partitions.get_mut(partition).filter(|state| state.generation == generation)
     }
 }

@@ -23,10 +23,10 @@ use bytes::Bytes;
 use tidemill_environment::{Now, SeededRandom};
 use tidemill_protocol::ErrorCode;
 
-use super::buffered::{Aborted, ReadOptions};
+use super::buffered::{AbortedTransaction, ReadOptions};
 use super::errors::PollError;
-use super::fetch_plan::{FetchEffect, Plan};
-use super::partition_state::{Partition, Phase, Position, ResetTo};
+use super::fetch_plan::{FetchEffect, FetchPlan};
+use super::partition_state::{FetchPhase, PartitionState, Position, ResetTo};
 use super::polled::ConsumedBatch;
 use crate::cluster::Metadata;
 use crate::config::{AutoOffsetReset, ConsumerConfig};
@@ -47,7 +47,7 @@ pub(super) struct FetchResult {
     pub(super) last_stable_offset: i64,
     /// End offset of the position's leader epoch, if the log was truncated below the fetch position.
     pub(super) diverging_end: Option<i64>,
-    pub(super) aborted: Vec<Aborted>,
+    pub(super) aborted: Vec<AbortedTransaction>,
     pub(super) records: Bytes,
 }
 
@@ -80,7 +80,7 @@ impl FetcherSettings {
 #[derive(Debug)]
 pub(super) struct Fetcher {
     pub(super) settings: FetcherSettings,
-    pub(super) partitions: BTreeMap<TopicPartition, Partition>,
+    pub(super) partitions: BTreeMap<TopicPartition, PartitionState>,
     pub(super) busy_nodes: BTreeSet<i32>,
     pub(super) next_generation: u64,
     /// Partitions in the order in which polls serve them.
@@ -115,9 +115,9 @@ impl Fetcher {
             return;
         }
         let generation = self.new_generation();
-        let phase = if use_committed { Phase::AwaitCommitted } else { self.initial_reset(&partition) };
+        let phase = if use_committed { FetchPhase::AwaitCommitted } else { self.initial_reset(&partition) };
         self.turn.push_back(partition.clone());
-        self.partitions.insert(partition, Partition::new(generation, phase, held));
+        self.partitions.insert(partition, PartitionState::new(generation, phase, held));
     }
 
     /// Removes a partition.
@@ -139,12 +139,12 @@ impl Fetcher {
 
     /// Sets the position.
     pub(super) fn seek(&mut self, partition: &TopicPartition, position: Position) -> bool {
-        self.restart(partition, Phase::Fetching, position)
+        self.restart(partition, FetchPhase::Fetching, position)
     }
 
     /// Sets the position to the offset of `timestamp` (or one of Kafka's special values).
     pub(super) fn seek_to_time(&mut self, partition: &TopicPartition, timestamp: i64) -> bool {
-        self.restart(partition, Phase::AwaitReset(ResetTo::Timestamp(timestamp)), Position::UNKNOWN)
+        self.restart(partition, FetchPhase::AwaitReset(ResetTo::Timestamp(timestamp)), Position::UNKNOWN)
     }
 
     /// Pauses or resumes.
@@ -197,8 +197,8 @@ impl Fetcher {
             self.stop_recreated_topics(view);
         }
         let max_wait = self.settings.max_wait;
-        let mut plan = Plan { now_ms: now.wall_ms, max_wait, ..Plan::default() };
-        let is_below_limit = |is_counted: fn(&&Partition) -> bool| {
+        let mut plan = FetchPlan { now_ms: now.wall_ms, max_wait, ..FetchPlan::default() };
+        let is_below_limit = |is_counted: fn(&&PartitionState) -> bool| {
             let counted = self.partitions.values().filter(is_counted);
             counted.map(|state| state.buffered.size_bytes()).sum::<usize>() < self.settings.buffer_bytes
         };
@@ -236,7 +236,7 @@ impl Fetcher {
         let mut recreated = Vec::new();
         for (partition, state) in &mut self.partitions {
             let id = view.topic_id(&partition.topic);
-            if state.phase != Phase::Fetching || id.is_zero() {
+            if state.phase != FetchPhase::Fetching || id.is_zero() {
                 continue;
             }
             if state.topic_id.is_zero() {
@@ -246,7 +246,7 @@ impl Fetcher {
             }
         }
         for (partition, position) in recreated {
-            self.restart(&partition, Phase::Stopped, position);
+            self.restart(&partition, FetchPhase::Stopped, position);
             self.report(PollError::OffsetOutOfRange { partition, offset: position.offset });
         }
     }
@@ -278,7 +278,7 @@ impl Fetcher {
         let Some(state) = self.partitions.get_mut(partition) else {
             return Ok(());
         };
-        if state.paused || state.held || state.phase != Phase::Fetching {
+        if state.paused || state.held || state.phase != FetchPhase::Fetching {
             return Ok(());
         }
         while *left > 0 && !state.buffered.is_empty() {
@@ -295,7 +295,7 @@ impl Fetcher {
                 Err(source) => {
                     // Invalidate the in-flight fetch, which would return records after the corrupt batch.
                     let position = state.position;
-                    self.restart(partition, Phase::Fetching, position);
+                    self.restart(partition, FetchPhase::Fetching, position);
                     if !batches.is_empty() {
                         // Return the valid records first. The next poll reports the corruption.
                         return Ok(());
@@ -309,7 +309,7 @@ impl Fetcher {
         Ok(())
     }
 
-    fn restart(&mut self, partition: &TopicPartition, phase: Phase, position: Position) -> bool {
+    fn restart(&mut self, partition: &TopicPartition, phase: FetchPhase, position: Position) -> bool {
         let generation = self.new_generation();
         let Some(state) = self.partitions.get_mut(partition) else {
             return false;
@@ -337,19 +337,19 @@ impl Fetcher {
         self.next_generation
     }
 
-    fn initial_reset(&mut self, partition: &TopicPartition) -> Phase {
+    fn initial_reset(&mut self, partition: &TopicPartition) -> FetchPhase {
         self.initial_reset_phase().unwrap_or_else(|| {
             self.report(PollError::NoOffset { partition: partition.clone() });
-            Phase::Stopped
+            FetchPhase::Stopped
         })
     }
 
     /// Returns the phase that `auto.offset.reset` selects, or `None` for `none`.
-    pub(super) fn initial_reset_phase(&self) -> Option<Phase> {
+    pub(super) fn initial_reset_phase(&self) -> Option<FetchPhase> {
         match self.settings.reset {
-            AutoOffsetReset::Earliest => Some(Phase::AwaitReset(ResetTo::Timestamp(EARLIEST))),
-            AutoOffsetReset::Latest => Some(Phase::AwaitReset(ResetTo::Timestamp(LATEST))),
-            AutoOffsetReset::ByDuration(age) => Some(Phase::AwaitReset(ResetTo::Age(age))),
+            AutoOffsetReset::Earliest => Some(FetchPhase::AwaitReset(ResetTo::Timestamp(EARLIEST))),
+            AutoOffsetReset::Latest => Some(FetchPhase::AwaitReset(ResetTo::Timestamp(LATEST))),
+            AutoOffsetReset::ByDuration(age) => Some(FetchPhase::AwaitReset(ResetTo::Age(age))),
             AutoOffsetReset::None => None,
         }
     }

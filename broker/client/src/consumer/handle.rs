@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 use super::assignors::{self, Assignor};
 use super::errors::{PollError, SubscribeError};
 use super::polled::Polled;
-use super::state::{ConsumerCore, Subscription};
+use super::state::{ConsumerCore, SubscriptionMode};
 use super::{BlockingConsumer, commits, driver, membership_calls};
 use crate::TopicPartition;
 use crate::cluster::Cluster;
@@ -97,10 +97,11 @@ impl Consumer {
         let topics: BTreeSet<Arc<str>> =
             wanted.iter().map(|partition| Arc::clone(&partition.topic)).collect();
         self.shared.change(|state| {
-            if matches!(state.subscription, Subscription::Topics | Subscription::Pattern { .. }) {
+            if matches!(state.subscription, SubscriptionMode::Topics | SubscriptionMode::Pattern { .. }) {
                 return Err(SubscribeError::Subscribed);
             }
-            state.subscription = if wanted.is_empty() { Subscription::None } else { Subscription::Manual };
+            state.subscription =
+                if wanted.is_empty() { SubscriptionMode::None } else { SubscriptionMode::Manual };
             let gone: Vec<TopicPartition> =
                 state.fetcher.assignment().filter(|known| !wanted.contains(known)).cloned().collect();
             for partition in &gone {

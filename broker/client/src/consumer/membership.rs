@@ -44,7 +44,7 @@ pub(super) struct MembershipSettings {
 
 /// The state of a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Phase {
+pub(super) enum MemberPhase {
     /// The owner has not polled since it subscribed or since a failure was reported.
     Waiting,
     Preparing,
@@ -67,7 +67,7 @@ pub(super) struct JoinedMember {
 
 /// A completed join.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Joined {
+pub(super) struct CompletedJoin {
     pub(super) generation: i32,
     pub(super) member_id: String,
     pub(super) protocol: String,
@@ -89,14 +89,14 @@ pub(super) enum MemberError {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum MemberEffect {
     Join { number: u64, member_id: String, generation: i32, owned: Vec<TopicPartition> },
-    Sync { number: u64, identity: Identity, protocol: String, assignments: Vec<(String, Bytes)> },
-    Heartbeat { number: u64, identity: Identity },
+    Sync { number: u64, identity: MemberGeneration, protocol: String, assignments: Vec<(String, Bytes)> },
+    Heartbeat { number: u64, identity: MemberGeneration },
     Leave { member_id: String },
 }
 
 /// The member's id and generation.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Identity {
+pub(super) struct MemberGeneration {
     pub(super) generation: i32,
     pub(super) member_id: String,
 }
@@ -129,11 +129,11 @@ impl OwnerWork {
 #[derive(Debug)]
 pub(super) struct Membership {
     pub(super) settings: MembershipSettings,
-    pub(super) phase: Phase,
-    pub(super) identity: Identity,
+    pub(super) phase: MemberPhase,
+    pub(super) identity: MemberGeneration,
     /// The identity of the last join. Transactions of an evicted member must send it, so that they are
     /// fenced.
-    pub(super) joined_as: Identity,
+    pub(super) joined_as: MemberGeneration,
     pub(super) protocol: String,
     pub(super) topics: Option<BTreeSet<Arc<str>>>,
     pub(super) owned: BTreeSet<TopicPartition>,
@@ -164,9 +164,9 @@ impl Membership {
     pub(super) fn new(settings: MembershipSettings, random: SeededRandom) -> Self {
         Self {
             settings,
-            phase: Phase::Waiting,
-            identity: Identity { generation: -1, member_id: String::new() },
-            joined_as: Identity { generation: -1, member_id: String::new() },
+            phase: MemberPhase::Waiting,
+            identity: MemberGeneration { generation: -1, member_id: String::new() },
+            joined_as: MemberGeneration { generation: -1, member_id: String::new() },
             protocol: String::new(),
             topics: None,
             owned: BTreeSet::new(),
@@ -203,12 +203,12 @@ impl Membership {
     }
 
     /// Returns the current identity, or `None` if it is not a member.
-    pub(super) fn identity(&self) -> Option<&Identity> {
+    pub(super) fn identity(&self) -> Option<&MemberGeneration> {
         (self.identity.generation >= 0).then_some(&self.identity)
     }
 
     /// Returns the identity of the last join.
-    pub(super) fn joined_as(&self) -> &Identity {
+    pub(super) fn joined_as(&self) -> &MemberGeneration {
         &self.joined_as
     }
 
@@ -224,13 +224,13 @@ impl Membership {
 
     /// Whether it is a member with no rebalance work pending.
     pub(super) fn is_stable(&self) -> bool {
-        self.phase == Phase::Stable && self.work.is_none()
+        self.phase == MemberPhase::Stable && self.work.is_none()
     }
 
     /// Returns the error with which the coordinator rejected the member.
     pub(super) fn failure(&self) -> Option<ErrorCode> {
         match self.phase {
-            Phase::Failed(code) => Some(code),
+            MemberPhase::Failed(code) => Some(code),
             _ => None,
         }
     }
@@ -238,24 +238,26 @@ impl Membership {
     /// Requests a rebalance as soon as possible.
     pub(super) fn request_rejoin(&mut self) {
         match self.phase {
-            Phase::Waiting | Phase::Preparing | Phase::Failed(_) => {}
-            Phase::Stable => self.prepare(),
-            Phase::Joining | Phase::Leading | Phase::Syncing | Phase::Adopting => self.rejoin = true,
+            MemberPhase::Waiting | MemberPhase::Preparing | MemberPhase::Failed(_) => {}
+            MemberPhase::Stable => self.prepare(),
+            MemberPhase::Joining | MemberPhase::Leading | MemberPhase::Syncing | MemberPhase::Adopting => {
+                self.rejoin = true
+            }
         }
     }
 
     /// Records a poll.
     pub(super) fn on_poll(&mut self, now: Duration) {
         self.last_poll = now;
-        if self.phase == Phase::Waiting {
+        if self.phase == MemberPhase::Waiting {
             self.prepare();
         }
     }
 
     /// Clears a failure, so that the next poll rejoins. FENCED_INSTANCE_ID is permanent.
     pub(super) fn clear_failure(&mut self) {
-        if matches!(self.phase, Phase::Failed(code) if code != ErrorCode::FencedInstanceId) {
-            self.phase = Phase::Waiting;
+        if matches!(self.phase, MemberPhase::Failed(code) if code != ErrorCode::FencedInstanceId) {
+            self.phase = MemberPhase::Waiting;
         }
     }
 
@@ -289,15 +291,15 @@ impl Membership {
         for partition in partitions {
             self.owned.remove(partition);
         }
-        if number == self.number && self.phase == Phase::Preparing {
-            self.phase = Phase::Waiting;
+        if number == self.number && self.phase == MemberPhase::Preparing {
+            self.phase = MemberPhase::Waiting;
             self.prepare();
         }
     }
 
     /// Called when the owner has computed the group's assignments.
     pub(super) fn on_distributed(&mut self, number: u64, assignments: Vec<(String, Bytes)>) {
-        if number == self.number && self.phase == Phase::Leading {
+        if number == self.number && self.phase == MemberPhase::Leading {
             self.assignments = assignments;
             self.sync();
         }
@@ -305,7 +307,7 @@ impl Membership {
 
     /// Called when the assignor has failed.
     pub(super) fn on_not_distributed(&mut self, number: u64, now: Duration) {
-        if number == self.number && self.phase == Phase::Leading {
+        if number == self.number && self.phase == MemberPhase::Leading {
             self.back_off(now);
             self.prepare();
         }
@@ -315,8 +317,8 @@ impl Membership {
     /// requires a rejoin.
     pub(super) fn on_adopted(&mut self, number: u64, owned: BTreeSet<TopicPartition>, gave_up: bool) {
         self.owned = owned;
-        if number == self.number && self.phase == Phase::Adopting {
-            self.phase = Phase::Stable;
+        if number == self.number && self.phase == MemberPhase::Adopting {
+            self.phase = MemberPhase::Stable;
             if std::mem::take(&mut self.rejoin) || gave_up {
                 self.prepare();
             }
@@ -325,21 +327,24 @@ impl Membership {
 
     /// Returns the requests to send now, and the time at which to drain again at the latest.
     pub(super) fn drain(&mut self, now: Duration) -> (Vec<MemberEffect>, Duration) {
-        let active = !matches!(self.phase, Phase::Waiting | Phase::Failed(_));
+        let active = !matches!(self.phase, MemberPhase::Waiting | MemberPhase::Failed(_));
         let poll_deadline = self.last_poll + self.settings.max_poll_interval;
         if active && now >= poll_deadline {
             self.on_poll_timeout();
         }
         let mut wake_at = if active { poll_deadline } else { now + self.settings.heartbeat_interval };
         let ready = self.work.is_none() && self.busy != Some(self.number) && self.topics.is_some();
-        if self.phase == Phase::Preparing && ready {
+        if self.phase == MemberPhase::Preparing && ready {
             if self.not_before <= now {
                 self.join();
             } else {
                 wake_at = wake_at.min(self.not_before);
             }
         }
-        let beats = matches!(self.phase, Phase::Preparing | Phase::Leading | Phase::Adopting | Phase::Stable);
+        let beats = matches!(
+            self.phase,
+            MemberPhase::Preparing | MemberPhase::Leading | MemberPhase::Adopting | MemberPhase::Stable
+        );
         if beats && self.identity.generation >= 0 && self.heartbeat.is_none() {
             let next = self.last_beat + self.settings.heartbeat_interval;
             if next <= now {
@@ -359,7 +364,7 @@ impl Membership {
     /// Whether it must leave, but the coordinator may have registered it under an id that it has not received yet.
     pub(super) fn awaits_id_to_leave(&self) -> bool {
         self.settings.instance_id.is_none()
-            && self.phase == Phase::Joining
+            && self.phase == MemberPhase::Joining
             && self.identity.member_id.is_empty()
     }
 
@@ -367,13 +372,13 @@ impl Membership {
     pub(super) fn leave(&mut self) -> Option<MemberEffect> {
         let member_id = std::mem::take(&mut self.identity.member_id);
         self.abandon();
-        self.phase = Phase::Waiting;
+        self.phase = MemberPhase::Waiting;
         let is_dynamic = self.settings.instance_id.is_none();
         (is_dynamic && !member_id.is_empty()).then_some(MemberEffect::Leave { member_id })
     }
 
     fn join(&mut self) {
-        self.phase = Phase::Joining;
+        self.phase = MemberPhase::Joining;
         self.number += 1;
         self.rejoin = false;
         let owned = if self.settings.cooperative { self.owned.iter().cloned().collect() } else { Vec::new() };
@@ -386,7 +391,7 @@ impl Membership {
     }
 
     pub(super) fn sync(&mut self) {
-        self.phase = Phase::Syncing;
+        self.phase = MemberPhase::Syncing;
         self.number += 1;
         self.effects.push(MemberEffect::Sync {
             number: self.number,
@@ -407,7 +412,7 @@ impl Membership {
 
     /// Starts a rejoin, first scheduling any partitions that the owner must revoke or has lost.
     pub(super) fn prepare(&mut self) {
-        self.phase = Phase::Preparing;
+        self.phase = MemberPhase::Preparing;
         self.number += 1;
         self.work = None;
         let lost = self.identity.generation < 0;
@@ -439,7 +444,7 @@ impl Membership {
 
     /// Discards the membership. The next poll reports the owned partitions as lost.
     pub(super) fn abandon(&mut self) {
-        self.identity = Identity { generation: -1, member_id: String::new() };
+        self.identity = MemberGeneration { generation: -1, member_id: String::new() };
         self.number += 1;
         self.work = None;
         self.heartbeat = None;

@@ -13,7 +13,7 @@ use tidemill_protocol::messages::leave_group::{LeaveGroupRequest, MemberIdentity
 use tidemill_protocol::messages::sync_group::{SyncGroupRequest, SyncGroupRequestAssignment};
 
 use super::group_protocol::{Subscription, encode_subscription};
-use super::membership::{Identity, Joined, JoinedMember, MemberEffect, MemberError};
+use super::membership::{CompletedJoin, JoinedMember, MemberEffect, MemberError, MemberGeneration};
 use super::state::ConsumerCore;
 use crate::TopicPartition;
 use crate::cluster::{CoordinatorCall, CoordinatorError, CoordinatorLink, Lane};
@@ -60,7 +60,7 @@ async fn join(
     member_id: String,
     generation: i32,
     owned: Vec<TopicPartition>,
-) -> Result<Joined, MemberError> {
+) -> Result<CompletedJoin, MemberError> {
     let config = &shared.config;
     let request = JoinGroupRequest {
         group_id: group.key.clone(),
@@ -82,7 +82,7 @@ async fn join(
         group_instance_id: member.group_instance_id,
         metadata: member.metadata,
     });
-    let joined = Joined {
+    let joined = CompletedJoin {
         generation: answer.generation_id,
         is_leader: answer.leader == answer.member_id,
         member_id: answer.member_id,
@@ -127,7 +127,7 @@ fn protocols(
 async fn sync(
     shared: &ConsumerCore,
     group: &CoordinatorLink,
-    identity: Identity,
+    identity: MemberGeneration,
     protocol: String,
     assignments: Vec<(String, Bytes)>,
 ) -> Result<Bytes, MemberError> {
@@ -151,7 +151,7 @@ async fn sync(
 async fn heartbeat(
     shared: &ConsumerCore,
     group: &CoordinatorLink,
-    identity: Identity,
+    identity: MemberGeneration,
 ) -> Result<(), MemberError> {
     let request = HeartbeatRequest {
         group_id: group.key.clone(),

@@ -5,12 +5,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use tidemill_protocol::ErrorCode;
 
-use super::membership::{Identity, Joined, MemberError, Membership, OwnerWork, Phase};
+use super::membership::{CompletedJoin, MemberError, MemberGeneration, MemberPhase, Membership, OwnerWork};
 
 impl Membership {
     /// Handles the response to JoinGroup `number`.
-    pub(super) fn on_join(&mut self, number: u64, answer: Result<Joined, MemberError>, now: Duration) {
-        if number != self.number || self.phase != Phase::Joining {
+    pub(super) fn on_join(&mut self, number: u64, answer: Result<CompletedJoin, MemberError>, now: Duration) {
+        if number != self.number || self.phase != MemberPhase::Joining {
             return;
         }
         match answer {
@@ -19,13 +19,14 @@ impl Membership {
                 self.last_beat = now;
                 self.confirmed = now;
                 self.leading = joined.is_leader;
-                self.identity = Identity { generation: joined.generation, member_id: joined.member_id };
+                self.identity =
+                    MemberGeneration { generation: joined.generation, member_id: joined.member_id };
                 self.joined_as = self.identity.clone();
                 self.protocol.clone_from(&joined.protocol);
                 self.assignments.clear();
                 self.unassigned_members = None;
                 if joined.is_leader && !joined.skip_assignment {
-                    self.phase = Phase::Leading;
+                    self.phase = MemberPhase::Leading;
                     self.number += 1;
                     let protocol = joined.protocol;
                     let members = joined.members;
@@ -37,7 +38,7 @@ impl Membership {
             }
             Err(MemberError::Code { code: ErrorCode::MemberIdRequired, member_id: Some(member_id) }) => {
                 self.identity.member_id = member_id;
-                self.phase = Phase::Preparing;
+                self.phase = MemberPhase::Preparing;
             }
             Err(error) => self.on_error(&error, now),
         }
@@ -45,12 +46,12 @@ impl Membership {
 
     /// Handles the response to SyncGroup `number`.
     pub(super) fn on_sync(&mut self, number: u64, answer: Result<Bytes, MemberError>, now: Duration) {
-        if number != self.number || self.phase != Phase::Syncing {
+        if number != self.number || self.phase != MemberPhase::Syncing {
             return;
         }
         match answer {
             Ok(assignment) => {
-                self.phase = Phase::Adopting;
+                self.phase = MemberPhase::Adopting;
                 self.number += 1;
                 self.work = Some(OwnerWork::Adopt { number: self.number, assignment });
             }
@@ -88,7 +89,7 @@ impl Membership {
         tracing::debug!(error = code.name(), "the coordinator returned an error");
         match code {
             ErrorCode::UnknownMemberId => {
-                self.identity = Identity { generation: -1, member_id: String::new() };
+                self.identity = MemberGeneration { generation: -1, member_id: String::new() };
                 self.prepare();
             }
             ErrorCode::IllegalGeneration => {
@@ -98,14 +99,14 @@ impl Membership {
             ErrorCode::RebalanceInProgress => self.prepare(),
             _ if code.is_retriable() => {
                 // For a heartbeat, nothing is needed: membership survives a coordinator move.
-                if matches!(self.phase, Phase::Joining | Phase::Syncing) {
+                if matches!(self.phase, MemberPhase::Joining | MemberPhase::Syncing) {
                     self.back_off(now);
                     self.prepare();
                 }
             }
             code => {
                 self.abandon();
-                self.phase = Phase::Failed(code);
+                self.phase = MemberPhase::Failed(code);
             }
         }
     }

@@ -9,7 +9,9 @@ use tidemill_environment::SeededRandom;
 use tidemill_protocol::ErrorCode;
 
 use super::assignors::fixtures::of_t;
-use super::membership::{Joined, MemberEffect, MemberError, Membership, MembershipSettings, OwnerWork};
+use super::membership::{
+    CompletedJoin, MemberEffect, MemberError, Membership, MembershipSettings, OwnerWork,
+};
 use crate::TopicPartition;
 use crate::connection::Backoff;
 
@@ -59,7 +61,7 @@ impl World {
     }
 
     fn joined(&mut self, number: u64, generation: i32) {
-        let joined = Joined {
+        let joined = CompletedJoin {
             generation,
             member_id: "m".to_owned(),
             protocol: "range".to_owned(),

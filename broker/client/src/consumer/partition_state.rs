@@ -27,7 +27,7 @@ pub(super) enum ResetTo {
 
 /// The result that a partition is waiting for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Phase {
+pub(super) enum FetchPhase {
     /// The group's committed offset.
     AwaitCommitted,
     /// The target offset of a reset.
@@ -40,10 +40,10 @@ pub(super) enum Phase {
 
 /// One partition.
 #[derive(Debug)]
-pub(super) struct Partition {
+pub(super) struct PartitionState {
     /// Changes with each seek. Responses to requests of an older generation are dropped.
     pub(super) generation: u64,
-    pub(super) phase: Phase,
+    pub(super) phase: FetchPhase,
     /// The next record to return from `poll`.
     pub(super) position: Position,
     /// The next record to fetch, after the buffered ones.
@@ -80,9 +80,9 @@ impl Position {
     }
 }
 
-impl Partition {
+impl PartitionState {
     /// Creates a partition without a position.
-    pub(super) fn new(generation: u64, phase: Phase, held: bool) -> Self {
+    pub(super) fn new(generation: u64, phase: FetchPhase, held: bool) -> Self {
         Self {
             generation,
             phase,
@@ -112,16 +112,16 @@ impl Partition {
     /// Whether the partition needs a request now. A Fetch is allowed only if `may_fetch`.
     pub(super) fn may_ask(&self, may_fetch: bool) -> bool {
         let waits = match self.phase {
-            Phase::Stopped => false,
-            Phase::Fetching => may_fetch,
-            Phase::AwaitCommitted | Phase::AwaitReset(_) => true,
+            FetchPhase::Stopped => false,
+            FetchPhase::Fetching => may_fetch,
+            FetchPhase::AwaitCommitted | FetchPhase::AwaitReset(_) => true,
         };
         waits && !self.asking && !self.held
     }
 
     /// Begins to fetch at `position`.
     pub(super) fn start_at(&mut self, position: Position) {
-        self.phase = Phase::Fetching;
+        self.phase = FetchPhase::Fetching;
         self.position = position;
         self.fetch = position;
         self.failures = 0;
@@ -129,7 +129,7 @@ impl Partition {
     }
 
     /// Discards buffered records and in-flight requests, and restarts at `position`.
-    pub(super) fn restart(&mut self, generation: u64, phase: Phase, position: Position) {
+    pub(super) fn restart(&mut self, generation: u64, phase: FetchPhase, position: Position) {
         self.start_at(position);
         self.generation = generation;
         self.phase = phase;

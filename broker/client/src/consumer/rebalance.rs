@@ -17,12 +17,12 @@ use crate::network;
 use crate::{ConsumerGroupMetadata, TopicPartition};
 
 /// Puts work back for the next poll if this poll's future is dropped before the work completes.
-struct Unfinished<'a> {
+struct OwnerWorkGuard<'a> {
     shared: &'a ConsumerCore,
     work: Option<OwnerWork>,
 }
 
-impl Drop for Unfinished<'_> {
+impl Drop for OwnerWorkGuard<'_> {
     fn drop(&mut self) {
         if let Some(work) = self.work.take() {
             self.shared.change_member(|member, _| member.return_work(work));
@@ -36,7 +36,7 @@ impl Consumer {
         loop {
             let work = self.shared.state.lock().membership.as_mut().and_then(Membership::take_work);
             let Some(work) = work else { return };
-            let mut unfinished = Unfinished { shared: &self.shared, work: Some(work.clone()) };
+            let mut unfinished = OwnerWorkGuard { shared: &self.shared, work: Some(work.clone()) };
             match work {
                 OwnerWork::Revoke { number, partitions } => {
                     self.give_up(&partitions, true).await;

@@ -25,7 +25,7 @@ use crate::network;
 
 /// How the consumer's partitions are selected.
 #[derive(Debug, Clone)]
-pub(super) enum Subscription {
+pub(super) enum SubscriptionMode {
     /// Nothing.
     None,
     /// Manually assigned partitions.
@@ -39,7 +39,7 @@ pub(super) enum Subscription {
 /// The mutable state of a consumer.
 pub(super) struct ConsumerState {
     pub(super) fetcher: Fetcher,
-    pub(super) subscription: Subscription,
+    pub(super) subscription: SubscriptionMode,
     pub(super) membership: Option<Membership>,
     pub(super) listener: Arc<dyn RebalanceListener>,
     /// The partition counts that this member used when it ran the assignor as leader.
@@ -54,7 +54,7 @@ impl ConsumerState {
         let Some(member) = &mut self.membership else {
             return;
         };
-        if let Subscription::Pattern { pattern, since } = &self.subscription
+        if let SubscriptionMode::Pattern { pattern, since } = &self.subscription
             && view.answers(*since)
         {
             let matching = view.topics.values().filter(|topic| {
@@ -119,7 +119,7 @@ impl ConsumerCore {
         let settings = FetcherSettings::of(&config, cluster.retry_backoff());
         let state = ConsumerState {
             fetcher: Fetcher::new(settings, network::random()),
-            subscription: Subscription::None,
+            subscription: SubscriptionMode::None,
             membership: None,
             listener: Arc::new(NoListener),
             assigned_counts: BTreeMap::new(),
@@ -186,7 +186,7 @@ impl ConsumerCore {
             return Err(PollError::Closed);
         }
         let mut state = self.state.lock();
-        if matches!(state.subscription, Subscription::None) {
+        if matches!(state.subscription, SubscriptionMode::None) {
             return Err(PollError::NothingToPoll);
         }
         if let Some(error) = state.fetcher.take_error() {

@@ -11,7 +11,7 @@ use super::handle::Consumer;
 use super::listener::{NoListener, RebalanceListener};
 use super::membership::{Membership, MembershipSettings};
 use super::membership_calls;
-use super::state::{ConsumerState, Subscription};
+use super::state::{ConsumerState, SubscriptionMode};
 use crate::TopicPartition;
 use crate::network;
 
@@ -34,7 +34,7 @@ impl Consumer {
         listener: Arc<dyn RebalanceListener>,
     ) -> Result<(), SubscribeError> {
         let topics: BTreeSet<Arc<str>> = topics.iter().map(|topic| Arc::from(*topic)).collect();
-        self.start_subscription(Subscription::Topics, listener)?;
+        self.start_subscription(SubscriptionMode::Topics, listener)?;
         self.shared.cluster.follow_only(topics.clone(), false);
         self.shared.change_member(|member, _| member.set_topics(topics));
         Ok(())
@@ -65,12 +65,12 @@ impl Consumer {
         };
         let whole = Regex::new(&tidemill_text::whole_pattern(pattern)).map_err(refused)?;
         let since = self.shared.cluster.follow_only([], true);
-        self.start_subscription(Subscription::Pattern { pattern: whole, since }, listener)
+        self.start_subscription(SubscriptionMode::Pattern { pattern: whole, since }, listener)
     }
 
     fn start_subscription(
         &self,
-        subscription: Subscription,
+        subscription: SubscriptionMode,
         listener: Arc<dyn RebalanceListener>,
     ) -> Result<(), SubscribeError> {
         if self.shared.is_closed() {
@@ -88,7 +88,7 @@ impl Consumer {
             backoff: self.shared.cluster.retry_backoff(),
         };
         self.shared.change(|state: &mut ConsumerState| {
-            if matches!(state.subscription, Subscription::Manual) {
+            if matches!(state.subscription, SubscriptionMode::Manual) {
                 return Err(SubscribeError::Assigned);
             }
             state.subscription = subscription;
@@ -115,7 +115,7 @@ impl Consumer {
                 let left: Vec<TopicPartition> = state.fetcher.assignment().cloned().collect();
                 left.iter().for_each(|partition| state.fetcher.remove(partition));
                 state.membership = None;
-                state.subscription = Subscription::None;
+                state.subscription = SubscriptionMode::None;
                 state.listener = Arc::new(NoListener);
             });
         })

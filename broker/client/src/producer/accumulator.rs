@@ -89,12 +89,12 @@ impl OpenBatch {
 #[derive(Debug)]
 pub(super) struct TopicSlots {
     pub(super) slots: Vec<Arc<Slot>>,
-    sticky: Arc<Sticky>,
+    sticky: Arc<StickyPartition>,
 }
 
 /// The current partition for keyless records, and the bytes that it has received.
 #[derive(Debug)]
-struct Sticky {
+struct StickyPartition {
     partition: AtomicUsize,
     bytes: AtomicUsize,
     random: Mutex<SeededRandom>,
@@ -170,7 +170,7 @@ impl Accumulator {
         let sticky = known.map(|known| Arc::clone(&known.sticky)).unwrap_or_else(|| {
             let mut random = SeededRandom::new(self.random_seed.lock().next_u64());
             let partition = usize::try_from(random.below(count as u64)).expect("below a usize");
-            Arc::new(Sticky {
+            Arc::new(StickyPartition {
                 partition: AtomicUsize::new(partition),
                 bytes: AtomicUsize::new(0),
                 random: Mutex::new(random),

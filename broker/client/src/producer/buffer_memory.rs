@@ -31,9 +31,9 @@ impl Drop for BufferReservation {
 }
 
 /// Counts a waiter until it is dropped.
-struct Waiting<'a>(&'a AtomicUsize);
+struct WaiterGuard<'a>(&'a AtomicUsize);
 
-impl Drop for Waiting<'_> {
+impl Drop for WaiterGuard<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::SeqCst);
     }
@@ -67,7 +67,7 @@ impl BufferMemory {
     /// `waits` is called after the waiter has been counted, so that it can wake the sender to drain batches.
     pub(super) async fn wait_for(&self, size: usize, waits: impl Fn()) {
         self.waiting.fetch_add(1, Ordering::SeqCst);
-        let _waiting = Waiting(&self.waiting);
+        let _waiting = WaiterGuard(&self.waiting);
         waits();
         loop {
             let mut freed = std::pin::pin!(self.freed.notified());

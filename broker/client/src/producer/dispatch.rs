@@ -11,10 +11,10 @@ use tokio::sync::mpsc;
 use super::DeliveryError;
 use super::accumulator::Accumulator;
 use super::batch::ClosedBatch;
-use super::effects::{Effect, Failure};
+use super::effects::{BatchFailure, SenderEffect};
 use super::node_link::{self, LinkOptions, ProduceJob, ProduceOutcome};
 use super::sender::Sender;
-use super::transactions::{Coordination, Effect as TransactionEffect};
+use super::transactions::{Coordination, TransactionEffect};
 use crate::Metadata;
 use crate::cluster::Cluster;
 use crate::network;
@@ -24,7 +24,7 @@ const OUTCOME_QUEUE: usize = 64;
 
 /// The result of an InitProducerId attempt.
 #[derive(Debug)]
-enum Acquired {
+enum InitProducerIdOutcome {
     Identity(i64, i16),
     Refused(ErrorCode),
     TryAgain,
@@ -44,10 +44,10 @@ pub(super) struct Dispatch {
 }
 
 /// Queues the task reads and writes.
-struct Queues {
+struct DispatchQueues {
     links: HashMap<i32, mpsc::Sender<ProduceJob>>,
     outcomes: mpsc::Sender<ProduceOutcome>,
-    identities: mpsc::Sender<Acquired>,
+    identities: mpsc::Sender<InitProducerIdOutcome>,
 }
 
 impl Dispatch {
@@ -55,7 +55,7 @@ impl Dispatch {
     pub(super) async fn run(mut self) {
         let (outcomes, mut outcome_queue) = mpsc::channel(OUTCOME_QUEUE);
         let (identities, mut identity_queue) = mpsc::channel(1);
-        let mut queues = Queues { links: HashMap::new(), outcomes, identities };
+        let mut queues = DispatchQueues { links: HashMap::new(), outcomes, identities };
         let mut views = self.cluster.subscribe();
         loop {
             let view = views.borrow_and_update().clone();
@@ -137,11 +137,11 @@ impl Dispatch {
         self.followed = Some((Arc::clone(view), self.accumulator.slot_count()));
     }
 
-    async fn execute(&mut self, effect: Effect<Arc<ClosedBatch>>, queues: &mut Queues) {
+    async fn execute(&mut self, effect: SenderEffect<Arc<ClosedBatch>>, queues: &mut DispatchQueues) {
         match effect {
-            Effect::Finish { payload, outcome } => self.finish(&payload, outcome),
-            Effect::RefreshMetadata => drop(self.cluster.request_refresh()),
-            Effect::AcquireIdentity => {
+            SenderEffect::Finish { payload, outcome } => self.finish(&payload, outcome),
+            SenderEffect::RefreshMetadata => drop(self.cluster.request_refresh()),
+            SenderEffect::AcquireIdentity => {
                 let cluster = self.cluster.clone();
                 let identities = queues.identities.clone();
                 network::spawn(async move {
@@ -150,7 +150,7 @@ impl Dispatch {
                     drop(identities.send(acquired).await);
                 });
             }
-            Effect::Produce { request, node, batches } => {
+            SenderEffect::Produce { request, node, batches } => {
                 let version_limit = self.transactions.as_ref().map_or(i16::MAX, |transactions| {
                     transactions.with(|machine| {
                         machine.on_produce();
@@ -170,7 +170,7 @@ impl Dispatch {
         }
     }
 
-    async fn execute_transaction_effect(&mut self, effect: TransactionEffect, queues: &mut Queues) {
+    async fn execute_transaction_effect(&mut self, effect: TransactionEffect, queues: &mut DispatchQueues) {
         let dropped = match effect {
             TransactionEffect::Call(call) => {
                 if let Some(transactions) = self.transactions.clone() {
@@ -184,7 +184,7 @@ impl Dispatch {
                 self.sender.drop_unsent(slots, &reason, &mut &*self.accumulator)
             }
             TransactionEffect::DropAll { reason } => {
-                let failure = Failure::Dropped { reason };
+                let failure = BatchFailure::Dropped { reason };
                 self.sender.give_up_all(&failure, &mut &*self.accumulator)
             }
         };
@@ -193,7 +193,7 @@ impl Dispatch {
         }
     }
 
-    fn finish(&self, batch: &ClosedBatch, outcome: Result<super::delivery::Written, Failure>) {
+    fn finish(&self, batch: &ClosedBatch, outcome: Result<super::delivery::Written, BatchFailure>) {
         let partition = || batch.delivery.partition().clone();
         if let Some(transactions) = &self.transactions {
             transactions.with(|machine| match &outcome {
@@ -202,14 +202,14 @@ impl Dispatch {
             });
         }
         batch.delivery.finish(outcome.map_err(|failure| match failure {
-            Failure::Refused { code, message } => {
+            BatchFailure::Refused { code, message } => {
                 DeliveryError::Refused { partition: partition(), code, message }
             }
-            Failure::Timeout { last } => {
+            BatchFailure::Timeout { last } => {
                 DeliveryError::Timeout { partition: partition(), timeout: self.delivery_timeout, last }
             }
-            Failure::Encode { reason } => DeliveryError::Encode { partition: partition(), reason },
-            Failure::Dropped { reason } => DeliveryError::Dropped { partition: partition(), reason },
+            BatchFailure::Encode { reason } => DeliveryError::Encode { partition: partition(), reason },
+            BatchFailure::Dropped { reason } => DeliveryError::Dropped { partition: partition(), reason },
         }));
         self.accumulator.finished(&batch.delivery);
     }
@@ -228,17 +228,17 @@ impl Dispatch {
         }
     }
 
-    async fn on_acquired(&mut self, acquired: Acquired, queues: &mut Queues) {
+    async fn on_acquired(&mut self, acquired: InitProducerIdOutcome, queues: &mut DispatchQueues) {
         match acquired {
-            Acquired::Identity(id, epoch) => {
+            InitProducerIdOutcome::Identity(id, epoch) => {
                 tracing::debug!(producer_id = id, epoch, "acquired a producer id");
                 self.sender.set_identity(Some((id, epoch)));
             }
-            Acquired::TryAgain => self.sender.set_identity(None),
-            Acquired::Refused(code) => {
+            InitProducerIdOutcome::TryAgain => self.sender.set_identity(None),
+            InitProducerIdOutcome::Refused(code) => {
                 tracing::warn!(error = code.name(), "the cluster rejected the request for a producer id");
                 self.sender.set_identity(None);
-                let failure = Failure::Refused { code, message: None };
+                let failure = BatchFailure::Refused { code, message: None };
                 for effect in self.sender.give_up_all(&failure, &mut &*self.accumulator) {
                     self.execute(effect, queues).await;
                 }
@@ -248,7 +248,7 @@ impl Dispatch {
 }
 
 /// Requests a producer id from any broker. After a retriable failure it backs off before returning.
-async fn acquire(cluster: &Cluster) -> Acquired {
+async fn acquire(cluster: &Cluster) -> InitProducerIdOutcome {
     let request = InitProducerIdRequest {
         transactional_id: None,
         transaction_timeout_ms: i32::MAX,
@@ -256,11 +256,13 @@ async fn acquire(cluster: &Cluster) -> Acquired {
     };
     let answer = cluster.call_any(|_| request.clone()).await;
     match answer.map(|answer| (ErrorCode::from_code(answer.error_code), answer)) {
-        Ok((ErrorCode::None, answer)) => Acquired::Identity(answer.producer_id, answer.producer_epoch),
-        Ok((code, _)) if !code.is_retriable() => Acquired::Refused(code),
+        Ok((ErrorCode::None, answer)) => {
+            InitProducerIdOutcome::Identity(answer.producer_id, answer.producer_epoch)
+        }
+        Ok((code, _)) if !code.is_retriable() => InitProducerIdOutcome::Refused(code),
         _ => {
             tokio::time::sleep(cluster.config().retry_backoff).await;
-            Acquired::TryAgain
+            InitProducerIdOutcome::TryAgain
         }
     }
 }

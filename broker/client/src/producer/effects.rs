@@ -85,7 +85,7 @@ pub(super) struct OutgoingBatch<B> {
 
 /// The reason why a batch failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Failure {
+pub(super) enum BatchFailure {
     Refused {
         code: ErrorCode,
         message: Option<Arc<str>>,
@@ -110,7 +110,7 @@ pub(super) trait Divisible: Sized {
 
 /// An action for the sending task.
 #[derive(Debug)]
-pub(super) enum Effect<B> {
+pub(super) enum SenderEffect<B> {
     /// Send these batches to the broker, in order.
     Produce { request: u64, node: i32, batches: Vec<OutgoingBatch<B>> },
     /// Request a producer id.
@@ -118,7 +118,7 @@ pub(super) enum Effect<B> {
     /// Refresh the stale metadata.
     RefreshMetadata,
     /// Complete the batch's deliveries.
-    Finish { payload: B, outcome: Result<Written, Failure> },
+    Finish { payload: B, outcome: Result<Written, BatchFailure> },
 }
 
 /// The result for one batch of a Produce request.

@@ -23,7 +23,7 @@ pub struct RunRecord<'a> {
 }
 
 /// The progress of one `send_run` call.
-struct Progress {
+struct RunProgress {
     sent: usize,
     deliveries: Vec<Delivery>,
 }
@@ -39,7 +39,7 @@ impl Producer {
         partition: &TopicPartition,
         records: &[RunRecord<'_>],
     ) -> Result<Vec<Delivery>, SendError> {
-        let mut progress = Progress { sent: 0, deliveries: Vec::new() };
+        let mut progress = RunProgress { sent: 0, deliveries: Vec::new() };
         network::within(async {
             while let Some(missing) = self.core.append_run(partition, records, &mut progress) {
                 self.core.wait_for(missing, &partition.topic, network::now()).await?;
@@ -61,7 +61,7 @@ impl BlockingProducer {
         records: &[RunRecord<'_>],
     ) -> Result<Vec<Delivery>, SendError> {
         let core = &self.producer().core;
-        let mut progress = Progress { sent: 0, deliveries: Vec::new() };
+        let mut progress = RunProgress { sent: 0, deliveries: Vec::new() };
         while let Some(missing) = core.append_run(partition, records, &mut progress) {
             block_on(core.wait_for(missing, &partition.topic, network::now()))?;
         }
@@ -75,7 +75,7 @@ impl ProducerCore {
         self: &Arc<Self>,
         partition: &TopicPartition,
         records: &[RunRecord<'_>],
-        progress: &mut Progress,
+        progress: &mut RunProgress,
     ) -> Option<NotYet> {
         let Some(topic) = self.accumulator.topic(&partition.topic) else {
             return Some(NotYet::UnknownTopic);

@@ -21,9 +21,10 @@ use std::time::Duration;
 use tidemill_environment::SeededRandom;
 
 use super::effects::{
-    BatchSource, Divisible, Effect, Failure, Gate, OutgoingBatch, Readiness, SenderSettings, SlotId,
+    BatchFailure, BatchSource, Divisible, Gate, OutgoingBatch, Readiness, SenderEffect, SenderSettings,
+    SlotId,
 };
-use super::tracked::{Next, Numbering, Tracked, TrackedPartition};
+use super::tracked::{NextSend, SequenceState, TrackedBatch, TrackedPartition};
 
 /// Limit on in-flight batches per partition. Brokers deduplicate the last five batches of each producer.
 const MAX_IN_FLIGHT_PER_PARTITION: usize = 5;
@@ -49,7 +50,7 @@ pub(super) struct Sender<B> {
     pub(super) identity: Option<(i64, i16)>,
     pub(super) acquiring: bool,
     gate: Gate,
-    pub(super) effects: Vec<Effect<B>>,
+    pub(super) effects: Vec<SenderEffect<B>>,
     pub(super) wake_at: Option<Duration>,
     pub(super) random: SeededRandom,
 }
@@ -115,7 +116,7 @@ impl<B: Clone + Divisible> Sender<B> {
         &mut self,
         now: Duration,
         source: &mut dyn BatchSource<B>,
-    ) -> (Vec<Effect<B>>, Option<Duration>) {
+    ) -> (Vec<SenderEffect<B>>, Option<Duration>) {
         self.wake_at = None;
         self.expire(now, source);
         let partitions = &self.partitions;
@@ -125,13 +126,13 @@ impl<B: Clone + Divisible> Sender<B> {
         if self.settings.idempotent && self.identity.is_none() && !self.active.is_empty() {
             if !self.acquiring && !self.settings.transactional {
                 self.acquiring = true;
-                self.effects.push(Effect::AcquireIdentity);
+                self.effects.push(SenderEffect::AcquireIdentity);
             }
             return (std::mem::take(&mut self.effects), self.wake_at);
         }
         let (ready, leaderless) = self.sendable(now, source);
         if leaderless {
-            self.effects.push(Effect::RefreshMetadata);
+            self.effects.push(SenderEffect::RefreshMetadata);
         }
         for (node, slots) in ready {
             while self.form_request(node, &slots, now, source) {}
@@ -142,9 +143,9 @@ impl<B: Clone + Divisible> Sender<B> {
     /// Fails all batches that are not in flight.
     pub(super) fn give_up_all(
         &mut self,
-        failure: &Failure,
+        failure: &BatchFailure,
         source: &mut dyn BatchSource<B>,
-    ) -> Vec<Effect<B>> {
+    ) -> Vec<SenderEffect<B>> {
         for slot in self.active.iter().copied().collect::<Vec<_>>() {
             let mut payloads: Vec<B> = Vec::new();
             self.partitions[slot].batches.retain(|batch| {
@@ -157,7 +158,7 @@ impl<B: Clone + Divisible> Sender<B> {
             while let Some(taken) = source.take(slot) {
                 payloads.push(taken.payload);
             }
-            let finished = |payload| Effect::Finish { payload, outcome: Err(failure.clone()) };
+            let finished = |payload| SenderEffect::Finish { payload, outcome: Err(failure.clone()) };
             self.effects.extend(payloads.into_iter().map(finished));
         }
         std::mem::take(&mut self.effects)
@@ -169,11 +170,11 @@ impl<B: Clone + Divisible> Sender<B> {
         slots: usize,
         reason: &Arc<str>,
         source: &mut dyn BatchSource<B>,
-    ) -> Vec<Effect<B>> {
+    ) -> Vec<SenderEffect<B>> {
         for slot in 0..slots {
             while let Some(taken) = source.take(slot) {
-                let failure = Failure::Dropped { reason: Arc::clone(reason) };
-                self.effects.push(Effect::Finish { payload: taken.payload, outcome: Err(failure) });
+                let failure = BatchFailure::Dropped { reason: Arc::clone(reason) };
+                self.effects.push(SenderEffect::Finish { payload: taken.payload, outcome: Err(failure) });
             }
         }
         std::mem::take(&mut self.effects)
@@ -196,8 +197,8 @@ impl<B: Clone + Divisible> Sender<B> {
         for slot in self.active.iter().copied().collect::<Vec<_>>() {
             while source.peek(slot).is_some_and(|(_, created)| created + timeout <= now) {
                 let Some(taken) = source.take(slot) else { break };
-                let failure = Failure::Timeout { last: None };
-                self.effects.push(Effect::Finish { payload: taken.payload, outcome: Err(failure) });
+                let failure = BatchFailure::Timeout { last: None };
+                self.effects.push(SenderEffect::Finish { payload: taken.payload, outcome: Err(failure) });
             }
             let mut next_deadline = source.peek(slot).map(|(_, created)| created + timeout);
             let partition = &mut self.partitions[slot];
@@ -207,9 +208,9 @@ impl<B: Clone + Divisible> Sender<B> {
                     next_deadline = Some(next_deadline.map_or(deadline, |known| known.min(deadline)));
                 } else if !batch.expired {
                     batch.expired = true;
-                    let failure = Failure::Timeout { last: batch.last.clone() };
+                    let failure = BatchFailure::Timeout { last: batch.last.clone() };
                     self.effects
-                        .push(Effect::Finish { payload: batch.payload.clone(), outcome: Err(failure) });
+                        .push(SenderEffect::Finish { payload: batch.payload.clone(), outcome: Err(failure) });
                 }
             }
             partition.batches.retain(|batch| !batch.expired || batch.in_flight.is_some());
@@ -233,7 +234,7 @@ impl<B: Clone + Divisible> Sender<B> {
             let partition = &self.partitions[slot];
             let next = partition.next(self.max_in_flight_per_partition());
             let may_begin = readiness != Readiness::Empty && self.gate.admits(slot);
-            if next == Next::Wait || (next == Next::New && !may_begin) {
+            if next == NextSend::Wait || (next == NextSend::New && !may_begin) {
                 continue;
             }
             let not_before = partition.not_before;
@@ -250,7 +251,7 @@ impl<B: Clone + Divisible> Sender<B> {
                 continue;
             }
             match readiness {
-                Readiness::At(at) if next == Next::New => self.wake_no_later_than(at),
+                Readiness::At(at) if next == NextSend::New => self.wake_no_later_than(at),
                 _ => drop(due_nodes.insert(leader)),
             }
             by_node.entry(leader).or_default().push(slot);
@@ -263,9 +264,9 @@ impl<B: Clone + Divisible> Sender<B> {
     /// Whether `slot` has a batch that must not wait any longer.
     fn is_due(&self, slot: SlotId, now: Duration, source: &mut dyn BatchSource<B>) -> bool {
         match self.partitions[slot].next(self.max_in_flight_per_partition()) {
-            Next::Wait => false,
-            Next::Retry(_) => true,
-            Next::New => self.gate.admits(slot) && source.readiness(slot, now) == Readiness::Ready,
+            NextSend::Wait => false,
+            NextSend::Retry(_) => true,
+            NextSend::New => self.gate.admits(slot) && source.readiness(slot, now) == Readiness::Ready,
         }
     }
 
@@ -312,7 +313,7 @@ impl<B: Clone + Divisible> Sender<B> {
         self.next_request += 1;
         self.nodes.entry(node).or_default().in_flight += 1;
         self.requests.insert(request, (node, carried));
-        self.effects.push(Effect::Produce { request, node, batches });
+        self.effects.push(SenderEffect::Produce { request, node, batches });
         true
     }
 
@@ -324,13 +325,13 @@ impl<B: Clone + Divisible> Sender<B> {
         source: &mut dyn BatchSource<B>,
     ) -> Option<OutgoingBatch<B>> {
         let index = match self.partitions[slot].next(self.max_in_flight_per_partition()) {
-            Next::Wait => return None,
-            Next::New if !self.gate.admits(slot) => return None,
-            Next::Retry(index) => index,
-            Next::New => {
+            NextSend::Wait => return None,
+            NextSend::New if !self.gate.admits(slot) => return None,
+            NextSend::Retry(index) => index,
+            NextSend::New => {
                 let taken = source.take(slot)?;
                 let partition = &mut self.partitions[slot];
-                partition.batches.push_back(Tracked {
+                partition.batches.push_back(TrackedBatch {
                     payload: taken.payload,
                     records: taken.records,
                     created: taken.created,
@@ -364,7 +365,7 @@ impl<B: Clone + Divisible> Sender<B> {
             self.identity = None;
             return false;
         }
-        let first = Numbering { id, epoch, next_sequence: 0, established: false };
+        let first = SequenceState { id, epoch, next_sequence: 0, established: false };
         partition.numbering.get_or_insert(first);
         partition.number(index);
         true

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tidemill_protocol::ErrorCode;
 
-use super::effects::{Failure, Gate, SenderSettings};
+use super::effects::{BatchFailure, Gate, SenderSettings};
 use super::sender_tests::{World, ms, sequences, settings, written};
 
 #[test]
@@ -82,6 +82,6 @@ fn a_sequence_that_is_lost_in_a_transaction_fails_its_batch_instead_of_taking_an
         world.error(&request, code);
         world.pass(ms(200));
         assert!(world.requests.is_empty());
-        assert!(matches!(&world.finished[..], [(0, Err(Failure::Refused { .. }))]), "{code:?}");
+        assert!(matches!(&world.finished[..], [(0, Err(BatchFailure::Refused { .. }))]), "{code:?}");
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tidemill_protocol::ErrorCode;
 
 use super::delivery::Written;
-use super::effects::{BatchResult, Divisible, Effect, Failure, SlotId};
+use super::effects::{BatchFailure, BatchResult, Divisible, SenderEffect, SlotId};
 use super::sender::Sender;
 
 impl<B: Clone + Divisible> Sender<B> {
@@ -53,7 +53,7 @@ impl<B: Clone + Divisible> Sender<B> {
         if let Some(state) = self.nodes.get_mut(&node) {
             state.in_flight = state.in_flight.saturating_sub(1);
         }
-        self.effects.push(Effect::RefreshMetadata);
+        self.effects.push(SenderEffect::RefreshMetadata);
         let reason: Arc<str> = Arc::from(reason);
         for slot in slots {
             let Some(index) = self.partition(slot).carried_by(request) else { continue };
@@ -64,7 +64,7 @@ impl<B: Clone + Divisible> Sender<B> {
                 let message =
                     format!("{reason}; no retries are left, and the batch may or may not be in the log");
                 let code = ErrorCode::NetworkException;
-                self.give_up(slot, index, Failure::Refused { code, message: Some(message.into()) });
+                self.give_up(slot, index, BatchFailure::Refused { code, message: Some(message.into()) });
             }
         }
     }
@@ -75,7 +75,7 @@ impl<B: Clone + Divisible> Sender<B> {
         };
         match answer {
             BatchResult::Written(written) => self.acknowledge(slot, index, written),
-            BatchResult::Unencodable { reason } => self.give_up(slot, index, Failure::Encode { reason }),
+            BatchResult::Unencodable { reason } => self.give_up(slot, index, BatchFailure::Encode { reason }),
             BatchResult::Error { code: ErrorCode::DuplicateSequenceNumber, .. } => {
                 self.acknowledge(slot, index, Written { base_offset: -1, append_time: -1 });
             }
@@ -85,7 +85,7 @@ impl<B: Clone + Divisible> Sender<B> {
                 if self.may_retry(slot, index, code) {
                     self.retry_after_error(slot, index, code, now);
                 } else {
-                    self.give_up(slot, index, Failure::Refused { code, message });
+                    self.give_up(slot, index, BatchFailure::Refused { code, message });
                 }
             }
         }
@@ -98,12 +98,12 @@ impl<B: Clone + Divisible> Sender<B> {
         if let (Some(numbering), Some(identity)) = (&mut partition.numbering, batch.identity) {
             numbering.established |= numbering.epoch == identity.epoch && numbering.id == identity.id;
         }
-        self.effects.push(Effect::Finish { payload: batch.payload, outcome: Ok(written) });
+        self.effects.push(SenderEffect::Finish { payload: batch.payload, outcome: Ok(written) });
     }
 
-    fn give_up(&mut self, slot: SlotId, index: usize, failure: Failure) {
+    fn give_up(&mut self, slot: SlotId, index: usize, failure: BatchFailure) {
         let batch = self.partition(slot).batches.remove(index).expect("the index was just looked up");
-        self.effects.push(Effect::Finish { payload: batch.payload, outcome: Err(failure) });
+        self.effects.push(SenderEffect::Finish { payload: batch.payload, outcome: Err(failure) });
     }
 
     /// A recoverable sequence error is retried regardless of `retries`; another error only if it is retriable
@@ -126,7 +126,7 @@ impl<B: Clone + Divisible> Sender<B> {
 
     fn retry_after_error(&mut self, slot: SlotId, index: usize, code: ErrorCode, now: Duration) {
         if is_stale_metadata(code) {
-            self.effects.push(Effect::RefreshMetadata);
+            self.effects.push(SenderEffect::RefreshMetadata);
         }
         if index == 0 && self.is_recoverable_sequence_error(index, code) {
             // All earlier batches are resolved, so neither this batch nor any later one is in the log.

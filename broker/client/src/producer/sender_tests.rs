@@ -11,8 +11,8 @@ use tidemill_protocol::records::ProducerIdentity;
 
 use super::delivery::Written;
 use super::effects::{
-    BatchResult, BatchSource, Divisible, Effect, Failure, OutgoingBatch, Readiness, SenderSettings, SlotId,
-    TakenBatch,
+    BatchFailure, BatchResult, BatchSource, Divisible, OutgoingBatch, Readiness, SenderEffect,
+    SenderSettings, SlotId, TakenBatch,
 };
 use super::sender::Sender;
 use crate::connection::Backoff;
@@ -83,7 +83,7 @@ pub(super) struct World {
     pub(super) source: Source,
     pub(super) now: Duration,
     pub(super) requests: VecDeque<Request>,
-    pub(super) finished: Vec<(u32, Result<Written, Failure>)>,
+    pub(super) finished: Vec<(u32, Result<Written, BatchFailure>)>,
 }
 
 impl World {
@@ -106,11 +106,11 @@ impl World {
         let (effects, wake_at) = self.sender.drain(self.now, &mut self.source);
         for effect in effects {
             match effect {
-                Effect::Produce { request, node, batches } => {
+                SenderEffect::Produce { request, node, batches } => {
                     self.requests.push_back((request, node, batches))
                 }
-                Effect::Finish { payload, outcome } => self.finished.push((payload, outcome)),
-                Effect::AcquireIdentity | Effect::RefreshMetadata => {}
+                SenderEffect::Finish { payload, outcome } => self.finished.push((payload, outcome)),
+                SenderEffect::AcquireIdentity | SenderEffect::RefreshMetadata => {}
             }
         }
         wake_at
@@ -224,7 +224,10 @@ fn a_rejected_batch_fails_alone() {
     world.error(&first, ErrorCode::MessageTooLarge);
     world.drain();
     assert_eq!(world.finished.len(), 1);
-    assert!(matches!(world.finished[0].1, Err(Failure::Refused { code: ErrorCode::MessageTooLarge, .. })));
+    assert!(matches!(
+        world.finished[0].1,
+        Err(BatchFailure::Refused { code: ErrorCode::MessageTooLarge, .. })
+    ));
     let second = world.next_request();
     world.answer(&second, written(0));
     world.drain();
@@ -389,9 +392,9 @@ fn producer_id_is_not_requested_without_pending_batches() {
     source.add(0, 1, ms(0));
     sender.wake(0);
     let (effects, _) = sender.drain(ms(0), &mut source);
-    assert!(matches!(effects.as_slice(), [Effect::AcquireIdentity]), "{effects:?}");
+    assert!(matches!(effects.as_slice(), [SenderEffect::AcquireIdentity]), "{effects:?}");
     sender.set_identity(None);
-    let refused = Failure::Dropped { reason: "refused".into() };
+    let refused = BatchFailure::Dropped { reason: "refused".into() };
     assert_eq!(sender.give_up_all(&refused, &mut source).len(), 1);
     assert!(sender.drain(ms(1), &mut source).0.is_empty());
     assert!(sender.is_idle());
@@ -411,6 +414,6 @@ fn zero_retries_fails_a_batch_only_after_it_was_sent() {
     assert!(world.requests.is_empty());
     assert!(matches!(
         world.finished[..],
-        [(0, Err(Failure::Refused { code: ErrorCode::NetworkException, .. }))]
+        [(0, Err(BatchFailure::Refused { code: ErrorCode::NetworkException, .. }))]
     ));
 }

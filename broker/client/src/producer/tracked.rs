@@ -22,7 +22,7 @@ use super::effects::Divisible;
 
 /// A batch that was taken out of the accumulator.
 #[derive(Debug)]
-pub(super) struct Tracked<B> {
+pub(super) struct TrackedBatch<B> {
     /// The batch itself.
     pub(super) payload: B,
     /// Records in it.
@@ -43,7 +43,7 @@ pub(super) struct Tracked<B> {
 
 /// The producer id, epoch and next sequence number of a partition. Epochs are bumped per partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Numbering {
+pub(super) struct SequenceState {
     pub(super) id: i64,
     pub(super) epoch: i16,
     pub(super) next_sequence: i32,
@@ -56,8 +56,8 @@ pub(super) struct Numbering {
 #[derive(Debug)]
 pub(super) struct TrackedPartition<B> {
     pub(super) leader: Option<i32>,
-    pub(super) batches: VecDeque<Tracked<B>>,
-    pub(super) numbering: Option<Numbering>,
+    pub(super) batches: VecDeque<TrackedBatch<B>>,
+    pub(super) numbering: Option<SequenceState>,
     /// The broker rejected the sequence, so no unacknowledged batch is in the log.
     pub(super) is_lost: bool,
     pub(super) not_before: Duration,
@@ -66,7 +66,7 @@ pub(super) struct TrackedPartition<B> {
 
 /// The next action of a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Next {
+pub(super) enum NextSend {
     /// Resend the batch at this index.
     Retry(usize),
     /// Send a new batch.
@@ -103,7 +103,7 @@ impl<B: Divisible> TrackedPartition<B> {
         let mut identity = batch.identity;
         self.batches.remove(index);
         for (place, (payload, records)) in (index..).zip(halves) {
-            let half = Tracked {
+            let half = TrackedBatch {
                 payload,
                 records,
                 created,
@@ -124,7 +124,7 @@ impl<B: Divisible> TrackedPartition<B> {
 
 impl<B> TrackedPartition<B> {
     /// Returns the next action, with at most `max_in_flight` batches in flight.
-    pub(super) fn next(&self, max_in_flight: usize) -> Next {
+    pub(super) fn next(&self, max_in_flight: usize) -> NextSend {
         let unestablished = self.numbering.is_some_and(|numbering| !numbering.established);
         let limit = if unestablished { 1 } else { max_in_flight };
         let in_flight = self.batches.iter().filter(|batch| batch.in_flight.is_some()).count();
@@ -132,11 +132,11 @@ impl<B> TrackedPartition<B> {
         // retry.
         let repeating = self.batches.iter().any(|batch| batch.in_flight.is_some() && batch.attempts > 1);
         match self.batches.iter().position(|batch| batch.in_flight.is_none()) {
-            _ if in_flight >= limit || repeating => Next::Wait,
-            _ if self.is_lost && in_flight > 0 => Next::Wait,
-            None => Next::New,
-            Some(_) if in_flight > 0 => Next::Wait,
-            Some(first) => Next::Retry(first),
+            _ if in_flight >= limit || repeating => NextSend::Wait,
+            _ if self.is_lost && in_flight > 0 => NextSend::Wait,
+            None => NextSend::New,
+            Some(_) if in_flight > 0 => NextSend::Wait,
+            Some(first) => NextSend::Retry(first),
         }
     }
 
@@ -172,7 +172,7 @@ impl<B> TrackedPartition<B> {
         let next = self.numbering.and_then(|numbering| {
             // The last epoch is reserved, as brokers reserve it.
             let epoch = numbering.epoch.checked_add(1).filter(|epoch| *epoch < i16::MAX)?;
-            Some(Numbering { epoch, next_sequence: 0, established: false, ..numbering })
+            Some(SequenceState { epoch, next_sequence: 0, established: false, ..numbering })
         });
         self.numbering = next;
         next.is_some()

@@ -1,6 +1,6 @@
 //! Writes the compacted copy of a group of segments: one new segment whose files end in `.cleaned`.
 
-use super::pass::{CompactionError, Settings};
+use super::pass::{CompactionError, PassSettings};
 use super::swap::{CLEANED_SUFFIX, discard};
 use crate::segment::{FileSizes, Segment};
 use crate::storage::Storage;
@@ -20,7 +20,7 @@ pub(super) struct Copy {
 impl Copy {
     pub(super) fn create(
         storage: &Arc<dyn Storage>,
-        settings: &Settings,
+        settings: &PassSettings,
         base_offset: i64,
     ) -> Result<Self, CompactionError> {
         discard(&**storage, &settings.directory, base_offset)?;
@@ -29,7 +29,7 @@ impl Copy {
         Ok(Self { storage: Arc::clone(storage), segment, buffer: Vec::new(), headers: Vec::new() })
     }
 
-    pub(super) fn add(&mut self, batch: &[u8], settings: &Settings) -> Result<(), CompactionError> {
+    pub(super) fn add(&mut self, batch: &[u8], settings: &PassSettings) -> Result<(), CompactionError> {
         let header = RecordBatch::peek_header(batch)?;
         let base_offset = self.segment.base_offset();
         let size = self.segment.size_bytes() + (self.buffer.len() + batch.len()) as u64;
@@ -42,7 +42,7 @@ impl Copy {
         if self.buffer.len() >= settings.options.io_buffer_bytes { self.write(settings) } else { Ok(()) }
     }
 
-    fn write(&mut self, settings: &Settings) -> Result<(), CompactionError> {
+    fn write(&mut self, settings: &PassSettings) -> Result<(), CompactionError> {
         let storage = &*self.storage;
         let written = self.segment.write(storage, &mut [IoSlice::new(&self.buffer)]);
         written.map_err(|failure| failure.error)?;
@@ -56,7 +56,7 @@ impl Copy {
 
     /// Syncs the copy under its `.cleaned` names. Returns the file sizes, keyed by their final names, and
     /// whether the copy has a transaction index.
-    pub(super) fn finish(mut self, settings: &Settings) -> Result<(FileSizes, bool), CompactionError> {
+    pub(super) fn finish(mut self, settings: &PassSettings) -> Result<(FileSizes, bool), CompactionError> {
         if !self.buffer.is_empty() {
             self.write(settings)?;
         }

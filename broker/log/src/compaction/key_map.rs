@@ -30,7 +30,7 @@ pub(super) struct KeyMap {
 
 /// The map is full.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Full;
+pub(super) struct KeyMapFull;
 
 impl KeyMap {
     /// Creates an empty map for up to `most_keys` keys, within the memory limit in `options`.
@@ -58,12 +58,12 @@ impl KeyMap {
     }
 
     /// Records that `key` was written at `offset`, which must not be negative.
-    pub(super) fn put(&mut self, key: &[u8], offset: i64) -> Result<(), Full> {
+    pub(super) fn put(&mut self, key: &[u8], offset: i64) -> Result<(), KeyMapFull> {
         let slot = self.find(key);
         let [high, low, value] = self.slots[slot];
         if value == 0 {
             if self.len >= self.max_len {
-                return Err(Full);
+                return Err(KeyMapFull);
             }
             self.len += 1;
             let [high, low] = self.hash(key);

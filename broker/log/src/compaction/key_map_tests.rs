@@ -1,6 +1,6 @@
 //! Tests of the compaction key map, compared with a `BTreeMap`.
 
-use super::key_map::{Full, KeyMap, KeyMapOptions};
+use super::key_map::{KeyMap, KeyMapFull, KeyMapOptions};
 use std::collections::BTreeMap;
 
 fn options(memory_bytes: usize) -> KeyMapOptions {
@@ -32,7 +32,7 @@ fn a_full_map_rejects_new_keys_and_updates_existing_ones() {
         count += 1;
     }
     assert_eq!(count, 90);
-    assert_eq!(map.put(b"one more", 1_000), Err(Full));
+    assert_eq!(map.put(b"one more", 1_000), Err(KeyMapFull));
     assert_eq!(map.put(b"key 5", 1_000), Ok(()));
     assert_eq!(map.last_offset(b"key 5"), Some(1_000));
     assert_eq!(map.last_offset(b"one more"), None);

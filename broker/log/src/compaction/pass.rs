@@ -6,7 +6,7 @@
 
 use super::copy::Copy;
 use super::filter::{BatchStatus, Filter, FilteredBatch};
-use super::key_map::{Full, KeyMap};
+use super::key_map::{KeyMap, KeyMapFull};
 use super::plan::{CompactionOptions, CompactionState};
 use super::swap::discard;
 use super::transactions::{MarkerFate, PassedTransactions};
@@ -153,7 +153,7 @@ pub(super) struct ProducerHistory {
 
 /// The fixed settings of a pass.
 #[derive(Debug)]
-pub(super) struct Settings {
+pub(super) struct PassSettings {
     pub(super) directory: PathBuf,
     pub(super) segment_bytes: u64,
     pub(super) segment_index_bytes: u64,
@@ -181,7 +181,7 @@ pub struct CleanedGroup {
 #[derive(Debug)]
 pub struct Compaction {
     storage: Arc<dyn Storage>,
-    settings: Settings,
+    settings: PassSettings,
     segments: Vec<PlannedSegment>,
     state: CompactionState,
     aborted: Vec<AbortedTransaction>,
@@ -195,7 +195,7 @@ pub struct Compaction {
 impl Compaction {
     pub(super) fn new(
         storage: Arc<dyn Storage>,
-        settings: Settings,
+        settings: PassSettings,
         segments: Vec<PlannedSegment>,
         state: CompactionState,
         producers: ProducerHistory,
@@ -237,7 +237,7 @@ impl Compaction {
                 }
                 let standing = standing_of(&mut transactions, &batch)?;
                 if standing == BatchStatus::Committed
-                    && note_keys(&mut self.keys, &batch, first_dirty_offset)? == Err(Full)
+                    && note_keys(&mut self.keys, &batch, first_dirty_offset)? == Err(KeyMapFull)
                 {
                     self.report.map_was_full = true;
                     if mapped_end == first_dirty_offset {
@@ -259,7 +259,7 @@ impl Compaction {
 
     /// Groups adjacent segments whose current sizes fit into one segment.
     fn group_segments(&self, covered: usize) -> Vec<Range<usize>> {
-        let Settings { segment_bytes, segment_index_bytes, .. } = self.settings;
+        let PassSettings { segment_bytes, segment_index_bytes, .. } = self.settings;
         let mut groups: Vec<Range<usize>> = Vec::new();
         let mut size = 0;
         let mut offset_index = 0;
@@ -422,13 +422,13 @@ fn note_keys(
     keys: &mut KeyMap,
     batch: &RecordBatch,
     first_dirty_offset: i64,
-) -> Result<Result<(), Full>, BatchError> {
+) -> Result<Result<(), KeyMapFull>, BatchError> {
     for record in &batch.records(MAX_UNCOMPRESSED_BYTES)? {
         let record = record?;
         if let Some(key) = record.key.filter(|_| record.offset >= first_dirty_offset)
             && keys.put(key, record.offset).is_err()
         {
-            return Ok(Err(Full));
+            return Ok(Err(KeyMapFull));
         }
     }
     Ok(Ok(()))

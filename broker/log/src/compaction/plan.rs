@@ -1,7 +1,7 @@
 //! Plans a compaction pass under the log's lock. A pass covers only whole, closed segments.
 
 use super::key_map::KeyMapOptions;
-use super::pass::{Compaction, LastRecord, PlannedSegment, ProducerHistory, Settings};
+use super::pass::{Compaction, LastRecord, PassSettings, PlannedSegment, ProducerHistory};
 use crate::batch_scan::BatchScan;
 use crate::config::millis;
 use crate::partition_log::{MaintenanceError, PartitionLog, ReadError};
@@ -160,7 +160,7 @@ impl PartitionLog {
             }
         })?;
         let config = self.config();
-        let settings = Settings {
+        let settings = PassSettings {
             directory: self.directory().to_path_buf(),
             segment_bytes: u64::from(config.segment_bytes),
             segment_index_bytes: u64::from(config.segment_index_bytes),

@@ -4,7 +4,7 @@
 use super::{PartitionLog, SyncError};
 use crate::config::{LogConfig, TopicCompression, millis};
 use crate::file_names::{SNAPSHOT, offset_file_name};
-use crate::producer_state::{ProducerError, StoredBatch, Verdict, snapshot};
+use crate::producer_state::{ProducerError, SequenceCheck, StoredBatch, snapshot};
 use crate::segment::Segment;
 use crate::storage::{OpenMode, StorageError};
 use crate::transaction_index::AbortedTransaction;
@@ -271,8 +271,8 @@ impl PartitionLog {
         admission: Option<Admission>,
     ) -> Result<Option<StoredBatch>, ProducerError> {
         match self.producers.check_batch(header)? {
-            Verdict::Append => self.producers.check_admission(header, admission).map(|()| None),
-            Verdict::Duplicate(stored) => Ok(Some(stored)),
+            SequenceCheck::Append => self.producers.check_admission(header, admission).map(|()| None),
+            SequenceCheck::Duplicate(stored) => Ok(Some(stored)),
         }
     }
 

@@ -5,7 +5,7 @@
 
 use super::PartitionLog;
 use crate::batch_scan::ScanError;
-use crate::checkpoint::{Checkpoint, Verified};
+use crate::checkpoint::{Checkpoint, VerifiedOffsets};
 use crate::config::millis;
 use crate::file_names::{SNAPSHOT, offset_file_name};
 use crate::segment::Segment;
@@ -265,7 +265,7 @@ impl PartitionLog {
         let checkpoint = Checkpoint {
             log_start_offset: offset,
             recovery_point: offset,
-            verified: Some(Verified::default()),
+            verified: Some(VerifiedOffsets::default()),
         };
         let storage = Arc::clone(&self.storage);
         // After a crash, the segments that were already removed must not count as lost.

@@ -14,7 +14,7 @@
 
 use super::PartitionLog;
 use crate::batch_scan::ScanError;
-use crate::checkpoint::Verified;
+use crate::checkpoint::VerifiedOffsets;
 use crate::file_names::{ACCEPT_DATA_LOSS, LOG, offset_file_name};
 use crate::recovery::RECOVERY_ADVICE;
 use crate::segment::Segment;
@@ -125,7 +125,7 @@ impl PartitionLog {
     pub(crate) fn allow_gaps_below(&self, offset: i64) -> Result<(), StorageError> {
         let verified = self.verified();
         let contiguous_from = verified.contiguous_from.max(offset);
-        self.checkpoint.set_verified(&*self.storage, Verified { contiguous_from, ..verified })
+        self.checkpoint.set_verified(&*self.storage, VerifiedOffsets { contiguous_from, ..verified })
     }
 
     /// The unexplained gaps between segments, above the log start.

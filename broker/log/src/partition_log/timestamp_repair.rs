@@ -6,7 +6,7 @@
 
 use super::PartitionLog;
 use crate::batch_scan::{BatchScan, ScanError};
-use crate::checkpoint::Verified;
+use crate::checkpoint::VerifiedOffsets;
 use crate::segment::Segment;
 use crate::storage::{Storage, StorageError};
 use crate::time_index::TimestampOffset;
@@ -23,7 +23,7 @@ impl PartitionLog {
             return self.repair_time_indexes(rebuilt_from.unwrap_or(end)..end).map(drop);
         }
         let timestamps_from = self.repair_time_indexes(0..self.segments.len())?;
-        let verified = Verified { contiguous_from: self.active_base_offset(), timestamps_from };
+        let verified = VerifiedOffsets { contiguous_from: self.active_base_offset(), timestamps_from };
         self.checkpoint.defer_verified(verified);
         if self.size_bytes() == 0 {
             return Ok(());

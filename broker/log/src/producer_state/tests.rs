@@ -1,7 +1,7 @@
 //! Tests of sequence checks, fencing, the last stable offset and producer snapshots.
 
 use super::snapshot::{SnapshotError, decode, encode};
-use super::{MAX_BATCHES, ProducerError, ProducerStates, Verdict};
+use super::{MAX_BATCHES, ProducerError, ProducerStates, SequenceCheck};
 use tidemill_protocol::records::{Attributes, BatchHeader, EndTransactionMarker};
 
 const PRODUCER: i64 = 9;
@@ -38,7 +38,7 @@ fn six_batches() -> ProducerStates {
     let mut states = ProducerStates::default();
     for number in 0..6 {
         let header = header(0, number * 10, 10, i64::from(number) * 100);
-        assert_eq!(states.check_batch(&header), Ok(Verdict::Append));
+        assert_eq!(states.check_batch(&header), Ok(SequenceCheck::Append));
         states.note_batch(&header, 1_000);
     }
     states
@@ -48,7 +48,7 @@ fn six_batches() -> ProducerStates {
 fn retries_of_the_last_five_batches_return_their_original_offset() {
     let states = six_batches();
     for number in 1..6 {
-        let Ok(Verdict::Duplicate(stored)) = states.check_batch(&header(0, number * 10, 10, 0)) else {
+        let Ok(SequenceCheck::Duplicate(stored)) = states.check_batch(&header(0, number * 10, 10, 0)) else {
             panic!("batch {number} is not recognised")
         };
         assert_eq!(stored.base_offset(), i64::from(number) * 100);
@@ -71,23 +71,23 @@ fn sequence_gaps_old_epochs_and_nonzero_first_sequences_are_rejected() {
         states.check_batch(&header(2, 60, 1, 0)),
         Err(ProducerError::OutOfOrderSequence { .. })
     ));
-    assert_eq!(states.check_batch(&header(2, 0, 1, 0)), Ok(Verdict::Append));
+    assert_eq!(states.check_batch(&header(2, 0, 1, 0)), Ok(SequenceCheck::Append));
     states.note_batch(&header(2, 0, 1, 600), 1_000);
     let error = states.check_batch(&header(1, 60, 1, 0)).unwrap_err();
     assert_eq!(error, ProducerError::OldEpoch { producer_id: PRODUCER, found: 1, current: 2 });
-    assert_eq!(states.check_batch(&header(2, 1, 1, 0)), Ok(Verdict::Append));
+    assert_eq!(states.check_batch(&header(2, 1, 1, 0)), Ok(SequenceCheck::Append));
 }
 
 #[test]
 fn an_unknown_producer_starts_at_any_sequence_and_sequences_wrap_to_zero() {
     let mut states = ProducerStates::default();
     let last = header(0, i32::MAX - 1, 2, 0);
-    assert_eq!(states.check_batch(&last), Ok(Verdict::Append));
+    assert_eq!(states.check_batch(&last), Ok(SequenceCheck::Append));
     states.note_batch(&last, 0);
     assert!(states.check_batch(&header(0, 1, 1, 2)).is_err());
-    assert_eq!(states.check_batch(&header(0, 0, 1, 2)), Ok(Verdict::Append));
+    assert_eq!(states.check_batch(&header(0, 0, 1, 2)), Ok(SequenceCheck::Append));
     states.note_batch(&header(0, 0, 1, 2), 0);
-    assert!(matches!(states.check_batch(&last), Ok(Verdict::Duplicate(_))));
+    assert!(matches!(states.check_batch(&last), Ok(SequenceCheck::Duplicate(_))));
 }
 
 #[test]

@@ -20,8 +20,11 @@ struct Cluster(MetadataImage);
 impl Cluster {
     fn new() -> Self {
         let mut cluster = Self(MetadataImage::default());
-        let founding =
-            Founding { quorum_id: "q".to_owned(), min_isr: "2".to_owned(), initial_users: Vec::new() };
+        let founding = FormationSettings {
+            quorum_id: "q".to_owned(),
+            min_isr: "2".to_owned(),
+            initial_users: Vec::new(),
+        };
         cluster.commit(|image| form(image, Vec::new(), &founding));
         (1..=4).for_each(|id| cluster.restart(id, "disk", false));
         cluster.commit(|_| {

@@ -29,7 +29,7 @@ pub(in crate::group) struct ConsumerGroup {
     pub(super) target_ms: i64,
     pub(super) members: BTreeMap<String, Member>,
     /// The topics that match each subscribed regular expression.
-    pub(super) matches: BTreeMap<String, Matches>,
+    pub(super) matches: BTreeMap<String, RegexMatches>,
     /// The ids of the subscribed topics that exist. Not stored.
     pub(super) topic_ids: BTreeMap<String, Uuid>,
     /// The metadata offset at which the input was last hashed; `None` if the members have changed since. Not stored.
@@ -37,7 +37,7 @@ pub(in crate::group) struct ConsumerGroup {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Matches {
+pub(super) struct RegexMatches {
     pub(super) topics: Vec<String>,
     /// The metadata offset of the last evaluation. Not stored.
     pub(super) checked_at: Option<i64>,

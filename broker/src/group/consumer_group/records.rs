@@ -17,7 +17,7 @@ use tidemill_protocol::messages::consumer_group_record::{
     ConsumerGroupTargetAssignmentMetadataValue as TargetEpochValue, TopicPartition, TopicPartitions,
 };
 
-use super::group::{ConsumerGroup, Matches};
+use super::group::{ConsumerGroup, RegexMatches};
 use super::member::{Assignment, Member, Owned, Partitions, by_topic};
 use crate::coordinator_shard::record_bytes::encode;
 use crate::group::records::{RecordError, decode_pair};
@@ -116,7 +116,7 @@ pub(in crate::group) fn replay(
             (key, Some(MatchesValue { topics, .. })) => {
                 group_of(groups, key.group_id)
                     .matches
-                    .insert(key.regular_expression, Matches { topics, checked_at: None });
+                    .insert(key.regular_expression, RegexMatches { topics, checked_at: None });
             }
             (key, None) => {
                 drop(groups.get_mut(&key.group_id).map(|group| group.matches.remove(&key.regular_expression)))

@@ -21,7 +21,7 @@ use crate::coordinator_shard::shard_log::ShardLog;
 use crate::coordinator_shard::step::{ProducerCheck, TransactionProducer};
 use crate::handlers::errors;
 use crate::partition::leader::Leader;
-use crate::partition::partition::{Assignment, PartitionId};
+use crate::partition::partition::{PartitionId, ReplicaAssignment};
 use crate::partition::waiters::Closed;
 
 const OPTIONS: AppendOptions = AppendOptions { origin: AppendOrigin::Client, leader_epoch: 0 };
@@ -34,7 +34,8 @@ fn partition(storage: Arc<dyn Storage>, index: i32) -> Arc<Partition> {
     let id = PartitionId { topic_id: Uuid([7; 16]), index };
     let partition = Partition::new(id, "topic".into(), log, 0);
     let state = Arc::new(PartitionImage::new(vec![1], 0));
-    partition.assign(Assignment { node_id: 1, state, min_isr: 1, syncs: true }, std::time::Duration::ZERO);
+    partition
+        .assign(ReplicaAssignment { node_id: 1, state, min_isr: 1, syncs: true }, std::time::Duration::ZERO);
     Arc::new(partition)
 }
 

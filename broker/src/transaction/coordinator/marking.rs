@@ -12,13 +12,13 @@ use crate::transaction::transactional_id::{Producer, TopicPartition, Transaction
 
 /// Identifies one hand-off of a transaction to the marker writer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Handed(ReplyToken);
+pub(crate) struct MarkerHandoff(ReplyToken);
 
 /// A transaction that needs markers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct DecidedTransaction {
     pub(crate) transactional_id: String,
-    pub(crate) handed: Handed,
+    pub(crate) handed: MarkerHandoff,
     /// The producer id and epoch for the markers.
     pub(crate) producer: Producer,
     pub(crate) committed: bool,
@@ -27,7 +27,7 @@ pub(crate) struct DecidedTransaction {
 
 /// A shard's reply to its marker writer.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Decided {
+pub(crate) struct MarkerWork {
     /// Identifies the shard instance. A new instance hands out all unfinished transactions again.
     pub(crate) shard_life: ReplyToken,
     pub(crate) transactions: Vec<DecidedTransaction>,
@@ -37,7 +37,7 @@ pub(crate) struct Decided {
 #[derive(Debug, Default)]
 pub(super) struct Marking {
     waiting: BTreeSet<String>,
-    handed: BTreeMap<String, Handed>,
+    handed: BTreeMap<String, MarkerHandoff>,
     writer: Option<ReplyToken>,
     /// The first writer's token. Tokens are never reused, so it identifies this shard instance.
     life: Option<ReplyToken>,
@@ -54,7 +54,7 @@ impl Marking {
     pub(super) fn ready(&mut self, writer: ReplyToken, output: &mut Output<TransactionReply>) {
         let shard_life = *self.life.get_or_insert(writer);
         if let Some(earlier) = self.writer.replace(writer) {
-            let nothing = Decided { shard_life, transactions: Vec::new() };
+            let nothing = MarkerWork { shard_life, transactions: Vec::new() };
             output.replies.push((earlier, TransactionReply::Decided(nothing)));
         }
     }
@@ -76,19 +76,19 @@ impl Marking {
         for transactional_id in std::mem::take(&mut self.waiting) {
             let Some(transaction) = transactions.get(&transactional_id) else { continue };
             let Some(committed) = transaction.state.preparing() else { continue };
-            let handed = Handed(writer);
+            let handed = MarkerHandoff(writer);
             self.handed.insert(transactional_id.clone(), handed);
             let producer = transaction.producer;
             let partitions = transaction.partitions.clone();
             handed_out.push(DecidedTransaction { transactional_id, handed, producer, committed, partitions });
         }
-        let decided = Decided { shard_life, transactions: handed_out };
+        let decided = MarkerWork { shard_life, transactions: handed_out };
         output.replies.push((writer, TransactionReply::Decided(decided)));
     }
 
     /// Records that a transaction's markers are written. Returns false if `handed` is not the latest
     /// hand-off.
-    pub(super) fn written(&mut self, transactional_id: &str, handed: Handed) -> bool {
+    pub(super) fn written(&mut self, transactional_id: &str, handed: MarkerHandoff) -> bool {
         let expected = self.handed.get(transactional_id) == Some(&handed);
         if expected {
             self.handed.remove(transactional_id);
@@ -107,7 +107,7 @@ impl Marking {
 pub(crate) fn decided_for_tests(transactional_id: &str) -> DecidedTransaction {
     DecidedTransaction {
         transactional_id: transactional_id.to_owned(),
-        handed: Handed(ReplyToken(0)),
+        handed: MarkerHandoff(ReplyToken(0)),
         producer: Producer { id: 1, epoch: 0 },
         committed: true,
         partitions: BTreeSet::new(),

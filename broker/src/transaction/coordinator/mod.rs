@@ -15,6 +15,6 @@ mod tests;
 
 pub(crate) use marking::DecidedTransaction;
 #[cfg(test)]
-pub(crate) use marking::{Decided, decided_for_tests};
+pub(crate) use marking::{MarkerWork, decided_for_tests};
 pub(crate) use request::{ListFilter, TransactionReply, TransactionRequest};
 pub(crate) use shard::TransactionShard;

@@ -4,22 +4,24 @@ use std::collections::BTreeSet;
 
 use tidemill_protocol::ErrorCode;
 
-use super::marking::{Decided, Handed};
+use super::marking::{MarkerHandoff, MarkerWork};
 use crate::transaction::records::MAX_ID_BYTES;
 use crate::transaction::state::TransactionState;
-use crate::transaction::transactional_id::{End, Initialize, Producer, TopicPartition, Transaction};
+use crate::transaction::transactional_id::{
+    EndTxnParameters, InitParameters, Producer, TopicPartition, Transaction,
+};
 
 /// A request to one shard.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum TransactionRequest {
     /// InitProducerId.
-    Initialize { transactional_id: String, request: Initialize },
+    Initialize { transactional_id: String, request: InitParameters },
     /// AddPartitionsToTxn, AddOffsetsToTxn, or an implicit add by a write under KIP-890.
     Add { transactional_id: String, producer: Producer, partitions: BTreeSet<TopicPartition> },
     /// Returns the partitions that are not in the transaction.
     Verify { transactional_id: String, producer: Producer, partitions: BTreeSet<TopicPartition> },
     /// EndTxn.
-    End { transactional_id: String, request: End },
+    End { transactional_id: String, request: EndTxnParameters },
     /// One transactional id of DescribeTransactions.
     Describe { transactional_id: String },
     /// ListTransactions.
@@ -27,7 +29,7 @@ pub(crate) enum TransactionRequest {
     /// Long-polls for transactions that need markers. The caller writes them.
     NextDecided,
     /// Every partition has its marker.
-    MarkersWritten { transactional_id: String, handed: Handed },
+    MarkersWritten { transactional_id: String, handed: MarkerHandoff },
 }
 
 /// Selects the transactional ids to list. An empty or absent filter matches all.
@@ -58,7 +60,7 @@ pub(crate) enum TransactionReply {
     /// To List.
     Listed(Vec<ListedTransaction>),
     /// To NextDecided.
-    Decided(Decided),
+    Decided(MarkerWork),
 }
 
 /// One transactional id of ListTransactions.

@@ -8,14 +8,14 @@ use tidemill_environment::{Now, Random};
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::records::RecordBatch;
 
-use super::marking::{Handed, Marking};
+use super::marking::{MarkerHandoff, Marking};
 use super::request::{TransactionReply, TransactionRequest};
 use crate::config::broker_config::TransactionConfig;
 use crate::coordinator_shard::shard::Shard;
 use crate::coordinator_shard::step::{self, CoordinatorRecord, ReplyToken};
 use crate::transaction::records;
 use crate::transaction::transactional_id::{
-    Change, End, Initialize, Initialized, Transaction, TransitionError,
+    EndTxnParameters, InitOutcome, InitParameters, StateChange, Transaction, TransitionError,
 };
 
 /// The output of one step of a transaction shard.
@@ -55,7 +55,7 @@ impl TransactionShard {
         &mut self,
         now_ms: i64,
         transactional_id: String,
-        request: &Initialize,
+        request: &InitParameters,
         output: &mut Output,
     ) -> Result<TransactionReply, TransitionError> {
         let max_timeout_ms = i32::try_from(self.config.max_timeout.as_millis()).unwrap_or(i32::MAX);
@@ -70,8 +70,8 @@ impl TransactionShard {
         let initialized = transaction.initialize(request, now_ms)?;
         output.records.push(records::write(&transactional_id, Some(transaction)));
         match initialized {
-            Initialized::As(producer) => Ok(TransactionReply::Producer(producer)),
-            Initialized::AbortsFirst => {
+            InitOutcome::As(producer) => Ok(TransactionReply::Producer(producer)),
+            InitOutcome::AbortsFirst => {
                 tracing::info!(transactional_id, "aborting the previous producer's transaction");
                 self.marking.decided(&transactional_id);
                 Err(ErrorCode::ConcurrentTransactions.into())
@@ -83,13 +83,13 @@ impl TransactionShard {
         &mut self,
         now_ms: i64,
         transactional_id: &str,
-        request: &End,
+        request: &EndTxnParameters,
         output: &mut Output,
     ) -> Result<TransactionReply, TransitionError> {
         let transaction = self.existing(transactional_id)?;
         let change = transaction.end(request, now_ms)?;
         let producer = transaction.pending_producer().unwrap_or(transaction.producer);
-        if change == Change::Append {
+        if change == StateChange::Append {
             output.records.push(records::write(transactional_id, Some(transaction)));
             self.marking.decided(transactional_id);
         }
@@ -100,7 +100,13 @@ impl TransactionShard {
         self.transactions.get_mut(transactional_id).ok_or(ErrorCode::InvalidProducerIdMapping)
     }
 
-    fn markers_written(&mut self, now_ms: i64, transactional_id: &str, handed: Handed, output: &mut Output) {
+    fn markers_written(
+        &mut self,
+        now_ms: i64,
+        transactional_id: &str,
+        handed: MarkerHandoff,
+        output: &mut Output,
+    ) {
         let Some(transaction) = self.transactions.get_mut(transactional_id) else {
             return;
         };
@@ -136,7 +142,7 @@ impl TransactionShard {
             }
             TransactionRequest::Add { transactional_id, producer, partitions } => {
                 let transaction = self.existing(&transactional_id)?;
-                if transaction.add(producer, &partitions, now_ms)? == Change::Append {
+                if transaction.add(producer, &partitions, now_ms)? == StateChange::Append {
                     output.records.push(records::write(&transactional_id, Some(transaction)));
                 }
                 TransactionReply::Done

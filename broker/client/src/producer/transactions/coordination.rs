@@ -6,7 +6,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::effects::{Effect, NumberedCall, Operation, TransactionSettings};
+use super::effects::{NumberedCall, Operation, TransactionEffect, TransactionSettings};
 use super::errors::TransactionError;
 use super::machine::Transactions;
 use super::requests::Coordinators;
@@ -91,7 +91,7 @@ impl Coordination {
         &self,
         now: Duration,
         is_settled: impl FnOnce() -> bool,
-    ) -> (Vec<Effect>, Option<Duration>) {
+    ) -> (Vec<TransactionEffect>, Option<Duration>) {
         let drained = self.with(|machine| {
             let settled = is_settled();
             machine.drain(now, settled)

@@ -96,7 +96,7 @@ pub(super) struct Caller {
 
 /// An action for the sending task.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::producer) enum Effect {
+pub(in crate::producer) enum TransactionEffect {
     /// Send a coordinator request, and report its result under the same number.
     Call(NumberedCall),
     /// Restart the sequence numbers of all partitions under this producer id and epoch.

@@ -3,9 +3,9 @@
 use tidemill_protocol::ErrorCode;
 use tidemill_recovery::{Recoverable, Recovery};
 
-use super::effects::{Call, CallEnd, CoordinatorResponse, Effect, Operation};
+use super::effects::{Call, CallEnd, CoordinatorResponse, Operation, TransactionEffect};
 use super::fixtures::{World, ms, named, offsets, partition};
-use crate::producer::effects::Failure;
+use crate::producer::effects::BatchFailure;
 
 #[test]
 fn a_failed_batch_requires_an_abort_and_in_protocol_1_an_epoch_bump() {
@@ -50,7 +50,7 @@ fn a_batch_that_fails_while_committing_fails_the_commit() {
     world.settled = false;
     world.machine.commit().unwrap();
     let operation = Operation::Commit;
-    world.machine.on_batch_failed(&partition(), &Failure::Timeout { last: None });
+    world.machine.on_batch_failed(&partition(), &BatchFailure::Timeout { last: None });
     world.settled = true;
     assert_eq!(world.outcome(operation).unwrap_err().recovery(), Recovery::Abort);
     assert!(world.drain().is_none(), "nothing is committed");
@@ -101,7 +101,7 @@ fn unrecoverable_errors_are_fatal() {
         assert_eq!(world.outcome(Operation::Commit).unwrap_err().recovery(), Recovery::Fatal, "{code:?}");
         assert!(world.is_failed());
         world.drain();
-        assert!(matches!(world.effects.last(), Some(Effect::DropAll { .. })));
+        assert!(matches!(world.effects.last(), Some(TransactionEffect::DropAll { .. })));
     }
     let mut world = World::new();
     world.machine.init().unwrap();
@@ -247,6 +247,6 @@ fn an_expired_producer_id_is_replaced_during_the_abort() {
     assert_eq!(init.call, Call::Init { recover: Some((7, 0)) }, "there is nothing to end under the old id");
     world.answer(&init, named(ErrorCode::None, 9, 0));
     world.drain();
-    assert_eq!(world.effects.last(), Some(&Effect::BeginEpoch { id: 9, epoch: 0 }));
+    assert_eq!(world.effects.last(), Some(&TransactionEffect::BeginEpoch { id: 9, epoch: 0 }));
     assert_eq!(world.outcome(Operation::Abort), Ok(()));
 }

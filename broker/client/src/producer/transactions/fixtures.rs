@@ -8,12 +8,13 @@ use tidemill_environment::SeededRandom;
 use tidemill_protocol::ErrorCode;
 
 use super::effects::{
-    Call, CallEnd, CoordinatorResponse, Effect, GroupOffsets, NumberedCall, Operation, TransactionSettings,
+    Call, CallEnd, CoordinatorResponse, GroupOffsets, NumberedCall, Operation, TransactionEffect,
+    TransactionSettings,
 };
 use super::errors::TransactionError;
 use super::machine::{TransactionPhase, Transactions};
 use crate::connection::Backoff;
-use crate::producer::effects::Failure;
+use crate::producer::effects::BatchFailure;
 use crate::{ConsumerGroupMetadata, OffsetAndMetadata, TopicPartition};
 
 pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
@@ -42,7 +43,7 @@ pub(super) struct World {
     pub(super) now: Duration,
     pub(super) settled: bool,
     /// Effects other than calls, in order.
-    pub(super) effects: Vec<Effect>,
+    pub(super) effects: Vec<TransactionEffect>,
 }
 
 impl World {
@@ -85,7 +86,9 @@ impl World {
             }
             for effect in effects {
                 match effect {
-                    Effect::Call(made) => assert!(call.replace(made).is_none(), "one call at a time"),
+                    TransactionEffect::Call(made) => {
+                        assert!(call.replace(made).is_none(), "one call at a time")
+                    }
                     other => self.effects.push(other),
                 }
             }
@@ -119,7 +122,7 @@ impl World {
     }
 
     pub(super) fn fail_batch(&mut self, code: ErrorCode) {
-        self.machine.on_batch_failed(&partition(), &Failure::Refused { code, message: None });
+        self.machine.on_batch_failed(&partition(), &BatchFailure::Refused { code, message: None });
     }
 
     pub(super) fn outcome(&mut self, operation: Operation) -> Result<(), TransactionError> {

@@ -11,7 +11,7 @@ use std::time::Duration;
 use tidemill_environment::SeededRandom;
 
 use super::effects::{
-    Call, Caller, Effect, GroupOffsets, NumberedCall, Operation, Protocol, TransactionSettings,
+    Call, Caller, GroupOffsets, NumberedCall, Operation, Protocol, TransactionEffect, TransactionSettings,
 };
 use super::errors::{TransactionError, TransactionFailure};
 use crate::producer::effects::{Gate, SlotId};
@@ -62,7 +62,7 @@ impl TransactionPhase {
 
 /// The partitions, groups and status of the open transaction.
 #[derive(Debug, Default)]
-pub(super) struct Contents {
+pub(super) struct OpenTransaction {
     /// Partitions that have batches but were not yet added to the transaction (version 1).
     pub(super) wanted: BTreeSet<SlotId>,
     /// Partitions that were added to the transaction (version 1).
@@ -90,14 +90,14 @@ pub(in crate::producer) struct Transactions {
     pub(super) state: TransactionPhase,
     pub(super) identity: Option<(i64, i16)>,
     pub(super) protocol: Protocol,
-    pub(super) contents: Contents,
+    pub(super) contents: OpenTransaction,
     pub(super) in_flight: Option<(u64, Call)>,
     pub(super) not_before: Duration,
     pub(super) failures: u32,
     /// The error of the last attempt.
     pub(super) last: Option<String>,
     pub(super) outcomes: BTreeMap<Operation, Result<(), TransactionError>>,
-    pub(super) effects: Vec<Effect>,
+    pub(super) effects: Vec<TransactionEffect>,
     pub(super) gate_changed: bool,
     pub(super) random: SeededRandom,
     next_number: u64,
@@ -113,7 +113,7 @@ impl Transactions {
             state: TransactionPhase::Uninitialised,
             identity: None,
             protocol: Protocol::V1,
-            contents: Contents::default(),
+            contents: OpenTransaction::default(),
             in_flight: None,
             not_before: Duration::ZERO,
             failures: 0,
@@ -145,7 +145,7 @@ impl Transactions {
         if self.state != TransactionPhase::Ready || self.unclaimed().is_some() || self.is_closing {
             return Err(self.refusal("begin_transaction"));
         }
-        self.contents = Contents::default();
+        self.contents = OpenTransaction::default();
         self.outcomes.clear();
         self.become_state(TransactionPhase::InTransaction);
         Ok(())
@@ -269,7 +269,7 @@ impl Transactions {
         &mut self,
         now: Duration,
         settled: bool,
-    ) -> (Vec<Effect>, Option<Duration>) {
+    ) -> (Vec<TransactionEffect>, Option<Duration>) {
         if self.is_closing {
             self.close_by.get_or_insert(now + self.settings.close_timeout);
         }
@@ -301,7 +301,7 @@ impl Transactions {
         let (producer_id, epoch) = self.identity.unwrap_or((-1, -1));
         let caller = Caller { producer_id, epoch, protocol: self.protocol };
         self.in_flight = Some((number, call.clone()));
-        self.effects.push(Effect::Call(NumberedCall { number, call, caller }));
+        self.effects.push(TransactionEffect::Call(NumberedCall { number, call, caller }));
     }
 
     /// Returns the next request for the current state, or completes an operation that needs none.
@@ -352,7 +352,7 @@ impl Transactions {
         if let Some(operation) = self.state.operation() {
             self.outcomes.insert(operation, Ok(()));
         }
-        self.contents = Contents::default();
+        self.contents = OpenTransaction::default();
         self.become_state(TransactionPhase::Ready);
     }
 
@@ -367,7 +367,7 @@ impl Transactions {
                 may_be_committed: false,
             },
         });
-        self.effects.push(Effect::DropUnsent { reason: Arc::from(reason) });
+        self.effects.push(TransactionEffect::DropUnsent { reason: Arc::from(reason) });
         self.become_state(TransactionPhase::Aborting { ended: false });
     }
 

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use tidemill_protocol::ErrorCode;
 
-use super::effects::{Call, CallEnd, CoordinatorResponse, Effect, Operation, Protocol};
+use super::effects::{Call, CallEnd, CoordinatorResponse, Operation, Protocol, TransactionEffect};
 use super::errors::{TransactionError, TransactionFailure};
 use super::machine::{TransactionPhase, Transactions};
-use super::verdicts::{self, Verdict};
+use super::verdicts::{self, ErrorVerdict};
 use crate::TopicPartition;
-use crate::producer::effects::Failure;
+use crate::producer::effects::BatchFailure;
 
 /// Backoff after CONCURRENT_TRANSACTIONS. It is short, because the previous transaction completes quickly.
 const CONCURRENT_BACKOFF: Duration = Duration::from_millis(20);
@@ -41,14 +41,18 @@ impl Transactions {
     }
 
     /// Handles the failure of a batch for `partition`.
-    pub(in crate::producer) fn on_batch_failed(&mut self, partition: &TopicPartition, failure: &Failure) {
+    pub(in crate::producer) fn on_batch_failed(
+        &mut self,
+        partition: &TopicPartition,
+        failure: &BatchFailure,
+    ) {
         let (code, reason) = match failure {
-            Failure::Dropped { .. } => return,
-            Failure::Refused { code, message } => {
+            BatchFailure::Dropped { .. } => return,
+            BatchFailure::Refused { code, message } => {
                 (Some(*code), message.as_deref().unwrap_or(code.message()).to_owned())
             }
-            Failure::Timeout { .. } => (None, "not acknowledged within delivery.timeout.ms".to_owned()),
-            Failure::Encode { reason } => (None, reason.to_string()),
+            BatchFailure::Timeout { .. } => (None, "not acknowledged within delivery.timeout.ms".to_owned()),
+            BatchFailure::Encode { reason } => (None, reason.to_string()),
         };
         // Version 2 ends every transaction with a new epoch anyway.
         self.contents.needs_epoch |= self.protocol == Protocol::V1;
@@ -58,11 +62,11 @@ impl Transactions {
             reason: Arc::from(format!("{partition}: {reason}")),
             may_be_committed: false,
         };
-        match code.map_or(Verdict::Abort, verdicts::of_batch) {
-            Verdict::Fenced => self.fail(TransactionError::Fenced { cause }),
-            Verdict::Fatal => self.fail(TransactionError::Fatal { cause }),
+        match code.map_or(ErrorVerdict::Abort, verdicts::of_batch) {
+            ErrorVerdict::Fenced => self.fail(TransactionError::Fenced { cause }),
+            ErrorVerdict::Fatal => self.fail(TransactionError::Fatal { cause }),
             verdict => {
-                self.contents.lost_id |= verdict == Verdict::AbortAndRenew;
+                self.contents.lost_id |= verdict == ErrorVerdict::AbortAndRenew;
                 if matches!(self.state, TransactionPhase::InTransaction | TransactionPhase::Committing) {
                     self.must_abort(cause);
                 }
@@ -81,26 +85,26 @@ impl Transactions {
         let (code, partition) = worst.cloned().unwrap_or((ErrorCode::UnknownServerError, None));
         let verdict = match verdicts::of_call(call, code) {
             // The transaction never started on the coordinator, so there is nothing to abort.
-            Verdict::Fatal if code == ErrorCode::InvalidTxnState && self.aborts_nothing(call) => {
-                Verdict::Done
+            ErrorVerdict::Fatal if code == ErrorCode::InvalidTxnState && self.aborts_nothing(call) => {
+                ErrorVerdict::Done
             }
-            Verdict::Retry if self.is_in_deleted_topic(call, code) => Verdict::Abort,
+            ErrorVerdict::Retry if self.is_in_deleted_topic(call, code) => ErrorVerdict::Abort,
             verdict => verdict,
         };
         let subject = partition.map(|partition| format!("{partition}: ")).unwrap_or_default();
         let reason = format!("{subject}{}", code.message());
         let cause = self.failure(call, Some(code), &reason);
         match verdict {
-            Verdict::Done => self.on_done(call, &answer),
-            Verdict::Retry => {
+            ErrorVerdict::Done => self.on_done(call, &answer),
+            ErrorVerdict::Retry => {
                 let concurrent = code == ErrorCode::ConcurrentTransactions;
                 let longest = if concurrent { CONCURRENT_BACKOFF } else { self.settings.backoff.max };
                 self.retry(call, format!("{}: {}", call.name(), code.name()), longest, now);
             }
-            Verdict::Fenced => self.fail(TransactionError::Fenced { cause }),
-            Verdict::Fatal => self.fail(TransactionError::Fatal { cause }),
-            Verdict::Abort | Verdict::AbortAndRenew => {
-                let renew = verdict == Verdict::AbortAndRenew;
+            ErrorVerdict::Fenced => self.fail(TransactionError::Fenced { cause }),
+            ErrorVerdict::Fatal => self.fail(TransactionError::Fatal { cause }),
+            ErrorVerdict::Abort | ErrorVerdict::AbortAndRenew => {
+                let renew = verdict == ErrorVerdict::AbortAndRenew;
                 self.contents.lost_id |= renew;
                 // A failed addition is irrelevant if the transaction is already failing. During an abort, a
                 // lost producer id only requires a new one.
@@ -167,7 +171,7 @@ impl Transactions {
     fn adopt(&mut self, answer: &CoordinatorResponse) {
         if let Some((id, epoch)) = answer.identity.filter(|named| Some(*named) != self.identity) {
             self.identity = Some((id, epoch));
-            self.effects.push(Effect::BeginEpoch { id, epoch });
+            self.effects.push(TransactionEffect::BeginEpoch { id, epoch });
         }
     }
 
@@ -199,7 +203,7 @@ impl Transactions {
         self.fail_offsets(&error);
         self.contents.wanted.clear();
         let reason = Arc::from(error.to_string());
-        self.effects.push(Effect::DropUnsent { reason });
+        self.effects.push(TransactionEffect::DropUnsent { reason });
         self.become_state(TransactionPhase::Abortable(cause));
     }
 
@@ -213,7 +217,7 @@ impl Transactions {
         }
         self.fail_offsets(&error);
         let reason = Arc::from(error.to_string());
-        self.effects.push(Effect::DropAll { reason });
+        self.effects.push(TransactionEffect::DropAll { reason });
         self.become_state(TransactionPhase::Failed(error));
     }
 

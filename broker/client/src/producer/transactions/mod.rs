@@ -38,5 +38,5 @@ mod tests;
 mod verdicts;
 
 pub(super) use coordination::Coordination;
-pub(super) use effects::Effect;
+pub(super) use effects::TransactionEffect;
 pub use errors::{TransactionError, TransactionFailure};

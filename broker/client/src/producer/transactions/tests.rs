@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tidemill_protocol::ErrorCode;
 use tidemill_recovery::{Recoverable, Recovery};
 
-use super::effects::{Call, Effect, Operation, Protocol};
+use super::effects::{Call, Operation, Protocol, TransactionEffect};
 use super::errors::TransactionError;
 use super::fixtures::{TIMEOUT, World, named, offsets};
 use crate::producer::effects::Gate;
@@ -56,7 +56,7 @@ fn version_2_opens_the_gate_immediately_and_adopts_the_epoch_from_end_txn() {
     assert_eq!((end.call.clone(), end.caller.epoch), (Call::End { committed: true }, 0));
     world.answer(&end, named(ErrorCode::None, 7, 1));
     world.drain();
-    assert_eq!(world.effects, [Effect::BeginEpoch { id: 7, epoch: 1 }]);
+    assert_eq!(world.effects, [TransactionEffect::BeginEpoch { id: 7, epoch: 1 }]);
     assert_eq!(world.outcome(Operation::Commit), Ok(()));
     world.machine.begin().unwrap();
     world.machine.on_produce();
@@ -67,7 +67,7 @@ fn version_2_opens_the_gate_immediately_and_adopts_the_epoch_from_end_txn() {
     world.drain();
     assert_eq!(
         world.effects.last(),
-        Some(&Effect::BeginEpoch { id: 8, epoch: 0 }),
+        Some(&TransactionEffect::BeginEpoch { id: 8, epoch: 0 }),
         "the epochs of 7 ran out"
     );
     assert_eq!(world.outcome(Operation::Abort), Ok(()));
@@ -139,7 +139,7 @@ fn an_abort_drops_unsent_batches_and_fails_pending_offsets() {
     let operation = world.machine.send_offsets(offsets("g")).unwrap();
     world.machine.abort().unwrap();
     assert!(world.drain().is_none(), "the coordinator knows of nothing");
-    assert!(matches!(world.effects[..], [Effect::DropUnsent { .. }]));
+    assert!(matches!(world.effects[..], [TransactionEffect::DropUnsent { .. }]));
     assert_eq!(world.outcome(operation).unwrap_err().recovery(), Recovery::Abort);
     assert_eq!(world.machine.take_gate(), Some(Gate::Shut));
     assert_eq!(world.outcome(Operation::Abort), Ok(()));
@@ -150,7 +150,7 @@ fn an_abort_completes_only_after_unsent_batches_are_dropped() {
     let mut world = World::open(2);
     world.machine.abort().unwrap();
     let (effects, _) = world.machine.drain(world.now, true);
-    assert!(matches!(effects[..], [Effect::DropUnsent { .. }]));
+    assert!(matches!(effects[..], [TransactionEffect::DropUnsent { .. }]));
     let too_early = "records of the next transaction would be dropped with those of this one";
     assert_eq!(world.machine.take_outcome(Operation::Abort), None, "{too_early}");
     world.machine.drain(world.now, true);
@@ -167,7 +167,7 @@ fn a_commit_completes_only_after_the_sender_has_the_new_epoch() {
     let too_early = "records of the next transaction would be sent under the old epoch";
     assert_eq!(world.machine.take_outcome(Operation::Commit), None, "{too_early}");
     let (effects, _) = world.machine.drain(world.now, true);
-    assert_eq!(effects, [Effect::BeginEpoch { id: 7, epoch: 1 }]);
+    assert_eq!(effects, [TransactionEffect::BeginEpoch { id: 7, epoch: 1 }]);
     assert_eq!(world.machine.take_outcome(Operation::Commit), Some(Ok(())));
 }
 

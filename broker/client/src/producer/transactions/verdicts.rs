@@ -6,7 +6,7 @@ use super::effects::Call;
 
 /// The consequence of an error code, in increasing order of severity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Verdict {
+pub(super) enum ErrorVerdict {
     /// No error.
     Done,
     /// The request is retried.
@@ -22,20 +22,20 @@ pub(super) enum Verdict {
 }
 
 /// Classifies a coordinator's error code for `call`.
-pub(super) fn of_call(call: &Call, code: ErrorCode) -> Verdict {
+pub(super) fn of_call(call: &Call, code: ErrorCode) -> ErrorVerdict {
     match code {
-        ErrorCode::None => Verdict::Done,
-        ErrorCode::ProducerFenced | ErrorCode::InvalidProducerEpoch => Verdict::Fenced,
-        ErrorCode::TransactionAbortable => Verdict::Abort,
+        ErrorCode::None => ErrorVerdict::Done,
+        ErrorCode::ProducerFenced | ErrorCode::InvalidProducerEpoch => ErrorVerdict::Fenced,
+        ErrorCode::TransactionAbortable => ErrorVerdict::Abort,
         ErrorCode::UnknownProducerId | ErrorCode::InvalidProducerIdMapping => match call {
-            Call::Init { .. } => Verdict::Fatal,
-            _ => Verdict::AbortAndRenew,
+            Call::Init { .. } => ErrorVerdict::Fatal,
+            _ => ErrorVerdict::AbortAndRenew,
         },
-        code if code.is_retriable() => Verdict::Retry,
+        code if code.is_retriable() => ErrorVerdict::Retry,
         code => match call {
-            Call::AddPartitions { .. } if is_of_partition(code) => Verdict::Abort,
-            Call::AddOffsets { .. } | Call::CommitOffsets { .. } if is_of_group(code) => Verdict::Abort,
-            _ => Verdict::Fatal,
+            Call::AddPartitions { .. } if is_of_partition(code) => ErrorVerdict::Abort,
+            Call::AddOffsets { .. } | Call::CommitOffsets { .. } if is_of_group(code) => ErrorVerdict::Abort,
+            _ => ErrorVerdict::Fatal,
         },
     }
 }
@@ -44,14 +44,14 @@ pub(super) fn of_call(call: &Call, code: ErrorCode) -> Verdict {
 ///
 /// An old epoch is not fatal here. The transaction may have timed out, which the response to the abort will
 /// show.
-pub(super) fn of_batch(code: ErrorCode) -> Verdict {
+pub(super) fn of_batch(code: ErrorCode) -> ErrorVerdict {
     match code {
-        ErrorCode::ProducerFenced => Verdict::Fenced,
+        ErrorCode::ProducerFenced => ErrorVerdict::Fenced,
         ErrorCode::ClusterAuthorizationFailed
         | ErrorCode::TransactionalIdAuthorizationFailed
-        | ErrorCode::UnsupportedVersion => Verdict::Fatal,
-        ErrorCode::InvalidProducerIdMapping => Verdict::AbortAndRenew,
-        _ => Verdict::Abort,
+        | ErrorCode::UnsupportedVersion => ErrorVerdict::Fatal,
+        ErrorCode::InvalidProducerIdMapping => ErrorVerdict::AbortAndRenew,
+        _ => ErrorVerdict::Abort,
     }
 }
 

@@ -8,7 +8,7 @@ const SECTOR: usize = 512;
 
 /// A change that was not synced.
 #[derive(Debug, Clone)]
-enum Change {
+enum UnsyncedChange {
     Write { position: u64, bytes: Vec<u8> },
     SetLen(u64),
 }
@@ -18,7 +18,7 @@ enum Change {
 pub(super) struct Inode {
     live: Vec<u8>,
     durable: Vec<u8>,
-    unsynced: Vec<Change>,
+    unsynced: Vec<UnsyncedChange>,
 }
 
 impl Inode {
@@ -35,19 +35,19 @@ impl Inode {
 
     pub(super) fn write_at(&mut self, bytes: Vec<u8>, position: u64) {
         write(&mut self.live, position, &bytes);
-        self.unsynced.push(Change::Write { position, bytes });
+        self.unsynced.push(UnsyncedChange::Write { position, bytes });
     }
 
     pub(super) fn set_len(&mut self, len: u64) {
         self.live.resize(index(len), 0);
-        self.unsynced.push(Change::SetLen(len));
+        self.unsynced.push(UnsyncedChange::SetLen(len));
     }
 
     pub(super) fn sync(&mut self) {
         for change in self.unsynced.drain(..) {
             match change {
-                Change::Write { position, bytes } => write(&mut self.durable, position, &bytes),
-                Change::SetLen(len) => self.durable.resize(index(len), 0),
+                UnsyncedChange::Write { position, bytes } => write(&mut self.durable, position, &bytes),
+                UnsyncedChange::SetLen(len) => self.durable.resize(index(len), 0),
             }
         }
     }
@@ -56,7 +56,7 @@ impl Inode {
     /// readable. The size is still pending, because the inode stays dirty.
     pub(super) fn fail_sync(&mut self, survives: &mut dyn FnMut() -> bool) {
         self.durable = self.after_crash(survives).durable;
-        self.unsynced = vec![Change::SetLen(self.size_bytes())];
+        self.unsynced = vec![UnsyncedChange::SetLen(self.size_bytes())];
     }
 
     /// The file after a crash: each page, or each sector of a torn page, is as it was at some time since the
@@ -85,8 +85,8 @@ impl Inode {
     /// The file's size after the first `count` unsynced changes.
     fn size_after(&self, count: usize) -> usize {
         self.unsynced[..count].iter().fold(self.durable.len(), |size, change| match change {
-            Change::Write { position, bytes } => size.max(index(*position) + bytes.len()),
-            Change::SetLen(len) => index(*len),
+            UnsyncedChange::Write { position, bytes } => size.max(index(*position) + bytes.len()),
+            UnsyncedChange::SetLen(len) => index(*len),
         })
     }
 
@@ -103,8 +103,8 @@ impl Inode {
         copy(0, &self.durable);
         for change in &self.unsynced[..count] {
             match change {
-                Change::Write { position, bytes } => copy(index(*position), bytes),
-                Change::SetLen(len) => copy(index(*len), &vec![0; end.saturating_sub(index(*len))]),
+                UnsyncedChange::Write { position, bytes } => copy(index(*position), bytes),
+                UnsyncedChange::SetLen(len) => copy(index(*len), &vec![0; end.saturating_sub(index(*len))]),
             }
         }
         piece

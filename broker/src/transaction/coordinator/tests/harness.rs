@@ -6,12 +6,14 @@ use std::time::Duration;
 use tidemill_environment::{Now, SeededRandom};
 
 use super::super::shard::TransactionShard;
-use super::super::{Decided, DecidedTransaction, ListFilter, TransactionReply, TransactionRequest};
+use super::super::{DecidedTransaction, ListFilter, MarkerWork, TransactionReply, TransactionRequest};
 use crate::config::broker_config::{BrokerConfig, TransactionConfig};
 use crate::coordinator_shard::shard::Shard;
 use crate::coordinator_shard::step::{CoordinatorRecord, Output, ReplyToken};
 use crate::transaction::records;
-use crate::transaction::transactional_id::{End, Initialize, Producer, TopicPartition, Transaction};
+use crate::transaction::transactional_id::{
+    EndTxnParameters, InitParameters, Producer, TopicPartition, Transaction,
+};
 
 pub(super) const ID: &str = "id";
 pub(super) const TIMEOUT_MS: i32 = 60_000;
@@ -25,7 +27,7 @@ pub(super) fn partitions(indexes: &[i32]) -> BTreeSet<TopicPartition> {
 }
 
 pub(super) fn initialize(current: Option<Producer>, fresh_id: Option<i64>) -> TransactionRequest {
-    let request = Initialize { timeout_ms: TIMEOUT_MS, current, fresh_id };
+    let request = InitParameters { timeout_ms: TIMEOUT_MS, current, fresh_id };
     TransactionRequest::Initialize { transactional_id: ID.to_owned(), request }
 }
 
@@ -40,7 +42,7 @@ pub(super) fn end(
     raises_epoch: bool,
     fresh_id: Option<i64>,
 ) -> TransactionRequest {
-    let request = End { producer, committed, raises_epoch, fresh_id };
+    let request = EndTxnParameters { producer, committed, raises_epoch, fresh_id };
     TransactionRequest::End { transactional_id: ID.to_owned(), request }
 }
 
@@ -121,7 +123,7 @@ impl Bench {
 
     pub(super) fn decided(&mut self) -> Vec<DecidedTransaction> {
         match self.replies(TransactionRequest::NextDecided).as_slice() {
-            [.., TransactionReply::Decided(Decided { transactions, .. })] => transactions.clone(),
+            [.., TransactionReply::Decided(MarkerWork { transactions, .. })] => transactions.clone(),
             _ => Vec::new(),
         }
     }

@@ -7,7 +7,7 @@ use tidemill_protocol::ErrorCode;
 use super::super::{ListFilter, TransactionReply, TransactionRequest};
 use super::harness::{Bench, ID, add, end, initialize, partitions};
 use crate::transaction::state::TransactionState;
-use crate::transaction::transactional_id::{Initialize, Producer};
+use crate::transaction::transactional_id::{InitParameters, Producer};
 
 const FENCED: TransactionReply = TransactionReply::Refused(ErrorCode::ProducerFenced);
 const CONCURRENT: TransactionReply = TransactionReply::Refused(ErrorCode::ConcurrentTransactions);
@@ -33,7 +33,7 @@ fn the_first_producer_needs_a_fresh_id_and_later_ones_a_new_epoch() {
 fn invalid_timeouts_and_ids_are_rejected() {
     let mut bench = Bench::new();
     for timeout_ms in [0, -1, 900_001] {
-        let request = Initialize { timeout_ms, current: None, fresh_id: Some(1) };
+        let request = InitParameters { timeout_ms, current: None, fresh_id: Some(1) };
         let request = TransactionRequest::Initialize { transactional_id: ID.to_owned(), request };
         assert_eq!(bench.ask(request), TransactionReply::Refused(ErrorCode::InvalidTransactionTimeout));
     }
