@@ -184,7 +184,7 @@ impl<'de> Deserializer<'de> for Column<'_> {
                     .deserialize_any(visitor)
             }
             Value::Map(_) | Value::Struct(_) => {
-                visitor.visit_map(Entries { rest: self.entries().into_iter(), current: None })
+                visitor.visit_map(EntryAccess { rest: self.entries().into_iter(), current: None })
             }
         }
     }
@@ -247,12 +247,12 @@ impl IntoDeserializer<'_> for Column<'_> {
 }
 
 /// Visits the entries of a struct or map, and adds the name of an entry to its error.
-struct Entries<'a> {
+struct EntryAccess<'a> {
     rest: std::vec::IntoIter<Entry<'a>>,
     current: Option<Entry<'a>>,
 }
 
-impl<'de> MapAccess<'de> for Entries<'_> {
+impl<'de> MapAccess<'de> for EntryAccess<'_> {
     type Error = Error;
 
     fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Error> {

@@ -23,7 +23,7 @@ pub(crate) struct RawRecord {
 }
 
 /// The contents of the error headers of a dead-letter record.
-pub(crate) struct Reason<'a> {
+pub(crate) struct DeadLetterReason<'a> {
     /// The type of the error.
     pub(crate) exception: &'static str,
     pub(crate) message: String,
@@ -43,7 +43,7 @@ impl RawRecord {
     }
 
     /// Converts it into a dead-letter record for `topic`.
-    pub(crate) fn into_dead_letter(self, topic: Arc<str>, reason: Reason<'_>) -> OutgoingRecord {
+    pub(crate) fn into_dead_letter(self, topic: Arc<str>, reason: DeadLetterReason<'_>) -> OutgoingRecord {
         let mut about = vec![("exception", reason.exception.to_owned()), ("message", reason.message)];
         if let Some((source, partition, offset)) = reason.source {
             about.push(("topic", source.to_owned()));

@@ -12,7 +12,7 @@
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
-use super::dead_letter::{RawRecord, Reason, TASK_ERROR};
+use super::dead_letter::{DeadLetterReason, RawRecord, TASK_ERROR};
 use super::drop_log::DropLog;
 use super::failure_handlers::{FailureHandlers, RecordFailureResponse};
 use super::output::OutgoingRecord;
@@ -183,7 +183,7 @@ impl FailedRecords {
             drops.add(metrics, DropReason::Unprocessable(error.to_string()), offset);
             drops.topic = None;
             let Some(dead_letter_topic) = dead_letter_topic else { continue };
-            let reason = Reason {
+            let reason = DeadLetterReason {
                 exception: TASK_ERROR,
                 message: error.to_string(),
                 source: name.filter(|_| offset >= 0).map(|topic| (topic, partition, offset)),

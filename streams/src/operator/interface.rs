@@ -14,7 +14,7 @@ use super::failed_records::FailedRecords;
 use super::output::OutgoingRecord;
 use super::punctuation::{PunctuationId, PunctuationType, Punctuations};
 use super::run::ErasedRun;
-use super::stream_time::Progress;
+use super::stream_time::StreamTimeAdvances;
 use super::task_metrics::TaskMetrics;
 use super::{ProcessError, TaskError};
 use crate::drop_reason::DropReason;
@@ -59,7 +59,7 @@ pub(crate) struct OperatorContext<'a> {
     pub(crate) topic: Option<&'a Arc<str>>,
     /// Whether user code requested a commit.
     pub(crate) commit_requested: &'a mut bool,
-    pub(crate) progress: &'a Progress,
+    pub(crate) progress: &'a StreamTimeAdvances,
     pub(crate) punctuations: &'a mut Punctuations,
     pub(crate) graph: &'a dyn NodeGraph,
     pub(crate) node: usize,

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use tidemill_schemas::{KEY_SCHEMA_HEADER, VALUE_SCHEMA_HEADER};
 
 use super::run::ErasedRun;
-use super::stream_time::Progress;
+use super::stream_time::StreamTimeAdvances;
 use crate::drop_reason::DropReason;
 use crate::record::{Data, Headers, Origin, Record};
 use crate::serde::{Input, Presence, Serde, SerdeError, without_schema_headers};
@@ -85,7 +85,7 @@ pub(crate) struct TakenRun {
     /// The records.
     pub(crate) run: ErasedRun,
     /// How they move the stream time.
-    pub(crate) progress: Progress,
+    pub(crate) progress: StreamTimeAdvances,
 }
 
 /// The type-erased interface of a queue.
@@ -247,7 +247,7 @@ impl<K: Data, V: Data> PartitionQueue for TypedQueue<K, V> {
 
     fn take_run(&mut self, limit: RunLimit) -> TakenRun {
         let mut length = 0;
-        let mut progress = Progress::since(limit.stream_time_ms);
+        let mut progress = StreamTimeAdvances::since(limit.stream_time_ms);
         for record in self.records.iter().take(limit.max_records) {
             let is_due = |until_ms: i64| length > 0 && progress.last_ms() >= until_ms;
             if record.timestamp > limit.last_timestamp || limit.until_ms.is_some_and(is_due) {

@@ -3,12 +3,12 @@
 
 /// The offset of each record in a run that advanced the stream time, with the new time in milliseconds.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Progress {
+pub(crate) struct StreamTimeAdvances {
     before_ms: i64,
     steps: Vec<(i64, i64)>,
 }
 
-impl Progress {
+impl StreamTimeAdvances {
     /// Begins with a stream time.
     pub(crate) fn since(before_ms: i64) -> Self {
         Self { before_ms, steps: Vec::new() }
@@ -39,7 +39,7 @@ mod tests {
 
     #[test]
     fn each_record_sees_the_stream_time_at_its_offset() {
-        let mut progress = Progress::since(5);
+        let mut progress = StreamTimeAdvances::since(5);
         for (offset, timestamp) in [(10, 3), (11, 7), (13, 6), (14, 9)] {
             progress.note(offset, timestamp);
         }

@@ -69,7 +69,7 @@ impl Recoverable for QueryError {
 
 /// The result of a lookup: the partition and the key's entries.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Found {
+pub(super) struct FoundEntries {
     pub(super) partition: i32,
     /// One value at most, or windows or sessions in the order of time.
     pub(super) entries: Vec<FoundEntry>,
@@ -131,7 +131,7 @@ impl Finder {
         span: &KeySpan<'_>,
         partitioning_part: &[u8],
         caller: Option<&Caller>,
-    ) -> Result<Found, QueryError> {
+    ) -> Result<FoundEntries, QueryError> {
         let location = self.locations.of_key(store, partitioning_part)?;
         match self.find_here(store, span, location.partition) {
             Err(QueryError::State(StateError::NotOpen { .. })) => {
@@ -160,7 +160,7 @@ impl Finder {
         store: &str,
         span: &KeySpan<'_>,
         partition: i32,
-    ) -> Result<Found, QueryError> {
+    ) -> Result<FoundEntries, QueryError> {
         let (kind, window_size_ms) = self.locations.kind_of(store)?;
         let entries = match kind.row_format() {
             None => {
@@ -179,11 +179,11 @@ impl Finder {
                 rows.filter_map(entry).collect()
             }
         };
-        Ok(Found { partition, entries })
+        Ok(FoundEntries { partition, entries })
     }
 }
 
-fn ask(peer: &Peer<'_>, span: &KeySpan<'_>, partition: i32) -> Result<Found, QueryError> {
+fn ask(peer: &Peer<'_>, span: &KeySpan<'_>, partition: i32) -> Result<FoundEntries, QueryError> {
     let store = path_segment(peer.store);
     let key = if span.key.is_empty() { EMPTY_KEY.to_owned() } else { hex::encode(span.key) };
     let KeySpan { min_ms, last_ms, limit, .. } = span;
@@ -191,12 +191,12 @@ fn ask(peer: &Peer<'_>, span: &KeySpan<'_>, partition: i32) -> Result<Found, Que
         format!("/stores/{store}/hex/{key}?partition={partition}&from={min_ms}&to={last_ms}&limit={limit}");
     match peer.get(&path)? {
         Some(text) => read_response(&text).ok_or_else(|| peer.malformed(&text)),
-        None => Ok(Found { partition, entries: Vec::new() }),
+        None => Ok(FoundEntries { partition, entries: Vec::new() }),
     }
 }
 
 /// Encodes the JSON response body.
-pub(super) fn write_response(found: &Found) -> String {
+pub(super) fn write_response(found: &FoundEntries) -> String {
     let entry = |entry: &FoundEntry| {
         let mut json =
             serde_json::json!({ "timestamp": entry.timestamp, "value": hex::encode(&entry.value) });
@@ -210,7 +210,7 @@ pub(super) fn write_response(found: &Found) -> String {
     serde_json::json!({ "partition": found.partition, "entries": entries }).to_string()
 }
 
-fn read_response(text: &str) -> Option<Found> {
+fn read_response(text: &str) -> Option<FoundEntries> {
     let answer: Value = serde_json::from_str(text).ok()?;
     let entry = |entry: &Value| {
         let window = entry["start"].as_i64().zip(entry["end"].as_i64());
@@ -220,7 +220,7 @@ fn read_response(text: &str) -> Option<Found> {
             value: hex::decode(entry["value"].as_str()?).ok()?,
         })
     };
-    Some(Found {
+    Some(FoundEntries {
         partition: i32::try_from(answer["partition"].as_i64()?).ok()?,
         entries: answer["entries"].as_array()?.iter().map(entry).collect::<Option<_>>()?,
     })
@@ -234,7 +234,7 @@ mod tests {
     fn response_round_trips_and_malformed_json_is_rejected() {
         let value = FoundEntry { window: None, timestamp: -1, value: vec![0, 255, 16] };
         let window = FoundEntry { window: Some(Window { start_ms: 0, end_ms: 9 }), ..value.clone() };
-        let found = Found { partition: 1, entries: vec![value, window] };
+        let found = FoundEntries { partition: 1, entries: vec![value, window] };
         let expected = concat!(
             r#"{"entries":[{"timestamp":-1,"value":"00ff10"},"#,
             r#"{"end":9,"start":0,"timestamp":-1,"value":"00ff10"}],"partition":1}"#

@@ -66,7 +66,7 @@ pub(crate) use directory::{StateDirectory, StoreMark, TaskDirectory};
 pub(crate) use lazy_database::LazyDatabase;
 pub(crate) use memory_store::MemoryBackend;
 pub(crate) use query::{
-    KeyRange, KeySpan, PublishedStaleStores, PublishedState, PublishedStore, StoreReader, Views,
+    KeyRange, KeySpan, PublishedStaleStores, PublishedState, PublishedStore, ScanSnapshots, StoreReader,
 };
 #[cfg(feature = "rocksdb")]
 pub(crate) use rocksdb_store::RocksDbBackend;

@@ -4,7 +4,7 @@ use super::StateError;
 use super::changes::Changes;
 use super::key_value_store::KeyValueStore;
 use super::store::{StateStore, StoreKind, StoreSerdes, StoreSetup, StoreTimes, Update};
-use super::versioned_store::{Put, VersionedStore};
+use super::versioned_store::{PutOutcome, VersionedStore};
 use crate::drop_reason::DropReason;
 use crate::record::{Change, Data, Record};
 
@@ -68,9 +68,11 @@ impl<K: Data, V: Data> TableStore<K, V> {
                     };
                     let (new, timestamp) = change(&key, input, timestamp, row);
                     match store.put(&key, new.clone(), timestamp)? {
-                        Put::NoKey => updated.dropped.push((origin.offset, DropReason::NullKey)),
-                        Put::TooOld => updated.dropped.push((origin.offset, DropReason::BeyondHistory)),
-                        Put::Stored { old, is_latest } => {
+                        PutOutcome::NoKey => updated.dropped.push((origin.offset, DropReason::NullKey)),
+                        PutOutcome::TooOld => {
+                            updated.dropped.push((origin.offset, DropReason::BeyondHistory))
+                        }
+                        PutOutcome::Stored { old, is_latest } => {
                             let change = Change { new, old, is_latest };
                             updated.updates.push(Record::caused_by(origin, key, change, timestamp));
                         }

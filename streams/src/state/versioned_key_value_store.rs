@@ -1,7 +1,7 @@
 //! The versioned store handle of the Processor API.
 
 use super::StateError;
-use super::versioned_store::{Put, VersionedStore};
+use super::versioned_store::{PutOutcome, VersionedStore};
 use crate::record::Data;
 
 /// A versioned store of one task: the values that each key has had, each valid from its timestamp until that of the next.
@@ -52,9 +52,9 @@ impl<'a, K: Data, V: Data> VersionedKeyValueStore<'a, K, V> {
 
     fn set(&mut self, key: &K, value: Option<V>, timestamp: i64) -> Result<bool, StateError> {
         match self.0.put(key, value, timestamp)? {
-            Put::NoKey => Err(StateError::NullKey { store: self.0.name().to_owned() }),
-            Put::TooOld => Ok(false),
-            Put::Stored { .. } => Ok(true),
+            PutOutcome::NoKey => Err(StateError::NullKey { store: self.0.name().to_owned() }),
+            PutOutcome::TooOld => Ok(false),
+            PutOutcome::Stored { .. } => Ok(true),
         }
     }
 }

@@ -69,7 +69,7 @@ pub(super) fn read_version<V: Clone + 'static>(
 
 /// The outcome of a put.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Put<V> {
+pub(crate) enum PutOutcome<V> {
     /// The key is null; nothing changed.
     NoKey,
     /// The version is before the history retention; nothing changed.
@@ -162,12 +162,17 @@ impl<K: Data, V: Data> VersionedStore<K, V> {
     ///
     /// # Errors
     /// As [`get`](Self::get).
-    pub(crate) fn put(&mut self, key: &K, value: Option<V>, timestamp: i64) -> Result<Put<V>, StateError> {
+    pub(crate) fn put(
+        &mut self,
+        key: &K,
+        value: Option<V>,
+        timestamp: i64,
+    ) -> Result<PutOutcome<V>, StateError> {
         if timestamp < self.history_start_ms() {
-            return Ok(Put::TooOld);
+            return Ok(PutOutcome::TooOld);
         }
         if !self.select(key)? {
-            return Ok(Put::NoKey);
+            return Ok(PutOutcome::NoKey);
         }
         self.times.last_row_ms = self.times.last_row_ms.max(timestamp);
         let latest = self.rows.fetch(&self.key_bytes, 0, i64::MAX, i64::MIN)?.next_back();
@@ -178,7 +183,7 @@ impl<K: Data, V: Data> VersionedStore<K, V> {
         if !is_latest {
             self.out_of_order.insert(self.key_bytes.clone());
         }
-        Ok(Put::Stored { old, is_latest })
+        Ok(PutOutcome::Stored { old, is_latest })
     }
 
     fn set(&mut self, row: RowTime, version: Option<Version<V>>) -> Result<(), StateError> {
@@ -257,9 +262,9 @@ mod tests {
     fn get_as_of_returns_the_version_valid_at_the_timestamp() {
         let mut store = store(100);
         let key = "tea".to_owned();
-        assert_eq!(store.put(&key, Some(3), 30).unwrap(), Put::Stored { old: None, is_latest: true });
-        assert_eq!(store.put(&key, None, 50).unwrap(), Put::Stored { old: Some(3), is_latest: true });
-        assert_eq!(store.put(&key, Some(1), 10).unwrap(), Put::Stored { old: None, is_latest: false });
+        assert_eq!(store.put(&key, Some(3), 30).unwrap(), PutOutcome::Stored { old: None, is_latest: true });
+        assert_eq!(store.put(&key, None, 50).unwrap(), PutOutcome::Stored { old: Some(3), is_latest: true });
+        assert_eq!(store.put(&key, Some(1), 10).unwrap(), PutOutcome::Stored { old: None, is_latest: false });
         let as_of = |store: &mut VersionedStore<_, _>, time| store.get_as_of(&key, time).unwrap();
         assert_eq!(as_of(&mut store, 9), None);
         assert_eq!(as_of(&mut store, 29), Some((1, 10)));
@@ -275,7 +280,7 @@ mod tests {
         for (value, time) in [(1, 10), (2, 20), (3, 40)] {
             store.put(&key, Some(value), time).unwrap();
         }
-        assert_eq!(store.put(&key, Some(9), 29).unwrap(), Put::TooOld);
+        assert_eq!(store.put(&key, Some(9), 29).unwrap(), PutOutcome::TooOld);
         assert_eq!(store.get_as_of(&key, 30).unwrap(), Some((2, 20)));
         assert_eq!(store.get_as_of(&key, 29).unwrap(), None);
         store.put(&"coffee".to_owned(), Some(7), 90).unwrap();

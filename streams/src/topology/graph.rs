@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::node::{Node, NodeRole, StoreSpec, TopicName};
 use super::optimization::Optimization;
-use super::plan::Plan;
+use super::plan::TopologyPlan;
 use super::sub_topology::cut;
 use super::topic_pattern::read_by_both;
 use super::{TopicPattern, Topology, TopologyError};
@@ -297,7 +297,7 @@ impl TopologyGraph {
             passes.store(self.leads_to_null_key_user(*node), Ordering::Relaxed);
         }
         let sub_topologies = cut(&self.nodes);
-        Ok(Topology::new(Plan {
+        Ok(Topology::new(TopologyPlan {
             nodes: self.nodes.clone(),
             stores: self.stores.clone(),
             sub_topologies,

@@ -18,13 +18,13 @@ use crate::state::{
 /// An immutable processor topology. It is cheap to clone.
 #[derive(Clone)]
 pub struct Topology {
-    plan: Arc<Plan>,
+    plan: Arc<TopologyPlan>,
     drop_listener: Option<DropListener>,
 }
 
 /// The validated parts of a topology.
 #[derive(Clone)]
-pub(super) struct Plan {
+pub(super) struct TopologyPlan {
     pub(super) nodes: Vec<Node>,
     pub(super) stores: Vec<StoreSpec>,
     pub(super) sub_topologies: Vec<SubTopology>,
@@ -45,7 +45,7 @@ impl NodeGraph for Topology {
 
 impl Topology {
     /// Creates a topology of its parts.
-    pub(super) fn new(plan: Plan) -> Self {
+    pub(super) fn new(plan: TopologyPlan) -> Self {
         Self { plan: Arc::new(plan), drop_listener: None }
     }
 
@@ -61,8 +61,8 @@ impl Topology {
     }
 
     /// Returns a copy of its parts.
-    pub(super) fn parts(&self) -> Plan {
-        Plan::clone(&self.plan)
+    pub(super) fn parts(&self) -> TopologyPlan {
+        TopologyPlan::clone(&self.plan)
     }
 
     /// Returns the text form that Kafka's `Topology#describe` prints.

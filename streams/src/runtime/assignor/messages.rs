@@ -1,4 +1,4 @@
-//! The user data of the group protocol: a [`Report`] in each subscription and a [`Notice`] in each
+//! The user data of the group protocol: a [`SubscriptionInfo`] in each subscription and a [`AssignmentInfo`] in each
 //! assignment.
 //!
 //! Integers are big-endian. A string is a u16 length and UTF-8 bytes; a list is a u16 count and its items.
@@ -30,7 +30,7 @@ const MAX_LISTED: usize = 10_000;
 
 /// The subscription user data, sent by each member to the leader.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Report {
+pub(super) struct SubscriptionInfo {
     pub(super) stops_all: bool,
     /// Threads of one process share its state.
     pub(super) process: String,
@@ -43,7 +43,7 @@ pub(super) struct Report {
 
 /// The assignment user data, sent by the leader to each member.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Notice {
+pub(super) struct AssignmentInfo {
     pub(super) stops_all: bool,
     /// Whether the member gets more tasks in the follow-up rebalance, which their owners trigger by revoking
     /// them.
@@ -134,7 +134,7 @@ fn read_list<T>(bytes: &mut &[u8], read: impl Fn(&mut &[u8]) -> Option<T>) -> Op
     (0..count).map(|_| read(bytes)).collect()
 }
 
-impl Report {
+impl SubscriptionInfo {
     pub(super) fn encode(&self) -> Bytes {
         let mut bytes = begin(flag(self.stops_all, STOPS_ALL));
         put_text(&mut bytes, &self.process);
@@ -166,7 +166,7 @@ impl Report {
     }
 }
 
-impl Notice {
+impl AssignmentInfo {
     pub(super) fn encode(&self) -> Bytes {
         let mut bytes = begin(
             flag(self.stops_all, STOPS_ALL)
@@ -220,7 +220,7 @@ mod tests {
 
     #[test]
     fn report_encoding_is_stable_and_corrupt_input_is_ignored() {
-        let report = Report {
+        let report = SubscriptionInfo {
             stops_all: true,
             process: "p".to_owned(),
             endpoint: String::new(),
@@ -229,27 +229,27 @@ mod tests {
         };
         let bytes = report.encode();
         let version_2 = [2, 2, 1, 0, 1, b'p', 0, 0, 0, 1, 0, 1, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 1, 2];
-        assert_eq!(Report::decode(&version_2).as_ref(), Some(&report));
-        let report = Report { deployment: Some(Deployment { layout: 7, settings: 9 }), ..report };
+        assert_eq!(SubscriptionInfo::decode(&version_2).as_ref(), Some(&report));
+        let report = SubscriptionInfo { deployment: Some(Deployment { layout: 7, settings: 9 }), ..report };
         let version_3 = [&[3], &version_2[1..], &7_u64.to_be_bytes(), &9_u64.to_be_bytes()].concat();
         assert_eq!(report.encode(), version_3);
-        assert_eq!(Report::decode(&version_3), Some(report));
-        (0..bytes.len()).for_each(|length| assert_eq!(Report::decode(&bytes[..length]), None));
-        assert_eq!(Report::decode(&[4, 4, 0, 0, 0, 0, 0, 0, 0]), None, "of a later format");
+        assert_eq!(SubscriptionInfo::decode(&version_3), Some(report));
+        (0..bytes.len()).for_each(|length| assert_eq!(SubscriptionInfo::decode(&bytes[..length]), None));
+        assert_eq!(SubscriptionInfo::decode(&[4, 4, 0, 0, 0, 0, 0, 0, 0]), None, "of a later format");
     }
 
     #[test]
     fn a_notice_reads_back_as_written() {
         let host = StateHost { endpoint: "a:1".to_owned(), active: vec![TASK], standby: Vec::new() };
-        let notice = Notice {
+        let notice = AssignmentInfo {
             awaits_tasks: true,
             awaits_members: true,
             warm_ups: vec![TASK],
             hosts: vec![host],
-            ..Notice::default()
+            ..AssignmentInfo::default()
         };
         let bytes = notice.encode();
-        assert_eq!(Notice::decode(&bytes), Some(notice));
-        (0..bytes.len()).for_each(|length| assert_eq!(Notice::decode(&bytes[..length]), None));
+        assert_eq!(AssignmentInfo::decode(&bytes), Some(notice));
+        (0..bytes.len()).for_each(|length| assert_eq!(AssignmentInfo::decode(&bytes[..length]), None));
     }
 }

@@ -36,7 +36,7 @@ use super::topics::sources::SourceTopics;
 use crate::state::StateDirectory;
 use crate::task_id::TaskId;
 use distribution::{Member, distribute};
-use messages::{Notice, Report};
+use messages::{AssignmentInfo, SubscriptionInfo};
 
 /// Group information shared by the threads of a process.
 #[derive(Debug, Default)]
@@ -66,15 +66,15 @@ impl GroupView {
 
 /// Passes the outcome of a rebalance from the assignor to its stream thread.
 #[derive(Debug, Default)]
-pub(super) struct Inbox {
-    instructions: Mutex<Option<Instructions>>,
+pub(super) struct AssignmentInbox {
+    instructions: Mutex<Option<AssignmentInstructions>>,
     /// The error that prevented this thread, as group leader, from computing an assignment.
     failure: Mutex<Option<ThreadError>>,
 }
 
 /// The parts of the latest assignment that are not partitions.
 #[derive(Debug)]
-pub(super) struct Instructions {
+pub(super) struct AssignmentInstructions {
     /// A member requested the shutdown of the whole application.
     pub(super) stops: bool,
     /// The assignment was computed for an earlier deployment of this member, which must request a new one.
@@ -91,9 +91,9 @@ pub(super) struct Instructions {
     pub(super) warm_ups: BTreeSet<TaskId>,
 }
 
-impl Inbox {
+impl AssignmentInbox {
     /// Takes the instructions received since the last call.
-    pub(super) fn take(&self) -> Option<Instructions> {
+    pub(super) fn take(&self) -> Option<AssignmentInstructions> {
         self.instructions.lock().take()
     }
 
@@ -118,7 +118,7 @@ pub(super) struct TaskAssignor {
     pub(super) changelogs: Changelogs,
     pub(super) rules: StandbyRules,
     pub(super) view: Arc<GroupView>,
-    pub(super) inbox: Arc<Inbox>,
+    pub(super) inbox: Arc<AssignmentInbox>,
     /// Only the first assignment can be that of an earlier process.
     pub(super) has_assignment: AtomicBool,
 }
@@ -151,9 +151,9 @@ impl TaskAssignor {
 }
 
 /// The sub-topology that reads each topic.
-type Readers = BTreeMap<String, usize>;
+type SubTopologyByTopic = BTreeMap<String, usize>;
 
-fn tasks(readers: &Readers, metadata: &Metadata) -> BTreeMap<TaskId, Vec<TopicPartition>> {
+fn tasks(readers: &SubTopologyByTopic, metadata: &Metadata) -> BTreeMap<TaskId, Vec<TopicPartition>> {
     let mut tasks: BTreeMap<TaskId, Vec<TopicPartition>> = BTreeMap::new();
     for (topic, sub_topology) in readers {
         let Some(topic) = metadata.topics.get(topic.as_str()) else {
@@ -168,7 +168,11 @@ fn tasks(readers: &Readers, metadata: &Metadata) -> BTreeMap<TaskId, Vec<TopicPa
     tasks
 }
 
-fn member(readers: &Readers, subscription: &MemberSubscription, report: &Report) -> Member {
+fn member(
+    readers: &SubTopologyByTopic,
+    subscription: &MemberSubscription,
+    report: &SubscriptionInfo,
+) -> Member {
     let task = |partition: &TopicPartition| {
         let sub_topology = *readers.get(&*partition.topic)?;
         Some(TaskId { sub_topology, partition: partition.partition })
@@ -183,7 +187,7 @@ fn member(readers: &Readers, subscription: &MemberSubscription, report: &Report)
 }
 
 /// Returns the instances that serve interactive queries, each with the tasks of all its threads.
-fn hosts(members: &[Member], reports: &[Report]) -> Vec<StateHost> {
+fn hosts(members: &[Member], reports: &[SubscriptionInfo]) -> Vec<StateHost> {
     let mut hosts: BTreeMap<&str, StateHost> = BTreeMap::new();
     for (member, report) in members.iter().zip(reports).filter(|(_, report)| !report.endpoint.is_empty()) {
         let host = hosts.entry(&report.endpoint).or_default();
@@ -205,7 +209,7 @@ impl Assignor for TaskAssignor {
 
     fn user_data(&self, _topics: &BTreeSet<Arc<str>>) -> Option<Bytes> {
         let directory = self.directory.upgrade()?;
-        let report = Report {
+        let report = SubscriptionInfo {
             stops_all: self.view.stops_all.load(Ordering::Acquire),
             process: directory.process_id().to_owned(),
             endpoint: self.view.endpoint.clone(),
@@ -227,10 +231,10 @@ impl Assignor for TaskAssignor {
         let mut ordered: Vec<&MemberSubscription> = members.iter().collect();
         ordered.sort_unstable_by(|one, other| one.order().cmp(&other.order()));
         let report = |member: &&MemberSubscription| {
-            member.user_data.as_deref().and_then(Report::decode).unwrap_or_default()
+            member.user_data.as_deref().and_then(SubscriptionInfo::decode).unwrap_or_default()
         };
         ordered.sort_by_cached_key(|member| self.has_other_layout(report(member).deployment));
-        let reports: Vec<Report> = ordered.iter().map(report).collect();
+        let reports: Vec<SubscriptionInfo> = ordered.iter().map(report).collect();
         let subscribed = ordered.iter().zip(&reports);
         let mut given: Vec<Member> =
             subscribed.map(|(subscription, report)| member(&plan.readers, subscription, report)).collect();
@@ -241,7 +245,7 @@ impl Assignor for TaskAssignor {
         let awaits_members = stops_all && !reports.iter().all(|report| report.stops_all);
         let hosts = hosts(&given, &reports);
         let layout = self.view.deployment.layout;
-        let assignment = |(member, report): (&Member, &Report)| {
+        let assignment = |(member, report): (&Member, &SubscriptionInfo)| {
             // A task is assigned only after its current owner has revoked it. After a change of the layout, several
             // members can own parts of it.
             let is_free = |task: &&TaskId| {
@@ -253,7 +257,7 @@ impl Assignor for TaskAssignor {
             let standbys = member.standby.iter().chain(member.active.iter().filter(waits)).copied().collect();
             let warm_ups = member.warm_up.clone();
             let awaits_tasks = !member.active.iter().all(|task| is_free(&task));
-            let notice = Notice {
+            let notice = AssignmentInfo {
                 stops_all,
                 awaits_tasks,
                 awaits_members,
@@ -272,7 +276,7 @@ impl Assignor for TaskAssignor {
     }
 
     fn on_assignment(&self, assignment: &MemberAssignment, _group: &ConsumerGroupMetadata) {
-        let mut notice = assignment.user_data.as_deref().and_then(Notice::decode).unwrap_or_default();
+        let mut notice = assignment.user_data.as_deref().and_then(AssignmentInfo::decode).unwrap_or_default();
         let is_first = !self.has_assignment.swap(true, Ordering::AcqRel);
         let is_outdated =
             is_first && notice.deployment.is_none_or(|known| known.settings != self.view.deployment.settings);
@@ -295,7 +299,7 @@ impl Assignor for TaskAssignor {
         let standbys =
             notice.standbys.into_iter().filter(has_state).chain(warm_ups.iter().copied()).collect();
         *self.view.hosts.write() = notice.hosts;
-        *self.inbox.instructions.lock() = Some(Instructions {
+        *self.inbox.instructions.lock() = Some(AssignmentInstructions {
             stops: notice.stops_all,
             is_outdated,
             has_other_layout,

@@ -8,7 +8,7 @@ use crate::serde::StoredFormat;
 
 /// How the new topology treats the data of a deployed store or repartition topic.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Change {
+pub(super) enum DataChange {
     /// The data would get another meaning. The text states the difference.
     Misread(String),
     /// It has a changelog that lacks its rows on disk, so the next restore would lose them.
@@ -25,7 +25,7 @@ pub(super) enum Change {
     Orphaned,
 }
 
-impl Change {
+impl DataChange {
     pub(super) fn is_rejected(&self) -> bool {
         matches!(self, Self::Misread(_) | Self::LoggingEnabled)
     }
@@ -36,7 +36,7 @@ pub(super) fn change_of(
     old: &DeployedState,
     deployed: &DeployedTopology,
     topology: &DeployedTopology,
-) -> Option<Change> {
+) -> Option<DataChange> {
     let Some(new) = topology.state.iter().find(|new| new.shares_data_with(old)) else {
         // The successor of an orphan was compared with it when it was deployed.
         let has_successor = deployed.state.iter().any(|state| state.takes_over(old));
@@ -44,9 +44,9 @@ pub(super) fn change_of(
         return Some(match successor {
             Some(new) if !has_successor => change_of_logging(old, new),
             Some(new) if new.storage == StateStorage::LocalDisk && old.topic.is_some() => {
-                Change::LoggingDisabled
+                DataChange::LoggingDisabled
             }
-            _ => renamed_join(old, deployed, topology).map_or(Change::Orphaned, Change::Misread),
+            _ => renamed_join(old, deployed, topology).map_or(DataChange::Orphaned, DataChange::Misread),
         });
     };
     let difference = format_difference(old, new)
@@ -54,27 +54,27 @@ pub(super) fn change_of(
         .or_else(|| table_operator_difference(old, new))
         .or_else(|| shifted_name(old, new, deployed, topology));
     if let Some(difference) = difference {
-        return Some(Change::Misread(difference));
+        return Some(DataChange::Misread(difference));
     }
     if old.storage == StateStorage::LocalDisk && old.sub_topology != new.sub_topology {
-        return Some(Change::Renumbered);
+        return Some(DataChange::Renumbered);
     }
     if old.is_repartitioned.is_some() && old.is_repartitioned != new.is_repartitioned {
-        return Some(Change::Regrouped);
+        return Some(DataChange::Regrouped);
     }
     let dropped = dropped_fields(old.value.as_ref()?, new.value.as_ref()?);
-    (!dropped.is_empty()).then_some(Change::DroppedFields(dropped))
+    (!dropped.is_empty()).then_some(DataChange::DroppedFields(dropped))
 }
 
 /// A store that changes its logging keeps its name, and so reopens its rows on disk.
-fn change_of_logging(old: &DeployedState, new: &DeployedState) -> Change {
+fn change_of_logging(old: &DeployedState, new: &DeployedState) -> DataChange {
     if let Some(difference) = format_difference(old, new).or_else(|| input_difference(old, new)) {
-        return Change::Misread(difference);
+        return DataChange::Misread(difference);
     }
     match (old.storage, new.storage) {
-        (_, StateStorage::Changelog) => Change::LoggingEnabled,
-        (StateStorage::Changelog, StateStorage::LocalDisk) => Change::LoggingDisabled,
-        _ => Change::Orphaned,
+        (_, StateStorage::Changelog) => DataChange::LoggingEnabled,
+        (StateStorage::Changelog, StateStorage::LocalDisk) => DataChange::LoggingDisabled,
+        _ => DataChange::Orphaned,
     }
 }
 

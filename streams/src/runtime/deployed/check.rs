@@ -14,7 +14,7 @@ use tidemill_client::{
 };
 use tidemill_config::{Settings, warn};
 
-use super::changes::{Change, change_of, listed};
+use super::changes::{DataChange, change_of, listed};
 use super::description::{DeployedState, DeployedTopology, StateStorage};
 use super::members::has_running_members;
 use super::topic::{
@@ -127,12 +127,12 @@ impl CheckedTopology {
             }
             let message = explain(&change, old);
             let topic = old.topic.clone();
-            let may_be_valid = change != Change::LoggingEnabled;
+            let may_be_valid = change != DataChange::LoggingEnabled;
             match change {
                 _ if change.is_rejected() && has_data => {
                     misreadings.push(Misreading { topic, message, may_be_valid })
                 }
-                Change::Misread(_) if may_get_data && is_deployed => {
+                DataChange::Misread(_) if may_get_data && is_deployed => {
                     let message = format!(
                         "{message}, and other instances may still write it; stop them first. One that has crashed counts \
                          as running for its session.timeout.ms"
@@ -140,7 +140,7 @@ impl CheckedTopology {
                     misreadings.push(Misreading { topic, message, may_be_valid });
                 }
                 // No command removes the rows of a store without a topic, so its warning would never end.
-                Change::Orphaned if topic.is_none() && !is_deployed => {}
+                DataChange::Orphaned if topic.is_none() && !is_deployed => {}
                 _ if has_data => self.warnings.push(message),
                 _ => {}
             }
@@ -220,40 +220,40 @@ fn outage(action: &'static str, application_id: &str, cause: &dyn Error) -> Star
     })
 }
 
-fn explain(change: &Change, old: &DeployedState) -> String {
+fn explain(change: &DataChange, old: &DeployedState) -> String {
     let title = old.title();
     match (change, old.storage, &old.topic) {
-        (Change::Misread(difference), ..) => format!("{title} would be misread, because {difference}"),
-        (Change::LoggingEnabled, ..) => format!(
+        (DataChange::Misread(difference), ..) => format!("{title} would be misread, because {difference}"),
+        (DataChange::LoggingEnabled, ..) => format!(
             "{title} cannot turn its logging on, because its new changelog lacks the rows on disk, which a restore would lose"
         ),
-        (Change::LoggingDisabled, _, topic) => format!(
+        (DataChange::LoggingDisabled, _, topic) => format!(
             "{title} has its logging turned off, so it has only the rows on this disk, and cannot turn logging on again \
              without a reset. To remove its outdated changelog, run: tidemill topic delete {}",
             topic.as_deref().unwrap_or_default()
         ),
-        (Change::DroppedFields(fields), ..) => format!(
+        (DataChange::DroppedFields(fields), ..) => format!(
             "the values in {title} have fields that are no longer read: {}. Each update of a row erases them, so a \
              rollback needs defaults for them",
             fields.join(", ")
         ),
-        (Change::Regrouped, ..) => format!(
+        (DataChange::Regrouped, ..) => format!(
             "a repartition topic before {title} was added or removed. If its key has changed, it now mixes old and new keys; \
              give it a new name, or reset the application"
         ),
-        (Change::Renumbered, ..) => format!(
+        (DataChange::Renumbered, ..) => format!(
             "{title} starts empty, because it has no changelog and its sub-topology has a new number. Under an earlier number, it \
              has the rows of that time. To keep it, add new sources after the existing ones"
         ),
-        (Change::Orphaned, StateStorage::Repartition, _) => format!(
+        (DataChange::Orphaned, StateStorage::Repartition, _) => format!(
             "{title} has unprocessed records that the topology no longer reads. Run the previous topology until it has no \
              lag, or delete the topic"
         ),
-        (Change::Orphaned, _, Some(topic)) => format!(
+        (DataChange::Orphaned, _, Some(topic)) => format!(
             "the topology no longer reads the changelog of {title}. To keep that state, bring the store back under its old \
              name and with logging; otherwise run: tidemill topic delete {topic}"
         ),
-        (Change::Orphaned, _, None) => format!(
+        (DataChange::Orphaned, _, None) => format!(
             "{title} was removed or has changed its storage, and has no changelog. To keep its state, undo that change"
         ),
     }

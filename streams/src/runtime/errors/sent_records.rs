@@ -11,7 +11,7 @@ use tidemill_environment::{Clock, SystemClock};
 
 use super::kinds::ThreadError;
 use crate::drop_reason::DropReason;
-use crate::operator::dead_letter::{RawRecord, Reason, THREAD_ERROR};
+use crate::operator::dead_letter::{DeadLetterReason, RawRecord, THREAD_ERROR};
 use crate::operator::drop_log::DropLog;
 use crate::operator::failure_handlers::{RecordFailureHandler, RecordFailureResponse};
 use crate::operator::output::OutgoingRecord;
@@ -104,7 +104,7 @@ impl SentRecords {
         let Some(dead_letter_topic) = dead_letter_topic.filter(|topic| **topic != *record.topic) else {
             return Ok(None);
         };
-        let reason = Reason {
+        let reason = DeadLetterReason {
             exception: THREAD_ERROR,
             message: format!("for topic {}: {error}", record.topic),
             source: None,

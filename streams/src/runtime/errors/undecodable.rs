@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::operator::dead_letter::{RawRecord, Reason};
+use crate::operator::dead_letter::{DeadLetterReason, RawRecord};
 use crate::operator::output::OutgoingRecord;
 use crate::operator::partition_queue::SourceRecord;
 use crate::runtime::config::DeserializationExceptionHandler;
@@ -42,7 +42,7 @@ impl Undecodable {
         error: &SerdeError,
     ) -> Option<OutgoingRecord> {
         let topic = Arc::clone(self.dead_letter_topic.as_ref()?);
-        let reason = Reason {
+        let reason = DeadLetterReason {
             exception: std::any::type_name::<SerdeError>(),
             message: error.to_string(),
             source: Some((source_topic, partition, record.offset)),

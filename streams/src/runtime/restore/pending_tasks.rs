@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::progress::{RestoreProgress, RestoringStore};
-use super::restorer::{Accepted, RestorePurpose, Restorer, state_error};
+use super::restorer::{RestorePurpose, RestoreStart, Restorer, state_error};
 use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::local_state::{is_on_disk, warn_of_wipe};
 use crate::runtime::task::state::{StateLocation, TaskState};
@@ -196,7 +196,7 @@ impl PendingTasks {
         state: TaskState,
         purpose: RestorePurpose,
     ) -> Result<(), ThreadError> {
-        let Accepted::Ahead(state) = self.restorer.add(task, state, purpose)? else {
+        let RestoreStart::Ahead(state) = self.restorer.add(task, state, purpose)? else {
             return Ok(());
         };
         tracing::warn!(

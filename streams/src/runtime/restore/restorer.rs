@@ -84,7 +84,7 @@ struct RestoringChangelog {
 }
 
 /// Whether existing state can be restored incrementally.
-pub(crate) enum Accepted {
+pub(crate) enum RestoreStart {
     /// It is being restored, or has nothing to restore.
     Yes,
     /// It is ahead of its changelog and must be wiped first.
@@ -113,7 +113,7 @@ impl Restorer {
         task: TaskId,
         state: TaskState,
         purpose: RestorePurpose,
-    ) -> Result<Accepted, ThreadError> {
+    ) -> Result<RestoreStart, ThreadError> {
         let mut changelogs = HashMap::new();
         let mut done = HashMap::new();
         let mut positions = Vec::new();
@@ -121,7 +121,7 @@ impl Restorer {
             let (partition, is_source) = self.changelogs.of_store(store, task.partition);
             let range = self.changelogs.range(&partition, is_source).map_err(ThreadError::Changelog)?;
             if position > range.max_valid_offset {
-                return Ok(Accepted::Ahead(state));
+                return Ok(RestoreStart::Ahead(state));
             }
             self.expiry.check_start(store, &partition, range.start_offset);
             self.expiry
@@ -165,7 +165,7 @@ impl Restorer {
         };
         self.tasks.insert(task, restoring);
         self.read_from(positions)?;
-        Ok(Accepted::Yes)
+        Ok(RestoreStart::Yes)
     }
 
     /// Returns the stores that have restored or written a part of their changelog, but not the rest.

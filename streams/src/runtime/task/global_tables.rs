@@ -19,8 +19,8 @@ use crate::operator::failure_handlers::FailureHandlers;
 use crate::operator::partition_queue::SourceRecord;
 use crate::runtime::errors::undecodable::Undecodable;
 use crate::state::{
-    ChangelogRecord, Changes, Emission, MemoryBackend, PublishedState, PublishedStore, StateBackend,
-    StateError, StoreCheckpoint, StoreKind, StoreLayout, Views, restore_change,
+    ChangelogRecord, Changes, Emission, MemoryBackend, PublishedState, PublishedStore, ScanSnapshots,
+    StateBackend, StateError, StoreCheckpoint, StoreKind, StoreLayout, restore_change,
 };
 use crate::task_id::TaskId;
 use crate::topology::{NodeRole, Topology};
@@ -100,7 +100,7 @@ impl GlobalTables {
                 backend,
                 expiry: None,
                 lag: None,
-                views: Views::default(),
+                views: ScanSnapshots::default(),
             };
             published.publish(&self.topology.stores()[table.store].name, 0, store);
         }

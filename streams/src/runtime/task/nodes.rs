@@ -23,7 +23,7 @@ use crate::operator::output::OutgoingRecord;
 use crate::operator::partition_queue::TakenRun;
 use crate::operator::punctuation::{PunctuationType, Punctuations, Schedule};
 use crate::operator::run::ErasedRun;
-use crate::operator::stream_time::Progress;
+use crate::operator::stream_time::StreamTimeAdvances;
 use crate::operator::task_metrics::TaskMetrics;
 use crate::operator::{ProcessError, TaskError};
 use crate::runtime::metrics::node_counts::NodeCounts;
@@ -46,7 +46,7 @@ pub(super) struct Nodes {
     pub(crate) commit_requested: bool,
     time: TaskTime,
     /// How the current run moved the stream time.
-    progress: Progress,
+    progress: StreamTimeAdvances,
     /// The node whose code runs, for errors.
     current_node: usize,
     /// The topic that the current run comes from.
@@ -89,7 +89,7 @@ impl Nodes {
             punctuations: Punctuations::default(),
             commit_requested: false,
             time: TaskTime { stream_ms: -1, run: 0, wall_ms: 0, is_caught_up: true },
-            progress: Progress::since(-1),
+            progress: StreamTimeAdvances::since(-1),
             current_node: 0,
             topic: None,
             topology: topology.clone(),

@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use crate::operator::TaskStores;
 use crate::state::{
     Changes, Emission, Expiry, MemoryBackend, PublishedStaleStores, PublishedState, PublishedStore,
-    StateBackend, StateError, StateMemory, StoreCheckpoint, StoreLayout, StoreMark, StoreSetup, StoreTimes,
-    TaskDirectory, Views,
+    ScanSnapshots, StateBackend, StateError, StateMemory, StoreCheckpoint, StoreLayout, StoreMark,
+    StoreSetup, StoreTimes, TaskDirectory,
 };
 use crate::task_id::TaskId;
 use crate::topology::Topology;
@@ -315,7 +315,7 @@ impl TaskState {
             backend,
             expiry: open.expiry.clone(),
             lag,
-            views: Views::default(),
+            views: ScanSnapshots::default(),
         }
     }
 

@@ -17,7 +17,7 @@ use super::shared_context::SharedTaskContext;
 use super::stream_thread::{LEAVE_TIMEOUT, StreamThread, ThreadOptions};
 use super::tasks::ThreadTasks;
 use super::waiting::caught;
-use crate::runtime::assignor::{GroupView, Inbox, TaskAssignor};
+use crate::runtime::assignor::{AssignmentInbox, GroupView, TaskAssignor};
 use crate::runtime::config::StreamsConfig;
 use crate::runtime::deployed::note_closed_member;
 use crate::runtime::errors::kinds::{StartError, ThreadError};
@@ -228,7 +228,7 @@ impl StreamThreads {
         let restore_consumer = Consumer::connect(config.restore_consumer()?)?.blocking();
         let expiry = ExpiryWatch::new(Arc::clone(context), self.admin.blocking(), config.is_exactly_once());
         let restorer = Restorer::new(Arc::clone(context), restore_consumer, self.changelogs(), expiry);
-        let inbox = Arc::new(Inbox::default());
+        let inbox = Arc::new(AssignmentInbox::default());
         let assignor = TaskAssignor {
             directory: Arc::downgrade(&context.directory),
             sources: Arc::downgrade(&context.sources),

@@ -24,7 +24,7 @@ use super::tasks::{ThreadTasks, warn_of_abandoned_commit};
 use super::waiting::yield_now;
 use crate::operator::task_metrics::TaskMetrics;
 use crate::runtime::alignment::PEER_WAIT;
-use crate::runtime::assignor::{Inbox, Instructions};
+use crate::runtime::assignor::{AssignmentInbox, AssignmentInstructions};
 use crate::runtime::config::StreamsConfig;
 use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::restore::progress::RestoreWatch;
@@ -58,7 +58,7 @@ pub(super) struct ThreadOptions {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) status: Arc<Status>,
     /// Receives the assignment data from the group leader.
-    pub(crate) inbox: Arc<Inbox>,
+    pub(crate) inbox: Arc<AssignmentInbox>,
 }
 
 /// One member of the application's consumer group, with its tasks.
@@ -83,11 +83,11 @@ pub(super) struct StreamThread {
 struct OwnedTasks {
     status: Arc<Status>,
     tasks: Mutex<Option<ThreadTasks>>,
-    assignment: Mutex<Assignment>,
+    assignment: Mutex<ThreadAssignment>,
 }
 
 #[derive(Default)]
-struct Assignment {
+struct ThreadAssignment {
     /// Whether an assignment has arrived, even an empty one.
     received: bool,
     failure: Option<ThreadError>,
@@ -355,7 +355,7 @@ impl StreamThread {
         }
     }
 
-    fn follow(&mut self, instructions: Instructions) -> Result<(), ThreadError> {
+    fn follow(&mut self, instructions: AssignmentInstructions) -> Result<(), ThreadError> {
         if instructions.stops {
             return Err(ThreadError::StoppedByGroup);
         }

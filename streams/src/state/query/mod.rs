@@ -34,7 +34,7 @@ pub use sessions::ReadOnlySessionStore;
 pub use versions::ReadOnlyVersionedStore;
 pub use windows::ReadOnlyWindowStore;
 
-pub(crate) use scan::Views;
+pub(crate) use scan::ScanSnapshots;
 
 /// An entry of a store: key, value and the value's timestamp.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -94,7 +94,7 @@ pub(crate) struct PublishedStore {
     /// Its changelog lag in records, if it is a standby or restoring.
     pub(crate) lag: Option<Arc<AtomicI64>>,
     /// The snapshots of its open scans.
-    pub(crate) views: Views,
+    pub(crate) views: ScanSnapshots,
 }
 
 /// Keeps standby or restoring stores visible to queries until it is dropped.

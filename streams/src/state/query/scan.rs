@@ -16,9 +16,9 @@ const PORTION: usize = 1_024;
 /// The snapshots of a store's open scans. They are dropped with the store, because a remaining one would keep
 /// the next owner from opening the database.
 #[derive(Default)]
-pub(crate) struct Views(Mutex<Vec<Arc<dyn StateView>>>);
+pub(crate) struct ScanSnapshots(Mutex<Vec<Arc<dyn StateView>>>);
 
-impl Views {
+impl ScanSnapshots {
     fn hold(&self, view: Arc<dyn StateView>) -> Weak<dyn StateView> {
         let held = Arc::downgrade(&view);
         self.0.lock().push(view);
@@ -178,7 +178,7 @@ mod tests {
 
     fn publish(state: &PublishedState, backend: &Arc<dyn StateBackend>) {
         let backend = Arc::clone(backend);
-        let views = Views::default();
+        let views = ScanSnapshots::default();
         state.publish("names", 0, PublishedStore { index: 0, backend, expiry: None, lag: None, views });
     }
 

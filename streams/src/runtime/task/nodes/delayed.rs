@@ -9,7 +9,7 @@ use crate::operator::TaskError;
 use crate::operator::interface::InputPosition;
 use crate::operator::punctuation::{PunctuationType, Schedule};
 use crate::operator::run::ErasedRun;
-use crate::operator::stream_time::Progress;
+use crate::operator::stream_time::StreamTimeAdvances;
 use crate::runtime::task::delays::Delay;
 
 /// All records are released after this many runs, which limits [`RunEnds`].
@@ -133,7 +133,7 @@ impl Nodes {
         position: InputPosition,
         act: impl FnOnce(&mut Self) -> Result<(), TaskError>,
     ) -> Result<(), TaskError> {
-        let progress = std::mem::replace(&mut self.progress, Progress::since(position.stream_ms));
+        let progress = std::mem::replace(&mut self.progress, StreamTimeAdvances::since(position.stream_ms));
         let current = self.move_to(position);
         let releasing = self.releasing.replace(delaying);
         let source = self.failed_records.source();
