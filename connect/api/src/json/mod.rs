@@ -1,14 +1,23 @@
-//! Low-level helpers for writing JSON, and the reader of the `schema` and the `payload` of `JsonConverter`'s envelope.
+//! Connect values as JSON.
+//!
+//! `schema` and `payload` read the two parts of `JsonConverter`'s envelope. `writer` writes values, optionally with a
+//! `plan`, through the low-level functions of this file.
 
 mod payload;
+mod plan;
 mod schema;
+mod writer;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use tidemill_text::plain_json_length;
 
 pub use payload::Payload;
+#[doc(hidden)]
+pub use plan::SerializationPlan;
 pub use schema::read_schema;
+#[doc(hidden)]
+pub use writer::{FloatNotation, JsonWriter, LogicalTypeWriter, MapNotation};
 
 /// Writes a JSON string, with a fast path for strings that need no escaping.
 #[inline]

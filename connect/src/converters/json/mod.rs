@@ -6,9 +6,8 @@
 //! ```
 //!
 //! The schema is usually longer than the payload, so each schema is serialized and parsed only once. `schema`
-//! writes schemas, `form` writes payloads, and `plain` reads schemaless JSON.
+//! writes schemas, [`JsonWriter`] writes payloads, and `plain` reads schemaless JSON.
 
-mod form;
 mod plain;
 mod schema;
 
@@ -19,11 +18,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use tidemill_connect_api::json::{Payload, read_schema, shortened};
+use tidemill_connect_api::json::{JsonWriter, Payload, SerializationPlan, read_schema, shortened};
 use tidemill_connect_api::{ConfigKey, ConfigType, Converter, DataError, Datum, Schema, Settings};
 
 use super::kind::ConverterKind;
-use form::SerializationPlan;
 use plain::Plain;
 
 const KEYS: &[ConfigKey] = &[
@@ -69,7 +67,7 @@ struct JsonConverter {
 struct CachedSchema {
     /// The start of the envelope, up to the payload.
     opening: Vec<u8>,
-    form: SerializationPlan,
+    plan: SerializationPlan,
 }
 
 /// The envelope, which must have exactly these two fields.
@@ -106,8 +104,8 @@ impl JsonConverter {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(place) => {
                 let opening = if self.has_schemas { opening(schema, &self.payload)? } else { Vec::new() };
-                let form = SerializationPlan::new(schema, &self.payload);
-                place.insert((Arc::clone(schema), CachedSchema { opening, form }))
+                let plan = SerializationPlan::new(schema, &self.payload);
+                place.insert((Arc::clone(schema), CachedSchema { opening, plan }))
             }
         };
         Ok(written)
@@ -131,19 +129,20 @@ impl Converter for JsonConverter {
         if datum.schema.is_none() && datum.value.is_null() {
             return Ok(None);
         }
+        let writer = JsonWriter::of_converter(&self.payload);
         let mut json = Vec::with_capacity(self.room);
         match &datum.schema {
             Some(schema) => {
                 datum.value.check(schema)?;
-                let CachedSchema { opening, form } = self.written(schema)?;
+                let CachedSchema { opening, plan } = self.written(schema)?;
                 json.extend_from_slice(opening);
-                form::write(&mut json, &datum.value, Some(form));
+                writer.write_planned(&mut json, &datum.value, schema, plan);
             }
             None => {
                 if self.has_schemas {
                     json.extend_from_slice(b"{\"schema\":null,\"payload\":");
                 }
-                form::write(&mut json, &datum.value, None);
+                writer.write(&mut json, &datum.value, None);
             }
         }
         if self.has_schemas {

@@ -1,9 +1,7 @@
 //! Writes Connect schemas as JSON, with the member order of Kafka's `JsonConverter`.
 
-use tidemill_connect_api::json::{Payload, write_text};
+use tidemill_connect_api::json::{JsonWriter, Payload, SerializationPlan, write_text};
 use tidemill_connect_api::{DataError, Schema, SchemaKind};
-
-use super::form::{self, SerializationPlan};
 
 /// Writes a schema.
 pub(super) fn write(json: &mut Vec<u8>, schema: &Schema, payload: &Payload) -> Result<(), DataError> {
@@ -61,7 +59,8 @@ fn write_open(json: &mut Vec<u8>, schema: &Schema, payload: &Payload) -> Result<
     if let Some(default) = &schema.default {
         default.check(schema)?;
         json.extend_from_slice(b",\"default\":");
-        form::write(json, default, Some(&mut SerializationPlan::new(schema, payload)));
+        let mut plan = SerializationPlan::new(schema, payload);
+        JsonWriter::of_converter(payload).write_planned(json, default, schema, &mut plan);
     }
     Ok(())
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use sha2::{Digest, Sha256};
 use tidemill_connect_api::{Datum, Field, Record, Schema, SchemaKind, Value};
 
-use super::json::JsonWriter;
+use super::json::FieldNotation;
 use super::preset::field_name;
 use crate::change_event::DatumView;
 
@@ -91,7 +91,7 @@ impl ChangeRows {
 fn id(keys: &[(&str, DatumView<'_>)]) -> String {
     let json = |(_, view): &(&str, DatumView<'_>)| {
         let mut json = Vec::new();
-        JsonWriter { has_compact_maps: true, is_raw: false }.write(&mut json, view.value, view.schema);
+        FieldNotation { has_compact_maps: true, is_raw: false }.write(&mut json, view.value, view.schema);
         String::from_utf8_lossy(&json).into_owned()
     };
     let id = match keys {

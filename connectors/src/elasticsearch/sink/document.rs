@@ -9,7 +9,7 @@ use tidemill_connect_api::json::{write_list, write_text};
 use tidemill_connect_api::{Datum, Origin, Record, Schema, SchemaKind, Value};
 
 use super::config::{DocumentConfig, IdWithoutKey, OnNull, WriteMethod};
-use super::json::{JsonWriter, write_integer};
+use super::json::{FieldNotation, write_integer};
 use super::keyless;
 use super::operation::{Operation, RawFields, document_hash};
 
@@ -175,9 +175,8 @@ impl DocumentConfig {
             let is_raw = raw_fields.iter().any(|raw| **raw == *name);
             match current.get(name).filter(|_| self.placeholder.matches(value)) {
                 Some(kept) => json.extend(kept.get().replace(['\n', '\r'], " ").bytes()),
-                None => {
-                    JsonWriter { has_compact_maps: self.has_compact_maps, is_raw }.write(json, value, schema)
-                }
+                None => FieldNotation { has_compact_maps: self.has_compact_maps, is_raw }
+                    .write(json, value, schema),
             }
         });
         if is_upsert {

@@ -1,80 +1,34 @@
 //! Encodes values as JSON, for JSON columns and for structs and maps without a matching Postgres type.
 
-use tidemill_connect_api::json::{write_bytes, write_list, write_text};
-use tidemill_connect_api::{DECIMAL, LogicalType, Schema, SchemaKind, Value, decimal_scale, decimal_text};
+use tidemill_connect_api::json::{FloatNotation, JsonWriter, MapNotation};
+use tidemill_connect_api::{LogicalType, Schema, Value};
 
-use super::column_text::write_plain;
 use super::temporal_text::write_number;
 
 /// Writes a value: dates and times as strings, decimals as exact numbers, bytes as base64.
 pub(super) fn write_json(json: &mut Vec<u8>, value: &Value, schema: Option<&Schema>) {
-    match value {
-        Value::Null => json.extend_from_slice(b"null"),
-        Value::Boolean(value) => write_plain(json, value),
-        Value::Float32(value) if value.is_finite() => write_plain(json, value),
-        Value::Float64(value) if value.is_finite() => write_plain(json, value),
-        // JSON cannot represent NaN or infinity as numbers.
-        Value::Float32(value) => write_text(json, &value.to_string()),
-        Value::Float64(value) => write_text(json, &value.to_string()),
-        Value::String(text) => write_text(json, text),
-        Value::Bytes(bytes) => match schema.filter(|schema| schema.is_named(DECIMAL)) {
-            Some(schema) => write_plain(json, decimal_text(bytes, decimal_scale(schema))),
-            None => write_bytes(json, bytes),
-        },
-        Value::Array(elements) => {
-            let element = match schema.map(|schema| &schema.kind) {
-                Some(SchemaKind::Array(element)) => Some(&**element),
-                _ => None,
-            };
-            write_list(json, b"[]", elements, |json, value| write_json(json, value, element));
-        }
-        Value::Map(entries) => {
-            let (key_schema, value_schema) = match schema.map(|schema| &schema.kind) {
-                Some(SchemaKind::Map(key, value)) => (Some(&**key), Some(&**value)),
-                _ => (None, None),
-            };
-            write_list(json, b"{}", entries, |json, (key, value)| {
-                write_name(json, key, key_schema);
-                json.push(b':');
-                write_json(json, value, value_schema);
-            });
-        }
-        Value::Struct(values) => {
-            let fields = schema.map_or(&[][..], Schema::fields).iter().zip(values);
-            write_list(json, b"{}", fields, |json, (field, value)| {
-                write_text(json, &field.name);
-                json.push(b':');
-                write_json(json, value, Some(&field.schema));
-            });
-        }
-        Value::Int8(_) | Value::Int16(_) | Value::Int32(_) | Value::Int64(_) => {
-            let number = value.as_integer().unwrap_or_default();
-            let start = json.len();
-            json.push(b'"');
-            if schema.and_then(LogicalType::of).is_some_and(|logical| write_number(json, logical, number)) {
-                json.push(b'"');
-            } else {
-                json.truncate(start);
-                write_plain(json, number);
-            }
-        }
-    }
+    JsonWriter::of_sink(FloatNotation::RustDisplay, MapNotation::Object, write_temporal)
+        .write(json, value, schema);
 }
 
-/// Writes a map key of any type as a JSON string.
-fn write_name(json: &mut Vec<u8>, key: &Value, schema: Option<&Schema>) {
-    if let Value::String(key) = key {
-        return write_text(json, key);
+/// Writes a date, time or duration as a string in Postgres's input format.
+fn write_temporal(json: &mut Vec<u8>, value: &Value, schema: &Schema) -> bool {
+    let Some(number) = value.as_integer() else { return false };
+    let Some(logical) = LogicalType::of(schema) else { return false };
+    let start = json.len();
+    json.push(b'"');
+    if !write_number(json, logical, number) {
+        json.truncate(start);
+        return false;
     }
-    let mut name = Vec::new();
-    write_json(&mut name, key, schema);
-    write_text(json, &String::from_utf8_lossy(&name));
+    json.push(b'"');
+    true
 }
 
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use tidemill_connect_api::DATE;
+    use tidemill_connect_api::{DATE, DECIMAL, SchemaKind};
 
     use super::*;
 
