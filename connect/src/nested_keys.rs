@@ -3,6 +3,7 @@
 use tidemill_config::Warning;
 use tidemill_connect_api::{Config, ConfigKey};
 
+use crate::plugins::ConnectorType;
 use crate::transforms::{keys_with_prefix, names};
 use crate::{converters, predicates, transforms};
 
@@ -30,7 +31,7 @@ pub(crate) fn of_connector(config: &Config) -> Vec<Warning> {
 }
 
 /// Returns a warning for each `ExtractNewRecordState` transform that would lose deletes or have no effect.
-pub(crate) fn unwrap_advice(config: &Config, is_sink: bool) -> Vec<String> {
+pub(crate) fn unwrap_advice(config: &Config, connector_type: ConnectorType) -> Vec<String> {
     let value =
         |key: &str| config.get(key).map_or_else(String::new, |value| value.trim().to_ascii_lowercase());
     let advice = |name: &str| {
@@ -38,7 +39,7 @@ pub(crate) fn unwrap_advice(config: &Config, is_sink: bool) -> Vec<String> {
         if !own("type").ends_with("extractnewrecordstate") {
             return None;
         }
-        if is_sink {
+        if connector_type == ConnectorType::Sink {
             return (value("value.converter.schemas.enable") == "false").then(|| {
                 format!(
                     "transform {name} has no effect on records without a schema. The Postgres and \
@@ -106,16 +107,20 @@ mod tests {
 
     #[test]
     fn an_unwrap_that_loses_deletes_or_does_nothing_is_reported() {
-        for (is_sink, more, count) in [
-            (false, ("name", "a"), 1),
-            (false, ("transforms.a.drop.tombstones", "false"), 0),
-            (false, ("transforms.a.delete.tombstone.handling.mode", "delete-to-tombstone"), 0),
-            (true, ("name", "a"), 0),
-            (true, ("value.converter.schemas.enable", "false"), 1),
+        for (connector_type, more, count) in [
+            (ConnectorType::Source, ("name", "a"), 1),
+            (ConnectorType::Source, ("transforms.a.drop.tombstones", "false"), 0),
+            (
+                ConnectorType::Source,
+                ("transforms.a.delete.tombstone.handling.mode", "delete-to-tombstone"),
+                0,
+            ),
+            (ConnectorType::Sink, ("name", "a"), 0),
+            (ConnectorType::Sink, ("value.converter.schemas.enable", "false"), 1),
         ] {
             let config = [("transforms", "a"), ("transforms.a.type", "ExtractNewRecordState"), more];
             let config = config.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
-            assert_eq!(unwrap_advice(&config, is_sink).len(), count, "{more:?}");
+            assert_eq!(unwrap_advice(&config, connector_type).len(), count, "{more:?}");
         }
     }
 

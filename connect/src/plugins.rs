@@ -158,7 +158,7 @@ impl Plugins {
         let Some(connector) = config.get("connector.class").and_then(|class| self.find(class)) else {
             return Vec::new();
         };
-        let mut advice = nested_keys::unwrap_advice(config, is_sink(connector.as_ref()));
+        let mut advice = nested_keys::unwrap_advice(config, ConnectorType::of(connector.as_ref()));
         // A reference is not resolved here, so the connector could not log in.
         if !config.values().any(|value| secrets.is_reference(value)) {
             advice.extend(connector.advise(&with_defaults(connector.as_ref(), config)).await);
@@ -302,9 +302,25 @@ pub(crate) fn with_defaults(connector: &dyn Connector, config: &Config) -> Confi
     complete
 }
 
+/// The direction in which a connector copies records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ConnectorType {
+    Source,
+    Sink,
+}
+
+impl ConnectorType {
+    pub(crate) fn of(connector: &dyn Connector) -> Self {
+        match connector.new_task() {
+            Task::Source(_) => Self::Source,
+            Task::Sink(_) => Self::Sink,
+        }
+    }
+}
+
 /// Returns whether a connector is a sink.
 pub(crate) fn is_sink(connector: &dyn Connector) -> bool {
-    matches!(connector.new_task(), Task::Sink(_))
+    ConnectorType::of(connector) == ConnectorType::Sink
 }
 
 /// Checks the converter that a connector uses: its own, or else the worker's.

@@ -89,8 +89,10 @@ struct Unwrap {
     add_headers: Vec<FieldReference>,
     dropped: DroppedFields,
     replaces_null: bool,
-    /// Output schemas by event schema: index 0 for `after` rows, 1 for the `before` rows of deletes.
-    schemas: [SchemaCache; 2],
+    /// The output schemas for `after` rows, by event schema.
+    after_schemas: SchemaCache,
+    /// The output schemas for the `before` rows of deletes, by event schema.
+    before_schemas: SchemaCache,
 }
 
 struct DroppedFields {
@@ -135,7 +137,8 @@ impl Unwrap {
                 only_optional: settings.is_set("drop.fields.keep.schema.compatible"),
             },
             replaces_null: settings.is_set("replace.null.with.default"),
-            schemas: [SchemaCache::new(), SchemaCache::new()],
+            after_schemas: SchemaCache::new(),
+            before_schemas: SchemaCache::new(),
         }
     }
 
@@ -162,7 +165,8 @@ impl Unwrap {
         let Some(event_schema) = &event.schema else { return Ok(Datum::NULL) };
         let known = self.add_fields.iter().filter(|reference| reference.schema(event_schema).is_some());
         let added: Vec<&FieldReference> = known.collect();
-        let schema = self.schemas[usize::from(is_deleted)].get(event_schema, |event_schema| {
+        let schemas = if is_deleted { &mut self.before_schemas } else { &mut self.after_schemas };
+        let schema = schemas.get(event_schema, |event_schema| {
             let mut fields = row_schema.fields().to_vec();
             if rewrites {
                 fields.push(Field::new("__deleted", Schema::new(SchemaKind::String).optional()));

@@ -1,7 +1,14 @@
 //! The herder, which serves the REST handlers and keeps the running tasks in line with the stored
 //! configuration.
 //!
-//! Its modifying operations are in `changes` and `offsets`.
+//! The config topic is the desired state. After each change to it or to the group assignment, and periodically, the
+//! worker reconciles: the leader updates the task configurations, and then each worker stops and starts its own tasks.
+//!
+//! * Changes, reconciliation and shutdown hold the lock `changes`, so they never overlap on one worker.
+//! * Only the leader changes connectors and their task configurations.
+//! * A worker that has lost the storage topics to another (`storage::ownership`) stops all its tasks.
+//!
+//! The herder's modifying operations are in `changes` and `offsets`.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

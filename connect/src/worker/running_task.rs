@@ -1,4 +1,15 @@
 //! Supervises one task: runs it, restarts it after retriable errors, and publishes its status.
+//!
+//! ```text
+//! RUNNING      retriable error within errors.retry.timeout   -> RESTARTING
+//! RUNNING      any other error                               -> FAILED, until the task is replaced
+//! RESTARTING   the backoff has elapsed                       -> RUNNING, as a new instance on a new thread
+//! ```
+//!
+//! A running task also has the status FAILED while its health reports a failure, such as that of one topic.
+//!
+//! A thread cannot be killed, so one that is stuck or does not stop in time is abandoned. It can overlap with its
+//! successor, and therefore starts no further offset commit (`Calls::is_abandoned`).
 
 use std::convert::Infallible;
 use std::pin::pin;

@@ -1,4 +1,11 @@
 //! Starts and stops this worker's tasks to match the stored configuration and the group assignment.
+//!
+//! A task runs if it is assigned to this worker and its connector is neither stopped nor paused. An exactly-once source
+//! task also waits until the leader has fenced the previous generation (KIP-618).
+//!
+//! A task is never reconfigured in place: a new generation, a pause, a resume or a restart request replaces it. All
+//! outdated tasks of this worker have stopped, or have been abandoned after `task.shutdown.graceful.timeout.ms`, before
+//! any new one starts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -27,7 +27,7 @@ pub struct SchemaGuard {
 #[derive(PartialEq, Eq, Hash)]
 struct SchemaUse {
     identifier: SchemaIdentifier,
-    is_key: bool,
+    side: Side,
 }
 
 impl SchemaGuard {
@@ -49,7 +49,7 @@ impl SchemaGuard {
     pub fn has_permitted(&self, topic: &str, side: Side, bytes: &[u8]) -> bool {
         // Bytes without an identifier fail in the decoder.
         let Ok((identifier, _)) = wire::split_identifier(bytes) else { return true };
-        let schema_use = SchemaUse { identifier, is_key: side == Side::Key };
+        let schema_use = SchemaUse { identifier, side };
         self.permitted.lock().get(topic).is_some_and(|permitted| permitted.contains(&schema_use))
     }
 
@@ -88,7 +88,7 @@ impl SchemaGuard {
                 });
             }
         }
-        let schema_use = SchemaUse { identifier, is_key: side == Side::Key };
+        let schema_use = SchemaUse { identifier, side };
         self.permitted.lock().entry(topic.to_owned()).or_default().insert(schema_use);
         Ok(())
     }

@@ -8,7 +8,7 @@ use tidemill_schemas::{CompatibilityLevel, InvalidSchema, SchemaDefinition};
 use crate::{RegisteredSchema, RegistryClient, RegistryError, SERDE_KEYS, Version};
 
 /// The part of a record that a serializer writes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Side {
     /// The record key.

@@ -1,5 +1,8 @@
 //! Runs a sink task: consumes its partitions in the group `connect-CONNECTOR`, and passes their records to the
 //! connector.
+//!
+//! An assigned partition stays paused until `positions` has checked where it resumes. A revoked partition is flushed
+//! and committed before it is closed. A lost partition is closed without a commit, because it may have a new owner.
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, RandomState};
 use std::sync::{Arc, LazyLock, Weak};

@@ -1,5 +1,12 @@
 //! The offset commit strategy of a source task, and its at-least-once implementation. `transactions`
 //! implements exactly-once.
+//!
+//! The at-least-once rule: a source offset is stored only after the broker has acknowledged the records of its batch
+//! and of all earlier batches. A crash can therefore duplicate records, but cannot lose them.
+//!
+//! * Batches are acknowledged in the order in which they were polled. A failed delivery discards the offsets of its
+//!   batch and of all later ones.
+//! * An abandoned task stores nothing, because it could overwrite the offsets of its successor.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

@@ -1,5 +1,8 @@
 //! Runs a source task: sends polled records, and commits source offsets either in the same transaction or
 //! after the records are acknowledged.
+//!
+//! The connector's task is notified of an offset (`SourceTask::committed`) only after its commit, because the source
+//! system may then discard the data before it.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -5,7 +5,15 @@
 //! transaction.boundary=interval           the same, but only once transaction.boundary.interval.ms has elapsed
 //! ```
 //!
-//! Each task has a fixed transactional id, so a new instance of a task fences the previous one.
+//! Invariants:
+//!
+//! * A transaction commits only if its last batch carried offsets, so the committed offsets cover exactly the committed
+//!   records. Any other transaction is aborted when the task ends, and its records are polled again.
+//! * Each task has a fixed transactional id. A new instance fences the previous one, which ends its open transaction,
+//!   and only then reads the stored offsets.
+//! * Two task generations never write concurrently. The leader fences the old one before the new one starts
+//!   (`task_generation`), and a task that finds a newer generation after initializing its producer ends
+//!   without polling.
 
 use std::sync::Arc;
 use std::time::Duration;

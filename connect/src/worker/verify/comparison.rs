@@ -16,16 +16,43 @@ use tidemill_connect_api::{RowChange, TargetRow};
 use super::report::Difference;
 use crate::worker::task_error::TaskError;
 
-const PUT: u8 = 0;
-const PUT_PARTIAL: u8 = 1;
-const DELETE: u8 = 2;
-const ADD: u8 = 3;
-const REMOVE: u8 = 4;
-const ROW: u8 = 5;
-const EXCUSE: u8 = 6;
-/// The kinds of a suspect's entry follow, in this order.
-const DIFFERENCES: [Difference; 3] = [Difference::OnlyInTopic, Difference::OnlyInTable, Difference::Values];
-const FIRST_DIFFERENCE: u8 = 7;
+/// The kind of an entry, which is stored as its index in [`EntryKind::ALL`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum EntryKind {
+    Put,
+    /// A put that does not determine all values of the row.
+    PutPartial,
+    Delete,
+    /// One more copy of a row without a key.
+    Add,
+    /// One copy less of a row without a key.
+    Remove,
+    /// A row of the table.
+    Row,
+    /// A change after the compared offsets.
+    Excuse,
+    Suspect(Difference),
+}
+
+impl EntryKind {
+    const ALL: [Self; 10] = [
+        Self::Put,
+        Self::PutPartial,
+        Self::Delete,
+        Self::Add,
+        Self::Remove,
+        Self::Row,
+        Self::Excuse,
+        Self::Suspect(Difference::OnlyInTopic),
+        Self::Suspect(Difference::OnlyInTable),
+        Self::Suspect(Difference::Values),
+    ];
+
+    fn code(self) -> u8 {
+        let index = Self::ALL.iter().position(|kind| *kind == self).expect("every kind is listed");
+        u8::try_from(index).expect("there are fewer than 256 kinds")
+    }
+}
 
 /// Sorted entries with their sequence numbers.
 #[derive(Default)]
@@ -36,20 +63,20 @@ struct SortedEntries {
 
 struct ComparisonEntry<'a> {
     sequence: u64,
-    kind: u8,
+    kind: EntryKind,
     digest: u64,
     version: &'a [u8],
 }
 
 impl SortedEntries {
-    fn push(&mut self, key: &[u8], kind: u8, digest: u64, version: &[u8]) -> Result<(), TaskError> {
+    fn push(&mut self, key: &[u8], kind: EntryKind, digest: u64, version: &[u8]) -> Result<(), TaskError> {
         self.sequence += 1;
         let length = u32::try_from(key.len()).unwrap_or(u32::MAX).to_be_bytes();
         Ok(self.sorter.push(&[
             &length,
             key,
             &self.sequence.to_be_bytes(),
-            &[kind],
+            &[kind.code()],
             &digest.to_be_bytes(),
             version,
         ])?)
@@ -69,7 +96,7 @@ impl SortedEntries {
             let (key, rest) = bytes.split_at(4 + length);
             let entry = ComparisonEntry {
                 sequence: number(&rest[..8]),
-                kind: rest[8],
+                kind: EntryKind::ALL[usize::from(rest[8])],
                 digest: number(&rest[9..17]),
                 version: &rest[17..],
             };
@@ -116,12 +143,12 @@ impl KeyState {
             self.earlier_digest = self.digest;
         }
         match entry.kind {
-            PUT | PUT_PARTIAL => {
+            EntryKind::Put | EntryKind::PutPartial => {
                 self.copies = 1;
-                self.digest = (entry.kind == PUT).then_some(entry.digest);
+                self.digest = (entry.kind == EntryKind::Put).then_some(entry.digest);
             }
-            ADD => self.copies += 1,
-            REMOVE => self.copies = (self.copies - 1).max(self.earlier_copies),
+            EntryKind::Add => self.copies += 1,
+            EntryKind::Remove => self.copies = (self.copies - 1).max(self.earlier_copies),
             _ => {
                 self.copies = self.earlier_copies;
                 self.digest = self.earlier_digest;
@@ -135,12 +162,14 @@ impl Comparison {
     pub(super) fn add_change(&mut self, change: &RowChange) -> Result<(), TaskError> {
         match change {
             RowChange::Put { key, digest: Some(digest) } => {
-                self.entries.push(key.as_bytes(), PUT, *digest, &[])
+                self.entries.push(key.as_bytes(), EntryKind::Put, *digest, &[])
             }
-            RowChange::Put { key, digest: None } => self.entries.push(key.as_bytes(), PUT_PARTIAL, 0, &[]),
-            RowChange::Delete(key) => self.entries.push(key.as_bytes(), DELETE, 0, &[]),
-            RowChange::Add(row) => self.entries.push(row.as_bytes(), ADD, 0, &[]),
-            RowChange::Remove(row) => self.entries.push(row.as_bytes(), REMOVE, 0, &[]),
+            RowChange::Put { key, digest: None } => {
+                self.entries.push(key.as_bytes(), EntryKind::PutPartial, 0, &[])
+            }
+            RowChange::Delete(key) => self.entries.push(key.as_bytes(), EntryKind::Delete, 0, &[]),
+            RowChange::Add(row) => self.entries.push(row.as_bytes(), EntryKind::Add, 0, &[]),
+            RowChange::Remove(row) => self.entries.push(row.as_bytes(), EntryKind::Remove, 0, &[]),
             _ => {
                 self.cleared = self.entries.sequence;
                 Ok(())
@@ -155,13 +184,13 @@ impl Comparison {
 
     pub(super) fn add_row(&mut self, row: &TargetRow) -> Result<(), TaskError> {
         self.rows += 1;
-        self.entries.push(row.key.as_bytes(), ROW, row.digest, row.version.as_bytes())
+        self.entries.push(row.key.as_bytes(), EntryKind::Row, row.digest, row.version.as_bytes())
     }
 
     /// Returns the keys that differ.
     pub(super) fn suspects(self) -> Result<Suspects, TaskError> {
         let add = |state: &mut KeyState, entry: ComparisonEntry<'_>| match entry.kind {
-            ROW => {
+            EntryKind::Row => {
                 state.rows += 1;
                 state.row_digest = entry.digest;
                 state.version = entry.version.to_vec();
@@ -172,13 +201,15 @@ impl Comparison {
         let mut suspects = Suspects::default();
         self.entries.fold(add, |key, state| {
             let difference = match state.copies.cmp(&state.rows) {
-                std::cmp::Ordering::Greater => 0,
-                std::cmp::Ordering::Less => 1,
-                _ if state.rows > 0 && state.digest.is_some_and(|digest| digest != state.row_digest) => 2,
+                std::cmp::Ordering::Greater => Difference::OnlyInTopic,
+                std::cmp::Ordering::Less => Difference::OnlyInTable,
+                _ if state.rows > 0 && state.digest.is_some_and(|digest| digest != state.row_digest) => {
+                    Difference::Values
+                }
                 _ => return Ok(()),
             };
             suspects.count += 1;
-            suspects.entries.push(key, FIRST_DIFFERENCE + difference, 0, &state.version)
+            suspects.entries.push(key, EntryKind::Suspect(difference), 0, &state.version)
         })?;
         Ok(suspects)
     }
@@ -199,7 +230,7 @@ impl Suspects {
             RowChange::Put { key, .. }
             | RowChange::Delete(key)
             | RowChange::Add(key)
-            | RowChange::Remove(key) => self.entries.push(key.as_bytes(), EXCUSE, 0, &[]),
+            | RowChange::Remove(key) => self.entries.push(key.as_bytes(), EntryKind::Excuse, 0, &[]),
             _ => {
                 self.are_all_excused = true;
                 Ok(())
@@ -217,8 +248,10 @@ impl Suspects {
         }
         // The entry of a suspect precedes its excuses.
         let add = |state: &mut Option<(Difference, Vec<u8>)>, entry: ComparisonEntry<'_>| {
-            let index = entry.kind.checked_sub(FIRST_DIFFERENCE);
-            *state = index.map(|index| (DIFFERENCES[usize::from(index)], entry.version.to_vec()));
+            *state = match entry.kind {
+                EntryKind::Suspect(difference) => Some((difference, entry.version.to_vec())),
+                _ => None,
+            };
         };
         let mut excused = self.count;
         self.entries.fold(add, |key, state| {

@@ -179,17 +179,17 @@ pub(super) async fn change(connection: &mut PgConnection, sql: &str) -> Result<(
 
 /// Returns a table that has a column for each field.
 async fn prepare(
-    Database { connection, is_replica, .. }: &mut Database,
+    Database { connection, role, .. }: &mut Database,
     name: &TableName,
     event: &Event<'_>,
     options: &Options,
 ) -> Result<Option<Table>, CatalogError> {
-    let mut table = Table::read(connection, name, *is_replica).await?;
+    let mut table = Table::read(connection, name, *role).await?;
     let additions = table.as_ref().map(|table| label_additions(table, event, options)).unwrap_or_default();
     if !additions.is_empty() {
         tracing::info!(table = %name, ?additions, "adding enum labels");
         change(connection, &additions.join("; ")).await.map_err(CatalogError::Migration)?;
-        table = Table::read(connection, name, *is_replica).await?;
+        table = Table::read(connection, name, *role).await?;
     }
     let missing: Vec<&Field<'_>> = match &table {
         Some(table) => event.fields.iter().filter(|field| table.column(field.name).is_none()).collect(),
@@ -216,7 +216,7 @@ async fn prepare(
     };
     tracing::info!(table = %name, sql, "creating or altering table");
     change(connection, &sql).await.map_err(CatalogError::Database)?;
-    Table::read(connection, name, *is_replica).await.map_err(CatalogError::Database)
+    Table::read(connection, name, *role).await.map_err(CatalogError::Database)
 }
 
 /// Rejects two fields that map to the same column because their names differ only in case.

@@ -21,14 +21,23 @@ use super::plan::{PlanStep, steps};
 use super::table::Table;
 use crate::postgres::connection::{DescribedError, ErrorClass, connect, failure, has_sqlstate, place};
 
+/// The role in which a transaction writes (`session_replication_role`).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum SessionRole {
+    /// The session's default, which the sink does not set.
+    Origin,
+    /// Ordinary triggers do not fire, so foreign keys are not checked.
+    Replica,
+}
+
 /// Returns the start of a writing transaction. The timeout keeps the session of a dead task from holding locks
 /// indefinitely.
-pub(super) fn begin(is_replica: bool) -> &'static str {
-    match is_replica {
-        true => {
+pub(super) fn begin(role: SessionRole) -> &'static str {
+    match role {
+        SessionRole::Replica => {
             "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '5min'; SET LOCAL session_replication_role = replica"
         }
-        false => "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '5min'",
+        SessionRole::Origin => "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '5min'",
     }
 }
 
@@ -39,15 +48,16 @@ pub(super) async fn may_act_as_replica(connection: &mut PgConnection) -> Result<
     transaction.rollback().await.map(|()| set.is_ok())
 }
 
-/// Returns whether a connection writes in the replica role.
-pub(super) async fn is_replica(
+/// Returns the role in which a connection writes.
+pub(super) async fn session_role(
     connection: &mut PgConnection,
     options: &Options,
-) -> Result<bool, sqlx::Error> {
-    match options.replica_role {
-        ReplicaRole::IfPermitted => may_act_as_replica(connection).await,
-        role => Ok(role == ReplicaRole::Always),
-    }
+) -> Result<SessionRole, sqlx::Error> {
+    let is_replica = match options.replica_role {
+        ReplicaRole::IfPermitted => may_act_as_replica(connection).await?,
+        role => role == ReplicaRole::Always,
+    };
+    Ok(if is_replica { SessionRole::Replica } else { SessionRole::Origin })
 }
 
 /// The connection and its per-session state.
@@ -55,8 +65,7 @@ pub(super) struct Database {
     pub(super) connection: PgConnection,
     /// Present if `tidemill.exactly.once` is enabled.
     pub(super) offsets: Option<Offsets>,
-    /// Whether rows are written in the replica role.
-    pub(super) is_replica: bool,
+    pub(super) role: SessionRole,
     /// The version and definition of each table that was written.
     tables: HashMap<String, (String, Table)>,
 }
@@ -87,8 +96,8 @@ impl Database {
         } else {
             None
         };
-        let is_replica = is_replica(&mut connection, options).await.map_err(failed)?;
-        Ok(Self { connection, offsets, is_replica, tables: HashMap::new() })
+        let role = session_role(&mut connection, options).await.map_err(failed)?;
+        Ok(Self { connection, offsets, role, tables: HashMap::new() })
     }
 
     /// Writes records in order. A rejected record is reported only after all earlier records are committed.
@@ -143,7 +152,7 @@ impl Database {
 
     async fn find_altered(&mut self, steps: &[PlanStep<'_>]) -> Result<Option<Abandoned>, sqlx::Error> {
         let mut transaction = self.connection.begin().await?;
-        let found = altered(&mut transaction, &mut self.tables, steps, self.is_replica).await?;
+        let found = altered(&mut transaction, &mut self.tables, steps, self.role).await?;
         transaction.commit().await.map(|()| found)
     }
 
@@ -157,12 +166,12 @@ impl Database {
         if part.is_empty() || (steps.is_empty() && self.offsets.is_none()) {
             return Ok(None);
         }
-        let mut transaction = self.connection.begin_with(begin(self.is_replica)).await?;
+        let mut transaction = self.connection.begin_with(begin(self.role)).await?;
         for step in &steps {
             execute::run(&mut transaction, step, batch.text()).await?;
         }
         // Check after the statements, whose locks block DDL until the commit.
-        if let Some(reason) = altered(&mut transaction, &mut self.tables, &steps, self.is_replica).await? {
+        if let Some(reason) = altered(&mut transaction, &mut self.tables, &steps, self.role).await? {
             return Ok(Some(reason));
         }
         if let Some(offsets) = &self.offsets
@@ -181,7 +190,7 @@ async fn altered(
     connection: &mut PgConnection,
     tables: &mut HashMap<String, (String, Table)>,
     steps: &[PlanStep<'_>],
-    is_replica: bool,
+    role: SessionRole,
 ) -> Result<Option<Abandoned>, sqlx::Error> {
     let mut checked = BTreeSet::new();
     let mut checked_conditions = BTreeSet::new();
@@ -192,7 +201,7 @@ async fn altered(
             if tables.get(name).is_none_or(|(known, _)| *known != version) {
                 tables.remove(name);
                 tables.extend(
-                    Table::read(connection, &basis.name, is_replica)
+                    Table::read(connection, &basis.name, role)
                         .await?
                         .map(|table| (name.clone(), (version, table))),
                 );

@@ -5,7 +5,7 @@ use sqlx::Connection;
 use sqlx::postgres::PgConnection;
 use tidemill_connect_api::ConfigProblem;
 
-use super::database::may_act_as_replica;
+use super::database::{SessionRole, may_act_as_replica};
 use super::offsets;
 use super::options::{Deletes, Options, WriteMode};
 use super::options::{REPLICA_ROLE, ReplicaRole};
@@ -96,7 +96,7 @@ async fn table_problem(
     options: &Options,
     table: &TableName,
 ) -> Result<Option<String>, sqlx::Error> {
-    let Some(found) = Table::read(connection, table, false).await? else {
+    let Some(found) = Table::read(connection, table, SessionRole::Origin).await? else {
         if options.creates_tables {
             return cannot_create(connection, options, table).await;
         }

@@ -8,6 +8,7 @@ use sqlx::postgres::PgConnection;
 use sqlx::postgres::PgRow;
 
 use super::column_text::ColumnKind;
+use super::database::SessionRole;
 use super::key_equality::Equality;
 use super::options::Options;
 use super::row_scope::RowScope;
@@ -141,16 +142,19 @@ impl Column {
 }
 
 impl Table {
-    /// Returns `None` if the table does not exist. `is_replica` says whether it is written in the replica role.
+    /// Returns `None` if the table does not exist. `role` is the role in which it is written.
     pub(super) async fn read(
         connection: &mut PgConnection,
         name: &TableName,
-        is_replica: bool,
+        role: SessionRole,
     ) -> Result<Option<Self>, sqlx::Error> {
         let mut transaction = connection.begin().await?;
         let sql_name = name.to_string();
-        let relation =
-            sqlx::query(RELATION).bind(&sql_name).bind(is_replica).fetch_optional(&mut *transaction).await?;
+        let relation = sqlx::query(RELATION)
+            .bind(&sql_name)
+            .bind(role == SessionRole::Replica)
+            .fetch_optional(&mut *transaction)
+            .await?;
         let columns = sqlx::query(COLUMNS).bind(&sql_name).fetch_all(&mut *transaction).await?;
         let id = relation.as_ref().map_or(0, |relation| relation.get(4));
         let comparisons = TableComparisons::read(&mut transaction, id).await?;

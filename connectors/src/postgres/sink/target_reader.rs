@@ -15,7 +15,7 @@ use tidemill_connect_api::{
 use super::catalog::CatalogError;
 use super::column_text::ColumnKind;
 use super::column_text::write_value;
-use super::database::{begin, is_replica};
+use super::database::{SessionRole, begin, session_role};
 use super::event::{Event, Field, Operation};
 use super::execute::with_rows;
 use super::options::Options;
@@ -32,7 +32,7 @@ const FETCH: &str = "FETCH 5000 FROM rows";
 pub(super) struct TableComparer {
     options: Options,
     connection: PgConnection,
-    is_replica: bool,
+    role: SessionRole,
     open: Option<OpenTable>,
     has_cursor: bool,
 }
@@ -68,8 +68,8 @@ impl TableComparer {
     pub(super) async fn connect(options: Options) -> Result<Self, ConnectorError> {
         let failed = |error| failure("connect to PostgreSQL", error);
         let mut connection = connect(&options.connection, &options.tls_files).await.map_err(failed)?;
-        let is_replica = is_replica(&mut connection, &options).await.map_err(failed)?;
-        Ok(Self { options, connection, is_replica, open: None, has_cursor: false })
+        let role = session_role(&mut connection, &options).await.map_err(failed)?;
+        Ok(Self { options, connection, role, open: None, has_cursor: false })
     }
 
     async fn open_table(
@@ -83,7 +83,7 @@ impl TableComparer {
         let last_table = || options.tables.parse(last_target.filter(|_| !options.is_preset)?).ok();
         let name = table_of(&mut self.connection, newest, options).await?.or_else(last_table);
         let table = match &name {
-            Some(name) => Table::read(&mut self.connection, name, false).await?,
+            Some(name) => Table::read(&mut self.connection, name, SessionRole::Origin).await?,
             None => None,
         };
         let name = name.map_or_else(|| format!("(the table of {})", newest.topic), |name| name.to_string());
@@ -192,7 +192,7 @@ impl TableComparer {
         );
         let versions: Vec<&str> = rows.iter().map(|row| row.version.as_str()).collect();
         let places: Vec<&str> = versions.iter().filter_map(|version| version.split(' ').nth(1)).collect();
-        let mut transaction = self.connection.begin_with(begin(self.is_replica)).await?;
+        let mut transaction = self.connection.begin_with(begin(self.role)).await?;
         sqlx::query(AssertSqlSafe(sql)).bind(places).bind(versions).execute(&mut *transaction).await?;
         transaction.commit().await
     }

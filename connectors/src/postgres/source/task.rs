@@ -1,12 +1,20 @@
 //! The Postgres source task: takes a snapshot if one is due, then streams changes (`replication::streaming`).
 //!
+//! The handover rule: a slot's exported snapshot contains exactly the transactions that committed before the slot's
+//! consistent point. The snapshot is therefore read when the stream is at that LSN, and streaming continues from it.
+//!
 //! ```text
 //! first start: create the slot -> read its snapshot -> stream
 //! interrupted: create a temporary slot -> stream up to its LSN -> read the rest of its snapshot -> stream
 //! ```
 //!
-//! A record therefore never shows an older state of its row than the previous one, even after an
-//! interruption.
+//! A blocking snapshot, for a signal or a repair, takes the second path. Invariants:
+//!
+//! * No change is streamed while the rows of such a snapshot are read, so a row of the snapshot is never older than
+//!   the previous record for that row, even after an interruption.
+//! * A source offset is emitted only between transactions, and after the records that it covers. It includes the
+//!   snapshot's progress until the last row has been emitted.
+//! * The LSN confirmed to the slot never exceeds `stored_lsn`, so the server keeps the WAL that a restart needs.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +34,7 @@ use super::drift::{Checker, DriftTracker};
 use super::events::table::Table;
 use super::position::{Position, SnapshotPosition};
 use super::replication::changes::Changes;
-use super::replication::connection::{ChangeStream, PARAMETERS, export_snapshot};
+use super::replication::connection::{ChangeStream, PARAMETERS, SlotPersistence, export_snapshot};
 use super::replication::slot_guard::{SlotGuard, SlotUsage};
 use super::snapshot::incremental::IncrementalSnapshots;
 use super::snapshot::reader::Snapshot;
@@ -71,10 +79,12 @@ pub(super) struct StartedSource {
     /// The connector's name.
     pub(super) name: String,
     guard: SlotGuard,
-    /// The LSN of the committed source offset.
+    /// The LSN of the committed source offset, or the consistent point of a slot that this task has created.
     stored_lsn: u64,
-    /// The LSN of the last source offset returned to the worker, and when it was returned.
-    pub(super) told: (u64, Duration),
+    /// The LSN of the last source offset that the streaming phase returned to the worker.
+    pub(super) emitted_lsn: u64,
+    /// When that offset was returned, on the monotonic clock.
+    pub(super) emitted_at: Duration,
     /// Whether to return a source offset at the next opportunity.
     pub(super) is_offset_due: bool,
     pub(super) heartbeat: Duration,
@@ -234,7 +244,8 @@ impl StartedSource {
             snapshot,
             guard: SlotGuard::default(),
             stored_lsn: lsn,
-            told: (lsn, Duration::ZERO),
+            emitted_lsn: lsn,
+            emitted_at: Duration::ZERO,
             is_offset_due: false,
             heartbeat: Duration::ZERO,
             events: 0,
@@ -355,7 +366,7 @@ impl SourcePhase {
     fn create(options: &Arc<Options>, snapshot: Option<SnapshotPosition>) -> Self {
         let options = Arc::clone(options);
         let opening = async move {
-            let exported = export_snapshot(&options, &options.slot, false).await?;
+            let exported = export_snapshot(&options, &options.slot, SlotPersistence::Persistent).await?;
             let lsn = exported.lsn;
             let snapshot = match snapshot {
                 Some(from) => Some(Snapshot::open(&options, exported, &from).await?),
@@ -371,7 +382,7 @@ impl SourcePhase {
         let options = Arc::clone(options);
         let opening = async move {
             let slot: String = options.slot.chars().take(58).chain("_rows".chars()).collect();
-            let exported = export_snapshot(&options, &slot, true).await?;
+            let exported = export_snapshot(&options, &slot, SlotPersistence::Temporary).await?;
             let snapshot = Snapshot::open(&options, exported, &from).await?;
             Ok(SlotSnapshot { lsn: snapshot.lsn, snapshot: Some(snapshot) })
         };

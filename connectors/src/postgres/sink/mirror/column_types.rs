@@ -10,6 +10,7 @@ use super::shape::{Shape, ShapeColumn};
 use crate::postgres::connection::{ErrorClass, execute, quoted};
 use crate::postgres::sink::catalog::{CatalogError, CatalogProblem};
 use crate::postgres::sink::column_text::ColumnKind;
+use crate::postgres::sink::database::SessionRole;
 use crate::postgres::sink::evolution::is_wider;
 use crate::postgres::sink::rounding::{is_misread, unrounded_type};
 use crate::postgres::sink::table::{Column, Table};
@@ -28,7 +29,9 @@ impl Migration<'_> {
         shape: &Shape,
         other: Option<&Shape>,
     ) -> Result<bool, sqlx::Error> {
-        let Some(table) = Table::read(self.connection, self.name, false).await? else { return Ok(false) };
+        let Some(table) = Table::read(self.connection, self.name, SessionRole::Origin).await? else {
+            return Ok(false);
+        };
         let Some(other) = other else { return Ok(false) };
         if other.columns.is_empty() {
             // A tombstone shows only the key. If the table has that, the first row decides.
@@ -60,7 +63,9 @@ impl Migration<'_> {
     /// Widens the columns that cannot hold the values of `shape`, except those that have the same type in `checked`.
     /// The new types have no length or scale, so that they also hold the values of the other writers.
     pub(super) async fn widen(&mut self, shape: &Shape, checked: Option<&Shape>) -> Result<(), CatalogError> {
-        let Some(table) = Table::read(self.connection, self.name, false).await? else { return Ok(()) };
+        let Some(table) = Table::read(self.connection, self.name, SessionRole::Origin).await? else {
+            return Ok(());
+        };
         for column in self.written(shape) {
             let earlier = checked.and_then(|checked| checked.column(&column.name));
             if earlier.is_none_or(|earlier| earlier.exact_type != column.exact_type)

@@ -6,6 +6,7 @@ use sqlx::PgConnection;
 
 use super::shape::{Shape, ShapeColumn};
 use crate::postgres::connection::{execute, quoted};
+use crate::postgres::sink::database::SessionRole;
 use crate::postgres::sink::options::Options;
 use crate::postgres::sink::table::{Column, Table};
 use crate::postgres::sink::table_name::TableName;
@@ -29,7 +30,7 @@ impl Migration<'_> {
 
     /// Makes the table fit `new`. `old` is the shape that it has followed so far.
     pub(super) async fn run(&mut self, old: Option<&Shape>, new: &Shape) -> Result<(), sqlx::Error> {
-        let Some(mut table) = Table::read(self.connection, self.name, false).await? else {
+        let Some(mut table) = Table::read(self.connection, self.name, SessionRole::Origin).await? else {
             return if self.options.creates_tables { self.create(new).await } else { Ok(()) };
         };
         if !self.options.adds_columns {

@@ -6,6 +6,7 @@ use sqlx::PgConnection;
 
 use super::registry::{RegistryEntry, Route};
 use super::shape::Shape;
+use crate::postgres::sink::database::SessionRole;
 use crate::postgres::sink::options::Options;
 use crate::postgres::sink::rounding::unrounded_type;
 use crate::postgres::sink::table::Table;
@@ -31,7 +32,7 @@ impl RoundedColumns {
         options: &Options,
     ) -> Result<(), sqlx::Error> {
         let Ok(name) = options.tables.parse(&entry.name) else { return Ok(()) };
-        let table = Table::read(connection, &name, false).await?;
+        let table = Table::read(connection, &name, SessionRole::Origin).await?;
         let mut warnings = Vec::new();
         for source in shape.columns.iter().filter(|column| column.is_captured()) {
             let Some(column) = table.as_ref().and_then(|table| table.column(&source.name)) else { continue };

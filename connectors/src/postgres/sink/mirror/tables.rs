@@ -127,7 +127,7 @@ impl Mirrors {
         binding: &TopicBinding,
         options: &Options,
     ) -> Result<Option<TablePlacement>, CatalogError> {
-        let mut transaction = database.connection.begin_with(begin(database.is_replica)).await?;
+        let mut transaction = database.connection.begin_with(begin(database.role)).await?;
         execute(&mut transaction, DDL_LOCK.to_owned()).await?;
         let Some(located) = naming::locate(&mut transaction, record, options).await? else {
             return Ok(None);

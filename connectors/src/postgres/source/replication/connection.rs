@@ -35,19 +35,27 @@ pub(crate) struct ExportedSnapshot {
     _session: ReplicationClient,
 }
 
-/// Creates a slot and exports its snapshot. A temporary slot is dropped with the snapshot. Other slots become
-/// failover slots if `slot.failover` is set and the server supports it.
+/// How long a replication slot exists.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SlotPersistence {
+    Persistent,
+    /// The slot is dropped with its exported snapshot.
+    Temporary,
+}
+
+/// Creates a slot and exports its snapshot. A persistent slot becomes a failover slot if `slot.failover` is set and
+/// the server supports it.
 pub(crate) async fn export_snapshot(
     options: &Options,
     slot: &str,
-    is_temporary: bool,
+    persistence: SlotPersistence,
 ) -> Result<ExportedSnapshot, ConnectorError> {
     const FAILOVER_SLOTS: u32 = 170_000;
     const DUPLICATE_OBJECT: &str = "42710";
     let action = || format!("create the replication slot {slot}");
-    let temporary = if is_temporary { "TEMPORARY " } else { "" };
+    let temporary = if persistence == SlotPersistence::Temporary { "TEMPORARY " } else { "" };
     let create = &format!("CREATE_REPLICATION_SLOT {slot} {temporary}LOGICAL pgoutput");
-    let is_failover_slot = options.is_failover_slot && !is_temporary;
+    let is_failover_slot = options.is_failover_slot && persistence == SlotPersistence::Persistent;
     let open = |config| async move {
         let mut session = ReplicationClient::connect_gated(config).await?;
         let mut form = "EXPORT_SNAPSHOT";

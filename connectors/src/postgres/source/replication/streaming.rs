@@ -37,7 +37,8 @@ impl StartedSource {
         let repaired_tables = self.follow_drift(lsn).await?;
         let (records, signals) = self.changes.take();
         let now = self.clock.now().monotonic;
-        let has_moved = lsn > self.told.0 && now.saturating_sub(self.told.1) >= self.options.status_interval;
+        let has_moved =
+            lsn > self.emitted_lsn && now.saturating_sub(self.emitted_at) >= self.options.status_interval;
         self.is_offset_due |= !records.is_empty() || !signals.is_empty() || is_at_snapshot || has_moved;
         self.is_offset_due |= self.drift.has_changed() || self.drift.is_sweeping();
         let mut blocking_tables = self.handle_signals(signals).await?;
@@ -59,7 +60,8 @@ impl StartedSource {
         // one.
         let emits_offset = self.is_offset_due && !self.changes.is_window_begun();
         if emits_offset {
-            self.told = (lsn, now);
+            self.emitted_lsn = lsn;
+            self.emitted_at = now;
             self.is_offset_due = false;
         }
         self.events += records.len();
