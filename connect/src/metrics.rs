@@ -14,10 +14,10 @@ use crate::storage::{StoredConnector, TaskId, TaskState};
 use crate::worker::{Herder, TaskCounts, TaskMetrics};
 
 /// A metric's name, help text and accessor.
-type Metric = (&'static str, &'static str, fn(&TaskCounts) -> f64);
+type MetricDefinition = (&'static str, &'static str, fn(&TaskCounts) -> f64);
 
 /// Gauges of every task.
-const OF_TASKS: &[Metric] = &[
+const OF_TASKS: &[MetricDefinition] = &[
     ("connector_task_batch_size_avg", "Average records per batch", |counts| counts.batch_size.average()),
     ("connector_task_batch_size_max", "Records in the largest batch", |counts| counts.batch_size.max),
     ("connector_task_offset_commit_avg_time_ms", "Average time to commit offsets", |counts| {
@@ -31,7 +31,7 @@ const OF_TASKS: &[Metric] = &[
     }),
 ];
 /// Counters of every task.
-const TOTALS_OF_TASKS: &[Metric] = &[
+const TOTALS_OF_TASKS: &[MetricDefinition] = &[
     ("connector_task_offset_commit_failure", "Failed offset commits", |counts| counts.failed_commits as f64),
     ("task_error_total_record_errors", "Record processing errors", |counts| counts.failures as f64),
     ("task_error_total_record_failures", "Records that failed", |counts| counts.failures as f64),
@@ -45,18 +45,18 @@ const TOTALS_OF_TASKS: &[Metric] = &[
         counts.failed_dead_letters as f64
     }),
 ];
-const OF_SOURCES: &[Metric] = &[
+const OF_SOURCES: &[MetricDefinition] = &[
     ("source_task_source_record_active_count", "Records sent but not yet acknowledged", |counts| {
         counts.active as f64
     }),
     ("source_task_poll_batch_avg_time_ms", "Average poll time", |counts| counts.batch_time_ms.average()),
     ("source_task_poll_batch_max_time_ms", "Maximum poll time", |counts| counts.batch_time_ms.max),
 ];
-const TOTALS_OF_SOURCES: &[Metric] = &[
+const TOTALS_OF_SOURCES: &[MetricDefinition] = &[
     ("source_task_source_record_poll", "Records polled from the source", |counts| counts.read as f64),
     ("source_task_source_record_write", "Records that were sent to topics", |counts| counts.written as f64),
 ];
-const OF_SINKS: &[Metric] = &[
+const OF_SINKS: &[MetricDefinition] = &[
     ("sink_task_partition_count", "Partitions assigned to the task", |counts| counts.partitions as f64),
     ("sink_task_sink_record_active_count", "Records not yet flushed", |counts| counts.active as f64),
     ("sink_task_sink_record_lag_max", "Maximum lag of any assigned partition, in records", |counts| {
@@ -65,7 +65,7 @@ const OF_SINKS: &[Metric] = &[
     ("sink_task_put_batch_avg_time_ms", "Average put time", |counts| counts.batch_time_ms.average()),
     ("sink_task_put_batch_max_time_ms", "Maximum put time", |counts| counts.batch_time_ms.max),
 ];
-const TOTALS_OF_SINKS: &[Metric] = &[
+const TOTALS_OF_SINKS: &[MetricDefinition] = &[
     ("sink_task_sink_record_read", "Records that were read from topics", |counts| counts.read as f64),
     ("sink_task_sink_record_send", "Records passed to the sink", |counts| counts.written as f64),
 ];
@@ -190,7 +190,12 @@ fn of_rebalances(registry: &mut Registry, count: u64, since_last: Duration) {
     gauge(registry, "worker_rebalance_time_since_last_rebalance_ms", "Time since the last rebalance", age_ms);
 }
 
-fn of_tasks(registry: &mut Registry, running: &[&TaskSnapshot], gauges: &[Metric], totals: &[Metric]) {
+fn of_tasks(
+    registry: &mut Registry,
+    running: &[&TaskSnapshot],
+    gauges: &[MetricDefinition],
+    totals: &[MetricDefinition],
+) {
     let values =
         |read: fn(&TaskCounts) -> f64| running.iter().map(move |task| (task.labels(), read(&task.counts)));
     for (name, help, read) in gauges {

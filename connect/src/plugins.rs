@@ -12,7 +12,7 @@ use crate::config::{OVERRIDE_KEYS, WorkerConfig};
 use crate::converters;
 use crate::nested_keys::{self, CONVERTERS};
 use crate::secrets::{HIDDEN, SecretMask};
-use crate::transforms::{Chain, full_match_regex};
+use crate::transforms::{TransformChain, full_match_regex};
 use crate::worker::{ERROR_KEYS, SINK_KEYS, SOURCE_KEYS, TopicRules};
 
 /// Keys that every connector has.
@@ -182,7 +182,7 @@ impl Plugins {
             keys.extend(connector.keys());
         }
         let mut problems = Settings::read(&keys, config).err().unwrap_or_default();
-        problems.extend(Chain::new(config).err().into_iter().flatten());
+        problems.extend(TransformChain::new(config).err().into_iter().flatten());
         problems.extend(CONVERTERS.into_iter().flat_map(|key| converter_problems(config, key, worker)));
         problems.extend(TopicRules::new(config).err().into_iter().flatten());
         problems.extend(name_problem(config));

@@ -62,7 +62,7 @@ pub(crate) struct DatumView<'a> {
 }
 
 /// The fields of a change event envelope that the sinks use.
-pub(crate) struct Envelope<'a> {
+pub(crate) struct ChangeEnvelope<'a> {
     /// `c`, `r`, `u`, `d` or `t`.
     pub(crate) operation: &'a str,
     /// The events of SQL queries have none.
@@ -105,7 +105,7 @@ impl<'a> DatumView<'a> {
     }
 
     /// Returns the envelope, if the value is one. A named schema decides; otherwise the fields and their shapes do.
-    pub(crate) fn envelope(self) -> Option<Envelope<'a>> {
+    pub(crate) fn envelope(self) -> Option<ChangeEnvelope<'a>> {
         if self.schema.is_some_and(is_captured_row) {
             return None;
         }
@@ -117,6 +117,11 @@ impl<'a> DatumView<'a> {
         let is_row = |view: DatumView<'_>| matches!(view.value, Value::Struct(_) | Value::Map(_));
         // MongoDB's connector sends the document as a string.
         let has_row = is_row(after) || matches!(after.value, Value::Null | Value::String(_));
-        (is_row(source) && has_row).then_some(Envelope { operation, before: find("before"), after, source })
+        (is_row(source) && has_row).then_some(ChangeEnvelope {
+            operation,
+            before: find("before"),
+            after,
+            source,
+        })
     }
 }

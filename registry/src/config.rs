@@ -30,13 +30,13 @@ pub struct RegistryConfig {
     pub(crate) replication_factor: i16,
     pub(crate) group: String,
     pub(crate) timeout: Duration,
-    pub(crate) rules: Rules,
+    pub(crate) rules: RegistryRules,
     pub(crate) warnings: Vec<Warning>,
 }
 
 /// The settings on which decisions depend.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Rules {
+pub(crate) struct RegistryRules {
     pub(crate) default_level: CompatibilityLevel,
     pub(crate) may_change_mode: bool,
     pub(crate) max_bytes: usize,
@@ -78,7 +78,7 @@ impl RegistryConfig {
             replication_factor: settings.integer("kafkastore.topic.replication.factor"),
             group: settings.text("schema.registry.group.id").to_owned(),
             timeout: Duration::from_millis(settings.integer("tidemill.registry.timeout.ms")),
-            rules: Rules {
+            rules: RegistryRules {
                 default_level: settings.text("schema.compatibility.level").parse().unwrap_or_default(),
                 may_change_mode: settings.boolean("mode.mutability"),
                 max_bytes: settings.integer("tidemill.registry.max.bytes"),

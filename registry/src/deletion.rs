@@ -1,7 +1,7 @@
 //! Deletes subjects and versions. A soft-deleted schema keeps its id and can still be read; a permanently deleted one cannot.
 
 use crate::error::ApiError;
-use crate::records::{Entry, RegistryChange, SettingKind};
+use crate::records::{RegistryChange, SettingKind, SubjectVersion};
 use crate::settings;
 use crate::state::{Decision, RegistryState};
 
@@ -18,7 +18,7 @@ pub(crate) fn delete_subject(
         (None, false) => return Err(ApiError::SubjectSoftDeleted(name)),
         _ => settings::check_writable(state, Some(subject))?,
     }
-    let entries: Vec<&Entry> =
+    let entries: Vec<&SubjectVersion> =
         state.versions(subject).filter(|entry| entry.deleted == is_permanent).collect();
     entries
         .iter()
@@ -48,7 +48,7 @@ pub(crate) fn delete_version(
     check_unreferenced(state, entry, |_| true)?;
     let changes = match is_permanent {
         true => removals(state, subject, &[entry]),
-        false => vec![RegistryChange::Put(Entry { deleted: true, ..entry.clone() })],
+        false => vec![RegistryChange::Put(SubjectVersion { deleted: true, ..entry.clone() })],
     };
     Ok(Decision { changes, response: version })
 }
@@ -56,8 +56,8 @@ pub(crate) fn delete_version(
 /// A soft-deleted referrer prevents only a permanent deletion, because its records must stay readable.
 fn check_unreferenced(
     state: &RegistryState,
-    entry: &Entry,
-    counts: impl Fn(&Entry) -> bool,
+    entry: &SubjectVersion,
+    counts: impl Fn(&SubjectVersion) -> bool,
 ) -> Result<(), ApiError> {
     let referrers =
         state.referrers(entry).filter(|referrer| (entry.deleted || !referrer.deleted) && counts(referrer));
@@ -70,7 +70,7 @@ fn check_unreferenced(
 }
 
 /// Removes versions, and with the last one also the subject's settings.
-fn removals(state: &RegistryState, subject: &str, entries: &[&Entry]) -> Vec<RegistryChange> {
+fn removals(state: &RegistryState, subject: &str, entries: &[&SubjectVersion]) -> Vec<RegistryChange> {
     let mut changes = vec![RegistryChange::MaxId(state.max_id())];
     changes.extend(
         entries

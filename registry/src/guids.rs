@@ -15,14 +15,14 @@ use md5::{Digest as _, Md5};
 use serde_json::Value as Json;
 use tidemill_schemas::Guid;
 
-use crate::records::{Content, Entry};
+use crate::records::{SchemaContent, SubjectVersion};
 
 /// The fields of a rule, in the order of the hash.
 const RULE_FIELDS: [&str; 10] =
     ["name", "doc", "kind", "mode", "type", "tags", "params", "expr", "onSuccess", "onFailure"];
 
 /// Returns the GUID of `content`, if its schema had this `text`.
-pub(crate) fn guid_with_text(content: &Content, text: &str) -> Guid {
+pub(crate) fn guid_with_text(content: &SchemaContent, text: &str) -> Guid {
     let mut hash = Md5::new_with_prefix(text);
     for reference in &content.definition.references {
         hash.update(&reference.name);
@@ -67,12 +67,12 @@ fn add_strings(hash: &mut Md5, json: &Json) {
     }
 }
 
-/// Returns the value of [`Entry::md5`] for a GUID.
+/// Returns the value of [`SubjectVersion::md5`] for a GUID.
 pub(crate) fn stored_form(guid: Guid) -> String {
     STANDARD.encode(guid.0)
 }
 
-impl Entry {
+impl SubjectVersion {
     /// Returns the stored GUID, or else that of the content.
     pub(crate) fn guid(&self) -> Guid {
         let stored = self.md5.as_ref().and_then(|text| STANDARD.decode(text).ok()?.try_into().ok());
@@ -88,7 +88,7 @@ mod tests {
     fn the_stored_md5_is_optional_and_overrides_the_guid_of_the_text() {
         let guid = |more: &str| {
             let stored = format!(r#"{{"subject":"s","version":1,"id":1,"schema":"\"int\""{more}}}"#);
-            serde_json::from_str::<Entry>(&stored).unwrap().guid()
+            serde_json::from_str::<SubjectVersion>(&stored).unwrap().guid()
         };
         assert_eq!(guid(""), Guid(Md5::digest("\"int\"").into()));
         assert_eq!(guid(r#","md5":"BwcHBwcHBwcHBwcHBwcHBw==""#), Guid([7; 16]));

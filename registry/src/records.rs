@@ -21,7 +21,7 @@ use tidemill_schemas::SchemaDefinition;
 /// The content that an id stands for.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Content {
+pub(crate) struct SchemaContent {
     #[serde(flatten)]
     pub(crate) definition: SchemaDefinition,
     /// Stored for clients, like `rule_set`, and not interpreted.
@@ -33,12 +33,12 @@ pub(crate) struct Content {
 
 /// One version of a subject.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Entry {
+pub(crate) struct SubjectVersion {
     pub(crate) subject: String,
     pub(crate) version: i32,
     pub(crate) id: i32,
     #[serde(flatten)]
-    pub(crate) content: Arc<Content>,
+    pub(crate) content: Arc<SchemaContent>,
     #[serde(default)]
     pub(crate) deleted: bool,
     /// The GUID in Base64, if it was computed from another text than the stored one or by Confluent's registry.
@@ -56,7 +56,7 @@ pub(crate) enum SettingKind {
 /// The meaning of one record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum RegistryChange {
-    Put(Entry),
+    Put(SubjectVersion),
     Remove { subject: String, version: i32 },
     SoftDelete { subject: String, last_version: i32 },
     ClearDeleted { subject: Option<String> },
@@ -65,7 +65,7 @@ pub(crate) enum RegistryChange {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Key {
+struct RecordKey {
     keytype: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     subject: Option<String>,
@@ -76,13 +76,18 @@ struct Key {
 }
 
 /// A record's key and value.
-pub(crate) struct Record {
+pub(crate) struct StoredRecord {
     pub(crate) key: String,
     pub(crate) value: Option<String>,
 }
 
-fn record(keytype: &str, subject: Option<&String>, version: Option<i32>, value: Option<Json>) -> Record {
-    let key = Key {
+fn record(
+    keytype: &str,
+    subject: Option<&String>,
+    version: Option<i32>,
+    value: Option<Json>,
+) -> StoredRecord {
+    let key = RecordKey {
         keytype: keytype.to_owned(),
         subject: subject.cloned(),
         version,
@@ -90,10 +95,10 @@ fn record(keytype: &str, subject: Option<&String>, version: Option<i32>, value: 
     };
     // The order of the fields matters, because compaction compares the bytes of keys.
     let key = serde_json::to_string(&key).expect("a key has only strings and numbers");
-    Record { key, value: value.map(|value| value.to_string()) }
+    StoredRecord { key, value: value.map(|value| value.to_string()) }
 }
 
-impl Content {
+impl SchemaContent {
     /// Estimates the memory that it occupies.
     pub(crate) fn size_bytes(&self) -> usize {
         json!(self).to_string().len()
@@ -101,7 +106,7 @@ impl Content {
 }
 
 impl RegistryChange {
-    pub(crate) fn records(&self) -> Vec<Record> {
+    pub(crate) fn records(&self) -> Vec<StoredRecord> {
         vec![match self {
             Self::Put(entry) => {
                 record("SCHEMA", Some(&entry.subject), Some(entry.version), Some(json!(entry)))
@@ -125,14 +130,14 @@ impl RegistryChange {
                 }
                 // Older releases of Confluent's registry spell the global key with a null subject.
                 let key = format!(r#"{{"keytype":"{keytype}","subject":null,"magic":0}}"#);
-                return vec![own, Record { key, value: None }];
+                return vec![own, StoredRecord { key, value: None }];
             }
         }]
     }
 
     /// Parses a record. Returns `None` for a record that does not affect the default context.
     pub(crate) fn parse(key: &[u8], value: Option<&[u8]>) -> Result<Option<Self>, serde_json::Error> {
-        let Key { keytype, subject, version, .. } = serde_json::from_slice(key)?;
+        let RecordKey { keytype, subject, version, .. } = serde_json::from_slice(key)?;
         let value: Option<Map<String, Json>> = value.map(serde_json::from_slice).transpose()?;
         if subject.as_ref().is_some_and(|subject| subject.starts_with(":.")) {
             return Err(serde::de::Error::custom("schema contexts are not supported"));

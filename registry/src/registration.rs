@@ -7,10 +7,10 @@ use serde_json::Value as Json;
 use tidemill_schemas::limits::MAX_SCHEMA_BYTES;
 use tidemill_schemas::{InvalidSchema, ParsedSchema, Reference, SchemaDefinition, SchemaType};
 
-use crate::config::Rules;
+use crate::config::RegistryRules;
 use crate::error::ApiError;
 use crate::guids::{guid_with_text, stored_form};
-use crate::records::{Content, Entry, RegistryChange};
+use crate::records::{RegistryChange, SchemaContent, SubjectVersion};
 use crate::settings::{self, Mode};
 use crate::state::{Decision, RegistryState};
 
@@ -28,10 +28,10 @@ pub(crate) struct Submission {
 }
 
 /// A submitted schema in canonical form, for one subject.
-pub(crate) struct Candidate<'a> {
+pub(crate) struct CandidateSchema<'a> {
     state: &'a RegistryState,
     subject: &'a str,
-    content: Content,
+    content: SchemaContent,
     parsed: ParsedSchema,
     is_normalized: bool,
 }
@@ -39,16 +39,16 @@ pub(crate) struct Candidate<'a> {
 /// Decides the registration of a schema. The response is its version.
 pub(crate) fn register(
     state: &RegistryState,
-    rules: Rules,
+    rules: RegistryRules,
     subject: &str,
     submission: &Submission,
     normalize: bool,
-) -> Result<Decision<Entry>, ApiError> {
+) -> Result<Decision<SubjectVersion>, ApiError> {
     let mode = settings::mode(state, Some(subject));
-    let candidate = Candidate::new(state, subject, submission, normalize && mode != Mode::Import)?;
+    let candidate = CandidateSchema::new(state, subject, submission, normalize && mode != Mode::Import)?;
     let id = submission.id.filter(|id| *id >= 0);
     let version = submission.version.filter(|version| *version > 0);
-    let is_requested = |entry: &&Entry| {
+    let is_requested = |entry: &&SubjectVersion| {
         id.is_none_or(|id| id == entry.id) && version.is_none_or(|version| version == entry.version)
     };
     if let Some(entry) = candidate.find(state.live(subject).filter(is_requested)) {
@@ -75,7 +75,7 @@ pub(crate) fn register(
     }
     let content = id
         .and_then(|id| state.content(id))
-        .map_or_else(|| candidate.into_content(mode), |known| Content::clone(known));
+        .map_or_else(|| candidate.into_content(mode), |known| SchemaContent::clone(known));
     if state.size_bytes() + content.size_bytes() > rules.max_bytes {
         return Err(ApiError::TooLarge(format!(
             "all schemas would exceed tidemill.registry.max.bytes={}",
@@ -89,8 +89,8 @@ pub(crate) fn register(
         .filter(|text| *text != content.definition.schema)
         .map(|text| stored_form(guid_with_text(&content, text)));
     let content = Arc::new(content);
-    let entry = Entry { subject: subject.to_owned(), version, id, content, deleted: false, md5 };
-    let is_superseded = |old: &&Entry| {
+    let entry = SubjectVersion { subject: subject.to_owned(), version, id, content, deleted: false, md5 };
+    let is_superseded = |old: &&SubjectVersion| {
         old.deleted && old.id == id && old.version < version && state.referrers(old).next().is_none()
     };
     let superseded = state.versions(subject).filter(is_superseded);
@@ -102,7 +102,7 @@ pub(crate) fn register(
     })
 }
 
-impl<'a> Candidate<'a> {
+impl<'a> CandidateSchema<'a> {
     pub(crate) fn new(
         state: &'a RegistryState,
         subject: &'a str,
@@ -134,7 +134,7 @@ impl<'a> Candidate<'a> {
         definition.schema = state.parse(&definition)?.canonical_text(is_normalized);
         // Parsing the canonical text proves that clients and later checks can read it.
         let parsed = state.parse(&definition)?;
-        let content = Content {
+        let content = SchemaContent {
             definition,
             metadata: submission.metadata.clone(),
             rule_set: submission.rule_set.clone(),
@@ -143,9 +143,12 @@ impl<'a> Candidate<'a> {
     }
 
     /// Finds the latest of `entries` that has this schema.
-    pub(crate) fn find(&self, entries: impl DoubleEndedIterator<Item = &'a Entry>) -> Option<&'a Entry> {
-        let entries: Vec<&Entry> = entries.rev().collect();
-        let is_identical = |entry: &&&Entry| *entry.content == self.content;
+    pub(crate) fn find(
+        &self,
+        entries: impl DoubleEndedIterator<Item = &'a SubjectVersion>,
+    ) -> Option<&'a SubjectVersion> {
+        let entries: Vec<&SubjectVersion> = entries.rev().collect();
+        let is_identical = |entry: &&&SubjectVersion| *entry.content == self.content;
         entries
             .iter()
             .find(is_identical)
@@ -154,8 +157,8 @@ impl<'a> Candidate<'a> {
     }
 
     /// Also matches text in another layout, such as the canonical text of Confluent's registry.
-    fn is_equivalent(&self, other: &Content) -> bool {
-        let Content { definition, metadata, rule_set } = &self.content;
+    fn is_equivalent(&self, other: &SchemaContent) -> bool {
+        let SchemaContent { definition, metadata, rule_set } = &self.content;
         let references = |definition: &SchemaDefinition| {
             std::collections::BTreeSet::from_iter(definition.references.clone())
         };
@@ -179,8 +182,8 @@ impl<'a> Candidate<'a> {
     /// Checks the schema against `entries` at the subject's level, and describes the latest version that it violates.
     pub(crate) fn violations(
         &self,
-        rules: Rules,
-        entries: impl DoubleEndedIterator<Item = &'a Entry>,
+        rules: RegistryRules,
+        entries: impl DoubleEndedIterator<Item = &'a SubjectVersion>,
     ) -> Result<Vec<String>, ApiError> {
         self.check_names()?;
         if let ParsedSchema::Avro(schema) = &self.parsed {
@@ -217,11 +220,11 @@ impl<'a> Candidate<'a> {
     }
 
     /// Returns the content to store. As in Confluent's registry, metadata and rules carry over from the latest version.
-    fn into_content(self, mode: Mode) -> Content {
+    fn into_content(self, mode: Mode) -> SchemaContent {
         let latest = self.state.live(self.subject).next_back().filter(|_| mode != Mode::Import);
-        let Some(Entry { content: latest, .. }) = latest else { return self.content };
-        let Content { definition, metadata, rule_set } = self.content;
-        Content {
+        let Some(SubjectVersion { content: latest, .. }) = latest else { return self.content };
+        let SchemaContent { definition, metadata, rule_set } = self.content;
+        SchemaContent {
             definition,
             metadata: metadata.or_else(|| latest.metadata.clone()),
             rule_set: rule_set.or_else(|| latest.rule_set.clone()),

@@ -3,7 +3,7 @@
 use serde_json::{Map, Value as Json, json};
 use tidemill_schemas::CompatibilityLevel;
 
-use crate::config::Rules;
+use crate::config::RegistryRules;
 use crate::error::ApiError;
 use crate::records::{RegistryChange, SettingKind};
 use crate::state::{Decision, RegistryState, check_subject};
@@ -45,7 +45,7 @@ fn configured<'a>(state: &'a RegistryState, subject: Option<&str>, field: &str) 
     })
 }
 
-pub(crate) fn level(state: &RegistryState, rules: Rules, subject: &str) -> CompatibilityLevel {
+pub(crate) fn level(state: &RegistryState, rules: RegistryRules, subject: &str) -> CompatibilityLevel {
     configured(state, Some(subject), LEVEL)
         .and_then(|name| name.as_str()?.parse().ok())
         .unwrap_or(rules.default_level)
@@ -80,7 +80,7 @@ pub(crate) fn check_writable(state: &RegistryState, subject: Option<&str>) -> Re
 /// Returns the response to `GET /config` or `GET /mode`. With `inherits`, a subject needs no setting of its own.
 pub(crate) fn get(
     state: &RegistryState,
-    rules: Rules,
+    rules: RegistryRules,
     kind: SettingKind,
     subject: Option<&str>,
     inherits: bool,
@@ -106,7 +106,7 @@ fn stored(kind: SettingKind, subject: Option<&str>, value: Option<Map<String, Js
     RegistryChange::Set { kind, subject: subject.map(str::to_owned), value }
 }
 
-fn check_room(state: &RegistryState, rules: Rules) -> Result<(), ApiError> {
+fn check_room(state: &RegistryState, rules: RegistryRules) -> Result<(), ApiError> {
     let reason = || format!("The registry is full: tidemill.registry.max.bytes={}", rules.max_bytes);
     if state.size_bytes() > rules.max_bytes { Err(ApiError::NotPermitted(reason())) } else { Ok(()) }
 }
@@ -114,7 +114,7 @@ fn check_room(state: &RegistryState, rules: Rules) -> Result<(), ApiError> {
 /// Decides `PUT /config`, which changes only the fields that it names.
 pub(crate) fn set_config(
     state: &RegistryState,
-    rules: Rules,
+    rules: RegistryRules,
     subject: Option<&str>,
     request: &Map<String, Json>,
 ) -> Result<Decision<Json>, ApiError> {
@@ -163,7 +163,7 @@ pub(crate) fn set_config(
     })
 }
 
-fn check_mode_mutable(rules: Rules) -> Result<(), ApiError> {
+fn check_mode_mutable(rules: RegistryRules) -> Result<(), ApiError> {
     let reason = "Mode changes are not allowed (mode.mutability=false)";
     if rules.may_change_mode { Ok(()) } else { Err(ApiError::NotPermitted(reason.to_owned())) }
 }
@@ -171,7 +171,7 @@ fn check_mode_mutable(rules: Rules) -> Result<(), ApiError> {
 /// Decides `PUT /mode`. Without `force`, an import must start with no live schema, and drops the soft-deleted ones.
 pub(crate) fn set_mode(
     state: &RegistryState,
-    rules: Rules,
+    rules: RegistryRules,
     subject: Option<&str>,
     name: &str,
     force: bool,
@@ -200,7 +200,7 @@ pub(crate) fn set_mode(
 /// Decides `DELETE /config` or `DELETE /mode`. The response is the previous setting.
 pub(crate) fn delete(
     state: &RegistryState,
-    rules: Rules,
+    rules: RegistryRules,
     kind: SettingKind,
     subject: Option<&str>,
 ) -> Result<Decision<Json>, ApiError> {

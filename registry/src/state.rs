@@ -11,7 +11,7 @@ use serde_json::{Map, Value as Json};
 use tidemill_schemas::{Guid, InvalidSchema, ParsedSchema, Reference, SchemaDefinition};
 
 use crate::error::ApiError;
-use crate::records::{Content, Entry, RegistryChange, SettingKind};
+use crate::records::{RegistryChange, SchemaContent, SettingKind, SubjectVersion};
 
 /// The number that stands for the latest version.
 pub(crate) const LATEST: i32 = -1;
@@ -34,7 +34,7 @@ pub(crate) struct Decision<T> {
 }
 
 struct IdentifiedSchema {
-    content: Arc<Content>,
+    content: Arc<SchemaContent>,
     /// The subjects and versions that have the id.
     uses: BTreeSet<(String, i32)>,
     /// The GUIDs that its versions have had. They differ only after imports of several texts.
@@ -43,9 +43,9 @@ struct IdentifiedSchema {
 
 #[derive(Default)]
 pub(crate) struct RegistryState {
-    subjects: BTreeMap<String, BTreeMap<i32, Entry>>,
+    subjects: BTreeMap<String, BTreeMap<i32, SubjectVersion>>,
     by_id: HashMap<i32, IdentifiedSchema>,
-    ids: HashMap<Arc<Content>, i32>,
+    ids: HashMap<Arc<SchemaContent>, i32>,
     ids_by_guid: HashMap<Guid, BTreeSet<i32>>,
     settings: BTreeMap<(SettingKind, Option<String>), Map<String, Json>>,
     max_id: i32,
@@ -78,7 +78,7 @@ impl RegistryState {
         }
     }
 
-    fn put(&mut self, mut entry: Entry) {
+    fn put(&mut self, mut entry: SubjectVersion) {
         let id = entry.id;
         if self.content(id).is_some_and(|known| known.definition.schema != entry.content.definition.schema) {
             tracing::error!(id, subject = ?entry.subject, "ignored a record that gives an existing id to another schema");
@@ -128,17 +128,23 @@ impl RegistryState {
     }
 
     /// Returns the versions of a subject in ascending order, including soft-deleted ones.
-    pub(crate) fn versions(&self, subject: &str) -> impl DoubleEndedIterator<Item = &Entry> + use<'_> {
+    pub(crate) fn versions(
+        &self,
+        subject: &str,
+    ) -> impl DoubleEndedIterator<Item = &SubjectVersion> + use<'_> {
         self.subjects.get(subject).into_iter().flat_map(BTreeMap::values)
     }
 
     /// Returns the versions that are not deleted, in ascending order.
-    pub(crate) fn live(&self, subject: &str) -> impl DoubleEndedIterator<Item = &Entry> + use<'_> {
+    pub(crate) fn live(&self, subject: &str) -> impl DoubleEndedIterator<Item = &SubjectVersion> + use<'_> {
         self.versions(subject).filter(|entry| !entry.deleted)
     }
 
     /// Returns the versions of one subject, or of all, including soft-deleted ones.
-    pub(crate) fn in_scope<'a>(&'a self, subject: Option<&'a str>) -> impl Iterator<Item = &'a Entry> {
+    pub(crate) fn in_scope<'a>(
+        &'a self,
+        subject: Option<&'a str>,
+    ) -> impl Iterator<Item = &'a SubjectVersion> {
         let subjects =
             self.subjects.iter().filter(move |(name, _)| subject.is_none_or(|subject| subject == *name));
         subjects.flat_map(|(_, versions)| versions.values())
@@ -150,8 +156,8 @@ impl RegistryState {
         subject: &str,
         version: i32,
         with_deleted: bool,
-    ) -> Result<&Entry, ApiError> {
-        let is_visible = |entry: &&Entry| with_deleted || !entry.deleted;
+    ) -> Result<&SubjectVersion, ApiError> {
+        let is_visible = |entry: &&SubjectVersion| with_deleted || !entry.deleted;
         let found = match version {
             LATEST => self.live(subject).next_back(),
             _ => self.subjects.get(subject).and_then(|versions| versions.get(&version)).filter(is_visible),
@@ -162,17 +168,17 @@ impl RegistryState {
         })
     }
 
-    pub(crate) fn content(&self, id: i32) -> Option<&Arc<Content>> {
+    pub(crate) fn content(&self, id: i32) -> Option<&Arc<SchemaContent>> {
         self.by_id.get(&id).map(|identified| &identified.content)
     }
 
     /// Returns the versions that have an id, including soft-deleted ones.
-    pub(crate) fn uses(&self, id: i32) -> impl Iterator<Item = &Entry> {
+    pub(crate) fn uses(&self, id: i32) -> impl Iterator<Item = &SubjectVersion> {
         let uses = self.by_id.get(&id).into_iter().flat_map(|identified| &identified.uses);
         uses.filter_map(|(subject, version)| self.subjects.get(subject)?.get(version))
     }
 
-    pub(crate) fn id_of(&self, content: &Content) -> Option<i32> {
+    pub(crate) fn id_of(&self, content: &SchemaContent) -> Option<i32> {
         self.ids.get(content).copied()
     }
 
@@ -196,7 +202,10 @@ impl RegistryState {
     }
 
     /// Returns the versions that reference `target` directly, including soft-deleted ones.
-    pub(crate) fn referrers<'a>(&'a self, target: &'a Entry) -> impl Iterator<Item = &'a Entry> {
+    pub(crate) fn referrers<'a>(
+        &'a self,
+        target: &'a SubjectVersion,
+    ) -> impl Iterator<Item = &'a SubjectVersion> {
         let is_target = |reference: &Reference| {
             reference.subject == target.subject && reference.version == target.version
         };
@@ -221,7 +230,7 @@ impl RegistryState {
         &self,
         reference: &Reference,
         with_deleted: bool,
-    ) -> Result<&Entry, InvalidSchema> {
+    ) -> Result<&SubjectVersion, InvalidSchema> {
         let Reference { subject, version, .. } = reference;
         self.version(subject, *version, with_deleted).map_err(|_| {
             InvalidSchema::new(format!(

@@ -18,7 +18,7 @@ use tidemill_environment::{Clock, SystemClock};
 
 use crate::config::RegistryConfig;
 use crate::error::ApiError;
-use crate::records::{Record, RegistryChange};
+use crate::records::{RegistryChange, StoredRecord};
 use crate::state::{Decision, RegistryState};
 
 const POLL: Duration = Duration::from_millis(2);
@@ -252,7 +252,7 @@ impl Store {
         let mut writer = self.writer.try_lock_for(self.timeout).ok_or_else(|| self.timed_out("write"))?;
         loop {
             let Decision { changes, response } = decide(&*self.current()?)?;
-            let records: Vec<Record> = changes.iter().flat_map(RegistryChange::records).collect();
+            let records: Vec<StoredRecord> = changes.iter().flat_map(RegistryChange::records).collect();
             let size = records
                 .iter()
                 .map(|record| record.key.len() + record.value.as_ref().map_or(0, String::len))
@@ -289,9 +289,9 @@ impl Store {
         }
     }
 
-    fn commit(&self, producer: &BlockingProducer, records: Vec<Record>) -> Result<(), ApiError> {
+    fn commit(&self, producer: &BlockingProducer, records: Vec<StoredRecord>) -> Result<(), ApiError> {
         producer.begin_transaction().map_err(failed)?;
-        for Record { key, value } in records {
+        for StoredRecord { key, value } in records {
             let record = ProducerRecord::new(&*self.partition.topic).key(key);
             // The commit fails if a delivery does.
             drop(producer.send(ProducerRecord { value: value.map(Into::into), ..record }).map_err(failed)?);

@@ -153,11 +153,11 @@ impl ConfigKey {
         self.name.strip_suffix('*').map_or(name == self.name, |beginning| name.starts_with(beginning))
     }
 
-    fn read(&self, config: &Config) -> Result<Option<Parsed>, ConfigProblem> {
+    fn read(&self, config: &Config) -> Result<Option<ParsedSetting>, ConfigProblem> {
         if self.name.ends_with('*') {
             let covered = config.iter().filter(|(name, _)| self.covers(name));
             let covered = covered.map(|(name, value)| (name.clone(), value.clone())).collect();
-            return Ok(Some(Parsed::Several(covered)));
+            return Ok(Some(ParsedSetting::Several(covered)));
         }
         let Some(text) = self.text(config) else {
             if self.default == DefaultValue::Required {
@@ -173,9 +173,9 @@ impl ConfigKey {
             let message = format!("Invalid value {shown} for configuration {}: {expected}", self.name);
             ConfigProblem::new(self.name, message)
         };
-        let parsed = Parsed::read(self.kind, text).map_err(|expected| invalid(expected.to_owned()))?;
+        let parsed = ParsedSetting::read(self.kind, text).map_err(|expected| invalid(expected.to_owned()))?;
         match (&parsed, self.min) {
-            (Parsed::Integer(value), Some(min)) if *value < min => {
+            (ParsedSetting::Integer(value), Some(min)) if *value < min => {
                 return Err(invalid(format!("Value must be at least {min}")));
             }
             _ => {}
@@ -189,7 +189,7 @@ impl ConfigKey {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-enum Parsed {
+enum ParsedSetting {
     Text(String),
     Integer(i64),
     Decimal(f64),
@@ -198,7 +198,7 @@ enum Parsed {
     Several(Config),
 }
 
-impl Parsed {
+impl ParsedSetting {
     fn read(kind: ConfigType, text: &str) -> Result<Self, &'static str> {
         let trimmed = text.trim();
         let integer = |value: Option<i64>, expected| value.map(Self::Integer).ok_or(expected);
@@ -232,7 +232,7 @@ impl Parsed {
 /// The accessors panic if the key is not declared or has another type, because that is a bug in the plugin.
 #[derive(Clone, PartialEq)]
 pub struct Settings {
-    values: BTreeMap<&'static str, Option<Parsed>>,
+    values: BTreeMap<&'static str, Option<ParsedSetting>>,
 }
 
 impl Settings {
@@ -258,7 +258,7 @@ impl Settings {
         self.values.contains_key(key)
     }
 
-    fn get(&self, key: &str) -> Option<&Parsed> {
+    fn get(&self, key: &str) -> Option<&ParsedSetting> {
         let value = self.values.get(key);
         value.unwrap_or_else(|| panic!("the plugin does not declare the key {key}")).as_ref()
     }
@@ -268,7 +268,7 @@ impl Settings {
     pub fn text(&self, key: &str) -> &str {
         match self.get(key) {
             None => "",
-            Some(Parsed::Text(text)) => text,
+            Some(ParsedSetting::Text(text)) => text,
             Some(_) => panic!("{key} is not declared as a string"),
         }
     }
@@ -278,7 +278,7 @@ impl Settings {
     pub fn list(&self, key: &str) -> &[String] {
         match self.get(key) {
             None => &[],
-            Some(Parsed::List(items)) => items,
+            Some(ParsedSetting::List(items)) => items,
             Some(_) => panic!("{key} is not declared as a list"),
         }
     }
@@ -287,7 +287,7 @@ impl Settings {
     #[must_use]
     pub fn several(&self, key: &str) -> &Config {
         match self.get(key) {
-            Some(Parsed::Several(covered)) => covered,
+            Some(ParsedSetting::Several(covered)) => covered,
             _ => panic!("{key} is not declared as a wildcard key"),
         }
     }
@@ -296,7 +296,7 @@ impl Settings {
     #[must_use]
     pub fn optional_integer(&self, key: &str) -> Option<i64> {
         match self.get(key)? {
-            Parsed::Integer(value) => Some(*value),
+            ParsedSetting::Integer(value) => Some(*value),
             _ => panic!("{key} is not declared as an integer"),
         }
     }
@@ -324,7 +324,7 @@ impl Settings {
     #[must_use]
     pub fn decimal(&self, key: &str) -> f64 {
         match self.get(key) {
-            Some(Parsed::Decimal(value)) => *value,
+            Some(ParsedSetting::Decimal(value)) => *value,
             _ => panic!("{key} must be declared as a double that is required or has a default"),
         }
     }
@@ -334,7 +334,7 @@ impl Settings {
     pub fn is_set(&self, key: &str) -> bool {
         match self.get(key) {
             None => false,
-            Some(Parsed::Flag(value)) => *value,
+            Some(ParsedSetting::Flag(value)) => *value,
             Some(_) => panic!("{key} is not declared as a boolean"),
         }
     }

@@ -34,11 +34,11 @@ pub struct PatternError {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Element {
+pub(crate) enum PatternElement {
     Text(String),
     /// A pattern letter and its repeat count.
     Field(char, usize),
-    Optional(Vec<Element>),
+    Optional(Vec<PatternElement>),
 }
 
 /// A compiled pattern.
@@ -46,7 +46,7 @@ pub(crate) enum Element {
 pub struct DateFormat {
     pattern: String,
     dialect: Dialect,
-    elements: Vec<Element>,
+    elements: Vec<PatternElement>,
 }
 
 impl DateFormat {
@@ -95,16 +95,16 @@ impl DateFormat {
     }
 }
 
-fn uses_any(elements: &[Element], letters: &str) -> bool {
+fn uses_any(elements: &[PatternElement], letters: &str) -> bool {
     elements.iter().any(|element| match element {
-        Element::Text(_) => false,
-        Element::Field(letter, _) => letters.contains(*letter),
-        Element::Optional(elements) => uses_any(elements, letters),
+        PatternElement::Text(_) => false,
+        PatternElement::Field(letter, _) => letters.contains(*letter),
+        PatternElement::Optional(elements) => uses_any(elements, letters),
     })
 }
 
 /// Compiles up to the end or a closing bracket, and returns the elements with the remaining pattern.
-fn compile(pattern: &str, dialect: Dialect, depth: usize) -> Result<(Vec<Element>, &str), String> {
+fn compile(pattern: &str, dialect: Dialect, depth: usize) -> Result<(Vec<PatternElement>, &str), String> {
     let (letters, has_parts) = match dialect {
         Dialect::SimpleDateFormat => ("yYMLdHhKkmsSaDEzZX", false),
         Dialect::DateTimeFormatter => ("yYuMLdHhKkmsSaDEzVZXx", true),
@@ -116,7 +116,7 @@ fn compile(pattern: &str, dialect: Dialect, depth: usize) -> Result<(Vec<Element
         rest = match letter {
             '\'' => {
                 let (text, after) = quoted(after).ok_or("unclosed quote")?;
-                elements.push(Element::Text(text));
+                elements.push(PatternElement::Text(text));
                 after
             }
             '[' if has_parts && depth == MAX_DEPTH => {
@@ -124,7 +124,7 @@ fn compile(pattern: &str, dialect: Dialect, depth: usize) -> Result<(Vec<Element
             }
             '[' if has_parts => {
                 let (part, after) = compile(after, dialect, depth + 1)?;
-                elements.push(Element::Optional(part));
+                elements.push(PatternElement::Optional(part));
                 after.strip_prefix(']').ok_or("unclosed bracket")?
             }
             ']' if has_parts => break,
@@ -133,12 +133,12 @@ fn compile(pattern: &str, dialect: Dialect, depth: usize) -> Result<(Vec<Element
                 if width > MAX_WIDTH {
                     return Err(format!("the limit is {MAX_WIDTH} letters in a field"));
                 }
-                elements.push(Element::Field(letter, width));
+                elements.push(PatternElement::Field(letter, width));
                 &rest[width..]
             }
             _ if letter.is_ascii_alphabetic() => return Err(format!("unsupported pattern letter {letter}")),
             _ => {
-                elements.push(Element::Text(letter.to_string()));
+                elements.push(PatternElement::Text(letter.to_string()));
                 after
             }
         };

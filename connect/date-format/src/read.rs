@@ -1,7 +1,7 @@
 //! Parses a string against a compiled date pattern.
 
 use crate::fields::Fields;
-use crate::pattern::{Dialect, Element};
+use crate::pattern::{Dialect, PatternElement};
 use crate::zone::read_zone;
 use crate::{MONTHS, WEEKDAYS};
 
@@ -10,7 +10,7 @@ const NAMES: &str = "aEzVZXx";
 
 /// Parses `elements` into `fields`, and returns the remaining input.
 pub(crate) fn read<'a>(
-    elements: &[Element],
+    elements: &[PatternElement],
     dialect: Dialect,
     text: &'a str,
     fields: &mut Fields,
@@ -18,8 +18,8 @@ pub(crate) fn read<'a>(
     let mut rest = text;
     for (index, element) in elements.iter().enumerate() {
         rest = match element {
-            Element::Text(literal) => strip(rest, literal)?,
-            Element::Optional(part) => {
+            PatternElement::Text(literal) => strip(rest, literal)?,
+            PatternElement::Optional(part) => {
                 let mut attempt = fields.clone();
                 let after = read(part, dialect, rest, &mut attempt);
                 if after.is_some() {
@@ -27,10 +27,10 @@ pub(crate) fn read<'a>(
                 }
                 after.unwrap_or(rest)
             }
-            Element::Field(letter, width) if is_name(*letter, *width) => {
+            PatternElement::Field(letter, width) if is_name(*letter, *width) => {
                 read_name(fields, dialect, *letter, *width, rest)?
             }
-            Element::Field(letter, width) => {
+            PatternElement::Field(letter, width) => {
                 let length = digits(&elements[index..], dialect, rest)?;
                 let (digits, after) = rest.split_at(length);
                 set(fields, dialect, *letter, *width, digits)?;
@@ -46,15 +46,15 @@ fn is_name(letter: char, width: usize) -> bool {
 }
 
 /// Returns how many digits belong to the first element.
-fn digits(elements: &[Element], dialect: Dialect, text: &str) -> Option<usize> {
+fn digits(elements: &[PatternElement], dialect: Dialect, text: &str) -> Option<usize> {
     let widths = elements.iter().map_while(|element| match element {
-        Element::Field(letter, width) if !is_name(*letter, *width) => Some(*width),
+        PatternElement::Field(letter, width) if !is_name(*letter, *width) => Some(*width),
         _ => None,
     });
     let width = widths.clone().next()?;
     let following = widths.skip(1).sum::<usize>();
     let available = text.bytes().take_while(u8::is_ascii_digit).count();
-    let is_year = matches!(elements.first(), Some(Element::Field('y' | 'Y' | 'u', _)));
+    let is_year = matches!(elements.first(), Some(PatternElement::Field('y' | 'Y' | 'u', _)));
     let (min, max) = match dialect {
         Dialect::SimpleDateFormat => (1, if following > 0 { width } else { available }),
         // Reserve digits for the numeric fields that follow without a separator.

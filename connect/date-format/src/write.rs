@@ -2,18 +2,18 @@
 
 use jiff::Zoned;
 
-use crate::pattern::{Dialect, Element};
+use crate::pattern::{Dialect, PatternElement};
 use crate::{MONTHS, WEEKDAYS};
 
-pub(crate) fn write(elements: &[Element], dialect: Dialect, time: &Zoned, text: &mut String) {
+pub(crate) fn write(elements: &[PatternElement], dialect: Dialect, time: &Zoned, text: &mut String) {
     for element in elements {
         match element {
-            Element::Text(literal) => text.push_str(literal),
-            Element::Field('S', width) if dialect == Dialect::DateTimeFormatter => {
+            PatternElement::Text(literal) => text.push_str(literal),
+            PatternElement::Field('S', width) if dialect == Dialect::DateTimeFormatter => {
                 text.extend(format!("{:09}", time.subsec_nanosecond()).chars().take(*width));
             }
-            Element::Field(letter, width) => text.push_str(&field(time, *letter, *width)),
-            Element::Optional(part) => write(part, dialect, time, text),
+            PatternElement::Field(letter, width) => text.push_str(&field(time, *letter, *width)),
+            PatternElement::Optional(part) => write(part, dialect, time, text),
         }
     }
 }

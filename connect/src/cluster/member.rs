@@ -25,7 +25,7 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 
 use super::message::{self, Assignment, Subscription};
-use super::planner::{Planner, Tasks};
+use super::planner::{AssignmentPlanner, TasksByWorker};
 use crate::config::{GroupConfig, WorkerConfig};
 use crate::storage::TaskId;
 
@@ -33,7 +33,7 @@ use crate::storage::TaskId;
 const POLL: Duration = Duration::from_millis(500);
 
 /// This worker's group membership.
-pub(crate) struct Member {
+pub(crate) struct GroupMember {
     consumer: Consumer,
     shared: Arc<SharedMembership>,
     polling: JoinHandle<()>,
@@ -50,7 +50,7 @@ struct SharedMembership {
 }
 
 struct MembershipState {
-    planner: Planner,
+    planner: AssignmentPlanner,
     /// The tasks of all connectors.
     all: BTreeSet<TaskId>,
     /// The tasks covered by the last assignment, if this worker is the leader.
@@ -68,7 +68,7 @@ struct MembershipState {
     rebalances: (u64, Duration),
 }
 
-impl Member {
+impl GroupMember {
     /// Starts joining the group in the background.
     pub(crate) fn join(
         config: &WorkerConfig,
@@ -81,7 +81,7 @@ impl Member {
         consumer.heartbeat_interval = group.heartbeat_interval;
         consumer.max_poll_interval = group.rebalance_timeout;
         let state = MembershipState {
-            planner: Planner::new(group.max_delay),
+            planner: AssignmentPlanner::new(group.max_delay),
             all: BTreeSet::new(),
             last_assigned: BTreeSet::new(),
             leader: None,
@@ -238,7 +238,7 @@ impl Assignor for SharedMembership {
         _metadata: &Metadata,
         members: &[MemberSubscription],
     ) -> Result<BTreeMap<String, MemberAssignment>, AssignError> {
-        let mut running = Tasks::new();
+        let mut running = TasksByWorker::new();
         let mut member_ids = BTreeMap::new();
         for member in members {
             let subscription: Subscription =

@@ -12,4 +12,4 @@ mod planner;
 #[cfg(test)]
 mod planner_tests;
 
-pub(crate) use member::Member;
+pub(crate) use member::GroupMember;

@@ -12,11 +12,11 @@ use std::time::Duration;
 use crate::storage::TaskId;
 
 /// The tasks of each worker, keyed by a name that is stable when the worker rejoins.
-pub(super) type Tasks = BTreeMap<String, BTreeSet<TaskId>>;
+pub(super) type TasksByWorker = BTreeMap<String, BTreeSet<TaskId>>;
 
 /// The leader's state across generations. A new leader starts without it, and so delays no task.
 #[derive(Debug)]
-pub(super) struct Planner {
+pub(super) struct AssignmentPlanner {
     max_delay: Duration,
     /// The worker that each task was last assigned to.
     owners: BTreeMap<TaskId, String>,
@@ -24,7 +24,7 @@ pub(super) struct Planner {
     waits_until: Option<Duration>,
 }
 
-impl Planner {
+impl AssignmentPlanner {
     pub(super) fn new(max_delay: Duration) -> Self {
         Self { max_delay, owners: BTreeMap::new(), waits_until: None }
     }
@@ -41,7 +41,12 @@ impl Planner {
 
     /// Assigns `all` tasks to the members in `running`. A running task that is missing from its member's
     /// assignment is revoked.
-    pub(super) fn plan(&mut self, all: &BTreeSet<TaskId>, running: &Tasks, now: Duration) -> Tasks {
+    pub(super) fn plan(
+        &mut self,
+        all: &BTreeSet<TaskId>,
+        running: &TasksByWorker,
+        now: Duration,
+    ) -> TasksByWorker {
         let claimed: BTreeSet<&TaskId> = running.values().flatten().collect();
         let mut plan = keep(all, running);
         let mut free: BTreeSet<TaskId> = all.iter().filter(|task| !claimed.contains(task)).cloned().collect();
@@ -70,7 +75,7 @@ impl Planner {
 
 /// Keeps running tasks on their members. A task that runs twice, as after a network partition, stays on only
 /// one of them.
-fn keep(all: &BTreeSet<TaskId>, running: &Tasks) -> Tasks {
+fn keep(all: &BTreeSet<TaskId>, running: &TasksByWorker) -> TasksByWorker {
     let mut kept = BTreeSet::new();
     let keep = |(member, tasks): (&String, &BTreeSet<TaskId>)| {
         let tasks = tasks.iter().filter(|task| all.contains(task) && kept.insert((*task).clone()));
@@ -81,7 +86,7 @@ fn keep(all: &BTreeSet<TaskId>, running: &Tasks) -> Tasks {
 
 /// Assigns a task to the member with the fewest tasks. Ties go to the member with the fewest tasks of the
 /// same connector.
-fn assign(plan: &mut Tasks, task: TaskId) {
+fn assign(plan: &mut TasksByWorker, task: TaskId) {
     let load = |tasks: &BTreeSet<TaskId>| {
         (tasks.len(), tasks.iter().filter(|other| other.connector == task.connector).count())
     };
@@ -91,7 +96,7 @@ fn assign(plan: &mut Tasks, task: TaskId) {
 }
 
 /// Revokes tasks from workers that have more than their share; the next rebalance assigns them.
-fn revoke_excess(plan: &mut Tasks) {
+fn revoke_excess(plan: &mut TasksByWorker) {
     let total: usize = plan.values().map(BTreeSet::len).sum();
     let Some(share) = total.checked_div(plan.len()) else { return };
     // This many members may keep one extra task; the most loaded members come first.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use proptest::prelude::{Strategy, any, prop, prop_oneof, proptest};
 
-use super::planner::{Planner, Tasks};
+use super::planner::{AssignmentPlanner, TasksByWorker};
 use crate::storage::TaskId;
 
 const DELAY: Duration = Duration::from_secs(300);
@@ -15,11 +15,11 @@ fn tasks(connector: &str, count: usize) -> BTreeSet<TaskId> {
     (0..count).map(|number| TaskId { connector: connector.to_owned(), number }).collect()
 }
 
-fn workers(names: &[&str]) -> Tasks {
+fn workers(names: &[&str]) -> TasksByWorker {
     names.iter().map(|name| ((*name).to_owned(), BTreeSet::new())).collect()
 }
 
-fn sizes(tasks: &Tasks) -> Vec<usize> {
+fn sizes(tasks: &TasksByWorker) -> Vec<usize> {
     let mut sizes: Vec<usize> = tasks.values().map(BTreeSet::len).collect();
     sizes.sort_unstable();
     sizes
@@ -27,7 +27,7 @@ fn sizes(tasks: &Tasks) -> Vec<usize> {
 
 #[test]
 fn a_new_worker_gets_its_share_after_the_tasks_are_revoked() {
-    let mut planner = Planner::new(DELAY);
+    let mut planner = AssignmentPlanner::new(DELAY);
     let all = tasks("a", 6);
     let mut running = planner.plan(&all, &workers(&["one", "two"]), Duration::ZERO);
     assert_eq!(sizes(&running), [3, 3]);
@@ -41,7 +41,7 @@ fn a_new_worker_gets_its_share_after_the_tasks_are_revoked() {
 
 #[test]
 fn tasks_of_a_departed_worker_are_delayed_but_new_tasks_are_not() {
-    let mut planner = Planner::new(DELAY);
+    let mut planner = AssignmentPlanner::new(DELAY);
     let mut all = tasks("a", 4);
     let mut running = planner.plan(&all, &workers(&["one", "two"]), Duration::ZERO);
     running.remove("one");
@@ -56,7 +56,7 @@ fn tasks_of_a_departed_worker_are_delayed_but_new_tasks_are_not() {
 
 #[test]
 fn a_worker_that_dropped_its_tasks_or_returns_gets_them_without_delay() {
-    let mut planner = Planner::new(DELAY);
+    let mut planner = AssignmentPlanner::new(DELAY);
     let all = tasks("a", 4);
     planner.plan(&all, &workers(&["one", "two"]), Duration::ZERO);
     let mut running = planner.plan(&all, &workers(&["one", "two"]), Duration::from_secs(15));
@@ -70,7 +70,7 @@ fn a_worker_that_dropped_its_tasks_or_returns_gets_them_without_delay() {
 
 #[test]
 fn a_task_running_on_two_workers_stays_on_only_one() {
-    let mut planner = Planner::new(DELAY);
+    let mut planner = AssignmentPlanner::new(DELAY);
     let all = tasks("a", 1);
     let running = [("one".to_owned(), all.clone()), ("two".to_owned(), all.clone())].into();
     assert_eq!(sizes(&planner.plan(&all, &running, Duration::ZERO)), [0, 1]);
@@ -102,7 +102,7 @@ fn event() -> impl Strategy<Value = Event> {
 proptest! {
     #[test]
     fn no_task_ever_runs_twice_and_all_are_shared_in_the_end(events in prop::collection::vec(event(), 1..40)) {
-        let mut planner = Planner::new(DELAY);
+        let mut planner = AssignmentPlanner::new(DELAY);
         let mut now = Duration::ZERO;
         let mut all = BTreeSet::new();
         let mut running = workers(&["0"]);
@@ -119,7 +119,7 @@ proptest! {
                 }
                 Event::Delete(name) => all.retain(|task| task.connector != name.to_string()),
                 Event::Wait(seconds) => now += Duration::from_secs(seconds),
-                Event::NewLeader => planner = Planner::new(DELAY),
+                Event::NewLeader => planner = AssignmentPlanner::new(DELAY),
             }
             let plan = planner.plan(&all, &running, now);
             // Until all revoked tasks have stopped, the old and the new assignment may run concurrently.

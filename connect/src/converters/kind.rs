@@ -15,10 +15,10 @@ pub(crate) struct ConverterKind {
     /// The name of the Java class.
     pub(crate) class: &'static str,
     pub(crate) keys: &'static [ConfigKey],
-    pub(super) build: Constructor,
+    pub(super) build: ConverterConstructor,
 }
 
-type Constructor = fn(&Settings, &ConverterContext<'_>) -> Result<Box<dyn Converter>, ConfigProblem>;
+type ConverterConstructor = fn(&Settings, &ConverterContext<'_>) -> Result<Box<dyn Converter>, ConfigProblem>;
 
 /// The circumstances of a converter that uses a Schema Registry.
 pub(super) struct ConverterContext<'a> {

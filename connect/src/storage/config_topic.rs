@@ -10,22 +10,22 @@ use tokio::sync::watch;
 
 use super::config_state::{ConfigState, RestartRequest, SUBMITTER, StoredConnector, TargetState, TaskId};
 use super::ownership::OwnershipRecords;
-use super::table::{Entry, StorageError, Table};
+use super::table::{StorageError, StorageTable, TableEntry};
 use crate::config::WorkerConfig;
 
 /// The config topic and its replayed state.
 pub(crate) struct ConfigTopic {
-    table: Table<ConfigState>,
+    table: StorageTable<ConfigState>,
 }
 
-fn entry(key: String, value: Option<&Json>) -> Entry {
+fn entry(key: String, value: Option<&Json>) -> TableEntry {
     (key.into(), value.map(|value| value.to_string().into()))
 }
 
 impl ConfigTopic {
     /// Opens the topic and replays it.
     pub(crate) async fn open(config: &WorkerConfig) -> Result<Self, StorageError> {
-        Ok(Self { table: Table::open(config, &config.config_topic).await? })
+        Ok(Self { table: StorageTable::open(config, &config.config_topic).await? })
     }
 
     /// Waits until the topic has been read to its current end.
@@ -86,7 +86,7 @@ impl ConfigTopic {
     pub(crate) async fn put_tasks(&self, name: &str, tasks: &[Config]) -> Result<(), StorageError> {
         let task =
             |(number, task)| entry(format!("task-{name}-{number}"), Some(&json!({ "properties": task })));
-        let mut entries: Vec<Entry> = tasks.iter().enumerate().map(task).collect();
+        let mut entries: Vec<TableEntry> = tasks.iter().enumerate().map(task).collect();
         entries.push(entry(format!("commit-{name}"), Some(&json!({ "tasks": tasks.len() }))));
         self.table.put(entries).await
     }

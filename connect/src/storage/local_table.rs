@@ -11,13 +11,13 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Mutex as AsyncMutex, watch};
 
 use super::java_map;
-use super::table::{Ends, Entry, ReplayState, StorageError};
+use super::table::{EndOffsets, ReplayState, StorageError, TableEntry};
 
 /// An in-memory table, optionally backed by a file.
 pub(super) struct LocalTable<F> {
     state: Mutex<F>,
     file: AsyncMutex<Option<MapFile>>,
-    end: watch::Sender<Ends>,
+    end: watch::Sender<EndOffsets>,
 }
 
 /// The backing file and its entries.
@@ -58,18 +58,18 @@ impl<F: ReplayState> LocalTable<F> {
             end += 1;
         }
         drop(state);
-        self.end.send_replace(Ends::from([(0, end)]));
+        self.end.send_replace(EndOffsets::from([(0, end)]));
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, F> {
         self.state.lock()
     }
 
-    pub(super) fn changes(&self) -> watch::Receiver<Ends> {
+    pub(super) fn changes(&self) -> watch::Receiver<EndOffsets> {
         self.end.subscribe()
     }
 
-    pub(super) async fn put(&self, entries: Vec<Entry>) -> Result<(), StorageError> {
+    pub(super) async fn put(&self, entries: Vec<TableEntry>) -> Result<(), StorageError> {
         let mut file = self.file.lock().await;
         if let Some(file) = &mut *file {
             file.put(&entries).await.map_err(|error| failed("write", &file.path, error))?;
@@ -99,7 +99,7 @@ fn failed(action: &'static str, path: &Path, source: io::Error) -> StorageError 
 
 impl MapFile {
     /// Applies changes and replaces the file atomically.
-    async fn put(&mut self, changed: &[Entry]) -> io::Result<()> {
+    async fn put(&mut self, changed: &[TableEntry]) -> io::Result<()> {
         for (key, value) in changed.iter().cloned() {
             match value {
                 Some(value) => self.entries.insert(key, value),

@@ -19,6 +19,6 @@ mod topic_table;
 pub(crate) use config_state::{RestartRequest, StoredConnector, TargetState, TaskId};
 pub(crate) use config_topic::ConfigTopic;
 pub(crate) use offset_topic::OffsetTopic;
-pub(crate) use ownership::Owner;
+pub(crate) use ownership::StorageOwner;
 pub(crate) use status_topic::{Status, StatusTopic, TaskState};
 pub(crate) use table::StorageError;

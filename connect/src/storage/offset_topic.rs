@@ -18,13 +18,13 @@ use tidemill_connect_api::CHECKPOINT_FIELD;
 use tidemill_connect_api::OffsetMap;
 
 use super::local_table::LocalTable;
-use super::table::{Entry, ReplayState, StorageError, Table};
+use super::table::{ReplayState, StorageError, StorageTable, TableEntry};
 use crate::config::WorkerConfig;
 
 /// The offset topic and its replayed state.
 pub(crate) struct OffsetTopic {
     topic: Arc<str>,
-    table: Table<OffsetState>,
+    table: StorageTable<OffsetState>,
 }
 
 /// Offsets keyed by connector name and source partition, the latter as JSON with sorted fields.
@@ -44,8 +44,8 @@ impl OffsetTopic {
     /// Opens the topic, or a standalone worker's offset file, and replays it.
     pub(crate) async fn open(config: &WorkerConfig) -> Result<Self, StorageError> {
         let table = match &config.offset_file {
-            Some(file) => Table::Local(LocalTable::open(file)?),
-            None => Table::open(config, &config.offset_topic).await?,
+            Some(file) => StorageTable::Local(LocalTable::open(file)?),
+            None => StorageTable::open(config, &config.offset_topic).await?,
         };
         Ok(Self { topic: config.offset_topic.name.as_str().into(), table })
     }
@@ -84,7 +84,12 @@ impl OffsetTopic {
     }
 
     /// Returns the entry that stores a checkpoint.
-    pub(crate) fn checkpoint_entry(&self, connector: &str, name: &str, checkpoint: &impl Serialize) -> Entry {
+    pub(crate) fn checkpoint_entry(
+        &self,
+        connector: &str,
+        name: &str,
+        checkpoint: &impl Serialize,
+    ) -> TableEntry {
         (checkpoint_key(connector, name), Some(json!(checkpoint).to_string().into()))
     }
 
@@ -103,7 +108,7 @@ impl OffsetTopic {
         &self,
         connector: &str,
         offsets: impl IntoIterator<Item = (&'a OffsetMap, Option<&'a OffsetMap>)>,
-    ) -> Vec<Entry> {
+    ) -> Vec<TableEntry> {
         let state = self.table.state();
         let entry = |(partition, offset): (&OffsetMap, Option<&OffsetMap>)| {
             let known = state.0.get(&partition_key(connector, partition)).map(|stored| stored.key.clone());
@@ -117,12 +122,12 @@ impl OffsetTopic {
     }
 
     /// Writes entries, and returns when they are acknowledged.
-    pub(crate) async fn write(&self, entries: Vec<Entry>) -> Result<(), StorageError> {
+    pub(crate) async fn write(&self, entries: Vec<TableEntry>) -> Result<(), StorageError> {
         self.table.write(entries).await
     }
 
     /// Writes entries, and returns when they have been read back and applied.
-    pub(crate) async fn put(&self, entries: Vec<Entry>) -> Result<(), StorageError> {
+    pub(crate) async fn put(&self, entries: Vec<TableEntry>) -> Result<(), StorageError> {
         self.table.put(entries).await
     }
 }

@@ -29,7 +29,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A worker's claim to the storage topics.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Owner {
+pub(crate) struct StorageOwner {
     /// Unique to one run of one worker.
     instance: String,
     group: Option<String>,
@@ -41,7 +41,7 @@ pub(crate) struct Owner {
 /// The latest ownership records of the config topic.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct OwnershipRecords {
-    owner: Option<Owner>,
+    owner: Option<StorageOwner>,
     probe: Json,
     answer: Json,
 }
@@ -57,7 +57,7 @@ impl OwnershipRecords {
     }
 }
 
-impl Owner {
+impl StorageOwner {
     /// Describes this worker.
     pub(crate) fn new(config: &WorkerConfig, address: SocketAddr) -> Self {
         Self {

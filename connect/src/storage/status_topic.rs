@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use serde_json::{Value as Json, json};
 
 use super::config_state::TaskId;
-use super::table::{ReplayState, StorageError, Table};
+use super::table::{ReplayState, StorageError, StorageTable};
 use crate::config::WorkerConfig;
 
 /// The state of a connector or task, as in Kafka Connect.
@@ -74,7 +74,7 @@ struct StatusState {
 
 /// The status topic and its replayed state.
 pub(crate) struct StatusTopic {
-    table: Table<StatusState>,
+    table: StorageTable<StatusState>,
     worker_id: String,
     /// The status of each task on this worker. The topic lags behind it while the cluster is unreachable.
     local: Mutex<BTreeMap<TaskId, Status>>,
@@ -96,7 +96,7 @@ impl StatusTopic {
     /// Opens the topic and replays it. `worker_id` is recorded in the statuses that this worker writes.
     pub(crate) async fn open(config: &WorkerConfig, worker_id: String) -> Result<Self, StorageError> {
         Ok(Self {
-            table: Table::open(config, &config.status_topic).await?,
+            table: StorageTable::open(config, &config.status_topic).await?,
             worker_id,
             local: Mutex::default(),
         })

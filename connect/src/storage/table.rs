@@ -31,18 +31,18 @@ pub(super) trait ReplayState: Default + Send + 'static {
 }
 
 /// A key and its value; `None` deletes the key.
-pub(crate) type Entry = (Bytes, Option<Bytes>);
+pub(crate) type TableEntry = (Bytes, Option<Bytes>);
 
 /// For each partition, the offset after the last record that was read or must be read.
-pub(super) type Ends = BTreeMap<i32, i64>;
+pub(super) type EndOffsets = BTreeMap<i32, i64>;
 
 /// A topic-backed or local table.
-pub(super) enum Table<F> {
+pub(super) enum StorageTable<F> {
     Topic(Box<TopicTable<F>>),
     Local(LocalTable<F>),
 }
 
-impl<F: ReplayState> Table<F> {
+impl<F: ReplayState> StorageTable<F> {
     /// Opens the table and replays it. A standalone worker starts with an empty one.
     pub(super) async fn open(config: &WorkerConfig, topic: &StorageTopic) -> Result<Self, StorageError> {
         match config.offset_file {
@@ -60,7 +60,7 @@ impl<F: ReplayState> Table<F> {
     }
 
     /// Returns a receiver that is notified of each change.
-    pub(super) fn changes(&self) -> watch::Receiver<Ends> {
+    pub(super) fn changes(&self) -> watch::Receiver<EndOffsets> {
         match self {
             Self::Topic(table) => table.changes(),
             Self::Local(table) => table.changes(),
@@ -84,7 +84,7 @@ impl<F: ReplayState> Table<F> {
     }
 
     /// Writes entries, and returns when they are applied.
-    pub(super) async fn put(&self, entries: Vec<Entry>) -> Result<(), StorageError> {
+    pub(super) async fn put(&self, entries: Vec<TableEntry>) -> Result<(), StorageError> {
         match self {
             Self::Topic(table) => table.put(entries).await,
             Self::Local(table) => table.put(entries).await,
@@ -92,7 +92,7 @@ impl<F: ReplayState> Table<F> {
     }
 
     /// Writes entries, and returns when they are acknowledged.
-    pub(super) async fn write(&self, entries: Vec<Entry>) -> Result<(), StorageError> {
+    pub(super) async fn write(&self, entries: Vec<TableEntry>) -> Result<(), StorageError> {
         match self {
             Self::Topic(table) => table.write(entries).await.map(drop),
             Self::Local(table) => table.put(entries).await,

@@ -15,7 +15,7 @@ use tidemill_client::{
 use tidemill_connect_api::Config;
 use tokio::sync::{Notify, watch};
 
-use super::table::{Cause, Ends, Entry, ReplayState, StorageError};
+use super::table::{Cause, EndOffsets, ReplayState, StorageError, TableEntry};
 use crate::config::{StorageTopic, WorkerConfig};
 use crate::missing_topic;
 
@@ -36,7 +36,7 @@ pub(super) struct TopicTable<F> {
     producer: Producer,
     consumer: Consumer,
     state: Arc<Mutex<F>>,
-    read: watch::Receiver<Ends>,
+    read: watch::Receiver<EndOffsets>,
     /// Wakes the reader so that it publishes its position.
     wanted: Arc<Notify>,
 }
@@ -75,7 +75,7 @@ impl<F: ReplayState> TopicTable<F> {
     }
 
     /// Returns a receiver that is notified of each change.
-    pub(super) fn changes(&self) -> watch::Receiver<Ends> {
+    pub(super) fn changes(&self) -> watch::Receiver<EndOffsets> {
         self.read.clone()
     }
 
@@ -92,21 +92,21 @@ impl<F: ReplayState> TopicTable<F> {
     }
 
     /// Writes entries, and returns when they were read back.
-    pub(super) async fn put(&self, entries: Vec<Entry>) -> Result<(), StorageError> {
+    pub(super) async fn put(&self, entries: Vec<TableEntry>) -> Result<(), StorageError> {
         let written = self.write(entries).await?;
         self.wait_for(written).await
     }
 
     /// Writes entries and waits for their acknowledgement. Returns the offset after the last one in each
     /// partition.
-    pub(super) async fn write(&self, entries: Vec<Entry>) -> Result<Ends, StorageError> {
+    pub(super) async fn write(&self, entries: Vec<TableEntry>) -> Result<EndOffsets, StorageError> {
         let mut deliveries = Vec::with_capacity(entries.len());
         for (key, value) in entries {
             let record = ProducerRecord { value, ..ProducerRecord::new(Arc::clone(&self.topic)).key(key) };
             let delivery = self.producer.send(record).await;
             deliveries.push(delivery.map_err(|error| self.failed("write", error.into()))?);
         }
-        let mut ends = Ends::new();
+        let mut ends = EndOffsets::new();
         for delivery in deliveries {
             let written = delivery.await.map_err(|error| self.failed("write", error.into()))?;
             let end = ends.entry(written.partition).or_default();
@@ -115,8 +115,8 @@ impl<F: ReplayState> TopicTable<F> {
         Ok(ends)
     }
 
-    async fn wait_for(&self, ends: Ends) -> Result<(), StorageError> {
-        let is_reached = |read: &Ends| {
+    async fn wait_for(&self, ends: EndOffsets) -> Result<(), StorageError> {
+        let is_reached = |read: &EndOffsets| {
             ends.iter().all(|(partition, end)| read.get(partition).copied().unwrap_or_default() >= *end)
         };
         let reached = async {
@@ -183,9 +183,13 @@ async fn check_settings(admin: &Admin, config: &WorkerConfig, topic: &StorageTop
     Ok(())
 }
 
-async fn offsets(admin: &Admin, partitions: &[TopicPartition], which: OffsetSpec) -> Result<Ends, Cause> {
+async fn offsets(
+    admin: &Admin,
+    partitions: &[TopicPartition],
+    which: OffsetSpec,
+) -> Result<EndOffsets, Cause> {
     let wanted = partitions.iter().map(|partition| (partition.clone(), which)).collect();
-    let mut ends = Ends::new();
+    let mut ends = EndOffsets::new();
     for (partition, found) in admin.list_offsets(&wanted).await? {
         ends.insert(partition.partition, found?.map_or(0, |found| found.offset));
     }
@@ -207,7 +211,7 @@ fn reader(config: &WorkerConfig, partitions: &[TopicPartition]) -> Result<Consum
 async fn follow<F: ReplayState>(
     consumer: Consumer,
     state: Arc<Mutex<F>>,
-    read: watch::Sender<Ends>,
+    read: watch::Sender<EndOffsets>,
     wanted: Arc<Notify>,
 ) {
     let partitions = consumer.assignment();
@@ -235,7 +239,7 @@ async fn follow<F: ReplayState>(
                 return;
             }
         }
-        let mut positions = Ends::new();
+        let mut positions = EndOffsets::new();
         for partition in &partitions {
             // Skip a partition whose position is not known yet.
             if let Ok(Ok(position)) = tokio::time::timeout(Duration::ZERO, consumer.position(partition)).await

@@ -8,7 +8,7 @@ use tidemill_connect_api::{
 };
 
 use super::kind::{TransformKind, on_part};
-use super::part::{Change, Fields, SchemaCache, put};
+use super::part::{PartTransform, RecordFields, SchemaCache, put};
 use crate::date_format;
 
 const KEYS: &[ConfigKey] = &[ConfigKey::new(
@@ -112,7 +112,7 @@ fn cast_schema(schema: &Schema, target: CastType) -> Result<Schema, DataError> {
     Ok(Schema { is_optional: schema.is_optional, default, ..Schema::new(target.kind()) })
 }
 
-impl Change for Cast {
+impl PartTransform for Cast {
     fn change(&mut self, datum: Datum) -> Result<Datum, DataError> {
         if datum.value.is_null() {
             return Ok(datum);
@@ -125,8 +125,8 @@ impl Change for Cast {
             let schema = datum.schema.as_ref().map(&mut new_schema).transpose()?;
             return Ok(Datum { value: cast(datum.schema.as_deref(), datum.value, target)?, schema });
         }
-        match Fields::of(datum, "Cast")? {
-            Fields::Struct(schema, mut values) => {
+        match RecordFields::of(datum, "Cast")? {
+            RecordFields::Struct(schema, mut values) => {
                 for (field, value) in schema.fields().iter().zip(&mut values) {
                     if let Some(target) = fields.get(&*field.name) {
                         *value = cast(Some(&field.schema), std::mem::replace(value, Value::Null), *target)?;
@@ -134,7 +134,7 @@ impl Change for Cast {
                 }
                 Ok(Datum::new(new_schema(&schema)?, Value::Struct(values)))
             }
-            Fields::Map(mut entries) => {
+            RecordFields::Map(mut entries) => {
                 for (field, target) in fields {
                     let old = entries.iter().find(|(key, _)| key.as_text() == Some(field));
                     let old = old.map_or(Value::Null, |(_, value)| value.clone());
@@ -160,11 +160,11 @@ fn cast(schema: Option<&Schema>, value: Value, target: CastType) -> Result<Value
     }
     let number = match value {
         Value::Null => return Ok(value),
-        Value::Boolean(value) => Number::Integer(value.into()),
-        Value::Float32(value) => Number::Decimal(value.into()),
-        Value::Float64(value) => Number::Decimal(value),
+        Value::Boolean(value) => CastNumber::Integer(value.into()),
+        Value::Float32(value) => CastNumber::Decimal(value.into()),
+        Value::Float64(value) => CastNumber::Decimal(value),
         Value::String(text) => return parse(&text, target),
-        _ => Number::Integer(value.as_integer().ok_or_else(|| unfit(&value))?),
+        _ => CastNumber::Integer(value.as_integer().ok_or_else(|| unfit(&value))?),
     };
     Ok(number.cast(target))
 }
@@ -193,12 +193,12 @@ fn parse(text: &str, target: CastType) -> Result<Value, DataError> {
 }
 
 #[derive(Clone, Copy)]
-enum Number {
+enum CastNumber {
     Integer(i64),
     Decimal(f64),
 }
 
-impl Number {
+impl CastNumber {
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_precision_loss,

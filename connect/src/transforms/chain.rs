@@ -16,7 +16,7 @@ const LINK_KEYS: &[ConfigKey] = &[
 ];
 
 /// The transforms of a connector, in order.
-pub(crate) struct Chain {
+pub(crate) struct TransformChain {
     links: Vec<ChainedTransform>,
 }
 
@@ -31,7 +31,7 @@ impl ChainedTransform {
     }
 }
 
-impl Chain {
+impl TransformChain {
     /// Creates the transforms that a connector configuration lists.
     ///
     /// # Errors
@@ -125,7 +125,7 @@ mod tests {
 
     #[test]
     fn transforms_run_in_order_on_the_records_that_their_predicates_select() {
-        let mut chain = Chain::new(&config(
+        let mut chain = TransformChain::new(&config(
             "transforms=drop, hoist
              transforms.drop.type=org.apache.kafka.connect.transforms.Filter
              transforms.drop.predicate=gone
@@ -144,7 +144,7 @@ mod tests {
 
     #[test]
     fn every_problem_is_reported_with_its_key() {
-        let wrong = Chain::new(&config(
+        let wrong = TransformChain::new(&config(
             "transforms=a,b,c,a
              transforms.a.type=Cast
              transforms.b.type=Cast$Value

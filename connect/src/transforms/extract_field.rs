@@ -4,7 +4,7 @@ use tidemill_connect_api::{ConfigKey, ConfigType, DataError, Datum, Value};
 
 use super::field_path::{FieldPath, SYNTAX};
 use super::kind::{TransformKind, on_part};
-use super::part::{Change, Fields, or_default};
+use super::part::{PartTransform, RecordFields, or_default};
 
 const FIELD: ConfigKey = ConfigKey::new("field", ConfigType::String, "The field to extract.");
 const REPLACE_NULL: ConfigKey = ConfigKey::new(
@@ -28,7 +28,7 @@ struct ExtractField {
     replaces_null: bool,
 }
 
-impl Change for ExtractField {
+impl PartTransform for ExtractField {
     fn change(&mut self, datum: Datum) -> Result<Datum, DataError> {
         let Some(schema) = datum.schema.clone() else {
             if datum.value.is_null() {
@@ -50,9 +50,9 @@ impl Change for ExtractField {
 
 /// Checks that the datum is a struct or a schemaless map.
 fn entries(datum: Datum) -> Result<Datum, DataError> {
-    Ok(match Fields::of(datum, "ExtractField")? {
-        Fields::Struct(schema, values) => Datum::new(schema, Value::Struct(values)),
-        Fields::Map(entries) => Datum::schemaless(Value::Map(entries)),
+    Ok(match RecordFields::of(datum, "ExtractField")? {
+        RecordFields::Struct(schema, values) => Datum::new(schema, Value::Struct(values)),
+        RecordFields::Map(entries) => Datum::schemaless(Value::Map(entries)),
     })
 }
 

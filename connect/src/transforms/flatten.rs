@@ -4,7 +4,7 @@
 use tidemill_connect_api::{ConfigKey, ConfigType, DataError, Datum, Field, Schema, SchemaKind, Value};
 
 use super::kind::{TransformKind, on_part};
-use super::part::{Change, Fields, SchemaCache};
+use super::part::{PartTransform, RecordFields, SchemaCache};
 
 const KEYS: &[ConfigKey] =
     &[ConfigKey::new("delimiter", ConfigType::String, "The delimiter between the names of nested fields.")
@@ -19,13 +19,13 @@ struct Flatten {
     schemas: SchemaCache,
 }
 
-impl Change for Flatten {
+impl PartTransform for Flatten {
     fn change(&mut self, datum: Datum) -> Result<Datum, DataError> {
         if datum.value.is_null() {
             return Ok(datum);
         }
-        match Fields::of(datum, "Flatten")? {
-            Fields::Struct(schema, values) => {
+        match RecordFields::of(datum, "Flatten")? {
+            RecordFields::Struct(schema, values) => {
                 let delimiter = &self.delimiter;
                 let flat = self.schemas.get(&schema, |schema| {
                     let mut fields = Vec::new();
@@ -36,7 +36,7 @@ impl Change for Flatten {
                 flatten_values(&schema, values, &mut flat_values);
                 Ok(Datum::new(flat, Value::Struct(flat_values)))
             }
-            Fields::Map(entries) => {
+            RecordFields::Map(entries) => {
                 let mut flat = Vec::new();
                 flatten_entries(entries, "", &self.delimiter, &mut flat);
                 Ok(Datum::schemaless(Value::Map(flat)))

@@ -8,7 +8,7 @@ use tidemill_connect_api::{
 };
 
 use super::kind::TransformKind;
-use super::part::{Fields, Part, SchemaCache};
+use super::part::{RecordFields, RecordPart, SchemaCache};
 
 const KEYS: &[ConfigKey] = &[
     ConfigKey::new("fields", ConfigType::List, "The fields that become headers."),
@@ -22,7 +22,7 @@ pub(super) const KIND: TransformKind = TransformKind::of_parts("HeaderFrom", KEY
 });
 
 struct HeaderFrom {
-    part: Part,
+    part: RecordPart,
     /// Pairs of field name and header name.
     pairs: Vec<(String, String)>,
     moves: bool,
@@ -30,7 +30,7 @@ struct HeaderFrom {
 }
 
 impl HeaderFrom {
-    fn new(part: Part, settings: &Settings) -> Result<Self, ConfigProblem> {
+    fn new(part: RecordPart, settings: &Settings) -> Result<Self, ConfigProblem> {
         let fields = settings.list("fields");
         let headers = settings.list("headers");
         if fields.len() != headers.len() {
@@ -67,8 +67,8 @@ impl Transform for HeaderFrom {
         for (field, header) in &self.pairs {
             record.headers.push(Header { key: header.clone(), datum: self.header(&datum, field)? });
         }
-        let left = match Fields::of(datum, "HeaderFrom")? {
-            Fields::Struct(schema, values) if self.moves => {
+        let left = match RecordFields::of(datum, "HeaderFrom")? {
+            RecordFields::Struct(schema, values) if self.moves => {
                 let kept = schema.fields().iter().zip(values).filter(|(field, _)| !self.goes(&field.name));
                 let values = kept.map(|(_, value)| value).collect();
                 let pairs = &self.pairs;
@@ -79,8 +79,8 @@ impl Transform for HeaderFrom {
                 })?;
                 Datum::new(schema, Value::Struct(values))
             }
-            Fields::Struct(schema, values) => Datum::new(schema, Value::Struct(values)),
-            Fields::Map(mut entries) => {
+            RecordFields::Struct(schema, values) => Datum::new(schema, Value::Struct(values)),
+            RecordFields::Map(mut entries) => {
                 entries.retain(|(key, _)| !key.as_text().is_some_and(|name| self.goes(name)));
                 Datum::schemaless(Value::Map(entries))
             }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tidemill_connect_api::{ConfigKey, ConfigType, DataError, Datum, Field, Schema, SchemaKind, Value};
 
 use super::kind::{TransformKind, on_part};
-use super::part::{Change, SchemaCache};
+use super::part::{PartTransform, SchemaCache};
 
 const KEYS: &[ConfigKey] = &[ConfigKey::new("field", ConfigType::String, "The name of the field.")];
 
@@ -18,7 +18,7 @@ struct HoistField {
     schemas: SchemaCache,
 }
 
-impl Change for HoistField {
+impl PartTransform for HoistField {
     fn change(&mut self, datum: Datum) -> Result<Datum, DataError> {
         let Some(schema) = &datum.schema else {
             let entry = (Value::String(Arc::clone(&self.field)), datum.value);

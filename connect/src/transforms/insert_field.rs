@@ -9,7 +9,7 @@ use tidemill_connect_api::{
 };
 
 use super::kind::TransformKind;
-use super::part::{Fields, Part, SchemaCache, put};
+use super::part::{RecordFields, RecordPart, SchemaCache, put};
 
 const fn field(name: &'static str, documentation: &'static str) -> ConfigKey {
     ConfigKey::new(name, ConfigType::String, documentation).optional()
@@ -105,7 +105,7 @@ impl InsertedField {
 }
 
 struct InsertField {
-    part: Part,
+    part: RecordPart,
     inserted: Vec<InsertedField>,
     schemas: SchemaCache,
 }
@@ -118,8 +118,8 @@ impl Transform for InsertField {
         let datum = std::mem::replace(self.part.get_mut(&mut record), Datum::NULL);
         let new = self.inserted.iter().map(|inserted| Ok((&inserted.name, inserted.value(&record)?)));
         let new: Vec<(&String, Value)> = new.collect::<Result<_, DataError>>()?;
-        *self.part.get_mut(&mut record) = match Fields::of(datum, "InsertField")? {
-            Fields::Struct(schema, mut values) => {
+        *self.part.get_mut(&mut record) = match RecordFields::of(datum, "InsertField")? {
+            RecordFields::Struct(schema, mut values) => {
                 let inserted = &self.inserted;
                 let schema = self.schemas.get(&schema, |schema| {
                     let fields =
@@ -130,7 +130,7 @@ impl Transform for InsertField {
                 values.extend(new.into_iter().map(|(_, value)| value));
                 Datum::new(schema, Value::Struct(values))
             }
-            Fields::Map(mut entries) => {
+            RecordFields::Map(mut entries) => {
                 for (name, value) in new.into_iter().filter(|(_, value)| !value.is_null()) {
                     put(&mut entries, name, value);
                 }

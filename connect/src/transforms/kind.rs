@@ -2,12 +2,12 @@
 
 use tidemill_connect_api::{ConfigKey, ConfigProblem, Settings, Transform};
 
-use super::part::{Change, OnPart, Part};
+use super::part::{OnPart, PartTransform, RecordPart};
 
 /// The package of Kafka's own transforms.
 const PACKAGE: &str = "org.apache.kafka.connect.transforms.";
 
-type Build = fn(Part, &Settings) -> Result<Box<dyn Transform>, ConfigProblem>;
+type TransformConstructor = fn(RecordPart, &Settings) -> Result<Box<dyn Transform>, ConfigProblem>;
 
 /// Describes a transform class.
 pub(crate) struct TransformKind {
@@ -15,17 +15,25 @@ pub(crate) struct TransformKind {
     name: &'static str,
     has_parts: bool,
     pub(crate) keys: &'static [ConfigKey],
-    build: Build,
+    build: TransformConstructor,
 }
 
 impl TransformKind {
     /// Describes a transform that applies to the whole record.
-    pub(super) const fn of_records(name: &'static str, keys: &'static [ConfigKey], build: Build) -> Self {
+    pub(super) const fn of_records(
+        name: &'static str,
+        keys: &'static [ConfigKey],
+        build: TransformConstructor,
+    ) -> Self {
         Self { package: PACKAGE, name, has_parts: false, keys, build }
     }
 
     /// Describes a transform with the variants `NAME$Key` and `NAME$Value`.
-    pub(super) const fn of_parts(name: &'static str, keys: &'static [ConfigKey], build: Build) -> Self {
+    pub(super) const fn of_parts(
+        name: &'static str,
+        keys: &'static [ConfigKey],
+        build: TransformConstructor,
+    ) -> Self {
         Self { package: PACKAGE, name, has_parts: true, keys, build }
     }
 
@@ -42,17 +50,21 @@ impl TransformKind {
 
     /// Returns the record part that `class` selects, or `None` if it names another transform. The package is
     /// optional.
-    pub(crate) fn part(&self, class: &str) -> Option<Part> {
+    pub(crate) fn part(&self, class: &str) -> Option<RecordPart> {
         let suffix = class.strip_prefix(self.package).unwrap_or(class).strip_prefix(self.name)?;
         match (self.has_parts, suffix) {
-            (true, "$Key") => Some(Part::Key),
-            (true, "$Value") | (false, "") => Some(Part::Value),
+            (true, "$Key") => Some(RecordPart::Key),
+            (true, "$Value") | (false, "") => Some(RecordPart::Value),
             _ => None,
         }
     }
 
     /// Creates an instance of the transform.
-    pub(crate) fn build(&self, part: Part, settings: &Settings) -> Result<Box<dyn Transform>, ConfigProblem> {
+    pub(crate) fn build(
+        &self,
+        part: RecordPart,
+        settings: &Settings,
+    ) -> Result<Box<dyn Transform>, ConfigProblem> {
         (self.build)(part, settings)
     }
 }
@@ -60,8 +72,8 @@ impl TransformKind {
 /// Wraps a key or value transformation as a record transform.
 #[expect(clippy::unnecessary_wraps, reason = "the last expression of every build function")]
 pub(super) fn on_part(
-    part: Part,
-    change: impl Change + 'static,
+    part: RecordPart,
+    change: impl PartTransform + 'static,
 ) -> Result<Box<dyn Transform>, ConfigProblem> {
     Ok(Box::new(OnPart { part, change }))
 }

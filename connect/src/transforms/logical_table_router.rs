@@ -39,25 +39,25 @@ const KEYS: &[ConfigKey] = &[
 
 pub(super) const KIND: TransformKind =
     TransformKind::of_records("ByLogicalTableRouter", KEYS, |_, settings| {
-        Ok(Box::new(Router::new(settings)?))
+        Ok(Box::new(LogicalTableRouter::new(settings)?))
     })
     .in_package("io.debezium.transforms.");
 
-struct Router {
-    topic: Rewrite,
+struct LogicalTableRouter {
+    topic: RegexRewrite,
     key_field: Option<String>,
-    identifier: Option<Rewrite>,
+    identifier: Option<RegexRewrite>,
     has_avro_names: bool,
     /// By original topic; `None` if the pattern does not match.
-    routes: HashMap<Arc<str>, Option<Route>>,
+    routes: HashMap<Arc<str>, Option<TopicRoute>>,
 }
 
-struct Rewrite {
+struct RegexRewrite {
     regex: Regex,
     replacement: String,
 }
 
-struct Route {
+struct TopicRoute {
     topic: Arc<str>,
     /// The common prefix of the schema names.
     namespace: String,
@@ -66,7 +66,7 @@ struct Route {
     values: SchemaCache,
 }
 
-impl Rewrite {
+impl RegexRewrite {
     /// Reads `PREFIX.regex` and `PREFIX.replacement`.
     fn read(settings: &Settings, prefix: &str) -> Result<Self, ConfigProblem> {
         let [regex, replacement] = ["regex", "replacement"].map(|name| format!("{prefix}.{name}"));
@@ -87,28 +87,28 @@ impl Rewrite {
     }
 }
 
-impl Router {
+impl LogicalTableRouter {
     fn new(settings: &Settings) -> Result<Self, ConfigProblem> {
         let has_identifier = ["key.field.regex", "key.field.replacement"]
             .iter()
             .any(|key| !settings.text(key).trim().is_empty());
         Ok(Self {
-            topic: Rewrite::read(settings, "topic")?,
+            topic: RegexRewrite::read(settings, "topic")?,
             key_field: settings
                 .is_set("key.enforce.uniqueness")
                 .then(|| settings.text("key.field.name").trim().to_owned()),
-            identifier: has_identifier.then(|| Rewrite::read(settings, "key.field")).transpose()?,
+            identifier: has_identifier.then(|| RegexRewrite::read(settings, "key.field")).transpose()?,
             has_avro_names: settings.text("schema.name.adjustment.mode").trim().eq_ignore_ascii_case("avro"),
             routes: HashMap::new(),
         })
     }
 
-    fn route(&self, original: &str) -> Option<Route> {
+    fn route(&self, original: &str) -> Option<TopicRoute> {
         let topic = self.topic.apply(original)?;
         let identifier = self.identifier.as_ref().and_then(|rewrite| rewrite.apply(original));
         let is_replaced =
             |character: char| self.has_avro_names && !character.is_ascii_alphanumeric() && character != '.';
-        Some(Route {
+        Some(TopicRoute {
             namespace: topic.replace(is_replaced, "_"),
             topic: topic.into(),
             identifier: identifier.as_deref().unwrap_or(original).into(),
@@ -118,7 +118,7 @@ impl Router {
     }
 }
 
-impl Transform for Router {
+impl Transform for LogicalTableRouter {
     fn apply(&mut self, mut record: Record) -> Result<Option<Record>, DataError> {
         if !self.routes.contains_key(&record.topic) {
             self.routes.insert(Arc::clone(&record.topic), self.route(&record.topic));
@@ -135,7 +135,7 @@ impl Transform for Router {
     }
 }
 
-impl Route {
+impl TopicRoute {
     fn extend_key(&mut self, key: &mut Datum, field: Option<&str>) -> Result<(), DataError> {
         match (&mut key.schema, &mut key.value, field) {
             (Some(schema), Value::Struct(values), _) => {

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use tidemill_connect_api::{ConfigKey, ConfigType, DECIMAL, DataError, Datum, Schema, Value};
 
 use super::kind::{TransformKind, on_part};
-use super::part::{Change, Fields};
+use super::part::{PartTransform, RecordFields};
 
 const KEYS: &[ConfigKey] = &[
     ConfigKey::new("fields", ConfigType::List, "The fields to mask."),
@@ -42,19 +42,19 @@ impl MaskField {
     }
 }
 
-impl Change for MaskField {
+impl PartTransform for MaskField {
     fn change(&mut self, datum: Datum) -> Result<Datum, DataError> {
         if datum.value.is_null() {
             return Ok(datum);
         }
-        match Fields::of(datum, "MaskField")? {
-            Fields::Struct(schema, mut values) => {
+        match RecordFields::of(datum, "MaskField")? {
+            RecordFields::Struct(schema, mut values) => {
                 for (field, value) in schema.fields().iter().zip(&mut values) {
                     self.mask(&field.name, Some(&field.schema), value)?;
                 }
                 Ok(Datum::new(schema, Value::Struct(values)))
             }
-            Fields::Map(mut entries) => {
+            RecordFields::Map(mut entries) => {
                 for (key, value) in &mut entries {
                     self.mask(key.as_text().unwrap_or_default(), None, value)?;
                 }

@@ -37,7 +37,7 @@ mod timestamp_router;
 mod timezone_converter;
 mod value_to_key;
 
-pub(crate) use chain::{Chain, keys_with_prefix, names};
+pub(crate) use chain::{TransformChain, keys_with_prefix, names};
 pub(crate) use kind::TransformKind;
 pub(crate) use regex_router::full_match_regex;
 pub(crate) use routing::{Routing, routed_topic};

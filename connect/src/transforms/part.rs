@@ -7,12 +7,12 @@ use tidemill_connect_api::{DataError, Datum, Record, Schema, Transform, Value};
 
 /// Key or value: `CLASS$Key` or `CLASS$Value`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Part {
+pub(crate) enum RecordPart {
     Key,
     Value,
 }
 
-impl Part {
+impl RecordPart {
     pub(super) fn get(self, record: &Record) -> &Datum {
         match self {
             Self::Key => &record.key,
@@ -29,17 +29,17 @@ impl Part {
 }
 
 /// A transformation of a key or value that needs no other part of the record.
-pub(super) trait Change: Send {
+pub(super) trait PartTransform: Send {
     fn change(&mut self, datum: Datum) -> Result<Datum, DataError>;
 }
 
-/// Applies a [`Change`] to the key or value of each record.
+/// Applies a [`PartTransform`] to the key or value of each record.
 pub(super) struct OnPart<C> {
-    pub(super) part: Part,
+    pub(super) part: RecordPart,
     pub(super) change: C,
 }
 
-impl<C: Change> Transform for OnPart<C> {
+impl<C: PartTransform> Transform for OnPart<C> {
     fn apply(&mut self, mut record: Record) -> Result<Option<Record>, DataError> {
         let datum = std::mem::replace(self.part.get_mut(&mut record), Datum::NULL);
         *self.part.get_mut(&mut record) = self.change.change(datum)?;
@@ -80,14 +80,14 @@ impl SchemaCache {
 }
 
 /// The fields taken out of a struct or a schemaless map.
-pub(super) enum Fields {
+pub(super) enum RecordFields {
     /// A struct's values, in schema order.
     Struct(Arc<Schema>, Vec<Value>),
     /// A schemaless map's entries.
     Map(Vec<(Value, Value)>),
 }
 
-impl Fields {
+impl RecordFields {
     /// Takes the fields out of a datum. `purpose` names the transform in the error.
     pub(super) fn of(datum: Datum, purpose: &'static str) -> Result<Self, DataError> {
         match datum {

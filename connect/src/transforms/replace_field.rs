@@ -7,7 +7,7 @@ use tidemill_connect_api::{
 };
 
 use super::kind::{TransformKind, on_part};
-use super::part::{Change, Fields, SchemaCache};
+use super::part::{PartTransform, RecordFields, SchemaCache};
 
 const fn list(name: &'static str, documentation: &'static str) -> ConfigKey {
     ConfigKey::new(name, ConfigType::List, documentation).optional()
@@ -61,14 +61,14 @@ impl FieldRules {
     }
 }
 
-impl Change for ReplaceField {
+impl PartTransform for ReplaceField {
     fn change(&mut self, datum: Datum) -> Result<Datum, DataError> {
         if datum.value.is_null() {
             return Ok(datum);
         }
         let names = &self.names;
-        match Fields::of(datum, "ReplaceField")? {
-            Fields::Struct(schema, values) => {
+        match RecordFields::of(datum, "ReplaceField")? {
+            RecordFields::Struct(schema, values) => {
                 let kept =
                     schema.fields().iter().zip(values).filter(|(field, _)| names.get(&field.name).is_some());
                 let values = kept.map(|(_, value)| value).collect();
@@ -84,7 +84,7 @@ impl Change for ReplaceField {
                 })?;
                 Ok(Datum::new(schema, Value::Struct(values)))
             }
-            Fields::Map(entries) => {
+            RecordFields::Map(entries) => {
                 let renamed = |(key, value): (Value, Value)| {
                     let name = names.get(key.as_text().unwrap_or_default())?;
                     Some((Value::from(name), value))

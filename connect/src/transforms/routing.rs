@@ -3,7 +3,7 @@
 use tidemill_connect_api::Config;
 use tidemill_connect_api::{Datum, Record};
 
-use super::Chain;
+use super::TransformChain;
 use super::chain::{keys_with_prefix, names};
 
 /// The dependence of a record's final topic on the record, from least to most.
@@ -46,7 +46,7 @@ pub(crate) fn routed_topic(config: &Config, topic: &str) -> String {
         Routing::of(&routers) == Routing::ByTopic
     });
     routers.insert("transforms".to_owned(), aliases.join(","));
-    let routed = Chain::new(&routers)
+    let routed = TransformChain::new(&routers)
         .ok()
         .and_then(|mut chain| chain.apply(Record::new(topic.into(), Datum::NULL)).ok()?);
     routed.map_or_else(|| topic.to_owned(), |record| record.topic.to_string())

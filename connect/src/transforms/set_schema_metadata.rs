@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tidemill_connect_api::{ConfigKey, ConfigType, DataError, Datum, Schema};
 
 use super::kind::{TransformKind, on_part};
-use super::part::{Change, SchemaCache};
+use super::part::{PartTransform, SchemaCache};
 
 const KEYS: &[ConfigKey] = &[
     ConfigKey::new("schema.name", ConfigType::String, "The schema name to set.").optional(),
@@ -26,7 +26,7 @@ struct SetSchemaMetadata {
     schemas: SchemaCache,
 }
 
-impl Change for SetSchemaMetadata {
+impl PartTransform for SetSchemaMetadata {
     fn change(&mut self, datum: Datum) -> Result<Datum, DataError> {
         let Some(schema) = &datum.schema else {
             if datum.value.is_null() {

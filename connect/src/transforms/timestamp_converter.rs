@@ -10,7 +10,7 @@ use tidemill_connect_api::{
 use tidemill_date_format::{DateFormat, Dialect, TimeZone};
 
 use super::kind::{TransformKind, on_part};
-use super::part::{Change, Fields, SchemaCache};
+use super::part::{PartTransform, RecordFields, SchemaCache};
 
 const KEYS: &[ConfigKey] = &[
     ConfigKey::new("target.type", ConfigType::String, "The representation to convert to.").one_of(&[
@@ -154,7 +154,7 @@ fn out_of_range(value: &Value) -> DataError {
     DataError::Unreadable { value, expected: "within the range of the target type".to_owned() }
 }
 
-impl Change for TimestampConverter {
+impl PartTransform for TimestampConverter {
     fn change(&mut self, datum: Datum) -> Result<Datum, DataError> {
         let forms = &self.forms;
         if self.field.is_empty() {
@@ -168,8 +168,8 @@ impl Change for TimestampConverter {
         if datum.value.is_null() {
             return Ok(datum);
         }
-        match Fields::of(datum, "TimestampConverter")? {
-            Fields::Struct(schema, mut values) => {
+        match RecordFields::of(datum, "TimestampConverter")? {
+            RecordFields::Struct(schema, mut values) => {
                 let Some(position) = schema.position(&self.field) else {
                     return Ok(Datum::new(schema, Value::Struct(values)));
                 };
@@ -183,7 +183,7 @@ impl Change for TimestampConverter {
                 })?;
                 Ok(Datum::new(schema, Value::Struct(values)))
             }
-            Fields::Map(mut entries) => {
+            RecordFields::Map(mut entries) => {
                 for (_, value) in entries.iter_mut().filter(|(key, _)| key.as_text() == Some(&self.field)) {
                     *value = forms.convert(None, value)?;
                 }

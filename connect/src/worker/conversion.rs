@@ -8,23 +8,23 @@ use tidemill_connect_api::{ConfigProblem, Converter, DataError, Datum, Record};
 use tidemill_registry_client::Side;
 
 use super::dead_letters::RawRecord;
-use super::error_policy::Stage;
+use super::error_policy::ProcessingStage;
 use super::task_error::TaskError;
 use super::task_job::TaskJob;
 use crate::converters::{self, header_text};
-use crate::transforms::Chain;
+use crate::transforms::TransformChain;
 
 /// A record's conversion error, with the stage in which it occurred.
-pub(super) type StageError = (Stage, DataError);
+pub(super) type StageError = (ProcessingStage, DataError);
 
 /// The converters and transforms of one task.
-pub(super) struct Conversion {
+pub(super) struct RecordConversion {
     pub(super) key: Box<dyn Converter>,
     pub(super) value: Box<dyn Converter>,
-    transforms: Chain,
+    transforms: TransformChain,
 }
 
-impl Conversion {
+impl RecordConversion {
     /// Creates the connector's transforms and converters. Converters default to the worker's.
     pub(super) fn new(job: &TaskJob) -> Result<Self, TaskError> {
         let defaults = job.defaults();
@@ -41,7 +41,7 @@ impl Conversion {
         Ok(Self {
             key: build("key.converter").map_err(wrong)?,
             value: build("value.converter").map_err(wrong)?,
-            transforms: Chain::new(&job.connector_config).map_err(wrong)?,
+            transforms: TransformChain::new(&job.connector_config).map_err(wrong)?,
         })
     }
 
@@ -51,13 +51,16 @@ impl Conversion {
     }
 
     pub(super) fn transform(&mut self, record: Record) -> Result<Option<Record>, StageError> {
-        self.transforms.apply(record).map_err(at(Stage::Transformation))
+        self.transforms.apply(record).map_err(at(ProcessingStage::Transformation))
     }
 
     pub(super) fn serialize(&mut self, record: &Record) -> Result<ProducerRecord, StageError> {
         Ok(ProducerRecord {
-            key: self.key.write(&record.topic, &record.key).map_err(at(Stage::KeyConverter))?,
-            value: self.value.write(&record.topic, &record.value).map_err(at(Stage::ValueConverter))?,
+            key: self.key.write(&record.topic, &record.key).map_err(at(ProcessingStage::KeyConverter))?,
+            value: self
+                .value
+                .write(&record.topic, &record.value)
+                .map_err(at(ProcessingStage::ValueConverter))?,
             headers: headers(record),
             timestamp: record.timestamp,
             partition: record.partition,
@@ -73,22 +76,22 @@ impl Conversion {
             header.and_then(|header| header.value.as_deref())
         };
         let key = self.key.read_with_schema_header(topic, raw.key, schema_header(Side::Key));
-        let key = key.map_err(at(Stage::KeyConverter))?;
+        let key = key.map_err(at(ProcessingStage::KeyConverter))?;
         let value = self.value.read_with_schema_header(topic, raw.value, schema_header(Side::Value));
         let record = Record {
             topic: topic.clone(),
             partition: Some(raw.origin.partition.partition),
             key,
-            value: value.map_err(at(Stage::ValueConverter))?,
+            value: value.map_err(at(ProcessingStage::ValueConverter))?,
             headers: raw.headers.iter().map(header).collect(),
             timestamp: Some(raw.timestamp),
             origin: Some(raw.origin.clone()),
         };
-        self.transforms.apply(record).map_err(at(Stage::Transformation))
+        self.transforms.apply(record).map_err(at(ProcessingStage::Transformation))
     }
 }
 
-fn at(stage: Stage) -> impl Fn(DataError) -> StageError {
+fn at(stage: ProcessingStage) -> impl Fn(DataError) -> StageError {
     move |error| (stage, error)
 }
 

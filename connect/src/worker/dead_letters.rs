@@ -11,10 +11,10 @@ use tidemill_client::{
 };
 use tidemill_connect_api::{Origin, Settings, TopicPartition};
 
-use super::error_policy::Stage;
+use super::error_policy::ProcessingStage;
 use super::task_error::{TaskError, explain};
 use super::task_job::TaskJob;
-use super::task_thread::Calls;
+use super::task_thread::ConnectorCalls;
 use crate::missing_topic;
 
 /// The maximum length of a context header, in characters; some error messages include the whole value.
@@ -60,7 +60,7 @@ impl DeadLetters {
     pub(super) fn open(
         job: &TaskJob,
         settings: &Settings,
-        calls: &Calls,
+        calls: &ConnectorCalls,
         producer: Option<&BlockingProducer>,
     ) -> Result<Self, TaskError> {
         let worker = &job.shared.config;
@@ -85,7 +85,7 @@ impl DeadLetters {
     pub(super) fn send(
         &self,
         record: &RawRecord<'_>,
-        stage: Stage,
+        stage: ProcessingStage,
         error: &dyn Error,
     ) -> Result<(), TaskError> {
         let mut headers = record.headers.clone();
@@ -136,7 +136,7 @@ impl DeadLetters {
         delivery.map_err(unsent)?.wait().map(drop).map_err(TaskError::Delivery)
     }
 
-    fn context(&self, record: &RawRecord<'_>, stage: Stage, error: &dyn Error) -> [Header; 10] {
+    fn context(&self, record: &RawRecord<'_>, stage: ProcessingStage, error: &dyn Error) -> [Header; 10] {
         let Origin { partition, offset } = &record.origin;
         let texts = [
             ("topic", partition.topic.to_string()),

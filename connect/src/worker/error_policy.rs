@@ -9,7 +9,7 @@ use tidemill_connect_api::{ConfigKey, ConfigType, DataError, Settings};
 use super::dead_letters::{DeadLetters, RawRecord};
 use super::task_error::TaskError;
 use super::task_job::TaskJob;
-use super::task_thread::Calls;
+use super::task_thread::ConnectorCalls;
 
 const fn key(name: &'static str, kind: ConfigType, documentation: &'static str) -> ConfigKey {
     ConfigKey::new(name, kind, documentation).group("Error Handling")
@@ -57,7 +57,7 @@ pub(crate) const KEYS: &[ConfigKey] = &[
 
 /// The processing stage in which a record failed, as in Kafka Connect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Stage {
+pub(super) enum ProcessingStage {
     KeyConverter,
     ValueConverter,
     Transformation,
@@ -65,7 +65,7 @@ pub(super) enum Stage {
     Produce,
 }
 
-impl Stage {
+impl ProcessingStage {
     /// Returns its name.
     pub(super) fn name(self) -> &'static str {
         match self {
@@ -91,7 +91,7 @@ impl ErrorPolicy {
     /// letter queue.
     pub(super) fn new(
         job: &TaskJob,
-        calls: &Calls,
+        calls: &ConnectorCalls,
         producer: Option<&BlockingProducer>,
     ) -> Result<Self, TaskError> {
         let settings = Settings::read(KEYS, &job.connector_config);
@@ -111,7 +111,7 @@ impl ErrorPolicy {
     /// that fails the task.
     pub(super) fn handle_bad_record(
         &self,
-        stage: Stage,
+        stage: ProcessingStage,
         source: DataError,
         record: Option<&RawRecord<'_>>,
         place: impl Fn() -> String,
@@ -143,7 +143,7 @@ impl ErrorPolicy {
     /// Skips a record, and waits until it is in the dead letter queue if there is one.
     pub(super) fn skip(
         &self,
-        stage: Stage,
+        stage: ProcessingStage,
         error: &dyn Error,
         record: Option<&RawRecord<'_>>,
         place: impl Fn() -> String,

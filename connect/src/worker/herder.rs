@@ -28,11 +28,11 @@ use super::task_generation::TaskGenerator;
 use super::task_job::SharedState;
 use super::task_metrics::TaskMetrics;
 use super::verify::Verifications;
-use crate::cluster::Member;
+use crate::cluster::GroupMember;
 use crate::config::WorkerConfig;
 use crate::loggers::{self, Loggers};
 use crate::plugins::{Plugins, is_sink};
-use crate::storage::Owner;
+use crate::storage::StorageOwner;
 use crate::storage::{
     ConfigTopic, OffsetTopic, Status, StatusTopic, StorageError, StoredConnector, TaskId, TaskState,
 };
@@ -65,9 +65,9 @@ pub(crate) struct Herder {
     task_generator: TaskGenerator,
     tasks: RunningTasks,
     /// `None` if the worker is not in a group.
-    member: Option<Member>,
+    member: Option<GroupMember>,
     /// This worker's claim to the storage topics.
-    owner: Owner,
+    owner: StorageOwner,
     pub(crate) loggers: Loggers,
     /// The worker's own admin client, without any connector's overrides.
     pub(crate) admin: Admin,
@@ -101,7 +101,7 @@ impl Herder {
             OffsetTopic::open(&config),
             StatusTopic::open(&config, worker_id.clone()),
         )?;
-        let owner = Owner::new(&config, listener);
+        let owner = StorageOwner::new(&config, listener);
         owner.claim(&configs, &config.config_topic.name).await?;
         let shared = Arc::new(SharedState {
             cluster_id: admin.describe_cluster().await?.cluster_id,
@@ -113,7 +113,7 @@ impl Herder {
             config,
         });
         let config = &shared.config;
-        let member = config.group.as_ref().map(|group| Member::join(config, group, worker_id, clock));
+        let member = config.group.as_ref().map(|group| GroupMember::join(config, group, worker_id, clock));
         let herder = Arc::new(Self {
             task_generator: TaskGenerator(Arc::clone(&shared)),
             tasks: RunningTasks::new(Arc::clone(&shared)),
@@ -189,7 +189,7 @@ impl Herder {
     }
 
     fn is_leader(&self) -> bool {
-        self.member.as_ref().is_none_or(Member::is_leader)
+        self.member.as_ref().is_none_or(GroupMember::is_leader)
     }
 
     /// Returns the leader's `host:port`, or an error if there is no leader; `None` if this worker is the
@@ -219,7 +219,7 @@ impl Herder {
 
     /// Drops all tasks without committing offsets or leaving the group, to simulate a crash.
     pub(crate) async fn abandon(&self) {
-        self.member.iter().for_each(Member::abandon);
+        self.member.iter().for_each(GroupMember::abandon);
         self.verifications.cancel_all();
         self.tasks.abandon().await;
     }
@@ -292,7 +292,7 @@ impl Herder {
                 "A worker of another group has taken over the storage topics, so this one runs no tasks.",
             );
         }
-        let is_cut_off = self.member.as_ref().is_some_and(Member::is_cut_off);
+        let is_cut_off = self.member.as_ref().is_some_and(GroupMember::is_cut_off);
         is_cut_off.then_some("The worker has lost its group coordinator and is rejoining the group.")
     }
 
@@ -304,7 +304,7 @@ impl Herder {
     /// Returns the number of rebalances and the time since the last one; `None` if the worker is not in a
     /// group.
     pub(crate) fn rebalances(&self) -> Option<(u64, Duration)> {
-        self.member.as_ref().map(Member::rebalances)
+        self.member.as_ref().map(GroupMember::rebalances)
     }
 
     /// Returns whether a configuration belongs to a sink connector.

@@ -14,7 +14,7 @@ use super::herder::Herder;
 use super::request_error::RequestError;
 use super::task_error::{TaskError, explain};
 use super::task_job::TaskJob;
-use super::task_thread::{Calls, TaskThread};
+use super::task_thread::{ConnectorCalls, TaskThread};
 use crate::secrets::SecretMask;
 use crate::storage::StoredConnector;
 
@@ -40,7 +40,7 @@ impl Herder {
         let job = job.with_secrets().map_err(|error| failed(error, &SecretMask::default()))?;
         let masked = job.masked.clone();
         let context = job.context().map_err(|error| failed(error, &masked))?;
-        let run = move |calls: &Arc<Calls>| -> Result<(), TaskError> {
+        let run = move |calls: &Arc<ConnectorCalls>| -> Result<(), TaskError> {
             Ok(calls.call("alter_offsets", job.plugin.alter_offsets(&context, &offsets))?)
         };
         let (_stop, stopped) = watch::channel(false);

@@ -19,14 +19,14 @@ use tidemill_connect_api::{
 };
 use tokio::sync::watch;
 
-use super::conversion::{Conversion, StageError};
+use super::conversion::{RecordConversion, StageError};
 use super::dead_letters::RawRecord;
 use super::herder::Herder;
 use super::request_error::RequestError;
 use super::sink::subscribed_topics;
 use super::task_error::{TaskError, explain};
 use super::task_job::TaskJob;
-use super::task_thread::{Calls, TaskThread};
+use super::task_thread::{ConnectorCalls, TaskThread};
 use crate::converters;
 use crate::secrets::SecretMask;
 
@@ -66,7 +66,7 @@ impl Herder {
         let found = Arc::new(Mutex::new(Vec::new()));
         let (_stop, stopped) = watch::channel(false);
         let seen = CollectedRecords { records: Arc::clone(&found), limit: limit.min(MAX_RECORDS) };
-        let run = move |calls: &Arc<Calls>| match job.plugin.preview_task(seen.limit) {
+        let run = move |calls: &Arc<ConnectorCalls>| match job.plugin.preview_task(seen.limit) {
             Task::Source(task) => of_source(&job, task, calls, &seen),
             Task::Sink(_) => of_sink(&job, calls, &seen),
         };
@@ -113,12 +113,12 @@ impl StoredOffsets for EmptyOffsetStore {
 fn of_source(
     job: &TaskJob,
     mut task: Box<dyn SourceTask>,
-    calls: &Calls,
+    calls: &ConnectorCalls,
     seen: &CollectedRecords,
 ) -> Result<(), TaskError> {
     let clock = &job.shared.clock;
     let deadline = clock.now().monotonic + TIMEOUT;
-    let mut conversion = Conversion::new(job)?;
+    let mut conversion = RecordConversion::new(job)?;
     calls.call("start", task.start(job.context()?, Arc::new(EmptyOffsetStore)))?;
     while !seen.is_enough() && clock.now().monotonic < deadline {
         let records = calls.call("poll", task.poll())?.records;
@@ -144,9 +144,9 @@ fn of_source(
     Ok(())
 }
 
-fn of_sink(job: &TaskJob, calls: &Calls, seen: &CollectedRecords) -> Result<(), TaskError> {
+fn of_sink(job: &TaskJob, calls: &ConnectorCalls, seen: &CollectedRecords) -> Result<(), TaskError> {
     let config = &job.shared.config;
-    let mut conversion = Conversion::new(job)?;
+    let mut conversion = RecordConversion::new(job)?;
     let mut json = plain_json()?;
     let partitions = partitions(job, calls)?;
     let consumer = config.consumer(None, &job.connector_config).and_then(Consumer::connect);
@@ -172,7 +172,7 @@ fn of_sink(job: &TaskJob, calls: &Calls, seen: &CollectedRecords) -> Result<(), 
 }
 
 /// Finds the partitions of a sink's topics.
-fn partitions(job: &TaskJob, calls: &Calls) -> Result<Vec<TopicPartition>, TaskError> {
+fn partitions(job: &TaskJob, calls: &ConnectorCalls) -> Result<Vec<TopicPartition>, TaskError> {
     let inspector = job.inspector()?;
     let topics = calls.wait(subscribed_topics(job, &inspector))?;
     let topics: Vec<&str> = topics.iter().map(String::as_str).collect();

@@ -9,7 +9,7 @@
 //! A running task also has the status FAILED while its health reports a failure, such as that of one topic.
 //!
 //! A thread cannot be killed, so one that is stuck or does not stop in time is abandoned. It can overlap with its
-//! successor, and therefore starts no further offset commit (`Calls::is_abandoned`).
+//! successor, and therefore starts no further offset commit (`ConnectorCalls::is_abandoned`).
 
 use std::convert::Infallible;
 use std::pin::pin;
@@ -22,7 +22,7 @@ use tokio::task::JoinHandle;
 
 use super::error_policy;
 use super::task_error::{TaskError, explain};
-use super::task_health::Health;
+use super::task_health::TaskProblems;
 use super::task_job::TaskJob;
 use super::task_metrics::TaskMetrics;
 use super::task_thread::TaskThread;
@@ -183,8 +183,12 @@ async fn supervise(job: TaskJob, mut stop: watch::Receiver<bool>) {
 }
 
 /// Publishes the status of a task whose thread runs. `last_failure` is the cause of a recent restart.
-async fn publish_running(job: &TaskJob, health: &mut watch::Receiver<Health>, last_failure: Option<&str>) {
-    let Health { warnings, failures } = health.borrow_and_update().clone();
+async fn publish_running(
+    job: &TaskJob,
+    health: &mut watch::Receiver<TaskProblems>,
+    last_failure: Option<&str>,
+) {
+    let TaskProblems { warnings, failures } = health.borrow_and_update().clone();
     let state = if failures.is_empty() { TaskState::Running } else { TaskState::Failed };
     let trace = if failures.is_empty() { last_failure.map(str::to_owned) } else { Some(failures.join("\n")) };
     job.shared.statuses.put_task(&job.id, state, trace, warnings).await;

@@ -15,7 +15,7 @@ use tidemill_connect_api::sort::SortError;
 use tidemill_connect_api::{ConfigProblem, ConnectorError, DataError};
 use tidemill_recovery::{Recoverable, Recovery};
 
-use super::error_policy::Stage;
+use super::error_policy::ProcessingStage;
 use crate::converters::is_outage;
 use crate::storage::StorageError;
 
@@ -29,7 +29,7 @@ pub(super) enum TaskError {
     #[error("cannot resolve a secret")]
     Secret(#[source] ProviderError),
     #[error("{} failed for {record} (errors.tolerance=all skips such records)", .stage.name())]
-    Data { stage: Stage, record: String, source: DataError },
+    Data { stage: ProcessingStage, record: String, source: DataError },
     #[error(transparent)]
     Registry(DataError),
     #[error("cannot create a Kafka client")]

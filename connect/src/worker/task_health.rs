@@ -9,7 +9,7 @@ const MAX_MESSAGES: usize = 500;
 
 /// The current problems of a task. Each message names a topic or table, the cause and the remedy.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Health {
+pub(super) struct TaskProblems {
     pub(super) warnings: Vec<String>,
     /// The reasons why topics are stopped. With any, the task counts as failed, although its other topics continue.
     pub(super) failures: Vec<String>,
@@ -17,13 +17,15 @@ pub(super) struct Health {
 
 /// Passes a task's problems from its thread to its supervisor.
 #[derive(Debug, Default)]
-pub(super) struct TaskHealth(watch::Sender<Health>);
+pub(super) struct TaskHealth(watch::Sender<TaskProblems>);
 
 impl TaskHealth {
     /// Replaces the problems, and logs the new ones.
-    pub(super) fn report(&self, health: Health, masked: &SecretMask) {
-        let health =
-            Health { warnings: bounded(health.warnings, masked), failures: bounded(health.failures, masked) };
+    pub(super) fn report(&self, health: TaskProblems, masked: &SecretMask) {
+        let health = TaskProblems {
+            warnings: bounded(health.warnings, masked),
+            failures: bounded(health.failures, masked),
+        };
         self.0.send_if_modified(|known| {
             if *known == health {
                 return false;
@@ -38,7 +40,7 @@ impl TaskHealth {
         });
     }
 
-    pub(super) fn subscribe(&self) -> watch::Receiver<Health> {
+    pub(super) fn subscribe(&self) -> watch::Receiver<TaskProblems> {
         self.0.subscribe()
     }
 }

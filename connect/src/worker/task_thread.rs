@@ -15,7 +15,7 @@ use super::task_error::TaskError;
 
 /// State shared between a task thread and its supervisor.
 #[derive(Default)]
-struct Activity {
+struct ThreadActivity {
     /// The connector method in progress, and its start time.
     call: Mutex<Option<(&'static str, Duration)>>,
     /// Set when the supervisor abandons the thread; another thread may then run the same task.
@@ -23,14 +23,14 @@ struct Activity {
 }
 
 /// Calls the methods of a connector, one at a time.
-pub(super) struct Calls {
+pub(super) struct ConnectorCalls {
     runtime: Runtime,
     stop: watch::Receiver<bool>,
     clock: Arc<dyn Clock>,
-    activity: Arc<Activity>,
+    activity: Arc<ThreadActivity>,
 }
 
-impl Calls {
+impl ConnectorCalls {
     /// Returns whether the task should stop.
     pub(super) fn is_stopped(&self) -> bool {
         *self.stop.borrow() || self.is_abandoned()
@@ -98,7 +98,7 @@ impl Calls {
 pub(super) struct TaskThread {
     ended: oneshot::Receiver<Result<(), TaskError>>,
     clock: Arc<dyn Clock>,
-    activity: Arc<Activity>,
+    activity: Arc<ThreadActivity>,
 }
 
 impl TaskThread {
@@ -107,14 +107,15 @@ impl TaskThread {
         name: String,
         stop: watch::Receiver<bool>,
         clock: Arc<dyn Clock>,
-        run: impl FnOnce(&Arc<Calls>) -> Result<(), TaskError> + Send + 'static,
+        run: impl FnOnce(&Arc<ConnectorCalls>) -> Result<(), TaskError> + Send + 'static,
     ) -> Result<Self, TaskError> {
         let (end, ended) = oneshot::channel();
-        let activity = Arc::<Activity>::default();
+        let activity = Arc::<ThreadActivity>::default();
         // A worker thread keeps the futures that a connector spawns running between calls.
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
         let runtime = runtime.map_err(TaskError::Thread)?;
-        let calls = Calls { runtime, stop, clock: Arc::clone(&clock), activity: Arc::clone(&activity) };
+        let calls =
+            ConnectorCalls { runtime, stop, clock: Arc::clone(&clock), activity: Arc::clone(&activity) };
         let calls = Arc::new(calls);
         let body = move || {
             let outcome = panic::catch_unwind(AssertUnwindSafe(|| run(&calls)));

@@ -38,7 +38,7 @@ pub(super) struct CustomSchema {
 }
 
 /// The state of generating one record.
-struct Draw<'a> {
+struct RecordGeneration<'a> {
     custom: &'a CustomSchema,
     random: &'a mut Random,
     /// The record's sequence number.
@@ -96,7 +96,7 @@ impl CustomSchema {
     pub(super) fn value(&self, random: &mut Random, count: i64) -> Result<Value, InvalidData> {
         let root = self.avro.root();
         let mut payload = Vec::new();
-        let json = Draw { custom: self, random, count, budget: Budget::new(0) }.value(root)?;
+        let json = RecordGeneration { custom: self, random, count, budget: Budget::new(0) }.value(root)?;
         self.avro.write_json(root, &json, &mut payload)?;
         self.decoder.decode(&payload)
     }
@@ -106,7 +106,7 @@ fn number<T: std::str::FromStr>(arguments: &Json, group: &str, name: &str) -> Op
     arguments.get(group)?.get(name)?.as_number()
 }
 
-impl Draw<'_> {
+impl RecordGeneration<'_> {
     fn value(&mut self, id: NodeId) -> Result<Json, InvalidData> {
         let node = self.custom.avro.node(id);
         let arguments = node.attributes.get(ARGUMENTS).unwrap_or(&Json::Null);

@@ -157,10 +157,10 @@ fn schema_file(path: &Path) -> Result<CustomSchema, String> {
 
 struct DatagenTask {
     /// Set by `start`.
-    sequence: Option<Sequence>,
+    sequence: Option<RecordSequence>,
 }
 
-struct Sequence {
+struct RecordSequence {
     generator: Generator,
     pace: Pace,
     partition: Arc<OffsetMap>,
@@ -189,7 +189,7 @@ impl SourceTask for DatagenTask {
             let generator = generator(&settings, seed.wrapping_add(number));
             let partition = OffsetMap::from_iter([("task.id".to_owned(), number.into())]);
             let stored = offsets.get(&partition).and_then(|offset| offset.get("current.iteration")?.as_u64());
-            self.sequence = Some(Sequence {
+            self.sequence = Some(RecordSequence {
                 generator: generator
                     .map_err(|problem| ConnectorError::failed("generate records", problem))?,
                 pace: Pace::new(&settings),
@@ -250,7 +250,7 @@ impl Pace {
     }
 }
 
-impl Sequence {
+impl RecordSequence {
     async fn poll(&mut self) -> Result<SourceBatch, ConnectorError> {
         if self.next >= self.end {
             sleep(POLL_TIMEOUT).await;

@@ -18,15 +18,15 @@ const MAX_VALIDATION_READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The server product.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Dialect {
+pub(super) enum ServerProduct {
     Elasticsearch,
     OpenSearch,
 }
 
 /// The product and version reported by `GET /`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Server {
-    pub(super) dialect: Dialect,
+pub(super) struct ServerVersion {
+    pub(super) dialect: ServerProduct,
     version: String,
 }
 
@@ -37,7 +37,7 @@ pub(super) struct ConnectionKeys {
     pub(super) password: &'static str,
 }
 
-impl Server {
+impl ServerVersion {
     /// Fetches the server's product and version.
     pub(super) async fn ask(client: &SearchClient) -> Result<Self, RequestError> {
         let answer = client.call(Method::GET, "/", None).await?;
@@ -47,12 +47,12 @@ impl Server {
     fn of(answer: &Json) -> Self {
         let version = &answer["version"];
         let dialect = match version["distribution"].as_str() {
-            Some("opensearch") => Dialect::OpenSearch,
+            Some("opensearch") => ServerProduct::OpenSearch,
             // With compatibility.override_main_response_version it poses as Elasticsearch 7.10.2.
             _ if answer["tagline"].as_str().is_some_and(|tagline| tagline.contains("OpenSearch")) => {
-                return Self { dialect: Dialect::OpenSearch, version: "unknown".to_owned() };
+                return Self { dialect: ServerProduct::OpenSearch, version: "unknown".to_owned() };
             }
-            _ => Dialect::Elasticsearch,
+            _ => ServerProduct::Elasticsearch,
         };
         Self { dialect, version: version["number"].as_str().unwrap_or("unknown").to_owned() }
     }
@@ -61,8 +61,8 @@ impl Server {
     /// product.
     pub(super) fn is_too_old(&self, elasticsearch: [u32; 2], opensearch: [u32; 2]) -> Option<String> {
         let (name, least) = match self.dialect {
-            Dialect::Elasticsearch => ("Elasticsearch", elasticsearch),
-            Dialect::OpenSearch => ("OpenSearch", opensearch),
+            ServerProduct::Elasticsearch => ("Elasticsearch", elasticsearch),
+            ServerProduct::OpenSearch => ("OpenSearch", opensearch),
         };
         let mut numbers = self.version.split('.').map_while(|part| part.parse::<u32>().ok());
         let version = [numbers.next()?, numbers.next().unwrap_or(0)];
@@ -85,7 +85,7 @@ pub(super) async fn problem(
         Ok(client) => client,
         Err(problem) => return Some(problem),
     };
-    let (key, message) = match Server::ask(&client).await {
+    let (key, message) = match ServerVersion::ask(&client).await {
         Ok(server) => (address, server.is_too_old(elasticsearch, opensearch)?),
         // A user who may write to an index is not necessarily allowed to read the version.
         Err(RequestError::Refused { status: 403, .. }) => return None,
@@ -106,7 +106,7 @@ pub(super) async fn problem(
     Some(ConfigProblem::new(key, message))
 }
 
-impl Dialect {
+impl ServerProduct {
     /// Opens a PIT on an index and returns its ID.
     pub(super) async fn open_pit(self, client: &SearchClient, index: &str) -> Result<String, RequestError> {
         let (path, name) = match self {
@@ -149,24 +149,24 @@ mod tests {
 
     #[test]
     fn products_are_detected_and_old_versions_rejected() {
-        let server = |answer: &Json| Server::of(answer);
+        let server = |answer: &Json| ServerVersion::of(answer);
         let opensearch = server(&json!({ "version": { "distribution": "opensearch", "number": "2.19.6" } }));
-        assert_eq!(opensearch.dialect, Dialect::OpenSearch);
+        assert_eq!(opensearch.dialect, ServerProduct::OpenSearch);
         assert_eq!(opensearch.is_too_old([7, 0], [1, 0]), None);
         assert_eq!(
             opensearch.is_too_old([7, 0], [3, 1]).unwrap(),
             "OpenSearch 2.19.6 is too old: 3.1 or later is required"
         );
         let elasticsearch = server(&json!({ "version": { "number": "6.8.23" } }));
-        assert_eq!(elasticsearch.dialect, Dialect::Elasticsearch);
+        assert_eq!(elasticsearch.dialect, ServerProduct::Elasticsearch);
         assert!(elasticsearch.is_too_old([7, 0], [1, 0]).is_some());
     }
 
     #[test]
     fn opensearch_is_recognised_when_it_poses_as_elasticsearch() {
-        let server = Server::of(
+        let server = ServerVersion::of(
             &json!({ "version": { "number": "7.10.2" }, "tagline": "The OpenSearch Project: https://opensearch.org/" }),
         );
-        assert_eq!((server.dialect, server.is_too_old([7, 12], [2, 4])), (Dialect::OpenSearch, None));
+        assert_eq!((server.dialect, server.is_too_old([7, 12], [2, 4])), (ServerProduct::OpenSearch, None));
     }
 }

@@ -29,7 +29,7 @@ const SPECIAL_COLUMNS: &str = "
 
 /// The operators of a B-tree, in the order of their strategy numbers.
 #[derive(Debug, Clone, Copy)]
-enum Operator {
+enum BtreeOperator {
     Less,
     LessOrEqual,
     Equal,
@@ -37,7 +37,7 @@ enum Operator {
     Greater,
 }
 
-impl Operator {
+impl BtreeOperator {
     fn symbol(self) -> &'static str {
         ["<", "<=", "=", ">=", ">"][self as usize]
     }
@@ -45,17 +45,17 @@ impl Operator {
 
 /// How one column is compared.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Comparison {
+pub(super) enum ColumnComparison {
     Plain,
     /// After a cast to this type.
     Cast(String),
-    /// With the qualified name of each [`Operator`].
+    /// With the qualified name of each [`BtreeOperator`].
     Qualified(Vec<String>),
     /// As the element of an array, which has the right order without naming a schema. No index applies.
     InArray,
 }
 
-impl Comparison {
+impl ColumnComparison {
     /// Reads a row of [`SPECIAL_COLUMNS`].
     fn of_row(row: &PgRow) -> Self {
         let may_use_schema: bool = row.get("may_use_schema");
@@ -68,10 +68,10 @@ impl Comparison {
 
     /// Returns a condition that a column, given as SQL, equals a value of its base type.
     pub(super) fn equal(&self, column: &str, value: &str) -> String {
-        self.apply(column, Operator::Equal, value)
+        self.apply(column, BtreeOperator::Equal, value)
     }
 
-    fn apply(&self, column: &str, operator: Operator, value: &str) -> String {
+    fn apply(&self, column: &str, operator: BtreeOperator, value: &str) -> String {
         let symbol = operator.symbol();
         match self {
             Self::Plain | Self::Cast(_) => format!("{} {symbol} {value}", self.operand(column)),
@@ -93,13 +93,13 @@ impl Comparison {
 #[derive(Debug, Default)]
 pub(super) struct TableComparisons {
     table_id: i64,
-    special_columns: HashMap<String, Comparison>,
+    special_columns: HashMap<String, ColumnComparison>,
 }
 
 impl TableComparisons {
     pub(super) async fn read(connection: &mut PgConnection, table_id: i64) -> Result<Self, sqlx::Error> {
         let rows = sqlx::query(SPECIAL_COLUMNS).bind(table_id).fetch_all(connection).await?;
-        let entry = |row: &PgRow| (row.get("name"), Comparison::of_row(row));
+        let entry = |row: &PgRow| (row.get("name"), ColumnComparison::of_row(row));
         Ok(Self { table_id, special_columns: rows.iter().map(entry).collect() })
     }
 
@@ -108,32 +108,35 @@ impl TableComparisons {
         Self::read(connection, self.table_id).await
     }
 
-    pub(super) fn of(&self, column: &str) -> &Comparison {
-        self.special_columns.get(column).unwrap_or(&Comparison::Plain)
+    pub(super) fn of(&self, column: &str) -> &ColumnComparison {
+        self.special_columns.get(column).unwrap_or(&ColumnComparison::Plain)
     }
 
     /// Returns a condition for the row with a key.
     pub(super) fn equal(&self, columns: &[String], values: &[String]) -> String {
-        let conditions =
-            columns.iter().zip(values).map(|(column, value)| self.condition(column, Operator::Equal, value));
+        let conditions = columns
+            .iter()
+            .zip(values)
+            .map(|(column, value)| self.condition(column, BtreeOperator::Equal, value));
         conditions.collect::<Vec<String>>().join(" AND ")
     }
 
     /// Returns a condition for the rows after a key.
     pub(super) fn after(&self, columns: &[String], values: &[String]) -> String {
-        self.bound(columns, Operator::Greater, values)
+        self.bound(columns, BtreeOperator::Greater, values)
     }
 
     /// Returns a condition for the rows up to and including a key.
     pub(super) fn up_to(&self, columns: &[String], values: &[String]) -> String {
-        self.bound(columns, Operator::LessOrEqual, values)
+        self.bound(columns, BtreeOperator::LessOrEqual, values)
     }
 
     /// A row comparison uses the whole index, but has one operator name for all columns. If a column needs another,
     /// `(a, b) > (x, y)` is written as `a >= x AND (a > x OR b > y)`.
-    fn bound(&self, columns: &[String], operator: Operator, values: &[String]) -> String {
-        let is_plain =
-            columns.iter().all(|column| matches!(self.of(column), Comparison::Plain | Comparison::Cast(_)));
+    fn bound(&self, columns: &[String], operator: BtreeOperator, values: &[String]) -> String {
+        let is_plain = columns
+            .iter()
+            .all(|column| matches!(self.of(column), ColumnComparison::Plain | ColumnComparison::Cast(_)));
         // The values may be a key of an earlier definition. The server rejects rows of different lengths.
         if is_plain || columns.len() != values.len() {
             return self.row_comparison(columns, operator, values);
@@ -143,9 +146,9 @@ impl TableComparisons {
         if columns.len() == 1 {
             return self.condition(column, operator, value);
         }
-        let is_lower = matches!(operator, Operator::Greater);
-        let inclusive = if is_lower { Operator::GreaterOrEqual } else { Operator::LessOrEqual };
-        let strict = if is_lower { Operator::Greater } else { Operator::Less };
+        let is_lower = matches!(operator, BtreeOperator::Greater);
+        let inclusive = if is_lower { BtreeOperator::GreaterOrEqual } else { BtreeOperator::LessOrEqual };
+        let strict = if is_lower { BtreeOperator::Greater } else { BtreeOperator::Less };
         format!(
             "{} AND ({} OR {})",
             self.condition(column, inclusive, value),
@@ -154,7 +157,7 @@ impl TableComparisons {
         )
     }
 
-    fn row_comparison(&self, columns: &[String], operator: Operator, values: &[String]) -> String {
+    fn row_comparison(&self, columns: &[String], operator: BtreeOperator, values: &[String]) -> String {
         let operands: Vec<String> =
             columns.iter().map(|column| self.of(column).operand(&quoted(column))).collect();
         let value = |(place, text): (usize, &String)| {
@@ -164,7 +167,7 @@ impl TableComparisons {
         format!("({}) {} ({})", operands.join(", "), operator.symbol(), values.join(", "))
     }
 
-    fn condition(&self, column: &str, operator: Operator, value: &str) -> String {
+    fn condition(&self, column: &str, operator: BtreeOperator, value: &str) -> String {
         self.of(column).apply(&quoted(column), operator, &typed_literal(value, column))
     }
 }

@@ -18,7 +18,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The address and credentials of a database.
 #[derive(Clone)]
-pub(super) struct Server {
+pub(super) struct PostgresServer {
     pub(super) host: String,
     pub(super) port: u16,
     pub(super) user: String,
@@ -37,7 +37,7 @@ pub(super) struct TlsFiles {
     pub(super) key: Option<PathBuf>,
 }
 
-impl Server {
+impl PostgresServer {
     /// Connects with `application` as the `application_name` and with the given session `parameters`.
     pub(super) async fn connect(
         &self,

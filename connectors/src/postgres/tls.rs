@@ -74,7 +74,7 @@ fn certified_name(certificate: &[u8]) -> Option<String> {
         extension = element(extension.rest)?;
     }
     let mut names = element(extension.content)?.content;
-    while let Some(Element { tag, content, rest }) = element(names) {
+    while let Some(DerElement { tag, content, rest }) = element(names) {
         match tag {
             NAME => return Some(String::from_utf8_lossy(content).replace('*', "any")),
             ADDRESS => return address(content).map(|address| address.to_string()),
@@ -85,13 +85,13 @@ fn certified_name(certificate: &[u8]) -> Option<String> {
 }
 
 /// A DER element, and the bytes after it.
-struct Element<'a> {
+struct DerElement<'a> {
     tag: u8,
     content: &'a [u8],
     rest: &'a [u8],
 }
 
-fn element(bytes: &[u8]) -> Option<Element<'_>> {
+fn element(bytes: &[u8]) -> Option<DerElement<'_>> {
     let (&tag, bytes) = bytes.split_first()?;
     let (&length, bytes) = bytes.split_first()?;
     let (length, bytes) = match length {
@@ -103,7 +103,7 @@ fn element(bytes: &[u8]) -> Option<Element<'_>> {
         length => (usize::from(length), bytes),
     };
     let (content, rest) = bytes.split_at_checked(length)?;
-    Some(Element { tag, content, rest })
+    Some(DerElement { tag, content, rest })
 }
 
 fn address(bytes: &[u8]) -> Option<IpAddr> {

@@ -9,8 +9,8 @@ use parking_lot::Mutex;
 use crate::wire::{self, SchemaIdentifier};
 use crate::{RecordError, RegistryClient, Side};
 
-type Checked = Result<bool, Box<dyn Error>>;
-type SubjectCheck = dyn Fn(&BTreeSet<String>) -> Checked + Send + Sync;
+type PermissionResult = Result<bool, Box<dyn Error>>;
+type SubjectCheck = dyn Fn(&BTreeSet<String>) -> PermissionResult + Send + Sync;
 
 /// Limits the schemas that a server decodes for a user who has fewer permissions than the server.
 ///
@@ -34,7 +34,7 @@ impl SchemaGuard {
     /// Creates a guard. `may_read_any` tells whether the user may read one of the subjects of another topic's schema.
     pub fn new(
         principal: &str,
-        may_read_any: impl Fn(&BTreeSet<String>) -> Checked + Send + Sync + 'static,
+        may_read_any: impl Fn(&BTreeSet<String>) -> PermissionResult + Send + Sync + 'static,
     ) -> Self {
         Self {
             principal: principal.to_owned(),

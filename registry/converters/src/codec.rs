@@ -76,7 +76,7 @@ pub fn export(
 
 /// A registry schema, with the message selected if it is Protobuf.
 #[derive(Debug, Clone)]
-enum Format {
+enum CodecSchema {
     #[cfg(feature = "avro")]
     Avro(Arc<AvroSchema>),
     #[cfg(feature = "json-schema")]
@@ -85,7 +85,7 @@ enum Format {
     Protobuf(MessageDescriptor),
 }
 
-impl Format {
+impl CodecSchema {
     fn of(schema: &ParsedSchema, message: Option<&str>) -> Result<Self, InvalidSchema> {
         match schema {
             #[cfg(feature = "avro")]
@@ -102,7 +102,7 @@ impl Format {
 /// Decodes the payloads of one registry schema, or of one Protobuf message, to Connect values.
 #[derive(Debug, Clone)]
 pub struct Decoder {
-    format: Format,
+    format: CodecSchema,
     schema: Arc<Schema>,
     options: Options,
 }
@@ -117,14 +117,14 @@ impl Decoder {
         message: Option<&str>,
         options: Options,
     ) -> Result<Self, InvalidSchema> {
-        let format = Format::of(schema, message)?;
+        let format = CodecSchema::of(schema, message)?;
         let schema = match &format {
             #[cfg(feature = "avro")]
-            Format::Avro(schema) => avro::import(schema, options)?,
+            CodecSchema::Avro(schema) => avro::import(schema, options)?,
             #[cfg(feature = "json-schema")]
-            Format::Json(schema) => json_schema::import(schema.root(), options)?,
+            CodecSchema::Json(schema) => json_schema::import(schema.root(), options)?,
             #[cfg(feature = "protobuf")]
-            Format::Protobuf(message) => protobuf::import(message, options)?,
+            CodecSchema::Protobuf(message) => protobuf::import(message, options)?,
         };
         Ok(Self { format, schema: Arc::new(schema), options })
     }
@@ -142,21 +142,21 @@ impl Decoder {
     pub fn decode(&self, payload: &[u8]) -> Result<Value, InvalidData> {
         match &self.format {
             #[cfg(feature = "avro")]
-            Format::Avro(schema) if schema.is_raw_bytes() => Ok(Value::Bytes(payload.to_vec().into())),
+            CodecSchema::Avro(schema) if schema.is_raw_bytes() => Ok(Value::Bytes(payload.to_vec().into())),
             #[cfg(feature = "avro")]
-            Format::Avro(schema) => {
+            CodecSchema::Avro(schema) => {
                 let mut reader = Reader::new(payload);
                 let value = avro::decode(schema, schema.root(), &self.schema, &mut reader)?;
                 reader.finish().map(|()| value)
             }
             #[cfg(feature = "json-schema")]
-            Format::Json(_) => {
+            CodecSchema::Json(_) => {
                 let json = Json::parse(payload)
                     .map_err(|error| InvalidData::new(format!("invalid JSON: {error}")))?;
                 json_schema::decode(&json, &self.schema, &self.options)
             }
             #[cfg(feature = "protobuf")]
-            Format::Protobuf(message) => {
+            CodecSchema::Protobuf(message) => {
                 protobuf::decode(&decode_message(message.clone(), payload)?, &self.schema, &self.options)
             }
         }
@@ -175,7 +175,7 @@ impl Decoder {
         mut accept: impl FnMut(&T, Value) -> Result<(), E>,
     ) -> Result<bool, E> {
         #[cfg(feature = "avro")]
-        if let Format::Avro(avro) = &self.format
+        if let CodecSchema::Avro(avro) = &self.format
             && let Kind::Record(fields) = &avro.node(avro.root()).kind
         {
             let mut reader = Reader::new(payload);
@@ -204,7 +204,7 @@ impl Decoder {
 /// Encodes the values of one Connect schema with a registry schema. Fields are matched by name.
 #[derive(Debug, Clone)]
 pub struct Encoder {
-    format: Format,
+    format: CodecSchema,
     schema: Arc<Schema>,
     options: Options,
     /// Whether `format` is the export of `schema`, so that JSON needs no validation.
@@ -222,10 +222,10 @@ impl Encoder {
         message: Option<&str>,
         options: Options,
     ) -> Result<Self, InvalidSchema> {
-        let format = Format::of(target, message)?;
+        let format = CodecSchema::of(target, message)?;
         let is_derived = match &format {
             #[cfg(feature = "json-schema")]
-            Format::Json(target) => *target.document() == json_schema::export(&schema, options),
+            CodecSchema::Json(target) => *target.document() == json_schema::export(&schema, options),
             _ => false,
         };
         Ok(Self { format, schema, options, is_derived })
@@ -236,7 +236,7 @@ impl Encoder {
     pub fn prefix(&self) -> Vec<u8> {
         match &self.format {
             #[cfg(feature = "protobuf")]
-            Format::Protobuf(message) => message_indexes(message),
+            CodecSchema::Protobuf(message) => message_indexes(message),
             _ => Vec::new(),
         }
     }
@@ -248,11 +248,11 @@ impl Encoder {
     pub fn encode(&self, value: &Value, output: &mut Vec<u8>) -> Result<(), InvalidData> {
         match (&self.format, value) {
             #[cfg(feature = "avro")]
-            (Format::Avro(target), Value::Bytes(bytes)) if target.is_raw_bytes() => {
+            (CodecSchema::Avro(target), Value::Bytes(bytes)) if target.is_raw_bytes() => {
                 output.extend_from_slice(bytes)
             }
             #[cfg(feature = "avro")]
-            (Format::Avro(target), _) => {
+            (CodecSchema::Avro(target), _) => {
                 avro::AvroWriter { target, options: &self.options, output }.write(
                     target.root(),
                     &self.schema,
@@ -260,11 +260,11 @@ impl Encoder {
                 )?;
             }
             #[cfg(feature = "protobuf")]
-            (Format::Protobuf(message), _) => {
+            (CodecSchema::Protobuf(message), _) => {
                 protobuf::encode(message, &self.schema, value, &self.options, output)?
             }
             #[cfg(feature = "json-schema")]
-            (Format::Json(target), _) => {
+            (CodecSchema::Json(target), _) => {
                 let json = json_schema::encode(value, &self.schema, &self.options)?;
                 if !self.is_derived {
                     target.validate(&json.to_serde())?;

@@ -25,9 +25,9 @@ pub enum Json {
     Object(Vec<(String, Json)>),
 }
 
-struct Members;
+struct MembersVisitor;
 
-impl<'a> Visitor<'a> for Members {
+impl<'a> Visitor<'a> for MembersVisitor {
     type Value = Vec<(String, &'a RawValue)>;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -53,7 +53,7 @@ impl Json {
         let text = raw.get();
         Ok(match text.bytes().next() {
             Some(b'{') => {
-                let members = serde_json::Deserializer::from_str(text).deserialize_map(Members)?;
+                let members = serde_json::Deserializer::from_str(text).deserialize_map(MembersVisitor)?;
                 let member = |(name, raw)| Ok((name, Self::from_raw(raw, depth)?));
                 Self::Object(members.into_iter().map(member).collect::<Result<_, serde_json::Error>>()?)
             }

@@ -15,7 +15,7 @@ use serde_json::{Value as Json, json};
 use tidemill_access::{AclOperation, Operation, ResourceType};
 use tidemill_http_server::Caller;
 
-use crate::config::Rules;
+use crate::config::RegistryRules;
 use crate::error::ApiError;
 use crate::state::{LATEST, RegistryState, check_subject};
 use crate::store::Store;
@@ -25,14 +25,14 @@ const CONTENT_TYPE: [(header::HeaderName, &str); 1] =
 
 pub(crate) struct RestState {
     pub(crate) store: Store,
-    pub(crate) rules: Rules,
+    pub(crate) rules: RegistryRules,
     /// The group name that stands for the registry in ACLs.
     pub(crate) name: String,
 }
 
-pub(super) type Handler = fn(&Call) -> Result<Json, ApiError>;
+pub(super) type Handler = fn(&RestCall) -> Result<Json, ApiError>;
 
-pub(super) struct Call {
+pub(super) struct RestCall {
     pub(super) service: Arc<RestState>,
     /// The pattern of the route.
     pub(super) route: &'static str,
@@ -57,7 +57,7 @@ pub(super) fn respond(outcome: Result<Json, ApiError>) -> Response {
         .into_response()
 }
 
-impl FromRequest<Arc<RestState>> for Call {
+impl FromRequest<Arc<RestState>> for RestCall {
     type Rejection = Response;
 
     async fn from_request(request: Request, service: &Arc<RestState>) -> Result<Self, Response> {
@@ -84,7 +84,7 @@ fn acl_operation(operation: Operation) -> AclOperation {
     if operation == Operation::Describe { AclOperation::DescribeConfigs } else { AclOperation::AlterConfigs }
 }
 
-impl Call {
+impl RestCall {
     /// Runs a handler on a thread that may block. A route that ends in `/schema` returns only the schema's text.
     pub(super) async fn run(mut self, route: &'static str, handler: Handler) -> Response {
         self.route = route;

@@ -18,7 +18,7 @@ use tower_http::normalize_path::NormalizePath;
 
 pub(crate) use call::RestState;
 
-use self::call::{Call, Handler, respond};
+use self::call::{Handler, RestCall, respond};
 use crate::error::ApiError;
 
 /// Twice the longest schema, which JSON escaping can double.
@@ -73,13 +73,13 @@ const ROUTES: [(MethodFilter, &str, Handler); 38] = [
     (GET, "/health/ready", |call| call.service.store.current().map(|_| json!({}))),
 ];
 
-fn cluster_ids(call: &Call) -> Result<Json, ApiError> {
+fn cluster_ids(call: &RestCall) -> Result<Json, ApiError> {
     call.authorize(None, tidemill_access::Operation::Describe)?;
     let clusters = json!({ "kafka-cluster": call.service.store.cluster_id, "schema-registry-cluster": call.service.name });
     Ok(json!({ "scope": { "path": [], "clusters": clusters } }))
 }
 
-async fn metrics(requests: RequestMetrics, call: Call) -> Response {
+async fn metrics(requests: RequestMetrics, call: RestCall) -> Response {
     if let Err(denied) = call.authorize(None, tidemill_access::Operation::Describe) {
         return respond(Err(denied));
     }
@@ -104,7 +104,7 @@ async fn metrics(requests: RequestMetrics, call: Call) -> Response {
 
 pub(crate) fn router(service: Arc<RestState>) -> Router {
     let router = ROUTES.into_iter().fold(Router::new(), |router, (method, path, handler)| {
-        router.route(path, on(method, move |call: Call| call.run(path, handler)))
+        router.route(path, on(method, move |call: RestCall| call.run(path, handler)))
     });
     let with_contexts =
         DEFAULT_CONTEXT_PATHS.iter().fold(router.clone(), |all, path| all.nest(path, router.clone()));

@@ -5,16 +5,16 @@ use std::collections::BTreeSet;
 use serde_json::{Value as Json, json};
 use tidemill_schemas::ParsedSchema;
 
-use super::call::Call;
+use super::call::RestCall;
 use crate::error::ApiError;
-use crate::records::{Content, Entry};
+use crate::records::{SchemaContent, SubjectVersion};
 use crate::state::RegistryState;
 
 /// The number of schemas in one listing, as in Confluent's registry. `offset` selects the next ones.
 const MAX_LISTED: usize = 1_000;
 
 /// Returns the fields of a schema, with its text in the requested `format`.
-fn content_json(call: &Call, state: &RegistryState, content: &Content) -> Result<Json, ApiError> {
+fn content_json(call: &RestCall, state: &RegistryState, content: &SchemaContent) -> Result<Json, ApiError> {
     let mut json = json!(content);
     if let Some(format) = call.parameter("format") {
         match (format, state.parse(&content.definition)?) {
@@ -28,7 +28,11 @@ fn content_json(call: &Call, state: &RegistryState, content: &Content) -> Result
     Ok(json)
 }
 
-pub(super) fn entry_json(call: &Call, state: &RegistryState, entry: &Entry) -> Result<Json, ApiError> {
+pub(super) fn entry_json(
+    call: &RestCall,
+    state: &RegistryState,
+    entry: &SubjectVersion,
+) -> Result<Json, ApiError> {
     let mut json = content_json(call, state, &entry.content)?;
     json["subject"] = entry.subject.as_str().into();
     json["version"] = entry.version.into();
@@ -40,9 +44,9 @@ pub(super) fn entry_json(call: &Call, state: &RegistryState, entry: &Entry) -> R
     Ok(json)
 }
 
-pub(super) fn list(call: &Call) -> Result<Json, ApiError> {
+pub(super) fn list(call: &RestCall) -> Result<Json, ApiError> {
     let state = call.service.store.current()?;
-    let is_latest = |entry: &Entry| {
+    let is_latest = |entry: &SubjectVersion| {
         state
             .versions(&entry.subject)
             .rfind(|other| call.selects(other.deleted))
@@ -56,15 +60,15 @@ pub(super) fn list(call: &Call) -> Result<Json, ApiError> {
 }
 
 /// Returns whether the id exists, and the caller may describe one of its subjects.
-pub(super) fn is_readable(call: &Call, state: &RegistryState, id: i32) -> bool {
+pub(super) fn is_readable(call: &RestCall, state: &RegistryState, id: i32) -> bool {
     state.uses(id).any(|entry| call.may_describe(&entry.subject))
 }
 
 /// Calls `answer` with the id of the schema in the path, if the caller may describe one of its subjects.
 fn with_id(
-    call: &Call,
+    call: &RestCall,
     may_be_stale: bool,
-    answer: impl FnOnce(&RegistryState, i32, &Content) -> Result<Json, ApiError>,
+    answer: impl FnOnce(&RegistryState, i32, &SchemaContent) -> Result<Json, ApiError>,
 ) -> Result<Json, ApiError> {
     let store = &call.service.store;
     let is_known = |state: &RegistryState| call.id(state).is_ok_and(|id| is_readable(call, state, id));
@@ -81,7 +85,7 @@ fn with_id(
 }
 
 /// The content of an id never changes, so a known id needs no request to the cluster.
-pub(super) fn by_id(call: &Call) -> Result<Json, ApiError> {
+pub(super) fn by_id(call: &RestCall) -> Result<Json, ApiError> {
     with_id(call, true, |state, id, content| {
         let mut json = content_json(call, state, content)?;
         json["guid"] = state.guid_of(id).map(|guid| guid.to_string()).into();
@@ -92,15 +96,19 @@ pub(super) fn by_id(call: &Call) -> Result<Json, ApiError> {
     })
 }
 
-pub(super) fn ids(call: &Call) -> Result<Json, ApiError> {
+pub(super) fn ids(call: &RestCall) -> Result<Json, ApiError> {
     with_id(call, true, |_, id, _| Ok(json!([{ "context": ".", "id": id }])))
 }
 
-fn uses<'a>(call: &'a Call, state: &'a RegistryState, id: i32) -> impl Iterator<Item = &'a Entry> {
+fn uses<'a>(
+    call: &'a RestCall,
+    state: &'a RegistryState,
+    id: i32,
+) -> impl Iterator<Item = &'a SubjectVersion> {
     state.uses(id).filter(|entry| call.selects(entry.deleted) && call.may_describe(&entry.subject))
 }
 
-pub(super) fn subjects(call: &Call) -> Result<Json, ApiError> {
+pub(super) fn subjects(call: &RestCall) -> Result<Json, ApiError> {
     with_id(call, false, |state, id, _| {
         Ok(call
             .paged(BTreeSet::from_iter(uses(call, state, id).map(|entry| entry.subject.as_str())))
@@ -108,7 +116,7 @@ pub(super) fn subjects(call: &Call) -> Result<Json, ApiError> {
     })
 }
 
-pub(super) fn versions(call: &Call) -> Result<Json, ApiError> {
-    let version = |entry: &Entry| json!({ "subject": entry.subject, "version": entry.version });
+pub(super) fn versions(call: &RestCall) -> Result<Json, ApiError> {
+    let version = |entry: &SubjectVersion| json!({ "subject": entry.subject, "version": entry.version });
     with_id(call, false, |state, id, _| Ok(call.paged(uses(call, state, id)).map(version).collect()))
 }

@@ -3,16 +3,16 @@
 use serde_json::{Map, Value as Json};
 use tidemill_access::Operation::{Alter, Describe};
 
-use super::call::Call;
+use super::call::RestCall;
 use crate::error::ApiError;
 use crate::records::SettingKind;
 use crate::settings;
 
-fn kind(call: &Call) -> SettingKind {
+fn kind(call: &RestCall) -> SettingKind {
     if call.route.starts_with("/mode") { SettingKind::Mode } else { SettingKind::Config }
 }
 
-pub(super) fn get(call: &Call) -> Result<Json, ApiError> {
+pub(super) fn get(call: &RestCall) -> Result<Json, ApiError> {
     let subject = call.scope(Describe)?;
     let service = &call.service;
     settings::get(
@@ -24,13 +24,13 @@ pub(super) fn get(call: &Call) -> Result<Json, ApiError> {
     )
 }
 
-pub(super) fn set_config(call: &Call) -> Result<Json, ApiError> {
+pub(super) fn set_config(call: &RestCall) -> Result<Json, ApiError> {
     let subject = call.scope(Alter)?;
     let request: Map<String, Json> = call.body()?;
     call.service.store.update(|state| settings::set_config(state, call.service.rules, subject, &request))
 }
 
-pub(super) fn set_mode(call: &Call) -> Result<Json, ApiError> {
+pub(super) fn set_mode(call: &RestCall) -> Result<Json, ApiError> {
     let subject = call.scope(Alter)?;
     let request: Map<String, Json> = call.body()?;
     let mode = request.get("mode").and_then(Json::as_str).unwrap_or_default();
@@ -39,7 +39,7 @@ pub(super) fn set_mode(call: &Call) -> Result<Json, ApiError> {
         .update(|state| settings::set_mode(state, call.service.rules, subject, mode, call.flag("force")))
 }
 
-pub(super) fn delete(call: &Call) -> Result<Json, ApiError> {
+pub(super) fn delete(call: &RestCall) -> Result<Json, ApiError> {
     let subject = call.scope(Alter)?;
     call.service.store.update(|state| settings::delete(state, call.service.rules, kind(call), subject))
 }

@@ -5,22 +5,22 @@ use std::collections::BTreeSet;
 use serde_json::{Value as Json, json};
 use tidemill_access::Operation::{Alter, Describe};
 
-use super::call::Call;
+use super::call::RestCall;
 use super::schemas::entry_json;
 use crate::deletion;
 use crate::error::ApiError;
-use crate::registration::{self, Candidate, Submission};
+use crate::registration::{self, CandidateSchema, Submission};
 use crate::state::LATEST;
 
 /// Reads the schema in the body. The caller must be allowed to describe the subjects that it references.
-fn submission(call: &Call) -> Result<Submission, ApiError> {
+fn submission(call: &RestCall) -> Result<Submission, ApiError> {
     let submission: Submission = call.body()?;
     let mut references = submission.references.iter().flatten();
     references.try_for_each(|reference| call.authorize(Some(&reference.subject), Describe))?;
     Ok(submission)
 }
 
-pub(super) fn list(call: &Call) -> Result<Json, ApiError> {
+pub(super) fn list(call: &RestCall) -> Result<Json, ApiError> {
     let state = call.service.store.current()?;
     let subjects: BTreeSet<&str> = state.in_scope(None).map(|entry| entry.subject.as_str()).collect();
     let is_listed =
@@ -28,7 +28,7 @@ pub(super) fn list(call: &Call) -> Result<Json, ApiError> {
     Ok(call.paged(subjects.into_iter().filter(is_listed)).collect())
 }
 
-pub(super) fn versions(call: &Call) -> Result<Json, ApiError> {
+pub(super) fn versions(call: &RestCall) -> Result<Json, ApiError> {
     let state = call.service.store.current()?;
     let subject = call.subject(&state, Describe)?;
     let versions: Vec<i32> = state
@@ -43,7 +43,7 @@ pub(super) fn versions(call: &Call) -> Result<Json, ApiError> {
     }
 }
 
-pub(super) fn version(call: &Call) -> Result<Json, ApiError> {
+pub(super) fn version(call: &RestCall) -> Result<Json, ApiError> {
     let state = call.service.store.current()?;
     let entry = state.version(
         call.subject(&state, Describe)?,
@@ -53,19 +53,19 @@ pub(super) fn version(call: &Call) -> Result<Json, ApiError> {
     entry_json(call, &state, entry)
 }
 
-pub(super) fn referenced_by(call: &Call) -> Result<Json, ApiError> {
+pub(super) fn referenced_by(call: &RestCall) -> Result<Json, ApiError> {
     let state = call.service.store.current()?;
     let entry = state.version(call.subject(&state, Describe)?, call.version()?.unwrap_or(LATEST), true)?;
     let referrers = state.referrers(entry).filter(|referrer| call.selects(referrer.deleted));
     Ok(call.paged(BTreeSet::from_iter(referrers.map(|referrer| referrer.id))).collect())
 }
 
-pub(super) fn look_up(call: &Call) -> Result<Json, ApiError> {
+pub(super) fn look_up(call: &RestCall) -> Result<Json, ApiError> {
     let state = call.service.store.current()?;
     let subject = call.subject(&state, Describe)?;
     let entries = || state.versions(subject).filter(|entry| call.selects(entry.deleted));
     entries().next().ok_or_else(|| ApiError::NoSubject(subject.to_owned()))?;
-    let candidate = Candidate::new(&state, subject, &submission(call)?, call.flag("normalize"))?;
+    let candidate = CandidateSchema::new(&state, subject, &submission(call)?, call.flag("normalize"))?;
     let Some(entry) = candidate.find(entries()) else {
         candidate.check_names()?;
         return Err(ApiError::NoSchema);
@@ -73,7 +73,7 @@ pub(super) fn look_up(call: &Call) -> Result<Json, ApiError> {
     entry_json(call, &state, entry)
 }
 
-pub(super) fn register(call: &Call) -> Result<Json, ApiError> {
+pub(super) fn register(call: &RestCall) -> Result<Json, ApiError> {
     call.scope(Alter)?;
     let service = &call.service;
     let submission = submission(call)?;
@@ -89,11 +89,11 @@ pub(super) fn register(call: &Call) -> Result<Json, ApiError> {
     entry_json(call, &service.store.cached(), &entry)
 }
 
-pub(super) fn check(call: &Call) -> Result<Json, ApiError> {
+pub(super) fn check(call: &RestCall) -> Result<Json, ApiError> {
     let state = call.service.store.current()?;
     let subject = call.subject(&state, Describe)?;
     let rules = call.service.rules;
-    let candidate = Candidate::new(&state, subject, &submission(call)?, call.flag("normalize"))?;
+    let candidate = CandidateSchema::new(&state, subject, &submission(call)?, call.flag("normalize"))?;
     let messages = match call.version()? {
         None => candidate.violations(rules, state.live(subject))?,
         Some(LATEST) => candidate.violations(rules, state.live(subject).next_back().into_iter())?,
@@ -109,13 +109,13 @@ pub(super) fn check(call: &Call) -> Result<Json, ApiError> {
     Ok(response)
 }
 
-pub(super) fn delete(call: &Call) -> Result<Json, ApiError> {
+pub(super) fn delete(call: &RestCall) -> Result<Json, ApiError> {
     let delete =
         |state: &_| deletion::delete_subject(state, call.subject(state, Alter)?, call.flag("permanent"));
     call.service.store.update(delete).map(Json::from)
 }
 
-pub(super) fn delete_version(call: &Call) -> Result<Json, ApiError> {
+pub(super) fn delete_version(call: &RestCall) -> Result<Json, ApiError> {
     // A retry after an unknown outcome must not delete the version before the latest as well.
     let resolved = std::cell::Cell::new(call.version()?.unwrap_or(LATEST));
     let deleted = call.service.store.update(|state| {

@@ -22,7 +22,7 @@ use tidemill_connect_api::json::{JsonWriter, Payload, SerializationPlan, read_sc
 use tidemill_connect_api::{ConfigKey, ConfigType, Converter, DataError, Datum, Schema, Settings};
 
 use super::kind::ConverterKind;
-use plain::Plain;
+use plain::SchemalessValue;
 
 const KEYS: &[ConfigKey] = &[
     ConfigKey::new("schemas.enable", ConfigType::Boolean, "Whether each value includes its schema.")
@@ -163,7 +163,7 @@ impl Converter for JsonConverter {
         let text = std::str::from_utf8(bytes)
             .map_err(|error| invalid_json(&String::from_utf8_lossy(bytes), &error))?;
         if !self.has_schemas {
-            return Ok(Datum::schemaless(parsed::<Plain>(text)?.0));
+            return Ok(Datum::schemaless(parsed::<SchemalessValue>(text)?.0));
         }
         let envelope: Envelope<'_> = serde_json::from_str(text).map_err(|_| DataError::Unreadable {
             value: shortened(text),
@@ -173,7 +173,7 @@ impl Converter for JsonConverter {
         })?;
         let payload = envelope.payload.map_or("null", RawValue::get);
         let Some(schema) = envelope.schema else {
-            return Ok(Datum::schemaless(parsed::<Plain>(payload)?.0));
+            return Ok(Datum::schemaless(parsed::<SchemalessValue>(payload)?.0));
         };
         let payload: serde_json::Value = parsed(payload)?;
         let schema = self.schema(schema.get())?;

@@ -7,9 +7,9 @@ use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use tidemill_connect_api::Value;
 
 /// A value parsed from schemaless JSON.
-pub(super) struct Plain(pub(super) Value);
+pub(super) struct SchemalessValue(pub(super) Value);
 
-impl<'de> Deserialize<'de> for Plain {
+impl<'de> Deserialize<'de> for SchemalessValue {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_any(PlainVisitor).map(Self)
     }
@@ -50,7 +50,7 @@ impl<'de> Visitor<'de> for PlainVisitor {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut elements: A) -> Result<Value, A::Error> {
         let mut values = Vec::new();
-        while let Some(Plain(value)) = elements.next_element()? {
+        while let Some(SchemalessValue(value)) = elements.next_element()? {
             values.push(value);
         }
         Ok(Value::Array(values))
@@ -58,8 +58,8 @@ impl<'de> Visitor<'de> for PlainVisitor {
 
     fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<Value, A::Error> {
         let mut entries = Vec::new();
-        while let Some(Key(name)) = fields.next_key()? {
-            let Plain(value) = fields.next_value()?;
+        while let Some(ObjectKey(name)) = fields.next_key()? {
+            let SchemalessValue(value) = fields.next_value()?;
             entries.push((Value::String(name), value));
         }
         entries.sort_by(|(one, _), (other, _)| one.as_text().cmp(&other.as_text()));
@@ -75,10 +75,10 @@ impl<'de> Visitor<'de> for PlainVisitor {
     }
 }
 
-/// An object key. It is faster to parse than a [`Plain`], which is larger and is copied at each return.
-struct Key(Arc<str>);
+/// An object key. It is faster to parse than a [`SchemalessValue`], which is larger and is copied at each return.
+struct ObjectKey(Arc<str>);
 
-impl<'de> Deserialize<'de> for Key {
+impl<'de> Deserialize<'de> for ObjectKey {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_str(KeyVisitor)
     }
@@ -87,14 +87,14 @@ impl<'de> Deserialize<'de> for Key {
 struct KeyVisitor;
 
 impl Visitor<'_> for KeyVisitor {
-    type Value = Key;
+    type Value = ObjectKey;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str("an object key")
     }
 
-    fn visit_str<E>(self, name: &str) -> Result<Key, E> {
-        Ok(Key(name.into()))
+    fn visit_str<E>(self, name: &str) -> Result<ObjectKey, E> {
+        Ok(ObjectKey(name.into()))
     }
 }
 
@@ -105,7 +105,7 @@ mod tests {
     #[test]
     fn object_keys_are_deduplicated_and_sorted() {
         let text = r#"{"b":1,"a\n":[null,-1,1.5,18446744073709551615],"b":true,"b":"x"}"#;
-        let Plain(value) = serde_json::from_str(text).unwrap();
+        let SchemalessValue(value) = serde_json::from_str(text).unwrap();
         let numbers = [Value::Int64(-1), Value::Float64(1.5), Value::Float64(1.844_674_407_370_955_2e19)];
         let list = Value::Array([vec![Value::Null], numbers.to_vec()].concat());
         let expected = vec![(Value::from("a\n"), list), (Value::from("b"), Value::from("x"))];

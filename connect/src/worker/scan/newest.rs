@@ -6,7 +6,7 @@ use tidemill_connect_api::Record;
 use super::TopicScan;
 use super::events::has_row;
 use crate::converters::is_outage;
-use crate::worker::conversion::Conversion;
+use crate::worker::conversion::RecordConversion;
 use crate::worker::task_error::TaskError;
 
 impl TopicScan {
@@ -15,7 +15,7 @@ impl TopicScan {
     pub(in crate::worker) fn newest_row(
         &self,
         log: &TopicLog,
-        conversion: &mut Conversion,
+        conversion: &mut RecordConversion,
         max_skipped: Option<usize>,
         since_ms: Option<i64>,
     ) -> Result<Option<Record>, TaskError> {

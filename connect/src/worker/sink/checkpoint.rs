@@ -109,7 +109,7 @@ pub(super) enum CleanupMode {
 /// Who has asked for the repair of a target.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(in crate::worker) enum Requester {
+pub(in crate::worker) enum RepairRequester {
     #[default]
     User,
     /// A task that has missed records.
@@ -122,7 +122,7 @@ pub(in crate::worker) enum Requester {
 #[serde(default)]
 pub(super) struct RepairRequest {
     pub(super) id: i64,
-    pub(super) requester: Requester,
+    pub(super) requester: RepairRequester,
 }
 
 /// A target to which another sink has written a topic.
@@ -244,11 +244,11 @@ impl<'a> SinkCheckpoints<'a> {
     pub(in crate::worker) async fn request_repair(
         &self,
         topic: &str,
-        requester: Requester,
+        requester: RepairRequester,
     ) -> Result<(), TaskError> {
         if self
             .pending_repair(topic)
-            .is_some_and(|pending| [requester, Requester::User].contains(&pending.requester))
+            .is_some_and(|pending| [requester, RepairRequester::User].contains(&pending.requester))
         {
             return Ok(());
         }

@@ -12,7 +12,7 @@ use tidemill_client::retention::TopicLog;
 use super::checkpoint::{CleanupMode, SinkCheckpoints, TopicCheckpoint};
 use crate::worker::task_error::{TaskError, explain};
 use crate::worker::task_job::TaskJob;
-use crate::worker::task_thread::Calls;
+use crate::worker::task_thread::ConnectorCalls;
 use crate::worker::verify::{ExtraRows, find_extra_rows};
 
 /// A recreated topic may still be filling, and its missing rows should stay in the target meanwhile. The cleanup
@@ -122,7 +122,7 @@ impl Cleanups {
     }
 
     /// Starts one of the ready cleanups, or a batch of comparisons. Those that have failed most recently come last.
-    pub(super) fn start_next(&mut self, job: &TaskJob, calls: &Arc<Calls>) -> Result<(), TaskError> {
+    pub(super) fn start_next(&mut self, job: &TaskJob, calls: &Arc<ConnectorCalls>) -> Result<(), TaskError> {
         let mut cleanups = std::mem::take(&mut self.ready);
         cleanups.sort_by_key(|cleanup| self.failures.get(&cleanup.topic).map(|failure| failure.ended_ms));
         let Some(extra) = cleanups.first().map(|cleanup| cleanup.extra) else { return Ok(()) };

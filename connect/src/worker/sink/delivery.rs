@@ -11,19 +11,19 @@ use tidemill_connect_api::{Record, SafeOffsets, SinkTask, TargetKind, TopicParti
 
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::TaskJob;
-use crate::worker::task_thread::Calls;
+use crate::worker::task_thread::ConnectorCalls;
 
 /// The connector's task and its uncommitted offsets.
-pub(super) struct Delivery {
+pub(super) struct SinkDelivery {
     job: TaskJob,
     pub(super) task: Box<dyn SinkTask>,
-    pub(super) calls: Arc<Calls>,
+    pub(super) calls: Arc<ConnectorCalls>,
     /// For each partition with records put since the last flush, the offset after the last of them.
     next: BTreeMap<TopicPartition, i64>,
 }
 
-impl Delivery {
-    pub(super) fn new(job: &TaskJob, task: Box<dyn SinkTask>, calls: &Arc<Calls>) -> Self {
+impl SinkDelivery {
+    pub(super) fn new(job: &TaskJob, task: Box<dyn SinkTask>, calls: &Arc<ConnectorCalls>) -> Self {
         Self { job: job.clone(), task, calls: Arc::clone(calls), next: BTreeMap::new() }
     }
 

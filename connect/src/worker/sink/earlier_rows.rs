@@ -8,18 +8,18 @@ use tidemill_client::retention::TopicLog;
 use tidemill_connect_api::{Record, TargetKind, TargetName};
 
 use super::checkpoint::{CleanupMode, PartitionCheckpoint, SinkCheckpoints, TopicCheckpoint};
-use super::delivery::Delivery;
-use super::positions::Positions;
+use super::delivery::SinkDelivery;
+use super::positions::SinkPositions;
 use super::rules::EARLIER_ROWS;
 use super::targets::TargetIds;
 use crate::transforms::Routing;
 use crate::worker::task_error::TaskError;
 
-impl Positions {
+impl SinkPositions {
     /// Returns whether `records` are the first of their topic, and their target has rows that the sink has not written.
     pub(super) fn finds_earlier_rows(
         &self,
-        delivery: &mut Delivery,
+        delivery: &mut SinkDelivery,
         partition: &TopicPartition,
         records: &[Record],
     ) -> Result<bool, TaskError> {
@@ -62,7 +62,7 @@ impl Positions {
     /// The owners of partitions other than 0 may have begun already. Each stores a checkpoint before its first write.
     pub(super) fn has_inherited_offsets(
         &self,
-        delivery: &Delivery,
+        delivery: &SinkDelivery,
         log: &TopicLog,
     ) -> Result<bool, TaskError> {
         let committed = self.committed_partitions(delivery, log)?;
@@ -80,7 +80,7 @@ impl Positions {
     /// Starts the report about earlier rows. It is suspended while the target is known to have another writer.
     pub(super) fn note_earlier_rows(
         &self,
-        delivery: &mut Delivery,
+        delivery: &mut SinkDelivery,
         log: &TopicLog,
         checkpoint: &mut TopicCheckpoint,
         targets: &TargetIds,

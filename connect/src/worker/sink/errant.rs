@@ -11,7 +11,7 @@ use tidemill_client::{BlockingConsumer, ConsumedBatch, Consumer, Polled, TopicPa
 use tidemill_connect_api::{BoxFuture, ConnectorError, ErrantRecords, Origin};
 
 use crate::worker::dead_letters::RawRecord;
-use crate::worker::error_policy::{ErrorPolicy, Stage};
+use crate::worker::error_policy::{ErrorPolicy, ProcessingStage};
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::TaskJob;
 
@@ -42,10 +42,12 @@ impl ErrantReporter {
             let record = record.map_err(TaskError::Batch)?;
             if record.offset == origin.offset {
                 let raw = RawRecord::new(&origin.partition, record);
-                return self.policy.skip(Stage::TaskPut, error, Some(&raw), || origin.to_string());
+                return self.policy.skip(ProcessingStage::TaskPut, error, Some(&raw), || origin.to_string());
             }
         }
-        self.policy.skip(Stage::TaskPut, error, None, || format!("{origin}, which is no longer in the topic"))
+        self.policy.skip(ProcessingStage::TaskPut, error, None, || {
+            format!("{origin}, which is no longer in the topic")
+        })
     }
 }
 

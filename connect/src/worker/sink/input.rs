@@ -7,23 +7,23 @@ use tidemill_client::retention::LogInspector;
 use tidemill_connect_api::{Config, Record, TopicPartition};
 
 use crate::transforms::{full_match_regex, names};
-use crate::worker::conversion::Conversion;
+use crate::worker::conversion::RecordConversion;
 use crate::worker::dead_letters::RawRecord;
 use crate::worker::error_policy::ErrorPolicy;
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::TaskJob;
-use crate::worker::task_thread::Calls;
+use crate::worker::task_thread::ConnectorCalls;
 
 /// The converters, transforms and error policy of a sink task.
 pub(super) struct SinkInput {
-    conversion: Conversion,
+    conversion: RecordConversion,
     pub(super) policy: Arc<ErrorPolicy>,
 }
 
 impl SinkInput {
-    pub(super) fn new(job: &TaskJob, calls: &Calls) -> Result<Self, TaskError> {
+    pub(super) fn new(job: &TaskJob, calls: &ConnectorCalls) -> Result<Self, TaskError> {
         let policy = Arc::new(ErrorPolicy::new(job, calls, None)?);
-        Ok(Self { conversion: Conversion::new(job)?, policy })
+        Ok(Self { conversion: RecordConversion::new(job)?, policy })
     }
 
     /// Converts the records of a batch. A bad record is skipped or fails the task, depending on the error

@@ -28,7 +28,7 @@ mod stored_positions;
 mod targets;
 mod task;
 
-pub(super) use checkpoint::{Requester, SinkCheckpoints, accept_offsets};
+pub(super) use checkpoint::{RepairRequester, SinkCheckpoints, accept_offsets};
 pub(super) use input::subscribed_topics;
 pub(crate) use rules::KEYS;
 pub(super) use task::run;

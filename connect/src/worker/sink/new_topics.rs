@@ -8,12 +8,12 @@ use tidemill_client::retention::TopicLog;
 use tidemill_connect_api::{Record, TargetKind};
 
 use super::checkpoint::SinkCheckpoints;
-use super::delivery::Delivery;
+use super::delivery::SinkDelivery;
 use super::input::subscription;
 use super::rules;
 use super::targets::TargetIds;
 use crate::transforms::names;
-use crate::worker::conversion::Conversion;
+use crate::worker::conversion::RecordConversion;
 use crate::worker::scan::TopicScan;
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::TaskJob;
@@ -30,7 +30,7 @@ pub(super) fn missing_topics(
     job: &TaskJob,
     inspector: &LogInspector,
     started_ms: i64,
-    delivery: &Delivery,
+    delivery: &SinkDelivery,
     logs: &BTreeMap<String, TopicLog>,
 ) -> Result<Vec<String>, TaskError> {
     let config = &job.connector_config;
@@ -61,7 +61,7 @@ pub(super) fn missing_topics(
 pub(super) fn deleted_matches(
     job: &TaskJob,
     inspector: &LogInspector,
-    delivery: &mut Delivery,
+    delivery: &mut SinkDelivery,
     logs: &BTreeMap<String, TopicLog>,
 ) -> Result<Vec<String>, TaskError> {
     if job.id.number != 0 || !names(&job.connector_config, "topics").is_empty() {
@@ -94,7 +94,7 @@ pub(super) fn deleted_matches(
 pub(super) fn renew_preview(
     job: &TaskJob,
     inspector: &LogInspector,
-    delivery: &mut Delivery,
+    delivery: &mut SinkDelivery,
     topic: &str,
     records: &[Record],
 ) -> Result<(), TaskError> {
@@ -111,7 +111,7 @@ pub(super) fn renew_preview(
 /// Shows the sink the newest row of each topic. A row from before `since_ms` may be missed.
 pub(super) fn preview_topics(
     job: &TaskJob,
-    delivery: &mut Delivery,
+    delivery: &mut SinkDelivery,
     logs: &[&TopicLog],
     since_ms: Option<i64>,
 ) -> Result<(), TaskError> {
@@ -123,7 +123,7 @@ pub(super) fn preview_topics(
         return Ok(());
     }
     let scan = TopicScan::new(job, move || calls.is_stopped())?;
-    let mut conversion = Conversion::new(job)?;
+    let mut conversion = RecordConversion::new(job)?;
     for log in logs {
         match scan.newest_row(log, &mut conversion, Some(MAX_SKIPPED), since_ms) {
             // The topic was deleted meanwhile.

@@ -7,10 +7,10 @@ use tidemill_client::{AutoOffsetReset, BlockingConsumer, TopicPartition};
 use tidemill_connect_api::{TargetKind, TargetName};
 
 use super::checkpoint::{
-    PartitionCheckpoint, Requester, SinkCheckpoints, StoredTarget, TopicCheckpoint, partition_name,
+    PartitionCheckpoint, RepairRequester, SinkCheckpoints, StoredTarget, TopicCheckpoint, partition_name,
 };
-use super::delivery::Delivery;
-use super::rules::{self, Loss, LossAction};
+use super::delivery::SinkDelivery;
+use super::rules::{self, LossAction, RecordLoss};
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::TaskJob;
 
@@ -83,7 +83,7 @@ impl PartitionReader<'_> {
     /// Brings the partition into the topic's `epoch`, and updates its phase and its checkpoint.
     pub(super) fn check(
         &self,
-        delivery: &mut Delivery,
+        delivery: &mut SinkDelivery,
         assigned: &mut AssignedPartition,
         topic: &TopicCheckpoint,
     ) -> Result<(), TaskError> {
@@ -97,7 +97,7 @@ impl PartitionReader<'_> {
                 return self.start_at_beginning(delivery, assigned, &topic.epoch);
             }
             let checkpoints = SinkCheckpoints::new(self.job);
-            let request = checkpoints.request_repair(&self.log.name, Requester::RestoredTarget);
+            let request = checkpoints.request_repair(&self.log.name, RepairRequester::RestoredTarget);
             return delivery.calls.ask_cluster(request);
         }
         let stores_offsets = delivery.stores_offsets();
@@ -131,7 +131,7 @@ impl PartitionReader<'_> {
 
     fn check_position(
         &self,
-        delivery: &mut Delivery,
+        delivery: &mut SinkDelivery,
         assigned: &mut AssignedPartition,
         epoch: &str,
     ) -> Result<(), TaskError> {
@@ -175,7 +175,7 @@ impl PartitionReader<'_> {
         self.job.shared.clock.now().wall_ms
     }
 
-    fn has_lost_rows(&self, delivery: &Delivery) -> Result<bool, TaskError> {
+    fn has_lost_rows(&self, delivery: &SinkDelivery) -> Result<bool, TaskError> {
         delivery
             .calls
             .ask_cluster(async { self.inspector.has_lost_rows(self.log).await.map_err(TaskError::Topics) })
@@ -189,14 +189,14 @@ impl PartitionReader<'_> {
     /// Starts a new reader, or one whose offsets are void, at the log start offset.
     fn start_at_beginning(
         &self,
-        delivery: &mut Delivery,
+        delivery: &mut SinkDelivery,
         assigned: &mut AssignedPartition,
         epoch: &str,
     ) -> Result<(), TaskError> {
         let kind = delivery.kind(&self.log.name);
         let is_incomplete = kind != TargetKind::Stream && self.has_lost_rows(delivery)?;
-        if is_incomplete && self.action.stops_at(&Loss::Beginning, kind) {
-            return self.stop(assigned, None, &Loss::Beginning, kind);
+        if is_incomplete && self.action.stops_at(&RecordLoss::Beginning, kind) {
+            return self.stop(assigned, None, &RecordLoss::Beginning, kind);
         }
         let start = self.log.range(self.partition.partition).start;
         let checkpoint = PartitionCheckpoint {
@@ -206,7 +206,7 @@ impl PartitionReader<'_> {
             earlier_target: assigned.checkpoint.as_ref().and_then(PartitionCheckpoint::last_target),
             was_written: assigned.checkpoint.as_ref().is_some_and(|earlier| !earlier.is_unwritten()),
             is_epoch_stored: !epoch.is_empty() && delivery.stores_offsets(),
-            skipped: is_incomplete.then(|| rules::skip_message(&self.log.name, &Loss::Beginning)),
+            skipped: is_incomplete.then(|| rules::skip_message(&self.log.name, &RecordLoss::Beginning)),
             ..PartitionCheckpoint::default()
         };
         if !epoch.is_empty() {
@@ -234,7 +234,7 @@ impl PartitionReader<'_> {
     /// As in Kafka Connect, `auto.offset.reset` applies. A keyed target may get records again, but must miss none.
     fn resume_without_offset(
         &self,
-        delivery: &mut Delivery,
+        delivery: &mut SinkDelivery,
         assigned: &mut AssignedPartition,
         checkpoint: &PartitionCheckpoint,
     ) -> Result<(), TaskError> {
@@ -256,7 +256,7 @@ impl PartitionReader<'_> {
     /// Continues at `position`, unless records after it are lost.
     fn resume(
         &self,
-        delivery: &mut Delivery,
+        delivery: &mut SinkDelivery,
         assigned: &mut AssignedPartition,
         position: i64,
     ) -> Result<(), TaskError> {
@@ -269,7 +269,9 @@ impl PartitionReader<'_> {
         if self.action.stops_at(&loss, kind) || self.reset == AutoOffsetReset::None {
             if self.action == LossAction::Repair && !self.has_lost_rows(delivery)? {
                 let checkpoints = SinkCheckpoints::new(self.job);
-                delivery.calls.ask_cluster(checkpoints.request_repair(&self.log.name, Requester::Task))?;
+                delivery
+                    .calls
+                    .ask_cluster(checkpoints.request_repair(&self.log.name, RepairRequester::Task))?;
             }
             return self.stop(assigned, Some(position), &loss, kind);
         }
@@ -294,22 +296,22 @@ impl PartitionReader<'_> {
 
     fn find_loss(
         &self,
-        delivery: &mut Delivery,
+        delivery: &mut SinkDelivery,
         offset: i64,
         caught_up_ms: i64,
-    ) -> Result<Option<Loss>, TaskError> {
+    ) -> Result<Option<RecordLoss>, TaskError> {
         // Only a sink that applies deletes needs tombstones.
         if delivery.kind(&self.log.name) != TargetKind::Table {
-            return Ok(self.log.out_of_range(self.partition.partition, offset).map(Loss::Gap));
+            return Ok(self.log.out_of_range(self.partition.partition, offset).map(RecordLoss::Gap));
         }
         let position = ReadPosition::new(self.partition.partition, offset, caught_up_ms);
         let found =
             delivery.calls.until_stopped(self.inspector.find_gap(self.log, position, self.now_ms()))?;
-        Ok(found.map_err(TaskError::Inspect)?.map(Loss::Gap))
+        Ok(found.map_err(TaskError::Inspect)?.map(RecordLoss::Gap))
     }
 
     /// Records the progress of a partition that is being read.
-    fn follow(&self, delivery: &mut Delivery, assigned: &mut AssignedPartition) -> Result<(), TaskError> {
+    fn follow(&self, delivery: &mut SinkDelivery, assigned: &mut AssignedPartition) -> Result<(), TaskError> {
         if delivery.has_unflushed(self.partition) {
             return Ok(());
         }
@@ -363,7 +365,7 @@ impl PartitionReader<'_> {
         &self,
         assigned: &mut AssignedPartition,
         position: Option<i64>,
-        loss: &Loss,
+        loss: &RecordLoss,
         kind: TargetKind,
     ) -> Result<(), TaskError> {
         assigned.phase = PartitionPhase::Stopped {
@@ -375,7 +377,7 @@ impl PartitionReader<'_> {
 }
 
 /// Returns whether a new partition's offset in the target system is of `epoch`, unless it is from a backup.
-fn has_comparable_offset(delivery: &mut Delivery, assigned: &mut AssignedPartition, epoch: &str) -> bool {
+fn has_comparable_offset(delivery: &mut SinkDelivery, assigned: &mut AssignedPartition, epoch: &str) -> bool {
     let PartitionPhase::Unchecked(stored) = assigned.phase else { return false };
     let is_comparable =
         |checkpoint: &&mut PartitionCheckpoint| checkpoint.is_epoch_stored && checkpoint.epoch == epoch;

@@ -19,9 +19,9 @@ use tidemill_client::{AutoOffsetReset, BlockingConsumer, TopicPartition};
 use tidemill_connect_api::{TargetKind, TargetName, TopicBinding};
 
 use super::checkpoint::SinkCheckpoints;
-use super::checkpoint::{OtherSinkTarget, Requester, StoredTarget, TopicCheckpoint};
+use super::checkpoint::{OtherSinkTarget, RepairRequester, StoredTarget, TopicCheckpoint};
 use super::cleanup::Cleanups;
-use super::delivery::Delivery;
+use super::delivery::SinkDelivery;
 use super::isolation::FailedTopics;
 use super::new_topics::{deleted_matches, missing_topics, preview_topics};
 use super::order_warnings::order_warning;
@@ -32,7 +32,7 @@ use super::shared_targets::SharedTargets;
 use super::targets::{TargetIds, has_other_address, has_other_name};
 use crate::transforms::Routing;
 use crate::worker::task_error::{TaskError, explain};
-use crate::worker::task_health::Health;
+use crate::worker::task_health::TaskProblems;
 use crate::worker::task_job::TaskJob;
 
 /// The time between checks, which bounds how long a dropped target goes unnoticed.
@@ -41,7 +41,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const WAIT_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The positions of one sink task.
-pub(super) struct Positions {
+pub(super) struct SinkPositions {
     pub(super) job: TaskJob,
     pub(super) inspector: LogInspector,
     /// When the task started, in epoch milliseconds.
@@ -77,7 +77,7 @@ struct TopicFacts<'a> {
     targets: &'a TargetIds,
 }
 
-impl Positions {
+impl SinkPositions {
     pub(super) fn new(job: &TaskJob, failed: FailedTopics) -> Result<Self, TaskError> {
         let consumer = job.shared.config.consumer(None, &job.connector_config).map_err(TaskError::Client)?;
         Ok(Self {
@@ -152,7 +152,7 @@ impl Positions {
             // These topics continue by themselves once the cause is gone.
             warnings.append(&mut failures);
         }
-        self.job.health.report(Health { warnings, failures }, &self.job.masked);
+        self.job.health.report(TaskProblems { warnings, failures }, &self.job.masked);
     }
 
     /// Checks all partitions. The sink must have been flushed.
@@ -160,7 +160,7 @@ impl Positions {
     /// An outage of the Kafka cluster only postpones the check, because the consumer waits for the cluster too.
     pub(super) fn check(
         &mut self,
-        delivery: &mut Delivery,
+        delivery: &mut SinkDelivery,
         consumer: &BlockingConsumer,
     ) -> Result<(), TaskError> {
         let checked = self.check_topics(delivery, consumer);
@@ -183,7 +183,7 @@ impl Positions {
 
     fn check_topics(
         &mut self,
-        delivery: &mut Delivery,
+        delivery: &mut SinkDelivery,
         consumer: &BlockingConsumer,
     ) -> Result<(), TaskError> {
         self.load_checkpoints(delivery)?;
@@ -257,7 +257,7 @@ impl Positions {
         unread.into_iter().filter_map(|topic| logs.get(topic)).collect()
     }
 
-    pub(super) fn has_lost_rows(&self, delivery: &Delivery, log: &TopicLog) -> Result<bool, TaskError> {
+    pub(super) fn has_lost_rows(&self, delivery: &SinkDelivery, log: &TopicLog) -> Result<bool, TaskError> {
         delivery
             .calls
             .ask_cluster(async { self.inspector.has_lost_rows(log).await.map_err(TaskError::Topics) })
@@ -274,7 +274,7 @@ impl Positions {
     /// Tells the connector the log and the epoch of a topic, and returns its [stored targets](Self::stored_targets).
     fn bind(
         &self,
-        delivery: &mut Delivery,
+        delivery: &mut SinkDelivery,
         log: &TopicLog,
         checkpoint: &TopicCheckpoint,
     ) -> Vec<StoredTarget> {
@@ -301,7 +301,7 @@ impl Positions {
     /// another task must do that first.
     fn current_epoch(
         &mut self,
-        delivery: &mut Delivery,
+        delivery: &mut SinkDelivery,
         log: &TopicLog,
         targets: &TargetIds,
     ) -> Result<Option<TopicCheckpoint>, TaskError> {
@@ -317,7 +317,7 @@ impl Positions {
         let mut rewind = request.map(|request| Rewind::Requested(request.requester)).or(found);
         let kind = delivery.kind(&log.name);
         if kind != TargetKind::Stream {
-            let requested = rewind.filter(|rewind| *rewind == Rewind::Requested(Requester::User));
+            let requested = rewind.filter(|rewind| *rewind == Rewind::Requested(RepairRequester::User));
             rewind = requested.or(self.follow_settings(delivery, log, &mut checkpoint)?).or(rewind);
         }
         let checkpoints = SinkCheckpoints::new(&self.job);
@@ -363,7 +363,7 @@ impl Positions {
     /// Returns why the offsets of a topic are void, if its log or its target has changed.
     fn find_rewind(
         &self,
-        delivery: &mut Delivery,
+        delivery: &mut SinkDelivery,
         log: &TopicLog,
         checkpoint: &TopicCheckpoint,
         targets: &TargetIds,
@@ -403,7 +403,7 @@ impl Positions {
 
     fn check_partition(
         &mut self,
-        delivery: &mut Delivery,
+        delivery: &mut SinkDelivery,
         consumer: &BlockingConsumer,
         partition: &TopicPartition,
         facts: &TopicFacts<'_>,

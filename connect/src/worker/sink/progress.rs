@@ -5,18 +5,18 @@ use std::collections::BTreeMap;
 use tidemill_client::BlockingConsumer;
 use tidemill_client::retention::TopicLog;
 
-use super::delivery::Delivery;
+use super::delivery::SinkDelivery;
 use super::partition::PartitionPhase;
-use super::positions::Positions;
+use super::positions::SinkPositions;
 use super::rules;
 use crate::worker::task_error::TaskError;
 
-impl Positions {
+impl SinkPositions {
     /// Tells the task its positions, and lets it write the records that have waited for them. `logs` must have been described
     /// after the last flush.
     pub(super) fn tell_progress(
         &mut self,
-        delivery: &mut Delivery,
+        delivery: &mut SinkDelivery,
         consumer: &BlockingConsumer,
         logs: &BTreeMap<String, TopicLog>,
     ) -> Result<(), TaskError> {

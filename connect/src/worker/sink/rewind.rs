@@ -3,7 +3,7 @@
 
 use tidemill_client::retention::TopicLog;
 
-use super::checkpoint::{CleanupMode, Requester, TopicCheckpoint};
+use super::checkpoint::{CleanupMode, RepairRequester, TopicCheckpoint};
 use super::cleanup;
 use super::rules::LossAction;
 
@@ -22,7 +22,7 @@ pub(super) enum Rewind {
     RecreatedTopic,
     /// The sink has written another topic to the target instead of this one.
     Overwritten,
-    Requested(Requester),
+    Requested(RepairRequester),
     /// A task ended before it had stored the identity of its target, and was last caught up at this time.
     UnknownTarget {
         caught_up_ms: i64,
@@ -36,9 +36,9 @@ impl Rewind {
             Self::Reconfigured => "the connector's configuration has changed",
             Self::RecreatedTopic => "the topic was recreated",
             Self::Overwritten => "the sink has written another topic to its target",
-            Self::Requested(Requester::RestoredTarget) => "its target was restored from a backup",
-            Self::Requested(Requester::User) => cleanup::REQUESTED,
-            Self::Requested(Requester::Task) => cleanup::MISSED_CHANGES,
+            Self::Requested(RepairRequester::RestoredTarget) => "its target was restored from a backup",
+            Self::Requested(RepairRequester::User) => cleanup::REQUESTED,
+            Self::Requested(RepairRequester::Task) => cleanup::MISSED_CHANGES,
             Self::UnknownTarget { .. } => "its target may have been replaced",
         }
     }
@@ -93,7 +93,7 @@ impl StaleRowFindings<'_> {
                 checkpoint.cleanup = None;
                 checkpoint.may_have_foreign_rows = false;
             }
-            Rewind::Requested(Requester::User) => checkpoint.cleanup = Some(CleanupMode::Requested),
+            Rewind::Requested(RepairRequester::User) => checkpoint.cleanup = Some(CleanupMode::Requested),
             _ if !repairs => checkpoint.cleanup = None,
             Rewind::Reconfigured | Rewind::Overwritten | Rewind::FilledTarget { has_other_name: true } => {
                 checkpoint.schedule_comparison()

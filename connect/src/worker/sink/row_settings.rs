@@ -9,8 +9,8 @@ use tidemill_client::retention::TopicLog;
 use tidemill_connect_api::TargetKind;
 
 use super::checkpoint::{CleanupMode, TopicCheckpoint};
-use super::delivery::Delivery;
-use super::positions::Positions;
+use super::delivery::SinkDelivery;
+use super::positions::SinkPositions;
 use super::rewind::Rewind;
 use super::rules::LossAction;
 use crate::transforms::Routing;
@@ -21,9 +21,9 @@ use crate::worker::task_job::TaskJob;
 /// The worker's own keys, each with those below it.
 const WORKER_KEYS: [&str; 2] = ["transforms", "predicates"];
 
-impl Positions {
+impl SinkPositions {
     /// Returns the digest of the current settings.
-    pub(super) fn row_settings(&self, delivery: &mut Delivery) -> Option<String> {
+    pub(super) fn row_settings(&self, delivery: &mut SinkDelivery) -> Option<String> {
         Some(digest(&self.job, delivery.task.target()?.row_keys()))
     }
 
@@ -31,7 +31,7 @@ impl Positions {
     /// write it again. If it cannot, the target is reported.
     pub(super) fn follow_settings(
         &mut self,
-        delivery: &mut Delivery,
+        delivery: &mut SinkDelivery,
         log: &TopicLog,
         checkpoint: &mut TopicCheckpoint,
     ) -> Result<Option<Rewind>, TaskError> {
@@ -63,7 +63,7 @@ impl Positions {
     /// Returns whether the sink has written or dropped a record of a topic in its current epoch.
     fn has_consumed(
         &self,
-        delivery: &Delivery,
+        delivery: &SinkDelivery,
         log: &TopicLog,
         topic: &TopicCheckpoint,
     ) -> Result<bool, TaskError> {
@@ -77,7 +77,7 @@ impl Positions {
     /// Returns the partitions of a topic for which the sink's group has an offset above 0.
     pub(super) fn committed_partitions(
         &self,
-        delivery: &Delivery,
+        delivery: &SinkDelivery,
         log: &TopicLog,
     ) -> Result<Vec<i32>, TaskError> {
         let group = offsets::group(&self.job.id.connector, &self.job.connector_config);

@@ -60,7 +60,7 @@ pub(super) enum LossAction {
 
 /// Records that a sink cannot read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Loss {
+pub(super) enum RecordLoss {
     /// The sink has a position, and records after it are gone.
     #[error(transparent)]
     Gap(Gap),
@@ -81,10 +81,10 @@ impl LossAction {
     /// Returns whether a loss stops the topic.
     ///
     /// A sink that applies no deletes may read a stream of events, so it may start at any point of it.
-    pub(super) fn stops_at(self, loss: &Loss, kind: TargetKind) -> bool {
+    pub(super) fn stops_at(self, loss: &RecordLoss, kind: TargetKind) -> bool {
         let is_wrong = match kind {
             TargetKind::Table => true,
-            TargetKind::Rows => *loss != Loss::Beginning,
+            TargetKind::Rows => *loss != RecordLoss::Beginning,
             _ => false,
         };
         is_wrong && self != Self::Skip
@@ -95,7 +95,7 @@ impl LossAction {
 pub(super) const STOPPED: &str = "stopped reading topic ";
 
 /// Returns the status message for a topic that has lost records.
-pub(super) fn stop_message(job: &TaskJob, topic: &str, loss: &Loss, kind: TargetKind) -> String {
+pub(super) fn stop_message(job: &TaskJob, topic: &str, loss: &RecordLoss, kind: TargetKind) -> String {
     if kind == TargetKind::Stream {
         return format!(
             "{STOPPED}{topic}, because auto.offset.reset is none and {loss}. To continue without these records, set \
@@ -116,7 +116,7 @@ pub(super) fn failure_message(topic: &str, cause: &str, is_retried: bool) -> Str
 }
 
 /// Returns the status message for records that the sink has skipped.
-pub(super) fn skip_message(topic: &str, loss: &Loss) -> String {
+pub(super) fn skip_message(topic: &str, loss: &RecordLoss) -> String {
     format!("the target of topic {topic} is incomplete: {loss}")
 }
 

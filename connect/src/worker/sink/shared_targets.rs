@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tidemill_client::retention::LogInspector;
 use tidemill_connect_api::{ConnectorError, Record, TargetKind, TargetName};
 
-use super::delivery::Delivery;
+use super::delivery::SinkDelivery;
 use super::key_changes::is_keyless_event;
 use super::rules::OTHER_WRITERS;
 use crate::transforms::{Routing, routed_topic};
@@ -29,7 +29,7 @@ impl SharedTargets {
         &mut self,
         job: &TaskJob,
         inspector: &LogInspector,
-        delivery: &mut Delivery,
+        delivery: &mut SinkDelivery,
         assigned: &[&str],
     ) -> Result<(), TaskError> {
         let mut topics_by_target: BTreeMap<String, Vec<String>> = BTreeMap::new();
@@ -74,7 +74,7 @@ impl SharedTargets {
 
 /// Returns an error that stops a topic if its records would delete the rows of the target's other writers.
 pub(super) fn check_other_writers(
-    delivery: &mut Delivery,
+    delivery: &mut SinkDelivery,
     topic: &Arc<str>,
     records: &[Record],
 ) -> Result<(), TaskError> {

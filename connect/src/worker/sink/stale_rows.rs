@@ -9,19 +9,19 @@ use tidemill_client::retention::TopicLog;
 use tidemill_connect_api::{SinkTarget, TargetKind};
 
 use super::checkpoint::{CleanupMode, OtherSinkTarget, SinkCheckpoints, StoredTarget, TopicCheckpoint};
-use super::delivery::Delivery;
+use super::delivery::SinkDelivery;
 use super::input::subscription;
 use super::key_changes::has_gained_key;
-use super::positions::Positions;
+use super::positions::SinkPositions;
 use super::rules::{self, LossAction};
 use super::targets::TargetIds;
 use crate::worker::task_error::TaskError;
 
-impl Positions {
+impl SinkPositions {
     /// Advances the deletion of stale rows. Returns the message about them, if some may remain.
     pub(super) fn clean_up(
         &mut self,
-        delivery: &mut Delivery,
+        delivery: &mut SinkDelivery,
         log: &TopicLog,
         mut checkpoint: TopicCheckpoint,
         targets: &TargetIds,
@@ -69,7 +69,7 @@ impl Positions {
     /// Schedules a cleanup if keyed rows have followed keyless ones in the current epoch.
     fn note_gained_key(
         &mut self,
-        delivery: &mut Delivery,
+        delivery: &mut SinkDelivery,
         log: &TopicLog,
         checkpoint: &mut TopicCheckpoint,
     ) -> Result<(), TaskError> {
@@ -94,7 +94,7 @@ impl Positions {
     /// documents of a predecessor may have higher versions.
     fn note_predecessors(
         &self,
-        delivery: &mut Delivery,
+        delivery: &mut SinkDelivery,
         log: &TopicLog,
         checkpoint: &mut TopicCheckpoint,
         targets: &TargetIds,
@@ -162,7 +162,12 @@ impl Positions {
 
     /// Returns whether the configuration declares other writers, or another sink has written to the target of a topic
     /// or to one that it had before.
-    pub(super) fn shares_target(&self, delivery: &mut Delivery, log: &TopicLog, targets: &TargetIds) -> bool {
+    pub(super) fn shares_target(
+        &self,
+        delivery: &mut SinkDelivery,
+        log: &TopicLog,
+        targets: &TargetIds,
+    ) -> bool {
         if self.has_other_writers {
             return true;
         }
@@ -174,7 +179,7 @@ impl Positions {
     }
 
     /// Returns whether another sink writes another topic to the target of a topic.
-    fn is_merged(&self, delivery: &mut Delivery, log: &TopicLog, targets: &TargetIds) -> bool {
+    fn is_merged(&self, delivery: &mut SinkDelivery, log: &TopicLog, targets: &TargetIds) -> bool {
         let Some(target) = delivery.task.target() else { return false };
         let own: Vec<StoredTarget> = match targets.current(target, &log.name, None) {
             Some(current) => vec![current],

@@ -10,17 +10,17 @@ use tidemill_connect_api::{Record, TargetName};
 use super::checkpoint::{
     PartitionCheckpoint, SinkCheckpoints, StoredTarget, TopicCheckpoint, partition_name,
 };
-use super::delivery::Delivery;
+use super::delivery::SinkDelivery;
 use super::key_changes::KeyUse;
 use super::new_topics::renew_preview;
-use super::positions::Positions;
+use super::positions::SinkPositions;
 use super::rules::LossAction;
 use super::shared_targets::check_other_writers;
 use super::targets::TargetIds;
 use crate::transforms::Routing;
 use crate::worker::task_error::TaskError;
 
-impl Positions {
+impl SinkPositions {
     /// Returns the current checkpoint of a partition of this task, or the stored one of another task.
     pub(super) fn partition_checkpoint(&self, topic: &str, partition: i32) -> Option<PartitionCheckpoint> {
         match self.assigned.get(&TopicPartition::new(topic, partition)) {
@@ -55,7 +55,7 @@ impl Positions {
         })
     }
 
-    pub(super) fn load_checkpoints(&mut self, delivery: &Delivery) -> Result<(), TaskError> {
+    pub(super) fn load_checkpoints(&mut self, delivery: &SinkDelivery) -> Result<(), TaskError> {
         if !self.has_new_partitions {
             return Ok(());
         }
@@ -80,7 +80,7 @@ impl Positions {
     /// of keys, or cause a warning.
     pub(super) fn prepare_delivery(
         &mut self,
-        delivery: &mut Delivery,
+        delivery: &mut SinkDelivery,
         partition: &TopicPartition,
         records: &[Record],
     ) -> Result<(), TaskError> {
@@ -137,7 +137,7 @@ impl Positions {
     }
 
     /// Stores the identity of the targets that were created since the last check, before their partitions are revoked.
-    pub(super) fn store_new_targets(&mut self, delivery: &mut Delivery) -> Result<(), TaskError> {
+    pub(super) fn store_new_targets(&mut self, delivery: &mut SinkDelivery) -> Result<(), TaskError> {
         /// An outage must not keep the task from stopping.
         const LIMIT: Duration = Duration::from_secs(2);
         if delivery.calls.is_abandoned() {
@@ -170,7 +170,7 @@ impl Positions {
         Ok(())
     }
 
-    pub(super) fn store_checkpoints(&mut self, delivery: &Delivery) -> Result<(), TaskError> {
+    pub(super) fn store_checkpoints(&mut self, delivery: &SinkDelivery) -> Result<(), TaskError> {
         let offsets = &self.job.shared.offsets;
         let mut entries = Vec::new();
         for (partition, assigned) in self.assigned.iter().filter(|(_, assigned)| assigned.is_worth_storing())

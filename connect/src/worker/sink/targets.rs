@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use tidemill_connect_api::{SinkTarget, TargetKind, TargetName};
 
 use super::checkpoint::{StoredTarget, TopicCheckpoint};
-use super::delivery::Delivery;
+use super::delivery::SinkDelivery;
 use crate::worker::task_error::TaskError;
 
 /// The current ids of some targets, by name. A target that does not exist is omitted.
@@ -13,7 +13,7 @@ use crate::worker::task_error::TaskError;
 pub(super) struct TargetIds(BTreeMap<String, Option<String>>);
 
 impl TargetIds {
-    pub(super) fn look_up(delivery: &mut Delivery, mut names: Vec<String>) -> Result<Self, TaskError> {
+    pub(super) fn look_up(delivery: &mut SinkDelivery, mut names: Vec<String>) -> Result<Self, TaskError> {
         names.retain(|name| !name.is_empty());
         names.sort();
         names.dedup();
@@ -43,7 +43,7 @@ impl TargetIds {
     /// Returns whether the target that has replaced `stored` may have rows.
     pub(super) fn has_rows(
         &self,
-        delivery: &mut Delivery,
+        delivery: &mut SinkDelivery,
         topic: &str,
         stored: &StoredTarget,
     ) -> Result<bool, TaskError> {
@@ -58,7 +58,11 @@ impl TargetIds {
     }
 
     /// Returns whether a target is missing or has no rows; `None` if the task may not read it.
-    pub(super) fn is_empty(&self, delivery: &mut Delivery, name: &str) -> Result<Option<bool>, TaskError> {
+    pub(super) fn is_empty(
+        &self,
+        delivery: &mut SinkDelivery,
+        name: &str,
+    ) -> Result<Option<bool>, TaskError> {
         match delivery.task.target().filter(|_| self.0.contains_key(name)) {
             Some(target) => Ok(delivery.calls.call("is_empty", target.is_empty(name))?),
             None => Ok(Some(true)),
@@ -71,7 +75,7 @@ impl TargetIds {
     /// with its contents, so they are delivered only to a missing or empty one.
     pub(super) fn is_void(
         &self,
-        delivery: &mut Delivery,
+        delivery: &mut SinkDelivery,
         topic: &str,
         stored: &StoredTarget,
     ) -> Result<bool, TaskError> {
@@ -93,13 +97,13 @@ impl TargetIds {
 }
 
 /// Returns whether the target that has replaced `stored` has another name.
-pub(super) fn has_other_name(delivery: &mut Delivery, topic: &str, stored: &StoredTarget) -> bool {
+pub(super) fn has_other_name(delivery: &mut SinkDelivery, topic: &str, stored: &StoredTarget) -> bool {
     let name = delivery.task.target().and_then(|target| current_name(target, topic, Some(stored)));
     name.is_none_or(|name| name != stored.name)
 }
 
 /// Returns whether the sink has written a topic to another address than its current one.
-pub(super) fn has_other_address(delivery: &mut Delivery, checkpoint: &TopicCheckpoint) -> bool {
+pub(super) fn has_other_address(delivery: &mut SinkDelivery, checkpoint: &TopicCheckpoint) -> bool {
     checkpoint.address.is_some()
         && checkpoint.address != delivery.task.target().and_then(|target| target.address())
 }

@@ -13,15 +13,15 @@ use tidemill_client::{BlockingConsumer, Consumer, PollError, Polled, RebalanceLi
 use tidemill_connect_api::SinkTask;
 use tidemill_connect_api::Task;
 
-use super::delivery::Delivery;
+use super::delivery::SinkDelivery;
 use super::errant::ErrantReporter;
 use super::input::SinkInput;
 use super::isolation::FailedTopics;
 
-use super::positions::Positions;
+use super::positions::SinkPositions;
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::{SharedState, TaskJob};
-use crate::worker::task_thread::Calls;
+use crate::worker::task_thread::ConnectorCalls;
 use crate::worker::{active_topics, offsets};
 
 /// The poll timeout, which bounds how late a stop request or a due flush is noticed.
@@ -35,7 +35,7 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 pub(in crate::worker) fn run(
     job: &TaskJob,
     mut task: Box<dyn SinkTask>,
-    calls: &Arc<Calls>,
+    calls: &Arc<ConnectorCalls>,
 ) -> Result<(), TaskError> {
     let mut failed = FailedTopics::default();
     loop {
@@ -50,12 +50,12 @@ pub(in crate::worker) fn run(
 fn run_once(
     job: &TaskJob,
     task: Box<dyn SinkTask>,
-    calls: &Arc<Calls>,
+    calls: &Arc<ConnectorCalls>,
     failed: &mut FailedTopics,
 ) -> Result<(), TaskError> {
     let mut input = SinkInput::new(job, calls)?;
-    let positions = Positions::new(job, failed.clone())?;
-    let sink = RunningSink { delivery: Delivery::new(job, task, calls), positions, failure: None };
+    let positions = SinkPositions::new(job, failed.clone())?;
+    let sink = RunningSink { delivery: SinkDelivery::new(job, task, calls), positions, failure: None };
     let sink = Arc::new(Mutex::new(sink));
     let errant = Arc::new(ErrantReporter::new(job, Arc::clone(&input.policy)));
     match calls.call_until_stopped("start", sink.lock().delivery.task.start(job.context()?, errant)) {
@@ -75,7 +75,7 @@ fn run_once(
 /// Passes consumed records to the sink until the task is stopped.
 fn copy(
     job: &TaskJob,
-    calls: &Calls,
+    calls: &ConnectorCalls,
     consumer: &BlockingConsumer,
     input: &mut SinkInput,
     sink: &Mutex<RunningSink>,
@@ -159,8 +159,8 @@ fn subscribed(job: &TaskJob, listener: Arc<SinkRebalanceListener>) -> Result<Blo
 
 /// The state that the loop shares with the rebalance callbacks.
 struct RunningSink {
-    delivery: Delivery,
-    positions: Positions,
+    delivery: SinkDelivery,
+    positions: SinkPositions,
     /// An error from a rebalance callback, which runs inside `poll`.
     failure: Option<TaskError>,
 }

@@ -18,7 +18,7 @@ use tidemill_connect_api::SourceOffset;
 use super::output::SentRecords;
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::TaskJob;
-use crate::worker::task_thread::Calls;
+use crate::worker::task_thread::ConnectorCalls;
 
 /// The maximum number of unacknowledged source batches.
 const MAX_UNACKNOWLEDGED: usize = 16;
@@ -64,13 +64,13 @@ impl LatestOffsets {
 /// At-least-once delivery: offsets are stored after all preceding records are acknowledged.
 pub(super) struct AtLeastOnce {
     job: TaskJob,
-    calls: Arc<Calls>,
+    calls: Arc<ConnectorCalls>,
     unacknowledged: VecDeque<(SentRecords, Vec<SourceOffset>)>,
     acknowledged: LatestOffsets,
 }
 
 impl AtLeastOnce {
-    pub(super) fn new(job: &TaskJob, calls: &Arc<Calls>) -> Self {
+    pub(super) fn new(job: &TaskJob, calls: &Arc<ConnectorCalls>) -> Self {
         Self {
             job: job.clone(),
             calls: Arc::clone(calls),

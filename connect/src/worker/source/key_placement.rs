@@ -75,8 +75,9 @@ impl KeyPlacement {
             return Some(0);
         }
         let earlier = &self.other_schemas[..self.earlier];
-        let earliest =
-            earlier.iter().find_map(|schema| encoded(topic, key, schema, Equality::SameNumber, converter));
+        let earliest = earlier
+            .iter()
+            .find_map(|schema| encoded(topic, key, schema, NumericTextEquality::SameNumber, converter));
         Some(murmur2_partition(earliest.as_deref().unwrap_or(bytes), partitions))
     }
 
@@ -89,14 +90,14 @@ impl KeyPlacement {
     ) -> Vec<Bytes> {
         self.other_schemas
             .iter()
-            .filter_map(|schema| encoded(topic, key, schema, Equality::SameRow, converter))
+            .filter_map(|schema| encoded(topic, key, schema, NumericTextEquality::SameRow, converter))
             .collect()
     }
 }
 
 /// When the text `70.0` converts to the integer 70. A decimal always does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Equality {
+pub(super) enum NumericTextEquality {
     /// Never, because a text column can have both as keys.
     SameRow,
     /// Always, because the text may be a decimal of `decimal.handling.mode=string`.
@@ -107,7 +108,7 @@ fn encoded(
     topic: &str,
     key: &Datum,
     schema: &Arc<Schema>,
-    equality: Equality,
+    equality: NumericTextEquality,
     converter: &mut dyn Converter,
 ) -> Option<Bytes> {
     let value = converted(&key.value, key.schema.as_ref()?, schema, equality)?;
@@ -115,7 +116,12 @@ fn encoded(
 }
 
 /// Returns the value of schema `to` that names the same row. Fields correspond by position.
-pub(super) fn converted(value: &Value, from: &Schema, to: &Schema, equality: Equality) -> Option<Value> {
+pub(super) fn converted(
+    value: &Value,
+    from: &Schema,
+    to: &Schema,
+    equality: NumericTextEquality,
+) -> Option<Value> {
     if let (Value::Struct(values), SchemaKind::Struct(targets)) = (value, &to.kind) {
         let fields = values.iter().zip(from.fields()).zip(targets);
         let fields = fields
@@ -130,7 +136,7 @@ pub(super) fn converted(value: &Value, from: &Schema, to: &Schema, equality: Equ
             None => return value.check(to).is_ok().then(|| value.clone()),
         },
     };
-    let is_number = from.is_named(DECIMAL) || equality == Equality::SameNumber;
+    let is_number = from.is_named(DECIMAL) || equality == NumericTextEquality::SameNumber;
     let has_no_fraction = |fraction: &str| fraction.bytes().all(|digit| digit == b'0');
     let integer = match text.split_once('.') {
         Some((integer, fraction)) if is_number && has_no_fraction(fraction) => integer,
@@ -160,10 +166,10 @@ mod tests {
     fn a_text_key_with_a_zero_fraction_shares_only_the_partition_of_its_integer() {
         let [text, integer] = [SchemaKind::String, SchemaKind::Int32].map(Schema::new);
         let convert = |key: &str, equality| converted(&Value::from(key), &text, &integer, equality);
-        assert_eq!(convert("70", Equality::SameRow), Some(Value::Int32(70)));
-        assert_eq!(convert("70.0", Equality::SameRow), None);
-        assert_eq!(convert("70.0", Equality::SameNumber), Some(Value::Int32(70)));
-        assert_eq!(convert("70.5", Equality::SameNumber), None);
+        assert_eq!(convert("70", NumericTextEquality::SameRow), Some(Value::Int32(70)));
+        assert_eq!(convert("70.0", NumericTextEquality::SameRow), None);
+        assert_eq!(convert("70.0", NumericTextEquality::SameNumber), Some(Value::Int32(70)));
+        assert_eq!(convert("70.5", NumericTextEquality::SameNumber), None);
     }
 
     #[test]

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tidemill_connect_api::{Converter, Datum, Schema, SchemaKind, Value};
 use tidemill_converters::scrubbed;
 
-use super::key_placement::{Equality, KeyPlacement, converted};
+use super::key_placement::{KeyPlacement, NumericTextEquality, converted};
 use crate::worker::scan::events::field;
 
 pub(super) struct MovedKeys {
@@ -30,7 +30,7 @@ pub(super) struct StoredKey<'a> {
 
 /// Why a stored key cannot be converted to the current schema.
 #[derive(Debug, PartialEq, Eq)]
-enum Mismatch {
+enum KeyMismatch {
     /// No row of the table can have the key.
     NoRow,
     /// The stored bytes do not determine those that the key would get now.
@@ -56,10 +56,10 @@ impl MovedKeys {
                 let bytes = converter.write(topic, &key).ok().flatten();
                 bytes.and_then(|bytes| self.placement.partition(topic, &key, &bytes, converter))
             }
-            Err(Mismatch::NoRow) => None,
+            Err(KeyMismatch::NoRow) => None,
             // The key has other bytes now, and most keys then get another partition.
-            Err(Mismatch::UnknownValue) if stored.has_other_form => return true,
-            Err(Mismatch::UnknownValue) => {
+            Err(KeyMismatch::UnknownValue) if stored.has_other_form => return true,
+            Err(KeyMismatch::UnknownValue) => {
                 let reordered =
                     self.reordered(stored.key).and_then(|key| converter.write(topic, &key).ok()?);
                 self.placement.partition(
@@ -86,34 +86,36 @@ impl MovedKeys {
     }
 
     /// Converts a stored key, which may lack its schema. Fields correspond by name.
-    fn current_value(&self, stored: &Datum) -> Result<Value, Mismatch> {
+    fn current_value(&self, stored: &Datum) -> Result<Value, KeyMismatch> {
         let convert = |from: &Datum, to: &Schema| match from.value {
             // A converter may return the entries in another order than the source wrote them.
-            Value::Map(_) => Err(Mismatch::UnknownValue),
+            Value::Map(_) => Err(KeyMismatch::UnknownValue),
             // Only a schema tells how bytes were encoded.
-            _ if from.schema.is_none() && to.kind == SchemaKind::Bytes => Err(Mismatch::UnknownValue),
-            _ => converted(&from.value, from.schema.as_deref().unwrap_or(to), to, Equality::SameRow)
-                .ok_or(Mismatch::NoRow),
+            _ if from.schema.is_none() && to.kind == SchemaKind::Bytes => Err(KeyMismatch::UnknownValue),
+            _ => {
+                converted(&from.value, from.schema.as_deref().unwrap_or(to), to, NumericTextEquality::SameRow)
+                    .ok_or(KeyMismatch::NoRow)
+            }
         };
         let field_count = match &stored.value {
             Value::Struct(values) => values.len(),
             Value::Map(entries) => entries.len(),
             // The default is part of the key's bytes, and a checkpoint omits it.
             _ if stored.schema.as_ref().is_some_and(|schema| schema.default.is_some()) => {
-                return Err(Mismatch::UnknownValue);
+                return Err(KeyMismatch::UnknownValue);
             }
             _ => return convert(stored, &self.schema),
         };
         if field_count != self.schema.fields().len() {
-            return Err(Mismatch::NoRow);
+            return Err(KeyMismatch::NoRow);
         }
         let mut values = Vec::new();
         for (target, scrubbed) in self.schema.fields().iter().zip(self.scrubbed.fields()) {
             let value = field(stored, &target.name).or_else(|| field(stored, &scrubbed.name));
-            values.push(convert(&value.ok_or(Mismatch::NoRow)?, &target.schema));
+            values.push(convert(&value.ok_or(KeyMismatch::NoRow)?, &target.schema));
         }
-        if values.contains(&Err(Mismatch::NoRow)) {
-            return Err(Mismatch::NoRow);
+        if values.contains(&Err(KeyMismatch::NoRow)) {
+            return Err(KeyMismatch::NoRow);
         }
         values.into_iter().collect::<Result<_, _>>().map(Value::Struct)
     }

@@ -15,11 +15,11 @@ use super::table_topics::RecordPlacement;
 use super::table_topics::TableTopics;
 use super::topic_creation::TopicCreator;
 use crate::worker::active_topics;
-use crate::worker::conversion::Conversion;
-use crate::worker::error_policy::{ErrorPolicy, Stage};
+use crate::worker::conversion::RecordConversion;
+use crate::worker::error_policy::{ErrorPolicy, ProcessingStage};
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::TaskJob;
-use crate::worker::task_thread::Calls;
+use crate::worker::task_thread::ConnectorCalls;
 
 /// Records that were handed to the producer.
 #[derive(Default)]
@@ -41,9 +41,9 @@ impl SentRecords {
 /// The output pipeline of a source task.
 pub(super) struct SourceOutput {
     job: TaskJob,
-    calls: Arc<Calls>,
+    calls: Arc<ConnectorCalls>,
     producer: BlockingProducer,
-    conversion: Conversion,
+    conversion: RecordConversion,
     policy: ErrorPolicy,
     creator: Option<TopicCreator>,
     /// The topics other than those of tables that are known to exist.
@@ -61,12 +61,12 @@ impl SourceOutput {
     /// Creates the pipeline from the connector configuration.
     pub(super) fn new(
         job: &TaskJob,
-        calls: &Arc<Calls>,
+        calls: &Arc<ConnectorCalls>,
         producer: BlockingProducer,
         captures_tables: bool,
     ) -> Result<Self, TaskError> {
         Ok(Self {
-            conversion: Conversion::new(job)?,
+            conversion: RecordConversion::new(job)?,
             policy: ErrorPolicy::new(job, calls, Some(&producer))?,
             creator: TopicCreator::new(job, captures_tables)?,
             existing: HashSet::new(),
@@ -235,7 +235,7 @@ impl SourceOutput {
         };
         let record = noted.map_or_else(|| "a record".to_owned(), |(topic, key)| name(&topic, key.as_ref()));
         if matches!(source, SendError::TooLarge { .. }) && self.policy.is_tolerant() {
-            self.policy.skip(Stage::Produce, &source, None, || record.clone())?;
+            self.policy.skip(ProcessingStage::Produce, &source, None, || record.clone())?;
             return Ok(None);
         }
         Err(TaskError::Send { record, source })

@@ -13,15 +13,15 @@ use tidemill_connect_api::{
 };
 
 use super::moved_keys::{MovedKeys, StoredKey};
-use super::sweep::{Marks, ScanResult, StaleKeyScan, StaleRecord};
+use super::sweep::{RepairMarks, ScanResult, StaleKeyScan, StaleRecord};
 use super::topic_watch::TopicWatch;
 use crate::converters::is_outage;
 use crate::transforms::routed_topic;
-use crate::worker::conversion::Conversion;
+use crate::worker::conversion::RecordConversion;
 use crate::worker::scan::events;
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::TaskJob;
-use crate::worker::task_thread::Calls;
+use crate::worker::task_thread::ConnectorCalls;
 
 /// The checkpoint in which a comparison asks something of a source task.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -42,7 +42,7 @@ impl RepairRequest {
 /// The repairs of one task.
 pub(super) struct Repairs {
     job: TaskJob,
-    calls: Arc<Calls>,
+    calls: Arc<ConnectorCalls>,
     producer: BlockingProducer,
     watch: Arc<TopicWatch>,
     sweep: Option<Sweep>,
@@ -52,7 +52,7 @@ pub(super) struct Repairs {
 struct Sweep {
     table: TableTopic,
     stored_marks: Json,
-    marks: Marks,
+    marks: RepairMarks,
     topic: Arc<str>,
     is_shared: bool,
     /// `None` if there is nothing to find.
@@ -69,7 +69,7 @@ struct Sweep {
 impl Repairs {
     pub(super) fn new(
         job: &TaskJob,
-        calls: &Arc<Calls>,
+        calls: &Arc<ConnectorCalls>,
         producer: BlockingProducer,
         watch: Arc<TopicWatch>,
     ) -> Self {
@@ -103,7 +103,7 @@ impl Repairs {
         })?;
         for (name, topic) in names.into_iter().zip(&topics) {
             let log = logs.get(topic);
-            let marks = Marks {
+            let marks = RepairMarks {
                 topic: topic.clone(),
                 topic_id: log.and_then(|log| log.id.clone()),
                 offsets: log.map(|log| log.end_offsets()).unwrap_or_default(),
@@ -130,7 +130,7 @@ impl Repairs {
         last_key: Option<Bytes>,
         moved_keys: Option<MovedKeys>,
     ) -> Result<(), TaskError> {
-        let marks: Marks = serde_json::from_value(stored_marks.clone()).unwrap_or_default();
+        let marks: RepairMarks = serde_json::from_value(stored_marks.clone()).unwrap_or_default();
         let mut sweep = Sweep {
             // Another connector may route its records to the same topic.
             is_shared: marks.topic != table.name || self.watch.is_shared(&table.name, &marks.topic),
@@ -179,7 +179,7 @@ impl Repairs {
     /// has ended.
     pub(super) fn next_deletes(
         &mut self,
-        conversion: &mut Conversion,
+        conversion: &mut RecordConversion,
         source: &mut dyn TableSource,
     ) -> Result<Option<Vec<ProducerRecord>>, TaskError> {
         let Some(mut sweep) = self.sweep.take() else { return Ok(None) };
@@ -221,7 +221,7 @@ impl Sweep {
     fn deletes(
         &mut self,
         records: Vec<StaleRecord>,
-        conversion: &mut Conversion,
+        conversion: &mut RecordConversion,
         now_ms: i64,
     ) -> Result<Vec<ProducerRecord>, TaskError> {
         let topic = Arc::clone(&self.topic);
@@ -277,7 +277,7 @@ impl Sweep {
     }
 
     /// Returns whether the row of a key belongs in another partition now, and notes that.
-    fn note_if_moved(&mut self, key: &StoredKey<'_>, conversion: &mut Conversion) -> bool {
+    fn note_if_moved(&mut self, key: &StoredKey<'_>, conversion: &mut RecordConversion) -> bool {
         let Some(moved_keys) = &self.moved_keys else { return false };
         let has_moved = moved_keys.has_moved(&self.topic, key, &mut *conversion.key);
         self.has_moved_keys |= has_moved;

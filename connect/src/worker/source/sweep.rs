@@ -32,7 +32,7 @@ const KEY_BYTES: usize = 4 + 16;
 
 /// The end offsets of a topic before a repair sent its rows.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Marks {
+pub(super) struct RepairMarks {
     /// The topic after transforms.
     pub(super) topic: String,
     pub(super) topic_id: Option<String>,
@@ -41,7 +41,7 @@ pub(super) struct Marks {
     pub(super) losses: u32,
 }
 
-impl Marks {
+impl RepairMarks {
     pub(super) fn is_at_start(&self) -> bool {
         self.offsets.values().all(|offset| *offset == 0)
     }
@@ -79,7 +79,7 @@ impl StaleKeyScan {
     pub(super) fn start(
         job: &TaskJob,
         log: TopicLog,
-        marks: &Marks,
+        marks: &RepairMarks,
         finds_tombstones: bool,
     ) -> Result<Self, TaskError> {
         let is_wanted = Arc::new(());

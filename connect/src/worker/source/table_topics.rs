@@ -18,12 +18,12 @@ use crate::converters::is_outage;
 use crate::worker::scan::TopicScan;
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::TaskJob;
-use crate::worker::task_thread::Calls;
+use crate::worker::task_thread::ConnectorCalls;
 
 /// The topics of a task's tables.
 pub(super) struct TableTopics {
     job: TaskJob,
-    calls: Arc<Calls>,
+    calls: Arc<ConnectorCalls>,
     pub(super) watch: Arc<TopicWatch>,
     hashes_keys: bool,
     /// The tables that have had a record in this run, by their topic before transforms.
@@ -78,7 +78,7 @@ impl TableTopics {
     pub(super) fn start(
         job: &TaskJob,
         source: &dyn TableSource,
-        calls: &Arc<Calls>,
+        calls: &Arc<ConnectorCalls>,
     ) -> Result<Self, TaskError> {
         let captured = source.captured_topics();
         let is_captured = |topic: &str| {

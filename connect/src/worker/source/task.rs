@@ -12,12 +12,12 @@ use tidemill_connect_api::{SourceBatch, SourceTask};
 
 use super::commit::{AtLeastOnce, SourceCommit};
 use super::output::SourceOutput;
-use super::transactions::{Transactions, interval};
+use super::transactions::{ExactlyOnce, interval};
 use crate::transforms::Routing;
 use crate::worker::task_error::TaskError;
-use crate::worker::task_health::Health;
+use crate::worker::task_health::TaskProblems;
 use crate::worker::task_job::TaskJob;
-use crate::worker::task_thread::Calls;
+use crate::worker::task_thread::ConnectorCalls;
 
 /// The interval between updates of the status.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
@@ -28,14 +28,14 @@ const SWEEP_SLICE: Duration = Duration::from_millis(200);
 pub(in crate::worker) fn run(
     job: &TaskJob,
     mut task: Box<dyn SourceTask>,
-    calls: &Arc<Calls>,
+    calls: &Arc<ConnectorCalls>,
 ) -> Result<(), TaskError> {
     let shared = &job.shared;
     let captures_tables =
         job.plugin.captures_tables() && Routing::of(&job.connector_config) != Routing::ByRecord;
     let producer = producer(job, captures_tables)?;
     let commit: Box<dyn SourceCommit> = if shared.config.is_exactly_once {
-        let transactions = Transactions::new(job, calls, producer.clone())?;
+        let transactions = ExactlyOnce::new(job, calls, producer.clone())?;
         if !is_current(job, calls)? {
             return Ok(());
         }
@@ -87,7 +87,7 @@ fn producer(job: &TaskJob, captures_tables: bool) -> Result<BlockingProducer, Ta
 
 /// Returns whether this task belongs to the connector's latest task generation. An outdated task would
 /// duplicate the records of its successors.
-fn is_current(job: &TaskJob, calls: &Calls) -> Result<bool, TaskError> {
+fn is_current(job: &TaskJob, calls: &ConnectorCalls) -> Result<bool, TaskError> {
     let configs = &job.shared.configs;
     calls.wait(configs.catch_up())?;
     Ok(configs.get(&job.id.connector).is_some_and(|connector| connector.generation == job.generation))
@@ -96,7 +96,7 @@ fn is_current(job: &TaskJob, calls: &Calls) -> Result<bool, TaskError> {
 /// A running source task.
 struct RunningSource<'a> {
     job: &'a TaskJob,
-    calls: &'a Calls,
+    calls: &'a ConnectorCalls,
     task: Box<dyn SourceTask>,
     output: SourceOutput,
     commit: Box<dyn SourceCommit>,
@@ -161,7 +161,7 @@ impl RunningSource<'_> {
     fn report(&self) {
         let mut warnings = self.task.warnings();
         warnings.extend(self.output.warnings());
-        self.job.health.report(Health { warnings, failures: Vec::new() }, &self.job.masked);
+        self.job.health.report(TaskProblems { warnings, failures: Vec::new() }, &self.job.masked);
     }
 
     /// Commits the source offsets and notifies the connector's task.

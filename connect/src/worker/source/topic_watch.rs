@@ -14,7 +14,7 @@ use tidemill_connect_api::{DeleteRecords, TableTopic};
 
 use super::former_topics::FormerTopics;
 use super::key_placement::StoredSchema;
-use super::sweep::Marks;
+use super::sweep::RepairMarks;
 use super::topic_creation::TopicCreator;
 use crate::storage::TargetState;
 use crate::transforms::routed_topic;
@@ -239,7 +239,7 @@ impl TopicWatch {
     pub(super) async fn finish_repair(
         &self,
         table: &TableTopic,
-        marks: &Marks,
+        marks: &RepairMarks,
         has_unknown_keys: bool,
     ) -> Result<(), TaskError> {
         let name = table.name.as_str();
@@ -265,7 +265,7 @@ impl TopicWatch {
     }
 
     /// Records that the sweep for `marks` has found moved keys, unless their topic was deleted meanwhile.
-    pub(super) async fn note_moved_keys(&self, name: &str, marks: &Marks) -> Result<(), TaskError> {
+    pub(super) async fn note_moved_keys(&self, name: &str, marks: &RepairMarks) -> Result<(), TaskError> {
         let _changes = self.changes.lock().await;
         let mut checkpoint = self.checkpoint(name);
         checkpoint.has_moved_keys |= checkpoint.topic_id == marks.topic_id;

@@ -25,7 +25,7 @@ use super::commit::{LatestOffsets, SourceCommit};
 use super::output::SentRecords;
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::TaskJob;
-use crate::worker::task_thread::Calls;
+use crate::worker::task_thread::ConnectorCalls;
 
 const fn key(name: &'static str, kind: ConfigType, documentation: &'static str) -> ConfigKey {
     ConfigKey::new(name, kind, documentation).group("Exactly Once Support")
@@ -54,9 +54,9 @@ pub(crate) const KEYS: &[ConfigKey] =
     ];
 
 /// Commits records and source offsets in transactions.
-pub(super) struct Transactions {
+pub(super) struct ExactlyOnce {
     job: TaskJob,
-    calls: Arc<Calls>,
+    calls: Arc<ConnectorCalls>,
     producer: BlockingProducer,
     interval: Duration,
     is_open: bool,
@@ -77,11 +77,11 @@ pub(super) fn interval(job: &TaskJob) -> Result<Duration, TaskError> {
     Ok(given.unwrap_or(job.shared.config.offset_flush_interval))
 }
 
-impl Transactions {
+impl ExactlyOnce {
     /// Initializes transactions, which fences the task's previous instance and ends its open transaction.
     pub(super) fn new(
         job: &TaskJob,
-        calls: &Arc<Calls>,
+        calls: &Arc<ConnectorCalls>,
         producer: BlockingProducer,
     ) -> Result<Self, TaskError> {
         let transactions = Self {
@@ -111,7 +111,7 @@ impl Transactions {
     }
 }
 
-impl SourceCommit for Transactions {
+impl SourceCommit for ExactlyOnce {
     fn begin(&mut self) -> Result<(), TaskError> {
         if !self.is_open {
             self.producer.begin_transaction().map_err(TaskError::Transaction)?;

@@ -13,7 +13,7 @@
 use tidemill_connect_api::sort::Sorter;
 use tidemill_connect_api::{RowChange, TargetRow};
 
-use super::report::Difference;
+use super::report::RowDifference;
 use crate::worker::task_error::TaskError;
 
 /// The kind of an entry, which is stored as its index in [`EntryKind::ALL`].
@@ -31,7 +31,7 @@ enum EntryKind {
     Row,
     /// A change after the compared offsets.
     Excuse,
-    Suspect(Difference),
+    Suspect(RowDifference),
 }
 
 impl EntryKind {
@@ -43,9 +43,9 @@ impl EntryKind {
         Self::Remove,
         Self::Row,
         Self::Excuse,
-        Self::Suspect(Difference::OnlyInTopic),
-        Self::Suspect(Difference::OnlyInTable),
-        Self::Suspect(Difference::Values),
+        Self::Suspect(RowDifference::OnlyInTopic),
+        Self::Suspect(RowDifference::OnlyInTable),
+        Self::Suspect(RowDifference::Values),
     ];
 
     fn code(self) -> u8 {
@@ -111,7 +111,7 @@ impl SortedEntries {
 
 /// Both sides of a comparison.
 #[derive(Default)]
-pub(super) struct Comparison {
+pub(super) struct TableComparison {
     entries: SortedEntries,
     /// The sequence number of the last change that deleted all rows.
     cleared: u64,
@@ -157,7 +157,7 @@ impl KeyState {
     }
 }
 
-impl Comparison {
+impl TableComparison {
     /// Adds the next change of the topic.
     pub(super) fn add_change(&mut self, change: &RowChange) -> Result<(), TaskError> {
         match change {
@@ -201,10 +201,10 @@ impl Comparison {
         let mut suspects = Suspects::default();
         self.entries.fold(add, |key, state| {
             let difference = match state.copies.cmp(&state.rows) {
-                std::cmp::Ordering::Greater => Difference::OnlyInTopic,
-                std::cmp::Ordering::Less => Difference::OnlyInTable,
+                std::cmp::Ordering::Greater => RowDifference::OnlyInTopic,
+                std::cmp::Ordering::Less => RowDifference::OnlyInTable,
                 _ if state.rows > 0 && state.digest.is_some_and(|digest| digest != state.row_digest) => {
-                    Difference::Values
+                    RowDifference::Values
                 }
                 _ => return Ok(()),
             };
@@ -241,13 +241,13 @@ impl Suspects {
     /// Visits each difference with its row, and returns the number of excused keys.
     pub(super) fn finish(
         self,
-        mut visit: impl FnMut(Difference, TargetRow) -> Result<(), TaskError>,
+        mut visit: impl FnMut(RowDifference, TargetRow) -> Result<(), TaskError>,
     ) -> Result<u64, TaskError> {
         if self.are_all_excused {
             return Ok(self.count);
         }
         // The entry of a suspect precedes its excuses.
-        let add = |state: &mut Option<(Difference, Vec<u8>)>, entry: ComparisonEntry<'_>| {
+        let add = |state: &mut Option<(RowDifference, Vec<u8>)>, entry: ComparisonEntry<'_>| {
             *state = match entry.kind {
                 EntryKind::Suspect(difference) => Some((difference, entry.version.to_vec())),
                 _ => None,
@@ -274,7 +274,7 @@ mod tests {
 
     #[test]
     fn only_keys_that_differ_and_did_not_change_are_reported() {
-        let mut comparison = Comparison::default();
+        let mut comparison = TableComparison::default();
         let changes = [
             put("cleared", 1),
             RowChange::Clear,

@@ -62,7 +62,7 @@ impl RowDigests {
         }]
     }
 
-    fn compared<'a>(&self, row: &'a Datum) -> Vec<Member<'a>> {
+    fn compared<'a>(&self, row: &'a Datum) -> Vec<NamedValue<'a>> {
         let mut members = members(&row.value, row.schema.as_deref());
         members.retain(|member| {
             !member.value.is_null() && self.fields.as_ref().is_none_or(|fields| fields.contains(member.name))
@@ -94,30 +94,30 @@ impl RowDigests {
     }
 }
 
-struct Member<'a> {
+struct NamedValue<'a> {
     name: &'a str,
     value: &'a Value,
     schema: Option<&'a Schema>,
 }
 
 /// Returns the fields of a struct or map. Any other value is a single field without a name.
-fn members<'a>(value: &'a Value, schema: Option<&'a Schema>) -> Vec<Member<'a>> {
+fn members<'a>(value: &'a Value, schema: Option<&'a Schema>) -> Vec<NamedValue<'a>> {
     match value {
         Value::Struct(values) => {
             let fields = schema.map_or(&[][..], Schema::fields).iter().zip(values);
             fields
-                .map(|(field, value)| Member { name: &field.name, value, schema: Some(&field.schema) })
+                .map(|(field, value)| NamedValue { name: &field.name, value, schema: Some(&field.schema) })
                 .collect()
         }
         Value::Map(entries) => {
-            let member = |(name, value): &'a (Value, Value)| Member {
+            let member = |(name, value): &'a (Value, Value)| NamedValue {
                 name: name.as_text().unwrap_or_default(),
                 value,
                 schema: None,
             };
             entries.iter().map(member).collect()
         }
-        _ => vec![Member { name: "", value, schema }],
+        _ => vec![NamedValue { name: "", value, schema }],
     }
 }
 
@@ -133,7 +133,7 @@ fn key_text(key: &Datum) -> String {
     members_text(&members)
 }
 
-fn members_text(members: &[Member<'_>]) -> String {
+fn members_text(members: &[NamedValue<'_>]) -> String {
     let mut text = String::new();
     for member in members {
         if !text.is_empty() {

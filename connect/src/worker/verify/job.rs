@@ -19,7 +19,7 @@ use crate::worker::request_error::RequestError;
 use crate::worker::scan::TopicScan;
 use crate::worker::task_error::{TaskError, explain};
 use crate::worker::task_job::TaskJob;
-use crate::worker::task_thread::{Calls, TaskThread};
+use crate::worker::task_thread::{ConnectorCalls, TaskThread};
 
 /// The verifications, by connector.
 #[derive(Default)]
@@ -50,7 +50,7 @@ impl Verifications {
 /// What the steps of a verification share.
 pub(super) struct VerificationContext<'a> {
     pub(super) job: &'a TaskJob,
-    pub(super) calls: &'a Calls,
+    pub(super) calls: &'a ConnectorCalls,
     pub(super) progress: SharedReport,
     pub(super) scan: TopicScan,
 }
@@ -58,7 +58,7 @@ pub(super) struct VerificationContext<'a> {
 impl<'a> VerificationContext<'a> {
     pub(super) fn new(
         job: &'a TaskJob,
-        calls: &'a Arc<Calls>,
+        calls: &'a Arc<ConnectorCalls>,
         progress: SharedReport,
     ) -> Result<Self, TaskError> {
         let stopping = Arc::clone(calls);
@@ -149,7 +149,7 @@ async fn supervise(job: TaskJob, progress: SharedReport, stop: watch::Receiver<b
 
 async fn run(job: TaskJob, progress: SharedReport, stop: watch::Receiver<bool>) -> Result<(), TaskError> {
     let clock = Arc::clone(&job.shared.clock);
-    let verify = move |calls: &Arc<Calls>| {
+    let verify = move |calls: &Arc<ConnectorCalls>| {
         let repair = progress.0.lock().repair;
         let run = VerificationContext::new(&job, calls, progress)?;
         if is_sink(job.plugin.as_ref()) { sink::verify(&run, repair) } else { source::verify(&run, repair) }

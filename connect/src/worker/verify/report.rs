@@ -52,12 +52,12 @@ pub(super) struct TableResult {
 #[derive(Debug, Clone, Serialize)]
 pub(super) struct DifferingKey {
     key: String,
-    difference: Difference,
+    difference: RowDifference,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Difference {
+pub(super) enum RowDifference {
     OnlyInTopic,
     OnlyInTable,
     Values,
@@ -72,11 +72,11 @@ impl TableResult {
         Self { skipped: Some(reason.into()), ..self }
     }
 
-    pub(super) fn add(&mut self, key: &str, difference: Difference) {
+    pub(super) fn add(&mut self, key: &str, difference: RowDifference) {
         /// Longer keys are cut.
         const MAX_CHARS: usize = 200;
         self.differing += 1;
-        self.extra += u64::from(difference == Difference::OnlyInTable);
+        self.extra += u64::from(difference == RowDifference::OnlyInTable);
         if self.keys.len() < MAX_LISTED_KEYS {
             self.keys.push(DifferingKey { key: key.chars().take(MAX_CHARS).collect(), difference });
         }

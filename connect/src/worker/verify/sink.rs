@@ -15,16 +15,16 @@ use std::time::Duration;
 use tidemill_client::retention::TopicLog;
 use tidemill_connect_api::{OpenTarget, Record, RowChange, TargetKind, TargetReader, TargetRow};
 
-use super::comparison::Comparison;
+use super::comparison::TableComparison;
 use super::job::VerificationContext;
-use super::report::{Difference, SharedReport, TableResult};
+use super::report::{RowDifference, SharedReport, TableResult};
 use crate::converters::is_outage;
 use crate::transforms::Routing;
-use crate::worker::conversion::Conversion;
-use crate::worker::sink::{Requester, SinkCheckpoints, subscribed_topics};
+use crate::worker::conversion::RecordConversion;
+use crate::worker::sink::{RepairRequester, SinkCheckpoints, subscribed_topics};
 use crate::worker::task_error::TaskError;
 use crate::worker::task_job::TaskJob;
-use crate::worker::task_thread::Calls;
+use crate::worker::task_thread::ConnectorCalls;
 
 /// The limits of the records that a reader gets at once, and of the rows that it deletes.
 const BATCH_RECORDS: usize = 2000;
@@ -82,7 +82,7 @@ pub(in crate::worker) enum ExtraRows {
 /// Compares the target of each topic with all of its topics, and returns the number of extra rows for each.
 pub(in crate::worker) fn find_extra_rows(
     job: &TaskJob,
-    calls: &Arc<Calls>,
+    calls: &Arc<ConnectorCalls>,
     topics: &[String],
     extra: ExtraRows,
 ) -> Result<Vec<Result<u64, TaskError>>, TaskError> {
@@ -111,7 +111,7 @@ struct VerifiedTarget {
 struct SinkComparison<'a> {
     run: &'a VerificationContext<'a>,
     reader: Box<dyn TargetReader>,
-    conversion: Conversion,
+    conversion: RecordConversion,
 }
 
 impl<'a> SinkComparison<'a> {
@@ -121,7 +121,7 @@ impl<'a> SinkComparison<'a> {
         let reader = reader.filter(|_| Routing::of(&job.connector_config) != Routing::ByRecord);
         let reason = "only a sink that writes each topic to one table or index can be verified";
         let reader = reader.ok_or_else(|| TaskError::Incomparable(reason.to_owned()))?;
-        Ok(Self { run, reader, conversion: Conversion::new(job)? })
+        Ok(Self { run, reader, conversion: RecordConversion::new(job)? })
     }
 
     fn targets(&mut self) -> Result<Vec<VerifiedTarget>, TaskError> {
@@ -166,7 +166,7 @@ impl<'a> SinkComparison<'a> {
         if target.open.kind == TargetKind::Stream {
             return Ok(result.skip("the sink appends its records, so they have no key to compare by"));
         }
-        let mut comparison = Comparison::default();
+        let mut comparison = TableComparison::default();
         let mut compared = Vec::new();
         let mut newest = Vec::new();
         for topic in &target.topics {
@@ -203,7 +203,7 @@ impl<'a> SinkComparison<'a> {
         }
         let mut extra: Vec<TargetRow> = Vec::new();
         result.changed = suspects.finish(|difference, row| {
-            let is_extra = difference == Difference::OnlyInTable;
+            let is_extra = difference == RowDifference::OnlyInTable;
             if !is_extra || target.open.kind == TargetKind::Table {
                 result.add(&row.key, difference);
                 extra.extend(Some(row).filter(|_| is_extra && extra_rows == ExtraRows::Delete));
@@ -295,7 +295,7 @@ impl<'a> SinkComparison<'a> {
         target
             .topics
             .iter()
-            .try_for_each(|name| self.run.call(checkpoints.request_repair(name, Requester::User)))
+            .try_for_each(|name| self.run.call(checkpoints.request_repair(name, RepairRequester::User)))
     }
 
     fn wait_until_repaired(&self, target: &VerifiedTarget) -> Result<(), TaskError> {

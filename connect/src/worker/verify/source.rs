@@ -12,12 +12,12 @@ use std::ops::Range;
 use tidemill_client::retention::TopicLog;
 use tidemill_connect_api::{DataError, DeleteRecords, RowChange, TableReader, TableTopic, TargetRow};
 
-use super::comparison::Comparison;
+use super::comparison::TableComparison;
 use super::digest::RowDigests;
 use super::job::VerificationContext;
-use super::report::{Difference, TableResult};
+use super::report::{RowDifference, TableResult};
 use crate::transforms::{Routing, routed_topic};
-use crate::worker::conversion::Conversion;
+use crate::worker::conversion::RecordConversion;
 use crate::worker::scan::events::{is_of_table, operation};
 use crate::worker::source::RepairRequest;
 use crate::worker::task_error::TaskError;
@@ -33,8 +33,12 @@ pub(super) fn verify(run: &VerificationContext<'_>, repair: bool) -> Result<(), 
     let reader = reader.filter(|_| Routing::of(&job.connector_config) != Routing::ByRecord);
     let reason = "only a source that writes each table of a database to one topic can be verified";
     let reader = reader.ok_or_else(|| TaskError::Incomparable(reason.to_owned()))?;
-    let mut source =
-        SourceComparison { run, reader, conversion: Conversion::new(job)?, digests: RowDigests::default() };
+    let mut source = SourceComparison {
+        run,
+        reader,
+        conversion: RecordConversion::new(job)?,
+        digests: RowDigests::default(),
+    };
     let tables = run.call(source.reader.tables())?;
     // A repair also deletes the keys of dropped tables, which are not listed.
     if tables.is_empty() && !repair {
@@ -67,7 +71,7 @@ pub(super) fn verify(run: &VerificationContext<'_>, repair: bool) -> Result<(), 
 struct SourceComparison<'a> {
     run: &'a VerificationContext<'a>,
     reader: Box<dyn TableReader>,
-    conversion: Conversion,
+    conversion: RecordConversion,
     digests: RowDigests,
 }
 
@@ -76,7 +80,7 @@ impl SourceComparison<'_> {
         let topic = routed_topic(&self.run.job.connector_config, &table.name);
         let mut result = TableResult::new(&table.table, vec![topic.clone()]);
         let before = self.run.scan.describe(&topic)?;
-        let mut comparison = Comparison::default();
+        let mut comparison = TableComparison::default();
         self.read_table(table, &mut comparison)?;
         if let Some(log) = &before {
             self.read_topic(
@@ -101,7 +105,7 @@ impl SourceComparison<'_> {
             self.read_topic(table, log, later, |change| suspects.excuse(change))?;
         }
         result.changed = suspects.finish(|difference, row| {
-            if difference != Difference::OnlyInTopic || table.deletes != DeleteRecords::None {
+            if difference != RowDifference::OnlyInTopic || table.deletes != DeleteRecords::None {
                 result.add(&row.key, difference);
             }
             Ok(())
@@ -109,7 +113,7 @@ impl SourceComparison<'_> {
         Ok(result)
     }
 
-    fn read_table(&mut self, table: &TableTopic, comparison: &mut Comparison) -> Result<(), TaskError> {
+    fn read_table(&mut self, table: &TableTopic, comparison: &mut TableComparison) -> Result<(), TaskError> {
         let failed = |source: DataError| TaskError::Conversion { topic: table.name.clone(), source };
         self.run.progress.begin(format!("reading table {}", table.table));
         self.run.call(self.reader.open(table))?;

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use serde_json::Value as Json;
 
-use super::operation::Operation;
+use super::operation::BulkOperation;
 use crate::elasticsearch::client::{is_temporary, reason_of};
 
 /// The bulk endpoint, with the response filtered to the fields that the sink reads.
@@ -26,13 +26,13 @@ pub(super) enum OperationOutcome {
 
 /// A bulk response. It has an item for each document, so it is not decoded into a JSON tree.
 #[derive(Default, Deserialize)]
-pub(super) struct Response {
-    items: Vec<Item>,
+pub(super) struct BulkResponse {
+    items: Vec<BulkItem>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "lowercase")]
-enum Item {
+enum BulkItem {
     #[serde(alias = "create", alias = "update", alias = "delete")]
     Index {
         status: u16,
@@ -41,7 +41,7 @@ enum Item {
     },
 }
 
-impl Response {
+impl BulkResponse {
     /// Returns `None` unless the text is JSON. Other JSON than a bulk response has no items.
     pub(super) fn parse(text: &[u8]) -> Option<Self> {
         let other = || serde_json::from_slice::<Json>(text).ok().map(|_| Self::default());
@@ -49,7 +49,7 @@ impl Response {
     }
 
     /// Returns the outcome of each operation, or `None` if the response does not match the request.
-    pub(super) fn verdicts(&self, operations: &[&Operation]) -> Option<Vec<OperationOutcome>> {
+    pub(super) fn verdicts(&self, operations: &[&BulkOperation]) -> Option<Vec<OperationOutcome>> {
         let verdicts = operations.iter().zip(&self.items).map(|(operation, item)| verdict(operation, item));
         (self.items.len() == operations.len()).then(|| verdicts.collect())
     }
@@ -71,7 +71,7 @@ fn stored_version(error: &Json) -> Option<i64> {
     rest.split_once(']')?.0.parse().ok()
 }
 
-fn verdict(operation: &Operation, &Item::Index { status, ref error }: &Item) -> OperationOutcome {
+fn verdict(operation: &BulkOperation, &BulkItem::Index { status, ref error }: &BulkItem) -> OperationOutcome {
     let reason = || reason_of(error);
     match status {
         200..=299 => OperationOutcome::Done,
@@ -97,16 +97,16 @@ mod tests {
 
     use super::*;
 
-    fn verdicts(operations: &[&Operation], answer: &Json) -> Option<Vec<OperationOutcome>> {
-        Response::parse(answer.to_string().as_bytes()).unwrap().verdicts(operations)
+    fn verdicts(operations: &[&BulkOperation], answer: &Json) -> Option<Vec<OperationOutcome>> {
+        BulkResponse::parse(answer.to_string().as_bytes()).unwrap().verdicts(operations)
     }
 
     #[test]
     fn item_status_determines_the_outcome() {
         let partition = TopicPartition { topic: "a".into(), partition: 0 };
-        let operation = |is_repeatable| Operation {
+        let operation = |is_repeatable| BulkOperation {
             is_repeatable,
-            ..Operation::of_test(Origin { partition: partition.clone(), offset: 0 }, 1)
+            ..BulkOperation::of_test(Origin { partition: partition.clone(), offset: 0 }, 1)
         };
         let error = |kind: &str| json!({ "type": kind, "reason": "why" });
         let again = |kind: &str| OperationOutcome::Again(format!("{kind}: why"));
@@ -154,7 +154,7 @@ mod tests {
     fn a_mismatched_response_has_no_outcomes() {
         let partition = TopicPartition { topic: "a".into(), partition: 0 };
         let origin = Origin { partition, offset: 0 };
-        let operation = Operation::of_test(origin, 1);
+        let operation = BulkOperation::of_test(origin, 1);
         for answer in [json!({}), json!({ "items": [] }), json!({ "items": [{ "index": {} }] }), json!([])] {
             assert_eq!(verdicts(&[&operation], &answer), None, "{answer}");
         }

@@ -12,14 +12,14 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tidemill_connect_api::{Origin, TopicPartition};
 
-use super::operation::{Operation, RawFields};
+use super::operation::{BulkOperation, RawFields};
 
 /// How far a version may be ahead of a rejected record that is kept. This bounds the kept records of a partition.
 const MAX_EDITS: i64 = 1000;
 
 /// An operation whose document has a higher version.
 struct Conflict {
-    operation: Operation,
+    operation: BulkOperation,
     /// The offset of the first rejected record of the document, whose unchanged fields the operation may have.
     first_offset: i64,
     stored_version: i64,
@@ -35,7 +35,7 @@ struct DistantConflict {
     stored_offset: i64,
     /// Whether that offset has been compared with the partition's end offset.
     is_checked: bool,
-    rejection: Rejection,
+    rejection: VersionRejection,
 }
 
 /// A record that an index lacks.
@@ -44,7 +44,7 @@ struct DistantConflict {
     "index {index} has rejected the record of {origin}, because another client or partition has given its document the \
      version {stored_version}"
 )]
-pub(super) struct Rejection {
+pub(super) struct VersionRejection {
     index: String,
     origin: Origin,
     stored_version: i64,
@@ -76,7 +76,7 @@ impl Conflicts {
     }
 
     /// Notes completed operations, in the order in which the server has executed those of each document.
-    pub(super) fn note_completed(&self, operations: Vec<Operation>) {
+    pub(super) fn note_completed(&self, operations: Vec<BulkOperation>) {
         let mut open = self.0.lock();
         for operation in operations {
             let earlier =
@@ -98,7 +98,7 @@ impl Conflicts {
     }
 
     /// Notes an operation that the server will never accept, which may be a kept one.
-    pub(super) fn note_malformed(&self, operation: &Operation) {
+    pub(super) fn note_malformed(&self, operation: &BulkOperation) {
         let kept = &mut self.0.lock().by_document;
         if kept.get(&operation.document).is_some_and(|conflict| conflict.operation.origin == operation.origin)
         {
@@ -124,7 +124,11 @@ impl Conflicts {
     }
 
     /// Returns a record that was not kept, if no unread record of its partition can have the stored version.
-    pub(super) fn take_rejection(&self, partition: &TopicPartition, unread: Range<i64>) -> Option<Rejection> {
+    pub(super) fn take_rejection(
+        &self,
+        partition: &TopicPartition,
+        unread: Range<i64>,
+    ) -> Option<VersionRejection> {
         let mut open = self.0.lock();
         let conflict = open.distant.get_mut(partition)?;
         conflict.is_checked = true;
@@ -135,14 +139,14 @@ impl Conflicts {
     }
 
     /// Returns the operations whose documents were edited, with the stored versions.
-    pub(super) fn edited_operations(&self) -> Vec<Operation> {
+    pub(super) fn edited_operations(&self) -> Vec<BulkOperation> {
         let open = self.0.lock();
         let edited = open.by_document.values().filter(|conflict| conflict.is_edited);
         edited.map(|conflict| conflict.operation.clone().with_version(conflict.stored_version)).collect()
     }
 
     /// Returns the other kept operations. The server's answers to them tell the current versions.
-    pub(super) fn undecided_operations(&self) -> Vec<Operation> {
+    pub(super) fn undecided_operations(&self) -> Vec<BulkOperation> {
         let open = self.0.lock();
         let undecided = open.by_document.values().filter(|conflict| !conflict.is_edited);
         undecided.map(|conflict| conflict.operation.clone()).collect()
@@ -197,7 +201,8 @@ impl OpenConflicts {
         let partition = operation.origin.partition.clone();
         if self.distant.get(&partition).is_none_or(|known| known.stored_offset < stored_offset) {
             let document = operation.document;
-            let rejection = Rejection { index: operation.index(), origin: operation.origin, stored_version };
+            let rejection =
+                VersionRejection { index: operation.index(), origin: operation.origin, stored_version };
             self.distant
                 .insert(partition, DistantConflict { document, stored_offset, is_checked: false, rejection });
         }
@@ -222,7 +227,7 @@ mod tests {
 
     /// Notes a delete of a document, which the version of `stored_offset` has rejected.
     fn reject(conflicts: &Conflicts, offset: i64, stored_offset: Option<i64>) {
-        let mut operation = Operation::of_test(Origin { partition: partition(), offset }, 7);
+        let mut operation = BulkOperation::of_test(Origin { partition: partition(), offset }, 7);
         operation.lines = b"{\"delete\":{\"_index\":\"i\",\"version\":0}}\n".to_vec();
         operation.version_base = Some(BASE);
         operation.rejecting_version = stored_offset.map(|offset| BASE + offset);
@@ -289,7 +294,7 @@ mod tests {
     fn a_malformed_record_is_no_longer_kept() {
         let conflicts = assigned();
         reject(&conflicts, 3, Some(9));
-        conflicts.note_malformed(&Operation::of_test(Origin { partition: partition(), offset: 4 }, 7));
+        conflicts.note_malformed(&BulkOperation::of_test(Origin { partition: partition(), offset: 4 }, 7));
         assert_eq!(conflicts.len(), 1);
         conflicts.note_malformed(&conflicts.undecided_operations()[0]);
         assert_eq!(conflicts.len(), 0);

@@ -17,7 +17,7 @@ const ELASTICSEARCH: [u32; 2] = [7, 0];
 const OPENSEARCH: [u32; 2] = [1, 0];
 
 /// The class name and configuration keys of a Java connector that the sink is compatible with.
-pub(super) struct Flavor {
+pub(super) struct CompatibleConnector {
     pub(super) class: &'static str,
     pub(super) aliases: &'static [&'static str],
     pub(super) keys: LazyLock<Vec<ConfigKey>>,
@@ -27,7 +27,7 @@ pub(super) struct Flavor {
 
 /// A sink that writes records as documents to Elasticsearch or OpenSearch.
 #[derive(Clone, Copy)]
-pub struct SearchSink(&'static Flavor);
+pub struct SearchSink(&'static CompatibleConnector);
 
 impl SearchSink {
     /// Creates the connector with the class name and keys of Confluent's Elasticsearch sink.

@@ -11,7 +11,7 @@ use tidemill_connect_api::{Datum, Origin, Record, Schema, SchemaKind, Value};
 use super::config::{DocumentConfig, IdWithoutKey, OnNull, WriteMethod};
 use super::json::{FieldNotation, write_integer};
 use super::keyless;
-use super::operation::{Operation, RawFields, document_hash};
+use super::operation::{BulkOperation, RawFields, document_hash};
 
 /// The timestamp field that data streams require.
 const TIMESTAMP: &str = "@timestamp";
@@ -20,14 +20,14 @@ const OPERATION_BYTES: usize = 512;
 
 /// The external version of an operation.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Version {
+pub(super) enum ExternalVersion {
     /// This base plus the offset of the record. The operation also replaces the edits of other clients (`conflicts`).
     OfOffset { base: i64 },
     /// This number. The operation has no effect on a document with the same or a higher version.
     Exact(i64),
 }
 
-impl Version {
+impl ExternalVersion {
     fn number(self, offset: i64) -> i64 {
         match self {
             Self::OfOffset { base } => base + offset,
@@ -59,17 +59,17 @@ pub(super) enum DocumentError {
 
 /// The target index, and its state that affects how the document is written.
 #[derive(Clone, Copy)]
-pub(super) struct Destination<'a> {
+pub(super) struct DocumentDestination<'a> {
     pub(super) index: &'a str,
     /// Fields whose logical types are not converted.
     pub(super) raw_fields: &'a [Arc<str>],
     /// The current document, which supplies the fields that the record marks as unchanged; otherwise empty.
     pub(super) current: &'a RawFields,
     /// The version of the operation, unless it is from a header or the server.
-    pub(super) version: Version,
+    pub(super) version: ExternalVersion,
 }
 
-type Field<'a> = (&'a str, &'a Value, Option<&'a Schema>);
+type DocumentField<'a> = (&'a str, &'a Value, Option<&'a Schema>);
 
 impl DocumentConfig {
     /// Returns the document ID if the record would replace a document but contains placeholders for unchanged
@@ -94,8 +94,8 @@ impl DocumentConfig {
         &self,
         record: &Record,
         origin: &Origin,
-        destination: Destination<'_>,
-    ) -> Result<Option<Operation>, DocumentError> {
+        destination: DocumentDestination<'_>,
+    ) -> Result<Option<BulkOperation>, DocumentError> {
         let index = destination.index;
         let is_null = record.value.value.is_null();
         let has_key = !self.key_ignored.contain(&record.topic);
@@ -115,9 +115,9 @@ impl DocumentConfig {
         // Updates use the server's internal versioning, so deletes in upsert mode must do so too.
         let version = match (&id, &self.version_header) {
             _ if self.method == WriteMethod::Upsert || !has_key => None,
-            (_, Some(name)) => Some(Version::Exact(header_version(record, name)?)),
+            (_, Some(name)) => Some(ExternalVersion::Exact(header_version(record, name)?)),
             (Some(id), None) if self.has_copy_ids && keyless::is_copy_id(id) => {
-                Some(Version::Exact(keyless::copy_version(destination.version.number(origin.offset))))
+                Some(ExternalVersion::Exact(keyless::copy_version(destination.version.number(origin.offset))))
             }
             _ => Some(destination.version),
         };
@@ -136,10 +136,10 @@ impl DocumentConfig {
             None => document_hash(index, (&origin.partition, origin.offset)),
         };
         let version_base = match version {
-            Some(Version::OfOffset { base }) => Some(base),
+            Some(ExternalVersion::OfOffset { base }) => Some(base),
             _ => None,
         };
-        Ok(Some(Operation {
+        Ok(Some(BulkOperation {
             lines,
             document,
             is_repeatable: version.is_some() || action == "create",
@@ -153,7 +153,7 @@ impl DocumentConfig {
         &self,
         lines: &mut Vec<u8>,
         record: &Record,
-        destination: Destination<'_>,
+        destination: DocumentDestination<'_>,
     ) -> Result<(), DocumentError> {
         let found = record.value.value.kind_name();
         let mut fields = fields(&record.value).ok_or(DocumentError::NoObject { found })?;
@@ -165,7 +165,7 @@ impl DocumentConfig {
             fields.retain(|(name, ..)| *name != TIMESTAMP);
             fields.push((TIMESTAMP, value, schema));
         }
-        let Destination { raw_fields, current, .. } = destination;
+        let DocumentDestination { raw_fields, current, .. } = destination;
         fields.retain(|(name, value, _)| !self.placeholder.matches(value) || current.contains_key(*name));
         let is_upsert = self.method == WriteMethod::Upsert;
         lines.extend_from_slice(if is_upsert { b"{\"doc_as_upsert\":true,\"doc\":" } else { b"" });
@@ -207,7 +207,7 @@ pub(super) fn id_of(key: &Datum) -> Result<String, DocumentError> {
     if text.is_empty() { Err(DocumentError::EmptyId) } else { Ok(text) }
 }
 
-fn fields(datum: &Datum) -> Option<Vec<Field<'_>>> {
+fn fields(datum: &Datum) -> Option<Vec<DocumentField<'_>>> {
     let schema = datum.schema.as_deref();
     match &datum.value {
         Value::Struct(values) => {
@@ -234,7 +234,7 @@ fn action_line(
     action: &str,
     index: &str,
     id: Option<&str>,
-    version: Option<Version>,
+    version: Option<ExternalVersion>,
     offset: i64,
 ) -> Vec<u8> {
     let mut line = Vec::with_capacity(OPERATION_BYTES);
@@ -251,8 +251,8 @@ fn action_line(
         write_integer(&mut line, version.number(offset));
         line.extend_from_slice(match version {
             // An edit can have given the document the version of this record.
-            Version::OfOffset { .. } => b",\"version_type\":\"external_gte\"",
-            Version::Exact(_) => b",\"version_type\":\"external\"",
+            ExternalVersion::OfOffset { .. } => b",\"version_type\":\"external_gte\"",
+            ExternalVersion::Exact(_) => b",\"version_type\":\"external\"",
         });
     }
     if action == "update" {

@@ -20,7 +20,7 @@ pub(super) const BASE_STEP: i64 = 1 << 40;
 /// What an index stores about a topic.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Entry {
+pub(super) struct TopicEntry {
     pub(super) id: Option<String>,
     pub(super) epoch: String,
     pub(super) base: i64,
@@ -54,11 +54,11 @@ impl<'a> IndexMetadata<'a> {
         Ok(Self { client, index, concrete_index: newest.name, topic, meta })
     }
 
-    pub(super) fn entry(&self) -> Option<Entry> {
-        Entry::deserialize(&self.meta["tidemill"]["topics"][self.topic]).ok()
+    pub(super) fn entry(&self) -> Option<TopicEntry> {
+        TopicEntry::deserialize(&self.meta["tidemill"]["topics"][self.topic]).ok()
     }
 
-    pub(super) fn set_entry(&mut self, entry: &Entry) {
+    pub(super) fn set_entry(&mut self, entry: &TopicEntry) {
         self.meta["tidemill"]["topics"][self.topic] = json!(entry);
     }
 

@@ -19,16 +19,16 @@ const MAX_OWNED_FIELDS: usize = 10_000;
 const MAX_INDEX_BYTES: usize = 255;
 
 /// The indexes that a task has prepared, by topic.
-pub(super) struct Indexes {
+pub(super) struct PreparedIndexes {
     client: Arc<SearchClient>,
     config: Arc<SinkConfig>,
-    by_topic: HashMap<Arc<str>, Index>,
+    by_topic: HashMap<Arc<str>, PreparedIndex>,
     /// If set, a conflicting type does not recreate an index.
     pub(super) has_other_writers: bool,
 }
 
 /// The index of a topic.
-pub(super) struct Index {
+pub(super) struct PreparedIndex {
     pub(super) name: String,
     /// The fields that [`mapping::is_raw`] finds.
     pub(super) raw_fields: Vec<Arc<str>>,
@@ -36,7 +36,7 @@ pub(super) struct Index {
     schema: Option<Arc<Schema>>,
 }
 
-impl Indexes {
+impl PreparedIndexes {
     pub(super) fn new(client: Arc<SearchClient>, config: Arc<SinkConfig>) -> Self {
         Self { client, config, by_topic: HashMap::new(), has_other_writers: false }
     }
@@ -78,7 +78,7 @@ impl Indexes {
     }
 
     /// Returns the index that a record goes to, after creating it and mapping its fields if necessary.
-    pub(super) async fn of(&mut self, record: &Record) -> Result<&Index, ConnectorError> {
+    pub(super) async fn of(&mut self, record: &Record) -> Result<&PreparedIndex, ConnectorError> {
         let topic = &record.topic;
         if !self.by_topic.contains_key(topic) {
             let mut name = self.find(topic).await?;
@@ -92,7 +92,8 @@ impl Indexes {
                     break;
                 }
             }
-            self.by_topic.insert(Arc::clone(topic), Index { name, raw_fields: Vec::new(), schema: None });
+            self.by_topic
+                .insert(Arc::clone(topic), PreparedIndex { name, raw_fields: Vec::new(), schema: None });
         }
         let is_owned = self.is_owned(topic);
         let index = self.by_topic.get_mut(topic).expect("the entry was inserted above");

@@ -10,7 +10,7 @@ use tidemill_connect_api::{ConnectorError, Record, TargetKind};
 
 use super::change_rows::ChangeRows;
 use super::config::{DocumentConfig, SinkConfig, WriteMethod};
-use super::document::{Destination, Version};
+use super::document::{DocumentDestination, ExternalVersion};
 use super::operation::RawFields;
 use crate::change_event::DatumView;
 
@@ -85,8 +85,12 @@ pub(super) fn row_changes(
 /// Returns the document for a row.
 pub(super) fn document(row: &Record, documents: &DocumentConfig, raw_fields: &[Arc<str>]) -> Option<Json> {
     let mut text = Vec::new();
-    let destination =
-        Destination { index: "", raw_fields, current: &RawFields::new(), version: Version::Exact(0) };
+    let destination = DocumentDestination {
+        index: "",
+        raw_fields,
+        current: &RawFields::new(),
+        version: ExternalVersion::Exact(0),
+    };
     documents.write_document(&mut text, row, destination).ok()?;
     let mut document: Json = serde_json::from_slice(&text).ok()?;
     Some(if documents.method == WriteMethod::Upsert { document["doc"].take() } else { document })

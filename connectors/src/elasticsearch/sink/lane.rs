@@ -7,11 +7,11 @@
 use std::collections::{HashSet, VecDeque};
 
 use super::bulk::OperationOutcome;
-use super::operation::Operation;
+use super::operation::BulkOperation;
 
 pub(super) struct Lane {
     /// Unacknowledged operations. The first `sent` are in flight.
-    waiting: VecDeque<Operation>,
+    waiting: VecDeque<BulkOperation>,
     sent: usize,
     max_operations: usize,
     max_bytes: usize,
@@ -24,13 +24,13 @@ pub(super) struct Lane {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct LaneProgress {
     /// Completed operations.
-    pub(super) done: Vec<Operation>,
+    pub(super) done: Vec<BulkOperation>,
     /// Permanently rejected operations, each with the reason.
-    pub(super) malformed: Vec<(Operation, String)>,
+    pub(super) malformed: Vec<(BulkOperation, String)>,
     /// The reason for a retry, if operations remain to be resent.
     pub(super) again: Option<String>,
     /// An operation whose error fails the task.
-    pub(super) refused: Option<(Operation, String)>,
+    pub(super) refused: Option<(BulkOperation, String)>,
 }
 
 impl Lane {
@@ -49,7 +49,7 @@ impl Lane {
         self.waiting.len() >= self.width
     }
 
-    pub(super) fn push(&mut self, operation: Operation) {
+    pub(super) fn push(&mut self, operation: BulkOperation) {
         self.waiting.push_back(operation);
     }
 
@@ -68,7 +68,7 @@ impl Lane {
     }
 
     /// Returns the in-flight operations.
-    pub(super) fn sent(&self) -> Vec<&Operation> {
+    pub(super) fn sent(&self) -> Vec<&BulkOperation> {
         self.waiting.iter().take(self.sent).collect()
     }
 
@@ -85,10 +85,10 @@ impl Lane {
                     kept.push(operation)
                 }
                 OperationOutcome::Done => {
-                    progress.done.push(Operation { rejecting_version: None, ..operation })
+                    progress.done.push(BulkOperation { rejecting_version: None, ..operation })
                 }
                 OperationOutcome::Outdated(version) => {
-                    progress.done.push(Operation { rejecting_version: Some(version), ..operation })
+                    progress.done.push(BulkOperation { rejecting_version: Some(version), ..operation })
                 }
                 OperationOutcome::Malformed(reason) => progress.malformed.push((operation, reason)),
                 OperationOutcome::Again(reason) => {
@@ -133,7 +133,7 @@ mod tests {
         let partition = TopicPartition { topic: "a".into(), partition: 0 };
         for (offset, document) in documents.iter().enumerate() {
             let origin = Origin { partition: partition.clone(), offset: i64::try_from(offset).unwrap() };
-            lane.push(Operation::of_test(origin, *document));
+            lane.push(BulkOperation::of_test(origin, *document));
         }
         lane
     }

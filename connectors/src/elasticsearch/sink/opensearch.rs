@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Settings};
 
 use super::config::{DocumentTarget, IdWithoutKey, OnBadRecord, SinkConfig, WriteMethod};
-use super::connector::Flavor;
+use super::connector::CompatibleConnector;
 use super::keys::{self, FlavorSettings};
 use crate::elasticsearch::connection::{PemFile, Tls};
 
@@ -64,7 +64,7 @@ const OWN_KEYS: &[ConfigKey] = &[
 ];
 
 /// Aiven's class name and keys.
-pub(super) static FLAVOR: Flavor = Flavor {
+pub(super) static FLAVOR: CompatibleConnector = CompatibleConnector {
     class: "io.aiven.kafka.connect.opensearch.OpenSearchSinkConnector",
     aliases: &[],
     keys: LazyLock::new(|| [keys::KEYS, OWN_KEYS].concat()),

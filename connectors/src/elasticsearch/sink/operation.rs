@@ -16,7 +16,7 @@ use tidemill_connect_api::Origin;
 pub(super) type RawFields = BTreeMap<String, Box<RawValue>>;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Operation {
+pub(super) struct BulkOperation {
     /// The action line and, except for deletes, the document line.
     pub(super) lines: Vec<u8>,
     /// Hash of index and document ID, used to order operations on the same document.
@@ -37,7 +37,7 @@ pub(super) fn document_hash(index: &str, id: impl Hash) -> u64 {
     hasher.finish()
 }
 
-impl Operation {
+impl BulkOperation {
     pub(super) fn index(&self) -> String {
         parameters(&mut self.action())["_index"].as_str().unwrap_or_default().to_owned()
     }

@@ -5,11 +5,11 @@ use std::sync::LazyLock;
 use tidemill_connect_api::{ConfigProblem, Settings};
 
 use super::config::SinkConfig;
-use super::connector::Flavor;
+use super::connector::CompatibleConnector;
 use super::elasticsearch;
 use crate::preset;
 
-pub(super) static FLAVOR: Flavor = Flavor {
+pub(super) static FLAVOR: CompatibleConnector = CompatibleConnector {
     class: "tidemill.ElasticsearchSink",
     aliases: &[],
     keys: LazyLock::new(|| {

@@ -14,7 +14,7 @@ use tidemill_connect_api::{
 use super::change_rows::ChangeRows;
 use super::config::SinkConfig;
 use super::document::id_of;
-use super::indexes::{Indexes, mappings};
+use super::indexes::{PreparedIndexes, mappings};
 use super::scroll::{Hit, Scroll};
 use super::{keyless, mapping};
 use crate::change_event::{DatumView, is_truncate};
@@ -27,7 +27,7 @@ const MIN_READ_TIMEOUT: Duration = Duration::from_secs(60);
 pub(super) struct IndexComparer {
     config: Arc<SinkConfig>,
     client: Arc<SearchClient>,
-    indexes: Indexes,
+    indexes: PreparedIndexes,
     rows: ChangeRows,
     open: Option<OpenIndex>,
 }
@@ -44,7 +44,7 @@ impl IndexComparer {
         config.connection.read_timeout = config.connection.read_timeout.max(MIN_READ_TIMEOUT);
         let client = Arc::new(SearchClient::new(&config.connection)?);
         let config = Arc::new(config);
-        let indexes = Indexes::new(Arc::clone(&client), Arc::clone(&config));
+        let indexes = PreparedIndexes::new(Arc::clone(&client), Arc::clone(&config));
         Ok(Self { rows: ChangeRows::new(config.is_preset), config, client, indexes, open: None })
     }
 

@@ -15,8 +15,8 @@ use super::change_rows::ChangeRows;
 use super::config::IdWithoutKey;
 use super::config::{OnNull, SinkConfig};
 use super::current_document::current_document;
-use super::document::{Destination, Version};
-use super::indexes::Indexes;
+use super::document::{DocumentDestination, ExternalVersion};
+use super::indexes::PreparedIndexes;
 use super::keyless;
 use super::operation::{RawFields, document_hash};
 use super::row_copies::{PendingSteps, offset};
@@ -39,7 +39,7 @@ pub(super) struct IndexWriter {
 
 struct StartedSink {
     config: Arc<SinkConfig>,
-    indexes: Indexes,
+    indexes: PreparedIndexes,
     bad_records: BadRecordReporter,
     writer: BulkWriter,
     client: Arc<SearchClient>,
@@ -69,7 +69,7 @@ impl SinkTask for IndexWriter {
             let bad_records = BadRecordReporter::new(errant);
             self.running = Some(StartedSink {
                 writer: BulkWriter::start(&client, &config.bulk, config.on_malformed, &bad_records),
-                indexes: Indexes::new(Arc::clone(&client), Arc::clone(&config)),
+                indexes: PreparedIndexes::new(Arc::clone(&client), Arc::clone(&config)),
                 version_bases: VersionBases::new(&client, &config.documents),
                 client,
                 rows: ChangeRows::new(config.is_preset),
@@ -331,7 +331,7 @@ impl StartedSink {
             ));
         }
         // The deletes have the version before the base, so documents of this rereading are kept.
-        self.delete_documents(first, index, Version::Exact(version_base - 1), |_| true).await?;
+        self.delete_documents(first, index, ExternalVersion::Exact(version_base - 1), |_| true).await?;
         self.writer.flush().await
     }
 
@@ -356,11 +356,11 @@ impl StartedSink {
                 None => current_document(&self.client, &index.name, &id).await?,
             };
         }
-        let destination = Destination {
+        let destination = DocumentDestination {
             index: &index.name,
             raw_fields: &index.raw_fields,
             current: &current,
-            version: Version::OfOffset { base: version_base },
+            version: ExternalVersion::OfOffset { base: version_base },
         };
         match self.config.documents.operation(record, origin, destination) {
             Ok(Some(operation)) => self.writer.write(operation).await,
@@ -402,7 +402,8 @@ impl StartedSink {
         if !has_several_partitions {
             self.writer.conflicts.discard_index(&index);
         }
-        self.delete_documents(event, &index, Version::OfOffset { base: version_base }, is_truncated).await
+        self.delete_documents(event, &index, ExternalVersion::OfOffset { base: version_base }, is_truncated)
+            .await
     }
 
     /// Deletes the documents of an index that are selected by their ID and older than `version`.
@@ -410,7 +411,7 @@ impl StartedSink {
         &mut self,
         event: &Record,
         index: &str,
-        version: Version,
+        version: ExternalVersion,
         is_selected: impl Fn(&str) -> bool,
     ) -> Result<(), ConnectorError> {
         let origin = event.origin.as_ref().expect("sink records have a topic, partition and offset");
@@ -424,7 +425,8 @@ impl StartedSink {
             }
             for id in ids.into_iter().filter(|id| is_selected(id)) {
                 delete.key = Datum::schemaless(id.into());
-                let destination = Destination { index, raw_fields: &[], current: &RawFields::new(), version };
+                let destination =
+                    DocumentDestination { index, raw_fields: &[], current: &RawFields::new(), version };
                 match self.config.documents.operation(&delete, origin, destination) {
                     Ok(Some(operation)) => self.writer.write(operation).await?,
                     Ok(None) => {}

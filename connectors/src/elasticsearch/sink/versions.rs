@@ -10,7 +10,7 @@ use tidemill_connect_api::ConnectorError;
 use tidemill_connect_api::TopicBinding;
 
 use super::config::{DocumentConfig, WriteMethod};
-use super::index_metadata::{BASE_STEP, Entry, IndexMetadata};
+use super::index_metadata::{BASE_STEP, IndexMetadata, TopicEntry};
 use crate::elasticsearch::client::SearchClient;
 use crate::topic_targets::TopicTargets;
 
@@ -18,7 +18,7 @@ use crate::topic_targets::TopicTargets;
 struct TopicEntries {
     /// Whether records of the epoch were written before this task began with it.
     is_resumed: bool,
-    by_index: HashMap<String, Entry>,
+    by_index: HashMap<String, TopicEntry>,
     warnings: Vec<String>,
 }
 
@@ -58,7 +58,7 @@ impl VersionBases {
                 let metadata = IndexMetadata::read(&self.client, index, topic).await?;
                 entries.register(metadata, binding).await?
             }
-            None => Entry::default(),
+            None => TopicEntry::default(),
         };
         Ok(entries.by_index.entry(index.to_owned()).or_insert(entry).base)
     }
@@ -73,7 +73,7 @@ impl VersionBases {
         let entry = self.known.get_mut(topic).and_then(|entries| entries.by_index.get_mut(index));
         let Some(entry) = entry.filter(|entry| entry.has_outdated_documents) else { return Ok(()) };
         let mut metadata = IndexMetadata::read(&self.client, index, topic).await?;
-        let cleared = Entry { has_outdated_documents: false, ..entry.clone() };
+        let cleared = TopicEntry { has_outdated_documents: false, ..entry.clone() };
         // Another task may have begun a later epoch.
         if metadata.entry().as_ref() == Some(entry) {
             metadata.set_entry(&cleared);
@@ -98,7 +98,7 @@ impl VersionBases {
         self.known.values().flat_map(|entries| entries.warnings.iter().cloned())
     }
 
-    fn entry(&self, topic: &str, index: &str) -> Option<&Entry> {
+    fn entry(&self, topic: &str, index: &str) -> Option<&TopicEntry> {
         self.known.get(topic)?.by_index.get(index)
     }
 }
@@ -109,7 +109,7 @@ impl TopicEntries {
         &mut self,
         mut metadata: IndexMetadata<'_>,
         binding: &TopicBinding,
-    ) -> Result<Entry, ConnectorError> {
+    ) -> Result<TopicEntry, ConnectorError> {
         let known = metadata.entry();
         let mut highest_base = metadata.highest_stored_base();
         // Until a task notices that its index was replaced, it writes to the new one with the base of the old one.
@@ -137,7 +137,12 @@ impl TopicEntries {
 }
 
 /// Returns the entry of a topic. It gets a base above all others if its log or its epoch is new.
-fn next_entry(known: Option<&Entry>, highest_base: i64, binding: &TopicBinding, is_resumed: bool) -> Entry {
+fn next_entry(
+    known: Option<&TopicEntry>,
+    highest_base: i64,
+    binding: &TopicBinding,
+    is_resumed: bool,
+) -> TopicEntry {
     let known_id = known.and_then(|known| known.id.as_deref());
     let has_new_log = known_id.zip(binding.topic_id.as_deref()).is_some_and(|(old, new)| old != new);
     let known_epoch = known.map_or("", |known| &known.epoch);
@@ -153,7 +158,7 @@ fn next_entry(known: Option<&Entry>, highest_base: i64, binding: &TopicBinding, 
     };
     // A transform can route a topic to several indexes, some of which a rereading only reaches after a restart.
     let is_reread = !is_resumed || (binding.is_routed && known.is_some());
-    Entry {
+    TopicEntry {
         id: binding.topic_id.clone(),
         epoch: binding.epoch.clone(),
         base,
@@ -169,7 +174,7 @@ fn start_ms(epoch: &str) -> i64 {
 mod tests {
     use super::*;
 
-    fn follow(known: Option<&Entry>, id: &str, epoch: &str, is_resumed: bool) -> Entry {
+    fn follow(known: Option<&TopicEntry>, id: &str, epoch: &str, is_resumed: bool) -> TopicEntry {
         let mut binding = TopicBinding::default();
         binding.topic_id = Some(id.to_owned());
         binding.epoch = epoch.to_owned();
@@ -208,7 +213,7 @@ mod tests {
         let mut binding = TopicBinding::default();
         binding.epoch = "1".to_owned();
         let outdates = |binding: &TopicBinding| {
-            next_entry(Some(&Entry::default()), 0, binding, true).has_outdated_documents
+            next_entry(Some(&TopicEntry::default()), 0, binding, true).has_outdated_documents
         };
         assert!(!outdates(&binding));
         binding.is_routed = true;

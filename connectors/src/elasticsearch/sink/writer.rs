@@ -22,7 +22,7 @@ use super::bulk;
 use super::config::{BulkConfig, OnBadRecord};
 use super::conflicts::Conflicts;
 use super::lane::{Lane, LaneProgress};
-use super::operation::Operation;
+use super::operation::BulkOperation;
 use crate::elasticsearch::client::{RequestError, SearchClient};
 
 /// An operation takes one more permit for each multiple of this size.
@@ -30,7 +30,7 @@ const PERMIT_BYTES: usize = 16 * 1024;
 
 /// Distributes operations over lanes. Dropping it aborts all requests.
 pub(super) struct BulkWriter {
-    lanes: Vec<(mpsc::Sender<Operation>, Arc<Notify>)>,
+    lanes: Vec<(mpsc::Sender<BulkOperation>, Arc<Notify>)>,
     sending: JoinSet<Result<(), ConnectorError>>,
     room: BufferLimit,
     flush_timeout: Duration,
@@ -47,7 +47,7 @@ struct BufferLimit {
 
 impl BufferLimit {
     /// Returns the number of permits that an operation takes.
-    fn places(&self, operation: &Operation) -> u32 {
+    fn places(&self, operation: &BulkOperation) -> u32 {
         u32::try_from(1 + operation.lines.len() / PERMIT_BYTES).unwrap_or(u32::MAX).min(self.size)
     }
 
@@ -93,7 +93,7 @@ impl BulkWriter {
     }
 
     /// Queues an operation, waiting while the buffer is full.
-    pub(super) async fn write(&mut self, operation: Operation) -> Result<(), ConnectorError> {
+    pub(super) async fn write(&mut self, operation: BulkOperation) -> Result<(), ConnectorError> {
         self.take(self.room.places(&operation)).await?.forget();
         let lane = usize::try_from(operation.document % self.lanes.len() as u64).unwrap_or_default();
         // The send fails only if the lane has exited; the next call returns its error.
@@ -108,7 +108,7 @@ impl BulkWriter {
     }
 
     /// Sends completed operations again, and waits for them. No later operation on their documents may be pending.
-    pub(super) async fn resend(&mut self, operations: Vec<Operation>) -> Result<(), ConnectorError> {
+    pub(super) async fn resend(&mut self, operations: Vec<BulkOperation>) -> Result<(), ConnectorError> {
         if operations.is_empty() {
             return Ok(());
         }
@@ -151,7 +151,7 @@ fn ended_lane(ended: Result<Result<(), ConnectorError>, JoinError>) -> Connector
 }
 
 struct SendingLane {
-    inbox: mpsc::Receiver<Operation>,
+    inbox: mpsc::Receiver<BulkOperation>,
     /// Signals a flush, which ends the linger time.
     hurry: Arc<Notify>,
     lane: Lane,
@@ -225,7 +225,7 @@ impl SendingLane {
     async fn send(&mut self) -> Result<LaneProgress, ConnectorError> {
         let body = self.lane.request();
         let again = |reason: String| LaneProgress { again: Some(reason), ..LaneProgress::default() };
-        match self.client.call_with(Method::POST, bulk::PATH, Some(body), bulk::Response::parse).await {
+        match self.client.call_with(Method::POST, bulk::PATH, Some(body), bulk::BulkResponse::parse).await {
             Ok(answer) => Ok(match answer.verdicts(&self.lane.sent()) {
                 Some(verdicts) => self.lane.settle(verdicts),
                 None => again("the bulk response does not match the request".to_owned()),

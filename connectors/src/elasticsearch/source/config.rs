@@ -66,7 +66,7 @@ pub(super) const KEYS: &[ConfigKey] = &[
 /// The parsed configuration of a task.
 pub(super) struct SourceConfig {
     pub(super) connection: ConnectionConfig,
-    pub(super) indexes: Indexes,
+    pub(super) indexes: IndexSelection,
     pub(super) topic_prefix: String,
     pub(super) field: String,
     pub(super) secondary_field: Option<String>,
@@ -77,7 +77,7 @@ pub(super) struct SourceConfig {
 }
 
 /// The indexes that a task reads.
-pub(super) enum Indexes {
+pub(super) enum IndexSelection {
     Named(Vec<String>),
     /// All indexes with this prefix, including those created later.
     Beginning(String),
@@ -117,9 +117,9 @@ pub(super) fn read(settings: &Settings) -> Result<SourceConfig, ConfigProblem> {
             compresses: false,
         },
         indexes: if names.is_empty() {
-            Indexes::Beginning(text("index.prefix"))
+            IndexSelection::Beginning(text("index.prefix"))
         } else {
-            Indexes::Named(names.to_vec())
+            IndexSelection::Named(names.to_vec())
         },
         topic_prefix: text("topic.prefix"),
         field: text("incrementing.field.name"),

@@ -9,9 +9,9 @@ use tidemill_connect_api::{
 };
 
 use super::config;
-use super::rounds::Rounds;
+use super::rounds::PollingRounds;
 use crate::elasticsearch::client::SearchClient;
-use crate::elasticsearch::server::{self, ConnectionKeys, Server};
+use crate::elasticsearch::server::{self, ConnectionKeys, ServerVersion};
 
 /// Minimum versions, which support point-in-time searches with a tiebreaker.
 const ELASTICSEARCH: [u32; 2] = [7, 12];
@@ -69,7 +69,7 @@ impl Connector for SearchSource {
 
 struct IndexReader {
     /// Set by `start`.
-    rounds: Option<Rounds>,
+    rounds: Option<PollingRounds>,
 }
 
 impl SourceTask for IndexReader {
@@ -82,9 +82,9 @@ impl SourceTask for IndexReader {
             let problem = |problem| ConnectorError::failed("apply the configuration", problem);
             let config = config::read(&context.settings).map_err(problem)?;
             let client = SearchClient::new(&config.connection).map_err(problem)?;
-            let server = Server::ask(&client).await;
+            let server = ServerVersion::ask(&client).await;
             let dialect = server.map_err(|error| error.during("read the server version"))?.dialect;
-            self.rounds = Some(Rounds::new(config, client, dialect, offsets));
+            self.rounds = Some(PollingRounds::new(config, client, dialect, offsets));
             Ok(())
         })
     }

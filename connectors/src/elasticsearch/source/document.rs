@@ -10,11 +10,11 @@ const MAX_SHARED: usize = 64;
 
 /// Converts documents to structs.
 #[derive(Default)]
-pub(super) struct Documents {
+pub(super) struct DocumentConverter {
     schemas: Vec<Arc<Schema>>,
 }
 
-impl Documents {
+impl DocumentConverter {
     /// Returns a document with its inferred schema, which is named after the index.
     pub(super) fn datum(&mut self, index: &str, document: &Map<String, Json>) -> Datum {
         let schema = Schema { is_optional: false, ..of_objects(index, &[document]) };
@@ -105,7 +105,7 @@ mod tests {
             "items": [{ "n": 1 }, { "n": 2.5, "s": "x" }], "address": { "zip": 1 },
         });
         let document = document.as_object().unwrap();
-        let mut documents = Documents::default();
+        let mut documents = DocumentConverter::default();
         let datum = documents.datum("orders", document);
         let schema = datum.schema.as_ref().unwrap();
         assert_eq!(datum.value.check(schema), Ok(()));

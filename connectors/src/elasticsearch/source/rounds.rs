@@ -13,19 +13,19 @@ use tidemill_connect_api::{
 };
 use tokio::time::{Interval, MissedTickBehavior};
 
-use super::config::{Indexes, SourceConfig};
+use super::config::{IndexSelection, SourceConfig};
 use super::cursor::{Cursor, FieldKind};
-use super::document::Documents;
+use super::document::DocumentConverter;
 use crate::elasticsearch::client::{RequestError, SearchClient};
-use crate::elasticsearch::server::{Dialect, within};
+use crate::elasticsearch::server::{ServerProduct, within};
 
 /// The state of the polling loop.
-pub(super) struct Rounds {
+pub(super) struct PollingRounds {
     config: SourceConfig,
     client: SearchClient,
-    dialect: Dialect,
+    dialect: ServerProduct,
     offsets: Arc<dyn StoredOffsets>,
-    documents: Documents,
+    documents: DocumentConverter,
     key_schema: Arc<Schema>,
     interval: Interval,
     cursors: HashMap<String, Cursor>,
@@ -44,11 +44,11 @@ struct PointInTime {
     after: Option<Json>,
 }
 
-impl Rounds {
+impl PollingRounds {
     pub(super) fn new(
         config: SourceConfig,
         client: SearchClient,
-        dialect: Dialect,
+        dialect: ServerProduct,
         offsets: Arc<dyn StoredOffsets>,
     ) -> Self {
         let mut interval = tokio::time::interval(config.interval);
@@ -58,7 +58,7 @@ impl Rounds {
             client,
             dialect,
             offsets,
-            documents: Documents::default(),
+            documents: DocumentConverter::default(),
             key_schema: Arc::new(Schema::new(SchemaKind::String)),
             interval,
             cursors: HashMap::new(),
@@ -85,8 +85,8 @@ impl Rounds {
 
     async fn index_names(&self) -> Result<VecDeque<String>, RequestError> {
         let prefix = match &self.config.indexes {
-            Indexes::Named(names) => return Ok(names.iter().cloned().collect()),
-            Indexes::Beginning(prefix) => prefix,
+            IndexSelection::Named(names) => return Ok(names.iter().cloned().collect()),
+            IndexSelection::Beginning(prefix) => prefix,
         };
         let path = format!("/_cat/indices/{prefix}*?format=json&h=index&expand_wildcards=open");
         let answer = self.client.call(Method::GET, &path, None).await?;

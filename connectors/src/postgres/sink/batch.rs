@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tidemill_connect_api::{Origin, TopicPartition};
 
 use super::column_text::EncodeError;
-use super::event::Event;
+use super::event::RowEvent;
 use super::plan::EncodedChange;
 use super::statement::Batching;
 use super::statement::Statement;
@@ -80,7 +80,7 @@ impl Batch {
         &mut self,
         origin: &Origin,
         statement: &Arc<Statement>,
-        event: &Event<'_>,
+        event: &RowEvent<'_>,
     ) -> Result<(), (String, EncodeError)> {
         let start = self.text.len();
         let written = statement.write_row(event, &mut self.text);

@@ -9,14 +9,14 @@ use tidemill_connect_api::{
 };
 
 use super::batch::Batch;
-use super::catalog::Destination;
-use super::catalog::{Catalog, CatalogError, CatalogProblem};
+use super::catalog::EventDestination;
+use super::catalog::{CatalogError, CatalogProblem, StatementCache};
 use super::column_text::EncodeError;
-use super::connector::Dialect;
+use super::connector::CompatibleConnector;
 use super::database::{Database, report};
-use super::event::{Event, EventProblem, Operation};
-use super::mirror::{Fit, Mirrors, TablePlacement};
-use super::options::Options;
+use super::event::{EventProblem, RowEvent, RowOperation};
+use super::mirror::{Mirrors, ShapeFit, TablePlacement};
+use super::options::SinkOptions;
 use super::partition_order::skips_truncate;
 use super::table_name::NameProblem;
 use super::target::system_id;
@@ -72,10 +72,10 @@ impl From<RecordProblem> for BuildFailure {
 
 /// The state of a running sink task.
 pub(super) struct BatchBuilder {
-    pub(super) options: Options,
+    pub(super) options: SinkOptions,
     pub(super) targets: TopicTargets,
     pub(super) system_id: Option<String>,
-    catalog: Catalog,
+    catalog: StatementCache,
     pub(super) mirrors: Mirrors,
     /// Whether the table name format uses the `source` block. Each record needs that, so it is computed once.
     names_after_events: bool,
@@ -89,7 +89,7 @@ pub(super) struct BatchBuilder {
 impl BatchBuilder {
     /// Connects to the database.
     pub(super) async fn open(
-        dialect: &Dialect,
+        dialect: &CompatibleConnector,
         context: &TaskContext,
         errant: Arc<dyn ErrantRecords>,
     ) -> Result<Self, ConnectorError> {
@@ -103,7 +103,7 @@ impl BatchBuilder {
             options,
             targets: TopicTargets::default(),
             system_id,
-            catalog: Catalog::default(),
+            catalog: StatementCache::default(),
             mirrors: Mirrors::default(),
             batch: Batch::default(),
             writer,
@@ -138,22 +138,22 @@ impl BatchBuilder {
     async fn try_add(&mut self, record: &Record, origin: &Origin) -> Result<bool, BuildFailure> {
         let topic = &origin.partition.topic;
         let placement = if self.options.is_preset { self.place(record, topic).await? } else { None };
-        let Some(mut event) = Event::read(record, &self.options).map_err(RecordProblem::from)? else {
+        let Some(mut event) = RowEvent::read(record, &self.options).map_err(RecordProblem::from)? else {
             return Ok(false);
         };
-        if event.operation == Operation::Truncate
+        if event.operation == RowOperation::Truncate
             && self.targets.has_several_partitions(topic)
             && skips_truncate(record, &self.options)
         {
             return Ok(false);
         }
         let table = match placement.as_ref().map(|placement| (&placement.table, &*placement.fit)) {
-            Some((table, Fit::Whole)) => Cow::Borrowed(&**table),
-            Some((table, Fit::Without(omitted))) => {
+            Some((table, ShapeFit::Whole)) => Cow::Borrowed(&**table),
+            Some((table, ShapeFit::Without(omitted))) => {
                 event.omit(|name| omitted.iter().any(|omitted| omitted == name));
                 Cow::Borrowed(&**table)
             }
-            Some((_, Fit::Obsolete)) => return Ok(false),
+            Some((_, ShapeFit::Obsolete)) => return Ok(false),
             None if self.options.is_preset => return Ok(false),
             None => match self.options.tables.text(&record.topic, |field| event.source(field)) {
                 Ok(table) => {
@@ -162,7 +162,7 @@ impl BatchBuilder {
                     }
                     table
                 }
-                Err(NameProblem::NoSource { .. }) if event.operation == Operation::Delete => {
+                Err(NameProblem::NoSource { .. }) if event.operation == RowOperation::Delete => {
                     let earlier =
                         self.targets.binding(topic).and_then(|binding| binding.earlier_target.as_deref());
                     let Some(table) = self.tombstones.find(record, earlier, &self.options.tables) else {
@@ -174,8 +174,8 @@ impl BatchBuilder {
             },
         };
         let has_nothing_left =
-            event.fields.is_empty() || (event.operation == Operation::Replace && event.keys == 0);
-        if has_nothing_left && event.operation != Operation::Truncate {
+            event.fields.is_empty() || (event.operation == RowOperation::Replace && event.keys == 0);
+        if has_nothing_left && event.operation != RowOperation::Truncate {
             return Ok(false);
         }
         let statement = match self.catalog.known(&table, &event) {
@@ -239,11 +239,11 @@ fn destination<'a>(
     record: &Record,
     binding: Option<&TopicBinding>,
     table: &'a str,
-) -> Destination<'a> {
+) -> EventDestination<'a> {
     // A conflict proves a stale row only if all rows arrive in the order of one source table.
     let is_ordered = binding.is_some_and(|binding| binding.partitions == 1 && !binding.has_other_writers);
     let may_have_other_tasks = binding.is_some_and(|binding| binding.partitions > 1);
-    Destination {
+    EventDestination {
         table,
         stale_if: mirrors.only_writer_condition(record).filter(|_| is_ordered),
         valid_if: mirrors.same_key_condition(record).filter(|_| may_have_other_tasks),
@@ -251,7 +251,10 @@ fn destination<'a>(
 }
 
 /// Reads the configuration of a task.
-pub(super) async fn read_options(dialect: &Dialect, settings: &Settings) -> Result<Options, ConnectorError> {
+pub(super) async fn read_options(
+    dialect: &CompatibleConnector,
+    settings: &Settings,
+) -> Result<SinkOptions, ConnectorError> {
     let options = (dialect.options)(settings).map_err(|problems| {
         let messages: Vec<String> = problems.iter().map(ToString::to_string).collect();
         ConnectorError::failed("apply the configuration", messages.join("; "))

@@ -8,12 +8,12 @@ use sqlx::postgres::PgConnection;
 use super::column_text::{ColumnKind, write_value};
 use super::column_type::column_type;
 use super::database::Database;
-use super::event::{Event, Field, Operation};
+use super::event::{EventField, RowEvent, RowOperation};
 use super::evolution::alterations;
 use super::evolution::label_additions;
-use super::options::Options;
+use super::options::SinkOptions;
 use super::statement::Statement;
-use super::table::Table;
+use super::table::TargetTable;
 use super::table_name::{NameProblem, TableName, fits};
 use crate::postgres::connection::{execute, quoted};
 
@@ -121,7 +121,7 @@ impl From<sqlx::Error> for CatalogError {
 
 /// Where an event goes.
 #[derive(Clone, Copy)]
-pub(super) struct Destination<'a> {
+pub(super) struct EventDestination<'a> {
     /// The unparsed table name.
     pub(super) table: &'a str,
     /// The SQL condition under which a row that conflicts with an upsert is stale; `None` if it never is.
@@ -132,14 +132,14 @@ pub(super) struct Destination<'a> {
 
 /// The statement cache.
 #[derive(Default)]
-pub(super) struct Catalog {
+pub(super) struct StatementCache {
     /// Keyed by the unparsed table name.
     statements: HashMap<String, Vec<Arc<Statement>>>,
 }
 
-impl Catalog {
+impl StatementCache {
     /// Returns the cached statement that fits an event, if any.
-    pub(super) fn known(&self, table: &str, event: &Event<'_>) -> Option<&Arc<Statement>> {
+    pub(super) fn known(&self, table: &str, event: &RowEvent<'_>) -> Option<&Arc<Statement>> {
         self.statements.get(table)?.iter().rev().find(|statement| statement.fits(event))
     }
 
@@ -153,14 +153,14 @@ impl Catalog {
     pub(super) async fn prepare(
         &mut self,
         database: &mut Database,
-        target: Destination<'_>,
-        event: &Event<'_>,
-        options: &Options,
+        target: EventDestination<'_>,
+        event: &RowEvent<'_>,
+        options: &SinkOptions,
     ) -> Result<Option<&Arc<Statement>>, CatalogError> {
         let table = target.table;
         let name = options.tables.parse(table).map_err(CatalogProblem::from)?;
         let Some(found) = prepare(database, &name, event, options).await? else { return Ok(None) };
-        let column = |field: &Field<'_>| found.column(field.name).map(|column| column.name.clone());
+        let column = |field: &EventField<'_>| found.column(field.name).map(|column| column.name.clone());
         check_columns(&name, event, column)?;
         let known = self.statements.entry(table.to_owned()).or_default();
         known.retain(|statement| statement.basis.as_ref().is_some_and(|basis| basis.holds_for(&found)));
@@ -181,20 +181,20 @@ pub(super) async fn change(connection: &mut PgConnection, sql: &str) -> Result<(
 async fn prepare(
     Database { connection, role, .. }: &mut Database,
     name: &TableName,
-    event: &Event<'_>,
-    options: &Options,
-) -> Result<Option<Table>, CatalogError> {
-    let mut table = Table::read(connection, name, *role).await?;
+    event: &RowEvent<'_>,
+    options: &SinkOptions,
+) -> Result<Option<TargetTable>, CatalogError> {
+    let mut table = TargetTable::read(connection, name, *role).await?;
     let additions = table.as_ref().map(|table| label_additions(table, event, options)).unwrap_or_default();
     if !additions.is_empty() {
         tracing::info!(table = %name, ?additions, "adding enum labels");
         change(connection, &additions.join("; ")).await.map_err(CatalogError::Migration)?;
-        table = Table::read(connection, name, *role).await?;
+        table = TargetTable::read(connection, name, *role).await?;
     }
-    let missing: Vec<&Field<'_>> = match &table {
+    let missing: Vec<&EventField<'_>> = match &table {
         Some(table) => event.fields.iter().filter(|field| table.column(field.name).is_none()).collect(),
         None if !options.creates_tables => return Err(CatalogProblem::NoTable { table: name.clone() }.into()),
-        None if event.operation != Operation::Write => return Ok(None),
+        None if event.operation != RowOperation::Write => return Ok(None),
         None => event.fields.iter().collect(),
     };
     let altered = table.as_ref().map(|table| alterations(table, event, options)).unwrap_or_default();
@@ -206,7 +206,12 @@ async fn prepare(
         }
         (Some(_), Some(_)) => {
             let columns = missing.iter().map(|field| {
-                column(name, field, options, Purpose { is_new_table: false, is_captured: event.is_captured })
+                column(
+                    name,
+                    field,
+                    options,
+                    ColumnPurpose { is_new_table: false, is_captured: event.is_captured },
+                )
             });
             let columns = columns.collect::<Result<Vec<_>, _>>()?;
             let added = columns.iter().map(|column| format!("ADD COLUMN IF NOT EXISTS {column}"));
@@ -216,18 +221,19 @@ async fn prepare(
     };
     tracing::info!(table = %name, sql, "creating or altering table");
     change(connection, &sql).await.map_err(CatalogError::Database)?;
-    Table::read(connection, name, *role).await.map_err(CatalogError::Database)
+    TargetTable::read(connection, name, *role).await.map_err(CatalogError::Database)
 }
 
 /// Rejects two fields that map to the same column because their names differ only in case.
 fn check_columns(
     table: &TableName,
-    event: &Event<'_>,
-    column_of: impl Fn(&Field<'_>) -> Option<String>,
+    event: &RowEvent<'_>,
+    column_of: impl Fn(&EventField<'_>) -> Option<String>,
 ) -> Result<(), CatalogProblem> {
     let mut fields = HashMap::new();
     // The two rows of a replacement have the same fields.
-    let row = if event.operation == Operation::Replace { &event.fields[..event.keys] } else { &event.fields };
+    let row =
+        if event.operation == RowOperation::Replace { &event.fields[..event.keys] } else { &event.fields };
     for field in row {
         let Some(column) = column_of(field) else { continue };
         if let Some(other) = fields.insert(column.clone(), field.name) {
@@ -239,10 +245,10 @@ fn check_columns(
     Ok(())
 }
 
-fn create(name: &TableName, event: &Event<'_>, options: &Options) -> Result<String, CatalogProblem> {
+fn create(name: &TableName, event: &RowEvent<'_>, options: &SinkOptions) -> Result<String, CatalogProblem> {
     check_columns(name, event, |field| Some(options.tables.cased(field.name).into_owned()))?;
     let columns = event.fields.iter().map(|field| {
-        column(name, field, options, Purpose { is_new_table: true, is_captured: event.is_captured })
+        column(name, field, options, ColumnPurpose { is_new_table: true, is_captured: event.is_captured })
     });
     let mut parts = columns.collect::<Result<Vec<_>, _>>()?;
     if event.keys > 0 {
@@ -253,7 +259,7 @@ fn create(name: &TableName, event: &Event<'_>, options: &Options) -> Result<Stri
 }
 
 #[derive(Clone, Copy)]
-struct Purpose {
+struct ColumnPurpose {
     is_new_table: bool,
     is_captured: bool,
 }
@@ -263,9 +269,9 @@ struct Purpose {
 /// value of the rows that lack the field.
 fn column(
     table: &TableName,
-    field: &Field<'_>,
-    options: &Options,
-    Purpose { is_new_table, is_captured }: Purpose,
+    field: &EventField<'_>,
+    options: &SinkOptions,
+    ColumnPurpose { is_new_table, is_captured }: ColumnPurpose,
 ) -> Result<String, CatalogProblem> {
     if !fits(field.name) {
         return Err(CatalogProblem::InvalidFieldName { field: field.name.to_owned() });

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Placeholder, Settings, TimeUnit};
 
-use super::options::{Deletes, EXACTLY_ONCE, FieldFilter, KeyNames, Options, key_mode, write_mode};
+use super::options::{
+    DeleteHandling, EXACTLY_ONCE, FieldFilter, KeyNames, SinkOptions, key_mode, write_mode,
+};
 use super::options::{REPLICA_ROLE, replica_role};
 use super::table_name::{TableNames, TopicText};
 use super::url;
@@ -106,8 +108,8 @@ pub(super) const KEYS: &[ConfigKey] = &[
 /// Names of UTC, the only supported time zone.
 pub(super) const UTC: &[&str] = &["UTC", "GMT", "Z", "Etc/UTC"];
 
-/// Parses the keys into [`Options`].
-pub(super) fn options(settings: &Settings) -> Result<Options, Vec<ConfigProblem>> {
+/// Parses the keys into [`SinkOptions`].
+pub(super) fn options(settings: &Settings) -> Result<SinkOptions, Vec<ConfigProblem>> {
     let servers = url::servers("connection.user", settings).map_err(|problem| vec![problem])?;
     let connection = servers[0].clone();
     let keeps_case = settings.text("quote.sql.identifiers").trim().eq_ignore_ascii_case("always")
@@ -125,7 +127,7 @@ pub(super) fn options(settings: &Settings) -> Result<Options, Vec<ConfigProblem>
         _ => TimeUnit::Micros,
     };
     let fields = list("fields.whitelist");
-    let options = Options {
+    let options = SinkOptions {
         connection,
         servers,
         is_preset: false,
@@ -135,7 +137,11 @@ pub(super) fn options(settings: &Settings) -> Result<Options, Vec<ConfigProblem>
         write: write_mode(settings),
         key: key_mode(settings, "pk.mode"),
         key_fields: list("pk.fields"),
-        deletes: if settings.is_set("delete.enabled") { Deletes::Applied } else { Deletes::Refused },
+        deletes: if settings.is_set("delete.enabled") {
+            DeleteHandling::Applied
+        } else {
+            DeleteHandling::Refused
+        },
         truncates: false,
         tables,
         creates_tables: settings.is_set("auto.create"),

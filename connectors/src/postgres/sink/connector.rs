@@ -10,7 +10,7 @@ use tidemill_connect_api::{
 
 use super::batch_builder::read_options;
 use super::database::Database;
-use super::options::{Deletes, KeyMode, Options};
+use super::options::{DeleteHandling, KeyMode, SinkOptions};
 use super::preset;
 use super::target_reader::TableComparer;
 use super::task::TableWriter;
@@ -20,15 +20,15 @@ use crate::preset::{null_keeping_defaults, sink_defaults};
 
 /// The class names and keys of a Java connector that the sink is compatible with.
 #[derive(Debug)]
-pub(super) struct Dialect {
+pub(super) struct CompatibleConnector {
     class: &'static str,
     aliases: &'static [&'static str],
     keys: fn() -> &'static [ConfigKey],
     defaults: fn() -> Config,
-    pub(super) options: fn(&Settings) -> Result<Options, Vec<ConfigProblem>>,
+    pub(super) options: fn(&Settings) -> Result<SinkOptions, Vec<ConfigProblem>>,
 }
 
-const CONFLUENT: Dialect = Dialect {
+const CONFLUENT: CompatibleConnector = CompatibleConnector {
     class: "io.confluent.connect.jdbc.JdbcSinkConnector",
     aliases: &["io.aiven.connect.jdbc.JdbcSinkConnector", "PostgresSink"],
     keys: || confluent_keys::KEYS,
@@ -36,7 +36,7 @@ const CONFLUENT: Dialect = Dialect {
     options: confluent_keys::options,
 };
 
-const DEBEZIUM: Dialect = Dialect {
+const DEBEZIUM: CompatibleConnector = CompatibleConnector {
     class: "io.debezium.connector.jdbc.JdbcSinkConnector",
     aliases: &[],
     keys: || debezium_keys::KEYS,
@@ -44,7 +44,7 @@ const DEBEZIUM: Dialect = Dialect {
     options: debezium_keys::options,
 };
 
-const PRESET: Dialect = Dialect {
+const PRESET: CompatibleConnector = CompatibleConnector {
     class: "tidemill.PostgresSink",
     aliases: &[],
     keys: || &preset::KEYS,
@@ -54,7 +54,7 @@ const PRESET: Dialect = Dialect {
 
 /// A sink that writes records to PostgreSQL tables, configured like a JDBC sink connector.
 #[derive(Debug, Clone, Copy)]
-pub struct PostgresSink(&'static Dialect);
+pub struct PostgresSink(&'static CompatibleConnector);
 
 impl PostgresSink {
     /// Creates the connector with the class names and keys of Confluent's and Aiven's JDBC sinks.
@@ -120,8 +120,9 @@ impl Connector for PostgresSink {
 
     fn advise<'a>(&'a self, config: &'a Config) -> BoxFuture<'a, Vec<String>> {
         let options = Settings::read(self.keys(), config).and_then(|settings| (self.0.options)(&settings));
-        let skips_deletes = options
-            .is_ok_and(|options| options.deletes == Deletes::Skipped && options.key == KeyMode::RecordKey);
+        let skips_deletes = options.is_ok_and(|options| {
+            options.deletes == DeleteHandling::Skipped && options.key == KeyMode::RecordKey
+        });
         let advice = "deletes are skipped, so deleted rows stay in the table. Set delete.enabled=true, or \
              false to keep them";
         let is_due = skips_deletes && !config.contains_key("delete.enabled");

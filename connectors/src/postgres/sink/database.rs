@@ -14,11 +14,11 @@ use tidemill_connect_api::{ConnectorError, ErrantRecords, Origin, TaskContext};
 
 use super::batch::Batch;
 use super::execute;
-use super::offsets::{Offsets, Owner};
-use super::options::Options;
+use super::offsets::{OffsetOwner, OffsetStore};
 use super::options::ReplicaRole;
+use super::options::SinkOptions;
 use super::plan::{PlanStep, steps};
-use super::table::Table;
+use super::table::TargetTable;
 use crate::postgres::connection::{DescribedError, ErrorClass, connect, failure, has_sqlstate, place};
 
 /// The role in which a transaction writes (`session_replication_role`).
@@ -51,7 +51,7 @@ pub(super) async fn may_act_as_replica(connection: &mut PgConnection) -> Result<
 /// Returns the role in which a connection writes.
 pub(super) async fn session_role(
     connection: &mut PgConnection,
-    options: &Options,
+    options: &SinkOptions,
 ) -> Result<SessionRole, sqlx::Error> {
     let is_replica = match options.replica_role {
         ReplicaRole::IfPermitted => may_act_as_replica(connection).await?,
@@ -64,15 +64,15 @@ pub(super) async fn session_role(
 pub(super) struct Database {
     pub(super) connection: PgConnection,
     /// Present if `tidemill.exactly.once` is enabled.
-    pub(super) offsets: Option<Offsets>,
+    pub(super) offsets: Option<OffsetStore>,
     pub(super) role: SessionRole,
     /// The version and definition of each table that was written.
-    tables: HashMap<String, (String, Table)>,
+    tables: HashMap<String, (String, TargetTable)>,
 }
 
 /// Why a transaction was not committed.
 #[derive(Debug, thiserror::Error)]
-enum Abandoned {
+enum AbortReason {
     #[error("this task was fenced because another task owns its partitions; no rows were duplicated")]
     Fenced,
     #[error("table {0} was altered; the task restarts to read its new definition")]
@@ -81,7 +81,7 @@ enum Abandoned {
 
 impl Database {
     /// Connects to the database.
-    pub(super) async fn open(options: &Options, context: &TaskContext) -> Result<Self, ConnectorError> {
+    pub(super) async fn open(options: &SinkOptions, context: &TaskContext) -> Result<Self, ConnectorError> {
         let TaskContext { id, cluster_id, .. } = context;
         let named = options.connection.clone().application_name(&format!("tidemill {id}"));
         let failed =
@@ -89,8 +89,8 @@ impl Database {
         let mut connection = connect(&named, &options.tls_files).await.map_err(failed)?;
         let connector = id.rsplit_once('-').map_or(id.as_str(), |(connector, _)| connector);
         let offsets = if options.is_exactly_once {
-            let owner = Owner { cluster: cluster_id.clone(), connector: connector.to_owned() };
-            let opened = Offsets::open(&mut connection, owner).await;
+            let owner = OffsetOwner { cluster: cluster_id.clone(), connector: connector.to_owned() };
+            let opened = OffsetStore::open(&mut connection, owner).await;
             let action = "prepare table __connect_offsets (not needed with tidemill.exactly.once=false)";
             Some(opened.map_err(|error| failure(action, error))?)
         } else {
@@ -150,7 +150,7 @@ impl Database {
         Ok(())
     }
 
-    async fn find_altered(&mut self, steps: &[PlanStep<'_>]) -> Result<Option<Abandoned>, sqlx::Error> {
+    async fn find_altered(&mut self, steps: &[PlanStep<'_>]) -> Result<Option<AbortReason>, sqlx::Error> {
         let mut transaction = self.connection.begin().await?;
         let found = altered(&mut transaction, &mut self.tables, steps, self.role).await?;
         transaction.commit().await.map(|()| found)
@@ -161,7 +161,7 @@ impl Database {
         &mut self,
         batch: &Batch,
         part: Range<usize>,
-    ) -> Result<Option<Abandoned>, sqlx::Error> {
+    ) -> Result<Option<AbortReason>, sqlx::Error> {
         let steps = steps(batch.changes(part.clone()));
         if part.is_empty() || (steps.is_empty() && self.offsets.is_none()) {
             return Ok(None);
@@ -177,7 +177,7 @@ impl Database {
         if let Some(offsets) = &self.offsets
             && !offsets.store(&mut transaction, &batch.next_offsets(part)).await?
         {
-            return Ok(Some(Abandoned::Fenced));
+            return Ok(Some(AbortReason::Fenced));
         }
         transaction.commit().await?;
         Ok(None)
@@ -188,27 +188,27 @@ impl Database {
 /// it would find rows by an old key.
 async fn altered(
     connection: &mut PgConnection,
-    tables: &mut HashMap<String, (String, Table)>,
+    tables: &mut HashMap<String, (String, TargetTable)>,
     steps: &[PlanStep<'_>],
     role: SessionRole,
-) -> Result<Option<Abandoned>, sqlx::Error> {
+) -> Result<Option<AbortReason>, sqlx::Error> {
     let mut checked = BTreeSet::new();
     let mut checked_conditions = BTreeSet::new();
     for PlanStep { statement, .. } in steps {
         let (name, Some(basis)) = (&statement.table, &statement.basis) else { continue };
         if checked.insert(name) {
-            let version = Table::version(connection, name).await?;
+            let version = TargetTable::version(connection, name).await?;
             if tables.get(name).is_none_or(|(known, _)| *known != version) {
                 tables.remove(name);
                 tables.extend(
-                    Table::read(connection, &basis.name, role)
+                    TargetTable::read(connection, &basis.name, role)
                         .await?
                         .map(|table| (name.clone(), (version, table))),
                 );
             }
         }
         if !tables.get(name).is_some_and(|(_, table)| basis.holds_for(table)) {
-            return Ok(Some(Abandoned::Altered(name.clone())));
+            return Ok(Some(AbortReason::Altered(name.clone())));
         }
         if let Some(condition) =
             basis.condition.as_ref().filter(|condition| checked_conditions.insert(*condition))
@@ -217,7 +217,7 @@ async fn altered(
                 .fetch_one(&mut *connection)
                 .await?;
             if !holds.get::<bool, _>(0) {
-                return Ok(Some(Abandoned::Altered(name.clone())));
+                return Ok(Some(AbortReason::Altered(name.clone())));
             }
         }
     }

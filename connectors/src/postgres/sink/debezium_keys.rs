@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Placeholder, Settings, TimeUnit};
 
 use super::confluent_keys::UTC;
-use super::options::{Deletes, EXACTLY_ONCE, FieldFilter, KeyNames, Options, key_mode, write_mode};
+use super::options::{
+    DeleteHandling, EXACTLY_ONCE, FieldFilter, KeyNames, SinkOptions, key_mode, write_mode,
+};
 use super::options::{REPLICA_ROLE, replica_role};
 use super::table_name::{TableNames, TopicText};
 use super::url;
@@ -103,8 +105,8 @@ pub(super) const KEYS: &[ConfigKey] = &[
 const DOTS_TO_UNDERSCORES: &str = "io.debezium.sink.naming.DefaultCollectionNamingStrategy";
 const TOPIC_AS_IS: &str = "io.debezium.sink.naming.PassthroughCollectionNamingStrategy";
 
-/// Parses the keys into [`Options`].
-pub(super) fn options(settings: &Settings) -> Result<Options, Vec<ConfigProblem>> {
+/// Parses the keys into [`SinkOptions`].
+pub(super) fn options(settings: &Settings) -> Result<SinkOptions, Vec<ConfigProblem>> {
     let servers = url::servers("connection.username", settings).map_err(|problem| vec![problem])?;
     let connection = servers[0].clone();
     let given = ["collection.name.format", "table.name.format"].map(|key| settings.text(key).trim());
@@ -129,7 +131,7 @@ pub(super) fn options(settings: &Settings) -> Result<Options, Vec<ConfigProblem>
         }
     };
     let evolves = settings.text("schema.evolution").trim().eq_ignore_ascii_case("basic");
-    let options = Options {
+    let options = SinkOptions {
         connection,
         servers,
         is_preset: false,
@@ -139,7 +141,11 @@ pub(super) fn options(settings: &Settings) -> Result<Options, Vec<ConfigProblem>
         write: write_mode(settings),
         key: key_mode(settings, "primary.key.mode"),
         key_fields: settings.list("primary.key.fields").to_vec(),
-        deletes: if settings.is_set("delete.enabled") { Deletes::Applied } else { Deletes::Skipped },
+        deletes: if settings.is_set("delete.enabled") {
+            DeleteHandling::Applied
+        } else {
+            DeleteHandling::Skipped
+        },
         truncates: settings.is_set("truncate.enabled"),
         tables,
         creates_tables: evolves,

@@ -6,8 +6,8 @@ use std::sync::{Arc, LazyLock};
 
 use tidemill_connect_api::{LogicalType, Record, Schema, SchemaKind, TimeUnit, Value};
 
-use super::options::{Deletes, KeyMode, Options};
-use crate::change_event::{DatumView, Envelope, is_captured_row};
+use super::options::{DeleteHandling, KeyMode, SinkOptions};
+use crate::change_event::{ChangeEnvelope, DatumView, is_captured_row};
 
 /// The schemas of topic, partition and offset.
 static COORDINATES: LazyLock<[Schema; 3]> =
@@ -48,7 +48,7 @@ pub(super) enum EventProblem {
 
 /// A named value to write to a column.
 #[derive(Debug, Clone)]
-pub(super) struct Field<'a> {
+pub(super) struct EventField<'a> {
     pub(super) name: &'a str,
     pub(super) schema: Option<&'a Schema>,
     /// Its schema in the row. That of a key field lacks the parameters.
@@ -58,7 +58,7 @@ pub(super) struct Field<'a> {
 
 /// The effect of a record on its table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Operation {
+pub(super) enum RowOperation {
     Write,
     Delete,
     Truncate,
@@ -69,10 +69,10 @@ pub(super) enum Operation {
 
 /// A record interpreted as a row operation.
 #[derive(Debug)]
-pub(super) struct Event<'a> {
-    pub(super) operation: Operation,
+pub(super) struct RowEvent<'a> {
+    pub(super) operation: RowOperation,
     /// The first `keys` fields form the primary key.
-    pub(super) fields: Vec<Field<'a>>,
+    pub(super) fields: Vec<EventField<'a>>,
     pub(super) keys: usize,
     /// Whether values are unknown: their fields hold the TOAST placeholder, or belong to an earlier form of the table.
     pub(super) is_partial: bool,
@@ -81,9 +81,9 @@ pub(super) struct Event<'a> {
     source: Option<DatumView<'a>>,
 }
 
-impl<'a> Event<'a> {
+impl<'a> RowEvent<'a> {
     /// Interprets a record. Returns `None` if the configuration skips it.
-    pub(super) fn read(record: &'a Record, options: &'a Options) -> Result<Option<Self>, EventProblem> {
+    pub(super) fn read(record: &'a Record, options: &'a SinkOptions) -> Result<Option<Self>, EventProblem> {
         let value = DatumView::of(&record.value);
         let schema_name = value.schema.and_then(|schema| schema.name.as_deref()).unwrap_or_default();
         if schema_name.ends_with(".SchemaChangeValue") {
@@ -92,10 +92,10 @@ impl<'a> Event<'a> {
         let UnwrappedValue { operation, row, before, source } = UnwrappedValue::read(value);
         let is_captured = source.is_some() || value.schema.is_some_and(is_captured_row);
         match (operation, options.deletes) {
-            (Operation::Delete, Deletes::Refused) => return Err(EventProblem::Delete),
-            (Operation::Delete, Deletes::Skipped) => return Ok(None),
-            (Operation::Truncate, _) if !options.truncates => return Ok(None),
-            (Operation::Truncate, _) => {
+            (RowOperation::Delete, DeleteHandling::Refused) => return Err(EventProblem::Delete),
+            (RowOperation::Delete, DeleteHandling::Skipped) => return Ok(None),
+            (RowOperation::Truncate, _) if !options.truncates => return Ok(None),
+            (RowOperation::Truncate, _) => {
                 return Ok(Some(Self {
                     operation,
                     fields: Vec::new(),
@@ -111,7 +111,7 @@ impl<'a> Event<'a> {
         if options.is_preset && options.key == KeyMode::RecordKey && record.key.value.is_null() {
             return Self::of_keyless_table(record, UnwrappedValue { operation, row, before, source }, style);
         }
-        let row = if operation == Operation::Delete { Vec::new() } else { columns(row, options)? };
+        let row = if operation == RowOperation::Delete { Vec::new() } else { columns(row, options)? };
         let mut fields = keys(record, &row, style)?;
         let keys = fields.len();
         let mut is_partial = false;
@@ -147,7 +147,7 @@ impl<'a> Event<'a> {
         let fields_of = |row: DatumView<'a>| {
             let columns = if row.value.is_null() { Vec::new() } else { columns(row, options)? };
             let kept = columns.into_iter().filter(|(name, _)| options.fields.keeps(&record.topic, name));
-            Ok(kept.map(|(name, value)| style.field(name, value)).collect::<Vec<Field<'a>>>())
+            Ok(kept.map(|(name, value)| style.field(name, value)).collect::<Vec<EventField<'a>>>())
         };
         let mut fields = change.before.map(fields_of).transpose()?.unwrap_or_default();
         let keys = fields.len();
@@ -158,21 +158,21 @@ impl<'a> Event<'a> {
             (0, false) => return Err(EventProblem::NoOldRow),
             _ => fields.extend(fields_of(change.row)?),
         }
-        let operation = if keys == 0 { Operation::Write } else { Operation::Replace };
+        let operation = if keys == 0 { RowOperation::Write } else { RowOperation::Replace };
         let UnwrappedValue { source, .. } = change;
         Ok(Some(Self { operation, fields, keys, is_partial: false, is_captured: source.is_some(), source }))
     }
 
     /// Returns the number of fields that hold the primary key.
     pub(super) fn primary_keys(&self) -> usize {
-        if self.operation == Operation::Replace { 0 } else { self.keys }
+        if self.operation == RowOperation::Replace { 0 } else { self.keys }
     }
 
     /// Removes the fields that are not in the primary key and for which `is_omitted` holds. A later record has the
     /// whole row.
     pub(super) fn omit(&mut self, is_omitted: impl Fn(&str) -> bool) {
         let primary_keys = self.primary_keys();
-        self.is_partial |= self.operation == Operation::Write && primary_keys > 0;
+        self.is_partial |= self.operation == RowOperation::Write && primary_keys > 0;
         self.keys -=
             self.fields[primary_keys..self.keys].iter().filter(|field| is_omitted(field.name)).count();
         let mut index = 0..;
@@ -187,7 +187,7 @@ impl<'a> Event<'a> {
 
 /// A record value with the envelope, if any, unwrapped.
 struct UnwrappedValue<'a> {
-    operation: Operation,
+    operation: RowOperation,
     row: DatumView<'a>,
     before: Option<DatumView<'a>>,
     source: Option<DatumView<'a>>,
@@ -195,22 +195,22 @@ struct UnwrappedValue<'a> {
 
 impl<'a> UnwrappedValue<'a> {
     fn read(value: DatumView<'a>) -> Self {
-        let Some(Envelope { operation, before, after, source }) = value.envelope() else {
-            let operation = if value.value.is_null() { Operation::Delete } else { Operation::Write };
+        let Some(ChangeEnvelope { operation, before, after, source }) = value.envelope() else {
+            let operation = if value.value.is_null() { RowOperation::Delete } else { RowOperation::Write };
             return Self { operation, row: value, before: None, source: None };
         };
         let operation = match operation {
-            "d" => Operation::Delete,
-            "t" => Operation::Truncate,
-            _ => Operation::Write,
+            "d" => RowOperation::Delete,
+            "t" => RowOperation::Truncate,
+            _ => RowOperation::Write,
         };
         Self { operation, row: after, before, source: Some(source) }
     }
 }
 
-type Column<'a> = (&'a str, DatumView<'a>);
+type NamedDatum<'a> = (&'a str, DatumView<'a>);
 
-fn columns<'a>(row: DatumView<'a>, options: &'a Options) -> Result<Vec<Column<'a>>, EventProblem> {
+fn columns<'a>(row: DatumView<'a>, options: &'a SinkOptions) -> Result<Vec<NamedDatum<'a>>, EventProblem> {
     match row.value {
         Value::String(_) => Ok(vec![(&options.text_column, row)]),
         _ => row.fields().ok_or_else(|| EventProblem::NoRow { found: row.value.kind_name() }),
@@ -220,9 +220,9 @@ fn columns<'a>(row: DatumView<'a>, options: &'a Options) -> Result<Vec<Column<'a
 /// Returns the fields of the primary key.
 fn keys<'a>(
     record: &'a Record,
-    row: &[Column<'a>],
+    row: &[NamedDatum<'a>],
     style: FieldStyle<'a>,
-) -> Result<Vec<Field<'a>>, EventProblem> {
+) -> Result<Vec<EventField<'a>>, EventProblem> {
     let options = style.options;
     let (place, of) = match options.key {
         KeyMode::None => return Ok(Vec::new()),
@@ -249,12 +249,12 @@ fn keys<'a>(
     options.key_fields.iter().map(find).collect()
 }
 
-fn coordinates<'a>(record: &Record, options: &'a Options) -> Vec<Field<'a>> {
+fn coordinates<'a>(record: &Record, options: &'a SinkOptions) -> Vec<EventField<'a>> {
     let (partition, offset) =
         record.origin.as_ref().map_or((0, 0), |origin| (origin.partition.partition, origin.offset));
     let values = [Value::String(Arc::clone(&record.topic)), Value::Int32(partition), Value::Int64(offset)];
     let names = options.key_fields.iter().zip(&*COORDINATES);
-    let field = |((name, schema), value): ((&'a String, _), _)| Field {
+    let field = |((name, schema), value): ((&'a String, _), _)| EventField {
         name,
         schema: Some(schema),
         row_schema: None,
@@ -266,12 +266,12 @@ fn coordinates<'a>(record: &Record, options: &'a Options) -> Vec<Field<'a>> {
 /// How the values of one record become fields.
 #[derive(Clone, Copy)]
 struct FieldStyle<'a> {
-    options: &'a Options,
+    options: &'a SinkOptions,
     replaces_nulls: bool,
 }
 
 impl<'a> FieldStyle<'a> {
-    fn field(self, name: &'a str, DatumView { schema, value }: DatumView<'a>) -> Field<'a> {
+    fn field(self, name: &'a str, DatumView { schema, value }: DatumView<'a>) -> EventField<'a> {
         let default = schema.and_then(|schema| schema.default.as_ref());
         let value = match default {
             Some(default) if self.replaces_nulls && value.is_null() => default,
@@ -284,7 +284,7 @@ impl<'a> FieldStyle<'a> {
         } else {
             schema
         };
-        Field { name, schema, row_schema: schema, value: Cow::Borrowed(value) }
+        EventField { name, schema, row_schema: schema, value: Cow::Borrowed(value) }
     }
 }
 
@@ -295,7 +295,7 @@ mod tests {
     use super::super::confluent_keys;
     use super::*;
 
-    fn options(more: &[(&str, &str)]) -> Options {
+    fn options(more: &[(&str, &str)]) -> SinkOptions {
         let usual = [
             ("connection.url", "jdbc:postgresql://db/shop"),
             ("pk.mode", "record_key"),
@@ -315,8 +315,8 @@ mod tests {
         Record { key, ..Record::new(Arc::from("orders"), value) }
     }
 
-    fn names(record: &Record, options: &Options) -> Result<String, EventProblem> {
-        let event = Event::read(record, options)?.unwrap();
+    fn names(record: &Record, options: &SinkOptions) -> Result<String, EventProblem> {
+        let event = RowEvent::read(record, options)?.unwrap();
         let names: Vec<&str> = event.fields.iter().map(|field| field.name).collect();
         Ok(format!("{:?} {} {}", event.operation, event.keys, names.join(" ")))
     }

@@ -10,10 +10,10 @@ use tidemill_connect_api::Value;
 use tidemill_connect_api::{LogicalType, Schema, SchemaKind};
 
 use super::column_type::column_type;
-use super::event::{Event, Field, Operation};
-use super::options::{FieldFilter, Options};
+use super::event::{EventField, RowEvent, RowOperation};
+use super::options::{FieldFilter, SinkOptions};
 use super::table::EnumType;
-use super::table::{Column, Table};
+use super::table::{TargetColumn, TargetTable};
 use crate::postgres::connection::{literal, quoted};
 
 /// A type as `format_type` names it, and the wider types as `column_type` names them.
@@ -46,8 +46,8 @@ struct ComparedField {
 
 impl ComparedFields {
     /// Records the field types of an event. Empty if the table does not evolve.
-    pub(super) fn new(table: &Table, event: &Event<'_>, options: &Options) -> Self {
-        let compared = |(index, field): (usize, &Field<'_>)| ComparedField {
+    pub(super) fn new(table: &TargetTable, event: &RowEvent<'_>, options: &SinkOptions) -> Self {
+        let compared = |(index, field): (usize, &EventField<'_>)| ComparedField {
             schema: field.schema.cloned(),
             refuses_null: index >= event.keys && table.column(field.name).is_some_and(is_relaxable),
             enum_type: extensible_enum(table, field, options).cloned(),
@@ -56,7 +56,7 @@ impl ComparedFields {
     }
 
     /// Returns whether an event with the same field names fits the table without DDL.
-    pub(super) fn cover(&self, event: &Event<'_>) -> bool {
+    pub(super) fn cover(&self, event: &RowEvent<'_>) -> bool {
         !event.is_captured
             || self.0.iter().zip(&event.fields).all(|(known, field)| {
                 !(known.refuses_null && field.value.is_null())
@@ -76,17 +76,17 @@ fn is_same_type(old: &Schema, new: &Schema) -> bool {
     }
 }
 
-fn evolves(event: &Event<'_>, options: &Options) -> bool {
+fn evolves(event: &RowEvent<'_>, options: &SinkOptions) -> bool {
     options.adds_columns && event.is_captured
 }
 
-fn is_relaxable(column: &Column) -> bool {
+fn is_relaxable(column: &TargetColumn) -> bool {
     column.is_not_null && !column.is_identity && !column.is_generated
 }
 
 /// Returns the `ALTER TABLE` clauses that let the existing columns accept an event.
-pub(super) fn alterations(table: &Table, event: &Event<'_>, options: &Options) -> Vec<String> {
-    let has_all_columns = event.operation == Operation::Write
+pub(super) fn alterations(table: &TargetTable, event: &RowEvent<'_>, options: &SinkOptions) -> Vec<String> {
+    let has_all_columns = event.operation == RowOperation::Write
         && !event.is_partial
         && options.fields == FieldFilter::All
         && (event.keys > 0 || options.is_preset);
@@ -123,7 +123,11 @@ pub(super) fn alterations(table: &Table, event: &Event<'_>, options: &Options) -
 }
 
 /// Returns the statements that add the enum labels of an event to their types.
-pub(super) fn label_additions(table: &Table, event: &Event<'_>, options: &Options) -> Vec<String> {
+pub(super) fn label_additions(
+    table: &TargetTable,
+    event: &RowEvent<'_>,
+    options: &SinkOptions,
+) -> Vec<String> {
     let mut statements = Vec::new();
     for field in event.fields.iter().filter(|_| evolves(event, options)) {
         let Some(known) = extensible_enum(table, field, options) else { continue };
@@ -135,7 +139,11 @@ pub(super) fn label_additions(table: &Table, event: &Event<'_>, options: &Option
 }
 
 /// Returns the enum type of a field's column, if the preset has captured the field from an enum too.
-fn extensible_enum<'a>(table: &'a Table, field: &Field<'_>, options: &Options) -> Option<&'a EnumType> {
+fn extensible_enum<'a>(
+    table: &'a TargetTable,
+    field: &EventField<'_>,
+    options: &SinkOptions,
+) -> Option<&'a EnumType> {
     let mut schema = field.schema.filter(|_| options.is_preset)?;
     if let SchemaKind::Array(element) = &schema.kind {
         schema = element;
@@ -152,12 +160,12 @@ fn missing_labels<'a>(known: &EnumType, value: &'a Value) -> Vec<&'a str> {
 }
 
 /// Returns the clauses that let the primary key of an event be NULL, as a group key can be. They need Postgres 15.
-fn nullable_key(table: &Table, event: &Event<'_>, options: &Options) -> Vec<String> {
+fn nullable_key(table: &TargetTable, event: &RowEvent<'_>, options: &SinkOptions) -> Vec<String> {
     let key = &event.fields[..event.primary_keys()];
-    let columns: Vec<&Column> = key.iter().filter_map(|field| table.column(field.name)).collect();
+    let columns: Vec<&TargetColumn> = key.iter().filter_map(|field| table.column(field.name)).collect();
     let is_refused =
         key.iter().zip(&columns).any(|(field, column)| field.value.is_null() && column.is_not_null);
-    let is_needed = is_refused && evolves(event, options) && event.operation == Operation::Write;
+    let is_needed = is_refused && evolves(event, options) && event.operation == RowOperation::Write;
     let Some(constraint) = table.primary_key.as_ref().filter(|_| is_needed) else { return Vec::new() };
     let names: Vec<String> = columns.iter().map(|column| quoted(&column.name)).collect();
     let mut clauses = vec![format!("DROP CONSTRAINT {}", quoted(constraint))];

@@ -11,7 +11,7 @@ use sqlx::query::Query;
 
 use super::plan::PlanStep;
 use super::row_text::take_length_prefixed;
-use super::statement::Action;
+use super::statement::StatementAction;
 
 /// Runs a statement, whose rows are in `text`.
 pub(super) async fn run(
@@ -19,7 +19,7 @@ pub(super) async fn run(
     PlanStep { statement, rows }: &PlanStep<'_>,
     text: &[u8],
 ) -> Result<(), sqlx::Error> {
-    if statement.action == Action::Copy {
+    if statement.action == StatementAction::Copy {
         let mut copy = connection.copy_in_raw(&statement.sql[0]).await?;
         copy.send(lines(text, rows)).await?;
         return copy.finish().await.map(drop);
@@ -29,7 +29,7 @@ pub(super) async fn run(
         let query = with_rows(sql, rows.iter().map(|row| &text[row.clone()]).collect(), statement.columns);
         missing = (rows.len() as u64).saturating_sub(query.execute(&mut *connection).await?.rows_affected());
     }
-    if statement.action == Action::PartialUpsert && missing > 0 {
+    if statement.action == StatementAction::PartialUpsert && missing > 0 {
         tracing::warn!(
             table = statement.table,
             missing,

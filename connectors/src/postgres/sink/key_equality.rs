@@ -7,7 +7,7 @@ use tidemill_connect_api::Value;
 
 /// Which values of a column have only one text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Equality {
+pub(super) enum TextEquality {
     Integer,
     /// A string, unless it ends with spaces, which a length limit cuts off.
     Text,
@@ -17,7 +17,7 @@ pub(super) enum Equality {
     Unknown,
 }
 
-impl Equality {
+impl TextEquality {
     /// Classifies a type by its name in `pg_type`. `is_plain` says that it has no modifier, which could round values.
     pub(super) fn of(name: &str, is_plain: bool) -> Self {
         match name {

@@ -43,21 +43,21 @@ pub(super) async fn has_current_layout(connection: &mut PgConnection) -> Result<
 
 /// The owner of stored offsets. Connector names are unique only within a cluster.
 #[derive(Debug)]
-pub(super) struct Owner {
+pub(super) struct OffsetOwner {
     pub(super) cluster: String,
     pub(super) connector: String,
 }
 
 /// The partitions of a task, with their epochs.
 #[derive(Debug)]
-pub(super) struct Offsets {
-    owner: Owner,
+pub(super) struct OffsetStore {
+    owner: OffsetOwner,
     epochs: BTreeMap<TopicPartition, i64>,
 }
 
-impl Offsets {
+impl OffsetStore {
     /// Creates or migrates the table if needed. No partitions are owned yet.
-    pub(super) async fn open(connection: &mut PgConnection, owner: Owner) -> Result<Self, sqlx::Error> {
+    pub(super) async fn open(connection: &mut PgConnection, owner: OffsetOwner) -> Result<Self, sqlx::Error> {
         match has_current_layout(connection).await? {
             Some(true) => {}
             Some(false) => change(connection, MIGRATE).await?,
@@ -83,7 +83,7 @@ impl Offsets {
             RETURNING topic, partition, \"offset\", epoch";
         let topics: Vec<&str> = partitions.iter().map(|partition| &*partition.topic).collect();
         let numbers: Vec<i32> = partitions.iter().map(|partition| partition.partition).collect();
-        let Owner { cluster, connector } = &self.owner;
+        let OffsetOwner { cluster, connector } = &self.owner;
         let adopted = sqlx::query(ADOPT).bind(cluster).bind(connector).bind(&topics).bind(&numbers);
         let mut transaction = connection.begin().await?;
         adopted.execute(&mut *transaction).await?;

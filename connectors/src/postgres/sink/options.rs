@@ -28,7 +28,7 @@ pub(super) enum KeyMode {
 
 /// How tombstones and delete events are handled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Deletes {
+pub(super) enum DeleteHandling {
     Applied,
     Skipped,
     /// They are errors, as with Confluent's sink.
@@ -67,7 +67,7 @@ impl FieldFilter {
 }
 
 #[derive(Debug, Clone)]
-pub(super) struct Options {
+pub(super) struct SinkOptions {
     pub(super) connection: PgConnectOptions,
     /// All servers of the URL, of which [`on_primary`](Self::on_primary) selects one.
     pub(super) servers: Vec<PgConnectOptions>,
@@ -81,7 +81,7 @@ pub(super) struct Options {
     pub(super) key: KeyMode,
     /// The primary key fields. Empty means all fields of the source that `key` selects.
     pub(super) key_fields: Vec<String>,
-    pub(super) deletes: Deletes,
+    pub(super) deletes: DeleteHandling,
     pub(super) truncates: bool,
     pub(super) tables: TableNames,
     pub(super) creates_tables: bool,
@@ -151,13 +151,13 @@ pub(super) fn key_mode(settings: &Settings, key: &str) -> KeyMode {
     }
 }
 
-impl Options {
+impl SinkOptions {
     /// Returns what the sink makes of its records.
     pub(super) fn kind(&self) -> TargetKind {
         match (self.write, self.deletes) {
             _ if matches!(self.key, KeyMode::None | KeyMode::Kafka) => TargetKind::Stream,
             (WriteMode::Insert, _) => TargetKind::Stream,
-            (_, Deletes::Applied) => TargetKind::Table,
+            (_, DeleteHandling::Applied) => TargetKind::Table,
             _ => TargetKind::Rows,
         }
     }
@@ -184,7 +184,7 @@ impl Options {
             );
             problems.push(ConfigProblem::new(mode, message));
         }
-        if self.deletes == Deletes::Applied && self.key != KeyMode::RecordKey {
+        if self.deletes == DeleteHandling::Applied && self.key != KeyMode::RecordKey {
             let message =
                 format!("delete.enabled=true needs {mode}=record_key, because a tombstone has only a key");
             problems.push(ConfigProblem::new("delete.enabled", message));

@@ -4,32 +4,32 @@
 
 use tidemill_connect_api::{OrderWarning, Record, TargetKind};
 
-use super::options::Options;
+use super::options::SinkOptions;
 use crate::change_event::{DatumView, TruncateOrder};
 
 /// Returns whether a truncate event must be skipped. A sink with its own key writes the rows of a table that has gained
 /// one over the earlier rows, and the other partitions may already have done so.
-pub(super) fn skips_truncate(event: &Record, options: &Options) -> bool {
+pub(super) fn skips_truncate(event: &Record, options: &SinkOptions) -> bool {
     TruncateOrder::of(event) == TruncateOrder::KeyGained
         && !options.follows_source()
         && options.kind() != TargetKind::Stream
 }
 
 /// Returns the most certain warning about some records of a topic.
-pub(super) fn warning(topic: &str, records: &[Record], options: &Options) -> Option<OrderWarning> {
+pub(super) fn warning(topic: &str, records: &[Record], options: &SinkOptions) -> Option<OrderWarning> {
     if options.follows_source() {
         return None;
     }
-    let risks = records.iter().filter_map(|record| Risk::of(record, options));
+    let risks = records.iter().filter_map(|record| OrderingRisk::of(record, options));
     Some(match risks.max()? {
-        Risk::KeylessChange => OrderWarning::WithOtherPartitions(keyless_message(topic, options)),
-        Risk::GainedKey => OrderWarning::Now(keyless_message(topic, options)),
-        Risk::KeyedTruncate => OrderWarning::Now(truncate_message(topic, options)),
+        OrderingRisk::KeylessChange => OrderWarning::WithOtherPartitions(keyless_message(topic, options)),
+        OrderingRisk::GainedKey => OrderWarning::Now(keyless_message(topic, options)),
+        OrderingRisk::KeyedTruncate => OrderWarning::Now(truncate_message(topic, options)),
     })
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Risk {
+enum OrderingRisk {
     /// No key has placed the event, so another partition can have a change of the same row.
     KeylessChange,
     /// The rows of the table have moved out of partition 0.
@@ -37,8 +37,8 @@ enum Risk {
     KeyedTruncate,
 }
 
-impl Risk {
-    fn of(record: &Record, options: &Options) -> Option<Self> {
+impl OrderingRisk {
+    fn of(record: &Record, options: &SinkOptions) -> Option<Self> {
         if !record.key.value.is_null() {
             return None;
         }
@@ -56,7 +56,7 @@ impl Risk {
     }
 }
 
-fn keyless_message(topic: &str, options: &Options) -> String {
+fn keyless_message(topic: &str, options: &SinkOptions) -> String {
     format!(
         "topic {topic} has several partitions, and its table has had no key, so an older change may have overwritten or \
          deleted a current row. If the table still has no key, use a topic with one partition, or \
@@ -65,7 +65,7 @@ fn keyless_message(topic: &str, options: &Options) -> String {
     )
 }
 
-fn truncate_message(topic: &str, options: &Options) -> String {
+fn truncate_message(topic: &str, options: &SinkOptions) -> String {
     format!(
         "topic {topic} has several partitions, so a truncate event may have deleted later rows or missed earlier ones. \
          Use a topic with one partition, or for a table with a key, set skipped.operations=t and \
@@ -75,7 +75,7 @@ fn truncate_message(topic: &str, options: &Options) -> String {
 }
 
 /// A second read of the same records has no order either, so the source must write the topic again.
-fn remedy(options: &Options) -> &'static str {
+fn remedy(options: &SinkOptions) -> &'static str {
     match options.kind() {
         TargetKind::Table => {
             "Delete the topic, and run tidemill connector verify NAME --repair for the source and this sink"

@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 use std::ptr;
 
-use super::statement::{Action, Batching, Statement};
+use super::statement::{Batching, Statement, StatementAction};
 
 /// The row change of one record.
 #[derive(Debug, Clone)]
@@ -41,7 +41,7 @@ pub(super) fn steps<'a>(changes: impl IntoIterator<Item = EncodedChange<'a>>) ->
     let mut consecutive_keys: HashSet<&[u8]> = HashSet::new();
     let mut takes_more = false;
     for EncodedChange { statement, key, row, batching } in changes {
-        if statement.action == Action::Truncate {
+        if statement.action == StatementAction::Truncate {
             steps.push(PlanStep { statement, rows: Vec::new() });
             start = steps.len();
             last_rows.clear();
@@ -70,7 +70,7 @@ pub(super) fn steps<'a>(changes: impl IntoIterator<Item = EncodedChange<'a>>) ->
         let previous = if has_key { last_rows.get(&key) } else { None };
         let first = match previous {
             Some((step, index)) if ptr::eq(steps[*step].statement, statement) => {
-                if statement.action != Action::Insert {
+                if statement.action != StatementAction::Insert {
                     steps[*step].rows[*index] = row;
                     continue;
                 }
@@ -105,7 +105,7 @@ mod tests {
     fn apply(rows: &mut Rows, statements: &[Statement], change: &EncodedChange<'_>) {
         let key = change.key[0];
         let number = Some(change.row.start);
-        if change.statement.action == Action::Delete {
+        if change.statement.action == StatementAction::Delete {
             rows.remove(&key);
         } else if ptr::eq(change.statement, &statements[0]) {
             rows.insert(key, [number; 2]);
@@ -118,7 +118,8 @@ mod tests {
     #[test]
     fn the_plan_is_equivalent_to_applying_records_in_order() {
         const CHANGES: usize = 5;
-        let statements = [Action::Upsert, Action::Upsert, Action::Delete].map(Statement::of_action);
+        let statements = [StatementAction::Upsert, StatementAction::Upsert, StatementAction::Delete]
+            .map(Statement::of_action);
         let choices = statements.len() * 2;
         for sequence in 0..choices.pow(CHANGES.try_into().unwrap()) {
             let change = |place: usize| {
@@ -149,7 +150,7 @@ mod tests {
 
     #[test]
     fn copy_rows_are_grouped_but_never_cross_a_truncate() {
-        let [copy, truncate] = [Action::Copy, Action::Truncate].map(Statement::of_action);
+        let [copy, truncate] = [StatementAction::Copy, StatementAction::Truncate].map(Statement::of_action);
         let changes = [&copy, &copy, &truncate, &copy];
         let changes = changes.into_iter().map(|statement| EncodedChange {
             statement,
@@ -157,8 +158,11 @@ mod tests {
             row: 0..1,
             batching: statement.batching,
         });
-        let planned: Vec<(Action, usize)> =
+        let planned: Vec<(StatementAction, usize)> =
             steps(changes).iter().map(|step| (step.statement.action, step.rows.len())).collect();
-        assert_eq!(planned, [(Action::Copy, 2), (Action::Truncate, 0), (Action::Copy, 1)]);
+        assert_eq!(
+            planned,
+            [(StatementAction::Copy, 2), (StatementAction::Truncate, 0), (StatementAction::Copy, 1)]
+        );
     }
 }

@@ -7,14 +7,14 @@ use tidemill_connect_api::ConfigProblem;
 
 use super::database::{SessionRole, may_act_as_replica};
 use super::offsets;
-use super::options::{Deletes, Options, WriteMode};
+use super::options::{DeleteHandling, SinkOptions, WriteMode};
 use super::options::{REPLICA_ROLE, ReplicaRole};
-use super::table::Table;
+use super::table::TargetTable;
 use super::table_name::TableName;
 use crate::postgres::connection::{ConnectionKeys, DescribedError, connect, no_connection, place, quoted};
 
 /// Returns all problems that would prevent the sink from writing.
-pub(super) async fn problems(options: &Options, topics: &[String]) -> Vec<ConfigProblem> {
+pub(super) async fn problems(options: &SinkOptions, topics: &[String]) -> Vec<ConfigProblem> {
     const KEYS: ConnectionKeys = ConnectionKeys {
         server: "connection.url",
         user: "connection.url",
@@ -37,7 +37,7 @@ pub(super) async fn problems(options: &Options, topics: &[String]) -> Vec<Config
 
 async fn look(
     connection: &mut PgConnection,
-    options: &Options,
+    options: &SinkOptions,
     topics: &[String],
 ) -> Result<Vec<ConfigProblem>, sqlx::Error> {
     let mut problems = Vec::new();
@@ -74,7 +74,7 @@ async fn look(
 
 async fn offsets_table_problem(
     connection: &mut PgConnection,
-    options: &Options,
+    options: &SinkOptions,
 ) -> Result<Option<String>, sqlx::Error> {
     const IS_OWNER: &str = "SELECT pg_has_role(relowner, 'USAGE') FROM pg_class WHERE oid = to_regclass($1)";
     let table = TableName { schema: None, table: offsets::TABLE.to_owned() };
@@ -93,10 +93,10 @@ async fn offsets_table_problem(
 
 async fn table_problem(
     connection: &mut PgConnection,
-    options: &Options,
+    options: &SinkOptions,
     table: &TableName,
 ) -> Result<Option<String>, sqlx::Error> {
-    let Some(found) = Table::read(connection, table, SessionRole::Origin).await? else {
+    let Some(found) = TargetTable::read(connection, table, SessionRole::Origin).await? else {
         if options.creates_tables {
             return cannot_create(connection, options, table).await;
         }
@@ -113,7 +113,7 @@ async fn table_problem(
         WriteMode::Upsert => vec!["SELECT", "INSERT", "UPDATE"],
         WriteMode::Update => vec!["SELECT", "UPDATE"],
     };
-    if options.deletes == Deletes::Applied {
+    if options.deletes == DeleteHandling::Applied {
         needed.extend(["SELECT", "DELETE"]);
     }
     if options.truncates {
@@ -143,7 +143,7 @@ async fn other_case(connection: &mut PgConnection, table: &TableName) -> Result<
 
 async fn cannot_create(
     connection: &mut PgConnection,
-    options: &Options,
+    options: &SinkOptions,
     table: &TableName,
 ) -> Result<Option<String>, sqlx::Error> {
     const SCHEMA: &str = "
@@ -172,7 +172,7 @@ async fn cannot_create(
 
 async fn lacks_privileges(
     connection: &mut PgConnection,
-    options: &Options,
+    options: &SinkOptions,
     table: &TableName,
     needed: &[&str],
 ) -> Result<Option<String>, sqlx::Error> {
@@ -188,8 +188,8 @@ async fn lacks_privileges(
 /// An upsert needs a unique index on exactly its key columns.
 async fn lacks_key(
     connection: &mut PgConnection,
-    options: &Options,
-    table: &Table,
+    options: &SinkOptions,
+    table: &TargetTable,
 ) -> Result<Option<String>, sqlx::Error> {
     const INDEXES: &str = "
         SELECT array_agg(a.attname::text) FROM pg_index i

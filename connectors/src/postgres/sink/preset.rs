@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use tidemill_connect_api::{ConfigKey, ConfigProblem, Settings};
 
 use super::debezium_keys;
-use super::options::Options;
+use super::options::SinkOptions;
 use crate::preset;
 
 pub(super) static KEYS: LazyLock<Vec<ConfigKey>> = LazyLock::new(|| {
@@ -26,7 +26,7 @@ pub(super) static KEYS: LazyLock<Vec<ConfigKey>> = LazyLock::new(|| {
     )
 });
 
-pub(super) fn options(settings: &Settings) -> Result<Options, Vec<ConfigProblem>> {
+pub(super) fn options(settings: &Settings) -> Result<SinkOptions, Vec<ConfigProblem>> {
     let mut options = debezium_keys::options(settings)?;
     options.is_preset = true;
     options.names_after_source = ["collection.name.format", "table.name.format"]

@@ -1,7 +1,7 @@
 //! Finds the columns of a target that keep fewer digits than the source's, so that Postgres rounds their values, and
 //! those that hold another kind of value.
 
-use super::table::Column;
+use super::table::TargetColumn;
 
 const UNLIMITED: i32 = i32::MAX;
 
@@ -63,7 +63,7 @@ impl Precision {
 }
 
 /// Returns whether a number or date/time column would read the values of a source's exact type as something else.
-pub(super) fn is_misread(exact_type: &str, column: &Column) -> bool {
+pub(super) fn is_misread(exact_type: &str, column: &TargetColumn) -> bool {
     use Precision::{Exact, Float, Time, Timestamp};
     let Some(target) = Precision::of(&column.type_name, &column.full_type) else { return false };
     !matches!(
@@ -75,7 +75,7 @@ pub(super) fn is_misread(exact_type: &str, column: &Column) -> bool {
 }
 
 /// If a column rounds the values of a source's exact type, returns a type that keeps the values of both.
-pub(super) fn unrounded_type(exact_type: &str, column: &Column) -> Option<String> {
+pub(super) fn unrounded_type(exact_type: &str, column: &TargetColumn) -> Option<String> {
     let is_array = exact_type.ends_with("[]");
     if is_array != column.type_name.ends_with("[]") {
         return None;

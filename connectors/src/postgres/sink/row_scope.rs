@@ -5,7 +5,7 @@
 use sqlx::Row;
 use sqlx::postgres::PgConnection;
 
-use super::options::Options;
+use super::options::SinkOptions;
 
 /// Selects whether the relation `$1` is an ordinary table, and whether it may route its rows to children, which need not exist
 /// yet. That takes a rule for `INSERT` (event 3), or a trigger with the bits `ROW` (1), `BEFORE` (2) and `INSERT` (4).
@@ -37,7 +37,7 @@ impl RowScope {
 
     /// Returns the `FROM` item for the rows of a table. A table of the preset has the children of its source, which has
     /// already routed the rows.
-    pub(super) fn rows(self, table: &str, options: &Options) -> String {
+    pub(super) fn rows(self, table: &str, options: &SinkOptions) -> String {
         let is_alone = self == Self::Own || (self == Self::MaybeRouted && options.is_preset);
         if is_alone { format!("ONLY {table}") } else { table.to_owned() }
     }

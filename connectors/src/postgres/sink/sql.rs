@@ -3,23 +3,27 @@
 use std::fmt::Write;
 
 use super::special_indexes::SpecialIndex;
-use super::table::Column;
+use super::table::TargetColumn;
 use super::unique_keys::SharedColumn;
 use crate::postgres::connection::quoted;
 
 /// Builds SQL fragments. Rows are passed as one text array per column.
-pub(super) struct Sql<'a> {
+pub(super) struct SqlBuilder<'a> {
     pub(super) table: &'a str,
     /// The `FROM` item for the rows of the table.
     pub(super) stored_rows: &'a str,
-    pub(super) columns: &'a [&'a Column],
+    pub(super) columns: &'a [&'a TargetColumn],
     pub(super) keys: usize,
     /// For each key column, whether its value is NULL.
     pub(super) null_keys: &'a [bool],
 }
 
-impl Sql<'_> {
-    fn list(columns: &[&Column], between: &str, write: impl Fn(usize, &Column) -> String) -> String {
+impl SqlBuilder<'_> {
+    fn list(
+        columns: &[&TargetColumn],
+        between: &str,
+        write: impl Fn(usize, &TargetColumn) -> String,
+    ) -> String {
         columns
             .iter()
             .enumerate()
@@ -45,7 +49,7 @@ impl Sql<'_> {
     }
 
     /// Returns a condition that the row of the table `t` has a key, given the SQL for each of its values.
-    fn has_key(&self, value: impl Fn(usize, &Column) -> String) -> String {
+    fn has_key(&self, value: impl Fn(usize, &TargetColumn) -> String) -> String {
         Self::list(&self.columns[..self.keys], " AND ", |index, column| {
             let stored = format!("t.{}", quoted(&column.name));
             if self.null_keys[index] {
@@ -68,7 +72,8 @@ impl Sql<'_> {
         condition: &str,
     ) -> Option<String> {
         let is_other = |key: &&Vec<SharedColumn<'_>>| {
-            let is_in_key = |column: &&Column| key.iter().any(|shared| shared.column.name == column.name);
+            let is_in_key =
+                |column: &&TargetColumn| key.iter().any(|shared| shared.column.name == column.name);
             key.iter().all(|shared| self.columns.contains(&shared.column))
                 && !self.columns[..self.keys].iter().all(is_in_key)
         };
@@ -155,7 +160,7 @@ impl Sql<'_> {
         )
     }
 
-    fn updatable(&self) -> Vec<&Column> {
+    fn updatable(&self) -> Vec<&TargetColumn> {
         self.columns[self.keys..].iter().copied().filter(|column| !column.is_identity).collect()
     }
 

@@ -1,20 +1,20 @@
 //! Generates the SQL statement for records with the same operation and fields, and encodes their rows for it.
 
-use super::catalog::Destination;
+use super::catalog::EventDestination;
 use super::column_text::{ColumnKind, EncodeError, write_value};
-use super::event::{Event, Operation};
+use super::event::{RowEvent, RowOperation};
 use super::evolution::ComparedFields;
-use super::key_equality::Equality;
-use super::options::{Deletes, Options, WriteMode};
+use super::key_equality::TextEquality;
+use super::options::{DeleteHandling, SinkOptions, WriteMode};
 use super::row_text::{add_length_prefixed, add_to_line, end_line};
-use super::sql::Sql;
-use super::table::{Column, Coupling, Table};
+use super::sql::SqlBuilder;
+use super::table::{RowCoupling, TargetColumn, TargetTable};
 use super::table_name::TableName;
 use super::unique_keys::{SourceIndexes, shared_special_indexes, shared_unique_keys};
 
 /// What a statement does with its rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Action {
+pub(super) enum StatementAction {
     /// `COPY`, the fastest insert. Used only if the sink does not otherwise change the table, except by
     /// truncating it.
     Copy,
@@ -44,18 +44,18 @@ pub(super) enum Batching {
 
 /// The table definition from which a statement was generated.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Basis {
+pub(super) struct StatementBasis {
     pub(super) name: TableName,
-    columns: Vec<Column>,
-    coupling: Coupling,
+    columns: Vec<TargetColumn>,
+    coupling: RowCoupling,
     /// An SQL condition that must hold too.
     pub(super) condition: Option<String>,
 }
 
-impl Basis {
+impl StatementBasis {
     /// Returns whether the statement is still valid for the table's current definition.
-    pub(super) fn holds_for(&self, table: &Table) -> bool {
-        let is_same = |old: &Column| {
+    pub(super) fn holds_for(&self, table: &TargetTable) -> bool {
+        let is_same = |old: &TargetColumn| {
             table.columns.iter().any(|new| {
                 new.name == old.name && new.type_name == old.type_name && new.full_type == old.full_type
             })
@@ -69,7 +69,7 @@ impl Basis {
 pub(super) struct Statement {
     /// The quoted table name.
     pub(super) table: String,
-    pub(super) action: Action,
+    pub(super) action: StatementAction,
     /// The statements to execute, in order, each with all rows.
     pub(super) sql: Vec<String>,
     /// Number of values per row.
@@ -78,14 +78,14 @@ pub(super) struct Statement {
     /// The batching of a row whose key may equal one with another text.
     batching_of_other_keys: Batching,
     /// The table's name and the parts of its description that the SQL relies on.
-    pub(super) basis: Option<Basis>,
+    pub(super) basis: Option<StatementBasis>,
     is_partial: bool,
     compared: ComparedFields,
     source_indexes: SourceIndexes,
-    operation: Operation,
+    operation: RowOperation,
     /// For each field of the primary key, whether it is NULL, and the equality of its column.
     null_keys: Vec<bool>,
-    equalities: Vec<Equality>,
+    equalities: Vec<TextEquality>,
     /// Number of key fields.
     keys: usize,
     /// Each field's name and column kind. The kind is `None` for a generated column.
@@ -95,20 +95,21 @@ pub(super) struct Statement {
 impl Statement {
     /// Generates the statement for events shaped like this one. Every field must have a column.
     pub(super) fn new(
-        table: &Table,
-        event: &Event<'_>,
-        options: &Options,
-        destination: Destination<'_>,
+        table: &TargetTable,
+        event: &RowEvent<'_>,
+        options: &SinkOptions,
+        destination: EventDestination<'_>,
     ) -> Self {
         let is_written =
-            |index: usize, column: &&Column| index < event.primary_keys() || !column.is_generated;
+            |index: usize, column: &&TargetColumn| index < event.primary_keys() || !column.is_generated;
         let found = event.fields.iter().enumerate().map(|(index, field)| {
             (field.name, table.column(field.name).filter(|column| is_written(index, column)))
         });
-        let found: Vec<(&str, Option<&Column>)> = found.collect();
-        let columns: Vec<&Column> = found.iter().filter_map(|(_, column)| *column).collect();
-        let is_missing =
-            |column: &Column| column.is_required && !columns.iter().any(|known| known.name == column.name);
+        let found: Vec<(&str, Option<&TargetColumn>)> = found.collect();
+        let columns: Vec<&TargetColumn> = found.iter().filter_map(|(_, column)| *column).collect();
+        let is_missing = |column: &TargetColumn| {
+            column.is_required && !columns.iter().any(|known| known.name == column.name)
+        };
         let lacks_required = table.columns.iter().any(is_missing);
         let action = action(table, event, options, lacks_required);
         let name = table.name.to_string();
@@ -116,10 +117,15 @@ impl Statement {
             event.fields[..event.primary_keys()].iter().map(|field| field.value.is_null()).collect();
         let keys = found[..event.keys].iter().filter(|(_, column)| column.is_some()).count();
         let stored_rows = table.rows(options);
-        let text =
-            Sql { table: &name, stored_rows: &stored_rows, columns: &columns, keys, null_keys: &null_keys };
+        let text = SqlBuilder {
+            table: &name,
+            stored_rows: &stored_rows,
+            columns: &columns,
+            keys,
+            null_keys: &null_keys,
+        };
         let mut sql = Vec::new();
-        if matches!(action, Action::Upsert | Action::PartialUpsert)
+        if matches!(action, StatementAction::Upsert | StatementAction::PartialUpsert)
             && event.is_captured
             && let Some(condition) = destination.stale_if
         {
@@ -128,8 +134,8 @@ impl Statement {
         sql.push(main_sql(action, &text, lacks_required, options));
         let fields =
             found.iter().map(|(name, column)| ((*name).to_owned(), column.map(|column| column.kind.clone())));
-        let is_update = matches!(action, Action::Update | Action::PartialUpsert)
-            || (action == Action::Upsert && lacks_required);
+        let is_update = matches!(action, StatementAction::Update | StatementAction::PartialUpsert)
+            || (action == StatementAction::Upsert && lacks_required);
         let batching = batching(table.coupling, action);
         Self {
             batching,
@@ -142,7 +148,7 @@ impl Statement {
             is_partial: event.is_partial,
             compared: ComparedFields::new(table, event, options),
             source_indexes: SourceIndexes::new(table, event),
-            basis: Some(Basis {
+            basis: Some(StatementBasis {
                 name: table.name.clone(),
                 columns: columns.iter().copied().cloned().collect(),
                 coupling: table.coupling,
@@ -162,7 +168,7 @@ impl Statement {
 
     /// Creates a stub for planner tests.
     #[cfg(test)]
-    pub(super) fn of_action(action: Action) -> Self {
+    pub(super) fn of_action(action: StatementAction) -> Self {
         Self {
             table: String::new(),
             action,
@@ -174,7 +180,7 @@ impl Statement {
             is_partial: false,
             compared: ComparedFields::default(),
             source_indexes: SourceIndexes::default(),
-            operation: Operation::Write,
+            operation: RowOperation::Write,
             null_keys: Vec::new(),
             equalities: Vec::new(),
             keys: 1,
@@ -183,17 +189,21 @@ impl Statement {
     }
 
     /// Returns which other rows the row of an event can be executed with.
-    pub(super) fn batching_of(&self, event: &Event<'_>) -> Batching {
+    pub(super) fn batching_of(&self, event: &RowEvent<'_>) -> Batching {
         let is_canonical = self
             .equalities
             .iter()
             .zip(&event.fields)
             .all(|(equality, field)| equality.is_canonical(&field.value));
-        if is_canonical || self.action == Action::Copy { self.batching } else { self.batching_of_other_keys }
+        if is_canonical || self.action == StatementAction::Copy {
+            self.batching
+        } else {
+            self.batching_of_other_keys
+        }
     }
 
     /// Returns whether this statement applies to an event for its table.
-    pub(super) fn fits(&self, event: &Event<'_>) -> bool {
+    pub(super) fn fits(&self, event: &RowEvent<'_>) -> bool {
         self.operation == event.operation
             && self.keys == event.keys
             && self.is_partial == event.is_partial
@@ -212,7 +222,7 @@ impl Statement {
     /// no key. An error names the field.
     pub(super) fn write_row(
         &self,
-        event: &Event<'_>,
+        event: &RowEvent<'_>,
         text: &mut Vec<u8>,
     ) -> Result<usize, (String, EncodeError)> {
         let mut key_end = text.len();
@@ -221,7 +231,7 @@ impl Statement {
             let write = |text: &mut Vec<u8>| {
                 write_value(text, &field.value, field.schema, kind).map_err(|unfit| (name.clone(), unfit))
             };
-            if self.action == Action::Copy {
+            if self.action == StatementAction::Copy {
                 add_to_line(text, write)?;
             } else {
                 add_length_prefixed(text, write)?;
@@ -230,7 +240,7 @@ impl Statement {
                 }
             }
         }
-        if self.action == Action::Copy {
+        if self.action == StatementAction::Copy {
             end_line(text);
         }
         Ok(key_end)
@@ -238,50 +248,72 @@ impl Statement {
 }
 
 /// Returns the statements that delete the stale rows with which an upsert would collide, while `condition` holds.
-fn stale_row_deletes(text: &Sql<'_>, table: &Table, event: &Event<'_>, condition: &str) -> Vec<String> {
+fn stale_row_deletes(
+    text: &SqlBuilder<'_>,
+    table: &TargetTable,
+    event: &RowEvent<'_>,
+    condition: &str,
+) -> Vec<String> {
     let plain = text.delete_conflicts(&shared_unique_keys(table, event), condition);
     let special_indexes = shared_special_indexes(table, event);
     let special = special_indexes.iter().filter_map(|index| text.delete_special_conflicts(index, condition));
     plain.into_iter().chain(special).collect()
 }
 
-fn action(table: &Table, event: &Event<'_>, options: &Options, lacks_required: bool) -> Action {
+fn action(
+    table: &TargetTable,
+    event: &RowEvent<'_>,
+    options: &SinkOptions,
+    lacks_required: bool,
+) -> StatementAction {
     match (event.operation, options.write) {
-        (Operation::Truncate, _) => Action::Truncate,
-        (Operation::Delete, _) => Action::Delete,
-        (Operation::Replace, _) => Action::Replace,
-        (Operation::Write, WriteMode::Insert) if table.takes_copy && options.deletes != Deletes::Applied => {
-            Action::Copy
+        (RowOperation::Truncate, _) => StatementAction::Truncate,
+        (RowOperation::Delete, _) => StatementAction::Delete,
+        (RowOperation::Replace, _) => StatementAction::Replace,
+        (RowOperation::Write, WriteMode::Insert)
+            if table.takes_copy && options.deletes != DeleteHandling::Applied =>
+        {
+            StatementAction::Copy
         }
-        (Operation::Write, WriteMode::Insert) => Action::Insert,
-        (Operation::Write, _) if event.keys == 0 => Action::Insert,
-        (Operation::Write, WriteMode::Upsert) if lacks_required && event.is_partial => Action::PartialUpsert,
-        (Operation::Write, WriteMode::Upsert) => Action::Upsert,
-        (Operation::Write, WriteMode::Update) => Action::Update,
+        (RowOperation::Write, WriteMode::Insert) => StatementAction::Insert,
+        (RowOperation::Write, _) if event.keys == 0 => StatementAction::Insert,
+        (RowOperation::Write, WriteMode::Upsert) if lacks_required && event.is_partial => {
+            StatementAction::PartialUpsert
+        }
+        (RowOperation::Write, WriteMode::Upsert) => StatementAction::Upsert,
+        (RowOperation::Write, WriteMode::Update) => StatementAction::Update,
     }
 }
 
-fn batching(coupling: Coupling, action: Action) -> Batching {
+fn batching(coupling: RowCoupling, action: StatementAction) -> Batching {
     match (coupling, action) {
-        (_, Action::Replace) | (Coupling::Arbitrary, _) => Batching::Single,
-        (Coupling::Constraints, Action::Update | Action::Upsert | Action::PartialUpsert) => Batching::Single,
-        (Coupling::None, _) => Batching::Free,
+        (_, StatementAction::Replace) | (RowCoupling::Arbitrary, _) => Batching::Single,
+        (
+            RowCoupling::Constraints,
+            StatementAction::Update | StatementAction::Upsert | StatementAction::PartialUpsert,
+        ) => Batching::Single,
+        (RowCoupling::None, _) => Batching::Free,
         _ => Batching::Consecutive,
     }
 }
 
 /// Returns the statement that performs an action.
-fn main_sql(action: Action, text: &Sql<'_>, lacks_required: bool, options: &Options) -> String {
+fn main_sql(
+    action: StatementAction,
+    text: &SqlBuilder<'_>,
+    lacks_required: bool,
+    options: &SinkOptions,
+) -> String {
     match action {
-        Action::Copy => format!("COPY {} ({}) FROM STDIN", text.table, text.names("")),
-        Action::Insert => text.insert(""),
-        Action::Upsert if lacks_required => text.update_or_insert(),
-        Action::Upsert => text.upsert(""),
-        Action::Update | Action::PartialUpsert => text.update(),
-        Action::Delete => text.delete(),
-        Action::Replace => text.replace(),
+        StatementAction::Copy => format!("COPY {} ({}) FROM STDIN", text.table, text.names("")),
+        StatementAction::Insert => text.insert(""),
+        StatementAction::Upsert if lacks_required => text.update_or_insert(),
+        StatementAction::Upsert => text.upsert(""),
+        StatementAction::Update | StatementAction::PartialUpsert => text.update(),
+        StatementAction::Delete => text.delete(),
+        StatementAction::Replace => text.replace(),
         // TRUNCATE fails for a table that a foreign key references, even in the replica role.
-        Action::Truncate if options.is_preset => format!("DELETE FROM {}", text.stored_rows),
-        Action::Truncate => format!("TRUNCATE {}", text.stored_rows),
+        StatementAction::Truncate if options.is_preset => format!("DELETE FROM {}", text.stored_rows),
+        StatementAction::Truncate => format!("TRUNCATE {}", text.stored_rows),
     }
 }

@@ -9,16 +9,16 @@ use sqlx::postgres::PgRow;
 
 use super::column_text::ColumnKind;
 use super::database::SessionRole;
-use super::key_equality::Equality;
-use super::options::Options;
+use super::key_equality::TextEquality;
+use super::options::SinkOptions;
 use super::row_scope::RowScope;
 use super::special_indexes::SpecialIndex;
 use super::table_name::TableName;
-use crate::postgres::comparison::{Comparison, TableComparisons};
+use crate::postgres::comparison::{ColumnComparison, TableComparisons};
 
 /// A column.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Column {
+pub(super) struct TargetColumn {
     pub(super) name: String,
     /// The base type without length or domain, since a cast to those would silently truncate long values.
     pub(super) type_name: String,
@@ -34,8 +34,8 @@ pub(super) struct Column {
     pub(super) is_not_null: bool,
     /// The type with its modifier.
     pub(super) full_type: String,
-    pub(super) equality: Equality,
-    pub(super) comparison: Comparison,
+    pub(super) equality: TextEquality,
+    pub(super) comparison: ColumnComparison,
     /// The enum type of the column or of its elements.
     pub(super) enum_type: Option<EnumType>,
 }
@@ -49,13 +49,13 @@ pub(super) struct EnumType {
 
 /// The definition of a table or view.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Table {
+pub(super) struct TargetTable {
     pub(super) name: TableName,
-    pub(super) columns: Vec<Column>,
+    pub(super) columns: Vec<TargetColumn>,
     /// False for views and for tables with row-level security, which do not support `COPY FROM`.
     pub(super) takes_copy: bool,
     pub(super) scope: RowScope,
-    pub(super) coupling: Coupling,
+    pub(super) coupling: RowCoupling,
     /// The name of the primary key constraint, if there is one.
     pub(super) primary_key: Option<String>,
     /// The columns of each unique index that has neither an expression nor a condition.
@@ -65,7 +65,7 @@ pub(super) struct Table {
 
 /// How far a change of one row of a table can affect other rows, from least to most.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Coupling {
+pub(super) enum RowCoupling {
     /// Not at all: the table has no trigger, rule or foreign key, and at most one unique index.
     None,
     /// Through foreign keys.
@@ -109,7 +109,7 @@ const COLUMNS: &str = "
     JOIN pg_attribute a ON a.attrelid = to_regclass($1) AND a.attnum = number
     ORDER BY number";
 
-impl Column {
+impl TargetColumn {
     /// Returns whether the column has floats. A cast to `numeric` keeps only 6 or 15 of their digits, unlike one through
     /// `text`.
     pub(super) fn is_float(&self) -> bool {
@@ -136,12 +136,12 @@ impl Column {
             enum_type: row
                 .get::<Option<String>, _>(11)
                 .map(|name| EnumType { name, labels: row.get::<Vec<String>, _>(12).into_iter().collect() }),
-            equality: if row.get(10) { Equality::of(base, row.get(9)) } else { Equality::Unknown },
+            equality: if row.get(10) { TextEquality::of(base, row.get(9)) } else { TextEquality::Unknown },
         }
     }
 }
 
-impl Table {
+impl TargetTable {
     /// Returns `None` if the table does not exist. `role` is the role in which it is written.
     pub(super) async fn read(
         connection: &mut PgConnection,
@@ -163,14 +163,14 @@ impl Table {
         transaction.commit().await?;
         Ok(relation.map(|relation| Self {
             name: name.clone(),
-            columns: columns.iter().map(|row| Column::of_row(row, &comparisons)).collect(),
+            columns: columns.iter().map(|row| TargetColumn::of_row(row, &comparisons)).collect(),
             takes_copy: relation.get(0),
             scope,
             coupling: match relation.get(1) {
-                0 => Coupling::None,
-                1 => Coupling::ForeignKeys,
-                2 => Coupling::Constraints,
-                _ => Coupling::Arbitrary,
+                0 => RowCoupling::None,
+                1 => RowCoupling::ForeignKeys,
+                2 => RowCoupling::Constraints,
+                _ => RowCoupling::Arbitrary,
             },
             primary_key: relation.get(2),
             unique_keys: serde_json::from_str(relation.get(3)).unwrap_or_default(),
@@ -179,7 +179,7 @@ impl Table {
     }
 
     /// Returns the `FROM` item for the rows that the sink writes to the table.
-    pub(super) fn rows(&self, options: &Options) -> String {
+    pub(super) fn rows(&self, options: &SinkOptions) -> String {
         self.scope.rows(&self.name.to_string(), options)
     }
 
@@ -195,7 +195,7 @@ impl Table {
     }
 
     /// Returns the column for a field: the exact match, or else the only case-insensitive match.
-    pub(super) fn column(&self, field: &str) -> Option<&Column> {
+    pub(super) fn column(&self, field: &str) -> Option<&TargetColumn> {
         let same = self.columns.iter().find(|column| column.name == field);
         same.or_else(|| {
             let small = field.to_lowercase();

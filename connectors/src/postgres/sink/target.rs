@@ -12,9 +12,9 @@ use tidemill_connect_api::{
 use super::batch_builder::BatchBuilder;
 use super::catalog::CatalogError;
 use super::database::Database;
-use super::event::Event;
+use super::event::RowEvent;
 use super::mirror::find_table;
-use super::options::Options;
+use super::options::SinkOptions;
 use super::partition_order;
 use super::row_scope::RowScope;
 use super::table_name::TableName;
@@ -172,12 +172,12 @@ impl SinkTarget for BatchBuilder {
 pub(super) async fn table_of(
     connection: &mut PgConnection,
     record: &Record,
-    options: &Options,
+    options: &SinkOptions,
 ) -> Result<Option<TableName>, CatalogError> {
     let text = if options.is_preset {
         find_table(connection, record, options).await?
     } else {
-        let event = Event::read(record, options).ok().flatten();
+        let event = RowEvent::read(record, options).ok().flatten();
         options.tables.text(&record.topic, |field| event.as_ref()?.source(field)).ok().map(String::from)
     };
     Ok(text.and_then(|text| options.tables.parse(&text).ok()))

@@ -16,13 +16,13 @@ use super::catalog::CatalogError;
 use super::column_text::ColumnKind;
 use super::column_text::write_value;
 use super::database::{SessionRole, begin, session_role};
-use super::event::{Event, Field, Operation};
+use super::event::{EventField, RowEvent, RowOperation};
 use super::execute::with_rows;
-use super::options::Options;
+use super::options::SinkOptions;
 use super::rounding::unrounded_type;
 use super::row_text::add_length_prefixed;
 use super::sql::texts;
-use super::table::{Column, Table};
+use super::table::{TargetColumn, TargetTable};
 use super::target::table_of;
 use crate::postgres::connection::{ErrorClass, connect, execute, failure, quoted};
 
@@ -30,7 +30,7 @@ const FETCH: &str = "FETCH 5000 FROM rows";
 
 /// A connection that compares one table at a time.
 pub(super) struct TableComparer {
-    options: Options,
+    options: SinkOptions,
     connection: PgConnection,
     role: SessionRole,
     open: Option<OpenTable>,
@@ -41,20 +41,20 @@ struct OpenTable {
     /// The `FROM` item for the table's rows.
     rows: String,
     /// The compared fields with their columns, the key first.
-    fields: Vec<(String, Option<Column>)>,
+    fields: Vec<(String, Option<TargetColumn>)>,
     keys: usize,
 }
 
 /// A row of a record that the database must reduce.
 struct PendingRow {
-    effect: Effect,
+    effect: RowEffect,
     /// The length-prefixed values of all compared fields, and of the key alone.
     values: Vec<u8>,
     key_end: usize,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Effect {
+enum RowEffect {
     Put,
     /// Some of its values are unknown, or cannot be converted.
     PutPartial,
@@ -65,7 +65,7 @@ enum Effect {
 }
 
 impl TableComparer {
-    pub(super) async fn connect(options: Options) -> Result<Self, ConnectorError> {
+    pub(super) async fn connect(options: SinkOptions) -> Result<Self, ConnectorError> {
         let failed = |error| failure("connect to PostgreSQL", error);
         let mut connection = connect(&options.connection, &options.tls_files).await.map_err(failed)?;
         let role = session_role(&mut connection, &options).await.map_err(failed)?;
@@ -78,12 +78,12 @@ impl TableComparer {
         last_target: Option<&str>,
     ) -> Result<OpenTarget, CatalogError> {
         let options = &self.options;
-        let event = Event::read(newest, options).ok().flatten();
+        let event = RowEvent::read(newest, options).ok().flatten();
         // The preset has a registry of its tables instead.
         let last_table = || options.tables.parse(last_target.filter(|_| !options.is_preset)?).ok();
         let name = table_of(&mut self.connection, newest, options).await?.or_else(last_table);
         let table = match &name {
-            Some(name) => Table::read(&mut self.connection, name, SessionRole::Origin).await?,
+            Some(name) => TargetTable::read(&mut self.connection, name, SessionRole::Origin).await?,
             None => None,
         };
         let name = name.map_or_else(|| format!("(the table of {})", newest.topic), |name| name.to_string());
@@ -91,19 +91,19 @@ impl TableComparer {
         let column = |field: &str| table.as_ref()?.column(field).cloned();
         let open = match &event {
             Some(event) => {
-                let row = if event.operation == Operation::Replace {
+                let row = if event.operation == RowOperation::Replace {
                     &event.fields[event.keys..]
                 } else {
                     &event.fields
                 };
                 // The key must identify the row that a write has created. Without a key, all values do.
-                let compared = |index: usize, field: &Field<'_>| {
+                let compared = |index: usize, field: &EventField<'_>| {
                     let column = column(field.name)?;
                     let identifies_row = index < event.primary_keys() || event.primary_keys() == 0;
                     Some(if identifies_row { column } else { unrounded(column, field) })
                 };
                 // The sink does not write a generated column. Only the exact records of a source always have its value.
-                let is_compared = |index: usize, field: &Field<'_>| {
+                let is_compared = |index: usize, field: &EventField<'_>| {
                     index < event.primary_keys()
                         || exact_type(field).is_some()
                         || !column(field.name).is_some_and(|column| column.is_generated)
@@ -129,7 +129,7 @@ impl TableComparer {
 
     async fn reduce(&mut self, records: &[Record]) -> Result<Vec<RowChange>, sqlx::Error> {
         let Some(open) = &self.open else { return Ok(Vec::new()) };
-        let events = records.iter().filter_map(|record| Event::read(record, &self.options).ok().flatten());
+        let events = records.iter().filter_map(|record| RowEvent::read(record, &self.options).ok().flatten());
         let mut rows: Vec<PendingRow> = events.flat_map(|event| open.pending_rows(&event)).collect();
         let [key, digest] = open.expressions(|index, column| {
             format!("c{index}::{}", column.map_or("text", |column| &column.full_type))
@@ -153,7 +153,7 @@ impl TableComparer {
                     let middle = part.start + part.len() / 2;
                     parts.extend([middle..part.end, part.start..middle]);
                 }
-                Err(_) if rows[part.start].effect == Effect::Put => {
+                Err(_) if rows[part.start].effect == RowEffect::Put => {
                     rows[part.start].keep_key(open.fields.len() - open.keys);
                     parts.push(part);
                 }
@@ -201,7 +201,7 @@ impl TableComparer {
 impl OpenTable {
     /// Returns the expressions for the text of the key and for the hash of the row. Without a key, the text is the
     /// start of the row and its hash.
-    fn expressions(&self, value: impl Fn(usize, Option<&Column>) -> String) -> [String; 2] {
+    fn expressions(&self, value: impl Fn(usize, Option<&TargetColumn>) -> String) -> [String; 2] {
         let mut values = Vec::new();
         for (index, (_, column)) in self.fields.iter().enumerate() {
             let value = value(index, column.as_ref());
@@ -217,24 +217,24 @@ impl OpenTable {
         [key, format!("md5({row})")]
     }
 
-    fn pending_rows(&self, event: &Event<'_>) -> Vec<PendingRow> {
+    fn pending_rows(&self, event: &RowEvent<'_>) -> Vec<PendingRow> {
         let (old, new) = event.fields.split_at(event.keys);
         let has_key = event.primary_keys() == self.keys
             && self.fields[..self.keys].iter().all(|(name, _)| old.iter().any(|field| field.name == name));
         let parts = match event.operation {
-            Operation::Truncate => vec![(Effect::Clear, new)],
+            RowOperation::Truncate => vec![(RowEffect::Clear, new)],
             _ if !has_key => Vec::new(),
-            Operation::Delete => vec![(Effect::Delete, old)],
-            Operation::Replace if new.is_empty() => vec![(Effect::Remove, old)],
-            Operation::Replace => vec![(Effect::Remove, old), (Effect::Add, new)],
-            Operation::Write if self.keys == 0 => vec![(Effect::Add, new)],
-            Operation::Write if event.is_partial => vec![(Effect::PutPartial, old)],
-            Operation::Write => vec![(Effect::Put, &event.fields[..])],
+            RowOperation::Delete => vec![(RowEffect::Delete, old)],
+            RowOperation::Replace if new.is_empty() => vec![(RowEffect::Remove, old)],
+            RowOperation::Replace => vec![(RowEffect::Remove, old), (RowEffect::Add, new)],
+            RowOperation::Write if self.keys == 0 => vec![(RowEffect::Add, new)],
+            RowOperation::Write if event.is_partial => vec![(RowEffect::PutPartial, old)],
+            RowOperation::Write => vec![(RowEffect::Put, &event.fields[..])],
         };
         parts.into_iter().map(|(effect, fields)| self.encode(effect, fields)).collect()
     }
 
-    fn encode(&self, effect: Effect, fields: &[Field<'_>]) -> PendingRow {
+    fn encode(&self, effect: RowEffect, fields: &[EventField<'_>]) -> PendingRow {
         let mut row = PendingRow { effect, values: Vec::new(), key_end: 0 };
         for index in 0..self.fields.len().max(1) {
             let compared = self.fields.get(index);
@@ -264,7 +264,7 @@ impl PendingRow {
     }
 
     fn keep_key(&mut self, other_fields: usize) {
-        self.effect = Effect::PutPartial;
+        self.effect = RowEffect::PutPartial;
         self.values.truncate(self.key_end);
         (0..other_fields).for_each(|_| self.add_null());
     }
@@ -272,37 +272,37 @@ impl PendingRow {
     fn change(&self, reduced: &PgRow) -> RowChange {
         let key = reduced.get(0);
         match self.effect {
-            Effect::Put => RowChange::Put { key, digest: Some(digest_of(reduced)) },
-            Effect::PutPartial => RowChange::Put { key, digest: None },
-            Effect::Delete => RowChange::Delete(key),
-            Effect::Add => RowChange::Add(key),
-            Effect::Remove => RowChange::Remove(key),
-            Effect::Clear => RowChange::Clear,
+            RowEffect::Put => RowChange::Put { key, digest: Some(digest_of(reduced)) },
+            RowEffect::PutPartial => RowChange::Put { key, digest: None },
+            RowEffect::Delete => RowChange::Delete(key),
+            RowEffect::Add => RowChange::Add(key),
+            RowEffect::Remove => RowChange::Remove(key),
+            RowEffect::Clear => RowChange::Clear,
         }
     }
 }
 
 /// Returns the type that the column of a field has in its source.
-fn exact_type<'a>(field: &Field<'a>) -> Option<&'a String> {
+fn exact_type<'a>(field: &EventField<'a>) -> Option<&'a String> {
     field.row_schema?.parameters.get(TYPE_PARAMETER)
 }
 
 /// Returns a column with a type that keeps the digits of its field.
-fn unrounded(column: Column, field: &Field<'_>) -> Column {
+fn unrounded(column: TargetColumn, field: &EventField<'_>) -> TargetColumn {
     match exact_type(field).and_then(|exact_type| unrounded_type(exact_type, &column)) {
         Some(wide) => {
             let kind = match wide.strip_suffix("[]") {
                 Some(element) => ColumnKind::Array(Box::new(ColumnKind::of(element))),
                 None => ColumnKind::of(&wide),
             };
-            Column { full_type: wide, kind, ..column }
+            TargetColumn { full_type: wide, kind, ..column }
         }
         None => column,
     }
 }
 
 /// Returns an expression for the value of a column, in the type in which it is compared.
-fn stored_value(column: &Column) -> String {
+fn stored_value(column: &TargetColumn) -> String {
     let is_through_text = column.is_float() && column.full_type.starts_with("numeric");
     let text = if is_through_text { "::text" } else { "" };
     format!("{}{text}::{}", quoted(&column.name), column.full_type)

@@ -11,19 +11,19 @@ use tidemill_connect_api::{
 };
 
 use super::batch_builder::BatchBuilder;
-use super::connector::Dialect;
+use super::connector::CompatibleConnector;
 use super::database::Database;
 use crate::postgres::connection::failure;
 
 pub(super) struct TableWriter {
-    dialect: &'static Dialect,
+    dialect: &'static CompatibleConnector,
     /// Set by `start`.
     running: Option<BatchBuilder>,
 }
 
 impl TableWriter {
     /// Creates a task that has not been started.
-    pub(super) fn new(dialect: &'static Dialect) -> Self {
+    pub(super) fn new(dialect: &'static CompatibleConnector) -> Self {
         Self { dialect, running: None }
     }
 

@@ -8,18 +8,18 @@ use sqlx::postgres::PgConnection;
 use tidemill_connect_api::{ConnectorError, Placeholder};
 
 use super::column_types::mapping::{ColumnTypes, PostgresType};
-use super::config::options::Options;
+use super::config::options::SourceOptions;
 use super::config::selection::TableName;
 use super::snapshot::ranges::{StoredTable, TableFile};
 use super::snapshot::window::SeenTransactions;
-use super::start_plan::Slot;
+use super::start_plan::SlotState;
 use crate::postgres::connection::{catalog_failure, failure, quoted};
 
 /// Delay between attempts on a slot that is still active in another session.
 pub(super) const PAUSE: Duration = Duration::from_millis(100);
 
 /// A SQL connection with a cache of column types.
-pub(super) struct Catalog {
+pub(super) struct SourceCatalog {
     pub(super) connection: PgConnection,
     pub(super) types: ColumnTypes,
     pub(super) placeholder: Placeholder,
@@ -49,9 +49,12 @@ impl PublishedTable {
     }
 }
 
-impl Catalog {
+impl SourceCatalog {
     /// Wraps a connection that has the session parameters of [`replication`](super::replication::connection).
-    pub(super) async fn new(mut connection: PgConnection, options: &Options) -> Result<Self, ConnectorError> {
+    pub(super) async fn new(
+        mut connection: PgConnection,
+        options: &SourceOptions,
+    ) -> Result<Self, ConnectorError> {
         // The scale of `money` depends on the server's `lc_monetary`. `transaction_timeout` exists only from
         // Postgres 17, so it cannot be a startup parameter.
         const SQL: &str = "SELECT scale('1'::money::numeric), \
@@ -78,7 +81,7 @@ impl Catalog {
     /// Returns the published tables that pass the filters, in snapshot order.
     pub(super) async fn published_tables(
         &mut self,
-        options: &Options,
+        options: &SourceOptions,
     ) -> Result<Vec<PublishedTable>, ConnectorError> {
         self.tables(options, false).await
     }
@@ -87,14 +90,14 @@ impl Catalog {
     /// ancestors. Those get no changes, so the exact representation leaves them out.
     pub(super) async fn snapshot_tables(
         &mut self,
-        options: &Options,
+        options: &SourceOptions,
     ) -> Result<Vec<PublishedTable>, ConnectorError> {
         self.tables(options, !options.is_exact).await
     }
 
     async fn tables(
         &mut self,
-        options: &Options,
+        options: &SourceOptions,
         includes_ancestors: bool,
     ) -> Result<Vec<PublishedTable>, ConnectorError> {
         const SQL: &str = "SELECT DISTINCT c.oid::int8, n.nspname::text, c.relname::text, c.relkind = 'p' \
@@ -123,7 +126,7 @@ impl Catalog {
     pub(super) async fn stored_tables(
         &mut self,
         tables: Vec<PublishedTable>,
-        options: &Options,
+        options: &SourceOptions,
     ) -> Result<Vec<StoredTable>, ConnectorError> {
         const SQL: &str = "WITH RECURSIVE parts(whole, id) AS ( \
                SELECT oid, oid FROM pg_class WHERE oid IN (SELECT unnest($1::int8[])::oid) UNION \
@@ -161,7 +164,7 @@ impl Catalog {
     pub(super) async fn restricted_reads(
         &mut self,
         tables: &[StoredTable],
-        options: &Options,
+        options: &SourceOptions,
     ) -> Result<Vec<(String, String)>, ConnectorError> {
         const SQL: &str = "SELECT oid::int8 FROM pg_class WHERE oid IN (SELECT unnest($1::int8[])::oid) \
              AND NOT (has_table_privilege(oid, 'SELECT') AND has_schema_privilege(relnamespace, 'USAGE'))";
@@ -228,7 +231,7 @@ impl Catalog {
     }
 
     /// Returns a slot, if it exists.
-    pub(super) async fn slot(&mut self, name: &str) -> Result<Option<Slot>, ConnectorError> {
+    pub(super) async fn slot(&mut self, name: &str) -> Result<Option<SlotState>, ConnectorError> {
         const SQL: &str = "SELECT (confirmed_flush_lsn - '0/0'::pg_lsn)::int8, wal_status = 'lost', \
              (CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END \
                - '0/0'::pg_lsn)::int8, (restart_lsn - '0/0'::pg_lsn)::int8, active, slot_type = 'physical' \
@@ -246,7 +249,7 @@ impl Catalog {
         let lsn = |lsn: Option<i64>| lsn.unwrap_or_default().cast_unsigned();
         let end: Option<i64> = slot.get(2);
         let restart: Option<i64> = slot.get(3);
-        Ok(Some(Slot {
+        Ok(Some(SlotState {
             confirmed_lsn: lsn(slot.get(0)),
             restart_lsn: restart.map(i64::cast_unsigned),
             is_lost: slot.get::<Option<bool>, _>(1).unwrap_or_default(),

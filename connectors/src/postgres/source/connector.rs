@@ -7,9 +7,9 @@ use tidemill_connect_api::{
 
 use super::config::ignored_keys::ignored;
 use super::config::keys::KEYS;
-use super::config::options::Options;
+use super::config::options::SourceOptions;
 use super::config::preset;
-use super::preflight::preview::Preview;
+use super::preflight::preview::PreviewTask;
 use super::preflight::{advice, server_checks};
 use super::table_reader::TableCursor;
 use super::task::DatabaseReader;
@@ -59,7 +59,7 @@ impl Connector for PostgresSource {
 
     fn validate<'a>(&'a self, settings: &'a Settings) -> BoxFuture<'a, Vec<ConfigProblem>> {
         Box::pin(async {
-            match Options::read(settings) {
+            match SourceOptions::read(settings) {
                 Ok(options) => server_checks::problems(&options.on_primary().await).await,
                 Err(problems) => problems,
             }
@@ -91,7 +91,7 @@ impl Connector for PostgresSource {
     }
 
     fn preview_task(&self, max_records: usize) -> Task {
-        Task::Source(Box::new(Preview::new(max_records)))
+        Task::Source(Box::new(PreviewTask::new(max_records)))
     }
 }
 
@@ -149,8 +149,8 @@ impl Connector for PostgresSourcePreset {
     }
 }
 
-async fn valid_options(keys: &[ConfigKey], config: &Config) -> Option<Options> {
-    Some(Options::read(&Settings::read(keys, config).ok()?).ok()?.on_primary().await)
+async fn valid_options(keys: &[ConfigKey], config: &Config) -> Option<SourceOptions> {
+    Some(SourceOptions::read(&Settings::read(keys, config).ok()?).ok()?.on_primary().await)
 }
 
 async fn advise(keys: &[ConfigKey], config: &Config) -> Vec<String> {

@@ -6,11 +6,11 @@ use sqlx::postgres::PgRow;
 use sqlx::{AssertSqlSafe, Row};
 use tidemill_connect_api::ConnectorError;
 
-use super::catalog::{Catalog, PublishedTable, object_id};
+use super::catalog::{PublishedTable, SourceCatalog, object_id};
 use super::column_types::mapping::{PostgresType, TypeKind};
-use super::config::options::Options;
+use super::config::options::SourceOptions;
 use super::config::selection::TableName;
-use super::events::table::{ColumnDefinition, Table, TableDefinition};
+use super::events::table::{ColumnDefinition, TableDefinition, TableSchema};
 use super::replication::pgoutput::{Relation, RelationColumn, TypeName};
 use super::replication::publication;
 use crate::postgres::comparison::TableComparisons;
@@ -53,7 +53,7 @@ pub(super) fn unique_indexes(signature: &str) -> String {
 
 /// The key of a table.
 #[derive(Debug, Default)]
-pub(super) struct Key {
+pub(super) struct TableKey {
     /// Empty if the table has none.
     pub(super) columns: Vec<String>,
     /// Whether two rows can have the same key within a transaction.
@@ -62,12 +62,12 @@ pub(super) struct Key {
 
 /// What the stream needs to convert the changes of a table.
 pub(super) struct StreamedTable {
-    pub(super) table: Table,
+    pub(super) table: TableSchema,
     /// The columns of `table`, which include `generated`.
     pub(super) columns: Vec<RelationColumn>,
     /// The positions of the generated columns that the server does not send.
     pub(super) generated: Vec<usize>,
-    pub(super) key: Key,
+    pub(super) key: TableKey,
     pub(super) comparisons: Arc<TableComparisons>,
     /// The `FROM` item for the rows whose changes the table has.
     pub(super) rows: Arc<str>,
@@ -75,7 +75,7 @@ pub(super) struct StreamedTable {
 
 /// What is known about a table at the time of a change, beyond its `Relation` message.
 #[derive(Debug, Default)]
-pub(super) struct History {
+pub(super) struct TableHistory {
     /// The key at the last check of the table.
     pub(super) key: Vec<String>,
     /// Whether a change has had NULL in a column that is `NOT NULL` now.
@@ -84,14 +84,14 @@ pub(super) struct History {
     pub(super) transaction: Option<u32>,
 }
 
-impl Catalog {
+impl SourceCatalog {
     /// Builds the schemas and converters for a pgoutput `Relation` message, which describes the table at the
     /// time of the change. The catalog shows the table as it is now.
     pub(super) async fn table_of_relation(
         &mut self,
         relation: Relation,
-        history: History,
-        options: &Options,
+        history: TableHistory,
+        options: &SourceOptions,
     ) -> Result<StreamedTable, ConnectorError> {
         let name = TableName { schema: relation.schema.clone(), table: relation.table.clone() };
         let current = self.columns(&name, relation.id, history.transaction).await?;
@@ -155,9 +155,9 @@ impl Catalog {
     pub(super) async fn current_table(
         &mut self,
         published: &PublishedTable,
-        options: &Options,
+        options: &SourceOptions,
         includes_generated: bool,
-    ) -> Result<(Table, Vec<String>), ConnectorError> {
+    ) -> Result<(TableSchema, Vec<String>), ConnectorError> {
         let mut columns = self.columns(&published.name, published.id, None).await?;
         let listed = publication::restriction(&mut self.connection, options, &published.name).await?.columns;
         let key = self.key(&published.name, published.id, options.is_exact).await?.columns;
@@ -174,8 +174,8 @@ impl Catalog {
     pub(super) async fn define(
         &mut self,
         definition: TableDefinition,
-        options: &Options,
-    ) -> Result<Table, ConnectorError> {
+        options: &SourceOptions,
+    ) -> Result<TableSchema, ConnectorError> {
         self.load_types(definition.columns.iter().map(|column| column.type_id).chain([TEXT]).collect())
             .await?;
         for column in &definition.columns {
@@ -184,7 +184,7 @@ impl Catalog {
             }
         }
         self.warn_about_omitted_columns(&definition.name, &definition.columns, options);
-        Ok(Table::new(definition, &self.types, options, &self.placeholder))
+        Ok(TableSchema::new(definition, &self.types, options, &self.placeholder))
     }
 
     /// Returns the name of each type; `None` for a type that records omit.
@@ -198,7 +198,7 @@ impl Catalog {
         &mut self,
         table: &TableName,
         columns: &[ColumnDefinition],
-        options: &Options,
+        options: &SourceOptions,
     ) {
         for ColumnDefinition { name, type_id, type_modifier, .. } in columns {
             let has_type = self.types.resolve(*type_id, *type_modifier).is_some();
@@ -257,7 +257,7 @@ impl Catalog {
         table: &TableName,
         id: u32,
         is_strict: bool,
-    ) -> Result<Key, ConnectorError> {
+    ) -> Result<TableKey, ConnectorError> {
         // A table that was dropped since the change is looked up by its name: it may have been rebuilt.
         const FOUND: &str = "coalesce((SELECT oid FROM pg_class WHERE oid = $1::oid), \
              (SELECT c.oid FROM pg_class c JOIN pg_namespace s ON s.oid = c.relnamespace WHERE s.nspname = $2 AND c.relname = $3))";
@@ -266,7 +266,7 @@ impl Catalog {
         let query = query.bind(i64::from(id)).bind(&table.schema).bind(&table.table).bind(is_strict);
         let found = query.fetch_optional(&mut self.connection).await;
         let found = found.map_err(|error| failure(format!("read the key of {table}"), error))?;
-        Ok(found.map(|(columns, is_deferrable)| Key { columns, is_deferrable }).unwrap_or_default())
+        Ok(found.map(|(columns, is_deferrable)| TableKey { columns, is_deferrable }).unwrap_or_default())
     }
 
     pub(super) async fn comparisons(

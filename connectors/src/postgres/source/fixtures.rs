@@ -2,12 +2,12 @@
 
 use tidemill_connect_api::{Config, Settings};
 
-use super::column_types::conversion::{Amount, Binary};
+use super::column_types::conversion::{BinaryHandling, MoneyHandling};
 use super::column_types::mapping::{ColumnTypes, PostgresType, Representation, TimeMode, TypeKind};
 use super::config::keys::KEYS;
-use super::config::options::Options;
+use super::config::options::SourceOptions;
 use super::config::selection::TableName;
-use super::events::table::{ColumnDefinition, Table, TableDefinition};
+use super::events::table::{ColumnDefinition, TableDefinition, TableSchema};
 
 /// The OID of an enum with the labels `sad` and `happy`.
 pub(super) const MOOD: u32 = 20_000;
@@ -21,7 +21,7 @@ pub(super) fn settings(pairs: &[(&str, &str)]) -> Settings {
 }
 
 /// Returns a table of nullable columns with the given type OIDs. The first is the key if `has_key`.
-pub(super) fn table(columns: &[(&str, u32)], has_key: bool, options: &Options) -> Table {
+pub(super) fn table(columns: &[(&str, u32)], has_key: bool, options: &SourceOptions) -> TableSchema {
     let column = |(name, type_id): &(&str, u32)| ColumnDefinition {
         name: (*name).to_owned(),
         type_id: *type_id,
@@ -37,7 +37,7 @@ pub(super) fn table(columns: &[(&str, u32)], has_key: bool, options: &Options) -
         columns: columns.iter().map(column).collect(),
         key: if has_key { vec![columns[0].0.to_owned()] } else { Vec::new() },
     };
-    Table::new(definition, &types(), options, &tidemill_connect_api::Placeholder::new("?"))
+    TableSchema::new(definition, &types(), options, &tidemill_connect_api::Placeholder::new("?"))
 }
 
 /// Returns common types by OID, with Debezium's default representation.
@@ -46,9 +46,9 @@ pub(super) fn types() -> ColumnTypes {
     let known = [(16, "bool"), (20, "int8"), (23, "int4"), (25, "text"), (1700, "numeric"), (790, "money")];
     let times = [(1082, "date"), (1083, "time"), (1114, "timestamp"), (1184, "timestamptz"), (1560, "bit")];
     let representation = Representation {
-        decimals: Amount::Precise,
+        decimals: MoneyHandling::Precise,
         times: TimeMode::Adaptive,
-        binary: Binary::Bytes,
+        binary: BinaryHandling::Bytes,
         has_maps: false,
         has_interval_texts: false,
         money_scale: Some(2),

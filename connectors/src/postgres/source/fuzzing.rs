@@ -1,8 +1,8 @@
 //! The entry point of the `pgoutput` target of `make fuzz`. It is not part of the public API.
 
-use super::column_types::conversion::{Amount, Binary};
+use super::column_types::conversion::{BinaryHandling, MoneyHandling};
 use super::column_types::mapping::{ColumnTypes, PostgresType, Representation, TimeMode, TypeKind};
-use super::replication::pgoutput::{Cell, DecodeError, Message, changes_rows, decode};
+use super::replication::pgoutput::{Cell, DecodeError, PgoutputMessage, changes_rows, decode};
 
 const TYPE_NAMES: &str = "bool int2 int4 int8 float4 float8 numeric money vector halfvec sparsevec date time timetz \
     timestamp timestamptz interval text hstore bytea varbit point line lseg box path polygon circle geometry geography";
@@ -29,13 +29,13 @@ const ARRAY_OID: u32 = 2;
 pub fn check_pgoutput(input: &[u8]) {
     let Ok(message) = decode(input) else { return };
     let (relation, old, new) = match message {
-        Message::Insert { relation, new } => (relation, None, Some(new)),
-        Message::Update { relation, old, new } => (relation, old, Some(new)),
-        Message::Delete { relation, old } => (relation, Some(old), None),
-        Message::Truncate { relations } => {
+        PgoutputMessage::Insert { relation, new } => (relation, None, Some(new)),
+        PgoutputMessage::Update { relation, old, new } => (relation, old, Some(new)),
+        PgoutputMessage::Delete { relation, old } => (relation, Some(old), None),
+        PgoutputMessage::Truncate { relations } => {
             return assert!(relations.iter().all(|relation| changes_rows(input, *relation)));
         }
-        Message::Relation(_) | Message::Origin { .. } | Message::Type(_) => return,
+        PgoutputMessage::Relation(_) | PgoutputMessage::Origin { .. } | PgoutputMessage::Type(_) => return,
     };
     assert_eq!(changes_rows(input, relation), !input.starts_with(b"I"));
     let [_, modifier, representation, name] = relation.to_be_bytes().map(usize::from);
@@ -55,9 +55,14 @@ pub fn check_pgoutput(input: &[u8]) {
 }
 
 fn column_types(representation: usize, name: usize) -> ColumnTypes {
-    let binaries = [Binary::Bytes, Binary::Base64, Binary::Base64UrlSafe, Binary::Hexadecimal];
+    let binaries = [
+        BinaryHandling::Bytes,
+        BinaryHandling::Base64,
+        BinaryHandling::Base64UrlSafe,
+        BinaryHandling::Hexadecimal,
+    ];
     let representation = Representation {
-        decimals: [Amount::Precise, Amount::Double, Amount::Text][representation % 3],
+        decimals: [MoneyHandling::Precise, MoneyHandling::Double, MoneyHandling::Text][representation % 3],
         times: TIME_MODES[representation % TIME_MODES.len()],
         binary: binaries[representation % binaries.len()],
         has_maps: representation.is_multiple_of(2),

@@ -26,7 +26,7 @@ const IS_REPAIR: &str = "tidemill_repair";
 
 /// A parsed source offset.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Position {
+pub(super) struct SourcePosition {
     /// Every transaction committed before this LSN has been emitted.
     pub(super) lsn: u64,
     /// `None` if no snapshot is in progress.
@@ -89,7 +89,7 @@ pub(super) struct KeyRange {
     pub(super) end: Vec<String>,
 }
 
-impl Position {
+impl SourcePosition {
     /// Returns the source partition of a connector.
     pub(super) fn partition(prefix: &str) -> OffsetMap {
         OffsetMap::from_iter([("server".to_owned(), prefix.into())])
@@ -223,8 +223,8 @@ mod tests {
             Some(SnapshotPosition { tables: Some(vec!["public.*".to_owned()]), next, since: Some(742) }),
         ];
         for snapshot in snapshots {
-            let position = Position { lsn: 5, snapshot, ..Position::default() };
-            assert_eq!(Position::read(&position.offset()), Some(position));
+            let position = SourcePosition { lsn: 5, snapshot, ..SourcePosition::default() };
+            assert_eq!(SourcePosition::read(&position.offset()), Some(position));
         }
         let table = |name: &str, condition: Option<&str>| RequestedTable {
             is_repair: condition.is_none(),
@@ -239,22 +239,26 @@ mod tests {
             }),
             is_paused: true,
         };
-        let position = Position { lsn: 5, snapshot: None, incremental, generation: 2 };
-        assert_eq!(Position::read(&position.offset()), Some(position));
+        let position = SourcePosition { lsn: 5, snapshot: None, incremental, generation: 2 };
+        assert_eq!(SourcePosition::read(&position.offset()), Some(position));
     }
 
     #[test]
     fn the_offsets_of_debezium_are_understood() {
-        let read = |offset: serde_json::Value| Position::read(offset.as_object().unwrap());
+        let read = |offset: serde_json::Value| SourcePosition::read(offset.as_object().unwrap());
         let streaming =
             json!({ "lsn_proc": 30, "messageType": "INSERT", "lsn_commit": 20, "lsn": 30, "txId": 5 });
-        assert_eq!(read(streaming), Some(Position { lsn: 20, ..Position::default() }));
+        assert_eq!(read(streaming), Some(SourcePosition { lsn: 20, ..SourcePosition::default() }));
         let last = json!({ "lsn": 30, "snapshot": "INITIAL", "snapshot_completed": true });
-        assert_eq!(read(last), Some(Position { lsn: 30, ..Position::default() }));
+        assert_eq!(read(last), Some(SourcePosition { lsn: 30, ..SourcePosition::default() }));
         let interrupted = json!({ "lsn": 30, "snapshot": "INITIAL", "snapshot_completed": false });
         assert_eq!(
             read(interrupted),
-            Some(Position { lsn: 30, snapshot: Some(SnapshotPosition::default()), ..Position::default() })
+            Some(SourcePosition {
+                lsn: 30,
+                snapshot: Some(SnapshotPosition::default()),
+                ..SourcePosition::default()
+            })
         );
         let incremental = json!({
             "lsn": 30, "incremental_snapshot_primary_key": "aced0005",

@@ -8,18 +8,18 @@ use std::fmt;
 
 use tidemill_connect_api::ConnectorError;
 
-use super::catalog::Catalog;
-use super::config::options::Options;
+use super::catalog::SourceCatalog;
+use super::config::options::SourceOptions;
 use super::config::snapshot_mode::SnapshotMode;
 use super::drift::DriftTracker;
-use super::position::{Position, SnapshotPosition};
+use super::position::{SnapshotPosition, SourcePosition};
 use super::replication::missed_changes::MissedChanges;
 use super::replication::{publication, replica_identity};
 use crate::postgres::connection::failure;
 
 /// The state of a slot in `pg_replication_slots`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Slot {
+pub(super) struct SlotState {
     /// `confirmed_flush_lsn`. The slot cannot resend earlier changes. It is 0 while the slot is being created.
     pub(super) confirmed_lsn: u64,
     /// The start of the WAL that the slot needs; `None` if it is invalidated.
@@ -36,7 +36,7 @@ pub(super) struct Slot {
 
 /// What a task does first.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Plan {
+pub(super) enum StartPlan {
     /// Creates the slot, replacing an invalidated one, and reads its exported snapshot if one is needed.
     CreateSlot { snapshot: Option<SnapshotPosition> },
     /// Streams from `lsn`. A snapshot, if needed, is read once the stream has caught up with it.
@@ -45,7 +45,7 @@ pub(super) enum Plan {
     Rest,
 }
 
-impl fmt::Display for Plan {
+impl fmt::Display for StartPlan {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::CreateSlot { snapshot: None } => write!(formatter, "create the slot"),
@@ -62,8 +62,8 @@ impl fmt::Display for Plan {
 }
 
 /// How a task starts.
-pub(super) struct Start {
-    pub(super) plan: Plan,
+pub(super) struct TaskStart {
+    pub(super) plan: StartPlan,
     /// Whether the connector has no offsets and no slot.
     pub(super) is_first: bool,
     pub(super) is_without_offsets: bool,
@@ -73,11 +73,11 @@ pub(super) struct Start {
 
 /// Prepares the tables and the publication, drops a slot that cannot be used, and chooses the plan.
 pub(super) async fn prepare(
-    catalog: &mut Catalog,
-    options: &Options,
-    position: Option<Position>,
+    catalog: &mut SourceCatalog,
+    options: &SourceOptions,
+    position: Option<SourcePosition>,
     drift: &DriftTracker,
-) -> Result<Start, ConnectorError> {
+) -> Result<TaskStart, ConnectorError> {
     let mode = options.snapshot.mode;
     let is_streaming = position.is_some() && mode.has_changes;
     let mut slot = catalog.slot(&options.slot).await?;
@@ -108,7 +108,7 @@ pub(super) async fn prepare(
     let is_first = position.is_none() && slot.is_none();
     let stored_lsn = position.as_ref().map(|position| position.lsn);
     let plan = plan(mode, position, slot).map_err(|missed| missed.into_error(options))?;
-    if is_lost && matches!(plan, Plan::CreateSlot { .. }) {
+    if is_lost && matches!(plan, StartPlan::CreateSlot { .. }) {
         let dropped = catalog.drop_slot(&options.slot).await;
         dropped.map_err(|error| failure("drop the replication slot, which has missed changes", error))?;
     }
@@ -120,28 +120,34 @@ pub(super) async fn prepare(
     }
     publication::prepare(&mut catalog.connection, options, &withheld).await?;
     let has_gap = match plan {
-        Plan::CreateSlot { .. } => !is_first,
-        Plan::Resume { lsn, .. } => stored_lsn.is_some_and(|stored| stored != lsn),
-        Plan::Rest => false,
+        StartPlan::CreateSlot { .. } => !is_first,
+        StartPlan::Resume { lsn, .. } => stored_lsn.is_some_and(|stored| stored != lsn),
+        StartPlan::Rest => false,
     };
-    Ok(Start { plan, is_first, is_without_offsets: stored_lsn.is_none(), has_gap })
+    Ok(TaskStart { plan, is_first, is_without_offsets: stored_lsn.is_none(), has_gap })
 }
 
 /// Chooses the plan, or reports a gap in the change stream.
-fn plan(mode: SnapshotMode, position: Option<Position>, slot: Option<Slot>) -> Result<Plan, MissedChanges> {
+fn plan(
+    mode: SnapshotMode,
+    position: Option<SourcePosition>,
+    slot: Option<SlotState>,
+) -> Result<StartPlan, MissedChanges> {
     let all_rows = Some(SnapshotPosition::default());
-    let Some(Position { lsn, snapshot, .. }) = position else {
+    let Some(SourcePosition { lsn, snapshot, .. }) = position else {
         return Ok(match (slot, all_rows.clone().filter(|_| mode.at_first)) {
-            (None, snapshot) => Plan::CreateSlot { snapshot },
-            (Some(slot), _) if slot.is_lost && mode.when_missed => Plan::CreateSlot { snapshot: all_rows },
+            (None, snapshot) => StartPlan::CreateSlot { snapshot },
+            (Some(slot), _) if slot.is_lost && mode.when_missed => {
+                StartPlan::CreateSlot { snapshot: all_rows }
+            }
             (Some(slot), _) if slot.is_lost => return Err(MissedChanges::Removed),
             // A task may have emitted rows and died before committing an offset. The slot holds all later
             // changes to those rows.
-            (Some(slot), snapshot) => Plan::Resume { lsn: slot.confirmed_lsn, snapshot },
+            (Some(slot), snapshot) => StartPlan::Resume { lsn: slot.confirmed_lsn, snapshot },
         });
     };
     if !mode.has_changes && snapshot.is_none() {
-        return Ok(Plan::Rest);
+        return Ok(StartPlan::Rest);
     }
     let confirmed_lsn = slot.as_ref().map_or(0, |slot| slot.confirmed_lsn);
     let missed = match slot {
@@ -152,15 +158,15 @@ fn plan(mode: SnapshotMode, position: Option<Position>, slot: Option<Slot>) -> R
         Some(slot) if slot.confirmed_lsn > lsn => MissedChanges::Skipped(slot.confirmed_lsn - lsn),
         Some(_) => {
             let snapshot = snapshot.or(all_rows.filter(|_| mode.at_each));
-            return Ok(Plan::Resume { lsn, snapshot });
+            return Ok(StartPlan::Resume { lsn, snapshot });
         }
     };
     match missed {
         MissedChanges::NoSlot | MissedChanges::Removed if mode.when_missed => {
-            Ok(Plan::CreateSlot { snapshot: all_rows })
+            Ok(StartPlan::CreateSlot { snapshot: all_rows })
         }
         MissedChanges::Skipped(_) if mode.when_missed => {
-            Ok(Plan::Resume { lsn: confirmed_lsn, snapshot: all_rows })
+            Ok(StartPlan::Resume { lsn: confirmed_lsn, snapshot: all_rows })
         }
         _ => Err(missed),
     }
@@ -170,7 +176,7 @@ fn plan(mode: SnapshotMode, position: Option<Position>, slot: Option<Slot>) -> R
 mod tests {
     use super::*;
 
-    const SLOT: Slot = Slot {
+    const SLOT: SlotState = SlotState {
         confirmed_lsn: 10,
         restart_lsn: Some(5),
         is_lost: false,
@@ -179,46 +185,50 @@ mod tests {
         is_active: false,
     };
 
-    fn plan(mode: &str, position: Option<Position>, slot: Option<Slot>) -> Result<Plan, MissedChanges> {
+    fn plan(
+        mode: &str,
+        position: Option<SourcePosition>,
+        slot: Option<SlotState>,
+    ) -> Result<StartPlan, MissedChanges> {
         super::plan(SnapshotMode::named(mode), position, slot)
     }
 
-    fn at(lsn: u64) -> Option<Position> {
-        Some(Position { lsn, ..Position::default() })
+    fn at(lsn: u64) -> Option<SourcePosition> {
+        Some(SourcePosition { lsn, ..SourcePosition::default() })
     }
 
     #[test]
     fn the_first_start_takes_a_snapshot_unless_disabled() {
         let rows = Some(SnapshotPosition::default());
-        assert_eq!(plan("initial", None, None), Ok(Plan::CreateSlot { snapshot: rows }));
-        assert_eq!(plan("no_data", None, None), Ok(Plan::CreateSlot { snapshot: None }));
-        let resume = |snapshot| Ok(Plan::Resume { lsn: 10, snapshot });
+        assert_eq!(plan("initial", None, None), Ok(StartPlan::CreateSlot { snapshot: rows }));
+        assert_eq!(plan("no_data", None, None), Ok(StartPlan::CreateSlot { snapshot: None }));
+        let resume = |snapshot| Ok(StartPlan::Resume { lsn: 10, snapshot });
         assert_eq!(plan("no_data", None, Some(SLOT)), resume(None));
         assert_eq!(plan("initial", None, Some(SLOT)), resume(Some(SnapshotPosition::default())));
     }
 
     #[test]
     fn later_starts_resume_and_finish_an_interrupted_snapshot() {
-        let resume = |snapshot| Ok(Plan::Resume { lsn: 20, snapshot });
+        let resume = |snapshot| Ok(StartPlan::Resume { lsn: 20, snapshot });
         let rows = Some(SnapshotPosition::default());
         assert_eq!(plan("initial", at(20), Some(SLOT)), resume(None));
         assert_eq!(plan("always", at(20), Some(SLOT)), resume(rows.clone()));
-        let interrupted = Position { lsn: 20, snapshot: rows.clone(), ..Position::default() };
+        let interrupted = SourcePosition { lsn: 20, snapshot: rows.clone(), ..SourcePosition::default() };
         assert_eq!(plan("initial_only", Some(interrupted), Some(SLOT)), resume(rows));
-        assert_eq!(plan("initial_only", at(20), None), Ok(Plan::Rest));
+        assert_eq!(plan("initial_only", at(20), None), Ok(StartPlan::Rest));
     }
 
     #[test]
     fn gaps_are_never_skipped_silently() {
-        let lost = Slot { is_lost: true, ..SLOT };
+        let lost = SlotState { is_lost: true, ..SLOT };
         assert_eq!(plan("initial", at(20), None), Err(MissedChanges::NoSlot));
         assert_eq!(plan("initial", at(20), Some(lost.clone())), Err(MissedChanges::Removed));
         assert_eq!(plan("initial", at(4), Some(SLOT)), Err(MissedChanges::Skipped(6)));
         assert_eq!(plan("initial", at(31), Some(SLOT)), Err(MissedChanges::OtherServer));
         let rows = Some(SnapshotPosition::default());
-        let create = Plan::CreateSlot { snapshot: rows.clone() };
+        let create = StartPlan::CreateSlot { snapshot: rows.clone() };
         assert_eq!(plan("when_needed", at(20), None), Ok(create.clone()));
-        let resume = Plan::Resume { lsn: 10, snapshot: rows };
+        let resume = StartPlan::Resume { lsn: 10, snapshot: rows };
         assert_eq!(plan("when_needed", at(4), Some(SLOT)), Ok(resume));
         assert_eq!(plan("when_needed", at(20), Some(lost.clone())), Ok(create.clone()));
         assert_eq!(plan("when_needed", None, Some(lost)), Ok(create));

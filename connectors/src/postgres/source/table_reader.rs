@@ -7,14 +7,14 @@ use tidemill_connect_api::{
     BoxFuture, ConnectorError, Record, StoredOffsets, TableReader, TableTopic, TaskContext,
 };
 
-use super::catalog::{Catalog, PublishedTable};
-use super::config::options::Options;
+use super::catalog::{PublishedTable, SourceCatalog};
+use super::config::options::SourceOptions;
 use super::config::selection::TableName;
 use super::drift::StoredTables;
-use super::events::records::{Change, Records};
-use super::events::source_block::Origin;
-use super::events::table::Table;
-use super::position::Position;
+use super::events::records::{CapturedChange, RecordBuffer};
+use super::events::source_block::ChangeOrigin;
+use super::events::table::TableSchema;
+use super::position::SourcePosition;
 use super::replication::connection::PARAMETERS;
 use super::replication::pgoutput::Cell;
 use super::replication::publication;
@@ -26,13 +26,13 @@ const MAX_FETCH_ROWS: usize = 4000;
 
 /// A connection that reads one table at a time.
 pub(super) struct TableCursor {
-    options: Arc<Options>,
-    catalog: Catalog,
-    records: Records,
+    options: Arc<SourceOptions>,
+    catalog: SourceCatalog,
+    records: RecordBuffer,
     tables: Vec<PublishedTable>,
     keyless: Vec<TableName>,
     /// The table whose cursor is open.
-    open: Option<Table>,
+    open: Option<TableSchema>,
     /// Every change that the open table includes is before this LSN.
     lsn: u64,
     fetch_rows: usize,
@@ -43,14 +43,14 @@ impl TableCursor {
         context: &TaskContext,
         offsets: &dyn StoredOffsets,
     ) -> Result<Self, ConnectorError> {
-        let options = Options::of_task(&context.settings).await?;
+        let options = SourceOptions::of_task(&context.settings).await?;
         // The checkpoints have the names of the topics.
         let keyless = StoredTables::load(&options, offsets).keyless();
         let connection = options.server.connect(&options.application_name(), &PARAMETERS).await;
         let connection = connection.map_err(|error| failure("connect to the database", error))?;
-        let catalog = Catalog::new(connection, &options).await?;
+        let catalog = SourceCatalog::new(connection, &options).await?;
         Ok(Self {
-            records: Records::new(&options),
+            records: RecordBuffer::new(&options),
             options,
             catalog,
             tables: Vec::new(),
@@ -92,7 +92,7 @@ impl TableCursor {
         let fetch = sqlx::raw_sql(AssertSqlSafe(format!("FETCH {} FROM rows", self.fetch_rows)));
         let rows =
             fetch.fetch_all(&mut self.catalog.connection).await.map_err(|error| failure(&action, error))?;
-        let origin = Origin { snapshot: "true", lsn: self.lsn, ..Origin::default() };
+        let origin = ChangeOrigin { snapshot: "true", lsn: self.lsn, ..ChangeOrigin::default() };
         let mut bytes = 0;
         for row in &rows {
             let texts: Vec<Option<&str>> = (0..row.len()).map(|index| row.get_unchecked(index)).collect();
@@ -101,7 +101,7 @@ impl TableCursor {
                 || texts.iter().map(|text| Ok(text.map_or(Cell::Null, |text| Cell::Text(text.into()))));
             let converted = table.convert(&|table| table.row(cells(), None));
             let converted = converted.map_err(|error| ConnectorError::failed(&action, error))?;
-            self.records.change(table, &origin, Change::Read(converted));
+            self.records.change(table, &origin, CapturedChange::Read(converted));
         }
         self.fetch_rows = (rows.len() * FETCH_BYTES / bytes.max(1)).clamp(1, MAX_FETCH_ROWS);
         if rows.is_empty() {
@@ -140,8 +140,10 @@ impl TableReader for TableCursor {
     }
 
     fn is_streamed(&self, offsets: &dyn StoredOffsets) -> bool {
-        let position =
-            offsets.get(&Position::partition(&self.options.prefix)).as_ref().and_then(Position::read);
+        let position = offsets
+            .get(&SourcePosition::partition(&self.options.prefix))
+            .as_ref()
+            .and_then(SourcePosition::read);
         let has_changes = self.options.snapshot.mode.has_changes;
         position
             .is_some_and(|position| position.snapshot.is_none() && (position.lsn >= self.lsn || !has_changes))

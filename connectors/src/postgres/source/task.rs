@@ -28,19 +28,19 @@ use tidemill_connect_api::{
 use tidemill_environment::{Clock, SystemClock};
 use tokio::task::JoinHandle;
 
-use super::catalog::Catalog;
-use super::config::options::Options;
-use super::drift::{Checker, DriftTracker};
-use super::events::table::Table;
-use super::position::{Position, SnapshotPosition};
-use super::replication::changes::Changes;
+use super::catalog::SourceCatalog;
+use super::config::options::SourceOptions;
+use super::drift::{DriftChecker, DriftTracker};
+use super::events::table::TableSchema;
+use super::position::{SnapshotPosition, SourcePosition};
+use super::replication::changes::ChangeDecoder;
 use super::replication::connection::{ChangeStream, PARAMETERS, SlotPersistence, export_snapshot};
 use super::replication::slot_guard::{SlotGuard, SlotUsage};
 use super::snapshot::incremental::IncrementalSnapshots;
 use super::snapshot::reader::Snapshot;
 use super::snapshot::rows::RowReader;
 use super::start_plan;
-use super::start_plan::Plan;
+use super::start_plan::StartPlan;
 use crate::postgres::connection::failure;
 
 /// Maximum time that a poll blocks.
@@ -60,13 +60,13 @@ pub(super) struct DatabaseReader {
 
 /// The state of a started task.
 pub(super) struct StartedSource {
-    pub(super) options: Arc<Options>,
-    pub(super) catalog: Catalog,
+    pub(super) options: Arc<SourceOptions>,
+    pub(super) catalog: SourceCatalog,
     partition: Arc<OffsetMap>,
     pub(super) gauges: Arc<dyn Gauges>,
     pub(super) clock: SystemClock,
     pub(super) phase: SourcePhase,
-    pub(super) changes: Changes,
+    pub(super) changes: ChangeDecoder,
     /// An event held back until the current incremental snapshot chunk arrives, or until a lock is released.
     pub(super) held: Option<ReplicationEvent>,
     /// The action for the held event that is blocked by a table lock.
@@ -75,7 +75,7 @@ pub(super) struct StartedSource {
     pub(super) snapshot: Option<SnapshotPosition>,
     pub(super) incremental: IncrementalSnapshots,
     pub(super) drift: DriftTracker,
-    pub(super) checker: Checker,
+    pub(super) checker: DriftChecker,
     /// The connector's name.
     pub(super) name: String,
     guard: SlotGuard,
@@ -149,7 +149,7 @@ impl SourceTask for DatabaseReader {
     fn committed<'a>(&'a mut self, offsets: &'a [SourceOffset]) -> BoxFuture<'a, Result<(), ConnectorError>> {
         Box::pin(async {
             let Some(running) = &mut self.running else { return Ok(()) };
-            for position in offsets.iter().filter_map(|stored| Position::read(&stored.offset)) {
+            for position in offsets.iter().filter_map(|stored| SourcePosition::read(&stored.offset)) {
                 running.stored_lsn = running.stored_lsn.max(position.lsn);
             }
             if let SourcePhase::Changes { stream, .. } = &running.phase {
@@ -201,34 +201,36 @@ impl SourceTask for DatabaseReader {
 
 impl StartedSource {
     async fn start(context: TaskContext, offsets: &dyn StoredOffsets) -> Result<Self, ConnectorError> {
-        let options = Options::of_task(&context.settings).await?;
+        let options = SourceOptions::of_task(&context.settings).await?;
         let parameters = [PARAMETERS.as_slice(), &[("lock_timeout", LOCK_TIMEOUT)]].concat();
         let connection = options.server.connect(&options.application_name(), &parameters).await;
         let connection = connection.map_err(|error| failure("connect to the database", error))?;
-        let mut catalog = Catalog::new(connection, &options).await?;
-        let partition = Arc::new(Position::partition(&options.prefix));
-        let position = offsets.get(&partition).as_ref().and_then(Position::read);
+        let mut catalog = SourceCatalog::new(connection, &options).await?;
+        let partition = Arc::new(SourcePosition::partition(&options.prefix));
+        let position = offsets.get(&partition).as_ref().and_then(SourcePosition::read);
         let mut drift = DriftTracker::load(&options, offsets, position.as_ref());
         let incremental = position.as_ref().map(|position| position.incremental.clone()).unwrap_or_default();
         let start = start_plan::prepare(&mut catalog, &options, position, &drift).await?;
-        let mut checker = Checker::new(&options);
-        if let Plan::Resume { lsn, .. } = start.plan {
+        let mut checker = DriftChecker::new(&options);
+        if let StartPlan::Resume { lsn, .. } = start.plan {
             drift.compare_timelines(&mut catalog.connection, lsn).await?;
         }
         drift.start(checker.first_observation(&drift, &start).await?, &start);
         tracing::info!(slot = options.slot, plan = %start.plan, "starting Postgres source");
         let (phase, lsn, snapshot) = match start.plan {
-            Plan::Rest => (SourcePhase::Rest, 0, None),
-            Plan::CreateSlot { snapshot } => (SourcePhase::create(&options, snapshot.clone()), 0, snapshot),
-            Plan::Resume { lsn, snapshot: Some(snapshot) } => {
+            StartPlan::Rest => (SourcePhase::Rest, 0, None),
+            StartPlan::CreateSlot { snapshot } => {
+                (SourcePhase::create(&options, snapshot.clone()), 0, snapshot)
+            }
+            StartPlan::Resume { lsn, snapshot: Some(snapshot) } => {
                 (SourcePhase::catch_up(&options, snapshot.clone(), lsn), lsn, Some(snapshot))
             }
-            Plan::Resume { lsn, snapshot: None } => {
+            StartPlan::Resume { lsn, snapshot: None } => {
                 (SourcePhase::changes(&options, lsn, lsn).await?, lsn, None)
             }
         };
         Ok(Self {
-            changes: Changes::new(Arc::clone(&options), lsn),
+            changes: ChangeDecoder::new(Arc::clone(&options), lsn),
             incremental: IncrementalSnapshots::new(&options, incremental),
             drift,
             checker,
@@ -312,7 +314,7 @@ impl StartedSource {
     async fn read_rows(&mut self) -> Result<SourceBatch, ConnectorError> {
         let SourcePhase::Rows(rows) = &mut self.phase else { return Ok(SourceBatch::default()) };
         let lsn = rows.lsn();
-        let replaces = |table: &Table| self.options.is_exact || self.drift.is_copying(&table.name);
+        let replaces = |table: &TableSchema| self.options.is_exact || self.drift.is_copying(&table.name);
         let Ok(read) =
             tokio::time::timeout(POLL_TIMEOUT, rows.read(&mut self.changes.records, replaces)).await
         else {
@@ -350,7 +352,7 @@ impl StartedSource {
     /// Returns the source offset for `lsn`, including snapshot progress, after the checkpoints that have changed.
     pub(super) fn offsets(&mut self, lsn: u64) -> Vec<SourceOffset> {
         let mut offsets = self.drift.take_checkpoints(lsn);
-        let position = Position {
+        let position = SourcePosition {
             lsn,
             snapshot: self.snapshot.clone(),
             incremental: self.incremental.position().clone(),
@@ -363,7 +365,7 @@ impl StartedSource {
 
 impl SourcePhase {
     /// Creates the slot and, if `snapshot` is set, opens its exported snapshot.
-    fn create(options: &Arc<Options>, snapshot: Option<SnapshotPosition>) -> Self {
+    fn create(options: &Arc<SourceOptions>, snapshot: Option<SnapshotPosition>) -> Self {
         let options = Arc::clone(options);
         let opening = async move {
             let exported = export_snapshot(&options, &options.slot, SlotPersistence::Persistent).await?;
@@ -378,7 +380,7 @@ impl SourcePhase {
     }
 
     /// Creates a temporary slot for a new snapshot, which is read after streaming from `lsn` up to it.
-    pub(super) fn catch_up(options: &Arc<Options>, from: SnapshotPosition, lsn: u64) -> Self {
+    pub(super) fn catch_up(options: &Arc<SourceOptions>, from: SnapshotPosition, lsn: u64) -> Self {
         let options = Arc::clone(options);
         let opening = async move {
             let slot: String = options.slot.chars().take(58).chain("_rows".chars()).collect();
@@ -389,7 +391,7 @@ impl SourcePhase {
         Self::Opening { opening: tokio::spawn(opening), lsn: Some(lsn), waited: Duration::ZERO }
     }
 
-    async fn changes(options: &Options, lsn: u64, stored_lsn: u64) -> Result<Self, ConnectorError> {
+    async fn changes(options: &SourceOptions, lsn: u64, stored_lsn: u64) -> Result<Self, ConnectorError> {
         Ok(Self::Changes { stream: ChangeStream::open(options, lsn, stored_lsn).await?, next: None })
     }
 }

@@ -9,7 +9,7 @@ use tidemill_schemas::{InvalidSchema, Json};
 use super::applicators::{
     any_part, certain_parts, choices, conditional_parts, declares_other_properties, has_properties,
 };
-use super::merging::{Relation, is_opaque, merge_fields, merged, opaque};
+use super::merging::{SubschemaRelation, is_opaque, merge_fields, merged, opaque};
 use super::{ADDITIONAL_PROPERTIES, EMBEDDED, ENUM, decode, embedded};
 use crate::Options;
 use crate::mapping::{Expansion, JSON_UNION, parameters_of};
@@ -37,7 +37,7 @@ struct Alternative<'a> {
 
 /// The properties of an object, from all the subschemas that describe it.
 #[derive(Default)]
-struct Properties {
+struct ObjectProperties {
     fields: Vec<Field>,
     /// Whether a subschema that always applies has declared one of them.
     has_certain_field: bool,
@@ -88,7 +88,7 @@ fn possible_fields(schema: &Schema) -> Vec<Field> {
     }
     let mut fields = Vec::new();
     for member in schema.fields() {
-        merge_fields(&mut fields, &possible_fields(&member.schema), Relation::Either);
+        merge_fields(&mut fields, &possible_fields(&member.schema), SubschemaRelation::Either);
     }
     fields
 }
@@ -237,7 +237,7 @@ impl JsonSchemaImporter {
         if type_name.is_none() && role == SubschemaRole::Value && !any_part(schema, has_properties) {
             return Ok(None);
         }
-        let Properties { mut fields, has_certain_field, is_incomplete } = self.properties(schema)?;
+        let ObjectProperties { mut fields, has_certain_field, is_incomplete } = self.properties(schema)?;
         // The parts have added this field for themselves. A schema that SQL has generated declares it as a string.
         if self.options.keeps_other_properties {
             fields.retain(|field| {
@@ -273,15 +273,18 @@ impl JsonSchemaImporter {
     fn map(&mut self, schema: Subschema<'_>, values: Subschema<'_>) -> Result<SchemaKind, InvalidSchema> {
         let mut values = self.schema(values, SubschemaRole::Value)?;
         for (_, json) in schema.json.get("patternProperties").map_or(&[][..], Json::members) {
-            values =
-                merged(&values, &self.schema(schema.child(json), SubschemaRole::Value)?, Relation::Either);
+            values = merged(
+                &values,
+                &self.schema(schema.child(json), SubschemaRole::Value)?,
+                SubschemaRelation::Either,
+            );
         }
         Ok(SchemaKind::Map(Arc::new(Schema::new(SchemaKind::String)), Arc::new(values)))
     }
 
     /// Returns the properties of `$ref` and `allOf`, then the schema's own, and then the conditional ones.
-    fn properties(&mut self, schema: Subschema<'_>) -> Result<Properties, InvalidSchema> {
-        let mut properties = Properties::default();
+    fn properties(&mut self, schema: Subschema<'_>) -> Result<ObjectProperties, InvalidSchema> {
+        let mut properties = ObjectProperties::default();
         let mut conditional = Vec::new();
         let certain = certain_parts(schema);
         let certain_count = certain.len();
@@ -292,15 +295,15 @@ impl JsonSchemaImporter {
                 || any_part(part, declares_other_properties)
                 || fields.iter().any(|field| *field.name == *ADDITIONAL_PROPERTIES);
             if index < certain_count && !imported.is_named(JSON_UNION) {
-                merge_fields(&mut properties.fields, &fields, Relation::Both);
+                merge_fields(&mut properties.fields, &fields, SubschemaRelation::Both);
             } else {
-                merge_fields(&mut conditional, &fields, Relation::Either);
+                merge_fields(&mut conditional, &fields, SubschemaRelation::Either);
             }
         }
-        merge_fields(&mut properties.fields, &self.own_fields(schema)?, Relation::Both);
+        merge_fields(&mut properties.fields, &self.own_fields(schema)?, SubschemaRelation::Both);
         properties.has_certain_field = !properties.fields.is_empty();
         properties.is_incomplete |= declares_other_properties(schema.json);
-        merge_fields(&mut properties.fields, &conditional, Relation::Sometimes);
+        merge_fields(&mut properties.fields, &conditional, SubschemaRelation::Sometimes);
         Ok(properties)
     }
 

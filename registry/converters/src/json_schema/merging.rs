@@ -15,7 +15,7 @@ const OPAQUE: &str = "opaque";
 
 /// How the second of two subschemas relates to the first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Relation {
+pub(super) enum SubschemaRelation {
     /// Both apply.
     Both,
     /// The first applies, and the second sometimes.
@@ -43,11 +43,11 @@ fn is_scalar(schema: &Schema) -> bool {
 }
 
 /// Adds `others` to `fields`. A field that only a conditional subschema declares is optional.
-pub(super) fn merge_fields(fields: &mut Vec<Field>, others: &[Field], relation: Relation) {
+pub(super) fn merge_fields(fields: &mut Vec<Field>, others: &[Field], relation: SubschemaRelation) {
     for other in others {
         match fields.iter_mut().find(|field| field.name == other.name) {
             Some(field) => field.schema = Arc::new(merged(&field.schema, &other.schema, relation)),
-            None if relation == Relation::Both => fields.push(other.clone()),
+            None if relation == SubschemaRelation::Both => fields.push(other.clone()),
             None => fields.push(Field::new(&other.name, conditional(&other.schema))),
         }
     }
@@ -58,7 +58,7 @@ fn conditional(schema: &Schema) -> Schema {
     Schema { default: None, ..schema.clone().optional().parameter(CONDITIONAL, true) }
 }
 
-pub(super) fn merged(first: &Schema, second: &Schema, relation: Relation) -> Schema {
+pub(super) fn merged(first: &Schema, second: &Schema, relation: SubschemaRelation) -> Schema {
     if first == second {
         return first.clone();
     }
@@ -76,20 +76,20 @@ pub(super) fn merged(first: &Schema, second: &Schema, relation: Relation) -> Sch
         }
         _ => None,
     };
-    let is_optional = first.is_optional || (relation == Relation::Either && second.is_optional);
+    let is_optional = first.is_optional || (relation == SubschemaRelation::Either && second.is_optional);
     if let Some(kind) = kind {
         return Schema { kind, default: None, is_optional, ..first.clone() };
     }
     match relation {
-        Relation::Both if is_untyped(first) => second.clone(),
-        Relation::Both if is_scalar(second) && !is_scalar(first) => second.clone(),
-        Relation::Both | Relation::Sometimes
+        SubschemaRelation::Both if is_untyped(first) => second.clone(),
+        SubschemaRelation::Both if is_scalar(second) && !is_scalar(first) => second.clone(),
+        SubschemaRelation::Both | SubschemaRelation::Sometimes
             if is_scalar(first) || is_scalar(second) || is_untyped(second) =>
         {
             first.clone()
         }
-        Relation::Sometimes if is_untyped(first) => embedded(),
-        Relation::Either if is_scalar(first) && is_scalar(second) && first.kind == second.kind => {
+        SubschemaRelation::Sometimes if is_untyped(first) => embedded(),
+        SubschemaRelation::Either if is_scalar(first) && is_scalar(second) && first.kind == second.kind => {
             let mut either = Schema { is_optional, default: None, ..first.clone() };
             either.parameters.retain(|name, _| !name.starts_with(ENUM));
             either

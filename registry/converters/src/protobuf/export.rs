@@ -32,7 +32,7 @@ struct ProtobufExporter {
 }
 
 /// The nested declarations of a message, by name.
-type Nested = Vec<(String, String)>;
+type NestedDeclarations = Vec<(String, String)>;
 
 pub(crate) fn export(schema: &Schema, options: Options) -> Result<String, InvalidSchema> {
     let SchemaKind::Struct(fields) = &schema.kind else { return scalar_file(schema) };
@@ -103,7 +103,7 @@ fn field_meta(schema: &Schema) -> String {
     format!(" [(confluent.field_meta) = {{\n{}}}]", indented(&list))
 }
 
-fn declare(nested: &mut Nested, name: &str, text: String) -> Result<(), InvalidSchema> {
+fn declare(nested: &mut NestedDeclarations, name: &str, text: String) -> Result<(), InvalidSchema> {
     match nested.iter().find(|(known, _)| known == name) {
         Some((_, known)) if *known != text => {
             return Err(InvalidSchema::new(format!("two different types have the name {name}")));
@@ -132,7 +132,7 @@ impl ProtobufExporter {
         has_optionals: bool,
     ) -> Result<String, InvalidSchema> {
         let mut own = String::new();
-        let mut nested = Nested::new();
+        let mut nested = NestedDeclarations::new();
         let mut last_number = 0;
         for field in fields {
             match field.schema.name.as_deref().and_then(|name| name.strip_prefix(PROTOBUF_UNION)) {
@@ -172,7 +172,7 @@ impl ProtobufExporter {
         field: &Field,
         label: &str,
         last_number: &mut u32,
-        nested: &mut Nested,
+        nested: &mut NestedDeclarations,
     ) -> Result<String, InvalidSchema> {
         let Field { name, schema } = field;
         let number = schema.parameters.get(TAG).and_then(|tag| tag.parse().ok()).unwrap_or(*last_number + 1);
@@ -184,7 +184,12 @@ impl ProtobufExporter {
     }
 
     /// Returns the type of a field, and declares it if it is a message or an enum.
-    fn kind(&mut self, schema: &Schema, field: &str, nested: &mut Nested) -> Result<String, InvalidSchema> {
+    fn kind(
+        &mut self,
+        schema: &Schema,
+        field: &str,
+        nested: &mut NestedDeclarations,
+    ) -> Result<String, InvalidSchema> {
         if let Some(logical) = LOGICAL_TYPES.iter().find(|logical| schema.is_named(logical.name)) {
             self.imports.insert(logical.import);
             return Ok(logical.message.to_owned());

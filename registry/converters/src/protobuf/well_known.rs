@@ -16,7 +16,7 @@ const NANOS_PER_MS: i64 = 1_000_000;
 const MAX_DECIMAL_BYTES: usize = 10_000;
 
 /// A logical type and its message.
-pub(super) struct Logical {
+pub(super) struct LogicalMessage {
     pub(super) name: &'static str,
     pub(super) message: &'static str,
     pub(super) import: &'static str,
@@ -24,29 +24,29 @@ pub(super) struct Logical {
     pub(super) kind: SchemaKind,
 }
 
-pub(super) static LOGICAL_TYPES: [Logical; 4] = [
-    Logical {
+pub(super) static LOGICAL_TYPES: [LogicalMessage; 4] = [
+    LogicalMessage {
         name: DECIMAL,
         message: "confluent.type.Decimal",
         import: "confluent/type/decimal.proto",
         fields: "bytes value = 1; uint32 precision = 2; int32 scale = 3;",
         kind: SchemaKind::Bytes,
     },
-    Logical {
+    LogicalMessage {
         name: DATE,
         message: "google.type.Date",
         import: "google/type/date.proto",
         fields: "int32 year = 1; int32 month = 2; int32 day = 3;",
         kind: SchemaKind::Int32,
     },
-    Logical {
+    LogicalMessage {
         name: TIME,
         message: "google.type.TimeOfDay",
         import: "google/type/timeofday.proto",
         fields: "int32 hours = 1; int32 minutes = 2; int32 seconds = 3; int32 nanos = 4;",
         kind: SchemaKind::Int32,
     },
-    Logical {
+    LogicalMessage {
         name: TIMESTAMP,
         message: "google.protobuf.Timestamp",
         import: "google/protobuf/timestamp.proto",
@@ -55,7 +55,7 @@ pub(super) static LOGICAL_TYPES: [Logical; 4] = [
     },
 ];
 
-pub(super) fn logical(message: &MessageDescriptor) -> Option<&'static Logical> {
+pub(super) fn logical(message: &MessageDescriptor) -> Option<&'static LogicalMessage> {
     LOGICAL_TYPES.iter().find(|logical| logical.message == message.full_name())
 }
 
@@ -79,7 +79,7 @@ pub(super) fn is_wrapper(message: &MessageDescriptor) -> bool {
 
 /// Converts the message of a logical type. Times are truncated to milliseconds.
 pub(super) fn decode(
-    logical: &Logical,
+    logical: &LogicalMessage,
     message: &DynamicMessage,
     schema: &Schema,
     options: &Options,
@@ -116,7 +116,7 @@ pub(super) fn decode(
 
 /// Appends the fields of the message of a logical type.
 pub(super) fn encode(
-    logical: &Logical,
+    logical: &LogicalMessage,
     schema: &Schema,
     value: &Value,
     output: &mut Vec<u8>,

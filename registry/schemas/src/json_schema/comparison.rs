@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use super::facets::{Facet, Part};
+use super::facets::{Facet, SchemaFacet};
 use super::{Subschema, bounds, containers};
 use crate::compatibility::Memo;
 use crate::{Incompatibility, Json};
@@ -37,7 +37,7 @@ fn assign(index: usize, accepted_by: &[Vec<usize>], owners: &mut [Option<usize>]
 
 impl JsonSchemaComparison {
     pub(super) fn schemas(&mut self, reader: Subschema<'_>, writer: Subschema<'_>) -> Findings {
-        self.parts(Part::whole(reader), Part::whole(writer))
+        self.parts(SchemaFacet::whole(reader), SchemaFacet::whole(writer))
     }
 
     pub(super) fn matches(&mut self, pattern: &str, name: &str) -> bool {
@@ -46,16 +46,16 @@ impl JsonSchemaComparison {
         compiled.as_ref().is_some_and(|pattern| pattern.is_match(name))
     }
 
-    fn parts(&mut self, reader: Part<'_>, writer: Part<'_>) -> Findings {
+    fn parts(&mut self, reader: SchemaFacet<'_>, writer: SchemaFacet<'_>) -> Findings {
         let pair = [reader, writer].map(|part| (std::ptr::from_ref(part.schema.json), part.facet));
         Memo::compare(self, |this| &mut this.memo, pair, |this| this.compare(reader, writer))
     }
 
-    fn compare(&mut self, reader: Part<'_>, writer: Part<'_>) -> Findings {
+    fn compare(&mut self, reader: SchemaFacet<'_>, writer: SchemaFacet<'_>) -> Findings {
         if reader.facet == Facet::Anything || writer.facet == Facet::Nothing {
             return Vec::new();
         }
-        let alternatives: Vec<[Part<'_>; 2]> = match (reader.members(), writer.members()) {
+        let alternatives: Vec<[SchemaFacet<'_>; 2]> = match (reader.members(), writer.members()) {
             (Some((own, readers)), Some((other, writers))) => {
                 return self.combinations([own, other], &readers, &writers);
             }
@@ -78,7 +78,7 @@ impl JsonSchemaComparison {
         nearest.unwrap_or_else(|| self.constraints(reader, writer))
     }
 
-    fn constraints(&mut self, reader: Part<'_>, writer: Part<'_>) -> Findings {
+    fn constraints(&mut self, reader: SchemaFacet<'_>, writer: SchemaFacet<'_>) -> Findings {
         let own = reader.schema;
         let other = writer.schema;
         let is_bytes = |schema: Subschema<'_>| schema.json.text("connect.type") == Some("bytes");
@@ -126,8 +126,8 @@ impl JsonSchemaComparison {
     fn combinations(
         &mut self,
         [own, other]: [&str; 2],
-        readers: &[Part<'_>],
-        writers: &[Part<'_>],
+        readers: &[SchemaFacet<'_>],
+        writers: &[SchemaFacet<'_>],
     ) -> Findings {
         let is_relaxed = own == other
             || own == "anyOf"

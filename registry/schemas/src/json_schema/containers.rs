@@ -7,18 +7,18 @@ use std::collections::HashMap;
 
 use super::Subschema;
 use super::comparison::{Findings, JsonSchemaComparison};
-use super::facets::{Facet, Part};
+use super::facets::{Facet, SchemaFacet};
 use crate::{Incompatibility, Json};
 
 /// The rule for a member that a schema does not declare.
 #[derive(Clone, Copy)]
-enum Undeclared<'a> {
+enum UndeclaredMemberRule<'a> {
     Open,
     Closed,
     Matches(Subschema<'a>),
 }
 
-impl<'a> Undeclared<'a> {
+impl<'a> UndeclaredMemberRule<'a> {
     fn of_keyword(schema: Option<Subschema<'a>>) -> Self {
         match schema {
             None | Some(Subschema { json: Json::Boolean(true), .. }) => Self::Open,
@@ -28,7 +28,7 @@ impl<'a> Undeclared<'a> {
     }
 
     fn of_unevaluated(schema: Option<Subschema<'a>>) -> Self {
-        Self::of_keyword(schema.filter(|schema| Part::whole(*schema).facet != Facet::Anything))
+        Self::of_keyword(schema.filter(|schema| SchemaFacet::whole(*schema).facet != Facet::Anything))
     }
 
     fn or(self, other: Self) -> Self {
@@ -59,11 +59,11 @@ fn added(
     comparison: &mut JsonSchemaComparison,
     member: &str,
     own: Subschema<'_>,
-    writer: Undeclared<'_>,
+    writer: UndeclaredMemberRule<'_>,
 ) -> Findings {
     match writer {
-        Undeclared::Matches(other) => comparison.schemas(own, other),
-        Undeclared::Open if Part::whole(own).facet != Facet::Anything => {
+        UndeclaredMemberRule::Matches(other) => comparison.schemas(own, other),
+        UndeclaredMemberRule::Open if SchemaFacet::whole(own).facet != Facet::Anything => {
             let keyword = if member == "ITEM" { "additionalItems" } else { "additionalProperties" };
             let reason = format!(
                 "only the reader declares it, and the writer allows it to have any value, because {keyword} is not false"
@@ -78,12 +78,12 @@ fn added(
 fn removed(
     comparison: &mut JsonSchemaComparison,
     member: &str,
-    reader: Undeclared<'_>,
+    reader: UndeclaredMemberRule<'_>,
     other: Subschema<'_>,
 ) -> Findings {
     match reader {
-        Undeclared::Matches(own) => comparison.schemas(own, other),
-        Undeclared::Closed if Part::whole(other).facet != Facet::Nothing => {
+        UndeclaredMemberRule::Matches(own) => comparison.schemas(own, other),
+        UndeclaredMemberRule::Closed if SchemaFacet::whole(other).facet != Facet::Nothing => {
             let code = format!("{member}_REMOVED_FROM_CLOSED_CONTENT_MODEL");
             vec![Incompatibility::new(&code, "the writer declares it, and the reader forbids it")]
         }
@@ -99,15 +99,16 @@ fn undeclared_property<'a>(
     comparison: &mut JsonSchemaComparison,
     schema: Subschema<'a>,
     name: &str,
-) -> Undeclared<'a> {
+) -> UndeclaredMemberRule<'a> {
     let patterns = members(schema, "patternProperties");
     if let Some((_, json)) = patterns.iter().find(|(pattern, _)| comparison.matches(pattern, name)) {
-        return Undeclared::Matches(schema.child(json));
+        return UndeclaredMemberRule::Matches(schema.child(json));
     }
-    let rule = Undeclared::of_keyword(schema.get("additionalProperties"));
+    let rule = UndeclaredMemberRule::of_keyword(schema.get("additionalProperties"));
     // Confluent's registry does not count an object with patterns as open.
-    let of_patterns = if patterns.is_empty() { Undeclared::Open } else { Undeclared::Closed };
-    rule.or(Undeclared::of_unevaluated(schema.get("unevaluatedProperties"))).or(of_patterns)
+    let of_patterns =
+        if patterns.is_empty() { UndeclaredMemberRule::Open } else { UndeclaredMemberRule::Closed };
+    rule.or(UndeclaredMemberRule::of_unevaluated(schema.get("unevaluatedProperties"))).or(of_patterns)
 }
 
 pub(super) fn objects(
@@ -151,10 +152,10 @@ pub(super) fn objects(
     }
     findings.extend(dependencies(comparison, reader, writer));
     let [own, other] =
-        [reader, writer].map(|schema| Undeclared::of_keyword(schema.get("additionalProperties")));
+        [reader, writer].map(|schema| UndeclaredMemberRule::of_keyword(schema.get("additionalProperties")));
     findings.extend(own.compare(other, "ADDITIONAL_PROPERTIES", comparison));
-    let [own, other] =
-        [reader, writer].map(|schema| Undeclared::of_unevaluated(schema.get("unevaluatedProperties")));
+    let [own, other] = [reader, writer]
+        .map(|schema| UndeclaredMemberRule::of_unevaluated(schema.get("unevaluatedProperties")));
     findings.extend(own.compare(other, "UNEVALUATED_PROPERTIES", comparison));
     findings
 }
@@ -185,14 +186,14 @@ fn dependencies(
 }
 
 /// The item keywords of an array, in any draft.
-struct Items<'a> {
+struct ItemKeywords<'a> {
     each: Option<Subschema<'a>>,
     positional: &'a [Json],
-    additional: Undeclared<'a>,
-    unevaluated: Undeclared<'a>,
+    additional: UndeclaredMemberRule<'a>,
+    unevaluated: UndeclaredMemberRule<'a>,
 }
 
-impl<'a> Items<'a> {
+impl<'a> ItemKeywords<'a> {
     fn of(schema: Subschema<'a>) -> Self {
         let (each, positional, additional) = match (schema.get("prefixItems"), schema.get("items")) {
             (Some(prefix), items) => (None, prefix.json.elements(), items),
@@ -201,8 +202,8 @@ impl<'a> Items<'a> {
             }
             (None, items) => (items, &[][..], schema.get("additionalItems")),
         };
-        let unevaluated = Undeclared::of_unevaluated(schema.get("unevaluatedItems"));
-        Self { each, positional, additional: Undeclared::of_keyword(additional), unevaluated }
+        let unevaluated = UndeclaredMemberRule::of_unevaluated(schema.get("unevaluatedItems"));
+        Self { each, positional, additional: UndeclaredMemberRule::of_keyword(additional), unevaluated }
     }
 }
 
@@ -211,8 +212,8 @@ pub(super) fn arrays(
     reader: Subschema<'_>,
     writer: Subschema<'_>,
 ) -> Findings {
-    let own = Items::of(reader);
-    let other = Items::of(writer);
+    let own = ItemKeywords::of(reader);
+    let other = ItemKeywords::of(writer);
     let mut findings = match (own.each, other.each) {
         (Some(own), Some(other)) => comparison.schemas(own, other),
         (Some(_), None) => vec![Incompatibility::new("SCHEMA_ADDED", "only the reader restricts all items")],

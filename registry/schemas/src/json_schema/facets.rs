@@ -24,7 +24,7 @@ pub(super) enum Facet {
 
 /// A facet of a particular schema.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Part<'a> {
+pub(super) struct SchemaFacet<'a> {
     pub(super) schema: Subschema<'a>,
     pub(super) facet: Facet,
 }
@@ -78,7 +78,7 @@ fn facets(json: &Json) -> Vec<Facet> {
     facets
 }
 
-impl<'a> Part<'a> {
+impl<'a> SchemaFacet<'a> {
     /// Returns the part that stands for a whole schema.
     pub(super) fn whole(schema: Subschema<'a>) -> Self {
         // The target of a `$ref` that only the validator resolves, such as a meta-schema, is not compared.

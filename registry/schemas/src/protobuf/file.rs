@@ -25,7 +25,7 @@ pub struct ProtobufSchema {
     verbatim: Option<String>,
 }
 
-struct Sources {
+struct ProtoSources {
     files: Vec<Dependency>,
     options: CustomOptions,
 }
@@ -49,7 +49,7 @@ fn from_source(name: &str, text: &str) -> Result<File, protox::Error> {
     if lacks_import { File::from_source(name, &format!("{text}\nimport \"{META_PATH}\";")) } else { Ok(file) }
 }
 
-impl FileResolver for Sources {
+impl FileResolver for ProtoSources {
     fn open_file(&self, name: &str) -> Result<File, protox::Error> {
         if let Ok(file) = GoogleFileResolver::new().open_file(name) {
             return Ok(file);
@@ -80,7 +80,7 @@ fn compile(
 ) -> Result<FileDescriptor, InvalidSchema> {
     let own = Dependency { name: NAME.to_owned(), schema: text.to_owned() };
     let mut compiler =
-        Compiler::with_file_resolver(Sources { files: [&[own], dependencies].concat(), options });
+        Compiler::with_file_resolver(ProtoSources { files: [&[own], dependencies].concat(), options });
     // The `Debug` form has the line and column.
     compiler.open_file(NAME).map_err(|error| {
         let hint = match error.is_file_not_found() {

@@ -44,11 +44,11 @@ fn lines(config: &DocumentConfig, record: &Record) -> Result<String, DocumentErr
     let operation = config.operation(
         record,
         record.origin.as_ref().unwrap(),
-        Destination {
+        DocumentDestination {
             index: "t",
             raw_fields: &[],
             current: &RawFields::new(),
-            version: Version::OfOffset { base: 0 },
+            version: ExternalVersion::OfOffset { base: 0 },
         },
     )?;
     Ok(operation.map_or_else(String::new, |operation| String::from_utf8(operation.lines).unwrap()))

@@ -6,14 +6,14 @@ use regex::Regex;
 use sqlx::Connection;
 
 use super::migration::Migration;
-use super::shape::{Shape, ShapeColumn};
+use super::shape::{ShapeColumn, TableShape};
 use crate::postgres::connection::{ErrorClass, execute, quoted};
 use crate::postgres::sink::catalog::{CatalogError, CatalogProblem};
 use crate::postgres::sink::column_text::ColumnKind;
 use crate::postgres::sink::database::SessionRole;
 use crate::postgres::sink::evolution::is_wider;
 use crate::postgres::sink::rounding::{is_misread, unrounded_type};
-use crate::postgres::sink::table::{Column, Table};
+use crate::postgres::sink::table::{TargetColumn, TargetTable};
 
 /// The foreign keys from or to column `$2` of table `$1`: the table, name and definition of each.
 const FOREIGN_KEYS: &str = "
@@ -26,10 +26,10 @@ impl Migration<'_> {
     /// Returns whether the table exists, and differs less from `shape` than from `other`.
     pub(super) async fn is_closer_to(
         &mut self,
-        shape: &Shape,
-        other: Option<&Shape>,
+        shape: &TableShape,
+        other: Option<&TableShape>,
     ) -> Result<bool, sqlx::Error> {
-        let Some(table) = Table::read(self.connection, self.name, SessionRole::Origin).await? else {
+        let Some(table) = TargetTable::read(self.connection, self.name, SessionRole::Origin).await? else {
             return Ok(false);
         };
         let Some(other) = other else { return Ok(false) };
@@ -41,7 +41,7 @@ impl Migration<'_> {
     }
 
     /// Counts the columns that only one of them has, or that have different types.
-    async fn differences(&mut self, table: &Table, shape: &Shape) -> Result<usize, sqlx::Error> {
+    async fn differences(&mut self, table: &TargetTable, shape: &TableShape) -> Result<usize, sqlx::Error> {
         let mut count = table.columns.len();
         for column in self.written(shape) {
             let Some(existing) = table.column(&column.name) else {
@@ -62,8 +62,12 @@ impl Migration<'_> {
 
     /// Widens the columns that cannot hold the values of `shape`, except those that have the same type in `checked`.
     /// The new types have no length or scale, so that they also hold the values of the other writers.
-    pub(super) async fn widen(&mut self, shape: &Shape, checked: Option<&Shape>) -> Result<(), CatalogError> {
-        let Some(table) = Table::read(self.connection, self.name, SessionRole::Origin).await? else {
+    pub(super) async fn widen(
+        &mut self,
+        shape: &TableShape,
+        checked: Option<&TableShape>,
+    ) -> Result<(), CatalogError> {
+        let Some(table) = TargetTable::read(self.connection, self.name, SessionRole::Origin).await? else {
             return Ok(());
         };
         for column in self.written(shape) {
@@ -77,7 +81,11 @@ impl Migration<'_> {
         Ok(())
     }
 
-    async fn widen_column(&mut self, existing: &Column, column: &ShapeColumn) -> Result<(), CatalogError> {
+    async fn widen_column(
+        &mut self,
+        existing: &TargetColumn,
+        column: &ShapeColumn,
+    ) -> Result<(), CatalogError> {
         // A SQL query emits a computed `uuid` as a string.
         if !column.is_captured() && existing.type_name == "uuid" {
             return Ok(());
@@ -102,7 +110,7 @@ impl Migration<'_> {
         }))
     }
 
-    async fn has_type(&mut self, column: &Column, type_name: &str) -> Result<bool, sqlx::Error> {
+    async fn has_type(&mut self, column: &TargetColumn, type_name: &str) -> Result<bool, sqlx::Error> {
         let base = self.base_type(type_name).await?;
         // The source sends the values of an enum as text.
         let is_enum = column.enum_type.is_some() && type_name.trim_end_matches("[]") == "text";
@@ -114,7 +122,7 @@ impl Migration<'_> {
     /// Changes the type of a column. Values that cannot be converted become NULL until the source has sent them again.
     pub(super) async fn convert(
         &mut self,
-        existing: &Column,
+        existing: &TargetColumn,
         column: &ShapeColumn,
     ) -> Result<(), sqlx::Error> {
         let type_name = self.type_name(column).await?;
@@ -139,7 +147,11 @@ impl Migration<'_> {
     ///
     /// Postgres would check the column's foreign keys, which do not hold while topics are read in no common order. They
     /// are therefore created again, without the check if it fails.
-    async fn change_type(&mut self, existing: &Column, alternatives: &[String]) -> Result<(), sqlx::Error> {
+    async fn change_type(
+        &mut self,
+        existing: &TargetColumn,
+        alternatives: &[String],
+    ) -> Result<(), sqlx::Error> {
         let query = sqlx::query_as::<_, (String, String, String)>(FOREIGN_KEYS)
             .bind(self.name.to_string())
             .bind(&existing.name);
@@ -197,7 +209,7 @@ fn modifier(type_name: &str) -> Option<&str> {
 
 /// Returns the type that a column needs for the values of another type, whose standard name is `base`; `None` if it
 /// needs no other.
-fn wider_type(existing: &Column, type_name: &str, base: String) -> Option<String> {
+fn wider_type(existing: &TargetColumn, type_name: &str, base: String) -> Option<String> {
     if is_too_narrow(existing, type_name, &base) {
         return Some(base);
     }
@@ -209,7 +221,7 @@ fn wider_type(existing: &Column, type_name: &str, base: String) -> Option<String
 }
 
 /// Returns whether a type, whose standard name is `base`, has all values of a column and more.
-fn is_too_narrow(existing: &Column, type_name: &str, base: &str) -> bool {
+fn is_too_narrow(existing: &TargetColumn, type_name: &str, base: &str) -> bool {
     if base == existing.type_name {
         return exceeds_modifier(type_name, &existing.full_type);
     }

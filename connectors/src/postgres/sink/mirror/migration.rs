@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use sqlx::PgConnection;
 
-use super::shape::{Shape, ShapeColumn};
+use super::shape::{ShapeColumn, TableShape};
 use crate::postgres::connection::{execute, quoted};
 use crate::postgres::sink::database::SessionRole;
-use crate::postgres::sink::options::Options;
-use crate::postgres::sink::table::{Column, Table};
+use crate::postgres::sink::options::SinkOptions;
+use crate::postgres::sink::table::{TargetColumn, TargetTable};
 use crate::postgres::sink::table_name::TableName;
 
 /// The DDL for one table.
@@ -16,7 +16,7 @@ pub(super) struct Migration<'a> {
     pub(super) connection: &'a mut PgConnection,
     pub(super) name: &'a TableName,
     pub(super) topic: &'a str,
-    pub(super) options: &'a Options,
+    pub(super) options: &'a SinkOptions,
     /// If set, no column is dropped, renamed or converted, so that the rows of the other writers keep their values.
     pub(super) has_other_writers: bool,
 }
@@ -24,13 +24,18 @@ pub(super) struct Migration<'a> {
 impl Migration<'_> {
     /// Returns whether the migration deletes all rows. Records with another name for the key cannot delete them, so a
     /// rename also counts as a new key.
-    pub(super) fn empties_table(&self, old: Option<&Shape>, new: &Shape) -> bool {
+    pub(super) fn empties_table(&self, old: Option<&TableShape>, new: &TableShape) -> bool {
         self.options.adds_columns && old.is_some_and(|old| !old.has_keys_of(new))
     }
 
     /// Makes the table fit `new`. `old` is the shape that it has followed so far.
-    pub(super) async fn run(&mut self, old: Option<&Shape>, new: &Shape) -> Result<(), sqlx::Error> {
-        let Some(mut table) = Table::read(self.connection, self.name, SessionRole::Origin).await? else {
+    pub(super) async fn run(
+        &mut self,
+        old: Option<&TableShape>,
+        new: &TableShape,
+    ) -> Result<(), sqlx::Error> {
+        let Some(mut table) = TargetTable::read(self.connection, self.name, SessionRole::Origin).await?
+        else {
             return if self.options.creates_tables { self.create(new).await } else { Ok(()) };
         };
         if !self.options.adds_columns {
@@ -71,9 +76,9 @@ impl Migration<'_> {
 
     async fn follow_columns(
         &mut self,
-        table: &Table,
-        old: Option<&Shape>,
-        new: &Shape,
+        table: &TargetTable,
+        old: Option<&TableShape>,
+        new: &TableShape,
     ) -> Result<(), sqlx::Error> {
         for column in self.written(new) {
             let earlier = old.and_then(|old| old.column(&column.name));
@@ -85,7 +90,7 @@ impl Migration<'_> {
     /// Adds or alters a column of the table. `earlier` is the source's column that it has followed so far.
     async fn follow_column(
         &mut self,
-        existing: Option<&Column>,
+        existing: Option<&TargetColumn>,
         earlier: Option<&ShapeColumn>,
         column: &ShapeColumn,
     ) -> Result<(), sqlx::Error> {
@@ -108,7 +113,7 @@ impl Migration<'_> {
     }
 
     /// Returns the columns that pass the sink's field filter.
-    pub(super) fn written<'s>(&self, shape: &'s Shape) -> Vec<&'s ShapeColumn> {
+    pub(super) fn written<'s>(&self, shape: &'s TableShape) -> Vec<&'s ShapeColumn> {
         let is_key = |column: &ShapeColumn| shape.key.iter().any(|key| key.name == column.name);
         shape
             .columns
@@ -117,7 +122,7 @@ impl Migration<'_> {
             .collect()
     }
 
-    async fn create(&mut self, shape: &Shape) -> Result<(), sqlx::Error> {
+    async fn create(&mut self, shape: &TableShape) -> Result<(), sqlx::Error> {
         if let Some(schema) = &self.name.schema {
             let exists = sqlx::query("SELECT FROM pg_namespace WHERE nspname = $1").bind(schema);
             if exists.fetch_optional(&mut *self.connection).await?.is_none() {
@@ -132,7 +137,7 @@ impl Migration<'_> {
         self.execute(format!("CREATE TABLE {} ({})", self.name, parts.join(", "))).await
     }
 
-    fn key_constraint(&self, shape: &Shape) -> Option<String> {
+    fn key_constraint(&self, shape: &TableShape) -> Option<String> {
         let names: Vec<String> = shape.key.iter().map(|column| self.column_name(column)).collect();
         (!names.is_empty()).then(|| format!("PRIMARY KEY ({})", names.join(", ")))
     }
@@ -143,9 +148,9 @@ impl Migration<'_> {
 
     async fn rename_columns(
         &mut self,
-        table: &mut Table,
-        old: &Shape,
-        new: &Shape,
+        table: &mut TargetTable,
+        old: &TableShape,
+        new: &TableShape,
     ) -> Result<(), sqlx::Error> {
         for column in self.written(old) {
             let written = self.written(new);
@@ -166,7 +171,7 @@ impl Migration<'_> {
     }
 
     /// Drops the constraint on the old key.
-    async fn drop_key(&mut self, table: &Table, old: &Shape) -> Result<(), sqlx::Error> {
+    async fn drop_key(&mut self, table: &TargetTable, old: &TableShape) -> Result<(), sqlx::Error> {
         const SQL: &str = "SELECT conname::text FROM pg_constraint c WHERE conrelid = to_regclass($1) AND (contype = 'p' \
              OR contype = 'u' AND (SELECT array_agg(attname::text) <@ $2 AND array_agg(attname::text) @> $2 \
              FROM pg_attribute WHERE attrelid = conrelid AND attnum = ANY (conkey)))";
@@ -194,8 +199,8 @@ impl Migration<'_> {
 }
 
 /// Returns whether a table is unique on the key of `new`, and not on that of `old`.
-fn has_only_key_of(table: &Table, old: Option<&Shape>, new: &Shape) -> bool {
-    let is_unique_on = |shape: &Shape| {
+fn has_only_key_of(table: &TargetTable, old: Option<&TableShape>, new: &TableShape) -> bool {
+    let is_unique_on = |shape: &TableShape| {
         let key: BTreeSet<&str> =
             shape.key.iter().filter_map(|key| Some(table.column(&key.name)?.name.as_str())).collect();
         key.len() == shape.key.len()

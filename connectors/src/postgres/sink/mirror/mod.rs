@@ -15,5 +15,5 @@ mod tables;
 
 pub(super) use column_types::exceeds_modifier;
 pub(super) use naming::find_table;
-pub(super) use shape::Fit;
+pub(super) use shape::ShapeFit;
 pub(super) use tables::{Mirrors, TablePlacement};

@@ -3,22 +3,22 @@
 use sqlx::{Connection, PgConnection};
 use tidemill_connect_api::Record;
 
-use super::registry::{self, Route};
+use super::registry::{self, TopicRoute};
 use crate::change_event::DatumView;
 use crate::postgres::sink::catalog::CatalogError;
-use crate::postgres::sink::options::Options;
+use crate::postgres::sink::options::SinkOptions;
 use crate::postgres::sink::table_name::{MAX_NAME_BYTES, TableName};
 use crate::preset::with_suffix;
 
 /// The table for a record.
-pub(super) struct Located {
+pub(super) struct LocatedTable {
     /// The quoted name.
     pub(super) name: String,
     /// Whether the registry has the name for other topics, whose table was dropped.
     pub(super) is_taken_over: bool,
 }
 
-impl Located {
+impl LocatedTable {
     fn at(name: String) -> Self {
         Self { name, is_taken_over: false }
     }
@@ -31,21 +31,21 @@ impl Located {
 pub(super) async fn locate(
     connection: &mut PgConnection,
     record: &Record,
-    options: &Options,
-) -> Result<Option<Located>, CatalogError> {
+    options: &SinkOptions,
+) -> Result<Option<LocatedTable>, CatalogError> {
     let topic = &*record.topic;
-    let route = Route::of(record);
+    let route = TopicRoute::of(record);
     let source = DatumView::of(&record.value).envelope().map(|envelope| envelope.source);
     let source_text = |name: &str| source?.field(name)?.as_text();
     if !options.names_after_source {
         let Ok(text) = options.tables.text(topic, source_text) else {
-            return Ok(registry::table_of_topic(connection, &route, options).await?.map(Located::at));
+            return Ok(registry::table_of_topic(connection, &route, options).await?.map(LocatedTable::at));
         };
         let name = options.tables.parse(&text).map_err(|problem| CatalogError::Record(problem.into()))?;
-        return Ok(Some(Located::at(name.to_string())));
+        return Ok(Some(LocatedTable::at(name.to_string())));
     }
     if let Some(known) = registry::table_of_topic(connection, &route, options).await? {
-        return Ok(Some(Located::at(known)));
+        return Ok(Some(LocatedTable::at(known)));
     }
     let mut name = match source_text("schema").zip(source_text("table")) {
         Some((schema, table)) => TableName { schema: Some(schema.to_owned()), table: table.to_owned() },
@@ -59,22 +59,22 @@ pub(super) async fn locate(
     let plain = name.to_string();
     let entries = registry::entries(connection, std::slice::from_ref(&plain)).await?;
     if entries.iter().any(|entry| *entry.route.routed_topic == *topic) {
-        return Ok(Some(Located::at(plain)));
+        return Ok(Some(LocatedTable::at(plain)));
     }
     let is_taken = !entries.is_empty() && registry::exists(connection, &plain).await?;
     if is_taken || name.table.len() > MAX_NAME_BYTES {
         name.table = with_suffix(&name.table, topic, MAX_NAME_BYTES);
         tracing::warn!(topic, table = %name, "the name {plain} is taken or too long, so the table gets a suffix");
-        return Ok(Some(Located::at(name.to_string())));
+        return Ok(Some(LocatedTable::at(name.to_string())));
     }
-    Ok(Some(Located { name: plain, is_taken_over: !entries.is_empty() }))
+    Ok(Some(LocatedTable { name: plain, is_taken_over: !entries.is_empty() }))
 }
 
 /// Returns the quoted name of the table for a record's topic.
 pub(in crate::postgres::sink) async fn find_table(
     connection: &mut PgConnection,
     record: &Record,
-    options: &Options,
+    options: &SinkOptions,
 ) -> Result<Option<String>, CatalogError> {
     let mut transaction = connection.begin().await?;
     let located = locate(&mut transaction, record, options).await?;

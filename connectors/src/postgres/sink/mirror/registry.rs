@@ -5,7 +5,7 @@
 //! | `name` | The quoted name of the table, with or without its schema |
 //! | `topic`, `routed_topic` | The consumed topic, and the topic that its records have after the transforms |
 //! | `format` | The table name format that has given the name; empty for the default names |
-//! | `shape` | The newest [`Shape`] of the topic, as JSON |
+//! | `shape` | The newest [`TableShape`] of the topic, as JSON |
 //! | `epoch` | The sink's epoch when it last wrote the topic |
 //! | `is_keyless` | Whether the topic's rows have no key |
 //! | `source_table` | The source table of the topic's first change event |
@@ -17,9 +17,9 @@ use sqlx::postgres::PgRow;
 use sqlx::{PgConnection, Row};
 use tidemill_connect_api::Record;
 
-use super::shape::Shape;
+use super::shape::TableShape;
 use crate::postgres::connection::{execute, literals};
-use crate::postgres::sink::options::Options;
+use crate::postgres::sink::options::SinkOptions;
 use crate::postgres::sink::table_name::TableName;
 
 const CREATE: &str = "CREATE TABLE IF NOT EXISTS __connect_tables (name text, topic text, routed_topic text, \
@@ -28,12 +28,12 @@ const CREATE: &str = "CREATE TABLE IF NOT EXISTS __connect_tables (name text, to
 
 /// The topic of a record before and after the transforms.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct Route {
+pub(super) struct TopicRoute {
     pub(super) topic: Arc<str>,
     pub(super) routed_topic: Arc<str>,
 }
 
-impl Route {
+impl TopicRoute {
     pub(super) fn of(record: &Record) -> Self {
         let topic = record.origin.as_ref().map_or(&record.topic, |origin| &origin.partition.topic);
         Self { topic: Arc::clone(topic), routed_topic: Arc::clone(&record.topic) }
@@ -44,8 +44,8 @@ impl Route {
 #[derive(Debug, Clone)]
 pub(super) struct RegistryEntry {
     pub(super) name: String,
-    pub(super) route: Route,
-    pub(super) shape: Option<Shape>,
+    pub(super) route: TopicRoute,
+    pub(super) shape: Option<TableShape>,
     pub(super) epoch: String,
     pub(super) is_keyless: bool,
     pub(super) source_table: Option<String>,
@@ -53,7 +53,7 @@ pub(super) struct RegistryEntry {
 }
 
 impl RegistryEntry {
-    pub(super) fn new(name: String, route: Route) -> Self {
+    pub(super) fn new(name: String, route: TopicRoute) -> Self {
         Self {
             name,
             route,
@@ -68,7 +68,7 @@ impl RegistryEntry {
     fn from_row(row: &PgRow) -> Self {
         Self {
             name: row.get("name"),
-            route: Route {
+            route: TopicRoute {
                 topic: row.get::<&str, _>("topic").into(),
                 routed_topic: row.get::<&str, _>("routed_topic").into(),
             },
@@ -85,7 +85,7 @@ pub(super) async fn exists(connection: &mut PgConnection, table: &str) -> Result
     sqlx::query_scalar("SELECT to_regclass($1) IS NOT NULL").bind(table).fetch_one(connection).await
 }
 
-fn name_format(options: &Options) -> &str {
+fn name_format(options: &SinkOptions) -> &str {
     if options.names_after_source { "" } else { &options.tables.format }
 }
 
@@ -93,8 +93,8 @@ fn name_format(options: &Options) -> &str {
 /// one of the same consumed topic. Returns `None` if a format that uses the source table leaves several.
 pub(super) async fn table_of_topic(
     connection: &mut PgConnection,
-    route: &Route,
-    options: &Options,
+    route: &TopicRoute,
+    options: &SinkOptions,
 ) -> Result<Option<String>, sqlx::Error> {
     const SQL: &str = "SELECT name FROM (SELECT name, rank() OVER (ORDER BY to_regclass(name) IS NULL, topic <> $3) \
          FROM __connect_tables WHERE routed_topic = $1 AND format = $2) AS ranked WHERE rank = 1 GROUP BY name ORDER BY name";
@@ -118,9 +118,9 @@ pub(super) fn only_writer_condition(names: &[String]) -> String {
 }
 
 /// Returns an SQL condition that holds until an entry has a shape with another key.
-pub(super) fn same_key_condition(entry: &RegistryEntry, shape: &Shape) -> String {
+pub(super) fn same_key_condition(entry: &RegistryEntry, shape: &TableShape) -> String {
     let key = serde_json::json!(shape.key).to_string();
-    let Route { topic, routed_topic } = &entry.route;
+    let TopicRoute { topic, routed_topic } = &entry.route;
     format!(
         "NOT EXISTS (SELECT FROM __connect_tables WHERE (name, topic, routed_topic) = ({}) AND shape::jsonb -> 'key' <> {})",
         literals(&[entry.name.clone(), topic.to_string(), routed_topic.to_string()]),
@@ -159,7 +159,7 @@ pub(super) async fn spellings(
 pub(super) async fn store(
     connection: &mut PgConnection,
     entry: &RegistryEntry,
-    options: &Options,
+    options: &SinkOptions,
 ) -> Result<(), sqlx::Error> {
     const SQL: &str = "INSERT INTO __connect_tables VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9) \
          ON CONFLICT (name, topic, routed_topic) DO UPDATE \

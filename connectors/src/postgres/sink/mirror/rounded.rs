@@ -4,21 +4,21 @@ use std::collections::BTreeMap;
 
 use sqlx::PgConnection;
 
-use super::registry::{RegistryEntry, Route};
-use super::shape::Shape;
+use super::registry::{RegistryEntry, TopicRoute};
+use super::shape::TableShape;
 use crate::postgres::sink::database::SessionRole;
-use crate::postgres::sink::options::Options;
+use crate::postgres::sink::options::SinkOptions;
 use crate::postgres::sink::rounding::unrounded_type;
-use crate::postgres::sink::table::Table;
+use crate::postgres::sink::table::TargetTable;
 
 /// The tables that have such columns, by name and topic.
 #[derive(Default)]
-pub(in crate::postgres::sink) struct RoundedColumns(BTreeMap<(String, Route), RoundingTable>);
+pub(in crate::postgres::sink) struct RoundedColumns(BTreeMap<(String, TopicRoute), RoundingTable>);
 
 #[derive(Clone)]
 struct RoundingTable {
     entry: RegistryEntry,
-    shape: Shape,
+    shape: TableShape,
     warnings: Vec<String>,
 }
 
@@ -28,11 +28,11 @@ impl RoundedColumns {
         &mut self,
         connection: &mut PgConnection,
         entry: &RegistryEntry,
-        shape: &Shape,
-        options: &Options,
+        shape: &TableShape,
+        options: &SinkOptions,
     ) -> Result<(), sqlx::Error> {
         let Ok(name) = options.tables.parse(&entry.name) else { return Ok(()) };
-        let table = Table::read(connection, &name, SessionRole::Origin).await?;
+        let table = TargetTable::read(connection, &name, SessionRole::Origin).await?;
         let mut warnings = Vec::new();
         for source in shape.columns.iter().filter(|column| column.is_captured()) {
             let Some(column) = table.as_ref().and_then(|table| table.column(&source.name)) else { continue };
@@ -60,7 +60,7 @@ impl RoundedColumns {
     pub(in crate::postgres::sink) async fn refresh(
         &mut self,
         connection: &mut PgConnection,
-        options: &Options,
+        options: &SinkOptions,
     ) -> Result<(), sqlx::Error> {
         let tables: Vec<RoundingTable> = self.0.values().cloned().collect();
         for table in &tables {

@@ -23,12 +23,12 @@ const KEY_TYPES: [&str; 5] = ["smallint", "integer", "bigint", "numeric", "text"
 const LIMITED_TYPES: [&str; 5] = ["varchar", "bpchar", "numeric", "bit", "varbit"];
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Shape {
+pub(super) struct TableShape {
     /// The types are those of the key's schema, which a tombstone has too.
     pub(super) key: Vec<ShapeColumn>,
     pub(super) columns: Vec<ShapeColumn>,
     /// When the source had this shape.
-    pub(super) since: Moment,
+    pub(super) since: HistoryPosition,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,7 +47,7 @@ pub(super) struct ShapeColumn {
 
 /// The place of a record in the history of its table.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Moment {
+pub(super) struct HistoryPosition {
     /// The LSN of a streamed change or of a snapshot.
     lsn: Option<i64>,
     timestamp_ms: i64,
@@ -55,7 +55,7 @@ pub(super) struct Moment {
     is_streamed: bool,
 }
 
-impl Moment {
+impl HistoryPosition {
     /// A source that replays changes gives them new timestamps, so a later change needs a higher LSN. It must not
     /// have an older timestamp either: a replayed change can have a key that the table got later, and the records from
     /// before the replay must not undo that. They are all sent again.
@@ -73,7 +73,7 @@ impl Moment {
 
 /// How a record fits the newest shape.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::postgres::sink) enum Fit {
+pub(in crate::postgres::sink) enum ShapeFit {
     Whole,
     /// It lacks the value of some column. It is written without these fields, whose columns are gone or have another
     /// type.
@@ -111,7 +111,7 @@ impl ShapeColumn {
     }
 }
 
-impl Shape {
+impl TableShape {
     /// Returns the shape of a record whose source sends all rows again after a change of shape; otherwise `None`. A
     /// tombstone has only a key.
     pub(super) fn of(record: &Record) -> Option<Self> {
@@ -134,7 +134,7 @@ impl Shape {
         let mut columns = key.clone();
         columns.retain(|column| own.iter().all(|known| known.name != column.name));
         columns.extend(own);
-        let since = Moment {
+        let since = HistoryPosition {
             lsn: envelope.source.field("lsn").and_then(|lsn| lsn.as_integer()),
             timestamp_ms: record.timestamp.unwrap_or_default(),
             is_streamed: envelope.source.field("txId").is_some_and(|id| !id.is_null()),
@@ -192,9 +192,9 @@ impl Shape {
     }
 
     /// Returns how a record of this shape fits a table that has the shape `newest`.
-    pub(super) fn fit(&self, newest: &Self) -> Fit {
+    pub(super) fn fit(&self, newest: &Self) -> ShapeFit {
         if !self.has_keys_of(newest) {
-            return Fit::Obsolete;
+            return ShapeFit::Obsolete;
         }
         let is_omitted =
             |column: &&ShapeColumn| !newest.column(&column.name).is_some_and(|newer| column.fits(newer));
@@ -202,16 +202,16 @@ impl Shape {
             self.columns.iter().filter(is_omitted).map(|column| column.name.clone()).collect();
         let is_tombstone = self.columns.is_empty();
         let is_whole = omitted.is_empty() && self.columns.len() == newest.columns.len();
-        if is_tombstone || is_whole { Fit::Whole } else { Fit::Without(omitted) }
+        if is_tombstone || is_whole { ShapeFit::Whole } else { ShapeFit::Without(omitted) }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::Moment;
+    use super::HistoryPosition;
 
-    fn streamed(lsn: i64, timestamp_ms: i64) -> Moment {
-        Moment { lsn: Some(lsn), timestamp_ms, is_streamed: true }
+    fn streamed(lsn: i64, timestamp_ms: i64) -> HistoryPosition {
+        HistoryPosition { lsn: Some(lsn), timestamp_ms, is_streamed: true }
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use sqlx::PgConnection;
 use tidemill_connect_api::{Record, TopicBinding};
 
-use super::registry::{self, RegistryEntry, Route};
+use super::registry::{self, RegistryEntry, TopicRoute};
 use crate::change_event::DatumView;
 use crate::postgres::sink::catalog::CatalogProblem;
 use crate::postgres::sink::table_name::TableName;
@@ -12,7 +12,7 @@ const MERGE_RULES: &str = "Its columns are only added and widened. A key must ne
      after the other, because a delete in one removes the row of the other";
 
 /// The writers of a table, as one of its topics sees them.
-pub(super) struct Sharing {
+pub(super) struct TableWriters {
     /// The topic's own entry.
     pub(super) entry: RegistryEntry,
     /// Whether that entry was found in the registry.
@@ -25,7 +25,7 @@ pub(super) struct Sharing {
     pub(super) only_writer_condition: String,
 }
 
-impl Sharing {
+impl TableWriters {
     /// Reads the registry for the table of a record, and notes the record's source table in its entry.
     pub(super) async fn read(
         connection: &mut PgConnection,
@@ -34,7 +34,7 @@ impl Sharing {
         binding: &TopicBinding,
     ) -> Result<Self, sqlx::Error> {
         let name = table.to_string();
-        let route = Route::of(record);
+        let route = TopicRoute::of(record);
         let spellings = registry::spellings(connection, table).await?;
         let mut others = registry::entries(connection, &spellings).await?;
         let stored = others.iter().find(|entry| entry.route == route && entry.name == name).cloned();

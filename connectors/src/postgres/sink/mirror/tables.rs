@@ -8,15 +8,15 @@ use tidemill_connect_api::{Record, Schema, TopicBinding};
 
 use super::migration::Migration;
 use super::naming;
-use super::registry::{self, RegistryEntry, Route};
+use super::registry::{self, RegistryEntry, TopicRoute};
 use super::rounded::RoundedColumns;
-use super::shape::{Fit, Shape};
-use super::sharing::{Sharing, SourceTable};
+use super::shape::{ShapeFit, TableShape};
+use super::sharing::{SourceTable, TableWriters};
 use crate::change_event::{DatumView, TruncateOrder, is_truncate};
 use crate::postgres::connection::execute;
 use crate::postgres::sink::catalog::{CatalogError, CatalogProblem, DDL_LOCK};
 use crate::postgres::sink::database::{Database, begin};
-use crate::postgres::sink::options::Options;
+use crate::postgres::sink::options::SinkOptions;
 use crate::postgres::sink::row_scope::RowScope;
 
 /// The number of pairs of key and value schema that are remembered for a topic.
@@ -25,14 +25,14 @@ const MAX_SCHEMAS: usize = 32;
 /// The tables of a task, by the topic of their records.
 #[derive(Default)]
 pub(in crate::postgres::sink) struct Mirrors {
-    by_route: HashMap<Route, Mirror>,
+    by_route: HashMap<TopicRoute, Mirror>,
     /// The newest row of each topic, as of its last preview.
-    previews: HashMap<Route, Preview>,
+    previews: HashMap<TopicRoute, TablePreview>,
     pub(in crate::postgres::sink) rounded: RoundedColumns,
 }
 
-struct Preview {
-    shape: Shape,
+struct TablePreview {
+    shape: TableShape,
     source_table: Option<String>,
 }
 
@@ -42,7 +42,7 @@ struct Mirror {
     only_source: Option<String>,
     only_writer_condition: String,
     same_key_condition: Option<String>,
-    newest: Option<Shape>,
+    newest: Option<TableShape>,
     seen: Vec<SchemaFit>,
 }
 
@@ -50,7 +50,7 @@ struct Mirror {
 struct SchemaFit {
     key: Option<Arc<Schema>>,
     value: Option<Arc<Schema>>,
-    fit: Arc<Fit>,
+    fit: Arc<ShapeFit>,
     /// Whether they have the newest shape, or none.
     is_current: bool,
 }
@@ -59,7 +59,7 @@ struct SchemaFit {
 pub(in crate::postgres::sink) struct TablePlacement {
     /// The quoted name.
     pub(in crate::postgres::sink) table: Arc<str>,
-    pub(in crate::postgres::sink) fit: Arc<Fit>,
+    pub(in crate::postgres::sink) fit: Arc<ShapeFit>,
 }
 
 impl Mirrors {
@@ -69,7 +69,7 @@ impl Mirrors {
         if record.key.value.is_null() && is_truncate(record) {
             return None;
         }
-        let mirror = self.by_route.get(&Route::of(record))?;
+        let mirror = self.by_route.get(&TopicRoute::of(record))?;
         // A router can give the events of two source tables the same schemas.
         if let Some(known) = &mirror.only_source
             && SourceTable::of(record).is_some_and(|source| !source.is(known))
@@ -84,33 +84,33 @@ impl Mirrors {
         })?;
         // A table can return to an earlier shape.
         let is_newer =
-            || Shape::of(record).is_some_and(|shape| supersedes(record, &shape, mirror.newest.as_ref()));
+            || TableShape::of(record).is_some_and(|shape| supersedes(record, &shape, mirror.newest.as_ref()));
         (seen.is_current || !is_newer())
             .then(|| TablePlacement { table: Arc::clone(&mirror.table), fit: Arc::clone(&seen.fit) })
     }
 
     /// Returns an SQL condition that holds while the source of a placed record is the only writer of its table.
     pub(in crate::postgres::sink) fn only_writer_condition(&self, record: &Record) -> Option<&str> {
-        Some(&self.by_route.get(&Route::of(record))?.only_writer_condition)
+        Some(&self.by_route.get(&TopicRoute::of(record))?.only_writer_condition)
     }
 
     /// Returns an SQL condition that holds until another task replaces the key for which a record was placed.
     pub(in crate::postgres::sink) fn same_key_condition(&self, record: &Record) -> Option<&str> {
-        self.by_route.get(&Route::of(record))?.same_key_condition.as_deref()
+        self.by_route.get(&TopicRoute::of(record))?.same_key_condition.as_deref()
     }
 
     /// Returns whether a record is a row whose shape may replace that of its table.
     pub(in crate::postgres::sink) fn may_migrate(&self, record: &Record) -> bool {
         self.known(record).is_none()
             && has_row(record)
-            && Shape::of(record).is_some_and(|shape| !shape.columns.is_empty())
+            && TableShape::of(record).is_some_and(|shape| !shape.columns.is_empty())
     }
 
     /// Notes the newest row of a topic.
     pub(in crate::postgres::sink) fn preview(&mut self, newest: &Record) {
-        let Some(shape) = Shape::of(newest) else { return };
+        let Some(shape) = TableShape::of(newest) else { return };
         let source_table = SourceTable::of(newest).map(|source| source.name());
-        self.previews.insert(Route::of(newest), Preview { shape, source_table });
+        self.previews.insert(TopicRoute::of(newest), TablePreview { shape, source_table });
     }
 
     /// Makes the next record of each topic look at the database again.
@@ -125,7 +125,7 @@ impl Mirrors {
         database: &mut Database,
         record: &Record,
         binding: &TopicBinding,
-        options: &Options,
+        options: &SinkOptions,
     ) -> Result<Option<TablePlacement>, CatalogError> {
         let mut transaction = database.connection.begin_with(begin(database.role)).await?;
         execute(&mut transaction, DDL_LOCK.to_owned()).await?;
@@ -136,7 +136,7 @@ impl Mirrors {
             registry::release(&mut transaction, &located.name).await?;
         }
         let name = options.tables.parse(&located.name).map_err(CatalogProblem::from)?;
-        let mut sharing = Sharing::read(&mut transaction, &name, record, binding).await?;
+        let mut sharing = TableWriters::read(&mut transaction, &name, record, binding).await?;
         let preview = self.usable_preview(&sharing.entry, record, binding, options);
         if let Some(source) = preview.and_then(|preview| preview.source_table.as_ref()) {
             sharing.note_source(source);
@@ -166,7 +166,7 @@ impl Mirrors {
         // The records of several source tables have no common order of shapes.
         let is_ordered = options.follows_source() && !sharing.entry.has_several_sources;
         let newest = sharing.entry.shape.clone().filter(|_| is_ordered);
-        let own = Shape::of(record).filter(|shape| !shape.columns.is_empty());
+        let own = TableShape::of(record).filter(|shape| !shape.columns.is_empty());
         if let Some(wanted) = newest.as_ref().or(own.as_ref()) {
             if options.adds_columns && sharing.is_merged() {
                 migration.widen(wanted, None).await?;
@@ -181,7 +181,7 @@ impl Mirrors {
         let skips_truncate = binding.partitions > 1 && is_overtaken_truncate(record, newest.as_ref());
         let placement = self.remember(record, sharing, newest, options);
         Ok(Some(if skips_truncate {
-            TablePlacement { fit: Arc::new(Fit::Obsolete), ..placement }
+            TablePlacement { fit: Arc::new(ShapeFit::Obsolete), ..placement }
         } else {
             placement
         }))
@@ -194,8 +194,8 @@ impl Mirrors {
         entry: &RegistryEntry,
         record: &Record,
         binding: &TopicBinding,
-        options: &Options,
-    ) -> Option<&Preview> {
+        options: &SinkOptions,
+    ) -> Option<&TablePreview> {
         let is_needed = entry.shape.is_none() || binding.partitions > 1;
         let preview = self.previews.get(&entry.route).filter(|_| is_needed)?;
         let source_table = SourceTable::of(record).map(|source| source.name());
@@ -206,18 +206,18 @@ impl Mirrors {
     fn remember(
         &mut self,
         record: &Record,
-        sharing: Sharing,
-        newest: Option<Shape>,
-        options: &Options,
+        sharing: TableWriters,
+        newest: Option<TableShape>,
+        options: &SinkOptions,
     ) -> TablePlacement {
-        let Sharing { entry, only_writer_condition, .. } = sharing;
+        let TableWriters { entry, only_writer_condition, .. } = sharing;
         // A truncate event has no key.
-        let shape = Shape::of(record).filter(|_| !is_truncate(record));
+        let shape = TableShape::of(record).filter(|_| !is_truncate(record));
         let compared = shape.as_ref().zip(newest.as_ref());
         let seen = SchemaFit {
             key: record.key.schema.clone(),
             value: record.value.schema.clone(),
-            fit: Arc::new(compared.map_or(Fit::Whole, |(shape, newest)| shape.fit(newest))),
+            fit: Arc::new(compared.map_or(ShapeFit::Whole, |(shape, newest)| shape.fit(newest))),
             is_current: compared
                 .is_none_or(|(shape, newest)| shape.columns.is_empty() || shape.is_same(newest)),
         };
@@ -256,7 +256,7 @@ fn has_row(record: &Record) -> bool {
 
 /// Returns whether a record is a truncate event that could delete the later rows of other partitions. The earlier rows
 /// are removed without it: by delete events, or when their table gained its key.
-fn is_overtaken_truncate(record: &Record, newest: Option<&Shape>) -> bool {
+fn is_overtaken_truncate(record: &Record, newest: Option<&TableShape>) -> bool {
     match TruncateOrder::of(record) {
         TruncateOrder::Keyless | TruncateOrder::KeyGained => {
             newest.is_some_and(|newest| !newest.key.is_empty())
@@ -269,7 +269,7 @@ fn is_overtaken_truncate(record: &Record, newest: Option<&Shape>) -> bool {
 
 /// Returns whether the shape of a record replaces the newest one. A repair writes deletes in the shapes of old
 /// records, so only a row can.
-fn supersedes(record: &Record, shape: &Shape, newest: Option<&Shape>) -> bool {
+fn supersedes(record: &Record, shape: &TableShape, newest: Option<&TableShape>) -> bool {
     !shape.columns.is_empty()
         && newest.is_none_or(|newest| {
             has_row(record) && !shape.is_same(newest) && shape.since.is_after(newest.since)
@@ -282,21 +282,22 @@ fn supersedes(record: &Record, shape: &Shape, newest: Option<&Shape>) -> bool {
 /// the record, and a migration to its shape would delete them or their values permanently. That migration is skipped. If
 /// the rows of `old` do not fit `last`, the source has sent them again, so each migration can run in its turn. Rows
 /// without a key are all in one partition, so their shapes arrive in order.
-fn next_shape(old: &Shape, own: Shape, last: Option<&Shape>) -> Shape {
+fn next_shape(old: &TableShape, own: TableShape, last: Option<&TableShape>) -> TableShape {
     let is_ordered = old.key.is_empty() && own.key.is_empty();
-    let has_returned =
-        |last: &&Shape| last.since.is_after(own.since) && !last.is_same(&own) && old.fit(last) == Fit::Whole;
+    let has_returned = |last: &&TableShape| {
+        last.since.is_after(own.since) && !last.is_same(&own) && old.fit(last) == ShapeFit::Whole
+    };
     last.filter(|_| !is_ordered).filter(has_returned).cloned().unwrap_or(own)
 }
 
 /// Brings the table and its entry up to a record. `preview` is the shape at the end of the topic.
 async fn follow(
     migration: &mut Migration<'_>,
-    sharing: &mut Sharing,
+    sharing: &mut TableWriters,
     record: &Record,
-    preview: Option<&Shape>,
+    preview: Option<&TableShape>,
 ) -> Result<(), CatalogError> {
-    let shape = Shape::of(record);
+    let shape = TableShape::of(record);
     if shape.is_some() && !record.key.value.is_null() && record.key.schema.is_none() {
         return Err(CatalogProblem::SchemalessKey.into());
     }
@@ -341,7 +342,7 @@ async fn follow(
 /// records in this epoch may have rows that will not arrive again, so it is rejected.
 async fn empty_for_new_epoch(
     migration: &mut Migration<'_>,
-    sharing: &Sharing,
+    sharing: &TableWriters,
     binding: &TopicBinding,
 ) -> Result<(), CatalogError> {
     let RegistryEntry { name, epoch, is_keyless, .. } = &sharing.entry;

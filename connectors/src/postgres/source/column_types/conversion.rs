@@ -9,14 +9,14 @@ use tidemill_connect_api::{days_of_date, decimal_from_text, decimal_from_unscale
 
 use super::calendar::{self, Fraction, MICROS_PER_DAY, ParsedTime};
 use super::decimal;
-use super::geometry::{Shape, hexadecimal};
+use super::geometry::{GeometricType, hexadecimal};
 use super::interval::Interval;
 use super::lists;
-use super::structured::Structured;
+use super::structured::StructuredType;
 
 /// How the text of one column is parsed.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum Conversion {
+pub(crate) enum ColumnConversion {
     Boolean,
     Int16,
     Int32,
@@ -31,9 +31,9 @@ pub(crate) enum Conversion {
     /// A bit string as little-endian bytes, without high zero bytes.
     Bits,
     /// `bytea`.
-    Binary(Binary),
+    Binary(BinaryHandling),
     /// An unknown type, whose text is passed on as bytes.
-    Opaque(Binary),
+    Opaque(BinaryHandling),
     /// A decimal with a fixed scale.
     Decimal {
         scale: i32,
@@ -50,7 +50,7 @@ pub(crate) enum Conversion {
     Money {
         server_scale: u32,
         scale: u32,
-        form: Amount,
+        form: MoneyHandling,
     },
     Date(TimeForm),
     Time(TimeForm),
@@ -63,10 +63,10 @@ pub(crate) enum Conversion {
     IntervalText,
     /// A date or time as a struct, with `digits` of fractional second precision.
     Structured {
-        kind: Structured,
+        kind: StructuredType,
         digits: u32,
     },
-    Shape(Shape),
+    Shape(GeometricType),
     /// `hstore` as the text of a JSON object.
     PairsText,
     Pairs,
@@ -76,14 +76,14 @@ pub(crate) enum Conversion {
     /// pgvector's `sparsevec`: `{1:0.5,7:2}/9`.
     SparseVector,
     Array {
-        element: Box<Conversion>,
+        element: Box<ColumnConversion>,
         delimiter: char,
     },
 }
 
 /// `binary.handling.mode`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Binary {
+pub(crate) enum BinaryHandling {
     Bytes,
     Base64,
     Base64UrlSafe,
@@ -92,7 +92,7 @@ pub(crate) enum Binary {
 
 /// `decimal.handling.mode`, for money.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Amount {
+pub(crate) enum MoneyHandling {
     Precise,
     Double,
     Text,
@@ -107,7 +107,7 @@ pub(crate) enum TimeForm {
     IsoText,
 }
 
-impl Conversion {
+impl ColumnConversion {
     /// Parses a value. Returns `None` if it is invalid or cannot be represented.
     pub(crate) fn read(&self, text: &str) -> Option<Value> {
         Some(match self {
@@ -121,7 +121,7 @@ impl Conversion {
             Self::Bit if text.is_empty() => return None,
             Self::Bit => Value::Boolean(text == "1"),
             Self::Bits => Value::Bytes(bits(text)),
-            Self::Binary(Binary::Hexadecimal) => Value::from(text.strip_prefix("\\x")?),
+            Self::Binary(BinaryHandling::Hexadecimal) => Value::from(text.strip_prefix("\\x")?),
             Self::Binary(binary) => binary.value(hexadecimal(text.strip_prefix("\\x")?)?),
             Self::Opaque(binary) => binary.value(Bytes::copy_from_slice(text.as_bytes())),
             Self::Decimal { scale } => Value::Bytes(decimal_from_text(text, *scale)?),
@@ -177,7 +177,7 @@ impl Conversion {
     }
 }
 
-impl Binary {
+impl BinaryHandling {
     /// Encodes bytes in this representation.
     pub(crate) fn value(self, bytes: Bytes) -> Value {
         match self {
@@ -189,7 +189,7 @@ impl Binary {
     }
 }
 
-impl Amount {
+impl MoneyHandling {
     fn value(self, unscaled: i128, scale: u32) -> Option<Value> {
         let text = || Some(decimal_text(&unscaled.to_be_bytes(), scale.try_into().ok()?));
         Some(match self {
@@ -303,7 +303,7 @@ fn pairs(text: &str) -> Option<Value> {
     ))
 }
 
-fn vector(text: &str, element: &Conversion) -> Option<Value> {
+fn vector(text: &str, element: &ColumnConversion) -> Option<Value> {
     let numbers = text.strip_prefix('[')?.strip_suffix(']')?.split(',').filter(|number| !number.is_empty());
     Some(Value::Array(numbers.map(|number| element.read(number)).collect::<Option<_>>()?))
 }
@@ -312,10 +312,10 @@ fn sparse_vector(text: &str) -> Option<Value> {
     let (entries, dimensions) = text.strip_prefix('{')?.split_once("}/")?;
     let entry = |entry: &str| {
         let (index, number) = entry.split_once(':')?;
-        Some((Conversion::Int16.read(index)?, Conversion::Float64.read(number)?))
+        Some((ColumnConversion::Int16.read(index)?, ColumnConversion::Float64.read(number)?))
     };
     let entries = entries.split(',').filter(|entry| !entry.is_empty()).map(entry).collect::<Option<_>>()?;
-    Some(Value::Struct(vec![Conversion::Int16.read(dimensions)?, Value::Map(entries)]))
+    Some(Value::Struct(vec![ColumnConversion::Int16.read(dimensions)?, Value::Map(entries)]))
 }
 
 #[cfg(test)]
@@ -341,7 +341,7 @@ mod tests {
 
     #[test]
     fn an_empty_varbit_has_no_boolean_value() {
-        let values = ["1", "0", ""].map(|text| Conversion::Bit.read(text));
+        let values = ["1", "0", ""].map(|text| ColumnConversion::Bit.read(text));
         assert_eq!(values, [Some(Value::Boolean(true)), Some(Value::Boolean(false)), None]);
     }
 
@@ -378,7 +378,7 @@ mod tests {
 
     #[test]
     fn lists_have_the_values_of_their_elements() {
-        let numbers = Conversion::Array { element: Box::new(Conversion::Int32), delimiter: ',' };
+        let numbers = ColumnConversion::Array { element: Box::new(ColumnConversion::Int32), delimiter: ',' };
         let values = vec![Value::Int32(1), Value::Null];
         assert_eq!(numbers.read("{1,NULL}"), Some(Value::Array(values)));
         assert_eq!(numbers.read("{1,x}"), None);

@@ -1,6 +1,6 @@
 //! The exact representation: which types are sent as their text, and the names from which a sink recreates types.
 
-use super::conversion::Conversion;
+use super::conversion::ColumnConversion;
 use super::mapping::{ColumnTypes, PostgresType, TypeKind};
 
 impl ColumnTypes {
@@ -17,9 +17,12 @@ impl ColumnTypes {
                     || self.exact_name(*element, modifier).ends_with("[]")
             }
             TypeKind::Base => match self.base(name, modifier).map(|(_, conversion)| conversion) {
-                Some(Conversion::Shape(_)) => name != "point",
-                Some(Conversion::Bit) => name == "varbit",
-                None | Some(Conversion::Bits | Conversion::ZonedTime | Conversion::SparseVector) => true,
+                Some(ColumnConversion::Shape(_)) => name != "point",
+                Some(ColumnConversion::Bit) => name == "varbit",
+                None
+                | Some(
+                    ColumnConversion::Bits | ColumnConversion::ZonedTime | ColumnConversion::SparseVector,
+                ) => true,
                 Some(_) => false,
             },
         }

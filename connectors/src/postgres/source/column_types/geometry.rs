@@ -13,7 +13,7 @@ const POLYGON: u32 = 3;
 
 /// A geometric type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Shape {
+pub(crate) enum GeometricType {
     Point,
     Line,
     LineSegment,
@@ -27,7 +27,7 @@ pub(crate) enum Shape {
     Geography,
 }
 
-impl Shape {
+impl GeometricType {
     /// Finds a shape by the name of its type.
     pub(super) fn of_type(name: &str) -> Option<Self> {
         Some(match name {
@@ -185,16 +185,16 @@ pub(super) fn hexadecimal(text: &str) -> Option<Bytes> {
 mod tests {
     use super::*;
 
-    const ALL: [Shape; 9] = [
-        Shape::Point,
-        Shape::Line,
-        Shape::LineSegment,
-        Shape::Box,
-        Shape::Path,
-        Shape::Polygon,
-        Shape::Circle,
-        Shape::Geometry,
-        Shape::Geography,
+    const ALL: [GeometricType; 9] = [
+        GeometricType::Point,
+        GeometricType::Line,
+        GeometricType::LineSegment,
+        GeometricType::Box,
+        GeometricType::Path,
+        GeometricType::Polygon,
+        GeometricType::Circle,
+        GeometricType::Geometry,
+        GeometricType::Geography,
     ];
 
     #[test]
@@ -209,7 +209,7 @@ mod tests {
 
     #[test]
     fn a_point_has_both_coordinates_and_wkb() {
-        let Some(Value::Struct(fields)) = Shape::Point.read("(1,1)") else { panic!("no point") };
+        let Some(Value::Struct(fields)) = GeometricType::Point.read("(1,1)") else { panic!("no point") };
         let one = Value::Float64(1.0);
         let wkb = hexadecimal("0101000000000000000000f03f000000000000f03f").map(Value::Bytes).unwrap();
         assert_eq!(fields, [one.clone(), one, wkb, Value::Null]);
@@ -218,7 +218,7 @@ mod tests {
     #[test]
     fn the_coordinate_system_is_read_from_postgis() {
         let text = "0101000020730C00001C7C613255DE6540787AA52C435C42C0";
-        let Some(Value::Struct(fields)) = Shape::Geometry.read(text) else { panic!("no geometry") };
+        let Some(Value::Struct(fields)) = GeometricType::Geometry.read(text) else { panic!("no geometry") };
         assert_eq!(fields[1], Value::Int32(3187));
     }
 }

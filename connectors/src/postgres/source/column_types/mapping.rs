@@ -5,19 +5,19 @@ use std::collections::HashMap;
 
 use tidemill_connect_api::{DATE, DECIMAL, LogicalType, Schema, SchemaKind, TIME, TIMESTAMP, TimeUnit};
 
-use super::conversion::{Amount, Binary, Conversion, TimeForm};
-use super::geometry::Shape;
-use super::structured::Structured;
+use super::conversion::{BinaryHandling, ColumnConversion, MoneyHandling, TimeForm};
+use super::geometry::GeometricType;
+use super::structured::StructuredType;
 
 /// The settings that control how values are represented.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Representation {
     /// `decimal.handling.mode`.
-    pub(crate) decimals: Amount,
+    pub(crate) decimals: MoneyHandling,
     /// `time.precision.mode`.
     pub(crate) times: TimeMode,
     /// `binary.handling.mode`.
-    pub(crate) binary: Binary,
+    pub(crate) binary: BinaryHandling,
     /// `hstore.handling.mode=map`.
     pub(crate) has_maps: bool,
     /// `interval.handling.mode=string`.
@@ -80,7 +80,7 @@ pub(crate) struct ColumnTypes {
 pub(crate) struct ColumnType {
     /// The schema, not yet marked optional.
     pub(crate) schema: Schema,
-    pub(crate) conversion: Conversion,
+    pub(crate) conversion: ColumnConversion,
     /// The type name; for a domain, that of its base type.
     pub(crate) name: String,
     /// The type modifier (`atttypmod`).
@@ -95,63 +95,79 @@ impl ColumnTypes {
         let PostgresType { name, kind } = self.known.get(&id)?;
         if self.representation.is_exact && self.is_sent_as_text(id, modifier) {
             let schema = Schema::new(SchemaKind::String);
-            return Some(ColumnType { schema, conversion: Conversion::Text, name: name.clone(), modifier });
+            return Some(ColumnType {
+                schema,
+                conversion: ColumnConversion::Text,
+                name: name.clone(),
+                modifier,
+            });
         }
         let found = match kind {
             TypeKind::Domain { base, modifier } => return self.resolve(*base, *modifier),
             TypeKind::Enum(labels) => {
                 let schema = named(SchemaKind::String, LogicalType::Enum.name());
-                Some((schema.parameter("allowed", labels.join(",")), Conversion::Enum(labels.clone())))
+                Some((schema.parameter("allowed", labels.join(",")), ColumnConversion::Enum(labels.clone())))
             }
             TypeKind::Array { element, delimiter } => self.resolve(*element, modifier).map(|element| {
                 let schema = Schema::new(SchemaKind::Array(element.schema.optional().into()));
                 let element = Box::new(element.conversion);
-                (schema, Conversion::Array { element, delimiter: *delimiter })
+                (schema, ColumnConversion::Array { element, delimiter: *delimiter })
             }),
             TypeKind::Base => self.base(name, modifier),
             TypeKind::Other => None,
         };
         let unknown = || {
             let binary = self.representation.binary;
-            self.representation.includes_unknown.then(|| (binary_schema(binary), Conversion::Opaque(binary)))
+            self.representation
+                .includes_unknown
+                .then(|| (binary_schema(binary), ColumnConversion::Opaque(binary)))
         };
         let (schema, conversion) = found.or_else(unknown)?;
         Some(ColumnType { schema, conversion, name: name.clone(), modifier })
     }
 
-    pub(super) fn base(&self, name: &str, modifier: i32) -> Option<(Schema, Conversion)> {
+    pub(super) fn base(&self, name: &str, modifier: i32) -> Option<(Schema, ColumnConversion)> {
         self.number(name, modifier)
             .or_else(|| self.date_or_time(name, modifier))
             .or_else(|| self.text_or_bytes(name, modifier))
-            .or_else(|| Shape::of_type(name).map(|shape| (shape.schema(), Conversion::Shape(shape))))
+            .or_else(|| {
+                GeometricType::of_type(name).map(|shape| (shape.schema(), ColumnConversion::Shape(shape)))
+            })
     }
 
-    fn number(&self, name: &str, modifier: i32) -> Option<(Schema, Conversion)> {
+    fn number(&self, name: &str, modifier: i32) -> Option<(Schema, ColumnConversion)> {
         let (kind, conversion) = match name {
-            "bool" => (SchemaKind::Boolean, Conversion::Boolean),
-            "int2" => (SchemaKind::Int16, Conversion::Int16),
-            "int4" => (SchemaKind::Int32, Conversion::Int32),
-            "int8" | "oid" => (SchemaKind::Int64, Conversion::Int64),
-            "float4" => (SchemaKind::Float32, Conversion::Float32),
-            "float8" => (SchemaKind::Float64, Conversion::Float64),
+            "bool" => (SchemaKind::Boolean, ColumnConversion::Boolean),
+            "int2" => (SchemaKind::Int16, ColumnConversion::Int16),
+            "int4" => (SchemaKind::Int32, ColumnConversion::Int32),
+            "int8" | "oid" => (SchemaKind::Int64, ColumnConversion::Int64),
+            "float4" => (SchemaKind::Float32, ColumnConversion::Float32),
+            "float8" => (SchemaKind::Float64, ColumnConversion::Float64),
             "numeric" => return Some(self.decimal(modifier)),
             "money" => {
                 let Representation { money_scale, decimals: form, .. } = self.representation;
                 let server_scale = self.server_money_scale;
-                let scale =
-                    if form == Amount::Precise { money_scale.unwrap_or(server_scale) } else { server_scale };
-                let conversion = Conversion::Money { server_scale, scale, form };
+                let scale = if form == MoneyHandling::Precise {
+                    money_scale.unwrap_or(server_scale)
+                } else {
+                    server_scale
+                };
+                let conversion = ColumnConversion::Money { server_scale, scale, form };
                 return Some((amount_schema(form, &scale), conversion));
             }
-            "vector" => return Some(numbers(SchemaKind::Float64, "DoubleVector", Conversion::Vector64)),
-            "halfvec" => return Some(numbers(SchemaKind::Float32, "FloatVector", Conversion::Vector32)),
+            "vector" => {
+                return Some(numbers(SchemaKind::Float64, "DoubleVector", ColumnConversion::Vector64));
+            }
+            "halfvec" => {
+                return Some(numbers(SchemaKind::Float32, "FloatVector", ColumnConversion::Vector32));
+            }
             "sparsevec" => {
                 let [index, number] = [SchemaKind::Int16, SchemaKind::Float64].map(Schema::new);
                 let entries = SchemaKind::Map(index.clone().into(), number.into());
                 let schema = Schema::of_fields([("dimensions", index), ("vector", Schema::new(entries))]);
                 let schema = schema.named(LogicalType::SparseVector.name()).versioned(1);
                 let schema = Schema { doc: Some("Sparse double vector".into()), ..schema };
-                return Some((schema, Conversion::SparseVector));
+                return Some((schema, ColumnConversion::SparseVector));
             }
             _ => return None,
         };
@@ -159,17 +175,17 @@ impl ColumnTypes {
     }
 
     /// The modifier of `numeric(PRECISION, SCALE)` packs both, with the scale as a signed 11-bit number.
-    fn decimal(&self, modifier: i32) -> (Schema, Conversion) {
+    fn decimal(&self, modifier: i32) -> (Schema, ColumnConversion) {
         let form = self.representation.decimals;
         let packed = modifier - 4;
         let scale = ((packed & 0x7ff) ^ 0x400) - 0x400;
         match form {
-            Amount::Double => (amount_schema(form, &0), Conversion::Float64),
-            Amount::Text => {
+            MoneyHandling::Double => (amount_schema(form, &0), ColumnConversion::Float64),
+            MoneyHandling::Text => {
                 let digits = if modifier < 4 { 0 } else { usize::try_from(scale).unwrap_or_default() };
-                (amount_schema(form, &0), Conversion::DecimalText { digits })
+                (amount_schema(form, &0), ColumnConversion::DecimalText { digits })
             }
-            Amount::Precise if modifier < 4 => {
+            MoneyHandling::Precise if modifier < 4 => {
                 let [scale, value] = [SchemaKind::Int32, SchemaKind::Bytes].map(Schema::new);
                 let schema = Schema::of_fields([("scale", scale), ("value", value)]);
                 let schema = schema.named(LogicalType::VariableDecimal.name()).versioned(1);
@@ -177,27 +193,27 @@ impl ColumnTypes {
                 (
                     schema,
                     if self.representation.is_exact {
-                        Conversion::ScaledDecimal
+                        ColumnConversion::ScaledDecimal
                     } else {
-                        Conversion::VariableDecimal
+                        ColumnConversion::VariableDecimal
                     },
                 )
             }
-            Amount::Precise => {
+            MoneyHandling::Precise => {
                 let precision = packed >> 16 & 0xffff;
                 let schema = amount_schema(form, &scale).parameter("connect.decimal.precision", precision);
-                (schema, Conversion::Decimal { scale })
+                (schema, ColumnConversion::Decimal { scale })
             }
         }
     }
 
     /// The low 16 bits of a temporal type's modifier are its fractional second precision.
-    fn date_or_time(&self, name: &str, modifier: i32) -> Option<(Schema, Conversion)> {
+    fn date_or_time(&self, name: &str, modifier: i32) -> Option<(Schema, ColumnConversion)> {
         let digits = (modifier & 0xffff).min(6).cast_unsigned();
         let mode = self.representation.times;
         if mode == TimeMode::Structured {
-            let kind = Structured::of_type(name)?;
-            return Some((kind.schema(), Conversion::Structured { kind, digits }));
+            let kind = StructuredType::of_type(name)?;
+            return Some((kind.schema(), ColumnConversion::Structured { kind, digits }));
         }
         let adaptive = if digits <= 3 { TimeForm::Milliseconds } else { TimeForm::Microseconds };
         let time = |name: &str, form| {
@@ -220,31 +236,35 @@ impl ColumnTypes {
         };
         let is_connect = mode == TimeMode::Connect;
         Some(match name {
-            "date" if is_connect => (named(SchemaKind::Int32, DATE), Conversion::Date(form)),
-            "date" if form == TimeForm::IsoText => (time("Date", form), Conversion::Date(form)),
-            "date" => (named(SchemaKind::Int32, LogicalType::Date.name()), Conversion::Date(form)),
-            "time" if is_connect => (named(SchemaKind::Int32, TIME), Conversion::Time(form)),
-            "time" => (time("Time", form), Conversion::Time(form)),
-            "timestamp" if is_connect => (named(SchemaKind::Int64, TIMESTAMP), Conversion::Timestamp(form)),
-            "timestamp" => (time("Timestamp", form), Conversion::Timestamp(form)),
-            "timetz" => (named(SchemaKind::String, LogicalType::ZonedTime.name()), Conversion::ZonedTime),
+            "date" if is_connect => (named(SchemaKind::Int32, DATE), ColumnConversion::Date(form)),
+            "date" if form == TimeForm::IsoText => (time("Date", form), ColumnConversion::Date(form)),
+            "date" => (named(SchemaKind::Int32, LogicalType::Date.name()), ColumnConversion::Date(form)),
+            "time" if is_connect => (named(SchemaKind::Int32, TIME), ColumnConversion::Time(form)),
+            "time" => (time("Time", form), ColumnConversion::Time(form)),
+            "timestamp" if is_connect => {
+                (named(SchemaKind::Int64, TIMESTAMP), ColumnConversion::Timestamp(form))
+            }
+            "timestamp" => (time("Timestamp", form), ColumnConversion::Timestamp(form)),
+            "timetz" => {
+                (named(SchemaKind::String, LogicalType::ZonedTime.name()), ColumnConversion::ZonedTime)
+            }
             "timestamptz" => {
                 let schema = named(SchemaKind::String, LogicalType::ZonedTimestamp.name());
-                (schema, Conversion::ZonedTimestamp { digits })
+                (schema, ColumnConversion::ZonedTimestamp { digits })
             }
             "interval" if self.representation.has_interval_texts => {
-                (named(SchemaKind::String, LogicalType::Interval.name()), Conversion::IntervalText)
+                (named(SchemaKind::String, LogicalType::Interval.name()), ColumnConversion::IntervalText)
             }
             "interval" => (
                 named(SchemaKind::Int64, LogicalType::Duration(TimeUnit::Micros).name()),
-                Conversion::Duration,
+                ColumnConversion::Duration,
             ),
             _ => return None,
         })
     }
 
     /// The modifier of a bit string is its length.
-    fn text_or_bytes(&self, name: &str, modifier: i32) -> Option<(Schema, Conversion)> {
+    fn text_or_bytes(&self, name: &str, modifier: i32) -> Option<(Schema, ColumnConversion)> {
         let text = |logical: LogicalType| named(SchemaKind::String, logical.name());
         let schema = match name {
             "text" | "varchar" | "bpchar" | "char" | "name" | "citext" | "isbn" | "inet" | "cidr"
@@ -258,24 +278,24 @@ impl ColumnTypes {
             "hstore" if self.representation.has_maps => {
                 let value = Schema::new(SchemaKind::String).optional();
                 let map = SchemaKind::Map(Schema::new(SchemaKind::String).into(), value.into());
-                return Some((Schema::new(map), Conversion::Pairs));
+                return Some((Schema::new(map), ColumnConversion::Pairs));
             }
-            "hstore" => return Some((text(LogicalType::Json), Conversion::PairsText)),
+            "hstore" => return Some((text(LogicalType::Json), ColumnConversion::PairsText)),
             "bytea" => {
                 let binary = self.representation.binary;
-                return Some((binary_schema(binary), Conversion::Binary(binary)));
+                return Some((binary_schema(binary), ColumnConversion::Binary(binary)));
             }
             "bit" | "varbit" if modifier == 1 => {
-                return Some((Schema::new(SchemaKind::Boolean), Conversion::Bit));
+                return Some((Schema::new(SchemaKind::Boolean), ColumnConversion::Bit));
             }
             "bit" | "varbit" => {
                 let length = if modifier < 0 { i32::MAX } else { modifier };
                 let schema = named(SchemaKind::Bytes, LogicalType::Bits.name()).parameter("length", length);
-                return Some((schema, Conversion::Bits));
+                return Some((schema, ColumnConversion::Bits));
             }
             _ => return None,
         };
-        Some((schema, Conversion::Text))
+        Some((schema, ColumnConversion::Text))
     }
 }
 
@@ -283,21 +303,21 @@ fn named(kind: SchemaKind, name: &str) -> Schema {
     Schema::new(kind).named(name).versioned(1)
 }
 
-fn numbers(kind: SchemaKind, name: &str, conversion: Conversion) -> (Schema, Conversion) {
+fn numbers(kind: SchemaKind, name: &str, conversion: ColumnConversion) -> (Schema, ColumnConversion) {
     let array = SchemaKind::Array(Schema::new(kind).into());
     (named(array, &format!("io.debezium.data.{name}")), conversion)
 }
 
 /// Returns the schema of bytes.
-pub(crate) fn binary_schema(binary: Binary) -> Schema {
-    Schema::new(if binary == Binary::Bytes { SchemaKind::Bytes } else { SchemaKind::String })
+pub(crate) fn binary_schema(binary: BinaryHandling) -> Schema {
+    Schema::new(if binary == BinaryHandling::Bytes { SchemaKind::Bytes } else { SchemaKind::String })
 }
 
-fn amount_schema(form: Amount, scale: &impl ToString) -> Schema {
+fn amount_schema(form: MoneyHandling, scale: &impl ToString) -> Schema {
     match form {
-        Amount::Precise => named(SchemaKind::Bytes, DECIMAL).parameter("scale", scale.to_string()),
-        Amount::Double => Schema::new(SchemaKind::Float64),
-        Amount::Text => Schema::new(SchemaKind::String),
+        MoneyHandling::Precise => named(SchemaKind::Bytes, DECIMAL).parameter("scale", scale.to_string()),
+        MoneyHandling::Double => Schema::new(SchemaKind::Float64),
+        MoneyHandling::Text => Schema::new(SchemaKind::String),
     }
 }
 
@@ -316,8 +336,8 @@ mod tests {
             fixed.schema.parameters.iter().map(|(key, value)| format!("{key}={value}")).collect();
         assert_eq!(parameters, ["connect.decimal.precision=6", "scale=4"]);
         let negative = types.resolve(1700, (3 << 16 | 0x7fe) + 4).unwrap();
-        assert_eq!(negative.conversion, Conversion::Decimal { scale: -2 });
-        assert_eq!(types.resolve(1700, -1).unwrap().conversion, Conversion::VariableDecimal);
+        assert_eq!(negative.conversion, ColumnConversion::Decimal { scale: -2 });
+        assert_eq!(types.resolve(1700, -1).unwrap().conversion, ColumnConversion::VariableDecimal);
     }
 
     #[test]
@@ -328,9 +348,9 @@ mod tests {
             types.representation.decimals = form;
             types.resolve(790, -1).unwrap().conversion.read("$1,234.11").unwrap()
         };
-        assert_eq!(read(Amount::Double), Value::Float64(1234.11));
-        assert_eq!(read(Amount::Text), Value::from("1234.11"));
-        assert_eq!(read(Amount::Precise), Value::Bytes(vec![0x30, 0x35].into()));
+        assert_eq!(read(MoneyHandling::Double), Value::Float64(1234.11));
+        assert_eq!(read(MoneyHandling::Text), Value::from("1234.11"));
+        assert_eq!(read(MoneyHandling::Precise), Value::Bytes(vec![0x30, 0x35].into()));
     }
 
     #[test]

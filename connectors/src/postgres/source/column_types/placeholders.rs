@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use regex::Regex;
 use tidemill_connect_api::{Placeholder, Schema, Value};
 
-use super::conversion::Conversion;
+use super::conversion::ColumnConversion;
 use super::mapping::ColumnType;
 
 /// Types whose defaults are included in the schema, in addition to enums and intervals.
@@ -67,8 +67,8 @@ pub(crate) fn default_value(column: &ColumnType, expression: &str) -> Option<Val
 }
 
 /// Returns the placeholder for an unchanged TOAST value, which Postgres omits from the change.
-pub(crate) fn unchanged(conversion: &Conversion, schema: &Schema, placeholder: &Placeholder) -> Value {
-    if *conversion == Conversion::PairsText { placeholder.of_pairs() } else { placeholder.of(schema) }
+pub(crate) fn unchanged(conversion: &ColumnConversion, schema: &Schema, placeholder: &Placeholder) -> Value {
+    if *conversion == ColumnConversion::PairsText { placeholder.of_pairs() } else { placeholder.of(schema) }
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use super::interval::Interval;
 
 /// The types that become structs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Structured {
+pub(crate) enum StructuredType {
     Date,
     Time,
     Timestamp,
@@ -38,7 +38,7 @@ const DURATION: [(&str, SchemaKind); 7] = [
     ("nanos", SchemaKind::Int32),
 ];
 
-impl Structured {
+impl StructuredType {
     /// Finds a type by its name in Postgres.
     pub(super) fn of_type(name: &str) -> Option<Self> {
         Some(match name {
@@ -150,23 +150,23 @@ mod tests {
 
     #[test]
     fn temporal_values_are_parsed_into_struct_fields() {
-        let text = |kind: Structured, text| {
+        let text = |kind: StructuredType, text| {
             Datum::new(kind.schema().into(), kind.read(text, 6).unwrap()).to_string()
         };
-        assert_eq!(text(Structured::Date, "2016-11-04"), "Struct{year=2016,month=11,day=4}");
-        assert_eq!(text(Structured::Date, "-infinity"), "Struct{specialValue=NEGATIVE_INFINITY}");
+        assert_eq!(text(StructuredType::Date, "2016-11-04"), "Struct{year=2016,month=11,day=4}");
+        assert_eq!(text(StructuredType::Date, "-infinity"), "Struct{specialValue=NEGATIVE_INFINITY}");
         assert_eq!(
-            text(Structured::ZonedTime, "24:00:00.5+02"),
+            text(StructuredType::ZonedTime, "24:00:00.5+02"),
             "Struct{hour=24,minute=0,second=0,nanos=500000000,offsetSeconds=7200,precision=6}"
         );
         assert_eq!(
-            text(Structured::ZonedTimestamp, "2016-11-04 13:51:30+02"),
+            text(StructuredType::ZonedTimestamp, "2016-11-04 13:51:30+02"),
             "Struct{year=2016,month=11,day=4,hour=11,minute=51,second=30,nanos=0,offsetSeconds=0,zoneId=Z,precision=6}"
         );
-        let zero = text(Structured::ZonedTimestamp, Structured::ZonedTimestamp.zero());
+        let zero = text(StructuredType::ZonedTimestamp, StructuredType::ZonedTimestamp.zero());
         assert!(!zero.contains("zoneId"), "{zero}");
         assert_eq!(
-            text(Structured::Duration, "1 year 2 mons 3 days 04:05:06.78"),
+            text(StructuredType::Duration, "1 year 2 mons 3 days 04:05:06.78"),
             "Struct{years=1,months=2,days=3,hours=4,minutes=5,seconds=6,nanos=780000000,precision=6}"
         );
     }

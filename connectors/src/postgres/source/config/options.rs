@@ -9,13 +9,13 @@ use tidemill_connect_api::{ConfigProblem, ConnectorError, Settings};
 use tidemill_connect_api::{DeleteRecords, TableTopic};
 
 use super::mask::MaskRule;
-use super::selection::{Selection, TableName, patterns};
+use super::selection::{CaptureSelection, TableName, patterns};
 use super::server::servers;
 use super::snapshot_mode::SnapshotMode;
 use super::topic_names::TopicNames;
-use crate::postgres::connection::Server;
+use crate::postgres::connection::PostgresServer;
 use crate::postgres::hosts;
-use crate::postgres::source::column_types::conversion::{Amount, Binary};
+use crate::postgres::source::column_types::conversion::{BinaryHandling, MoneyHandling};
 use crate::postgres::source::column_types::mapping::{Representation, TimeMode};
 use crate::postgres::source::column_types::source_type::SourceTypePropagation;
 use crate::postgres::source::events::losses::Losses;
@@ -24,10 +24,10 @@ use crate::postgres::source::replication::reselect::Reselection;
 
 /// The parsed configuration.
 #[derive(Clone)]
-pub(crate) struct Options {
-    pub(crate) server: Server,
+pub(crate) struct SourceOptions {
+    pub(crate) server: PostgresServer,
     /// All servers of the configuration, of which [`on_primary`](Self::on_primary) selects one.
-    servers: Vec<Server>,
+    servers: Vec<PostgresServer>,
     /// Whether this is `tidemill.PostgresSource`, which departs from Debezium's records where they lose data.
     pub(crate) is_exact: bool,
     /// `tidemill.drift.action=repair`.
@@ -43,7 +43,7 @@ pub(crate) struct Options {
     pub(crate) is_failover_slot: bool,
     pub(crate) slot_lag: SlotLag,
     pub(crate) publication: Publication,
-    pub(crate) selection: Selection,
+    pub(crate) selection: CaptureSelection,
     pub(crate) key_rules: Vec<KeyRule>,
     pub(crate) identity_rules: Vec<IdentityRule>,
     pub(crate) reselection: Reselection,
@@ -126,11 +126,11 @@ pub(crate) struct RecordOptions {
     pub(crate) skips_failures: bool,
 }
 
-impl Options {
+impl SourceOptions {
     /// Parses settings that are individually valid, and checks them in combination.
     pub(crate) fn read(settings: &Settings) -> Result<Self, Vec<ConfigProblem>> {
         let mut problems = Vec::new();
-        let selection = Selection::new(settings).map_err(|more| problems.extend(more)).ok();
+        let selection = CaptureSelection::new(settings).map_err(|more| problems.extend(more)).ok();
         let key_rules = collected(key_rules(settings), &mut problems);
         let identity_rules = collected(IdentityRule::read(settings), &mut problems).unwrap_or_default();
         let is_exact = settings.declares("url");
@@ -189,7 +189,7 @@ impl Options {
     }
 }
 
-impl Options {
+impl SourceOptions {
     /// Reads the settings of a task.
     pub(crate) async fn of_task(settings: &Settings) -> Result<Arc<Self>, ConnectorError> {
         let options = Self::read(settings).map_err(|problems| {
@@ -201,7 +201,7 @@ impl Options {
 
     /// Selects the server that is the primary now.
     pub(crate) async fn on_primary(mut self) -> Self {
-        let servers: Vec<_> = self.servers.iter().map(Server::options).collect();
+        let servers: Vec<_> = self.servers.iter().map(PostgresServer::options).collect();
         self.server = self.servers[hosts::primary(&servers, &self.server.tls_files).await].clone();
         self
     }
@@ -299,9 +299,9 @@ fn name_problems(settings: &Settings) -> Vec<ConfigProblem> {
 fn representation(settings: &Settings) -> Representation {
     Representation {
         decimals: match choice(settings, "decimal.handling.mode").as_str() {
-            "double" => Amount::Double,
-            "string" => Amount::Text,
-            _ => Amount::Precise,
+            "double" => MoneyHandling::Double,
+            "string" => MoneyHandling::Text,
+            _ => MoneyHandling::Precise,
         },
         times: match choice(settings, "time.precision.mode").as_str() {
             "adaptive_time_microseconds" => TimeMode::AdaptiveTimeMicroseconds,
@@ -313,10 +313,10 @@ fn representation(settings: &Settings) -> Representation {
             _ => TimeMode::Adaptive,
         },
         binary: match choice(settings, "binary.handling.mode").as_str() {
-            "base64" => Binary::Base64,
-            "base64-url-safe" => Binary::Base64UrlSafe,
-            "hex" => Binary::Hexadecimal,
-            _ => Binary::Bytes,
+            "base64" => BinaryHandling::Base64,
+            "base64-url-safe" => BinaryHandling::Base64UrlSafe,
+            "hex" => BinaryHandling::Hexadecimal,
+            _ => BinaryHandling::Bytes,
         },
         has_maps: choice(settings, "hstore.handling.mode") == "map",
         has_interval_texts: choice(settings, "interval.handling.mode") == "string",

@@ -30,10 +30,10 @@ impl fmt::Display for TableName {
 
 /// The filters of a connector.
 #[derive(Debug, Clone)]
-pub(crate) struct Selection {
-    schemas: Filter,
-    tables: Filter,
-    columns: Filter,
+pub(crate) struct CaptureSelection {
+    schemas: NameFilter,
+    tables: NameFilter,
+    columns: NameFilter,
     /// `signal.data.collection`, which is captured regardless of the filters.
     signals: Option<String>,
     /// Whether the bookkeeping tables of Postgres sinks are left out.
@@ -42,20 +42,20 @@ pub(crate) struct Selection {
 
 /// An include list or an exclude list.
 #[derive(Debug, Clone)]
-enum Filter {
+enum NameFilter {
     All,
     Only(RegexSet),
     Except(RegexSet),
 }
 
-impl Selection {
+impl CaptureSelection {
     /// Compiles the filters.
     pub(crate) fn new(settings: &Settings) -> Result<Self, Vec<ConfigProblem>> {
         let mut problems = Vec::new();
         let mut read = |include, exclude| {
-            Filter::new(settings, include, exclude).unwrap_or_else(|problem| {
+            NameFilter::new(settings, include, exclude).unwrap_or_else(|problem| {
                 problems.push(problem);
-                Filter::All
+                NameFilter::All
             })
         };
         let selection = Self {
@@ -91,10 +91,10 @@ impl Selection {
 
     /// Returns a text that changes with the filters.
     pub(crate) fn version(&self) -> String {
-        let text = |filter: &Filter| match filter {
-            Filter::All => String::new(),
-            Filter::Only(patterns) => format!("+{:?}", patterns.patterns()),
-            Filter::Except(patterns) => format!("-{:?}", patterns.patterns()),
+        let text = |filter: &NameFilter| match filter {
+            NameFilter::All => String::new(),
+            NameFilter::Only(patterns) => format!("+{:?}", patterns.patterns()),
+            NameFilter::Except(patterns) => format!("-{:?}", patterns.patterns()),
         };
         hex::encode(&Sha256::digest([&self.schemas, &self.tables, &self.columns].map(text).join(";"))[..8])
     }
@@ -102,17 +102,17 @@ impl Selection {
     /// Returns the patterns of `table.include.list`, if it is set.
     pub(crate) fn wanted_tables(&self) -> Option<&RegexSet> {
         match &self.tables {
-            Filter::Only(patterns) => Some(patterns),
-            Filter::All | Filter::Except(_) => None,
+            NameFilter::Only(patterns) => Some(patterns),
+            NameFilter::All | NameFilter::Except(_) => None,
         }
     }
 
     /// Returns the column filter's key and patterns.
     pub(crate) fn column_patterns(&self) -> Option<(&'static str, &RegexSet)> {
         match &self.columns {
-            Filter::All => None,
-            Filter::Only(patterns) => Some(("column.include.list", patterns)),
-            Filter::Except(patterns) => Some(("column.exclude.list", patterns)),
+            NameFilter::All => None,
+            NameFilter::Only(patterns) => Some(("column.include.list", patterns)),
+            NameFilter::Except(patterns) => Some(("column.exclude.list", patterns)),
         }
     }
 
@@ -132,7 +132,7 @@ impl Selection {
     }
 }
 
-impl Filter {
+impl NameFilter {
     fn new(settings: &Settings, include: &str, exclude: &str) -> Result<Self, ConfigProblem> {
         match (settings.list(include), settings.list(exclude)) {
             ([], []) => Ok(Self::All),
@@ -169,8 +169,8 @@ mod tests {
     use super::*;
     use crate::postgres::source::fixtures::settings;
 
-    fn selection(pairs: &[(&str, &str)]) -> Result<Selection, Vec<ConfigProblem>> {
-        Selection::new(&settings(pairs))
+    fn selection(pairs: &[(&str, &str)]) -> Result<CaptureSelection, Vec<ConfigProblem>> {
+        CaptureSelection::new(&settings(pairs))
     }
 
     fn table(schema: &str, table: &str) -> TableName {

@@ -8,7 +8,7 @@ use reqwest::Url;
 use sqlx::postgres::PgSslMode;
 use tidemill_connect_api::{ConfigProblem, Settings};
 
-use crate::postgres::connection::{Server, TlsFiles};
+use crate::postgres::connection::{PostgresServer, TlsFiles};
 use crate::postgres::hosts;
 
 const URL: &str = "url";
@@ -29,7 +29,7 @@ const PARAMETERS: [&str; 10] = [
 ];
 
 /// Returns the servers of the configuration, of which there is at least one. A key takes precedence over the URL.
-pub(super) fn servers(settings: &Settings) -> Result<Vec<Server>, ConfigProblem> {
+pub(super) fn servers(settings: &Settings) -> Result<Vec<PostgresServer>, ConfigProblem> {
     let url = if settings.declares(URL) { settings.text(URL).trim() } else { "" };
     if url.is_empty() && settings.declares(URL) && settings.text("database.hostname").is_empty() {
         return Err(ConfigProblem::new(URL, format!("url is required: {EXPECTED}")));
@@ -68,7 +68,7 @@ fn parts(url: &str) -> Result<BTreeMap<String, String>, String> {
     Ok(parts)
 }
 
-fn server(settings: &Settings, url: &BTreeMap<String, String>) -> Result<Server, ConfigProblem> {
+fn server(settings: &Settings, url: &BTreeMap<String, String>) -> Result<PostgresServer, ConfigProblem> {
     let text = |key: &str, part: &str| {
         Some(settings.text(key).to_owned()).filter(|text| !text.is_empty()).or_else(|| url.get(part).cloned())
     };
@@ -80,7 +80,7 @@ fn server(settings: &Settings, url: &BTreeMap<String, String>) -> Result<Server,
     };
     let ssl_mode = text("database.sslmode", "sslmode");
     let user = text("database.user", "user").unwrap_or_else(|| "postgres".to_owned());
-    Ok(Server {
+    Ok(PostgresServer {
         host: text("database.hostname", "host").unwrap_or_else(|| "localhost".to_owned()),
         port,
         password: text("database.password", "password").unwrap_or_default(),

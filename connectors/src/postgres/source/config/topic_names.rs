@@ -16,11 +16,11 @@ pub(crate) struct TopicNames {
     prefix: String,
     delimiter: String,
     /// The names so far, if colliding names get a suffix.
-    assigned: Option<Arc<Mutex<Assigned>>>,
+    assigned: Option<Arc<Mutex<AssignedTopics>>>,
 }
 
 #[derive(Default)]
-struct Assigned {
+struct AssignedTopics {
     topics: HashMap<TableName, String>,
     taken: HashSet<String>,
 }
@@ -69,7 +69,7 @@ impl TopicNames {
     }
 }
 
-impl Assigned {
+impl AssignedTopics {
     fn add(&mut self, table: &TableName, topic: &str) {
         self.taken.insert(collision_form(topic));
         self.topics.insert(table.clone(), topic.to_owned());

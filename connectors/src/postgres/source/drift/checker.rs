@@ -13,10 +13,10 @@ use tokio::task::JoinHandle;
 use super::observation::{Observation, PreviousCheck, observe};
 use super::tracker::DriftTracker;
 use crate::postgres::connection::{DescribedError, ErrorClass, catalog_failure, execute, is_undefined_name};
-use crate::postgres::source::config::options::{AutocreateMode, Options};
+use crate::postgres::source::config::options::{AutocreateMode, SourceOptions};
 use crate::postgres::source::replication::connection::PARAMETERS;
 use crate::postgres::source::replication::{publication, replica_identity};
-use crate::postgres::source::start_plan::Start;
+use crate::postgres::source::start_plan::TaskStart;
 
 /// The longest pause between checks, unless they are slow.
 const INTERVAL: Duration = Duration::from_secs(5);
@@ -28,14 +28,14 @@ const MIN_PAUSE: Duration = Duration::from_millis(100);
 /// The pause after a failed check, which has cost a connection.
 const FAILURE_PAUSE: Duration = Duration::from_secs(2);
 
-type Outcome = Result<(PgConnection, Observation), sqlx::Error>;
+type CheckOutcome = Result<(PgConnection, Observation), sqlx::Error>;
 
 /// The schedule of checks.
-pub(crate) struct Checker {
-    options: Arc<Options>,
+pub(crate) struct DriftChecker {
+    options: Arc<SourceOptions>,
     connection: Option<PgConnection>,
     /// The running check, and its monotonic start time.
-    running: Option<(JoinHandle<Outcome>, Duration)>,
+    running: Option<(JoinHandle<CheckOutcome>, Duration)>,
     /// An observation that is ahead of the stream.
     waiting: Option<Observation>,
     /// The monotonic times from which the next check may start, and at which it is due.
@@ -49,8 +49,8 @@ pub(crate) struct Checker {
     pub(super) retry_at: Duration,
 }
 
-impl Checker {
-    pub(crate) fn new(options: &Arc<Options>) -> Self {
+impl DriftChecker {
+    pub(crate) fn new(options: &Arc<SourceOptions>) -> Self {
         Self {
             options: Arc::clone(options),
             connection: None,
@@ -68,7 +68,7 @@ impl Checker {
     pub(crate) async fn first_observation(
         &mut self,
         tracker: &DriftTracker,
-        start: &Start,
+        start: &TaskStart,
     ) -> Result<Option<Observation>, ConnectorError> {
         if !self.options.snapshot.mode.has_changes || (tracker.known().server.is_some() && !start.has_gap) {
             return Ok(None);
@@ -111,7 +111,7 @@ impl Checker {
         self.waiting.take_if(|observation| lsn >= observation.lsn)
     }
 
-    fn finish(&mut self, outcome: Outcome, now: Duration) {
+    fn finish(&mut self, outcome: CheckOutcome, now: Duration) {
         match outcome {
             Ok((connection, observation)) => {
                 self.connection = Some(connection);
@@ -132,11 +132,15 @@ impl Checker {
     }
 }
 
-async fn connect(options: &Options) -> Result<PgConnection, sqlx::Error> {
+async fn connect(options: &SourceOptions) -> Result<PgConnection, sqlx::Error> {
     options.server.connect(&options.application_name(), &PARAMETERS).await
 }
 
-async fn check(options: Arc<Options>, connection: Option<PgConnection>, known: PreviousCheck) -> Outcome {
+async fn check(
+    options: Arc<SourceOptions>,
+    connection: Option<PgConnection>,
+    known: PreviousCheck,
+) -> CheckOutcome {
     let mut connection = match connection {
         Some(connection) => connection,
         None => connect(&options).await?,

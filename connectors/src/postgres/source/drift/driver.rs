@@ -7,11 +7,11 @@ use tidemill_connect_api::{ConnectorError, RepairEvent, RepairStep, TableSource}
 use tidemill_environment::Clock;
 
 use super::incidents::Incident;
-use super::state::{Drift, Rows, Stage, TableState};
+use super::state::{Drift, RepairMethod, RepairStage, TableState};
 use super::tracker::FIRST_SNAPSHOT;
 use crate::postgres::source::catalog::PublishedTable;
 use crate::postgres::source::config::selection::TableName;
-use crate::postgres::source::events::source_block::Origin;
+use crate::postgres::source::events::source_block::ChangeOrigin;
 use crate::postgres::source::events::table::TableDefinition;
 use crate::postgres::source::task::{SourcePhase, StartedSource};
 
@@ -60,7 +60,7 @@ impl TableSource for StartedSource {
                 };
                 if let Some(table) = self.drift.tables.values().find(is_idle).map(|table| table.name.clone())
                 {
-                    self.drift.note(&table, &format!("{}: {cause}", Drift::DAMAGED_TOPIC), Rows::Own);
+                    self.drift.note(&table, &format!("{}: {cause}", Drift::DAMAGED_TOPIC), RepairMethod::Own);
                 }
             }
             _ => {}
@@ -103,10 +103,10 @@ impl StartedSource {
         }
         for (name, outcome) in std::mem::take(&mut self.incremental.ended_repairs) {
             let copying = self.drift.stages().find(|(table, _)| table.name.to_string() == name);
-            let Some((table, Stage::Copying(marks))) = copying else { continue };
+            let Some((table, RepairStage::Copying(marks))) = copying else { continue };
             let next = match &outcome {
-                Ok(()) => Stage::Sweeping { marks: marks.clone(), has_rows: true },
-                Err(_) => Stage::Marking(Rows::Own),
+                Ok(()) => RepairStage::Sweeping { marks: marks.clone(), has_rows: true },
+                Err(_) => RepairStage::Marking(RepairMethod::Own),
             };
             let table = table.name.clone();
             self.drift.advance(&table, Some(next));
@@ -121,8 +121,8 @@ impl StartedSource {
 
     /// Starts to send the rows of the tables whose topics are marked.
     async fn send_marked_tables(&mut self, lsn: u64) -> Result<Vec<String>, ConnectorError> {
-        let marked = |(table, stage): (&TableState, &Stage)| match stage {
-            Stage::Marked(marks) => Some((table.clone(), marks.clone())),
+        let marked = |(table, stage): (&TableState, &RepairStage)| match stage {
+            RepairStage::Marked(marks) => Some((table.clone(), marks.clone())),
             _ => None,
         };
         let mut blocking_tables = Vec::new();
@@ -131,10 +131,10 @@ impl StartedSource {
             let next = match table.fingerprint.as_ref().and_then(|known| u32::try_from(known.id).ok()) {
                 None if table.is_gone => {
                     self.clear_dropped_table(&name, lsn).await?;
-                    Stage::Sweeping { marks, has_rows: false }
+                    RepairStage::Sweeping { marks, has_rows: false }
                 }
                 // The check that finds the table starts the repair again.
-                None => Stage::Reported,
+                None => RepairStage::Reported,
                 Some(id) => {
                     let published = PublishedTable { name: name.clone(), id, is_partitioned: false };
                     if self.drift.has_gained_key(&table) {
@@ -144,12 +144,12 @@ impl StartedSource {
                         || self.catalog.is_standby().await?
                     {
                         blocking_tables.push(regex::escape(&name.to_string()));
-                        Stage::Snapshot(marks)
+                        RepairStage::Snapshot(marks)
                     } else {
                         if self.incremental.repair(name.to_string()) {
                             self.changes.drop_window();
                         }
-                        Stage::Copying(marks)
+                        RepairStage::Copying(marks)
                     }
                 }
             };
@@ -184,12 +184,12 @@ impl StartedSource {
         Ok(())
     }
 
-    fn repair_origin(&self, lsn: u64) -> Origin {
-        Origin {
+    fn repair_origin(&self, lsn: u64) -> ChangeOrigin {
+        ChangeOrigin {
             snapshot: "true",
             timestamp_us: self.changes.records.now_ms * 1000,
             lsn,
-            ..Origin::default()
+            ..ChangeOrigin::default()
         }
     }
 
@@ -203,11 +203,11 @@ impl StartedSource {
                 let cause = &drift.cause;
                 match drift.stage {
                     _ if cause == FIRST_SNAPSHOT && table.is_repairing() => None,
-                    Stage::Reported if table.fingerprint.is_none() && !table.is_gone => {
+                    RepairStage::Reported if table.fingerprint.is_none() && !table.is_gone => {
                         Some(format!("table {name} differs from topic {topic}, because {cause}. Undo that change, or list the table in \
                              table.exclude.list and delete its topic"))
                     }
-                    Stage::Reported => Some(format!("table {name} differs from topic {topic}, because {cause}. Run: {command}")),
+                    RepairStage::Reported => Some(format!("table {name} differs from topic {topic}, because {cause}. Run: {command}")),
                     _ => Some(format!("table {name}: repairing topic {topic}, because {cause}")),
                 }
             }));

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::postgres::source::config::options::Options;
+use crate::postgres::source::config::options::SourceOptions;
 use crate::postgres::source::definitions::StreamedTable;
 
 /// `text` and `varchar`, between which a change keeps every value.
@@ -21,11 +21,11 @@ pub(super) struct Fingerprint {
     pub(super) publication_owner: Option<i64>,
     pub(super) key: Vec<String>,
     pub(super) key_constraint: Option<KeyConstraint>,
-    pub(super) columns: Vec<Column>,
+    pub(super) columns: Vec<ColumnFingerprint>,
     /// Changes with any alteration of a column.
     pub(super) columns_version: String,
     /// The table itself, or its partitions.
-    pub(super) files: Vec<File>,
+    pub(super) files: Vec<RelationFile>,
 }
 
 /// The constraint that makes a table's key unique.
@@ -47,7 +47,7 @@ impl KeyConstraint {
 
 /// The table definition in a `Relation` message.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Description {
+pub(crate) struct RelationDescription {
     pub(super) id: u32,
     /// Whether its records have a key. They have none if a column of the table's key cannot be sent.
     pub(super) has_key: bool,
@@ -56,8 +56,12 @@ pub(crate) struct Description {
     columns: Vec<String>,
 }
 
-impl Description {
-    pub(in crate::postgres::source) fn of(id: u32, streamed: &StreamedTable, options: &Options) -> Self {
+impl RelationDescription {
+    pub(in crate::postgres::source) fn of(
+        id: u32,
+        streamed: &StreamedTable,
+        options: &SourceOptions,
+    ) -> Self {
         let StreamedTable { table, columns, key, .. } = streamed;
         let names = columns.iter().map(|column| &column.name);
         let captured = names.filter(|name| options.reads_column(&table.name, name, &key.columns));
@@ -67,7 +71,7 @@ impl Description {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Column {
+pub(super) struct ColumnFingerprint {
     pub(super) number: i32,
     pub(super) name: String,
     pub(super) type_id: i64,
@@ -86,7 +90,7 @@ pub(super) struct Column {
     pub(super) attributes: Option<String>,
 }
 
-impl Column {
+impl ColumnFingerprint {
     fn unique_indexes(&self) -> impl Iterator<Item = &str> {
         self.unique_indexes.iter().flat_map(|indexes| indexes.split_terminator(','))
     }
@@ -98,7 +102,7 @@ impl Column {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct File {
+pub(super) struct RelationFile {
     /// The OID of the table or partition.
     pub(super) id: i64,
     pub(super) node: i64,
@@ -111,7 +115,7 @@ pub(super) struct File {
 
 /// A difference between two fingerprints, from least to most certain.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Difference {
+pub(super) enum FingerprintDifference {
     /// A file was replaced. `VACUUM FULL` and `CLUSTER` keep its rows, and `TRUNCATE` and `SET LOGGED` do not.
     NewNode(i64),
     /// A partition was added, which may have had rows.
@@ -124,8 +128,8 @@ pub(super) enum Difference {
 
 impl Fingerprint {
     /// Returns how a table has changed since `old`. The columns differ also if the filters have changed.
-    pub(super) fn differences(&self, old: &Self, has_new_filters: bool) -> Vec<Difference> {
-        let rows = |cause: &str| vec![Difference::Rows(cause.to_owned())];
+    pub(super) fn differences(&self, old: &Self, has_new_filters: bool) -> Vec<FingerprintDifference> {
+        let rows = |cause: &str| vec![FingerprintDifference::Rows(cause.to_owned())];
         if self.id != old.id {
             return rows("it was replaced by another table");
         }
@@ -143,7 +147,7 @@ impl Fingerprint {
         }
         for file in &self.files {
             match old.files.iter().find(|old| old.id == file.id) {
-                None => differences.push(Difference::NewPartition(file.id)),
+                None => differences.push(FingerprintDifference::NewPartition(file.id)),
                 Some(earlier) if earlier.attached != file.attached => {
                     differences.extend(rows("a partition was detached and attached again"))
                 }
@@ -154,7 +158,7 @@ impl Fingerprint {
                 {
                     differences.extend(rows("ALTER TABLE has rewritten it"));
                 }
-                Some(_) => differences.push(Difference::NewNode(file.id)),
+                Some(_) => differences.push(FingerprintDifference::NewNode(file.id)),
             }
         }
         let has_altered_columns = self.columns_version != old.columns_version;
@@ -166,35 +170,35 @@ impl Fingerprint {
     }
 
     /// Returns whether changes with this description belong to another table, or have another key or a renamed column.
-    pub(super) fn contradicts(&self, description: &Description) -> bool {
-        let is_sent = |column: &Column| description.columns.contains(&column.name);
+    pub(super) fn contradicts(&self, description: &RelationDescription) -> bool {
+        let is_sent = |column: &ColumnFingerprint| description.columns.contains(&column.name);
         let has_renamed_column = self.lacks_column_of(description) && !self.columns.iter().all(is_sent);
         self.id != i64::from(description.id)
             || self.key.is_empty() == description.has_key_columns
             || has_renamed_column
     }
 
-    pub(super) fn lacks_column_of(&self, description: &Description) -> bool {
+    pub(super) fn lacks_column_of(&self, description: &RelationDescription) -> bool {
         let is_known = |name: &String| self.columns.iter().any(|column| column.name == *name);
         !description.columns.iter().all(is_known)
     }
 
-    fn column_differences(&self, old: &Self, has_new_filters: bool) -> Vec<Difference> {
+    fn column_differences(&self, old: &Self, has_new_filters: bool) -> Vec<FingerprintDifference> {
         let dropped =
             old.columns.iter().filter(|old| self.columns.iter().all(|column| column.number != old.number));
         let dropped =
             dropped.map(|column| match self.columns.iter().any(|other| other.name == column.name) {
-                true => Difference::Rows(format!("column {} was replaced", column.name)),
-                false => Difference::Columns(format!("column {} was removed", column.name)),
+                true => FingerprintDifference::Rows(format!("column {} was replaced", column.name)),
+                false => FingerprintDifference::Columns(format!("column {} was removed", column.name)),
             });
-        let difference = |column: &Column| {
+        let difference = |column: &ColumnFingerprint| {
             let name = &column.name;
             let Some(earlier) = old.columns.iter().find(|old| old.number == column.number) else {
                 let cause = format!("column {name} was added");
                 return Some(if column.has_old_values || has_new_filters {
-                    Difference::Rows(cause)
+                    FingerprintDifference::Rows(cause)
                 } else {
-                    Difference::Columns(cause)
+                    FingerprintDifference::Columns(cause)
                 });
             };
             let are_texts = [earlier, column].iter().all(|column| TEXT_TYPES.contains(&column.type_id));
@@ -207,11 +211,11 @@ impl Fingerprint {
             } else if !column.labels.starts_with(&earlier.labels) {
                 format!("a label in the type of column {name} was renamed")
             } else if column.has_new_unique_index(earlier) {
-                return Some(Difference::Columns(format!("column {name} has a new unique index")));
+                return Some(FingerprintDifference::Columns(format!("column {name} has a new unique index")));
             } else {
                 return None;
             };
-            Some(Difference::Rows(cause))
+            Some(FingerprintDifference::Rows(cause))
         };
         self.columns.iter().filter_map(difference).chain(dropped).collect()
     }

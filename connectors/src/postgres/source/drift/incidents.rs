@@ -1,7 +1,7 @@
 //! Applies the events of the replication stream to the state of the tables.
 
-use super::fingerprint::Description;
-use super::state::{Rows, Stage, TableState};
+use super::fingerprint::RelationDescription;
+use super::state::{RepairMethod, RepairStage, TableState};
 use super::tracker::DriftTracker;
 use crate::postgres::source::config::selection::TableName;
 
@@ -14,7 +14,7 @@ pub(crate) enum Incident {
     /// A `Relation` message has described a captured table.
     Defined {
         table: TableName,
-        description: Description,
+        description: RelationDescription,
     },
     /// A table that is not captured has changed.
     Ignored {
@@ -60,29 +60,29 @@ impl DriftTracker {
                 if let Some(state) = self.tables.get_mut(&table).filter(|state| state.is_gone) {
                     state.is_gone = false;
                     state.lsn = lsn;
-                    self.set_drift(&table, "it was replaced by another table", Stage::Reported);
+                    self.set_drift(&table, "it was replaced by another table", RepairStage::Reported);
                 }
             }
             Incident::Truncated { table, lsn, is_emitted } => {
                 let Some(state) = self.tables.get_mut(&table) else { return };
                 state.truncated_lsn = Some(lsn);
                 let is_sweep_enough =
-                    matches!(state.stage(), None | Some(Stage::Sweeping { has_rows: false, .. }));
+                    matches!(state.stage(), None | Some(RepairStage::Sweeping { has_rows: false, .. }));
                 self.changed.insert(table.clone());
                 if !is_emitted && self.options.records.emits("d") {
                     self.note(
                         &table,
                         "it was truncated",
-                        if is_sweep_enough { Rows::None } else { Rows::Own },
+                        if is_sweep_enough { RepairMethod::None } else { RepairMethod::Own },
                     );
                 }
             }
-            Incident::Drifted { table, cause } => self.note(&table, cause, Rows::Own),
+            Incident::Drifted { table, cause } => self.note(&table, cause, RepairMethod::Own),
         }
     }
 
     /// Notes the tables whose fingerprints a description contradicts. Their next check may find them as they were.
-    fn note_redefinition(&mut self, name: &TableName, description: &Description, lsn: u64) {
+    fn note_redefinition(&mut self, name: &TableName, description: &RelationDescription, lsn: u64) {
         for table in self.tables.values_mut() {
             let Some(known) = &table.fingerprint else { continue };
             let is_redefined = if table.name == *name {

@@ -16,8 +16,8 @@ mod repair;
 mod state;
 mod tracker;
 
-pub(super) use checker::Checker;
-pub(super) use fingerprint::Description;
+pub(super) use checker::DriftChecker;
+pub(super) use fingerprint::RelationDescription;
 pub(super) use incidents::Incident;
 pub(super) use state::StoredTables;
 pub(super) use tracker::DriftTracker;

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use sqlx::{AssertSqlSafe, Connection, PgConnection, Row};
 
-use super::fingerprint::{Difference, Fingerprint};
+use super::fingerprint::{Fingerprint, FingerprintDifference};
 use super::queries;
 use crate::postgres::connection::has_sqlstate;
-use crate::postgres::source::config::options::{AutocreateMode, Options};
+use crate::postgres::source::config::options::{AutocreateMode, SourceOptions};
 use crate::postgres::source::config::selection::TableName;
 
 /// The state of the server that concerns all tables.
@@ -44,13 +44,13 @@ pub(crate) struct Observation {
     pub(super) server: ServerState,
     pub(super) tables: BTreeMap<TableName, ObservedTable>,
     /// The selected tables that exist and are not captured, with the reasons.
-    pub(super) uncaptured: BTreeMap<TableName, Uncaptured>,
+    pub(super) uncaptured: BTreeMap<TableName, UncapturedReason>,
     /// Lasting reasons why a topic cannot follow its table, with their remedies.
     pub(super) risks: BTreeMap<TableName, String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Uncaptured {
+pub(super) enum UncapturedReason {
     Unlogged,
     Unpublished,
     /// Its changes go to the topics of its partitions, or to that of its root.
@@ -76,7 +76,7 @@ pub(super) enum DriftVerdict {
 
 /// A row of [`queries::details`], apart from its fingerprint.
 #[derive(Deserialize)]
-struct Details {
+struct TableDetails {
     is_listed: bool,
     sends_changes: bool,
     sends_truncates: bool,
@@ -109,7 +109,7 @@ struct FileDetails {
 /// Checks all tables in one transaction.
 pub(super) async fn observe(
     connection: &mut PgConnection,
-    options: &Options,
+    options: &SourceOptions,
     known: &PreviousCheck,
 ) -> Result<Observation, sqlx::Error> {
     // Holding one lock while waiting long for another could make a migration the victim of a deadlock.
@@ -146,7 +146,7 @@ pub(super) async fn observe(
     for json in query.fetch_all(&mut *transaction).await? {
         let invalid = |error: serde_json::Error| sqlx::Error::Decode(error.into());
         let mut fingerprint: Fingerprint = serde_json::from_str(&json).map_err(invalid)?;
-        let details: Details = serde_json::from_str(&json).map_err(invalid)?;
+        let details: TableDetails = serde_json::from_str(&json).map_err(invalid)?;
         let name = &names[&fingerprint.id];
         fingerprint.columns.retain(|column| options.reads_column(name, &column.name, &fingerprint.key));
         if let Some(key) = options.custom_key(name) {
@@ -182,7 +182,7 @@ pub(super) async fn observe(
 /// Returns the captured tables by OID, and notes the other selected ones.
 async fn list_tables(
     connection: &mut PgConnection,
-    options: &Options,
+    options: &SourceOptions,
     observation: &mut Observation,
 ) -> Result<BTreeMap<i64, TableName>, sqlx::Error> {
     let mut captured = BTreeMap::new();
@@ -205,18 +205,19 @@ async fn list_tables(
             continue;
         }
         let reason = match () {
-            () if is_unlogged => Uncaptured::Unlogged,
+            () if is_unlogged => UncapturedReason::Unlogged,
             () if is_partition || (is_partitioned && !options.publication.is_via_root) => {
-                Uncaptured::Partitioning
+                UncapturedReason::Partitioning
             }
-            () => Uncaptured::Unpublished,
+            () => UncapturedReason::Unpublished,
         };
-        let is_split = is_partitioned && has_children && !is_partition && reason == Uncaptured::Partitioning;
+        let is_split =
+            is_partitioned && has_children && !is_partition && reason == UncapturedReason::Partitioning;
         if is_split && options.publication.creation != AutocreateMode::Disabled {
             let risk = "its changes go to the topics of its partitions, so its own topic does not follow it. Run ALTER \
                  PUBLICATION .. SET (publish_via_partition_root = true), and set publish.via.partition.root=true";
             observation.risks.insert(name.clone(), risk.to_owned());
-        } else if reason == Uncaptured::Unpublished && is_wanted {
+        } else if reason == UncapturedReason::Unpublished && is_wanted {
             let risk = format!(
                 "it is not captured, because it cannot be added to the publication. The user must own it, and it needs a \
                  primary key or ALTER TABLE {} REPLICA IDENTITY FULL",
@@ -232,8 +233,8 @@ async fn list_tables(
 fn generated_risk(
     table: &TableName,
     fingerprint: &Fingerprint,
-    details: &Details,
-    options: &Options,
+    details: &TableDetails,
+    options: &SourceOptions,
 ) -> Option<String> {
     let is_captured =
         |column: &&ColumnDetails| column.is_generated && options.selection.has_column(table, &column.name);
@@ -249,22 +250,25 @@ fn generated_risk(
 /// Looks at the rows of a table where the catalog leaves its fate open.
 struct RowInspector<'a> {
     connection: &'a mut PgConnection,
-    details: &'a Details,
+    details: &'a TableDetails,
 }
 
 impl RowInspector<'_> {
-    async fn changed_table(&mut self, differences: Vec<Difference>) -> Result<DriftVerdict, sqlx::Error> {
+    async fn changed_table(
+        &mut self,
+        differences: Vec<FingerprintDifference>,
+    ) -> Result<DriftVerdict, sqlx::Error> {
         let details = self.details;
         let file = |id: i64| details.files.iter().find(|file| file.id == id);
         let mut verdict = DriftVerdict::Equal;
         for difference in differences {
             match difference {
-                Difference::Rows(cause) => return Ok(DriftVerdict::Drifted(cause)),
-                Difference::Columns(cause) if verdict == DriftVerdict::Equal => {
+                FingerprintDifference::Rows(cause) => return Ok(DriftVerdict::Drifted(cause)),
+                FingerprintDifference::Columns(cause) if verdict == DriftVerdict::Equal => {
                     verdict = DriftVerdict::OutdatedColumns(cause)
                 }
-                Difference::Columns(_) => {}
-                Difference::NewPartition(id) => {
+                FingerprintDifference::Columns(_) => {}
+                FingerprintDifference::NewPartition(id) => {
                     let Some(FileDetails { name, attached: Some(attached), .. }) = file(id) else { continue };
                     if self.has_row(name, &format!("age(xmin) >= age('{attached}'::xid)")).await?
                         != Some(false)
@@ -272,7 +276,7 @@ impl RowInspector<'_> {
                         return Ok(DriftVerdict::Drifted(format!("partition {name} was attached with rows")));
                     }
                 }
-                Difference::NewNode(id) => {
+                FingerprintDifference::NewNode(id) => {
                     let Some(file) = file(id) else { continue };
                     if !self.has_kept_its_rows(file).await? {
                         verdict = DriftVerdict::Emptied;
@@ -311,7 +315,7 @@ impl RowInspector<'_> {
 
     /// The stream has all rows of a table that has been published, logged and selected since its creation.
     async fn new_table(&mut self, filtered_since: i64) -> Result<DriftVerdict, sqlx::Error> {
-        let Details { created, named, files, is_listed, .. } = self.details;
+        let TableDetails { created, named, files, is_listed, .. } = self.details;
         let since = u32::try_from(filtered_since & i64::from(u32::MAX)).unwrap_or_default();
         let is_recent =
             created.parse::<u32>().is_ok_and(|created| created.wrapping_sub(since).cast_signed() >= 0);

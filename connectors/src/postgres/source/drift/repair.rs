@@ -3,7 +3,7 @@
 use serde_json::Value as Json;
 use tidemill_connect_api::RepairStep;
 
-use super::state::{Drift, Rows, Stage, TableState};
+use super::state::{Drift, RepairMethod, RepairStage, TableState};
 use super::tracker::DriftTracker;
 use crate::postgres::source::config::selection::TableName;
 
@@ -22,26 +22,26 @@ impl DriftTracker {
                 self.set_drift(
                     &table.name,
                     cause,
-                    Stage::Marking(if table.is_gone { Rows::None } else { Rows::Own }),
+                    RepairStage::Marking(if table.is_gone { RepairMethod::None } else { RepairMethod::Own }),
                 );
             }
         }
     }
 
     /// Returns the tables with a running repair, with its stage.
-    pub(super) fn stages(&self) -> impl Iterator<Item = (&TableState, &Stage)> {
+    pub(super) fn stages(&self) -> impl Iterator<Item = (&TableState, &RepairStage)> {
         let tables = self.repairing.iter().filter_map(|name| self.tables.get(name));
         tables.filter_map(|table| Some((table, table.stage()?)))
     }
 
     /// Returns what the worker must do. A snapshot of its own waits until `can_copy`.
     pub(super) fn steps(&self, can_copy: bool) -> Vec<RepairStep> {
-        let step = |(table, stage): (&TableState, &Stage)| match stage {
-            Stage::Marking(Rows::Own) if !can_copy => None,
-            Stage::Marking(Rows::None) if table.is_gone && !can_copy => None,
-            Stage::Marking(_) => Some(RepairStep::Mark { topic: table.topic.clone() }),
-            Stage::Sweeping { .. } if self.awaited_checks.contains_key(&table.name) => None,
-            Stage::Sweeping { marks, .. } => {
+        let step = |(table, stage): (&TableState, &RepairStage)| match stage {
+            RepairStage::Marking(RepairMethod::Own) if !can_copy => None,
+            RepairStage::Marking(RepairMethod::None) if table.is_gone && !can_copy => None,
+            RepairStage::Marking(_) => Some(RepairStep::Mark { topic: table.topic.clone() }),
+            RepairStage::Sweeping { .. } if self.awaited_checks.contains_key(&table.name) => None,
+            RepairStage::Sweeping { marks, .. } => {
                 let mut topic = self.options.table_topic(&table.name, table.has_key);
                 topic.is_dropped = table.is_gone;
                 topic.has_drifted = table.drift.as_ref().is_some_and(Drift::is_of_table);
@@ -54,15 +54,15 @@ impl DriftTracker {
 
     pub(super) fn marked(&mut self, topic: &str, marks: Json, is_empty: bool) {
         let marking = self.stages().find(|(table, _)| table.topic == topic);
-        let Some((table, Stage::Marking(rows))) = marking else { return };
+        let Some((table, RepairStage::Marking(rows))) = marking else { return };
         let next = match rows {
-            Rows::First => (!is_empty).then_some(Stage::Reported),
-            Rows::Shared => Some(Stage::Snapshot(marks)),
-            Rows::None if table.has_key => Some(Stage::Sweeping { marks, has_rows: false }),
-            Rows::None | Rows::Own => Some(Stage::Marked(marks)),
+            RepairMethod::First => (!is_empty).then_some(RepairStage::Reported),
+            RepairMethod::Shared => Some(RepairStage::Snapshot(marks)),
+            RepairMethod::None if table.has_key => Some(RepairStage::Sweeping { marks, has_rows: false }),
+            RepairMethod::None | RepairMethod::Own => Some(RepairStage::Marked(marks)),
         };
         let name = table.name.clone();
-        let sends_rows = matches!(rows, Rows::Shared | Rows::Own);
+        let sends_rows = matches!(rows, RepairMethod::Shared | RepairMethod::Own);
         self.advance(&name, next);
         if let Some(table) = self.tables.get_mut(&name).filter(|_| sends_rows) {
             table.loss = None;
@@ -71,9 +71,9 @@ impl DriftTracker {
 
     pub(super) fn swept(&mut self, topic: &str, swept: &Json, must_repeat: bool) {
         let sweeping = self.stages().find(|(table, _)| table.topic == topic);
-        let Some((table, Stage::Sweeping { marks, .. })) = sweeping else { return };
+        let Some((table, RepairStage::Sweeping { marks, .. })) = sweeping else { return };
         if marks == swept {
-            let next = (must_repeat && !table.is_gone).then_some(Stage::Marking(Rows::Own));
+            let next = (must_repeat && !table.is_gone).then_some(RepairStage::Marking(RepairMethod::Own));
             tracing::debug!(table = %table.name, must_repeat, "swept the topic of a table");
             self.advance(&table.name.clone(), next);
         }
@@ -81,26 +81,26 @@ impl DriftTracker {
 
     /// Notes that a blocking snapshot has sent all rows of its tables.
     pub(crate) fn end_snapshot(&mut self) {
-        let sent = |(table, stage): (&TableState, &Stage)| match stage {
-            Stage::Snapshot(marks) => Some((table.name.clone(), marks.clone())),
+        let sent = |(table, stage): (&TableState, &RepairStage)| match stage {
+            RepairStage::Snapshot(marks) => Some((table.name.clone(), marks.clone())),
             _ => None,
         };
         for (table, marks) in self.stages().filter_map(sent).collect::<Vec<_>>() {
-            self.advance(&table, Some(Stage::Sweeping { marks, has_rows: true }));
+            self.advance(&table, Some(RepairStage::Sweeping { marks, has_rows: true }));
         }
     }
 
     /// Returns whether a blocking snapshot is sending a table for its repair.
     pub(crate) fn is_copying(&self, table: &TableName) -> bool {
-        matches!(self.tables.get(table).and_then(TableState::stage), Some(Stage::Snapshot(_)))
+        matches!(self.tables.get(table).and_then(TableState::stage), Some(RepairStage::Snapshot(_)))
     }
 
     pub(crate) fn wants_marks(&self) -> bool {
-        self.is_enabled && self.stages().any(|(_, stage)| *stage == Stage::Marking(Rows::None))
+        self.is_enabled && self.stages().any(|(_, stage)| *stage == RepairStage::Marking(RepairMethod::None))
     }
 
     pub(crate) fn is_sweeping(&self) -> bool {
-        self.stages().any(|(_, stage)| matches!(stage, Stage::Sweeping { .. }))
+        self.stages().any(|(_, stage)| matches!(stage, RepairStage::Sweeping { .. }))
     }
 
     /// Returns whether a repair is running.

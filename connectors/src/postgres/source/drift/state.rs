@@ -18,7 +18,7 @@ use tidemill_connect_api::{CHECKPOINT_FIELD, OffsetMap, SourceOffset, StoredOffs
 
 use super::fingerprint::Fingerprint;
 use super::observation::ServerState;
-use crate::postgres::source::config::options::Options;
+use crate::postgres::source::config::options::SourceOptions;
 use crate::postgres::source::config::selection::TableName;
 
 const TABLE_PREFIX: &str = "table:";
@@ -53,7 +53,7 @@ pub(super) struct TableState {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Drift {
     pub(super) cause: String,
-    pub(super) stage: Stage,
+    pub(super) stage: RepairStage,
 }
 
 impl Drift {
@@ -71,11 +71,11 @@ impl Drift {
 /// The stage of a repair.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Stage {
+pub(super) enum RepairStage {
     /// The repair waits for the user's request.
     Reported,
     /// The worker must mark the topic.
-    Marking(Rows),
+    Marking(RepairMethod),
     /// The topic is marked, and the rows must be requested.
     Marked(Json),
     /// An incremental snapshot sends the rows.
@@ -89,7 +89,7 @@ pub(super) enum Stage {
 /// How a repair sends the rows of its table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Rows {
+pub(super) enum RepairMethod {
     /// The table has none at this point of the stream.
     None,
     /// It takes a snapshot of its own.
@@ -124,7 +124,7 @@ impl StoredTables {
     }
 
     /// Reads the checkpoints, and gives the tables the topics that they had.
-    pub(crate) fn load(options: &Options, offsets: &dyn StoredOffsets) -> Self {
+    pub(crate) fn load(options: &SourceOptions, offsets: &dyn StoredOffsets) -> Self {
         let names = offsets.checkpoint_names().into_iter().filter(|name| name.starts_with(TABLE_PREFIX));
         let tables = names.filter_map(|name| read::<TableState>(offsets, &name));
         let tables: BTreeMap<_, _> = tables.map(|table| (table.name.clone(), table)).collect();
@@ -139,7 +139,7 @@ impl StoredTables {
 }
 
 impl TableState {
-    pub(super) fn new(name: &TableName, options: &Options, has_key: bool) -> Self {
+    pub(super) fn new(name: &TableName, options: &SourceOptions, has_key: bool) -> Self {
         Self {
             name: name.clone(),
             topic: options.topics.of(name),
@@ -156,12 +156,12 @@ impl TableState {
         }
     }
 
-    pub(super) fn stage(&self) -> Option<&Stage> {
+    pub(super) fn stage(&self) -> Option<&RepairStage> {
         self.drift.as_ref().map(|drift| &drift.stage)
     }
 
     pub(super) fn is_repairing(&self) -> bool {
-        self.stage().is_some_and(|stage| *stage != Stage::Reported)
+        self.stage().is_some_and(|stage| *stage != RepairStage::Reported)
     }
 }
 

@@ -11,21 +11,22 @@ use std::sync::Arc;
 
 use tidemill_connect_api::{SourceOffset, StoredOffsets};
 
-use super::observation::{DriftVerdict, Observation, ObservedTable, PreviousCheck, Uncaptured};
+use super::observation::{DriftVerdict, Observation, ObservedTable, PreviousCheck, UncapturedReason};
 use super::state::{
-    Drift, Rows, SharedState, Stage, StoredTables, TableState, shared_checkpoint, table_checkpoint,
+    Drift, RepairMethod, RepairStage, SharedState, StoredTables, TableState, shared_checkpoint,
+    table_checkpoint,
 };
-use crate::postgres::source::config::options::Options;
+use crate::postgres::source::config::options::SourceOptions;
 use crate::postgres::source::config::selection::TableName;
-use crate::postgres::source::position::Position;
-use crate::postgres::source::start_plan::{Plan, Start};
+use crate::postgres::source::position::SourcePosition;
+use crate::postgres::source::start_plan::{StartPlan, TaskStart};
 
 /// The cause for the sweep that follows a first snapshot.
 pub(super) const FIRST_SNAPSHOT: &str = "its topic had records before the first snapshot";
 
 /// The state of all tables.
 pub(crate) struct DriftTracker {
-    pub(super) options: Arc<Options>,
+    pub(super) options: Arc<SourceOptions>,
     /// Whether the worker takes part in repairs. Without it, the topics do not hold tables.
     pub(super) is_enabled: bool,
     pub(super) shared: SharedState,
@@ -52,9 +53,9 @@ pub(crate) struct DriftTracker {
 impl DriftTracker {
     /// Loads the state that belongs to `position`.
     pub(crate) fn load(
-        options: &Arc<Options>,
+        options: &Arc<SourceOptions>,
         offsets: &dyn StoredOffsets,
-        position: Option<&Position>,
+        position: Option<&SourcePosition>,
     ) -> Self {
         let StoredTables { shared, tables } = StoredTables::load(options, offsets);
         let mut tracker = Self {
@@ -91,20 +92,20 @@ impl DriftTracker {
     }
 
     /// Starts a repair again, unless the offset has its progress.
-    fn resume(&mut self, table: &TableState, position: &Position) {
+    fn resume(&mut self, table: &TableState, position: &SourcePosition) {
         let name = table.name.to_string();
         let is_ahead = table.generation > position.generation;
         let is_queued =
             position.incremental.tables.iter().any(|queued| queued.is_repair && queued.name == name);
         let can_continue = match table.stage() {
-            Some(Stage::Reported) => return,
-            None | Some(Stage::Sweeping { has_rows: false, .. } | Stage::Marked(_)) => true,
-            Some(Stage::Copying(_)) => is_queued,
-            Some(Stage::Snapshot(_) | Stage::Marking(Rows::Shared | Rows::First)) => {
-                position.snapshot.is_some()
-            }
+            Some(RepairStage::Reported) => return,
+            None | Some(RepairStage::Sweeping { has_rows: false, .. } | RepairStage::Marked(_)) => true,
+            Some(RepairStage::Copying(_)) => is_queued,
+            Some(
+                RepairStage::Snapshot(_) | RepairStage::Marking(RepairMethod::Shared | RepairMethod::First),
+            ) => position.snapshot.is_some(),
             // An interrupted sweep does not know whether its deletes have hit keys of another encoding.
-            Some(Stage::Marking(_) | Stage::Sweeping { .. }) => false,
+            Some(RepairStage::Marking(_) | RepairStage::Sweeping { .. }) => false,
         };
         if is_ahead || !can_continue {
             self.resumed_lsn = self.resumed_lsn.max(table.lsn);
@@ -112,13 +113,13 @@ impl DriftTracker {
             self.set_drift(
                 &table.name,
                 cause,
-                Stage::Marking(if table.is_gone { Rows::None } else { Rows::Own }),
+                RepairStage::Marking(if table.is_gone { RepairMethod::None } else { RepairMethod::Own }),
             );
         }
     }
 
     /// Takes the tables as they are before a snapshot of all of them, or before the first check.
-    pub(crate) fn start(&mut self, observation: Option<Observation>, start: &Start) {
+    pub(crate) fn start(&mut self, observation: Option<Observation>, start: &TaskStart) {
         let Some(observation) = observation else { return };
         let names: Vec<TableName> = observation.tables.keys().cloned().collect();
         if start.has_gap {
@@ -128,7 +129,7 @@ impl DriftTracker {
         self.apply(observation);
         let has_snapshot = matches!(
             start.plan,
-            Plan::CreateSlot { snapshot: Some(_) } | Plan::Resume { snapshot: Some(_), .. }
+            StartPlan::CreateSlot { snapshot: Some(_) } | StartPlan::Resume { snapshot: Some(_), .. }
         );
         let is_new = start.is_first || (self.options.repairs_drift && start.is_without_offsets);
         for name in names.iter().filter(|_| has_snapshot && (start.has_gap || is_new)) {
@@ -138,12 +139,13 @@ impl DriftTracker {
             let has_gained_key = self.tables.get(name).is_some_and(|table| self.has_gained_key(table));
             match start.has_gap {
                 true if is_whole && !has_gained_key => {
-                    self.set_drift(name, "changes were lost", Stage::Marking(Rows::Shared))
+                    self.set_drift(name, "changes were lost", RepairStage::Marking(RepairMethod::Shared))
                 }
-                true => self.note(name, "changes were lost", Rows::Own),
+                true => self.note(name, "changes were lost", RepairMethod::Own),
                 false if is_whole => {
-                    let rows = if self.options.repairs_drift { Rows::Shared } else { Rows::First };
-                    self.set_drift(name, FIRST_SNAPSHOT, Stage::Marking(rows));
+                    let rows =
+                        if self.options.repairs_drift { RepairMethod::Shared } else { RepairMethod::First };
+                    self.set_drift(name, FIRST_SNAPSHOT, RepairStage::Marking(rows));
                 }
                 false => {}
             }
@@ -245,10 +247,10 @@ impl DriftTracker {
             _ if was_ignored => "it has changed under a name that is not captured".to_owned(),
             _ => return,
         };
-        self.note(name, &cause, Rows::Own);
+        self.note(name, &cause, RepairMethod::Own);
     }
 
-    fn apply_missing(&mut self, name: &TableName, reason: Option<Uncaptured>) {
+    fn apply_missing(&mut self, name: &TableName, reason: Option<UncapturedReason>) {
         let Some(table) = self.tables.get_mut(name) else { return };
         if !self.options.selection.has_table(name) {
             return self.forget(name);
@@ -258,18 +260,18 @@ impl DriftTracker {
             None if table.is_gone => return,
             None => {
                 table.is_gone = true;
-                return self.note(name, "it was dropped or renamed", Rows::None);
+                return self.note(name, "it was dropped or renamed", RepairMethod::None);
             }
             Some(_) if !was_captured && table.drift.is_some() => return,
             // Postgres also describes a partition whose changes it publishes through the root.
-            Some(Uncaptured::Partitioning) if !was_captured => return self.forget(name),
-            Some(Uncaptured::Unlogged) => "it is unlogged, so its changes are not captured",
-            Some(Uncaptured::Unpublished) => "it is no longer in the publication",
-            Some(Uncaptured::Partitioning) => {
+            Some(UncapturedReason::Partitioning) if !was_captured => return self.forget(name),
+            Some(UncapturedReason::Unlogged) => "it is unlogged, so its changes are not captured",
+            Some(UncapturedReason::Unpublished) => "it is no longer in the publication",
+            Some(UncapturedReason::Partitioning) => {
                 "its changes now go to the topic of another table of its partition tree"
             }
         };
-        self.set_drift(name, cause, Stage::Reported);
+        self.set_drift(name, cause, RepairStage::Reported);
     }
 
     pub(super) fn note_loss(&mut self, table: TableName, message: String) {
@@ -280,23 +282,23 @@ impl DriftTracker {
     }
 
     /// Reports a drift, or starts its repair.
-    pub(super) fn note(&mut self, table: &TableName, cause: &str, rows: Rows) {
+    pub(super) fn note(&mut self, table: &TableName, cause: &str, rows: RepairMethod) {
         let Some(state) = self.tables.get(table) else { return };
         if self.options.repairs_drift || state.is_repairing() {
-            self.set_drift(table, cause, Stage::Marking(rows));
+            self.set_drift(table, cause, RepairStage::Marking(rows));
         } else if state.drift.is_none() {
-            self.set_drift(table, cause, Stage::Reported);
+            self.set_drift(table, cause, RepairStage::Reported);
         } else {
             self.changed.insert(table.clone());
         }
     }
 
-    pub(super) fn set_drift(&mut self, table: &TableName, cause: &str, stage: Stage) {
+    pub(super) fn set_drift(&mut self, table: &TableName, cause: &str, stage: RepairStage) {
         self.update(table, Some(Drift { cause: cause.to_owned(), stage }));
     }
 
     /// Moves a repair to its next stage; `None` ends it.
-    pub(super) fn advance(&mut self, table: &TableName, stage: Option<Stage>) {
+    pub(super) fn advance(&mut self, table: &TableName, stage: Option<RepairStage>) {
         let Some(state) = self.tables.get(table) else { return };
         if stage.is_none() && state.is_gone {
             return self.forget(table);
@@ -307,7 +309,7 @@ impl DriftTracker {
 
     fn update(&mut self, table: &TableName, drift: Option<Drift>) {
         let Some(state) = self.tables.get_mut(table) else { return };
-        let was_copying = state.is_repairing() && !matches!(state.stage(), Some(Stage::Marking(_)));
+        let was_copying = state.is_repairing() && !matches!(state.stage(), Some(RepairStage::Marking(_)));
         state.drift = drift;
         // A drift from before the copy must be known to the sweep, which tells readers about lost deletes. The running
         // check may be too old for that, and the next one is not.
@@ -315,11 +317,13 @@ impl DriftTracker {
         if state
             .drift
             .as_ref()
-            .is_some_and(|drift| matches!(drift.stage, Stage::Sweeping { .. }) && !drift.is_of_table())
+            .is_some_and(|drift| matches!(drift.stage, RepairStage::Sweeping { .. }) && !drift.is_of_table())
         {
             self.awaited_checks.insert(table.clone(), 2);
         }
-        if was_copying || (state.is_repairing() && state.stage() != Some(&Stage::Marking(Rows::First))) {
+        if was_copying
+            || (state.is_repairing() && state.stage() != Some(&RepairStage::Marking(RepairMethod::First)))
+        {
             self.generation += 1;
             state.generation = self.generation;
         }

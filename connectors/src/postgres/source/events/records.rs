@@ -9,44 +9,44 @@ use tidemill_connect_api::{CHANGE_POSITION_HEADER, DROPPED_TABLE_HEADER};
 use tidemill_connect_api::{Datum, Header, Record, Schema, Value};
 
 use super::envelope;
-use super::row::Row;
-use super::source_block::{LastText, Origin, SourceBlocks};
-use super::table::Table;
+use super::row::RowValues;
+use super::source_block::{ChangeOrigin, LastText, SourceBlocks};
+use super::table::TableSchema;
 use crate::change_event::TruncateOrder;
-use crate::postgres::source::column_types::conversion::Binary;
+use crate::postgres::source::column_types::conversion::BinaryHandling;
 use crate::postgres::source::column_types::mapping::binary_schema;
-use crate::postgres::source::config::options::{Options, RecordOptions};
+use crate::postgres::source::config::options::{RecordOptions, SourceOptions};
 
 /// A row change.
 #[derive(Debug)]
-pub(crate) enum Change {
+pub(crate) enum CapturedChange {
     /// A row read by a snapshot.
-    Read(Row),
-    Create(Row),
+    Read(RowValues),
+    Create(RowValues),
     Update {
-        old: Option<Row>,
-        new: Row,
+        old: Option<RowValues>,
+        new: RowValues,
     },
-    Delete(Row),
+    Delete(RowValues),
 }
 
 /// The contents of one change event.
 struct EventContents {
     operation: &'static str,
-    before: Option<Row>,
-    after: Option<Row>,
+    before: Option<RowValues>,
+    after: Option<RowValues>,
     header: Option<Header>,
 }
 
 /// Builds records and buffers them until they are taken.
-pub(crate) struct Records {
+pub(crate) struct RecordBuffer {
     options: RecordOptions,
     /// Whether a repair deletes the keys of a truncated table of the preset.
     pub(crate) deletes_truncated_keys: bool,
     sources: SourceBlocks,
     operation: LastText<&'static str>,
     prefix: Arc<str>,
-    binary: Binary,
+    binary: BinaryHandling,
     message_schema: Arc<Schema>,
     message_topic: Arc<str>,
     transaction_topic: Arc<str>,
@@ -67,8 +67,8 @@ struct TransactionCounts {
     collections: BTreeMap<String, i64>,
 }
 
-impl Records {
-    pub(crate) fn new(options: &Options) -> Self {
+impl RecordBuffer {
+    pub(crate) fn new(options: &SourceOptions) -> Self {
         let binary = options.representation.binary;
         Self {
             options: options.records.clone(),
@@ -105,16 +105,20 @@ impl Records {
 
     /// Emits the records of a change. A delete adds a tombstone, and a key change becomes a delete and a
     /// create.
-    pub(crate) fn change(&mut self, table: &Table, origin: &Origin, change: Change) {
+    pub(crate) fn change(&mut self, table: &TableSchema, origin: &ChangeOrigin, change: CapturedChange) {
         let event = |operation| EventContents { operation, before: None, after: None, header: None };
         match change {
-            Change::Read(row) => self.push(table, origin, EventContents { after: Some(row), ..event("r") }),
-            Change::Create(row) => self.push(table, origin, EventContents { after: Some(row), ..event("c") }),
-            Change::Delete(row) => {
+            CapturedChange::Read(row) => {
+                self.push(table, origin, EventContents { after: Some(row), ..event("r") })
+            }
+            CapturedChange::Create(row) => {
+                self.push(table, origin, EventContents { after: Some(row), ..event("c") })
+            }
+            CapturedChange::Delete(row) => {
                 self.push(table, origin, EventContents { before: Some(row), ..event("d") })
             }
 
-            Change::Update { old: Some(old), new } if old.key != new.key => {
+            CapturedChange::Update { old: Some(old), new } if old.key != new.key => {
                 let [old_key, new_key] =
                     [("oldkey", &old), ("newkey", &new)].map(|(name, row)| key_header(table, name, row));
                 self.push(
@@ -128,16 +132,16 @@ impl Records {
                     EventContents { after: Some(new), header: Some(old_key), ..event("c") },
                 );
             }
-            Change::Update { old: Some(old), new }
+            CapturedChange::Update { old: Some(old), new }
                 if self.options.skips_unchanged && old.fields == new.fields => {}
-            Change::Update { old: before, new } => {
+            CapturedChange::Update { old: before, new } => {
                 self.push(table, origin, EventContents { before, after: Some(new), ..event("u") });
             }
         }
     }
 
     /// Emits a truncate event, whatever `skipped.operations` says. Nothing else removes the rows of a keyless table.
-    pub(crate) fn clear(&mut self, table: &Table, origin: &Origin) {
+    pub(crate) fn clear(&mut self, table: &TableSchema, origin: &ChangeOrigin) {
         let order = if !table.has_key() {
             TruncateOrder::Keyless
         } else if self.deletes_truncated_keys {
@@ -149,19 +153,19 @@ impl Records {
     }
 
     /// Like [`Self::clear`], for a table that no longer exists.
-    pub(crate) fn clear_dropped(&mut self, table: &Table, origin: &Origin) {
+    pub(crate) fn clear_dropped(&mut self, table: &TableSchema, origin: &ChangeOrigin) {
         self.emit_truncate(table, origin, TruncateOrder::Keyless, Some(empty_header(DROPPED_TABLE_HEADER)));
     }
 
     /// Emits a truncate event for the rows that a table had before it gained its key.
-    pub(crate) fn clear_keyless_rows(&mut self, table: &Table, origin: &Origin) {
+    pub(crate) fn clear_keyless_rows(&mut self, table: &TableSchema, origin: &ChangeOrigin) {
         self.emit_truncate(table, origin, TruncateOrder::KeyGained, None);
     }
 
     fn emit_truncate(
         &mut self,
-        table: &Table,
-        origin: &Origin,
+        table: &TableSchema,
+        origin: &ChangeOrigin,
         order: TruncateOrder,
         header: Option<Header>,
     ) {
@@ -173,14 +177,14 @@ impl Records {
         }
     }
 
-    fn push(&mut self, table: &Table, origin: &Origin, event: EventContents) {
+    fn push(&mut self, table: &TableSchema, origin: &ChangeOrigin, event: EventContents) {
         if self.options.emits(event.operation) {
             self.emit(table, origin, event);
         }
     }
 
     /// Returns the header from which the worker recognises a repeated change of a keyless table.
-    fn position_header(&mut self, origin: &Origin) -> Header {
+    fn position_header(&mut self, origin: &ChangeOrigin) -> Header {
         let (lsn, earlier) = self.keyless_position;
         let number = if lsn == origin.lsn { earlier + 1 } else { 0 };
         self.keyless_position = (origin.lsn, number);
@@ -188,14 +192,14 @@ impl Records {
         Header { key: CHANGE_POSITION_HEADER.to_owned(), datum: Datum::schemaless(position.into()) }
     }
 
-    fn emit(&mut self, table: &Table, origin: &Origin, event: EventContents) {
+    fn emit(&mut self, table: &TableSchema, origin: &ChangeOrigin, event: EventContents) {
         let EventContents { operation, before, after, mut header } = event;
         let is_ordered = table.is_exact && !table.has_key();
         if is_ordered && origin.transaction.is_some() {
             header = Some(self.position_header(origin));
         }
         let variant = after.as_ref().or(before.as_ref()).and_then(|row| row.envelope.clone());
-        let parts = |row: Option<Row>| {
+        let parts = |row: Option<RowValues>| {
             row.map_or((None, Value::Null), |row| (Some(row.key), Value::Struct(row.fields)))
         };
         let (old_key, before) = parts(before);
@@ -223,7 +227,7 @@ impl Records {
     }
 
     /// Emits a logical decoding message.
-    pub(crate) fn message(&mut self, origin: &Origin, prefix: &str, content: Bytes) {
+    pub(crate) fn message(&mut self, origin: &ChangeOrigin, prefix: &str, content: Bytes) {
         let is_wanted =
             |(patterns, are_wanted): &(regex::RegexSet, bool)| patterns.is_match(prefix) == *are_wanted;
         if !self.options.messages.as_ref().is_none_or(is_wanted) {
@@ -257,7 +261,7 @@ impl Records {
 
     /// Called for each message of a transaction. Emits the `BEGIN` record before the first one, if
     /// transaction metadata is enabled.
-    pub(crate) fn begin_transaction(&mut self, origin: &Origin) {
+    pub(crate) fn begin_transaction(&mut self, origin: &ChangeOrigin) {
         let (true, None, Some(id)) = (self.options.has_transactions, &self.counts, origin.transaction) else {
             return;
         };
@@ -266,7 +270,7 @@ impl Records {
     }
 
     /// Counts an event and returns its `transaction` block.
-    fn transaction(&mut self, collection: impl FnOnce() -> String, origin: &Origin) -> Value {
+    fn transaction(&mut self, collection: impl FnOnce() -> String, origin: &ChangeOrigin) -> Value {
         let Some((counts, id)) = self.counts.as_mut().zip(origin.transaction) else { return Value::Null };
         counts.total += 1;
         let of_collection = counts.collections.entry(collection()).or_default();
@@ -276,7 +280,7 @@ impl Records {
     }
 
     /// Emits the `END` record, if the transaction had a `BEGIN` record.
-    pub(crate) fn end_transaction(&mut self, origin: &Origin) {
+    pub(crate) fn end_transaction(&mut self, origin: &ChangeOrigin) {
         let Some((TransactionCounts { total, collections }, id)) = self.counts.take().zip(origin.transaction)
         else {
             return;
@@ -286,7 +290,13 @@ impl Records {
         self.push_transaction("END", &format!("{id}:{}", origin.lsn), origin, [Value::Int64(total), counts]);
     }
 
-    fn push_transaction(&mut self, status: &str, id: &str, origin: &Origin, [total, counts]: [Value; 2]) {
+    fn push_transaction(
+        &mut self,
+        status: &str,
+        id: &str,
+        origin: &ChangeOrigin,
+        [total, counts]: [Value; 2],
+    ) {
         let text = |text: &str| Value::from(text);
         let time = Value::Int64(origin.timestamp_us.div_euclid(1000));
         let value = Value::Struct(vec![text(status), text(id), total, counts, time]);
@@ -301,7 +311,7 @@ fn empty_header(key: &str) -> Header {
 }
 
 /// Returns the header that links the delete and create events of a key change.
-fn key_header(table: &Table, name: &str, row: &Row) -> Header {
+fn key_header(table: &TableSchema, name: &str, row: &RowValues) -> Header {
     let schema = table.key_schema.clone();
     let datum = schema.map_or(Datum::NULL, |schema| Datum::new(schema, Value::Struct(row.key.clone())));
     Header { key: format!("__debezium.{name}"), datum }
@@ -312,26 +322,26 @@ mod tests {
     use super::*;
     use crate::postgres::source::fixtures::{settings, table};
 
-    fn topics(records: &mut Records) -> Vec<(String, bool)> {
+    fn topics(records: &mut RecordBuffer) -> Vec<(String, bool)> {
         let shape = |record: &Record| (record.topic.to_string(), record.value.value.is_null());
         records.take().iter().map(shape).collect()
     }
 
     #[test]
     fn a_delete_has_a_tombstone_also_in_a_table_without_a_key() {
-        let options = Options::read(&settings(&[])).unwrap();
+        let options = SourceOptions::read(&settings(&[])).unwrap();
         let table = table(&[("name", 25)], false, &options);
-        let mut records = Records::new(&options);
-        records.change(&table, &Origin::default(), Change::Delete(Row::default()));
+        let mut records = RecordBuffer::new(&options);
+        records.change(&table, &ChangeOrigin::default(), CapturedChange::Delete(RowValues::default()));
         let topic = || "x.public.people".to_owned();
         assert_eq!(topics(&mut records), [(topic(), false), (topic(), true)]);
     }
 
     #[test]
     fn begin_and_end_are_emitted_even_without_captured_changes() {
-        let options = Options::read(&settings(&[("provide.transaction.metadata", "true")])).unwrap();
-        let mut records = Records::new(&options);
-        let origin = Origin { transaction: Some(7), lsn: 9, ..Origin::default() };
+        let options = SourceOptions::read(&settings(&[("provide.transaction.metadata", "true")])).unwrap();
+        let mut records = RecordBuffer::new(&options);
+        let origin = ChangeOrigin { transaction: Some(7), lsn: 9, ..ChangeOrigin::default() };
         records.begin_transaction(&origin);
         records.begin_transaction(&origin);
         records.end_transaction(&origin);

@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use tidemill_connect_api::{Schema, Value};
 
-use super::table::{Column, Table};
-use crate::postgres::source::column_types::conversion::Conversion;
+use super::table::{SourceColumn, TableSchema};
+use crate::postgres::source::column_types::conversion::ColumnConversion;
 use crate::postgres::source::config::selection::TableName;
 use crate::postgres::source::replication::pgoutput::{Cell, DecodeError};
 
 /// The values of a row.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(crate) struct Row {
+pub(crate) struct RowValues {
     pub(crate) key: Vec<Value>,
     pub(crate) fields: Vec<Value>,
     /// Whether a field is the placeholder for an unchanged TOASTed value.
@@ -41,16 +41,16 @@ pub(crate) enum RowError {
     NeedsText { position: usize },
 }
 
-impl Table {
+impl TableSchema {
     /// Converts cells to a row. Unchanged TOAST values are copied from `old`, the complete previous row, if
     /// it is available.
     pub(crate) fn row<'a>(
         &self,
         cells: impl Iterator<Item = Result<Cell<'a>, DecodeError>>,
-        old: Option<&Row>,
-    ) -> Result<Row, RowError> {
+        old: Option<&RowValues>,
+    ) -> Result<RowValues, RowError> {
         let other_columns = || RowError::OtherColumns { table: self.name.clone() };
-        let mut row = Row {
+        let mut row = RowValues {
             key: vec![Value::Null; self.key_length],
             fields: Vec::with_capacity(self.columns.len()),
             has_placeholder: false,
@@ -115,7 +115,7 @@ impl Table {
     }
 
     /// Copies an unchanged TOASTed key column from the old row, which always carries it.
-    pub(crate) fn restore_key(&self, old: &Row, new: &mut Row) {
+    pub(crate) fn restore_key(&self, old: &RowValues, new: &mut RowValues) {
         let mut field = 0;
         for column in &self.columns {
             let may_be_toasted =
@@ -144,16 +144,16 @@ impl Table {
 
     /// Converts a value, if its schema can represent it.
     #[inline]
-    fn value(&self, conversion: &Conversion, text: &str) -> Option<Value> {
+    fn value(&self, conversion: &ColumnConversion, text: &str) -> Option<Value> {
         // An array's schema has no place for bounds, as in `[0:1]={a,b}`.
         let has_bounds =
-            self.is_exact && matches!(conversion, Conversion::Array { .. }) && text.starts_with('[');
+            self.is_exact && matches!(conversion, ColumnConversion::Array { .. }) && text.starts_with('[');
         if has_bounds { None } else { conversion.read(text) }
     }
 
     /// Returns null for a value that cannot be converted, if the configuration and the schema allow it.
     #[cold]
-    fn replace_unreadable(&self, position: usize, conversion: &Conversion) -> Result<Value, RowError> {
+    fn replace_unreadable(&self, position: usize, conversion: &ColumnConversion) -> Result<Value, RowError> {
         let column = &self.columns[position];
         if self.is_exact && column.key_index.is_none() {
             return Err(RowError::NeedsText { position });
@@ -172,8 +172,8 @@ impl Table {
     }
 }
 
-impl Column {
-    fn copy(&self, old: &Row, new: &mut Row) {
+impl SourceColumn {
+    fn copy(&self, old: &RowValues, new: &mut RowValues) {
         if let Some(place) = self.key_index {
             new.key[place] = old.key[place].clone();
         }
@@ -183,15 +183,17 @@ impl Column {
     }
 }
 
-fn remedy(conversion: &Conversion) -> &'static str {
+fn remedy(conversion: &ColumnConversion) -> &'static str {
     match conversion {
-        Conversion::Decimal { .. } | Conversion::VariableDecimal => {
+        ColumnConversion::Decimal { .. } | ColumnConversion::VariableDecimal => {
             "NaN and Infinity need decimal.handling.mode double or string"
         }
-        Conversion::Timestamp(_) | Conversion::Date(_) => {
+        ColumnConversion::Timestamp(_) | ColumnConversion::Date(_) => {
             "set time.precision.mode to microseconds or isostring"
         }
-        Conversion::Array { .. } => "multidimensional arrays are not supported; use column.exclude.list",
+        ColumnConversion::Array { .. } => {
+            "multidimensional arrays are not supported; use column.exclude.list"
+        }
         _ => "exclude the column with column.exclude.list",
     }
 }

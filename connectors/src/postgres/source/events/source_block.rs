@@ -7,11 +7,11 @@ use std::sync::Arc;
 
 use tidemill_connect_api::Value;
 
-use crate::postgres::source::config::options::Options;
+use crate::postgres::source::config::options::SourceOptions;
 
 /// The origin of a change.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Origin {
+pub(crate) struct ChangeOrigin {
     /// The commit time, in epoch microseconds.
     pub(crate) timestamp_us: i64,
     /// Debezium's snapshot marker, such as `first` or `incremental`; `false` for a streamed change.
@@ -36,7 +36,7 @@ pub(super) struct SourceBlocks {
 }
 
 impl SourceBlocks {
-    pub(crate) fn new(options: &Options) -> Self {
+    pub(crate) fn new(options: &SourceOptions) -> Self {
         Self {
             version: env!("CARGO_PKG_VERSION").into(),
             connector: "postgresql".into(),
@@ -48,7 +48,7 @@ impl SourceBlocks {
     }
 
     /// Builds the block for a change of `table` in `schema`.
-    pub(crate) fn block(&mut self, [schema, table]: &[Arc<str>; 2], origin: &Origin) -> Value {
+    pub(crate) fn block(&mut self, [schema, table]: &[Arc<str>; 2], origin: &ChangeOrigin) -> Value {
         let text = |text: &Arc<str>| Value::String(Arc::clone(text));
         let lsn = |lsn: u64| Value::Int64(lsn.cast_signed());
         let (server, server_lsn) = match &origin.server {
@@ -113,10 +113,10 @@ mod tests {
 
     #[test]
     fn consecutive_records_share_unchanged_strings() {
-        let mut blocks = SourceBlocks::new(&Options::read(&settings(&[])).unwrap());
+        let mut blocks = SourceBlocks::new(&SourceOptions::read(&settings(&[])).unwrap());
         let table: [Arc<str>; 2] = ["public", "people"].map(Arc::from);
         let sequence = |(last_commit_lsn, lsn)| {
-            let origin = Origin { last_commit_lsn, lsn, ..Origin::default() };
+            let origin = ChangeOrigin { last_commit_lsn, lsn, ..ChangeOrigin::default() };
             let Value::Struct(fields) = blocks.block(&table, &origin) else { panic!("expected a struct") };
             match &fields[6] {
                 Value::String(text) => Arc::clone(text),

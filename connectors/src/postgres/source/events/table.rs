@@ -14,13 +14,13 @@ use tidemill_connect_api::{Field, Placeholder, Schema, SchemaKind, Value};
 
 use super::envelope;
 use super::losses::Losses;
-use super::row::Row;
-use crate::postgres::source::column_types::conversion::Conversion;
+use super::row::RowValues;
+use crate::postgres::source::column_types::conversion::ColumnConversion;
 use crate::postgres::source::column_types::mapping::{ColumnType, ColumnTypes};
 use crate::postgres::source::column_types::placeholders;
 use crate::postgres::source::column_types::source_type;
 use crate::postgres::source::config::mask::{Mask, MaskRule};
-use crate::postgres::source::config::options::Options;
+use crate::postgres::source::config::options::SourceOptions;
 use crate::postgres::source::config::selection::TableName;
 use crate::postgres::source::replication::pgoutput::{Cell, DecodeError};
 
@@ -51,7 +51,7 @@ pub(crate) struct ColumnDefinition {
 
 /// A captured table: its topic, schemas and column converters.
 #[derive(Debug)]
-pub(crate) struct Table {
+pub(crate) struct TableSchema {
     pub(crate) name: TableName,
     /// Schema and table name, shared by the `source` blocks.
     pub(super) name_texts: [Arc<str>; 2],
@@ -62,21 +62,21 @@ pub(crate) struct Table {
     /// each record.
     pub(super) key_length: usize,
     pub(crate) envelope: Arc<Schema>,
-    pub(super) columns: Vec<Column>,
+    pub(super) columns: Vec<SourceColumn>,
     /// Whether a value that cannot be converted becomes null.
     pub(super) has_null_for_unreadable: bool,
     pub(super) is_exact: bool,
     pub(crate) losses: Losses,
     /// Whether [`with_text`](Self::with_text) has made this table.
     pub(super) is_variant: bool,
-    variants: Mutex<HashMap<usize, Arc<Table>>>,
+    variants: Mutex<HashMap<usize, Arc<TableSchema>>>,
 }
 
 #[derive(Debug, Clone)]
-pub(super) struct Column {
+pub(super) struct SourceColumn {
     pub(super) name: String,
     /// `None` if the column is omitted from records.
-    pub(super) conversion: Option<Conversion>,
+    pub(super) conversion: Option<ColumnConversion>,
     pub(super) kind: SchemaKind,
     pub(super) key_index: Option<usize>,
     /// Whether the column is in the row value, and not only in the key.
@@ -88,12 +88,12 @@ pub(super) struct Column {
     pub(super) unchanged: Value,
 }
 
-impl Table {
+impl TableSchema {
     /// Builds the schemas and converters of a table. `placeholder` replaces unchanged TOAST values.
     pub(crate) fn new(
         definition: TableDefinition,
         types: &ColumnTypes,
-        options: &Options,
+        options: &SourceOptions,
         placeholder: &Placeholder,
     ) -> Self {
         let TableDefinition { name, columns, key } = definition;
@@ -108,7 +108,7 @@ impl Table {
             let is_field = options.selection.has_column(&name, &definition.name) && !is_unknown;
             let column_type = types.resolve(definition.type_id, definition.type_modifier);
             let Some(column_type) = column_type.filter(|_| is_field || key_index.is_some()) else {
-                plans.push(Column::left_out(definition.name));
+                plans.push(SourceColumn::left_out(definition.name));
                 continue;
             };
             let schema = column_schema(&definition, &column_type, options.is_exact);
@@ -135,7 +135,7 @@ impl Table {
                     if is_typed { exactly_typed(schema, &definition, types) } else { schema },
                 ));
             }
-            plans.push(Column {
+            plans.push(SourceColumn {
                 null: null(&schema, &column_type.conversion),
                 unchanged: placeholders::unchanged(&column_type.conversion, &schema, placeholder),
                 name: definition.name,
@@ -152,10 +152,10 @@ impl Table {
     /// Creates a table from its columns, and the fields of its key and its rows.
     fn of_fields(
         name: TableName,
-        mut plans: Vec<Column>,
+        mut plans: Vec<SourceColumn>,
         key_fields: Vec<Option<Field>>,
         row_fields: Vec<Field>,
-        options: &Options,
+        options: &SourceOptions,
     ) -> Self {
         let topic = options.topics.of(&name);
         let prefix = avro_name(&topic, options.has_avro_schemas, "_.");
@@ -187,7 +187,7 @@ impl Table {
     pub(super) fn with_text(&self, position: usize) -> Arc<Self> {
         let variant = || {
             let mut columns = self.columns.clone();
-            columns[position].conversion = Some(Conversion::Text);
+            columns[position].conversion = Some(ColumnConversion::Text);
             columns[position].kind = SchemaKind::String;
             let mut row = (*self.envelope.fields()[0].schema).clone();
             if let SchemaKind::Struct(fields) = &mut row.kind {
@@ -222,18 +222,18 @@ impl Table {
     }
 
     /// Returns a row that has only a key, made of zeros; `None` if a key column has no zero.
-    pub(crate) fn zero_row(&self) -> Option<Row> {
+    pub(crate) fn zero_row(&self) -> Option<RowValues> {
         let key = self.key_schema.as_ref()?.fields();
         let types = self.envelope.fields()[0].schema.fields();
-        let zero = |column: &Column| {
+        let zero = |column: &SourceColumn| {
             let Some(place) = column.key_index else { return Some(Cell::Null) };
             let field = types.iter().find(|field| field.name == key[place].name)?;
             let type_name = field.schema.parameters.get(TYPE_PARAMETER)?.split('(').next()?;
             Some(Cell::Text(match (column.conversion.as_ref()?, type_name) {
-                (Conversion::Enum(labels), _) => labels.first()?.clone().into(),
-                (Conversion::Text, "uuid") => "00000000-0000-0000-0000-000000000000".into(),
-                (Conversion::Text, "text" | "varchar" | "bpchar" | "citext") => "0".into(),
-                (Conversion::Text, _) => return None,
+                (ColumnConversion::Enum(labels), _) => labels.first()?.clone().into(),
+                (ColumnConversion::Text, "uuid") => "00000000-0000-0000-0000-000000000000".into(),
+                (ColumnConversion::Text, "text" | "varchar" | "bpchar" | "citext") => "0".into(),
+                (ColumnConversion::Text, _) => return None,
                 (conversion, _) => conversion.zero().into(),
             }))
         };
@@ -253,7 +253,7 @@ impl Table {
 
     /// Returns whether any column is an enum.
     pub(crate) fn has_enums(&self) -> bool {
-        self.columns.iter().any(|column| matches!(column.conversion, Some(Conversion::Enum(_))))
+        self.columns.iter().any(|column| matches!(column.conversion, Some(ColumnConversion::Enum(_))))
     }
 
     /// Returns an enum label in the row that was unknown when the table was loaded.
@@ -262,7 +262,7 @@ impl Table {
         cells: impl Iterator<Item = Result<Cell<'a>, DecodeError>>,
     ) -> Option<String> {
         self.columns.iter().zip(cells).find_map(|(column, cell)| match (&column.conversion, cell) {
-            (Some(Conversion::Enum(labels)), Ok(Cell::Text(text))) => {
+            (Some(ColumnConversion::Enum(labels)), Ok(Cell::Text(text))) => {
                 let is_known = labels.iter().any(|label| *label == text);
                 (!is_known).then(|| text.into_owned())
             }
@@ -271,7 +271,7 @@ impl Table {
     }
 }
 
-impl Column {
+impl SourceColumn {
     fn left_out(name: String) -> Self {
         Self {
             name,
@@ -333,13 +333,13 @@ fn exactly_typed(schema: Schema, column: &ColumnDefinition, types: &ColumnTypes)
 
 /// Returns the value for a NULL cell. An old row has NULL for columns outside the replica identity, even `NOT
 /// NULL` ones, which get their default or zero value.
-fn null(schema: &Schema, conversion: &Conversion) -> Value {
+fn null(schema: &Schema, conversion: &ColumnConversion) -> Value {
     if schema.is_optional {
         return Value::Null;
     }
     let zero = || match conversion {
         // This zero value has no fractional seconds, regardless of the column's precision.
-        Conversion::ZonedTimestamp { .. } => Value::from("1970-01-01T00:00:00Z"),
+        ColumnConversion::ZonedTimestamp { .. } => Value::from("1970-01-01T00:00:00Z"),
         _ => conversion.read(conversion.zero()).unwrap_or(Value::Null),
     };
     schema.default.clone().unwrap_or_else(zero)
@@ -354,7 +354,7 @@ mod tests {
     #[test]
     fn unconvertible_values_become_null_or_fail() {
         let read = |mode| {
-            let options = Options::read(&settings(&[("event.converting.failure.handling.mode", mode)]));
+            let options = SourceOptions::read(&settings(&[("event.converting.failure.handling.mode", mode)]));
             let table = table(&[("id", 23), ("price", 1700)], true, &options.unwrap());
             let cells = ["1", "NaN"].map(|text| Ok(Cell::Text(text.into())));
             table.row(cells.into_iter(), None)
@@ -373,7 +373,7 @@ mod tests {
 
     #[test]
     fn new_enum_labels_are_detected() {
-        let options = Options::read(&settings(&[])).unwrap();
+        let options = SourceOptions::read(&settings(&[])).unwrap();
         let table = table(&[("id", 23), ("mood", fixtures::MOOD)], true, &options);
         let new_label = |label: &'static str| {
             table.new_label(["1", label].map(|text| Ok(Cell::Text(text.into()))).into_iter())
@@ -385,7 +385,7 @@ mod tests {
     #[test]
     fn the_zero_timestamp_of_a_required_column_has_no_fraction() {
         let schema = Schema::new(SchemaKind::String);
-        let moment = null(&schema, &Conversion::ZonedTimestamp { digits: 6 });
+        let moment = null(&schema, &ColumnConversion::ZonedTimestamp { digits: 6 });
         assert_eq!(moment, Value::from("1970-01-01T00:00:00Z"));
     }
 }

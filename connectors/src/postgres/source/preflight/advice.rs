@@ -5,10 +5,10 @@ use tidemill_connect_api::TableTopic;
 use tidemill_connect_api::{Config, ConnectorError};
 
 use super::pattern_check;
-use super::table_checks::{Tables, warning};
+use super::table_checks::{DatabaseTables, warning};
 use crate::postgres::connection::failure;
-use crate::postgres::source::catalog::Catalog;
-use crate::postgres::source::config::options::Options;
+use crate::postgres::source::catalog::SourceCatalog;
+use crate::postgres::source::config::options::SourceOptions;
 use crate::postgres::source::config::selection::TableName;
 use crate::postgres::source::replication::connection::PARAMETERS;
 
@@ -31,12 +31,16 @@ const LOSSY_TYPES: [[&str; 3]; 2] = [
 ];
 
 /// Returns the warnings. A key that is explicitly set to its default is a deliberate choice and gets none.
-pub(crate) async fn warnings(options: &Options, config: &Config) -> Result<Vec<String>, ConnectorError> {
+pub(crate) async fn warnings(
+    options: &SourceOptions,
+    config: &Config,
+) -> Result<Vec<String>, ConnectorError> {
     let failed = |error| failure("check the tables", error);
     let mut connection =
         options.server.connect(&options.application_name(), &PARAMETERS).await.map_err(failed)?;
     let version = sqlx::query_scalar(VERSION).fetch_one(&mut connection).await.map_err(failed)?;
-    let mut warnings = Tables::read(&mut connection, options, version).await.map_err(failed)?.warnings();
+    let mut warnings =
+        DatabaseTables::read(&mut connection, options, version).await.map_err(failed)?.warnings();
     warnings.extend(pattern_check::warnings(
         options,
         &pattern_check::tables(&mut connection).await.map_err(failed)?,
@@ -55,7 +59,8 @@ pub(crate) async fn warnings(options: &Options, config: &Config) -> Result<Vec<S
     }
     warnings.extend(failover_warning(&mut connection, options).await.map_err(failed)?);
     if !options.is_exact {
-        warnings.extend(of_types(&mut Catalog::new(connection, options).await?, options, config).await?);
+        warnings
+            .extend(of_types(&mut SourceCatalog::new(connection, options).await?, options, config).await?);
     }
     if !config.contains_key("skipped.operations")
         && options.snapshot.mode.has_changes
@@ -91,7 +96,7 @@ pub(crate) async fn warnings(options: &Options, config: &Config) -> Result<Vec<S
 /// Warns if the server has a standby that a failover would leave without the slot.
 async fn failover_warning(
     connection: &mut PgConnection,
-    options: &Options,
+    options: &SourceOptions,
 ) -> Result<Option<String>, sqlx::Error> {
     const SQL: &str = "SELECT EXISTS (SELECT FROM pg_stat_replication r WHERE r.application_name <> 'pg_basebackup' \
          AND NOT EXISTS (SELECT FROM pg_replication_slots s WHERE s.active_pid = r.pid AND s.slot_type = 'logical'))";
@@ -103,15 +108,15 @@ async fn failover_warning(
 }
 
 /// Returns the topics of the tables that the connector would capture.
-pub(crate) async fn table_topics(options: &Options) -> Result<Vec<TableTopic>, sqlx::Error> {
+pub(crate) async fn table_topics(options: &SourceOptions) -> Result<Vec<TableTopic>, sqlx::Error> {
     let mut connection = options.server.connect(&options.application_name(), &PARAMETERS).await?;
     let version = sqlx::query_scalar(VERSION).fetch_one(&mut connection).await?;
-    Ok(Tables::read(&mut connection, options, version).await?.topics())
+    Ok(DatabaseTables::read(&mut connection, options, version).await?.topics())
 }
 
 async fn of_types(
-    catalog: &mut Catalog,
-    options: &Options,
+    catalog: &mut SourceCatalog,
+    options: &SourceOptions,
     config: &Config,
 ) -> Result<Vec<String>, ConnectorError> {
     const SQL: &str = "SELECT n.nspname::text, c.relname::text, a.attname::text, a.atttypid::int8 FROM pg_attribute a \

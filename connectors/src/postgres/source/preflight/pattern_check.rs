@@ -10,7 +10,7 @@ use regex::RegexSet;
 use sqlx::postgres::PgConnection;
 use tidemill_connect_api::{ConfigProblem, nearest};
 
-use crate::postgres::source::config::options::{KeyRule, Options};
+use crate::postgres::source::config::options::{KeyRule, SourceOptions};
 use crate::postgres::source::config::selection::{TableName, given};
 
 /// A table or partition with its columns.
@@ -33,18 +33,18 @@ pub(crate) async fn tables(connection: &mut PgConnection) -> Result<Vec<TableCol
 }
 
 /// Returns the errors in a configuration's patterns.
-pub(crate) fn problems(options: &Options, tables: &[TableColumns]) -> Vec<ConfigProblem> {
+pub(crate) fn problems(options: &SourceOptions, tables: &[TableColumns]) -> Vec<ConfigProblem> {
     check(options, tables, &mut Vec::new())
 }
 
 /// Returns the patterns that match nothing yet.
-pub(crate) fn warnings(options: &Options, tables: &[TableColumns]) -> Vec<String> {
+pub(crate) fn warnings(options: &SourceOptions, tables: &[TableColumns]) -> Vec<String> {
     let mut warnings = Vec::new();
     check(options, tables, &mut warnings);
     warnings
 }
 
-fn check(options: &Options, tables: &[TableColumns], warnings: &mut Vec<String>) -> Vec<ConfigProblem> {
+fn check(options: &SourceOptions, tables: &[TableColumns], warnings: &mut Vec<String>) -> Vec<ConfigProblem> {
     let table_names: Vec<String> = tables.iter().map(|table| table.name.to_string()).collect();
     let column = |table: &TableColumns| {
         let name = table.name.to_string();
@@ -149,7 +149,7 @@ mod tests {
         let required = ["database.hostname", "database.user", "database.dbname", "topic.prefix"];
         let pairs = required.map(|key| (key, "x")).into_iter().chain(pairs.iter().copied());
         let config: Config = pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
-        let options = Options::read(&Settings::read(KEYS, &config).unwrap()).unwrap();
+        let options = SourceOptions::read(&Settings::read(KEYS, &config).unwrap()).unwrap();
         let table = |name: &str, columns: &[&str]| TableColumns {
             name: TableName { schema: "public".to_owned(), table: name.to_owned() },
             columns: columns.iter().map(|column| (*column).to_owned()).collect(),

@@ -9,10 +9,10 @@ use tidemill_connect_api::{
 use tidemill_environment::{Clock, SystemClock};
 
 use crate::postgres::connection::{execute, failure, quoted};
-use crate::postgres::source::catalog::{Catalog, PublishedTable};
-use crate::postgres::source::config::options::Options;
-use crate::postgres::source::events::records::{Change, Records};
-use crate::postgres::source::events::source_block::Origin;
+use crate::postgres::source::catalog::{PublishedTable, SourceCatalog};
+use crate::postgres::source::config::options::SourceOptions;
+use crate::postgres::source::events::records::{CapturedChange, RecordBuffer};
+use crate::postgres::source::events::source_block::ChangeOrigin;
 use crate::postgres::source::replication::connection::PARAMETERS;
 use crate::postgres::source::replication::publication;
 use crate::postgres::source::snapshot::copy_text::copy;
@@ -23,7 +23,7 @@ use crate::postgres::source::task::POLL_TIMEOUT;
 const MAX_BYTES: usize = 16 * 1024 * 1024;
 
 /// The preview task.
-pub(crate) struct Preview {
+pub(crate) struct PreviewTask {
     /// Row limit per table.
     max_rows: usize,
     /// Set by `start`.
@@ -31,21 +31,21 @@ pub(crate) struct Preview {
 }
 
 struct PreviewReader {
-    options: Arc<Options>,
-    catalog: Catalog,
+    options: Arc<SourceOptions>,
+    catalog: SourceCatalog,
     /// The tables that remain to be read.
     tables: std::vec::IntoIter<PublishedTable>,
-    records: Records,
+    records: RecordBuffer,
 }
 
-impl Preview {
+impl PreviewTask {
     /// Creates a task that returns at most `max_rows` rows per table.
     pub(crate) fn new(max_rows: usize) -> Self {
         Self { max_rows, reading: None }
     }
 }
 
-impl SourceTask for Preview {
+impl SourceTask for PreviewTask {
     fn start(
         &mut self,
         context: TaskContext,
@@ -85,10 +85,10 @@ impl SourceTask for Preview {
 
 impl PreviewReader {
     async fn start(context: &TaskContext) -> Result<Self, ConnectorError> {
-        let options = Options::of_task(&context.settings).await?;
+        let options = SourceOptions::of_task(&context.settings).await?;
         let failed = |error| failure("prepare a preview", error);
         let connection = options.server.connect(&options.application_name(), &PARAMETERS).await;
-        let mut catalog = Catalog::new(connection.map_err(failed)?, &options).await?;
+        let mut catalog = SourceCatalog::new(connection.map_err(failed)?, &options).await?;
         let begin = "BEGIN ISOLATION LEVEL REPEATABLE READ; SAVEPOINT unpublished".to_owned();
         execute(&mut catalog.connection, begin).await.map_err(failed)?;
         publication::prepare(&mut catalog.connection, &options, &[]).await?;
@@ -96,7 +96,7 @@ impl PreviewReader {
         // Release the publication's locks before rows are read.
         let undo = "ROLLBACK TO unpublished".to_owned();
         execute(&mut catalog.connection, undo).await.map_err(failed)?;
-        let mut records = Records::new(&options);
+        let mut records = RecordBuffer::new(&options);
         records.now_ms = SystemClock::new().now().wall_ms;
         Ok(Self { options, catalog, tables: tables.into_iter(), records })
     }
@@ -116,10 +116,10 @@ impl PreviewReader {
         let filter = restriction.filter.as_deref().unwrap_or("true");
         let query = format!("SELECT {} FROM {rows} WHERE {filter} LIMIT {max_rows}", columns.join(", "));
         let timestamp_us = self.records.now_ms * 1000;
-        let origin = Origin { snapshot: "true", timestamp_us, ..Origin::default() };
+        let origin = ChangeOrigin { snapshot: "true", timestamp_us, ..ChangeOrigin::default() };
         for line in copy(&mut self.catalog.connection, &query, MAX_BYTES).await?.lines {
             if let Some(row) = row(&table, &line, self.options.records.skips_failures)? {
-                self.records.change(&table, &origin, Change::Read(row));
+                self.records.change(&table, &origin, CapturedChange::Read(row));
             }
         }
         Ok(self.records.take())

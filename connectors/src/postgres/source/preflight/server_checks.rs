@@ -5,9 +5,9 @@ use sqlx::postgres::PgConnection;
 use tidemill_connect_api::ConfigProblem;
 
 use super::pattern_check::{self, TableColumns};
-use super::table_checks::Tables;
+use super::table_checks::DatabaseTables;
 use crate::postgres::connection::{ConnectionKeys, DescribedError, no_connection, quoted};
-use crate::postgres::source::config::options::{AutocreateMode, Options};
+use crate::postgres::source::config::options::{AutocreateMode, SourceOptions};
 use crate::postgres::source::config::selection::TableName;
 use crate::postgres::source::replication::connection::PARAMETERS;
 use crate::postgres::source::replication::publication::find;
@@ -38,7 +38,7 @@ struct ServerInfo {
 }
 
 /// Returns all problems that would prevent the connector from running.
-pub(crate) async fn problems(options: &Options) -> Vec<ConfigProblem> {
+pub(crate) async fn problems(options: &SourceOptions) -> Vec<ConfigProblem> {
     const KEYS: ConnectionKeys = ConnectionKeys {
         server: "database.hostname",
         user: "database.user",
@@ -75,7 +75,7 @@ pub(crate) async fn problems(options: &Options) -> Vec<ConfigProblem> {
     }
 }
 
-async fn look(connection: &mut PgConnection, options: &Options) -> Result<ServerInfo, sqlx::Error> {
+async fn look(connection: &mut PgConnection, options: &SourceOptions) -> Result<ServerInfo, sqlx::Error> {
     // Managed cloud services grant replication through their own roles.
     const SERVER: &str = "SELECT current_setting('server_version_num')::int / 10000, \
          current_setting('wal_level'), r.rolsuper OR EXISTS (SELECT FROM pg_roles g WHERE g.rolname = 'rds_superuser' \
@@ -94,7 +94,7 @@ async fn look(connection: &mut PgConnection, options: &Options) -> Result<Server
     let slot = sqlx::query_as(SLOT).bind(&options.slot).fetch_optional(&mut *connection).await?;
     let publication = find(connection, &options.publication.name).await?;
     let columns = pattern_check::tables(connection).await?;
-    let tables = Tables::read(connection, options, version).await?;
+    let tables = DatabaseTables::read(connection, options, version).await?;
     Ok(ServerInfo {
         version,
         wal_level,
@@ -111,7 +111,7 @@ async fn look(connection: &mut PgConnection, options: &Options) -> Result<Server
     })
 }
 
-fn server_problems(options: &Options, facts: &ServerInfo) -> Vec<ConfigProblem> {
+fn server_problems(options: &SourceOptions, facts: &ServerInfo) -> Vec<ConfigProblem> {
     let mut problems = Vec::new();
     let mut wrong = |key: &str, message: String| problems.push(ConfigProblem::new(key, message));
     let ServerInfo { version, wal_level, .. } = facts;
@@ -133,7 +133,7 @@ fn server_problems(options: &Options, facts: &ServerInfo) -> Vec<ConfigProblem> 
     problems
 }
 
-fn slot_problem(options: &Options, facts: &ServerInfo) -> Option<ConfigProblem> {
+fn slot_problem(options: &SourceOptions, facts: &ServerInfo) -> Option<ConfigProblem> {
     let slot = &options.slot;
     let message = match &facts.slot {
         Some((plugin, _)) if plugin != "pgoutput" => format!(
@@ -156,7 +156,7 @@ fn slot_problem(options: &Options, facts: &ServerInfo) -> Option<ConfigProblem> 
     Some(ConfigProblem::new("slot.name", message))
 }
 
-fn publication_problem(options: &Options, facts: &ServerInfo) -> Option<ConfigProblem> {
+fn publication_problem(options: &SourceOptions, facts: &ServerInfo) -> Option<ConfigProblem> {
     let name = quoted(&options.publication.name);
     let names: Vec<String> = facts.selected.iter().map(TableName::quoted).collect();
     let create = match names.as_slice() {

@@ -8,7 +8,7 @@ use tidemill_connect_api::ConfigProblem;
 use tidemill_connect_api::TableTopic;
 
 use crate::postgres::connection::quoted;
-use crate::postgres::source::config::options::{AutocreateMode, Options};
+use crate::postgres::source::config::options::{AutocreateMode, SourceOptions};
 use crate::postgres::source::config::selection::{TableName, given};
 use crate::postgres::source::config::topic_names::collision_form;
 use crate::postgres::source::replication::replica_identity::needing_full;
@@ -46,8 +46,8 @@ const TABLES: &str = "
     ORDER BY 1, 2";
 
 /// The tables of a database, and the publication.
-pub(crate) struct Tables<'a> {
-    options: &'a Options,
+pub(crate) struct DatabaseTables<'a> {
+    options: &'a SourceOptions,
     rows: Vec<PgRow>,
     /// `publish_via_partition_root` of the publication, if that exists.
     via_root: Option<bool>,
@@ -79,11 +79,11 @@ impl KnownTable<'_> {
     }
 }
 
-impl<'a> Tables<'a> {
+impl<'a> DatabaseTables<'a> {
     /// Reads the catalog of a server with this major version.
     pub(crate) async fn read(
         connection: &mut PgConnection,
-        options: &'a Options,
+        options: &'a SourceOptions,
         version: i32,
     ) -> Result<Self, sqlx::Error> {
         let name = &options.publication.name;

@@ -3,7 +3,7 @@
 //!
 //! Transactions arrive in commit order. The stream has a resumable position only between transactions: all
 //! transactions that committed before that LSN have been converted. A change is decoded with the latest
-//! `Relation` message of its table, so the caller must resolve a returned [`Lookup`] before the next event.
+//! `Relation` message of its table, so the caller must resolve a returned [`CatalogLookup`] before the next event.
 
 use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
@@ -16,21 +16,21 @@ use tidemill_connect_api::{Record, Value};
 use super::deferred_keys::DeferredKeys;
 use super::generated::GeneratedColumns;
 use super::pgoutput::TypeName;
-use super::pgoutput::{DecodeError, Message, Relation, RelationColumn, Tuple, decode};
+use super::pgoutput::{DecodeError, PgoutputMessage, Relation, RelationColumn, Tuple, decode};
 use super::reselect::{ReselectQuery, Reselected};
 use super::row_changes::{old_row, row, update};
 use crate::postgres::comparison::TableComparisons;
-use crate::postgres::source::config::options::Options;
+use crate::postgres::source::config::options::SourceOptions;
 use crate::postgres::source::config::selection::TableName;
 use crate::postgres::source::definitions::StreamedTable;
-use crate::postgres::source::drift::{Description, Incident};
-use crate::postgres::source::events::records::{Change, Records};
-use crate::postgres::source::events::row::{Row, RowError};
-use crate::postgres::source::events::source_block::Origin;
-use crate::postgres::source::events::table::Table;
+use crate::postgres::source::drift::{Incident, RelationDescription};
+use crate::postgres::source::events::records::{CapturedChange, RecordBuffer};
+use crate::postgres::source::events::row::{RowError, RowValues};
+use crate::postgres::source::events::source_block::ChangeOrigin;
+use crate::postgres::source::events::table::TableSchema;
 use crate::postgres::source::snapshot::chunks::{Chunk, WATERMARK_PREFIX};
 use crate::postgres::source::snapshot::signals::Signal;
-use crate::postgres::source::snapshot::window::Window;
+use crate::postgres::source::snapshot::window::ChunkWindow;
 
 /// The Postgres epoch (2000-01-01) in microseconds since the Unix epoch.
 const EPOCH_MICROS: i64 = 946_684_800_000_000;
@@ -51,15 +51,15 @@ pub(crate) enum ChangeError {
 }
 
 /// The state of the change stream.
-pub(crate) struct Changes {
-    options: Arc<Options>,
+pub(crate) struct ChangeDecoder {
+    options: Arc<SourceOptions>,
     /// Tables by OID; `None` for tables that are not captured.
     tables: HashMap<u32, Option<CapturedTable>>,
     deferred: DeferredKeys,
     /// Enum labels that have already caused a table to be reloaded.
     new_labels: HashSet<(u32, String)>,
-    pub(crate) records: Records,
-    origin: Origin,
+    pub(crate) records: RecordBuffer,
+    origin: ChangeOrigin,
     is_in_transaction: bool,
     /// Transactions committed before this LSN are complete.
     lsn: u64,
@@ -69,7 +69,7 @@ pub(crate) struct Changes {
     /// Number of completed transactions.
     pub(crate) transactions: usize,
     /// The pending chunk of an incremental snapshot, with its table.
-    window: Option<(Window, Arc<Table>)>,
+    window: Option<(ChunkWindow, Arc<TableSchema>)>,
     signals: Vec<Signal>,
     /// Reselected values for the next update.
     pub(super) reselected: Vec<Reselected>,
@@ -79,7 +79,7 @@ pub(crate) struct Changes {
 
 /// A captured table, as of its latest `Relation` message.
 pub(super) struct CapturedTable {
-    pub(super) table: Arc<Table>,
+    pub(super) table: Arc<TableSchema>,
     relation: Relation,
     /// The columns of `table`.
     pub(super) columns: Vec<RelationColumn>,
@@ -93,18 +93,18 @@ pub(super) struct CapturedTable {
 }
 
 /// What the catalog must provide before the stream can continue.
-pub(crate) enum Lookup {
+pub(crate) enum CatalogLookup {
     Table(Relation),
     Type(TypeName),
     /// A table with nullable columns, after which the event must be processed again.
     NullableTable(Relation),
 }
 
-impl Changes {
+impl ChangeDecoder {
     /// Resumes after `lsn`.
-    pub(crate) fn new(options: Arc<Options>, lsn: u64) -> Self {
-        let records = Records::new(&options);
-        let origin = Origin { snapshot: "false", ..Origin::default() };
+    pub(crate) fn new(options: Arc<SourceOptions>, lsn: u64) -> Self {
+        let records = RecordBuffer::new(&options);
+        let origin = ChangeOrigin { snapshot: "false", ..ChangeOrigin::default() };
         Self {
             options,
             tables: HashMap::new(),
@@ -175,15 +175,15 @@ impl Changes {
         }
     }
 
-    fn read_rows(&mut self, table: &Table, rows: Vec<Row>) {
-        let origin = Origin {
+    fn read_rows(&mut self, table: &TableSchema, rows: Vec<RowValues>) {
+        let origin = ChangeOrigin {
             snapshot: "incremental",
             timestamp_us: self.records.now_ms * 1000,
             lsn: self.reached_lsn,
             last_commit_lsn: self.origin.last_commit_lsn,
-            ..Origin::default()
+            ..ChangeOrigin::default()
         };
-        rows.into_iter().for_each(|row| self.records.change(table, &origin, Change::Read(row)));
+        rows.into_iter().for_each(|row| self.records.change(table, &origin, CapturedChange::Read(row)));
     }
 
     /// Before an update, delete or truncate, emits the affected chunk rows that do not include it.
@@ -225,7 +225,9 @@ impl Changes {
         let [b'I' | b'U', rest @ ..] = &data[..] else { return None };
         let id = u32::from_be_bytes(*rest.first_chunk()?);
         let captured = self.captured(id).filter(|captured| captured.table.has_enums())?;
-        let (Message::Insert { new, .. } | Message::Update { new, .. }) = decode(data).ok()? else {
+        let (PgoutputMessage::Insert { new, .. } | PgoutputMessage::Update { new, .. }) =
+            decode(data).ok()?
+        else {
             return None;
         };
         let label = captured.table.new_label(new.cells())?;
@@ -260,12 +262,12 @@ impl Changes {
         else {
             return None;
         };
-        let Message::Update { relation, old, new } = decode(data).ok()? else { return None };
+        let PgoutputMessage::Update { relation, old, new } = decode(data).ok()? else { return None };
         reselection.request(self.captured(relation)?, old.map(|old| old.row), new)
     }
 
     /// Processes an event.
-    pub(crate) fn event(&mut self, event: ReplicationEvent) -> Result<Option<Lookup>, ChangeError> {
+    pub(crate) fn event(&mut self, event: ReplicationEvent) -> Result<Option<CatalogLookup>, ChangeError> {
         match event {
             ReplicationEvent::Begin { final_lsn, xid, commit_time_micros } => {
                 self.reach(final_lsn.as_u64());
@@ -324,22 +326,22 @@ impl Changes {
         }
     }
 
-    fn message(&mut self, message: &[u8]) -> Result<Option<Lookup>, ChangeError> {
+    fn message(&mut self, message: &[u8]) -> Result<Option<CatalogLookup>, ChangeError> {
         match decode(message)? {
-            Message::Relation(relation) => {
+            PgoutputMessage::Relation(relation) => {
                 self.emit_deferred();
                 let name = TableName { schema: relation.schema.clone(), table: relation.table.clone() };
                 if self.options.selection.has_table(&name) {
-                    return Ok(Some(Lookup::Table(relation)));
+                    return Ok(Some(CatalogLookup::Table(relation)));
                 }
                 self.tables.insert(relation.id, None);
                 self.incidents.push(Incident::Ignored { id: relation.id });
             }
-            Message::Type(name) => return Ok(Some(Lookup::Type(name))),
-            Message::Insert { relation, new } => {
-                return self.change(relation, &|table| Ok(Change::Create(row(table, new)?)));
+            PgoutputMessage::Type(name) => return Ok(Some(CatalogLookup::Type(name))),
+            PgoutputMessage::Insert { relation, new } => {
+                return self.change(relation, &|table| Ok(CapturedChange::Create(row(table, new)?)));
             }
-            Message::Update { relation, old, new } => {
+            PgoutputMessage::Update { relation, old, new } => {
                 self.precede(relation, Some(old.map_or(new, |old| old.row)));
                 let reselected = std::mem::take(&mut self.reselected);
                 let lookup = self.change(relation, &|table| update(table, old, new, &reselected))?;
@@ -348,15 +350,15 @@ impl Changes {
                 }
                 return Ok(lookup);
             }
-            Message::Delete { relation, old } => {
+            PgoutputMessage::Delete { relation, old } => {
                 self.precede(relation, Some(old.row));
-                return self.change(relation, &|table| Ok(Change::Delete(old_row(table, old)?)));
+                return self.change(relation, &|table| Ok(CapturedChange::Delete(old_row(table, old)?)));
             }
-            Message::Truncate { relations } => {
+            PgoutputMessage::Truncate { relations } => {
                 self.emit_deferred();
                 relations.into_iter().for_each(|relation| self.truncate(relation));
             }
-            Message::Origin { lsn, name } => self.origin.server = Some((name, lsn)),
+            PgoutputMessage::Origin { lsn, name } => self.origin.server = Some((name, lsn)),
         }
         Ok(None)
     }
@@ -364,7 +366,7 @@ impl Changes {
     /// Sets the schemas and converters for subsequent changes of a table.
     pub(crate) fn define(&mut self, relation: Relation, streamed: StreamedTable) {
         let generated = GeneratedColumns::of(&streamed, &self.options);
-        let description = Description::of(relation.id, &streamed, &self.options);
+        let description = RelationDescription::of(relation.id, &streamed, &self.options);
         let StreamedTable { table, columns, key, comparisons, rows, .. } = streamed;
         self.incidents.push(Incident::Defined { table: table.name.clone(), description });
         let is_sent = |name: &String| columns.iter().any(|column| column.is_identity && column.name == *name);
@@ -403,8 +405,8 @@ impl Changes {
     fn change(
         &mut self,
         relation: u32,
-        read: &dyn Fn(&Table) -> Result<Change, RowError>,
-    ) -> Result<Option<Lookup>, ChangeError> {
+        read: &dyn Fn(&TableSchema) -> Result<CapturedChange, RowError>,
+    ) -> Result<Option<CatalogLookup>, ChangeError> {
         let captured = self.tables.get(&relation).ok_or(ChangeError::UnknownTable(relation))?;
         let Some(captured) = captured else { return Ok(None) };
         let table = Arc::clone(&captured.table);
@@ -414,11 +416,11 @@ impl Changes {
             Err(error) => return self.skip(&table, error).map(|()| None),
         };
         match &change {
-            Change::Create(new) | Change::Update { new, .. } if new.has_substitute => {
-                return Ok(Some(Lookup::NullableTable(captured.relation.clone())));
+            CapturedChange::Create(new) | CapturedChange::Update { new, .. } if new.has_substitute => {
+                return Ok(Some(CatalogLookup::NullableTable(captured.relation.clone())));
             }
-            Change::Update { .. } if !captured.sends_old_key => self.note_drift(&table, KEY_NOT_SENT),
-            Change::Update { new, .. } if new.has_placeholder && !self.options.is_exact => {
+            CapturedChange::Update { .. } if !captured.sends_old_key => self.note_drift(&table, KEY_NOT_SENT),
+            CapturedChange::Update { new, .. } if new.has_placeholder && !self.options.is_exact => {
                 table.losses.note(&table.name, || placeholder_warning(&table.name));
             }
             _ => {}
@@ -440,7 +442,7 @@ impl Changes {
     }
 
     /// Skips a change that cannot be converted, if a repair can replace it or the configuration allows that.
-    fn skip(&mut self, table: &Table, error: RowError) -> Result<(), ChangeError> {
+    fn skip(&mut self, table: &TableSchema, error: RowError) -> Result<(), ChangeError> {
         if self.options.repairs_drift && matches!(error, RowError::KeyNotSent { .. }) {
             self.note_drift(table, KEY_NOT_SENT);
             return Ok(());
@@ -453,7 +455,7 @@ impl Changes {
         Ok(())
     }
 
-    fn note_drift(&mut self, table: &Table, cause: &'static str) {
+    fn note_drift(&mut self, table: &TableSchema, cause: &'static str) {
         let incident = Incident::Drifted { table: table.name.clone(), cause };
         if self.incidents.last() != Some(&incident) {
             self.incidents.push(incident);
@@ -467,8 +469,8 @@ impl Changes {
     }
 
     /// Parses an insert into the signal table (id, type, data).
-    fn signal(&mut self, table: &Table, change: &Change) {
-        let Change::Create(row) = change else { return };
+    fn signal(&mut self, table: &TableSchema, change: &CapturedChange) {
+        let CapturedChange::Create(row) = change else { return };
         if !self.options.selection.is_signal_table(&table.name) {
             return;
         }

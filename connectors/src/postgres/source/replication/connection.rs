@@ -5,9 +5,9 @@ use pgwire_replication::{Lsn, PgWireError, ReplicationClient, ReplicationConfig,
 use tidemill_connect_api::ConnectorError;
 
 use super::missed_changes::MissedChanges;
-use crate::postgres::connection::{OBJECT_IN_USE, Server, is_transient, quoted};
+use crate::postgres::connection::{OBJECT_IN_USE, PostgresServer, is_transient, quoted};
 use crate::postgres::source::catalog::PAUSE;
-use crate::postgres::source::config::options::Options;
+use crate::postgres::source::config::options::SourceOptions;
 use crate::postgres::tls;
 
 /// Session parameters for all connections: the text formats that the conversions expect, and no server-side
@@ -46,7 +46,7 @@ pub(crate) enum SlotPersistence {
 /// Creates a slot and exports its snapshot. A persistent slot becomes a failover slot if `slot.failover` is set and
 /// the server supports it.
 pub(crate) async fn export_snapshot(
-    options: &Options,
+    options: &SourceOptions,
     slot: &str,
     persistence: SlotPersistence,
 ) -> Result<ExportedSnapshot, ConnectorError> {
@@ -90,7 +90,7 @@ pub(crate) async fn export_snapshot(
 
 /// Returns the LSN up to which the server has the WAL of an earlier timeline, which is 0 if it has none of it.
 pub(crate) async fn end_of_timeline(
-    options: &Options,
+    options: &SourceOptions,
     earlier: u32,
     current: u32,
 ) -> Result<u64, ConnectorError> {
@@ -124,7 +124,11 @@ pub(crate) struct ChangeStream(ReplicationClient);
 impl ChangeStream {
     /// Starts with the first transaction committed after `lsn`. `stored_lsn` is the committed source offset,
     /// which is confirmed to the server.
-    pub(crate) async fn open(options: &Options, lsn: u64, stored_lsn: u64) -> Result<Self, ConnectorError> {
+    pub(crate) async fn open(
+        options: &SourceOptions,
+        lsn: u64,
+        stored_lsn: u64,
+    ) -> Result<Self, ConnectorError> {
         /// Attempts to acquire the slot while a previous session is exiting.
         const ATTEMPTS: usize = 30;
         for _ in 1..ATTEMPTS {
@@ -143,7 +147,7 @@ impl ChangeStream {
 
     /// Converts a replication error. `unknown` is the meaning of "undefined object", which depends on the
     /// command.
-    fn failure(options: &Options, unknown: MissedChanges, error: PgWireError) -> ConnectorError {
+    fn failure(options: &SourceOptions, unknown: MissedChanges, error: PgWireError) -> ConnectorError {
         const UNDEFINED_OBJECT: &str = "42704";
         const UNDEFINED_FILE: &str = "58P01";
         match sqlstate(&error) {
@@ -153,7 +157,7 @@ impl ChangeStream {
         }
     }
 
-    async fn try_open(options: &Options, lsn: u64, stored_lsn: u64) -> Result<Self, PgWireError> {
+    async fn try_open(options: &SourceOptions, lsn: u64, stored_lsn: u64) -> Result<Self, PgWireError> {
         let open = |config| async move {
             let mut client = ReplicationClient::connect(config).await?;
             client.wait_started().await?;
@@ -163,7 +167,7 @@ impl ChangeStream {
     }
 
     /// Waits for the next event.
-    pub(crate) async fn next(&mut self, options: &Options) -> Result<ReplicationEvent, ConnectorError> {
+    pub(crate) async fn next(&mut self, options: &SourceOptions) -> Result<ReplicationEvent, ConnectorError> {
         // The server looks up the publication only when it has a change to send.
         let failure = |error| Self::failure(options, MissedChanges::NoPublication, error);
         let event = self.0.recv().await.map_err(failure)?;
@@ -201,8 +205,8 @@ async fn log_in<T, F: Future<Output = Result<T, PgWireError>>>(
     tls::open(config, open).await
 }
 
-fn config(options: &Options, lsn: u64, stored_lsn: u64) -> ReplicationConfig {
-    let Server { host, port, user, password, database, ssl_mode, tls_files } = &options.server;
+fn config(options: &SourceOptions, lsn: u64, stored_lsn: u64) -> ReplicationConfig {
+    let PostgresServer { host, port, user, password, database, ssl_mode, tls_files } = &options.server;
     let parameters: Vec<String> =
         PARAMETERS.iter().map(|(name, value)| format!("-c {name}={value}")).collect();
     // The server folds an unquoted name to lower case.

@@ -6,9 +6,9 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use crate::postgres::source::events::records::Change;
-use crate::postgres::source::events::row::Row;
-use crate::postgres::source::events::table::Table;
+use crate::postgres::source::events::records::CapturedChange;
+use crate::postgres::source::events::row::RowValues;
+use crate::postgres::source::events::table::TableSchema;
 
 /// The limit on the size of the held rows, as text.
 const MAX_BYTES: usize = 32 * 1024 * 1024;
@@ -23,23 +23,23 @@ pub(super) struct DeferredKeys {
 }
 
 struct KeyChanges {
-    table: Arc<Table>,
+    table: Arc<TableSchema>,
     /// The row that had the key before the transaction, if it has left.
-    removed: Option<Row>,
+    removed: Option<RowValues>,
     /// The rows that have come to the key and are still there, each with its text.
-    added: Vec<(String, Row)>,
+    added: Vec<(String, RowValues)>,
 }
 
 impl DeferredKeys {
     /// Holds an insert, update or delete whose old row is complete.
-    pub(super) fn hold(&mut self, table: &Arc<Table>, change: Change) {
+    pub(super) fn hold(&mut self, table: &Arc<TableSchema>, change: CapturedChange) {
         match change {
-            Change::Update { old, new } => {
+            CapturedChange::Update { old, new } => {
                 old.into_iter().for_each(|old| self.remove(table, old));
                 self.add(table, new);
             }
-            Change::Create(new) | Change::Read(new) => self.add(table, new),
-            Change::Delete(old) => self.remove(table, old),
+            CapturedChange::Create(new) | CapturedChange::Read(new) => self.add(table, new),
+            CapturedChange::Delete(old) => self.remove(table, old),
         }
     }
 
@@ -48,26 +48,26 @@ impl DeferredKeys {
     }
 
     /// Returns the net change of each key.
-    pub(super) fn take(&mut self) -> impl Iterator<Item = (Arc<Table>, Change)> + use<> {
+    pub(super) fn take(&mut self) -> impl Iterator<Item = (Arc<TableSchema>, CapturedChange)> + use<> {
         std::mem::take(self).keys.into_iter().filter_map(|KeyChanges { table, removed, mut added }| {
             let change = match (removed, added.pop()) {
                 (None, None) => return None,
-                (Some(old), None) => Change::Delete(old),
-                (None, Some((_, new))) => Change::Create(new),
+                (Some(old), None) => CapturedChange::Delete(old),
+                (None, Some((_, new))) => CapturedChange::Create(new),
                 (old, Some((_, new))) => {
-                    Change::Update { old: old.filter(|old| old.envelope == new.envelope), new }
+                    CapturedChange::Update { old: old.filter(|old| old.envelope == new.envelope), new }
                 }
             };
             Some((table, change))
         })
     }
 
-    fn add(&mut self, table: &Arc<Table>, row: Row) {
+    fn add(&mut self, table: &Arc<TableSchema>, row: RowValues) {
         let text = self.text(&row);
         self.changes(table, &row).added.push((text, row));
     }
 
-    fn remove(&mut self, table: &Arc<Table>, row: Row) {
+    fn remove(&mut self, table: &Arc<TableSchema>, row: RowValues) {
         let text = self.text(&row);
         let changes = self.changes(table, &row);
         match changes.added.iter().position(|(added, _)| *added == text) {
@@ -77,13 +77,13 @@ impl DeferredKeys {
     }
 
     /// Rows are compared by their text, in which NaN equals itself.
-    fn text(&mut self, row: &Row) -> String {
+    fn text(&mut self, row: &RowValues) -> String {
         let text = format!("{:?}", row.fields);
         self.bytes += text.len();
         text
     }
 
-    fn changes(&mut self, table: &Arc<Table>, row: &Row) -> &mut KeyChanges {
+    fn changes(&mut self, table: &Arc<TableSchema>, row: &RowValues) -> &mut KeyChanges {
         let key = (Arc::clone(&table.topic), format!("{:?}", row.key));
         let place = *self.places.entry(key).or_insert(self.keys.len());
         if place == self.keys.len() {

@@ -7,11 +7,11 @@ use bytes::{BufMut, Bytes};
 use sqlx::PgConnection;
 use tidemill_connect_api::ConnectorError;
 
-use super::pgoutput::{Cell, Message, Tuple, decode};
-use super::reselect::{Missing, RowKey, select};
+use super::pgoutput::{Cell, PgoutputMessage, Tuple, decode};
+use super::reselect::{ReselectFailure, RowKey, select};
 use crate::postgres::comparison::TableComparisons;
 use crate::postgres::connection::quoted;
-use crate::postgres::source::config::options::Options;
+use crate::postgres::source::config::options::SourceOptions;
 use crate::postgres::source::config::selection::TableName;
 use crate::postgres::source::definitions::StreamedTable;
 
@@ -31,7 +31,7 @@ pub(super) struct GeneratedColumns {
 
 impl GeneratedColumns {
     /// Returns `None` if the server sends all columns.
-    pub(super) fn of(streamed: &StreamedTable, options: &Options) -> Option<Self> {
+    pub(super) fn of(streamed: &StreamedTable, options: &SourceOptions) -> Option<Self> {
         let named = |position: usize| (position, quoted(&streamed.columns[position].name));
         let key_positions: Vec<usize> = (0..streamed.columns.len())
             .filter(|position| streamed.key.columns.contains(&streamed.columns[*position].name))
@@ -64,9 +64,9 @@ impl GeneratedColumns {
         message: Bytes,
     ) -> Result<Bytes, ConnectorError> {
         let (old, new) = match decode(&message) {
-            Ok(Message::Insert { new, .. }) => (None, Some(new)),
-            Ok(Message::Update { old, new, .. }) => (old, Some(new)),
-            Ok(Message::Delete { old, .. }) => (Some(old), None),
+            Ok(PgoutputMessage::Insert { new, .. }) => (None, Some(new)),
+            Ok(PgoutputMessage::Update { old, new, .. }) => (old, Some(new)),
+            Ok(PgoutputMessage::Delete { old, .. }) => (Some(old), None),
             _ => return Ok(message),
         };
         // The kind of the message and its table.
@@ -83,7 +83,7 @@ impl GeneratedColumns {
                 && let Some(key) = self.row_key(&cells, &old_cells)
             {
                 let values = match select(connection, &self.table, &self.columns, &key).await? {
-                    Err(Missing::QueryFailed(reason)) => {
+                    Err(ReselectFailure::QueryFailed(reason)) => {
                         let action = format!("read the generated columns of {}", self.table);
                         return Err(ConnectorError::failed(action, reason));
                     }

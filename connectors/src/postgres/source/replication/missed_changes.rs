@@ -3,7 +3,7 @@
 
 use tidemill_connect_api::ConnectorError;
 
-use crate::postgres::source::config::options::Options;
+use crate::postgres::source::config::options::SourceOptions;
 
 /// Why changes are missing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -35,7 +35,7 @@ pub(crate) enum MissedChanges {
 
 impl MissedChanges {
     /// Converts the gap to a fatal error with recovery steps.
-    pub(crate) fn into_error(self, options: &Options) -> ConnectorError {
+    pub(crate) fn into_error(self, options: &SourceOptions) -> ConnectorError {
         if options.recovers_from_gaps() {
             // The next start of the task takes a new snapshot.
             return ConnectorError::retriable("continue without a new snapshot", self);

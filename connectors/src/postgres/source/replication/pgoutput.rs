@@ -25,7 +25,7 @@ pub(crate) enum DecodeError {
 
 /// A decoded pgoutput message.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Message<'a> {
+pub(crate) enum PgoutputMessage<'a> {
     Relation(Relation),
     Insert {
         relation: u32,
@@ -106,14 +106,14 @@ pub(crate) enum Cell<'a> {
 }
 
 /// Decodes a message.
-pub(crate) fn decode(message: &[u8]) -> Result<Message<'_>, DecodeError> {
+pub(crate) fn decode(message: &[u8]) -> Result<PgoutputMessage<'_>, DecodeError> {
     let mut reader = MessageReader(message);
     let message = match reader.u8()? {
-        b'R' => Message::Relation(reader.relation()?),
+        b'R' => PgoutputMessage::Relation(reader.relation()?),
         b'I' => {
             let relation = reader.u32()?;
             reader.expect(b'N')?;
-            Message::Insert { relation, new: reader.tuple()? }
+            PgoutputMessage::Insert { relation, new: reader.tuple()? }
         }
         b'U' => {
             let relation = reader.u32()?;
@@ -125,20 +125,26 @@ pub(crate) fn decode(message: &[u8]) -> Result<Message<'_>, DecodeError> {
                     Some(old)
                 }
             };
-            Message::Update { relation, old, new: reader.tuple()? }
+            PgoutputMessage::Update { relation, old, new: reader.tuple()? }
         }
         b'D' => {
             let relation = reader.u32()?;
             let tag = reader.u8()?;
-            Message::Delete { relation, old: reader.old_row(tag)? }
+            PgoutputMessage::Delete { relation, old: reader.old_row(tag)? }
         }
         b'T' => {
             let count = reader.u32()?;
             reader.u8()?;
-            Message::Truncate { relations: (0..count).map(|_| reader.u32()).collect::<Result<_, _>>()? }
+            PgoutputMessage::Truncate {
+                relations: (0..count).map(|_| reader.u32()).collect::<Result<_, _>>()?,
+            }
         }
-        b'O' => Message::Origin { lsn: reader.u64()?, name: reader.text()? },
-        b'Y' => Message::Type(TypeName { id: reader.u32()?, schema: reader.text()?, name: reader.text()? }),
+        b'O' => PgoutputMessage::Origin { lsn: reader.u64()?, name: reader.text()? },
+        b'Y' => PgoutputMessage::Type(TypeName {
+            id: reader.u32()?,
+            schema: reader.text()?,
+            name: reader.text()?,
+        }),
         tag => return Err(DecodeError::UnknownTag { tag }),
     };
     Ok(message)
@@ -294,7 +300,7 @@ mod tests {
     #[test]
     fn an_update_has_the_old_row_if_its_key_changed() {
         let message = update();
-        let Ok(Message::Update { relation: 0x4001, old: Some(old), new }) = decode(&message) else {
+        let Ok(PgoutputMessage::Update { relation: 0x4001, old: Some(old), new }) = decode(&message) else {
             panic!("{:?}", decode(&message));
         };
         let cells = |tuple: Tuple<'_>| {
@@ -320,7 +326,7 @@ mod tests {
             table: "t".to_owned(),
             columns: vec![column],
         };
-        assert_eq!(decode(message), Ok(Message::Relation(relation)));
+        assert_eq!(decode(message), Ok(PgoutputMessage::Relation(relation)));
     }
 
     #[test]

@@ -8,7 +8,7 @@ use tidemill_connect_api::ConnectorError;
 
 use super::missed_changes::MissedChanges;
 use crate::postgres::connection::{catalog_failure, execute, failure, quoted};
-use crate::postgres::source::config::options::{AutocreateMode, Options};
+use crate::postgres::source::config::options::{AutocreateMode, SourceOptions};
 use crate::postgres::source::config::selection::TableName;
 
 /// Returns whether the publication is `FOR ALL TABLES`, or `None` if it does not exist.
@@ -20,7 +20,7 @@ pub(crate) async fn find(connection: &mut PgConnection, name: &str) -> Result<Op
 /// Returns the tables that pass the filters, sorted. Partitions are covered by their root.
 pub(super) async fn selected_tables(
     connection: &mut PgConnection,
-    options: &Options,
+    options: &SourceOptions,
 ) -> Result<Vec<TableName>, sqlx::Error> {
     const SQL: &str = "SELECT n.nspname::text, c.relname::text FROM pg_class c \
          JOIN pg_namespace n ON n.oid = c.relnamespace \
@@ -36,7 +36,7 @@ pub(super) async fn selected_tables(
 /// match the filters. The `withheld` tables are not added.
 pub(crate) async fn prepare(
     connection: &mut PgConnection,
-    options: &Options,
+    options: &SourceOptions,
     withheld: &[TableName],
 ) -> Result<(), ConnectorError> {
     let name = &options.publication.name;
@@ -63,7 +63,7 @@ pub(crate) async fn prepare(
 /// row filters and column lists of the tables that stay.
 pub(crate) async fn updates(
     connection: &mut PgConnection,
-    options: &Options,
+    options: &SourceOptions,
 ) -> Result<Vec<(TableName, String)>, sqlx::Error> {
     let name = &options.publication.name;
     if options.publication.creation != AutocreateMode::Filtered
@@ -95,7 +95,7 @@ pub(crate) struct Restriction {
 /// Returns the row filter and the column list of a table, which a snapshot must follow too.
 pub(crate) async fn restriction(
     connection: &mut PgConnection,
-    options: &Options,
+    options: &SourceOptions,
     table: &TableName,
 ) -> Result<Restriction, ConnectorError> {
     // Postgres 14 has none of these columns.
@@ -136,7 +136,7 @@ pub(super) async fn published(
 /// Returns the OID of the publication, if it exists.
 pub(crate) async fn id(
     connection: &mut PgConnection,
-    options: &Options,
+    options: &SourceOptions,
 ) -> Result<Option<i64>, ConnectorError> {
     let query = sqlx::query_scalar("SELECT oid::int8 FROM pg_publication WHERE pubname = $1");
     let id = query.bind(&options.publication.name).fetch_optional(connection).await;
@@ -146,7 +146,7 @@ pub(crate) async fn id(
 /// Fails if the publication is missing on Postgres 18 or later, which then skips changes instead of reporting an error.
 pub(crate) async fn check_not_skipping(
     connection: &mut PgConnection,
-    options: &Options,
+    options: &SourceOptions,
 ) -> Result<(), ConnectorError> {
     const SQL: &str = "SELECT current_setting('server_version_num')::int >= 180000 \
          AND NOT EXISTS (SELECT FROM pg_publication WHERE pubname = $1)";
@@ -157,7 +157,7 @@ pub(crate) async fn check_not_skipping(
     Ok(())
 }
 
-fn creation(options: &Options, tables: &[TableName], version: i32) -> Option<String> {
+fn creation(options: &SourceOptions, tables: &[TableName], version: i32) -> Option<String> {
     const GENERATED_COLUMNS: i32 = 180_000;
     let tables: Vec<String> = tables.iter().map(|table| format!("ONLY {}", table.quoted())).collect();
     let scope = match options.publication.creation {

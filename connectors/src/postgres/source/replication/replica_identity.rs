@@ -10,7 +10,7 @@ use tidemill_connect_api::{ConfigProblem, ConnectorError, Settings};
 use super::publication::selected_tables;
 use crate::postgres::connection::{DescribedError, catalog_failure, execute, quoted};
 use crate::postgres::source::config::options::AutocreateMode;
-use crate::postgres::source::config::options::Options;
+use crate::postgres::source::config::options::SourceOptions;
 use crate::postgres::source::config::selection::{TableName, patterns};
 use crate::postgres::source::definitions::key_index;
 
@@ -50,7 +50,7 @@ impl IdentityRule {
     }
 
     /// Returns the first rule for a table.
-    pub(crate) fn of<'a>(options: &'a Options, table: &TableName) -> Option<&'a Self> {
+    pub(crate) fn of<'a>(options: &'a SourceOptions, table: &TableName) -> Option<&'a Self> {
         let rule = options.identity_rules.iter().find(|rule| rule.tables.is_match(&table.to_string()));
         rule.filter(|_| options.selection.has_table(table))
     }
@@ -66,7 +66,10 @@ impl IdentityRule {
 }
 
 /// Alters each captured table, and its partitions, whose identity differs from its rule.
-pub(crate) async fn apply(connection: &mut PgConnection, options: &Options) -> Result<(), ConnectorError> {
+pub(crate) async fn apply(
+    connection: &mut PgConnection,
+    options: &SourceOptions,
+) -> Result<(), ConnectorError> {
     // Partitions do not inherit the setting, and their indexes have other names.
     const DIFFERING: &str = "SELECT c.oid::regclass::text FROM pg_class c WHERE (c.oid = to_regclass($1) \
            OR $2 <> 'i' AND c.relkind IN ('r', 'p') AND c.oid IN (SELECT relid FROM pg_partition_tree(to_regclass($1)))) \
@@ -106,7 +109,7 @@ pub(crate) struct NeedsFull {
 /// Returns the selected tables and their partitions that need `REPLICA IDENTITY FULL`.
 pub(crate) async fn needing_full(
     connection: &mut PgConnection,
-    options: &Options,
+    options: &SourceOptions,
 ) -> Result<Vec<NeedsFull>, sqlx::Error> {
     // With FULL, Postgres rejects updates if any publication has a column list, or omits a generated column.
     const SQL: &str = "
@@ -143,7 +146,7 @@ WHERE c.relkind IN ('r', 'p') AND c.relpersistence = 'p' AND c.relreplident <> '
 /// their identity could not be set.
 pub(crate) async fn complete(
     connection: &mut PgConnection,
-    options: &Options,
+    options: &SourceOptions,
 ) -> Result<Vec<TableName>, sqlx::Error> {
     let mut unpublishable = Vec::new();
     let is_managed = options.is_exact && options.snapshot.mode.has_changes;

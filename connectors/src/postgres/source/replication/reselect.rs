@@ -165,7 +165,7 @@ impl Reselection {
     ) -> Result<Vec<Reselected>, ConnectorError> {
         let mut outcomes = vec![select(connection, &request.table, &request.columns, &request.key).await?];
         if request.columns.len() > 1
-            && matches!(outcomes[0], Err(Missing::Migrated(_) | Missing::QueryFailed(_)))
+            && matches!(outcomes[0], Err(ReselectFailure::Migrated(_) | ReselectFailure::QueryFailed(_)))
         {
             outcomes.clear();
             for column in request.columns.chunks(1) {
@@ -187,7 +187,7 @@ impl Reselection {
 
 /// Why values cannot be reselected.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Missing {
+pub(super) enum ReselectFailure {
     #[error("the row no longer exists under its key")]
     Row,
     /// The table or a column no longer exists, or the key has another type.
@@ -213,7 +213,7 @@ pub(super) async fn select(
     table: &TableName,
     columns: &[(usize, String)],
     key: &RowKey,
-) -> Result<Result<Vec<Reselected>, Missing>, ConnectorError> {
+) -> Result<Result<Vec<Reselected>, ReselectFailure>, ConnectorError> {
     let names: Vec<&str> = columns.iter().map(|(_, name)| name.as_str()).collect();
     let query = format!("SELECT {} FROM {}", names.join(", "), key.rows);
     let rows = match key.fetch(connection, &query).await {
@@ -222,11 +222,12 @@ pub(super) async fn select(
             return Err(failure(format!("read a changed row of {table}"), error));
         }
         Err(error) => {
-            let missing = if is_migrated(&error) { Missing::Migrated } else { Missing::QueryFailed };
+            let missing =
+                if is_migrated(&error) { ReselectFailure::Migrated } else { ReselectFailure::QueryFailed };
             return Ok(Err(missing(DescribedError(error).to_string())));
         }
     };
-    let [found] = &rows[..] else { return Ok(Err(Missing::Row)) };
+    let [found] = &rows[..] else { return Ok(Err(ReselectFailure::Row)) };
     let cell = |(index, (position, _)): (usize, &(usize, String))| {
         let text: Option<String> =
             found.try_get_unchecked(index).map_err(|error| failure("read reselected columns", error))?;

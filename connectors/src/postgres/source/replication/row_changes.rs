@@ -2,15 +2,15 @@
 
 use super::pgoutput::{OldRow, Tuple};
 use super::reselect::Reselected;
-use crate::postgres::source::events::records::Change;
-use crate::postgres::source::events::row::{Row, RowError};
-use crate::postgres::source::events::table::Table;
+use crate::postgres::source::events::records::CapturedChange;
+use crate::postgres::source::events::row::{RowError, RowValues};
+use crate::postgres::source::events::table::TableSchema;
 
-pub(super) fn row(table: &Table, tuple: Tuple<'_>) -> Result<Row, RowError> {
+pub(super) fn row(table: &TableSchema, tuple: Tuple<'_>) -> Result<RowValues, RowError> {
     table.row(tuple.cells(), None)
 }
 
-pub(super) fn old_row(table: &Table, old: OldRow<'_>) -> Result<Row, RowError> {
+pub(super) fn old_row(table: &TableSchema, old: OldRow<'_>) -> Result<RowValues, RowError> {
     if !old.is_whole {
         table.check_old_key(old.row.cells())?;
     }
@@ -18,11 +18,11 @@ pub(super) fn old_row(table: &Table, old: OldRow<'_>) -> Result<Row, RowError> {
 }
 
 pub(super) fn update(
-    table: &Table,
+    table: &TableSchema,
     old: Option<OldRow<'_>>,
     new: Tuple<'_>,
     reselected: &[Reselected],
-) -> Result<Change, RowError> {
+) -> Result<CapturedChange, RowError> {
     let before = old.map(|old| old_row(table, old)).transpose()?;
     let whole = before.as_ref().filter(|_| old.is_some_and(|old| old.is_whole));
     let completed = new.cells().enumerate().map(|(position, cell)| {
@@ -32,5 +32,5 @@ pub(super) fn update(
     if let Some(before) = &before {
         table.restore_key(before, &mut new);
     }
-    Ok(Change::Update { old: before, new })
+    Ok(CapturedChange::Update { old: before, new })
 }

@@ -6,9 +6,9 @@ use std::time::Duration;
 use tidemill_connect_api::{ConnectorError, Gauges};
 
 use super::missed_changes::MissedChanges;
-use crate::postgres::source::catalog::Catalog;
-use crate::postgres::source::config::options::Options;
-use crate::postgres::source::start_plan::Slot;
+use crate::postgres::source::catalog::SourceCatalog;
+use crate::postgres::source::config::options::SourceOptions;
+use crate::postgres::source::start_plan::SlotState;
 
 /// Timeout of the slot query. It detects a dead server whose TCP connection was never closed.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -34,7 +34,7 @@ pub(crate) struct SlotGuard {
 
 impl SlotGuard {
     /// Returns whether a check is due, and if so restarts the interval.
-    pub(crate) fn is_due(&mut self, now: Duration, options: &Options) -> bool {
+    pub(crate) fn is_due(&mut self, now: Duration, options: &SourceOptions) -> bool {
         let is_due = now.saturating_sub(self.looked) >= options.status_interval;
         if is_due {
             self.looked = now;
@@ -46,8 +46,8 @@ impl SlotGuard {
     /// lagging.
     pub(crate) async fn look(
         &mut self,
-        catalog: &mut Catalog,
-        options: &Options,
+        catalog: &mut SourceCatalog,
+        options: &SourceOptions,
         use_of_slot: SlotUsage,
         gauges: &dyn Gauges,
     ) -> Result<(), ConnectorError> {
@@ -64,9 +64,9 @@ impl SlotGuard {
 
     fn judge(
         &mut self,
-        slot: Option<&Slot>,
+        slot: Option<&SlotState>,
         use_of_slot: SlotUsage,
-        options: &Options,
+        options: &SourceOptions,
     ) -> Result<(), ConnectorError> {
         let name = &options.slot;
         let Some(slot) = slot else {

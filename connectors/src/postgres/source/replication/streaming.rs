@@ -7,11 +7,11 @@ use pgwire_replication::ReplicationEvent;
 use tidemill_connect_api::{ConnectorError, SourceBatch};
 use tidemill_environment::Clock;
 
+use super::changes::CatalogLookup;
 use super::changes::ChangeError;
-use super::changes::Lookup;
 use super::pgoutput::Relation;
 use crate::postgres::connection::{execute, failure, locked_action};
-use crate::postgres::source::definitions::History;
+use crate::postgres::source::definitions::TableHistory;
 use crate::postgres::source::drift::Incident;
 use crate::postgres::source::position::SnapshotPosition;
 use crate::postgres::source::snapshot::reader::Snapshot;
@@ -170,9 +170,9 @@ impl StartedSource {
         }
         match self.changes.event(event.clone()).map_err(failed)? {
             None => {}
-            Some(Lookup::Type(name)) => self.catalog.note_type(name),
-            Some(Lookup::Table(relation)) => self.define(relation, false).await?,
-            Some(Lookup::NullableTable(relation)) => {
+            Some(CatalogLookup::Type(name)) => self.catalog.note_type(name),
+            Some(CatalogLookup::Table(relation)) => self.define(relation, false).await?,
+            Some(CatalogLookup::NullableTable(relation)) => {
                 let table = format!("{}.{}", relation.schema, relation.table);
                 self.define(relation, true).await?;
                 if self.changes.event(event).map_err(failed)?.is_some() {
@@ -193,7 +193,7 @@ impl StartedSource {
     async fn define(&mut self, relation: Relation, is_nullable: bool) -> Result<(), ConnectorError> {
         let transaction = self.changes.transaction();
         self.catalog.wait_until_visible(transaction).await?;
-        let history = History { key: self.drift.key_of(relation.id), is_nullable, transaction };
+        let history = TableHistory { key: self.drift.key_of(relation.id), is_nullable, transaction };
         let streamed = self.catalog.table_of_relation(relation.clone(), history, &self.options).await?;
         self.changes.define(relation, streamed);
         Ok(())

@@ -12,12 +12,12 @@ use tidemill_connect_api::ConnectorError;
 
 use super::copy_text::{CopiedRows, cells, copy};
 use super::reader::row;
-use super::window::{SeenTransactions, Window};
+use super::window::{ChunkWindow, SeenTransactions};
 use crate::postgres::comparison::TableComparisons;
 use crate::postgres::connection::{execute, failure, quoted};
-use crate::postgres::source::catalog::{Catalog, PublishedTable};
-use crate::postgres::source::config::options::Options;
-use crate::postgres::source::events::table::Table;
+use crate::postgres::source::catalog::{PublishedTable, SourceCatalog};
+use crate::postgres::source::config::options::SourceOptions;
+use crate::postgres::source::events::table::TableSchema;
 use crate::postgres::source::position::{KeyRange, RequestedTable};
 use crate::postgres::source::replication::connection::PARAMETERS;
 use crate::postgres::source::replication::pgoutput::Cell;
@@ -32,8 +32,8 @@ const PAUSE: Duration = Duration::from_millis(5);
 
 /// Rows with consecutive primary keys.
 pub(crate) struct Chunk {
-    pub(crate) table: Arc<Table>,
-    pub(crate) window: Window,
+    pub(crate) table: Arc<TableSchema>,
+    pub(crate) window: ChunkWindow,
     /// The remaining key range; `None` after the last chunk.
     pub(crate) next: Option<KeyRange>,
 }
@@ -50,17 +50,17 @@ pub(super) struct ChunkRequest {
 
 /// A dedicated connection for reading chunks.
 pub(super) struct ChunkReader {
-    catalog: Catalog,
-    options: Arc<Options>,
+    catalog: SourceCatalog,
+    options: Arc<SourceOptions>,
 }
 
 impl ChunkReader {
-    pub(crate) async fn connect(options: &Arc<Options>) -> Result<Self, ConnectorError> {
+    pub(crate) async fn connect(options: &Arc<SourceOptions>) -> Result<Self, ConnectorError> {
         // The watermark must be flushed locally, but must not wait for standbys.
         let parameters = [PARAMETERS.as_slice(), &[("synchronous_commit", "local")]].concat();
         let connected = options.server.connect(&options.application_name(), &parameters).await;
         let connection = connected.map_err(|error| failure("connect for an incremental snapshot", error))?;
-        Ok(Self { catalog: Catalog::new(connection, options).await?, options: Arc::clone(options) })
+        Ok(Self { catalog: SourceCatalog::new(connection, options).await?, options: Arc::clone(options) })
     }
 
     /// Reads a chunk.
@@ -122,7 +122,7 @@ impl ChunkReader {
         }
         Ok((!is_rewritten).then(|| Chunk {
             table: Arc::new(table),
-            window: Window::new(request.table.id, key, seen, end_lsn, rows),
+            window: ChunkWindow::new(request.table.id, key, seen, end_lsn, rows),
             next: end.filter(|_| !is_last).map(|end| KeyRange { last, end }),
         }))
     }

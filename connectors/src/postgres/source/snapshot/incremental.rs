@@ -16,16 +16,16 @@ use tidemill_connect_api::ConnectorError;
 use tokio::task::JoinHandle;
 
 use super::chunks::{Chunk, ChunkReader, ChunkRequest};
-use super::signals::{Condition, Signal};
-use crate::postgres::source::catalog::{Catalog, PublishedTable};
-use crate::postgres::source::config::options::Options;
+use super::signals::{Signal, SnapshotCondition};
+use crate::postgres::source::catalog::{PublishedTable, SourceCatalog};
+use crate::postgres::source::config::options::SourceOptions;
 use crate::postgres::source::config::selection::patterns;
 use crate::postgres::source::position::{IncrementalPosition, KeyRange, RequestedTable};
 use crate::postgres::source::replication::pgoutput::changes_rows;
 
 /// The state of incremental snapshots.
 pub(crate) struct IncrementalSnapshots {
-    options: Arc<Options>,
+    options: Arc<SourceOptions>,
     position: IncrementalPosition,
     /// The current table, once it has been looked up.
     table: Option<PublishedTable>,
@@ -49,7 +49,7 @@ enum ChunkState {
 
 impl IncrementalSnapshots {
     /// Resumes from a position.
-    pub(crate) fn new(options: &Arc<Options>, position: IncrementalPosition) -> Self {
+    pub(crate) fn new(options: &Arc<SourceOptions>, position: IncrementalPosition) -> Self {
         let options = Arc::clone(options);
         Self {
             options,
@@ -93,7 +93,7 @@ impl IncrementalSnapshots {
         &mut self,
         is_emitted: bool,
         known: impl Iterator<Item = u32>,
-        catalog: &mut Catalog,
+        catalog: &mut SourceCatalog,
     ) -> Result<(), ConnectorError> {
         if let ChunkState::Read(next) = &mut self.chunk
             && is_emitted
@@ -214,7 +214,7 @@ impl IncrementalSnapshots {
     pub(crate) async fn handle_signal(
         &mut self,
         signal: Signal,
-        catalog: &mut Catalog,
+        catalog: &mut SourceCatalog,
     ) -> Result<Vec<String>, ConnectorError> {
         tracing::info!(%signal, "received signal");
         match signal {
@@ -233,8 +233,8 @@ impl IncrementalSnapshots {
     async fn add(
         &mut self,
         wanted: &[String],
-        conditions: &[Condition],
-        catalog: &mut Catalog,
+        conditions: &[SnapshotCondition],
+        catalog: &mut SourceCatalog,
     ) -> Result<Vec<String>, ConnectorError> {
         let mut blocking_tables = Vec::new();
         let is_standby = catalog.is_standby().await?;

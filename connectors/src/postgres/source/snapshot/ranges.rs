@@ -40,7 +40,7 @@ pub(crate) struct TableFile {
 
 /// Rows that are read by one query.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Range {
+pub(super) struct SnapshotRange {
     /// The index of its table.
     pub(crate) table: usize,
     /// The query text after `FROM`.
@@ -54,16 +54,16 @@ pub(super) struct Range {
 }
 
 /// The ranges that remain, in order.
-pub(super) struct Ranges {
+pub(super) struct RemainingRanges {
     tables: Vec<StoredTable>,
     whole_reads: BTreeMap<String, String>,
-    moved: VecDeque<Range>,
+    moved: VecDeque<SnapshotRange>,
     table: usize,
     file: usize,
     block: u64,
 }
 
-impl Ranges {
+impl RemainingRanges {
     /// Starts at the position `from`. `whole_reads` has the `FROM` item of each table that one query reads, by name.
     pub(crate) fn new(
         tables: Vec<StoredTable>,
@@ -83,7 +83,7 @@ impl Ranges {
         Self { tables, whole_reads, moved, table: 0, file, block }
     }
 
-    /// Returns the tables that [`Range::table`] indexes.
+    /// Returns the tables that [`SnapshotRange::table`] indexes.
     pub(crate) fn tables(&self) -> &[StoredTable] {
         &self.tables
     }
@@ -100,10 +100,10 @@ impl Ranges {
     }
 }
 
-impl Iterator for Ranges {
-    type Item = Range;
+impl Iterator for RemainingRanges {
+    type Item = SnapshotRange;
 
-    fn next(&mut self) -> Option<Range> {
+    fn next(&mut self) -> Option<SnapshotRange> {
         if let Some(moved) = self.moved.pop_front() {
             return Some(moved);
         }
@@ -115,7 +115,7 @@ impl Iterator for Ranges {
         let next_file = files.get(self.file + 1).filter(|_| whole.is_none());
         let at =
             |block, file: &TableFile| Some(NextRows { table: published.name.clone(), block, file: file.id });
-        let range = Range {
+        let range = SnapshotRange {
             table: self.table,
             rows: match whole {
                 Some(whole) => whole.clone(),
@@ -159,7 +159,7 @@ fn rows_where(file: &TableFile, conditions: &[String]) -> String {
 }
 
 /// Returns ranges for the rows that were written to finished blocks since transaction `since`.
-fn moved_rows(table: &StoredTable, file: usize, next: &NextRows, since: u64) -> VecDeque<Range> {
+fn moved_rows(table: &StoredTable, file: usize, next: &NextRows, since: u64) -> VecDeque<SnapshotRange> {
     let done = table.files.iter().take(file + 1).enumerate();
     let done = done.filter(|(index, done)| done.has_toast && (*index < file || next.block > 0));
     let range = |(index, done): (usize, &TableFile)| {
@@ -168,7 +168,7 @@ fn moved_rows(table: &StoredTable, file: usize, next: &NextRows, since: u64) -> 
         if index == file {
             conditions.push(format!("ctid < '({},0)'", next.block));
         }
-        Range {
+        SnapshotRange {
             table: 0,
             rows: rows_where(done, &conditions),
             relation: Some(done.relation),
@@ -199,9 +199,9 @@ mod tests {
         vec![table("parts", parts), table("small", vec![file("small", 3, 1)])]
     }
 
-    fn shown(ranges: Ranges) -> Vec<String> {
+    fn shown(ranges: RemainingRanges) -> Vec<String> {
         let place = |next: NextRows| format!("{} {}/{}", next.table, next.file, next.block);
-        let range = |range: Range| {
+        let range = |range: SnapshotRange| {
             let next = range.next.map_or_else(|| "the end".to_owned(), place);
             format!("{} -> {next}", range.rows.replace("\"public\".", ""))
         };
@@ -210,7 +210,7 @@ mod tests {
 
     #[test]
     fn tables_and_partitions_are_split_into_resumable_ranges() {
-        let ranges = Ranges::new(tables(), BTreeMap::new(), &SnapshotPosition::default());
+        let ranges = RemainingRanges::new(tables(), BTreeMap::new(), &SnapshotPosition::default());
         assert_eq!(ranges.blocks(), 601);
         let expected = [
             "ONLY \"low\" WHERE ctid < '(512,0)' -> public.parts 1/512",
@@ -228,18 +228,18 @@ mod tests {
             let next = Some(NextRows { table, block: 512, file });
             SnapshotPosition { tables: None, next, since: Some((1 << 32) + 742) }
         };
-        let ranges = shown(Ranges::new(tables(), BTreeMap::new(), &place(1)));
+        let ranges = shown(RemainingRanges::new(tables(), BTreeMap::new(), &place(1)));
         let moved =
             "ONLY \"low\" WHERE age(xmin) <= age('742'::xid) AND ctid < '(512,0)' -> public.parts 1/512";
         assert_eq!((ranges.len(), ranges[0].as_str()), (4, moved));
-        let rewritten = shown(Ranges::new(tables(), BTreeMap::new(), &place(9)));
+        let rewritten = shown(RemainingRanges::new(tables(), BTreeMap::new(), &place(9)));
         assert_eq!(rewritten[0], "ONLY \"low\" WHERE ctid < '(512,0)' -> public.parts 1/512");
     }
 
     #[test]
     fn a_select_override_is_a_single_range() {
         let whole_reads = BTreeMap::from([("public.parts".to_owned(), "(SELECT 1) AS rows".to_owned())]);
-        let ranges = shown(Ranges::new(tables(), whole_reads, &SnapshotPosition::default()));
+        let ranges = shown(RemainingRanges::new(tables(), whole_reads, &SnapshotPosition::default()));
         assert_eq!(ranges, ["(SELECT 1) AS rows -> public.small 0/0", "ONLY \"small\" -> the end"]);
     }
 }

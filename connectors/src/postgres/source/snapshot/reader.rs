@@ -18,14 +18,14 @@ use tidemill_connect_api::ConnectorError;
 use tokio::sync::{Mutex, mpsc};
 
 use super::copy_text;
-use super::ranges::{Range, Ranges, StoredTable};
+use super::ranges::{RemainingRanges, SnapshotRange, StoredTable};
 use crate::postgres::connection::{catalog_failure, execute, failure, quoted};
-use crate::postgres::source::catalog::Catalog;
-use crate::postgres::source::config::options::Options;
+use crate::postgres::source::catalog::SourceCatalog;
+use crate::postgres::source::config::options::SourceOptions;
 use crate::postgres::source::config::selection::TableName;
 use crate::postgres::source::config::selection::patterns;
-use crate::postgres::source::events::row::Row;
-use crate::postgres::source::events::table::Table;
+use crate::postgres::source::events::row::RowValues;
+use crate::postgres::source::events::table::TableSchema;
 use crate::postgres::source::position::{NextRows, SnapshotPosition};
 use crate::postgres::source::replication::connection::{ExportedSnapshot, PARAMETERS};
 use crate::postgres::source::replication::pgoutput::Cell;
@@ -38,8 +38,8 @@ const MAX_PORTIONS: usize = 8;
 
 /// Consecutive rows of a table.
 pub(crate) struct Portion {
-    pub(crate) table: Arc<Table>,
-    pub(crate) rows: Vec<Row>,
+    pub(crate) table: Arc<TableSchema>,
+    pub(crate) rows: Vec<RowValues>,
     /// The resume position, if the portion ends a range.
     pub(crate) next: Option<NextRows>,
     pub(super) is_first_of_table: bool,
@@ -71,21 +71,21 @@ pub(crate) struct Snapshot {
 }
 
 struct RangeRows {
-    range: Range,
+    range: SnapshotRange,
     rows: mpsc::Receiver<Result<ReadRows, ConnectorError>>,
 }
 
 /// Rows of a range. If the channel closes before `is_last`, the reader has died.
 struct ReadRows {
-    table: Arc<Table>,
-    rows: Vec<Row>,
+    table: Arc<TableSchema>,
+    rows: Vec<RowValues>,
     is_last: bool,
 }
 
 impl Snapshot {
     /// Imports the snapshot `exported` and prepares to read from the position `from`.
     pub(crate) async fn open(
-        options: &Arc<Options>,
+        options: &Arc<SourceOptions>,
         exported: ExportedSnapshot,
         from: &SnapshotPosition,
     ) -> Result<Self, ConnectorError> {
@@ -95,7 +95,7 @@ impl Snapshot {
         let restricted = first.catalog.restricted_reads(&tables, options).await?;
         let overrides = options.snapshot.statements.iter();
         let overrides = overrides.map(|(table, statement)| (table.clone(), format!("({statement}) AS rows")));
-        let ranges = Ranges::new(tables, restricted.into_iter().chain(overrides).collect(), from);
+        let ranges = RemainingRanges::new(tables, restricted.into_iter().chain(overrides).collect(), from);
         let tables = ranges.tables().len();
         let blocks = ranges.blocks();
         let count = options.snapshot.readers;
@@ -192,15 +192,15 @@ impl Snapshot {
 
 /// The work queue shared by the readers.
 struct RangeQueue {
-    ranges: Ranges,
+    ranges: RemainingRanges,
     /// The index and description of the most recently started table.
-    table: Option<(usize, Description)>,
+    table: Option<(usize, SnapshotTable)>,
     begun: mpsc::Sender<RangeRows>,
 }
 
 impl RangeQueue {
     /// Claims the next range. Returns `None` at the end, or if the snapshot was dropped.
-    async fn begin(&mut self) -> Option<(Range, mpsc::Sender<Result<ReadRows, ConnectorError>>)> {
+    async fn begin(&mut self) -> Option<(SnapshotRange, mpsc::Sender<Result<ReadRows, ConnectorError>>)> {
         let range = self.ranges.next()?;
         let (sender, rows) = mpsc::channel(MAX_PORTIONS);
         self.begun.send(RangeRows { range: range.clone(), rows }).await.ok()?;
@@ -209,8 +209,8 @@ impl RangeQueue {
 }
 
 #[derive(Clone)]
-struct Description {
-    table: Arc<Table>,
+struct SnapshotTable {
+    table: Arc<TableSchema>,
     /// The quoted, comma-separated column list.
     columns: Arc<str>,
     /// The row filter of the publication.
@@ -220,12 +220,15 @@ struct Description {
 }
 
 struct RangeReader {
-    catalog: Catalog,
-    options: Arc<Options>,
+    catalog: SourceCatalog,
+    options: Arc<SourceOptions>,
 }
 
 impl RangeReader {
-    async fn connect(options: &Arc<Options>, exported: &ExportedSnapshot) -> Result<Self, ConnectorError> {
+    async fn connect(
+        options: &Arc<SourceOptions>,
+        exported: &ExportedSnapshot,
+    ) -> Result<Self, ConnectorError> {
         let action = "start the snapshot";
         let connected = options.server.connect(&options.application_name(), &PARAMETERS).await;
         let mut connection = connected.map_err(|error| failure(action, error))?;
@@ -234,7 +237,7 @@ impl RangeReader {
             exported.name
         );
         execute(&mut connection, begin).await.map_err(|error| failure(action, error))?;
-        Ok(Self { catalog: Catalog::new(connection, options).await?, options: Arc::clone(options) })
+        Ok(Self { catalog: SourceCatalog::new(connection, options).await?, options: Arc::clone(options) })
     }
 
     async fn first_unseen(&mut self) -> Result<u64, ConnectorError> {
@@ -282,8 +285,8 @@ impl RangeReader {
     async fn describe(
         &mut self,
         work: &mut RangeQueue,
-        range: &Range,
-    ) -> Result<Description, ConnectorError> {
+        range: &SnapshotRange,
+    ) -> Result<SnapshotTable, ConnectorError> {
         if let Some((table, description)) = &work.table
             && *table == range.table
         {
@@ -297,15 +300,15 @@ impl RangeReader {
             publication::restriction(&mut self.catalog.connection, &self.options, &published.name);
         let filter = restriction.await?.filter;
         let description =
-            Description { table: Arc::new(table), columns: columns.join(", ").into(), filter, relations };
+            SnapshotTable { table: Arc::new(table), columns: columns.join(", ").into(), filter, relations };
         work.table = Some((range.table, description.clone()));
         Ok(description)
     }
 
     async fn read(
         &mut self,
-        range: &Range,
-        Description { table, columns, filter, relations }: &Description,
+        range: &SnapshotRange,
+        SnapshotTable { table, columns, filter, relations }: &SnapshotTable,
         output: &mpsc::Sender<Result<ReadRows, ConnectorError>>,
     ) -> Result<(), ConnectorError> {
         let from = match filter {
@@ -357,7 +360,7 @@ impl RangeReader {
 /// Converts `COPY` lines to rows on a blocking thread, in parallel with other readers. The result is marked
 /// as the last of its range.
 async fn rows(
-    table: &Arc<Table>,
+    table: &Arc<TableSchema>,
     lines: Vec<Bytes>,
     skips_failures: bool,
 ) -> Result<ReadRows, ConnectorError> {
@@ -371,7 +374,11 @@ async fn rows(
 }
 
 /// Converts a `COPY` line to a row. An invalid row fails the task, or is skipped if `skips_failures` is set.
-pub(crate) fn row(table: &Table, line: &[u8], skips_failures: bool) -> Result<Option<Row>, ConnectorError> {
+pub(crate) fn row(
+    table: &TableSchema,
+    line: &[u8],
+    skips_failures: bool,
+) -> Result<Option<RowValues>, ConnectorError> {
     // An empty line is a row without columns, or a single empty string.
     let empty = || (line == b"\n" && table.width() == 1).then(|| Ok(Cell::Text("".into())));
     match table.convert(&|table| table.row(copy_text::cells(line).chain(empty()), None)) {

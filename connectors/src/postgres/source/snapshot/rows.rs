@@ -6,15 +6,15 @@ use tidemill_connect_api::ConnectorError;
 
 use super::progress::SnapshotProgress;
 use super::reader::{Portion, Snapshot};
-use crate::postgres::source::events::records::{Change, Records};
-use crate::postgres::source::events::source_block::Origin;
-use crate::postgres::source::events::table::Table;
+use crate::postgres::source::events::records::{CapturedChange, RecordBuffer};
+use crate::postgres::source::events::source_block::ChangeOrigin;
+use crate::postgres::source::events::table::TableSchema;
 use crate::postgres::source::position::NextRows;
 
 /// The task's snapshot phase.
 pub(crate) struct RowReader {
     snapshot: Snapshot,
-    origin: Origin,
+    origin: ChangeOrigin,
     is_begun: bool,
     /// Rows read from the current table.
     rows: usize,
@@ -24,7 +24,8 @@ pub(crate) struct RowReader {
 impl RowReader {
     /// `now_ms` becomes the source timestamp of all records. `now` is monotonic.
     pub(crate) fn new(snapshot: Snapshot, now_ms: i64, now: Duration) -> Self {
-        let origin = Origin { timestamp_us: now_ms * 1000, lsn: snapshot.lsn, ..Origin::default() };
+        let origin =
+            ChangeOrigin { timestamp_us: now_ms * 1000, lsn: snapshot.lsn, ..ChangeOrigin::default() };
         let progress = SnapshotProgress::new(snapshot.tables, snapshot.blocks, now);
         Self { snapshot, origin, is_begun: false, rows: 0, progress }
     }
@@ -44,8 +45,8 @@ impl RowReader {
     /// resumed, because its rows could then be sent twice.
     pub(crate) async fn read(
         &mut self,
-        records: &mut Records,
-        replaces: impl Fn(&Table) -> bool,
+        records: &mut RecordBuffer,
+        replaces: impl Fn(&TableSchema) -> bool,
     ) -> Result<Option<Option<NextRows>>, ConnectorError> {
         let Some(portion) = self.snapshot.next().await? else { return Ok(None) };
         let Portion { table, rows, next, is_first_of_table, is_last_of_table, blocks, remaining_tables } =
@@ -60,7 +61,7 @@ impl RowReader {
         let is_empty =
             is_first_of_table && is_last_of_table && count == 0 && self.snapshot.is_whole(&table.name);
         if let Some(row) = is_empty.then(|| table.zero_row()).flatten() {
-            records.change(&table, &self.origin, Change::Delete(row));
+            records.change(&table, &self.origin, CapturedChange::Delete(row));
         }
         records.reserve(count);
         for (index, row) in rows.into_iter().enumerate() {
@@ -74,7 +75,7 @@ impl RowReader {
                 _ => "true",
             };
             self.is_begun = true;
-            records.change(&table, &self.origin, Change::Read(row));
+            records.change(&table, &self.origin, CapturedChange::Read(row));
         }
         self.rows = if is_first_of_table { count } else { self.rows + count };
         self.progress.rows += count;

@@ -15,7 +15,7 @@ use serde_json::Value as Json;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Signal {
     /// Starts an incremental snapshot, or a blocking one that suspends streaming.
-    Execute { tables: Vec<String>, conditions: Vec<Condition>, is_blocking: bool },
+    Execute { tables: Vec<String>, conditions: Vec<SnapshotCondition>, is_blocking: bool },
     /// Stops the incremental snapshot of the given tables, or of all if the list is empty.
     Stop(Vec<String>),
     /// Pauses the incremental snapshot.
@@ -26,7 +26,7 @@ pub(crate) enum Signal {
 
 /// A SQL filter for the rows of matching tables.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Condition {
+pub(crate) struct SnapshotCondition {
     pub(crate) table: String,
     pub(crate) sql: String,
 }
@@ -37,9 +37,9 @@ impl fmt::Display for Signal {
             Self::Execute { tables, conditions, is_blocking } => {
                 let kind = if *is_blocking { "blocking" } else { "incremental" };
                 write!(formatter, "execute-snapshot ({kind}) of {}", tables.join(","))?;
-                conditions
-                    .iter()
-                    .try_for_each(|Condition { table, sql }| write!(formatter, "; {table} where {sql}"))
+                conditions.iter().try_for_each(|SnapshotCondition { table, sql }| {
+                    write!(formatter, "; {table} where {sql}")
+                })
             }
             Self::Stop(tables) if tables.is_empty() => write!(formatter, "stop-snapshot"),
             Self::Stop(tables) => write!(formatter, "stop-snapshot of {}", tables.join(",")),
@@ -73,12 +73,13 @@ impl Signal {
 }
 
 /// Reads `additional-conditions`, and Debezium's older `additional-condition`, which applies to all tables.
-fn conditions(data: &Json) -> Vec<Condition> {
+fn conditions(data: &Json) -> Vec<SnapshotCondition> {
     let text = |value: &Json| value.as_str().map(str::to_owned).filter(|text| !text.trim().is_empty());
     let condition = |entry: &Json| {
-        Some(Condition { table: text(&entry["data-collection"])?, sql: text(&entry["filter"])? })
+        Some(SnapshotCondition { table: text(&entry["data-collection"])?, sql: text(&entry["filter"])? })
     };
-    let of_all = text(&data["additional-condition"]).map(|sql| Condition { table: ".*".to_owned(), sql });
+    let of_all =
+        text(&data["additional-condition"]).map(|sql| SnapshotCondition { table: ".*".to_owned(), sql });
     let entries = data["additional-conditions"].as_array().into_iter().flatten();
     entries.filter_map(condition).chain(of_all).collect()
 }
@@ -91,7 +92,7 @@ mod tests {
     fn debezium_signals_are_parsed() {
         let data = r#"{"data-collections": ["public.a"], "type": "INCREMENTAL", "additional-conditions":
             [{"data-collection": "public.a", "filter": "id > 1"}, {"data-collection": "public.b", "filter": ""}]}"#;
-        let condition = Condition { table: "public.a".to_owned(), sql: "id > 1".to_owned() };
+        let condition = SnapshotCondition { table: "public.a".to_owned(), sql: "id > 1".to_owned() };
         let tables = vec!["public.a".to_owned()];
         let execute =
             Signal::Execute { tables: tables.clone(), conditions: vec![condition], is_blocking: false };

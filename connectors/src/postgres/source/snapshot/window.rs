@@ -11,7 +11,7 @@
 
 use std::collections::HashMap;
 
-use crate::postgres::source::events::row::Row;
+use crate::postgres::source::events::row::RowValues;
 use crate::postgres::source::replication::pgoutput::{Cell, RelationColumn, Tuple};
 
 /// The transactions that are visible to a snapshot.
@@ -41,7 +41,7 @@ impl SeenTransactions {
 }
 
 /// The rows of a chunk that have not been emitted yet.
-pub(crate) struct Window {
+pub(crate) struct ChunkWindow {
     /// The OID of the table.
     relation: u32,
     /// The columns of its primary key.
@@ -49,20 +49,20 @@ pub(crate) struct Window {
     seen: SeenTransactions,
     /// No visible transaction was committed after this LSN.
     end_lsn: u64,
-    rows: Vec<Option<Row>>,
+    rows: Vec<Option<RowValues>>,
     /// Indexes into `rows`, by primary key.
     places: HashMap<Vec<String>, usize>,
     is_begun: bool,
 }
 
-impl Window {
+impl ChunkWindow {
     /// Creates a window from a chunk's rows, each paired with its key.
     pub(crate) fn new(
         relation: u32,
         key: Vec<String>,
         seen: SeenTransactions,
         end_lsn: u64,
-        rows: Vec<(Vec<String>, Row)>,
+        rows: Vec<(Vec<String>, RowValues)>,
     ) -> Self {
         let mut places = HashMap::with_capacity(rows.len());
         let keep = |(place, (key, row))| {
@@ -95,11 +95,11 @@ impl Window {
         transaction: Option<u32>,
         relation: u32,
         old: Option<(&[RelationColumn], Tuple<'_>)>,
-    ) -> Vec<Row> {
+    ) -> Vec<RowValues> {
         if relation != self.relation || transaction.is_some_and(|transaction| self.seen.has(transaction)) {
             return Vec::new();
         }
-        let rows: Vec<Row> = match old.and_then(|(columns, row)| self.key_of(columns, row)) {
+        let rows: Vec<RowValues> = match old.and_then(|(columns, row)| self.key_of(columns, row)) {
             Some(key) => {
                 let place = self.places.get(&key);
                 place.and_then(|place| self.rows[*place].take()).into_iter().collect()
@@ -111,7 +111,7 @@ impl Window {
     }
 
     /// Takes the rows that remain.
-    pub(crate) fn take_rows(&mut self) -> Vec<Row> {
+    pub(crate) fn take_rows(&mut self) -> Vec<RowValues> {
         self.rows.iter_mut().filter_map(Option::take).collect()
     }
 
@@ -133,16 +133,16 @@ mod tests {
     use tidemill_connect_api::Value;
 
     use super::*;
-    use crate::postgres::source::replication::pgoutput::{Message, decode};
+    use crate::postgres::source::replication::pgoutput::{PgoutputMessage, decode};
 
-    fn window(rows: &[&str]) -> Window {
+    fn window(rows: &[&str]) -> ChunkWindow {
         let row = |id: &&str| {
-            let row = Row { fields: vec![Value::from(*id)], ..Row::default() };
+            let row = RowValues { fields: vec![Value::from(*id)], ..RowValues::default() };
             (vec![(*id).to_owned()], row)
         };
         let seen = SeenTransactions::read("10:20:12,15").unwrap();
         let rows = rows.iter().map(row).collect();
-        Window::new(7, vec!["id".to_owned()], seen, 1000, rows)
+        ChunkWindow::new(7, vec!["id".to_owned()], seen, 1000, rows)
     }
 
     fn columns(is_identity: bool) -> [RelationColumn; 1] {
@@ -150,12 +150,12 @@ mod tests {
     }
 
     /// Returns the rows that come before a change of row `id`.
-    fn before(window: &mut Window, transaction: u32, id: u8, is_identity: bool) -> Vec<String> {
+    fn before(window: &mut ChunkWindow, transaction: u32, id: u8, is_identity: bool) -> Vec<String> {
         let message = [b"D\0\0\0\x07K\0\x01t\0\0\0\x01".as_slice(), &[id]].concat();
-        let Ok(Message::Delete { relation, old }) = decode(&message) else { panic!("{message:?}") };
+        let Ok(PgoutputMessage::Delete { relation, old }) = decode(&message) else { panic!("{message:?}") };
         let rows =
             window.rows_before(Some(transaction), relation, Some((columns(is_identity).as_slice(), old.row)));
-        let text = |row: Row| match &row.fields[0] {
+        let text = |row: RowValues| match &row.fields[0] {
             Value::String(text) => text.to_string(),
             other => panic!("{other:?}"),
         };

@@ -10,13 +10,13 @@ use crate::InvalidData;
 use crate::avro::{Field, NodeId};
 
 /// The items of an array or the entries of a map. The encoder and the transcoder write them as one block.
-pub(super) struct Items<'d, 'a> {
+pub(super) struct RemainingItems<'d, 'a> {
     decoder: &'d mut Decoder<'a>,
     id: NodeId,
     remaining: i64,
 }
 
-impl<'d, 'a> Items<'d, 'a> {
+impl<'d, 'a> RemainingItems<'d, 'a> {
     pub(super) fn visit<T>(
         decoder: &'d mut Decoder<'a>,
         id: NodeId,
@@ -36,7 +36,7 @@ impl<'d, 'a> Items<'d, 'a> {
     }
 }
 
-impl<'de> SeqAccess<'de> for Items<'_, 'de> {
+impl<'de> SeqAccess<'de> for RemainingItems<'_, 'de> {
     type Error = InvalidData;
 
     fn next_element_seed<S: DeserializeSeed<'de>>(
@@ -47,7 +47,7 @@ impl<'de> SeqAccess<'de> for Items<'_, 'de> {
     }
 }
 
-impl<'de> MapAccess<'de> for Items<'_, 'de> {
+impl<'de> MapAccess<'de> for RemainingItems<'_, 'de> {
     type Error = InvalidData;
 
     fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, InvalidData> {
@@ -94,12 +94,12 @@ impl<'de> Deserializer<'de> for MapKey<'de> {
 }
 
 /// The fields of a record that have not been read.
-pub(super) struct Fields<'d, 'a> {
+pub(super) struct RemainingFields<'d, 'a> {
     decoder: &'d mut Decoder<'a>,
     remaining: &'a [Field],
 }
 
-impl<'d, 'a> Fields<'d, 'a> {
+impl<'d, 'a> RemainingFields<'d, 'a> {
     pub(super) fn visit<V: Visitor<'a>>(
         decoder: &'d mut Decoder<'a>,
         fields: &'a [Field],
@@ -114,7 +114,7 @@ impl<'d, 'a> Fields<'d, 'a> {
     }
 }
 
-impl<'de> MapAccess<'de> for Fields<'_, 'de> {
+impl<'de> MapAccess<'de> for RemainingFields<'_, 'de> {
     type Error = InvalidData;
 
     fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, InvalidData> {
@@ -131,14 +131,14 @@ impl<'de> MapAccess<'de> for Fields<'_, 'de> {
 }
 
 /// A variant of a Rust enum, and the value that holds its data.
-pub(super) struct Variant<'d, 'a> {
+pub(super) struct VariantReader<'d, 'a> {
     name: &'a str,
     content: Datum<'d, 'a>,
     /// Whether the payload names the variant, so that a unit variant may ignore the content.
     is_tagged: bool,
 }
 
-impl<'d, 'a> Variant<'d, 'a> {
+impl<'d, 'a> VariantReader<'d, 'a> {
     /// Creates the variant that stands for the branch of a union.
     pub(super) fn of_branch(name: &'a str, mut content: Datum<'d, 'a>) -> Self {
         content.branches = &[];
@@ -151,7 +151,7 @@ impl<'d, 'a> Variant<'d, 'a> {
     }
 }
 
-impl<'de> EnumAccess<'de> for Variant<'_, 'de> {
+impl<'de> EnumAccess<'de> for VariantReader<'_, 'de> {
     type Error = InvalidData;
     type Variant = Self;
 
@@ -160,7 +160,7 @@ impl<'de> EnumAccess<'de> for Variant<'_, 'de> {
     }
 }
 
-impl<'de> VariantAccess<'de> for Variant<'_, 'de> {
+impl<'de> VariantAccess<'de> for VariantReader<'_, 'de> {
     type Error = InvalidData;
 
     fn unit_variant(self) -> Result<(), InvalidData> {

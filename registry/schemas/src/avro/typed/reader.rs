@@ -4,7 +4,7 @@ use apache_avro::Uuid;
 use serde::de::value::SeqDeserializer;
 use serde::de::{Deserializer, IntoDeserializer, Visitor};
 
-use super::containers::{Fields, Items, Variant};
+use super::containers::{RemainingFields, RemainingItems, VariantReader};
 use crate::InvalidData;
 use crate::avro::json_values::decimal_text;
 use crate::avro::{AvroSchema, Kind, Node, NodeId, Reader};
@@ -142,9 +142,13 @@ impl<'de> Deserializer<'de> for Datum<'_, 'de> {
             Kind::Float => visitor.visit_f32(f32::from_le_bytes(input.array()?)),
             Kind::Double => visitor.visit_f64(f64::from_le_bytes(input.array()?)),
             Kind::String | Kind::Enum(_) => visitor.visit_borrowed_str(self.symbol()?),
-            Kind::Array(items) => Items::visit(self.decoder, *items, |items| visitor.visit_seq(items)),
-            Kind::Map(values) => Items::visit(self.decoder, *values, |entries| visitor.visit_map(entries)),
-            Kind::Record(fields) => Fields::visit(self.decoder, fields, visitor),
+            Kind::Array(items) => {
+                RemainingItems::visit(self.decoder, *items, |items| visitor.visit_seq(items))
+            }
+            Kind::Map(values) => {
+                RemainingItems::visit(self.decoder, *values, |entries| visitor.visit_map(entries))
+            }
+            Kind::Record(fields) => RemainingFields::visit(self.decoder, fields, visitor),
             Kind::Union(_) => Err(InvalidData::new("a union contains a union")),
             _ if self.node.decimal_scale().is_some() => {
                 self.decoder.has_used_decimal_form = true;
@@ -267,7 +271,7 @@ impl<'de> Deserializer<'de> for Datum<'_, 'de> {
         visitor: V,
     ) -> Result<V::Value, InvalidData> {
         match self.node.kind {
-            Kind::Null => Fields::visit(self.decoder, &[], visitor),
+            Kind::Null => RemainingFields::visit(self.decoder, &[], visitor),
             _ => self.deserialize_any(visitor),
         }
     }
@@ -279,14 +283,14 @@ impl<'de> Deserializer<'de> for Datum<'_, 'de> {
         visitor: V,
     ) -> Result<V::Value, InvalidData> {
         if let Some(name) = self.variant_of_branch(variants) {
-            return visitor.visit_enum(Variant::of_branch(name, self));
+            return visitor.visit_enum(VariantReader::of_branch(name, self));
         }
         match &self.node.kind {
             Kind::Record(fields) if fields.first().is_some_and(|field| field.name == "type") => {
                 let name = self.decoder.value(fields[0].node)?.symbol()?;
                 let value = match fields.get(1) {
                     Some(content) => {
-                        visitor.visit_enum(Variant::tagged(name, self.decoder.value(content.node)?))?
+                        visitor.visit_enum(VariantReader::tagged(name, self.decoder.value(content.node)?))?
                     }
                     None => visitor.visit_enum(name.into_deserializer())?,
                 };

@@ -13,7 +13,7 @@ use crate::InvalidData;
 use crate::avro::json_values::{decimal_bytes, decimal_text};
 use crate::avro::{AvroSchema, Field, Kind, Node, NodeId, write_bytes, write_long};
 
-type Members<'a> = BTreeMap<&'a str, &'a Value>;
+type MembersByName<'a> = BTreeMap<&'a str, &'a Value>;
 
 pub(super) struct Encoder<'a> {
     pub(super) schema: &'a AvroSchema,
@@ -23,13 +23,13 @@ pub(super) struct Encoder<'a> {
 }
 
 /// A variant of a Rust enum that has data.
-struct Variant<'a> {
+struct DataVariant<'a> {
     position: usize,
     name: &'a str,
     content: &'a Value,
 }
 
-impl<'a> Variant<'a> {
+impl<'a> DataVariant<'a> {
     fn of(value: &'a Value) -> Option<Self> {
         let Value::Record(fields) = value else { return None };
         let [(_, Value::Enum(position, name)), (_, content)] = &fields[..] else { return None };
@@ -94,7 +94,7 @@ impl Encoder<'_> {
         }
     }
 
-    fn map(&mut self, values: NodeId, members: &Members<'_>) -> Result<(), InvalidData> {
+    fn map(&mut self, values: NodeId, members: &MembersByName<'_>) -> Result<(), InvalidData> {
         self.begin_block(members.len());
         for (key, value) in members {
             write_bytes(key.as_bytes(), self.output);
@@ -104,7 +104,7 @@ impl Encoder<'_> {
         Ok(())
     }
 
-    fn record(&mut self, fields: &[Field], mut members: Members<'_>) -> Result<(), InvalidData> {
+    fn record(&mut self, fields: &[Field], mut members: MembersByName<'_>) -> Result<(), InvalidData> {
         let values: Vec<_> = fields.iter().map(|field| members.remove(field.name.as_str())).collect();
         if let Some((name, _)) =
             members.iter().find(|(_, value)| !self.is_lenient && *unwrapped(value) != Value::Null)
@@ -134,7 +134,7 @@ impl Encoder<'_> {
             |index: &usize| matches!((&node_at(index).kind, value), (Kind::Fixed(_), Value::Fixed(..)));
         attempts
             .sort_by_key(|(index, _)| (!is_fixed(index), !has_type(node_at(index), value), is_null(index)));
-        if let Some(Variant { position, name, content }) = Variant::of(value) {
+        if let Some(DataVariant { position, name, content }) = DataVariant::of(value) {
             let is_optional = matches!(wrapped, Value::Union(..));
             let mut counted = (0..branches.len()).filter(|index| !(is_optional && is_null(index)));
             if let Some(named) = (0..branches.len()).find(|index| node_at(index).simple_name() == name) {
@@ -177,7 +177,7 @@ fn has_type(node: &Node, value: &Value) -> bool {
 }
 
 /// The keys are sorted, so that equal maps have equal bytes.
-fn members(value: &Value) -> Option<Members<'_>> {
+fn members(value: &Value) -> Option<MembersByName<'_>> {
     match value {
         Value::Record(fields) => Some(fields.iter().map(|(name, value)| (name.as_str(), value)).collect()),
         Value::Map(entries) => Some(entries.iter().map(|(name, value)| (name.as_str(), value)).collect()),
