@@ -39,7 +39,7 @@ pub(crate) fn write(text: &(impl AsRef<[u8]> + ?Sized)) -> anyhow::Result<()> {
     }
 }
 
-fn table<R: Row>(rows: &[R]) -> String {
+pub(crate) fn table<R: Row>(rows: &[R]) -> String {
     aligned(R::TITLES, rows.iter().map(R::cells))
 }
 

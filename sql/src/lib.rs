@@ -8,7 +8,7 @@
 //! `tidemill-sql-ksql` ksqlDB's dialect, `tidemill-sql-standard` standard SQL, and `tidemill-sql-views` materialized views.
 //!
 //! Here, `session` applies statements to a catalog, and `server` stores them and runs their queries on a cluster. `rest` and
-//! `postgres` are its protocols.
+//! `postgres` are its protocols, and `responses` has the types that they send.
 
 // The proof that a response body is `Send` descends through the server's context into the HTTP client.
 #![recursion_limit = "256"]
@@ -21,6 +21,8 @@
 pub mod fuzzing;
 mod postgres;
 mod reference;
+#[doc(hidden)]
+pub mod responses;
 mod rest;
 mod server;
 mod session;

@@ -4,9 +4,8 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use reedline::{Completer, Span, Suggestion};
-use serde_json::Value as Json;
+use tidemill_sql::responses::Entity;
 
-use super::rendering::items;
 use super::request::{Settings, SqlClient};
 use super::script;
 
@@ -64,22 +63,27 @@ impl ServerNames {
     fn of(service: &SqlClient) -> Self {
         let mut known = Self::default();
         for answer in service.execute(LIST_NAMES, &Settings::default()).unwrap_or_default() {
-            for source in items(&answer["sourceDescriptions"]) {
-                known.sources.extend(name(source));
-                known.others.extend(items(&source["fields"]).filter_map(name));
+            match answer.parsed.entity {
+                Entity::SourceDescriptions { source_descriptions } => {
+                    for source in source_descriptions {
+                        known.sources.push(identifier(&source.name));
+                        known.others.extend(source.fields.iter().map(|field| identifier(&field.name)));
+                    }
+                }
+                Entity::FunctionNames { functions } => {
+                    known.others.extend(functions.iter().map(|function| identifier(&function.name)));
+                }
+                _ => {}
             }
-            known.others.extend(items(&answer["functions"]).filter_map(name));
         }
         known
     }
 }
 
-/// Returns the name of an entity as a SQL identifier, in backquotes if it would otherwise be uppercased or
-/// invalid.
-fn name(described: &Json) -> Option<String> {
-    let name = described["name"].as_str()?;
+/// Returns a name as a SQL identifier, in backquotes if it would otherwise be uppercased or invalid.
+fn identifier(name: &str) -> String {
     let is_plain = |character: char| matches!(character, 'A'..='Z' | '0'..='9' | '_');
-    Some(if name.chars().all(is_plain) { name.to_owned() } else { format!("`{name}`") })
+    if name.chars().all(is_plain) { name.to_owned() } else { format!("`{name}`") }
 }
 
 /// Returns the start offset of the last word in `text`, and its completions.

@@ -1,238 +1,298 @@
 //! Formats the responses to statements other than queries (ksqlDB's entities) as text and tables.
 
-use serde_json::Value as Json;
+use tidemill_sql::responses::{
+    ArgumentInfo, ConnectorPlugin, ConnectorSummary, Entity, FieldInfo, FunctionDescription, FunctionSummary,
+    OverloadInfo, PropertyInfo, QueryDescription, QuerySummary, SchemaAssertion, SchemaInfo,
+    SourceDescription, SourceSummary, TopicInfo, VariableInfo, ViewInfo,
+};
 
+use super::request::ReceivedResponse;
 use crate::arguments::OutputFormat;
-use crate::output::{aligned, printable};
+use crate::output::{Row, aligned, or_dash, printable, table};
 
-/// Column titles, each with the JSON field that it shows.
-type Columns = &'static [(&'static str, &'static str)];
-
-const SOURCES: Columns = &[
-    ("NAME", "name"),
-    ("TOPIC", "topic"),
-    ("KEYS", "keyFormat"),
-    ("VALUES", "valueFormat"),
-    ("WINDOWED", "isWindowed"),
-];
-const SETTINGS: Columns = &[("NAME", "name"), ("VALUE", "value")];
-
-/// List responses: the `@type`, the field that holds the list, and its columns.
-const LISTS: [(&str, &str, Columns); 11] = [
-    (
-        "materialized_views",
-        "views",
-        &[
-            ("NAME", "name"),
-            ("STATE", "state"),
-            ("PROGRESS", "progress"),
-            ("SOURCE LAG", "sourceLag"),
-            ("INTERNAL LAG", "internalLag"),
-            ("QUERY", "queryId"),
-        ],
-    ),
-    ("streams", "streams", SOURCES),
-    ("tables", "tables", SOURCES),
-    (
-        "queries",
-        "queries",
-        &[
-            ("ID", "id"),
-            ("TYPE", "queryType"),
-            ("STATE", "state"),
-            ("WRITES", "sinks"),
-            ("STATEMENT", "queryString"),
-        ],
-    ),
-    ("kafka_topics", "topics", &[("NAME", "name"), ("REPLICAS OF EACH PARTITION", "replicaInfo")]),
-    (
-        "kafka_topics_extended",
-        "topics",
-        &[
-            ("NAME", "name"),
-            ("REPLICAS OF EACH PARTITION", "replicaInfo"),
-            ("CONSUMERS", "consumerCount"),
-            ("GROUPS", "consumerGroupCount"),
-        ],
-    ),
-    ("function_names", "functions", &[("NAME", "name"), ("TYPE", "type"), ("CATEGORY", "category")]),
-    ("properties", "properties", SETTINGS),
-    ("variables", "variables", SETTINGS),
-    (
-        "connector_list",
-        "connectors",
-        &[("NAME", "name"), ("TYPE", "type"), ("CLASS", "className"), ("STATE", "state")],
-    ),
-    (
-        "connector_plugins_list",
-        "connectorsPlugins",
-        &[("CLASS", "className"), ("TYPE", "type"), ("VERSION", "version")],
-    ),
-];
-
-/// Formats one response entity.
-pub(super) fn entity(entity: &Json, format: OutputFormat) -> String {
+/// Formats one response entity. The JSON formats, and an entity without a text form, show what the server sent.
+pub(super) fn entity(response: &ReceivedResponse, format: OutputFormat) -> String {
+    let indented = || format!("{:#}\n", response.json);
     match format {
-        OutputFormat::Table => text(entity),
-        OutputFormat::Json => format!("{entity:#}\n"),
-        OutputFormat::Jsonl => format!("{entity}\n"),
+        OutputFormat::Table => text(&response.parsed.entity).unwrap_or_else(indented),
+        OutputFormat::Json => indented(),
+        OutputFormat::Jsonl => format!("{}\n", response.json),
     }
 }
 
-/// Returns the elements of an array, or no elements for any other value.
-pub(super) fn items(json: &Json) -> impl Iterator<Item = &Json> {
-    json.as_array().into_iter().flatten()
+fn text(entity: &Entity) -> Option<String> {
+    Some(match entity {
+        Entity::Streams { streams: sources } | Entity::Tables { tables: sources } => table(sources),
+        Entity::MaterializedViews { views } => table(views),
+        Entity::Queries { queries } => table(queries),
+        Entity::KafkaTopics { topics } => table(topics),
+        Entity::KafkaTopicsExtended { topics } => extended_topics(topics),
+        Entity::FunctionNames { functions } => table(functions),
+        Entity::Properties(list) => table(&list.properties),
+        Entity::Variables { variables } => table(variables),
+        Entity::ConnectorList { connectors } => table(connectors),
+        Entity::ConnectorPluginsList { plugins } => table(plugins),
+        Entity::TypeList(list) => {
+            let rows = list.types.iter().map(|(name, schema)| vec![printable(name), sql_type(schema)]);
+            aligned(&["NAME", "TYPE"], rows)
+        }
+        Entity::SourceDescription { source_description } => source(source_description),
+        Entity::SourceDescriptions { source_descriptions } => {
+            source_descriptions.iter().map(source).collect::<Vec<_>>().join("\n")
+        }
+        Entity::QueryDescription { query_description } => query(query_description),
+        Entity::QueryDescriptions { query_descriptions } => {
+            query_descriptions.iter().map(query).collect::<Vec<_>>().join("\n")
+        }
+        Entity::DescribeFunction(description) => function(description),
+        Entity::ShowCreate { statement, .. } => {
+            statement.lines().map(|line| printable(line) + "\n").collect()
+        }
+        Entity::CurrentStatus(status) => format!("{}\n", cell(&status.command_status.message)),
+        Entity::Warning(warning) => format!("{}\n", cell(&warning.message)),
+        Entity::AssertTopic(assertion) => {
+            format!("Topic {} {}\n", cell(&assertion.topic_name), existence(assertion.exists))
+        }
+        Entity::AssertSchema(assertion) => schema_assertion(assertion),
+        Entity::ConnectorInfo(connector) => {
+            format!("Created connector {}\n", optional_cell(connector.name()))
+        }
+        Entity::DropConnector(connector) => {
+            format!("Dropped connector {}\n", cell(&connector.connector_name))
+        }
+        Entity::ConnectorDescription(_) | Entity::Unknown {} => return None,
+    })
 }
 
-fn text(entity: &Json) -> String {
-    let kind = entity["@type"].as_str().unwrap_or_default();
-    if let Some((_, list, columns)) = LISTS.iter().find(|(known, ..)| *known == kind) {
-        let titles: Vec<&str> = columns.iter().map(|(title, _)| *title).collect();
-        let cells = |row: &Json| columns.iter().map(|(_, field)| cell(&row[*field])).collect::<Vec<String>>();
-        return aligned(&titles, items(&entity[*list]).map(cells));
+fn one_line(text: &str) -> String {
+    printable(&text.split_whitespace().collect::<Vec<_>>().join(" "))
+}
+
+/// Formats a member that is empty only if the server did not send it.
+fn cell(text: &str) -> String {
+    if text.is_empty() { "-".to_owned() } else { one_line(text) }
+}
+
+fn optional_cell(text: Option<&str>) -> String {
+    or_dash(text.map(one_line))
+}
+
+impl Row for SourceSummary {
+    const TITLES: &'static [&'static str] = &["NAME", "TOPIC", "KEYS", "VALUES", "WINDOWED"];
+
+    fn cells(&self) -> Vec<String> {
+        let windowed = or_dash(self.is_windowed.map(|is_windowed| if is_windowed { "yes" } else { "no" }));
+        vec![cell(&self.name), cell(&self.topic), cell(&self.key_format), cell(&self.value_format), windowed]
     }
-    match kind {
-        "currentStatus" => format!("{}\n", cell(&entity["commandStatus"]["message"])),
-        "sourceDescription" => source(&entity["sourceDescription"]),
-        "source_descriptions" => {
-            items(&entity["sourceDescriptions"]).map(source).collect::<Vec<_>>().join("\n")
-        }
-        "queryDescription" => query(&entity["queryDescription"]),
-        "query_descriptions" => items(&entity["queryDescriptions"]).map(query).collect::<Vec<_>>().join("\n"),
-        "warning_entity" => format!("{}\n", cell(&entity["message"])),
-        "assert_topic" => format!("Topic {} {}\n", cell(&entity["topicName"]), existence(entity)),
-        "assert_schema" => {
-            let given = ["subject", "id"].into_iter().filter(|name| !entity[name].is_null());
-            let given: Vec<String> = given.map(|name| format!("{name} {}", cell(&entity[name]))).collect();
-            format!("Schema with {} {}\n", given.join(" and "), existence(entity))
-        }
-        "connector_info" => format!("Created connector {}\n", cell(&entity["info"]["name"])),
-        "drop_connector" => format!("Dropped connector {}\n", cell(&entity["connectorName"])),
-        "describe_function" => function(entity),
-        "show_create" => entity["statement"]
-            .as_str()
-            .unwrap_or_default()
-            .lines()
-            .map(|line| printable(line) + "\n")
-            .collect(),
-        "type_list" => {
-            let types = entity["types"].as_object().into_iter().flatten();
-            aligned(&["NAME", "TYPE"], types.map(|(name, schema)| vec![printable(name), sql_type(schema)]))
-        }
-        _ => format!("{entity:#}\n"),
+}
+
+impl Row for ViewInfo {
+    const TITLES: &'static [&'static str] =
+        &["NAME", "STATE", "PROGRESS", "SOURCE LAG", "INTERNAL LAG", "QUERY"];
+
+    fn cells(&self) -> Vec<String> {
+        vec![
+            cell(&self.name),
+            cell(&self.state),
+            cell(&self.progress),
+            self.source_lag.to_string(),
+            self.internal_lag.to_string(),
+            cell(&self.query_id),
+        ]
+    }
+}
+
+impl Row for QuerySummary {
+    const TITLES: &'static [&'static str] = &["ID", "TYPE", "STATE", "WRITES", "STATEMENT"];
+
+    fn cells(&self) -> Vec<String> {
+        let sinks = one_line(&self.sinks.join(", "));
+        vec![cell(&self.id), cell(&self.query_type), cell(&self.state), sinks, cell(&self.query_string)]
+    }
+}
+
+impl Row for TopicInfo {
+    const TITLES: &'static [&'static str] = &["NAME", "REPLICAS OF EACH PARTITION"];
+
+    fn cells(&self) -> Vec<String> {
+        let replicas: Vec<String> = self.replica_info.iter().map(ToString::to_string).collect();
+        vec![cell(&self.name), replicas.join(", ")]
+    }
+}
+
+fn extended_topics(topics: &[TopicInfo]) -> String {
+    let cells = |topic: &TopicInfo| {
+        [topic.cells(), vec![or_dash(topic.consumer_count), or_dash(topic.consumer_group_count)]].concat()
+    };
+    aligned(&[TopicInfo::TITLES, &["CONSUMERS", "GROUPS"]].concat(), topics.iter().map(cells))
+}
+
+impl Row for FunctionSummary {
+    const TITLES: &'static [&'static str] = &["NAME", "TYPE", "CATEGORY"];
+
+    fn cells(&self) -> Vec<String> {
+        vec![cell(&self.name), cell(&self.kind), one_line(&self.category)]
+    }
+}
+
+impl Row for PropertyInfo {
+    const TITLES: &'static [&'static str] = &["NAME", "VALUE"];
+
+    fn cells(&self) -> Vec<String> {
+        vec![cell(&self.name), optional_cell(self.value.as_deref())]
+    }
+}
+
+impl Row for VariableInfo {
+    const TITLES: &'static [&'static str] = &["NAME", "VALUE"];
+
+    fn cells(&self) -> Vec<String> {
+        vec![cell(&self.name), one_line(&self.value)]
+    }
+}
+
+impl Row for ConnectorSummary {
+    const TITLES: &'static [&'static str] = &["NAME", "TYPE", "CLASS", "STATE"];
+
+    fn cells(&self) -> Vec<String> {
+        vec![
+            cell(&self.name),
+            optional_cell(self.kind.as_deref()),
+            optional_cell(self.class_name.as_deref()),
+            cell(&self.state),
+        ]
+    }
+}
+
+impl Row for ConnectorPlugin {
+    const TITLES: &'static [&'static str] = &["CLASS", "TYPE", "VERSION"];
+
+    fn cells(&self) -> Vec<String> {
+        vec![
+            optional_cell(self.class_name.as_deref()),
+            optional_cell(self.kind.as_deref()),
+            optional_cell(self.version.as_deref()),
+        ]
     }
 }
 
 /// Returns the outcome of an `ASSERT` statement.
-fn existence(entity: &Json) -> &'static str {
-    if entity["exists"] == true { "exists" } else { "does not exist" }
+fn existence(exists: bool) -> &'static str {
+    if exists { "exists" } else { "does not exist" }
 }
 
-/// Formats a value on one line.
-fn cell(value: &Json) -> String {
-    match value {
-        Json::Null => "-".to_owned(),
-        Json::Bool(true) => "yes".to_owned(),
-        Json::Bool(false) => "no".to_owned(),
-        Json::String(text) => printable(&text.split_whitespace().collect::<Vec<_>>().join(" ")),
-        Json::Array(values) => values.iter().map(cell).collect::<Vec<_>>().join(", "),
-        other => other.to_string(),
-    }
+fn schema_assertion(assertion: &SchemaAssertion) -> String {
+    let subject = assertion.subject.as_deref().map(|subject| format!("subject {}", one_line(subject)));
+    let id = assertion.id.map(|id| format!("id {id}"));
+    let given: Vec<String> = subject.into_iter().chain(id).collect();
+    format!("Schema with {} {}\n", given.join(" and "), existence(assertion.exists))
 }
 
 /// `STREAM ORDERS on topic orders, keys KAFKA, values JSON`, its columns, and the queries that write and read it.
-fn source(described: &Json) -> String {
-    let [kind, name, topic, keys, values] =
-        ["type", "name", "topic", "keyFormat", "valueFormat"].map(|field| cell(&described[field]));
-    let queries = |field: &str, verb: &str| -> String {
-        let queries = items(&described[field]);
-        queries
-            .map(|query| format!("{verb} by {}: {}\n", cell(&query["id"]), cell(&query["queryString"])))
-            .collect()
+fn source(described: &SourceDescription) -> String {
+    let queries = |queries: &[QuerySummary], verb: &str| -> String {
+        let line =
+            |query: &QuerySummary| format!("{verb} by {}: {}\n", cell(&query.id), cell(&query.query_string));
+        queries.iter().map(line).collect()
     };
-    format!(
-        "{kind} {name} on topic {topic}, keys {keys}, values {values}\n{}{}{}{}",
-        columns(described),
+    let title = format!(
+        "{} {} on topic {}, keys {}, values {}\n",
+        cell(&described.kind),
+        cell(&described.name),
+        cell(&described.topic),
+        cell(&described.key_format),
+        cell(&described.value_format)
+    );
+    [
+        title,
+        columns(&described.fields),
         details(described),
-        queries("writeQueries", "written"),
-        queries("readQueries", "read")
-    )
+        queries(&described.write_queries, "written"),
+        queries(&described.read_queries, "read"),
+    ]
+    .concat()
 }
 
 /// Formats the part that `EXTENDED` adds: partitions, statistics and the offsets of the queries that write
 /// the source.
-fn details(described: &Json) -> String {
-    if described["extended"] != true {
+fn details(described: &SourceDescription) -> String {
+    if !described.extended {
         return String::new();
     }
     let mut offsets: Vec<Vec<String>> = Vec::new();
-    for topic in items(&described["queryOffsetSummaries"]).flat_map(|group| items(&group["topicSummaries"])) {
-        for partition in items(&topic["offsets"]) {
-            let figures = ["partition", "logStartOffset", "consumerOffset", "logEndOffset"];
-            let figures = figures.iter().map(|field| cell(&partition[*field]));
-            offsets.push(std::iter::once(cell(&topic["kafkaTopic"])).chain(figures).collect());
+    for topic in described.query_offset_summaries.iter().flat_map(|group| &group.topic_summaries) {
+        for partition in &topic.offsets {
+            offsets.push(vec![
+                cell(&topic.kafka_topic),
+                partition.partition.to_string(),
+                or_dash(partition.log_start_offset),
+                partition.consumer_offset.to_string(),
+                partition.log_end_offset.to_string(),
+            ]);
         }
     }
-    let [partitions, replicas, statistics, errors] =
-        ["partitions", "replication", "statistics", "errorStats"].map(|field| cell(&described[field]));
-    let counted = format!("partitions: {partitions} replicas: {replicas}\n{statistics} {errors}\n");
+    let counted = format!(
+        "partitions: {} replicas: {}\n{} {}\n",
+        described.partitions,
+        described.replication,
+        one_line(&described.statistics),
+        one_line(&described.error_stats)
+    );
     let titles = ["READS", "PARTITION", "FIRST", "COMMITTED", "END"];
     if offsets.is_empty() { counted } else { counted + &aligned(&titles, offsets) }
 }
 
 /// Formats a query's most recent error, statement, columns, plan and topology.
-fn query(described: &Json) -> String {
-    let [id, state, statement, plan, topology] =
-        ["id", "state", "statementText", "executionPlan", "topology"]
-            .map(|field| described[field].as_str().unwrap_or_default().trim_end());
-    let failure = items(&described["queryErrors"]).last();
-    let failure = failure.map(|error| format!("failed: {}\n", cell(&error["errorMessage"])));
-    let text = format!(
-        "{id} {state}\n{}{statement}\n\n{}\n{plan}\n\n{topology}\n",
-        failure.unwrap_or_default(),
-        columns(described)
-    );
+fn query(described: &QueryDescription) -> String {
+    let persistent = described.persistent.as_ref();
+    let id = &described.id;
+    let state = persistent.map_or("", |details| &details.state);
+    let error = persistent.and_then(|details| details.query_errors.last());
+    let failure = error.map(|error| format!("failed: {}\n", cell(&error.error_message))).unwrap_or_default();
+    let statement = described.statement_text.trim_end();
+    let columns = columns(&described.fields);
+    let plan = described.execution_plan.trim_end();
+    let topology = described.topology.trim_end();
+    let text = format!("{id} {state}\n{failure}{statement}\n\n{columns}\n{plan}\n\n{topology}\n");
     text.trim_start().to_owned()
 }
 
 /// The columns of a stream, table or query.
-fn columns(described: &Json) -> String {
-    let cells = |column: &Json| {
-        let kind = format!("{} {}", sql_type(&column["schema"]), column["type"].as_str().unwrap_or_default());
-        vec![cell(&column["name"]), kind.trim_end().to_owned()]
+fn columns(fields: &[FieldInfo]) -> String {
+    let cells = |column: &FieldInfo| {
+        let kind = format!("{} {}", sql_type(&column.schema), column.role.as_deref().unwrap_or_default());
+        vec![cell(&column.name), kind.trim_end().to_owned()]
     };
-    aligned(&["COLUMN", "TYPE"], items(&described["fields"]).map(cells))
+    aligned(&["COLUMN", "TYPE"], fields.iter().map(cells))
 }
 
 /// Formats `ABS (SCALAR): ..` and one line per signature.
-fn function(described: &Json) -> String {
-    let [name, kind, description] = ["name", "type", "description"].map(|field| cell(&described[field]));
-    let call = |call: &Json| {
-        let argument = |argument: &Json| {
-            let more = if argument["isVariadic"] == true { "..." } else { "" };
-            format!("{} {}{more}", cell(&argument["name"]), cell(&argument["type"]))
-        };
-        let arguments: Vec<String> = items(&call["arguments"]).map(argument).collect();
-        let returned = call["returnType"].as_str().unwrap_or_default();
-        format!("{name}({}) {returned}", arguments.join(", ")).trim_end().to_owned() + "\n"
+fn function(described: &FunctionDescription) -> String {
+    let name = cell(&described.name);
+    let argument = |argument: &ArgumentInfo| {
+        let more = if argument.is_variadic { "..." } else { "" };
+        format!("{} {}{more}", one_line(&argument.name), cell(&argument.kind))
     };
-    let calls: String = items(&described["functions"]).map(call).collect();
-    format!("{name} ({kind}): {description}\n{calls}")
+    let call = |overload: &OverloadInfo| {
+        let arguments: Vec<String> = overload.arguments.iter().map(argument).collect();
+        format!("{name}({}) {}", arguments.join(", "), overload.return_type).trim_end().to_owned() + "\n"
+    };
+    let calls: String = described.overloads.iter().map(call).collect();
+    format!("{name} ({}): {}\n{calls}", cell(&described.kind), one_line(&described.description))
 }
 
 /// Formats a schema as a SQL type.
-fn sql_type(schema: &Json) -> String {
-    let member = || sql_type(&schema["memberSchema"]);
-    match schema["type"].as_str().unwrap_or_default() {
+fn sql_type(schema: &SchemaInfo) -> String {
+    let member = || schema.member_schema.as_deref().map(sql_type).unwrap_or_default();
+    match schema.base_name.as_str() {
         "ARRAY" => format!("ARRAY<{}>", member()),
         "MAP" => format!("MAP<STRING, {}>", member()),
         "STRUCT" => {
-            let field = |field: &Json| format!("{} {}", cell(&field["name"]), sql_type(&field["schema"]));
-            format!("STRUCT<{}>", items(&schema["fields"]).map(field).collect::<Vec<_>>().join(", "))
+            let field = |field: &FieldInfo| format!("{} {}", cell(&field.name), sql_type(&field.schema));
+            format!("STRUCT<{}>", schema.fields.iter().flatten().map(field).collect::<Vec<_>>().join(", "))
         }
-        "DECIMAL" => {
-            let parameters = &schema["parameters"];
-            format!("DECIMAL({}, {})", parameters["precision"], parameters["scale"])
+        "DECIMAL" if let Some(decimal) = &schema.parameters => {
+            format!("DECIMAL({}, {})", decimal.precision, decimal.scale)
         }
         other => printable(other),
     }
@@ -240,9 +300,14 @@ fn sql_type(schema: &Json) -> String {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value as Json, json};
+    use tidemill_sql::responses::from_json;
 
     use super::*;
+
+    fn entity(json: &Json, format: OutputFormat) -> String {
+        super::entity(&json.clone().into(), format)
+    }
 
     #[test]
     fn a_list_is_a_table() {
@@ -293,8 +358,8 @@ mod tests {
                         total-messages: 6 dropped-messages: 0 failed-messages: 0\n\
                         READS   PARTITION  FIRST  COMMITTED  END\n\
                         orders  0          1      7          9\n";
-        assert_eq!(details(&described), expected);
-        assert_eq!(details(&json!({})), "");
+        assert_eq!(details(&from_json(&described)), expected);
+        assert_eq!(details(&from_json(&json!({}))), "");
     }
 
     #[test]

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use anyhow::Context;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 use serde_json::{Value as Json, json};
 use tidemill_http::{Client, Method, Request, Response, Timeouts};
+use tidemill_sql::responses::{ErrorBody, QueryFrame, StatementResponse, from_json};
 
 use super::refusal;
 use crate::hint::{StatementError, Unreachable};
@@ -32,38 +32,26 @@ pub(crate) struct Settings {
     pub(super) last_command: Option<i64>,
 }
 
-/// One element of a query response. At most one field is set; an element without any is not shown.
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub(super) struct Part {
-    pub(super) header: Option<Header>,
-    pub(super) row: Option<Row>,
-    /// A warning, for example about skipped or late records.
-    pub(super) warning: Option<String>,
-    error_message: Option<Json>,
+/// One element of a query response.
+#[derive(Debug)]
+pub(super) enum Part {
+    Frame(Box<QueryFrame>),
     /// A line of `PRINT` output, which is not JSON.
-    #[serde(skip)]
-    pub(super) line: Option<String>,
+    Line(String),
 }
 
-#[derive(Debug, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct Header {
-    pub(super) query_id: String,
-    /// `` `ID` STRING, `V` INTEGER ``
-    pub(super) schema: String,
-    /// Indexes of the key columns, by which a row replaces an earlier one. ksqlDB servers omit this field.
-    #[serde(default)]
-    pub(super) key_columns: Vec<usize>,
+/// The response to a statement.
+#[derive(Debug)]
+pub(crate) struct ReceivedResponse {
+    /// All that the server sent, including the members that this release does not know.
+    pub(super) json: Json,
+    pub(super) parsed: StatementResponse,
 }
 
-#[derive(Debug, Deserialize)]
-pub(super) struct Row {
-    /// Unparsed, so that decimals keep their scale.
-    pub(super) columns: Vec<Box<RawValue>>,
-    /// Whether the row was deleted.
-    #[serde(default)]
-    pub(super) tombstone: bool,
+impl From<Json> for ReceivedResponse {
+    fn from(json: Json) -> Self {
+        Self { parsed: from_json(&json), json }
+    }
 }
 
 /// A client for one server.
@@ -120,7 +108,11 @@ impl SqlClient {
     ///
     /// # Errors
     /// Fails if the server is unreachable, or with the server's message if it rejects a statement.
-    pub(crate) fn execute(&self, statements: &str, settings: &Settings) -> anyhow::Result<Vec<Json>> {
+    pub(crate) fn execute(
+        &self,
+        statements: &str,
+        settings: &Settings,
+    ) -> anyhow::Result<Vec<ReceivedResponse>> {
         let mut answer = self.post("/ksql", statements, &settings.request(statements))?;
         let text = answer.text().with_context(|| self.unreachable())?;
         let entities: Vec<Json> = serde_json::from_str(&text).with_context(|| self.unreachable())?;
@@ -128,7 +120,7 @@ impl SqlClient {
         if entities.is_empty() {
             header_warnings(&answer).for_each(|warning| crate::output::warn(&warning));
         }
-        Ok(entities)
+        Ok(entities.into_iter().map(ReceivedResponse::from).collect())
     }
 
     /// Submits a `SET` statement for validation and prints the server's warnings. Returns true if there were
@@ -171,9 +163,9 @@ impl SqlClient {
     pub(crate) fn rows(&self, query: &str) -> anyhow::Result<Vec<String>> {
         let mut rows = Vec::new();
         for part in self.query(query, &Settings::default())? {
-            let part = part?;
-            part.warning.iter().for_each(crate::output::warn);
-            if let Some(row) = part.row {
+            let Part::Frame(frame) = part? else { continue };
+            frame.warning.iter().for_each(crate::output::warn);
+            if let Some(row) = frame.row {
                 rows.push(serde_json::to_string(&row.columns)?);
             }
         }
@@ -195,10 +187,12 @@ impl SqlClient {
         let mut reader = BufReader::new(answer);
         let is_json = reader.fill_buf().with_context(|| self.unreachable())?.starts_with(b"[");
         loop {
-            let part = if is_json { next_object(&mut reader) } else { next_line(&mut reader) };
+            let part = if is_json { next_frame(&mut reader) } else { next_line(&mut reader) };
             let Some(part) = part.with_context(|| self.unreachable())? else { return Ok(()) };
-            if let Some(error) = &part.error_message {
-                let message = error["message"].as_str().unwrap_or("the query failed");
+            if let Part::Frame(frame) = &part
+                && let Some(error) = &frame.error_message
+            {
+                let message = error.message.as_deref().unwrap_or("the query failed");
                 return Err(StatementError::new(refusal::explain(statement, message)).into());
             }
             if parts.send(Ok(part)).is_err() {
@@ -215,9 +209,8 @@ impl SqlClient {
             return Ok(answer);
         }
         let text = answer.text().with_context(|| self.unreachable())?;
-        let error: Json = serde_json::from_str(&text).unwrap_or_default();
         let status = || format!("{} responded with {}", self.url, answer.status);
-        let message = error["message"].as_str().map_or_else(status, str::to_owned);
+        let message = ErrorBody::message_in(&text).unwrap_or_else(status);
         Err(StatementError::new(refusal::explain(statement, &message)).into())
     }
 
@@ -230,8 +223,12 @@ impl SqlClient {
     }
 }
 
+fn next_frame(reader: &mut impl BufRead) -> anyhow::Result<Option<Part>> {
+    Ok(next_object(reader)?.map(|frame| Part::Frame(Box::new(frame))))
+}
+
 /// Reads the next object of a JSON array without waiting for the bytes after it, which may arrive much later.
-fn next_object(reader: &mut impl BufRead) -> anyhow::Result<Option<Part>> {
+fn next_object(reader: &mut impl BufRead) -> anyhow::Result<Option<QueryFrame>> {
     loop {
         match reader.fill_buf()?.first().copied() {
             None => return Ok(None),
@@ -240,13 +237,13 @@ fn next_object(reader: &mut impl BufRead) -> anyhow::Result<Option<Part>> {
             Some(_) => reader.consume(1),
         }
     }
-    Ok(Some(Part::deserialize(&mut serde_json::Deserializer::from_reader(reader))?))
+    Ok(Some(QueryFrame::deserialize(&mut serde_json::Deserializer::from_reader(reader))?))
 }
 
 fn next_line(reader: &mut impl BufRead) -> anyhow::Result<Option<Part>> {
     let mut line = String::new();
     reader.read_line(&mut line)?;
-    Ok((!line.is_empty()).then(|| Part { line: Some(line), ..Part::default() }))
+    Ok((!line.is_empty()).then_some(Part::Line(line)))
 }
 
 #[cfg(test)]
@@ -258,7 +255,7 @@ mod tests {
         let text = "[{\"header\":{\"queryId\":\"q\",\"schema\":\"`A` DECIMAL(3, 2)\"}},\n\n{\"row\":{\"columns\":[1.20,null]}},\n{\"finalMessage\":\"Limit Reached\"}]\n";
         let mut reader = text.as_bytes();
         let header = next_object(&mut reader).unwrap().unwrap().header.unwrap();
-        assert_eq!((&*header.query_id, header.key_columns.len()), ("q", 0));
+        assert_eq!((&*header.query_id, header.key_columns.unwrap_or_default().len()), ("q", 0));
         assert!(reader.starts_with(b",\n"), "the reader must stop at the end of the object");
         let row = next_object(&mut reader).unwrap().unwrap().row.unwrap();
         assert_eq!(row.columns.iter().map(|value| value.get()).collect::<Vec<_>>(), ["1.20", "null"]);

@@ -1,9 +1,10 @@
 //! Formats the rows of a query result in the selected output format.
 
 use serde_json::Value as Json;
+use tidemill_sql::responses::{QueryFrame, Row, SchemaHeader};
 
 use super::live_table::LiveTable;
-use super::request::{Header, Part, Row};
+use super::request::Part;
 use crate::arguments::OutputFormat;
 use crate::output::{aligned, printable};
 
@@ -57,14 +58,18 @@ impl RowFormatter {
 
     /// Adds a part of the response and returns the text to print.
     pub(super) fn add(&mut self, part: Part) -> anyhow::Result<String> {
-        match part {
-            Part { header: Some(header), .. } => Ok(self.begin(header)),
-            Part { row: Some(row), .. } => self.row(&row),
-            Part { warning: Some(warning), .. } => {
+        let frame = match part {
+            Part::Frame(frame) => frame,
+            Part::Line(line) => return Ok(line),
+        };
+        match *frame {
+            QueryFrame { header: Some(header), .. } => Ok(self.begin(header)),
+            QueryFrame { row: Some(row), .. } => self.row(&row),
+            QueryFrame { warning: Some(warning), .. } => {
                 crate::output::warn(&printable(&warning));
                 Ok(String::new())
             }
-            Part { line, .. } => Ok(line.unwrap_or_default()),
+            _ => Ok(String::new()),
         }
     }
 
@@ -89,14 +94,15 @@ impl RowFormatter {
         })
     }
 
-    fn begin(&mut self, header: Header) -> String {
+    fn begin(&mut self, header: SchemaHeader) -> String {
         self.query_id = header.query_id;
         self.names = column_names(&header.schema);
         if !matches!(self.form, RowLayout::Lines) {
             return String::new();
         }
-        if self.is_live && !header.key_columns.is_empty() {
-            self.form = RowLayout::Live(LiveTable::new(self.names.clone(), header.key_columns));
+        let key_columns = header.key_columns.unwrap_or_default();
+        if self.is_live && !key_columns.is_empty() {
+            self.form = RowLayout::Live(LiveTable::new(self.names.clone(), key_columns));
             return String::new();
         }
         line(&self.names, &self.names)
@@ -183,7 +189,7 @@ mod tests {
         let mut rows = RowFormatter::new(format, is_push, false);
         let mut text = String::new();
         for part in parts {
-            text += &rows.add(serde_json::from_str(&part).unwrap()).unwrap();
+            text += &rows.add(Part::Frame(serde_json::from_str(&part).unwrap())).unwrap();
         }
         text + &rows.finish().unwrap()
     }

@@ -13,7 +13,7 @@ use clap::ValueEnum;
 use crossterm::cursor::MoveTo;
 use crossterm::execute;
 use crossterm::terminal::{Clear, ClearType};
-use serde_json::Value as Json;
+use tidemill_sql::responses::{Entity, Warning};
 
 use super::completion::NameCache;
 use super::refusal;
@@ -65,8 +65,8 @@ pub(super) struct Shell {
 
 type Confirm = fn() -> anyhow::Result<bool>;
 
-fn warn(warning: &Json) {
-    eprintln!("warning: {}", warning["message"].as_str().unwrap_or_default());
+fn warn(warning: &Warning) {
+    eprintln!("warning: {}", warning.message);
 }
 
 impl Shell {
@@ -170,13 +170,13 @@ impl Shell {
     ///
     /// # Errors
     /// Fails if the user declines.
-    fn confirmed(&self, statement: &str) -> anyhow::Result<Vec<Json>> {
+    fn confirmed(&self, statement: &str) -> anyhow::Result<Vec<Warning>> {
         let Some(confirm) = self.confirm.filter(|_| self.scripts == 0) else { return Ok(Vec::new()) };
         // If `EXPLAIN` fails, the statement either replaces no query or will be rejected when it is executed.
         let explained = self.service.execute(&format!("EXPLAIN {statement}"), &self.settings);
         let explained = explained.unwrap_or_default();
-        let warnings = explained.iter().flat_map(|answer| rendering::items(&answer["warnings"]));
-        let warnings: Vec<Json> = warnings.cloned().collect();
+        let warnings: Vec<Warning> =
+            explained.into_iter().flat_map(|answer| answer.parsed.warnings).collect();
         warnings.iter().for_each(warn);
         ensure!(warnings.is_empty() || confirm()?, "the statement was cancelled; nothing was changed");
         Ok(warnings)
@@ -188,11 +188,12 @@ impl Shell {
     }
 
     /// Executes a statement and prints its warnings, except those in `known`.
-    fn execute(&mut self, statement: &str, known: &[Json]) -> anyhow::Result<()> {
+    fn execute(&mut self, statement: &str, known: &[Warning]) -> anyhow::Result<()> {
         for answer in self.service.execute(statement, &self.settings)? {
-            self.settings.last_command =
-                answer["commandSequenceNumber"].as_i64().or(self.settings.last_command);
-            rendering::items(&answer["warnings"]).filter(|warning| !known.contains(warning)).for_each(warn);
+            if let Entity::CurrentStatus(status) = &answer.parsed.entity {
+                self.settings.last_command = status.command_sequence_number.or(self.settings.last_command);
+            }
+            answer.parsed.warnings.iter().filter(|warning| !known.contains(warning)).for_each(warn);
             self.print(&rendering::entity(&answer, self.format))?;
         }
         self.names.invalidate(&self.service);
@@ -232,8 +233,8 @@ impl Shell {
     fn explain_silence(&self, query_id: &str) {
         let question = format!("EXPLAIN `{query_id}`;");
         for answer in self.service.execute(&question, &Settings::default()).unwrap_or_default() {
-            for reason in rendering::items(&answer["warnings"]) {
-                eprintln!("no rows yet: {}", reason["message"].as_str().unwrap_or_default());
+            for reason in answer.parsed.warnings {
+                eprintln!("no rows yet: {}", reason.message);
             }
         }
     }
@@ -331,7 +332,7 @@ mod tests {
             shell.confirm = confirm;
             let replaced = shell.run(&format!("CREATE OR REPLACE {select} {limit};"));
             let described = shell.service.execute("DESCRIBE o;", &shell.settings).unwrap();
-            let statement = described[0]["sourceDescription"]["statement"].to_string();
+            let statement = described[0].json["sourceDescription"]["statement"].to_string();
             assert_eq!(statement.contains(&format!("v > {limit}")), replaced.is_ok(), "{statement}");
             replaced.is_ok()
         };

@@ -1,10 +1,100 @@
 //! Converts ksqlDB's response entities to rows and warnings.
 
-use serde_json::Value as Json;
+use serde::Serialize;
+use serde_json::{Map, Value as Json};
 use tidemill_sql_ksql::catalog::Catalog;
 
 use super::catalog::columns;
 use super::portal::Portal;
+use crate::responses::{Entity, SourceDescription, StatementResponse, to_json};
+
+pub(super) fn warnings(response: &StatementResponse) -> Vec<String> {
+    let mut warnings = response.warnings.clone();
+    if let Entity::Warning(warning) = &response.entity {
+        warnings.push(warning.clone());
+    }
+    warnings.into_iter().map(|warning| warning.message).collect()
+}
+
+/// Returns the result of `SHOW`, `DESCRIBE` or `EXPLAIN`.
+pub(super) fn listing(response: Option<&StatementResponse>, catalog: &Catalog) -> Portal {
+    let Some(response) = response else { return empty_listing() };
+    match &response.entity {
+        Entity::QueryDescription { query_description } => {
+            let lines = query_description.execution_plan.lines().map(|line| vec![Some(line.to_owned())]);
+            Portal::listing(names(&["QUERY PLAN"]), lines)
+        }
+        Entity::ShowCreate { name, statement } => Portal::listing(
+            names(&["name", "statement"]),
+            [vec![Some(name.clone()), Some(statement.clone())]],
+        ),
+        Entity::SourceDescription { source_description } => source_listing(source_description, catalog),
+        Entity::Streams { streams: sources } | Entity::Tables { tables: sources } => row_per_item(sources),
+        Entity::MaterializedViews { views } => row_per_item(views),
+        Entity::SourceDescriptions { source_descriptions } => row_per_item(source_descriptions),
+        Entity::Queries { queries } => row_per_item(queries),
+        Entity::QueryDescriptions { query_descriptions } => row_per_item(query_descriptions),
+        Entity::KafkaTopics { topics } | Entity::KafkaTopicsExtended { topics } => row_per_item(topics),
+        Entity::FunctionNames { functions } => row_per_item(functions),
+        Entity::Properties(list) => row_per_item(&list.properties),
+        Entity::Variables { variables } => row_per_item(variables),
+        Entity::ConnectorList { connectors } => row_per_item(connectors),
+        Entity::ConnectorPluginsList { plugins } => row_per_item(plugins),
+        Entity::DescribeFunction(function) => row_per_member(function),
+        Entity::TypeList(types) => row_per_member(types),
+        Entity::ConnectorDescription(connector) => row_per_member(connector),
+        Entity::CurrentStatus(status) => row_per_member(status),
+        Entity::Warning(warning) => row_per_member(warning),
+        Entity::AssertTopic(assertion) => row_per_member(assertion),
+        Entity::AssertSchema(assertion) => row_per_member(assertion),
+        Entity::ConnectorInfo(connector) => row_per_member(connector),
+        Entity::DropConnector(connector) => row_per_member(connector),
+        Entity::Unknown {} => empty_listing(),
+    }
+}
+
+/// Lists the columns of a source, or its whole description after `EXTENDED`.
+fn source_listing(description: &SourceDescription, catalog: &Catalog) -> Portal {
+    match catalog.source(&description.name) {
+        Some(source) if !description.extended => {
+            let rows = columns(source).into_iter().map(|column| column.map(Some).into());
+            Portal::listing(names(&["column", "type"]), rows)
+        }
+        _ => row_per_member(description),
+    }
+}
+
+/// Returns a table with a column for each member of the items. `id` and `name` come first.
+fn row_per_item(items: &[impl Serialize]) -> Portal {
+    let items: Vec<Map<String, Json>> = items.iter().map(members).collect();
+    let Some(first) = items.first() else { return empty_listing() };
+    let mut fields: Vec<&String> = first.keys().collect();
+    fields.sort_by_key(|field| !["id", "name"].contains(&field.as_str()));
+    let rows = items.iter().map(|item| fields.iter().map(|field| item.get(*field).and_then(cell)).collect());
+    Portal::listing(fields.iter().map(|field| column_name(field)).collect(), rows)
+}
+
+/// Returns the name and value of each member, except for empty lists.
+fn row_per_member(item: &impl Serialize) -> Portal {
+    let filled = members(item).into_iter().filter(|(_, value)| !value.as_array().is_some_and(Vec::is_empty));
+    let rows = filled.map(|(name, value)| vec![Some(column_name(&name)), cell(&value)]);
+    Portal::listing(names(&["name", "value"]), rows)
+}
+
+fn empty_listing() -> Portal {
+    Portal::listing(names(&["name", "value"]), [])
+}
+
+fn members(item: &impl Serialize) -> Map<String, Json> {
+    match to_json(item) {
+        Json::Object(members) => members,
+        _ => Map::new(),
+    }
+}
+
+fn names(names: &[&str]) -> Vec<String> {
+    names.iter().map(|name| (*name).to_owned()).collect()
+}
 
 fn cell(value: &Json) -> Option<String> {
     match value {
@@ -20,62 +110,4 @@ fn column_name(field: &str) -> String {
         .chars()
         .flat_map(|letter| letter.is_uppercase().then_some('_').into_iter().chain(letter.to_lowercase()))
         .collect()
-}
-
-pub(super) fn warnings(entity: &Json) -> Vec<String> {
-    let listed = entity["warnings"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .chain((entity["@type"] == "warning_entity").then_some(entity));
-    listed.filter_map(|warning| cell(&warning["message"])).collect()
-}
-
-/// Returns the result of `SHOW`, `DESCRIBE` or `EXPLAIN`.
-pub(super) fn listing(entity: &Json, catalog: &Catalog) -> Portal {
-    let names = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
-    if let Some(plan) = entity["queryDescription"]["executionPlan"].as_str() {
-        return Portal::listing(names(&["QUERY PLAN"]), plan.lines().map(|line| vec![Some(line.to_owned())]));
-    }
-    if entity["@type"] == "show_create" {
-        return Portal::listing(
-            names(&["name", "statement"]),
-            [vec![cell(&entity["name"]), cell(&entity["statement"])]],
-        );
-    }
-    let described = &entity["sourceDescription"];
-    if let Some(source) = described["name"]
-        .as_str()
-        .and_then(|name| catalog.source(name))
-        .filter(|_| described["extended"] != true)
-    {
-        return Portal::listing(
-            names(&["column", "type"]),
-            columns(source).into_iter().map(|column| column.map(Some).into()),
-        );
-    }
-    let content = described.as_object().or(entity.as_object()).into_iter().flatten();
-    let content: Vec<(&String, &Json)> = content
-        .filter(|(name, _)| !["@type", "statementText", "warnings"].contains(&name.as_str()))
-        .collect();
-    let list = content
-        .iter()
-        .find_map(|(_, value)| value.as_array().filter(|list| list.first().is_some_and(Json::is_object)));
-    match list.filter(|_| content.iter().all(|(_, value)| value.is_array())) {
-        Some(list) => {
-            let mut fields: Vec<&String> =
-                list[0].as_object().into_iter().flatten().map(|(name, _)| name).collect();
-            fields.sort_by_key(|field| !["id", "name"].contains(&field.as_str()));
-            let rows = list.iter().map(|item| fields.iter().map(|field| cell(&item[field])).collect());
-            Portal::listing(fields.iter().map(|field| column_name(field)).collect(), rows)
-        }
-        None => {
-            let filled =
-                content.into_iter().filter(|(_, value)| value.as_array().is_none_or(|list| !list.is_empty()));
-            Portal::listing(
-                names(&["name", "value"]),
-                filled.map(|(name, value)| vec![Some(column_name(name)), cell(value)]),
-            )
-        }
-    }
 }

@@ -152,10 +152,10 @@ impl Session {
                         }
                         Portal::done(tag)
                     }
-                    _ => entities::listing(executed.entities.first().unwrap_or_default(), session.catalog()),
+                    _ => entities::listing(executed.responses.first(), session.catalog()),
                 };
                 portal.warnings =
-                    executed.entities.iter().flat_map(entities::warnings).chain(executed.warnings).collect();
+                    executed.responses.iter().flat_map(entities::warnings).chain(executed.warnings).collect();
                 Ok(portal)
             }
         }

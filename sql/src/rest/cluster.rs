@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::http::HeaderMap;
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 
 use super::response::{HandlerResult, ok};
+use crate::responses::PeerResponse;
 use crate::server::{Caller, Instance, RequestError, blocking};
 
 type Server = State<Arc<Instance>>;
@@ -18,19 +19,19 @@ fn read(body: &str) -> Result<Json, RequestError> {
 
 pub(super) async fn status(State(instance): Server, caller: Caller, headers: HeaderMap) -> HandlerResult {
     let status = blocking(move || Ok(instance.cluster.cluster_status(&caller))).await?;
-    ok(&headers, &json!({ "clusterStatus": status }))
+    ok(&headers, &status)
 }
 
 /// Responds to another server's heartbeat, and includes the store lags to save a second request.
 pub(super) async fn heartbeat(State(instance): Server, headers: HeaderMap, body: String) -> HandlerResult {
     read(&body)?;
-    ok(&headers, &json!({ "isOk": true, "hostStoreLags": instance.cluster.store_lags() }))
+    ok(&headers, &PeerResponse { is_ok: true, host_store_lags: Some(instance.cluster.store_lags()) })
 }
 
 /// Accepts and ignores a ksqlDB lag report. Tidemill servers fetch lags on demand.
 pub(super) async fn lag(headers: HeaderMap, body: String) -> HandlerResult {
     read(&body)?;
-    ok(&headers, &json!({ "isOk": true }))
+    ok(&headers, &PeerResponse { is_ok: true, host_store_lags: None })
 }
 
 pub(super) async fn terminate(
@@ -43,5 +44,5 @@ pub(super) async fn terminate(
     let patterns = request["deleteTopicList"].as_array().into_iter().flatten();
     let patterns: Vec<String> = patterns.filter_map(Json::as_str).map(str::to_owned).collect();
     let terminated = blocking(move || instance.cluster.terminate_cluster(&caller, &patterns)).await?;
-    ok(&headers, &json!([terminated]))
+    ok(&headers, &[terminated])
 }

@@ -5,10 +5,13 @@ use std::sync::Arc;
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Redirect, Response};
-use serde_json::{Value as Json, json};
 use tidemill_http_server::RequestMetrics;
 
 use super::response::{HandlerResult, ok};
+use crate::responses::{
+    ClusterId, CommandStatuses, EmptyBody, Health, HealthCheck, HealthDetails, InfoResponse, ServerInfo,
+    ServerMetadata,
+};
 use crate::server::{Instance, RequestError, blocking, check_name};
 
 type Server = State<Arc<Instance>>;
@@ -21,20 +24,24 @@ pub(super) async fn root() -> impl IntoResponse {
 }
 
 pub(super) async fn info(State(instance): Server, headers: HeaderMap) -> HandlerResult {
-    let info = json!({
-        "version": KSQLDB_VERSION, "kafkaClusterId": instance.context.cluster_id(), "ksqlServiceId": instance.context.service_id(),
-        "serverStatus": "RUNNING",
-    });
-    ok(&headers, &json!({ "KsqlServerInfo": info }))
+    let info = ServerInfo {
+        version: KSQLDB_VERSION.to_owned(),
+        kafka_cluster_id: instance.context.cluster_id().to_owned(),
+        ksql_service_id: instance.context.service_id().to_owned(),
+        server_status: "RUNNING".to_owned(),
+    };
+    ok(&headers, &InfoResponse { server: Some(info) })
 }
 
 pub(super) async fn health(State(instance): Server, headers: HeaderMap) -> HandlerResult {
     let follows = instance.commands.check_commands().is_ok();
     let reaches = blocking(move || Ok(instance.context.reaches_cluster())).await?;
-    let detail = |is_healthy: bool| json!({ "isHealthy": is_healthy });
-    let details =
-        json!({ "metastore": detail(true), "kafka": detail(reaches), "commandRunner": detail(follows) });
-    ok(&headers, &json!({ "isHealthy": reaches && follows, "details": details, "serverState": "READY" }))
+    let details = HealthDetails {
+        metastore: HealthCheck { is_healthy: true },
+        kafka: HealthCheck { is_healthy: reaches },
+        command_runner: HealthCheck { is_healthy: follows },
+    };
+    ok(&headers, &Health { is_healthy: reaches && follows, details, server_state: "READY" })
 }
 
 /// Unlike `/healthcheck`, it reports a problem by its status code.
@@ -52,14 +59,12 @@ pub(super) async fn metrics(State(instance): Server, requests: RequestMetrics) -
     requests.respond(&instance.metrics())
 }
 
-/// Returns the Kafka cluster id and the service id.
-fn cluster_id(instance: &Instance) -> Json {
-    let clusters = json!({ "kafka-cluster": instance.context.cluster_id(), "ksql-cluster": instance.context.service_id() });
-    json!({ "id": "", "scope": { "path": [], "clusters": clusters } })
+fn cluster_id(instance: &Instance) -> ClusterId {
+    ClusterId::new(instance.context.cluster_id(), instance.context.service_id())
 }
 
 pub(super) async fn metadata(State(instance): Server, headers: HeaderMap) -> HandlerResult {
-    ok(&headers, &json!({ "version": KSQLDB_VERSION, "clusterId": cluster_id(&instance) }))
+    ok(&headers, &ServerMetadata { version: KSQLDB_VERSION, cluster_id: cluster_id(&instance) })
 }
 
 pub(super) async fn metadata_id(State(instance): Server, headers: HeaderMap) -> HandlerResult {
@@ -68,11 +73,11 @@ pub(super) async fn metadata_id(State(instance): Server, headers: HeaderMap) -> 
 
 /// Handles liveness and readiness probes.
 pub(super) async fn alive(headers: HeaderMap) -> HandlerResult {
-    ok(&headers, &json!({}))
+    ok(&headers, &EmptyBody {})
 }
 
 pub(super) async fn statuses(State(instance): Server, headers: HeaderMap) -> HandlerResult {
-    ok(&headers, &json!({ "commandStatuses": instance.commands.statuses() }))
+    ok(&headers, &CommandStatuses { command_statuses: instance.commands.statuses() })
 }
 
 pub(super) async fn status(
@@ -86,5 +91,5 @@ pub(super) async fn status(
 
 pub(super) async fn is_valid_property(Path(name): Path<String>, headers: HeaderMap) -> HandlerResult {
     check_name(&name)?;
-    ok(&headers, &json!(true))
+    ok(&headers, &true)
 }

@@ -18,9 +18,10 @@ use axum::extract::State;
 use axum::http::{HeaderMap, header};
 use axum::response::IntoResponse;
 use futures_util::{StreamExt, stream};
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 
-use super::response::{HandlerResult, JSON, accepted, codes};
+use super::response::{HandlerResult, JSON, accepted};
+use crate::responses::{InsertAcknowledgement, to_text};
 use crate::server::{Caller, Instance, MAX_BODY_BYTES, RequestError, blocking};
 
 pub(super) async fn insert(
@@ -134,18 +135,17 @@ impl InsertStream {
     }
 
     fn acknowledge(&mut self, written: Result<Option<String>, RequestError>, text: &mut String) {
-        let line = match written {
-            Ok(None) => json!({ "status": "ok", "seq": self.sequence }),
-            Ok(Some(warning)) => json!({ "status": "ok", "seq": self.sequence, "warning": warning }),
+        let seq = self.sequence;
+        let acknowledgement = match written {
+            Ok(warning) => InsertAcknowledgement::Ok { seq, warning },
             Err(error) => {
-                let (_, code) = codes(&error);
-                json!({ "status": "error", "seq": self.sequence, "error_code": code, "message": error.to_string() })
+                InsertAcknowledgement::Error { seq, error_code: error.code(), message: error.to_string() }
             }
         };
         if self.is_array {
             text.push(if self.sequence == 0 { '[' } else { ',' });
         }
-        text.push_str(&line.to_string());
+        text.push_str(&to_text(&acknowledgement));
         if !self.is_array {
             text.push('\n');
         }

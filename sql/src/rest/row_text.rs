@@ -14,13 +14,13 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use serde_json::{Value as Json, json};
 use tidemill_sql_core::formats::{self, FormatError, RowFormat, response_json};
 use tidemill_sql_core::schema::{Column, SqlType, quoted};
 use tidemill_sql_ksql::analyzer::SelectedColumn;
 use tidemill_sql_ksql::engine::AnswerRow;
 
-use crate::server::{RequestError, ResponseEnd, RowStream, kind_json};
+use crate::responses::{ColumnsHeader, ErrorBody, FieldInfo, QueryFrame, SchemaHeader, to_text};
+use crate::server::{RequestError, ResponseEnd, RowStream};
 
 /// A response format; the module documentation shows each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,21 +34,22 @@ pub(super) enum ResponseFormat {
 /// Encodes the rows of one response.
 pub(super) struct RowText {
     form: ResponseFormat,
-    head: Json,
+    /// The JSON text of the first frame.
+    header: String,
     end: ResponseEnd,
     kinds: Vec<SqlType>,
     /// The row encoder of the Protobuf format.
     messages: Option<Box<dyn RowFormat>>,
 }
 
-/// Returns the schema as a JSON array of fields.
-pub(super) fn fields(answer: &RowStream) -> Json {
+/// Returns the schema as a list of fields.
+pub(super) fn fields(answer: &RowStream) -> Vec<FieldInfo> {
     let field = |column: &SelectedColumn| {
-        let mut field = json!({ "name": column.name, "schema": kind_json(&column.kind) });
         if answer.shows_keys && column.key.is_some() {
-            field["type"] = "KEY".into();
+            FieldInfo::key(&column.name, &column.kind)
+        } else {
+            FieldInfo::value(&column.name, &column.kind)
         }
-        field
     };
     answer.columns.iter().map(field).collect()
 }
@@ -63,6 +64,30 @@ fn schema(answer: &RowStream) -> String {
     answer.columns.iter().map(column).collect::<Vec<_>>().join(", ")
 }
 
+fn schema_header(answer: &RowStream, proto_schema: Option<String>) -> QueryFrame {
+    let keys = answer.columns.iter().enumerate().filter(|(_, column)| column.key.is_some());
+    let replaces_rows = answer.is_table && !answer.shows_keys;
+    let header = SchemaHeader {
+        query_id: answer.id.clone(),
+        schema: schema(answer),
+        key_columns: replaces_rows.then(|| keys.map(|(index, _)| index).collect()),
+        proto_schema,
+    };
+    QueryFrame { header: Some(header), ..QueryFrame::default() }
+}
+
+fn columns_header(answer: &RowStream) -> ColumnsHeader {
+    ColumnsHeader {
+        query_id: answer.id.clone(),
+        column_names: answer.columns.iter().map(|column| column.name.to_string()).collect(),
+        column_types: answer.columns.iter().map(|column| column.kind.to_string()).collect(),
+    }
+}
+
+fn error_frame(error: ErrorBody) -> String {
+    to_text(&QueryFrame { error_message: Some(error), ..QueryFrame::default() })
+}
+
 impl RowText {
     /// Creates the encoder for a query's response.
     ///
@@ -70,19 +95,8 @@ impl RowText {
     /// [`RequestError::BadRequest`] if Protobuf cannot represent the type of a column.
     pub(super) fn new(answer: &RowStream, form: ResponseFormat) -> Result<Self, RequestError> {
         let columns = &answer.columns;
-        let mut head = json!({ "queryId": answer.id });
+        let mut proto_schema = None;
         let mut messages = None;
-        if matches!(form, ResponseFormat::Objects | ResponseFormat::Messages) {
-            head["schema"] = schema(answer).into();
-            if answer.is_table && !answer.shows_keys {
-                // ksqlDB's clients ignore it; the Tidemill shell uses it to redraw rows in place.
-                let keys = columns.iter().enumerate().filter(|(_, column)| column.key.is_some());
-                head["keyColumns"] = keys.map(|(index, _)| index).collect::<Vec<_>>().into();
-            }
-        } else {
-            head["columnNames"] = columns.iter().map(|column| Json::from(&*column.name)).collect();
-            head["columnTypes"] = columns.iter().map(|column| Json::from(column.kind.to_string())).collect();
-        }
         if form == ResponseFormat::Messages {
             let columns: Vec<Column> = columns
                 .iter()
@@ -90,21 +104,25 @@ impl RowText {
                 .collect();
             let (declaration, rows) =
                 formats::messages(&columns).map_err(|error| RequestError::BadRequest(error.to_string()))?;
-            head["protoSchema"] = declaration.into();
+            proto_schema = Some(declaration);
             messages = Some(rows);
         }
+        let header = match form {
+            ResponseFormat::Objects | ResponseFormat::Messages => {
+                to_text(&schema_header(answer, proto_schema))
+            }
+            ResponseFormat::Arrays | ResponseFormat::Lines => to_text(&columns_header(answer)),
+        };
         let kinds = columns.iter().map(|column| column.kind.clone()).collect();
-        Ok(Self { form, head, end: answer.end, kinds, messages })
+        Ok(Self { form, header, end: answer.end, kinds, messages })
     }
 
     /// Returns the text that precedes the rows.
     pub(super) fn head(&self) -> String {
-        match self.form {
-            ResponseFormat::Objects | ResponseFormat::Messages => {
-                format!("[{}", json!({ "header": self.head }))
-            }
-            ResponseFormat::Arrays => format!("[{}", self.head),
-            ResponseFormat::Lines => format!("{}\n", self.head),
+        if self.form == ResponseFormat::Lines {
+            format!("{}\n", self.header)
+        } else {
+            format!("[{}", self.header)
         }
     }
 
@@ -125,8 +143,8 @@ impl RowText {
 
     /// Appends a `row` or `errorMessage` object.
     pub(super) fn object(&self, row: &AnswerRow, text: &mut String) {
-        if let AnswerRow::Failed(error) = row {
-            return text.push_str(&format!("{{\"errorMessage\":{error}}}"));
+        if let AnswerRow::Failed(failure) = row {
+            return text.push_str(&error_frame(RequestError::from(failure).body()));
         }
         let start = text.len();
         let name = if self.messages.is_some() { "protobufBytes" } else { "columns" };
@@ -135,8 +153,8 @@ impl RowText {
         text.push_str("\":");
         if let Err(error) = self.values(row, text) {
             text.truncate(start);
-            let error = json!({ "error_code": 50_000, "message": error.to_string() });
-            return text.push_str(&json!({ "errorMessage": error }).to_string());
+            let error = RequestError::Failed(error.to_string());
+            return text.push_str(&error_frame(ErrorBody { kind: None, ..error.body() }));
         }
         let is_gone = matches!(row, AnswerRow::Tombstone(_));
         text.push_str(if is_gone { ",\"tombstone\":true}}" } else { "}}" });
@@ -145,7 +163,11 @@ impl RowText {
     fn values(&self, row: &AnswerRow, text: &mut String) -> Result<(), FormatError> {
         let values = match row {
             AnswerRow::Values(values) | AnswerRow::Tombstone(values) => values,
-            AnswerRow::Written(row) | AnswerRow::Failed(row) => {
+            AnswerRow::Failed(failure) => {
+                text.push_str(&to_text(&RequestError::from(failure).body()));
+                return Ok(());
+            }
+            AnswerRow::Written(row) => {
                 text.push_str(row);
                 return Ok(());
             }
@@ -171,7 +193,7 @@ impl RowText {
 
     /// Appends an inline warning.
     pub(super) fn warning(&self, warning: &str, text: &mut String) {
-        let object = json!({ "warning": warning });
+        let object = to_text(&QueryFrame { warning: Some(warning.to_owned()), ..QueryFrame::default() });
         text.push_str(&if self.form == ResponseFormat::Lines {
             format!("{object}\n")
         } else {
@@ -186,11 +208,12 @@ impl RowText {
             ResponseFormat::Objects | ResponseFormat::Messages
                 if self.end == ResponseEnd::FinalMessage || !warnings.is_empty() =>
             {
-                let mut end = json!({ "finalMessage": message });
-                if !warnings.is_empty() {
-                    end["warnings"] = warnings.into();
-                }
-                format!(",\n{end}]\n")
+                let frame = QueryFrame {
+                    final_message: Some(message.to_owned()),
+                    warnings: warnings.to_vec(),
+                    ..QueryFrame::default()
+                };
+                format!(",\n{}]\n", to_text(&frame))
             }
             _ => "]\n".to_owned(),
         }
@@ -204,15 +227,16 @@ mod tests {
     #[test]
     fn a_failure_after_rows_is_encoded_as_an_error() {
         let written = |form| {
-            let head = Json::Null;
+            let header = String::new();
             let end = ResponseEnd::LastRow;
             let kinds = Vec::new();
             let mut text = String::new();
-            let rows = RowText { form, head, end, kinds, messages: None };
-            rows.row(&AnswerRow::Failed("{\"message\":\"m\"}".to_owned()), &mut text);
+            let rows = RowText { form, header, end, kinds, messages: None };
+            rows.row(&AnswerRow::failed("m"), &mut text);
             text
         };
-        assert_eq!(written(ResponseFormat::Objects), ",\n{\"errorMessage\":{\"message\":\"m\"}}");
-        assert_eq!(written(ResponseFormat::Lines), "{\"message\":\"m\"}\n");
+        let error = r#"{"@type":"generic_error","error_code":50000,"message":"m"}"#;
+        assert_eq!(written(ResponseFormat::Objects), format!(",\n{{\"errorMessage\":{error}}}"));
+        assert_eq!(written(ResponseFormat::Lines), format!("{error}\n"));
     }
 }

@@ -7,7 +7,7 @@ use axum::extract::State;
 use axum::http::{HeaderMap, header};
 use axum::response::IntoResponse;
 use futures_util::{StreamExt, stream};
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
 
@@ -15,6 +15,7 @@ use super::chunks::body;
 use super::notices::{INTERVAL, Notices};
 use super::response::{HandlerResult, JSON, KSQL_JSON, accepted, media_type, ok, with_warnings};
 use super::row_text::{ResponseFormat, RowText};
+use crate::responses::EmptyBody;
 use crate::server::{self, Caller, FORWARDED_ROWS, ForwardedRows, Instance, QueryOutput, Request};
 use crate::server::{RequestError, Rows, blocking};
 
@@ -111,7 +112,7 @@ pub(super) async fn close(
     if !instance.open_queries.close_query(&caller, id)? {
         return Err(RequestError::BadRequest(format!("No query with id {id}")));
     }
-    ok(&headers, &json!({}))
+    ok(&headers, &EmptyBody {})
 }
 
 /// Builds the response body of `PRINT`.

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::http::HeaderMap;
-use serde_json::{Value as Json, json};
 
 use super::response::{HandlerResult, ok, with_warnings};
 use crate::server::{Caller, Instance, Request, blocking};
@@ -20,10 +19,8 @@ pub(super) async fn execute(
     let request =
         Request { client_token: Some(Arc::downgrade(&client_token)), ..Request::read(&body, caller)? };
     let mut executed = blocking(move || instance.statements.execute(&request)).await?;
-    if let Some(Json::Array(listed)) =
-        executed.entities.first_mut().and_then(|first| first.get_mut("warnings"))
-    {
-        listed.extend(executed.warnings.iter().map(|warning| json!({ "message": warning })));
+    if let Some(first) = executed.responses.first_mut() {
+        first.add_warnings(executed.warnings.iter().cloned());
     }
-    Ok(with_warnings(ok(&headers, &Json::Array(executed.entities))?, &executed.warnings))
+    Ok(with_warnings(ok(&headers, &executed.responses)?, &executed.warnings))
 }

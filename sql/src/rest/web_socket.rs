@@ -15,12 +15,12 @@ use std::sync::Arc;
 use axum::extract::ws::{CloseFrame, Message, WebSocket};
 use axum::extract::{RawQuery, State, WebSocketUpgrade};
 use axum::response::Response;
-use serde_json::{Value as Json, json};
 use tidemill_sql_ksql::engine::AnswerRow;
 use tokio::sync::mpsc;
 
 use super::row_text::{ResponseFormat, RowText, fields};
 use super::rows::ROWS_PER_CHUNK;
+use crate::responses::{ClosingFrame, FieldInfo, to_text};
 use crate::server::{Caller, Instance, QueryOutput, Request, RequestError, Rows, blocking};
 
 /// Close codes (RFC 6455, 7.4.1) for a completed and a rejected query.
@@ -65,7 +65,7 @@ async fn closed(socket: &mut WebSocket) {
 
 /// The source of a socket's frames.
 enum FrameSource {
-    Rows(Box<Rows>, RowText, Option<Json>),
+    Rows(Box<Rows>, RowText, Option<Vec<FieldInfo>>),
     /// The lines of `PRINT`.
     Lines(mpsc::Receiver<String>),
 }
@@ -93,7 +93,7 @@ impl FrameSource {
         match self {
             Self::Rows(rows, text, schema) => {
                 if let Some(schema) = schema.take() {
-                    return vec![schema.to_string()];
+                    return vec![to_text(&schema)];
                 }
                 let found = rows.next(ROWS_PER_CHUNK).await;
                 let object = |row: &AnswerRow| {
@@ -105,7 +105,7 @@ impl FrameSource {
             }
             Self::Lines(lines) => {
                 let line = lines.recv().await;
-                line.iter().map(|line| Json::from(line.trim_end()).to_string()).collect()
+                line.iter().map(|line| to_text(&line.trim_end())).collect()
             }
         }
     }
@@ -136,7 +136,7 @@ async fn close(mut socket: WebSocket, code: u16, reason: &str) {
     let ends = reason.char_indices().map(|(start, character)| start + character.len_utf8());
     let end = ends.take_while(|end| *end <= MAX_REASON_BYTES).last().unwrap_or_default();
     let closing = Message::Close(Some(CloseFrame { code, reason: reason[..end].into() }));
-    let last = Message::text(json!({ "error": reason }).to_string());
+    let last = Message::text(to_text(&ClosingFrame { error: reason }));
     for message in [last, closing] {
         if socket.send(message).await.is_err() {
             // The client has disconnected.

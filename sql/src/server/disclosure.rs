@@ -1,11 +1,11 @@
 //! Hides the warnings and errors of a query from callers who may not read its sources, because they can quote rows.
 
-use serde_json::Value as Json;
 use tidemill_access::{AclOperation, Operation, Resource};
 use tidemill_sql_ksql::plan::Node;
 
 use super::access::Caller;
 use super::context::ServerContext;
+use crate::responses::QueryErrorInfo;
 
 const HIDDEN: &str = "the details are hidden, because they can show rows of topics that you may not read";
 
@@ -36,11 +36,10 @@ impl Disclosure {
         if self.is_allowed { message } else { HIDDEN.to_owned() }
     }
 
-    /// Applies to entries of ksqlDB's `queryErrors`.
-    pub(crate) fn query_errors(self, mut errors: Vec<Json>) -> Vec<Json> {
+    pub(crate) fn query_errors(self, mut errors: Vec<QueryErrorInfo>) -> Vec<QueryErrorInfo> {
         if !self.is_allowed {
             for error in &mut errors {
-                error["errorMessage"] = HIDDEN.into();
+                error.error_message = HIDDEN.to_owned();
             }
         }
         errors

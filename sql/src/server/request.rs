@@ -5,12 +5,13 @@ use std::sync::{Arc, Weak};
 use serde_json::Value as Json;
 use tidemill_client::Properties;
 use tidemill_sql_ksql::ast::{Query, Span};
-use tidemill_sql_ksql::engine::{SqlError, Tally};
+use tidemill_sql_ksql::engine::{ResultFailure, SqlError, Tally};
 use tidemill_sql_ksql::expressions::AnalysisError;
 
 use super::access::Caller;
 use super::commands::log::CommandLogError;
 use super::statements::settings;
+use crate::responses::{ErrorBody, ErrorKind};
 
 /// The maximum size of a request body, of one line of `/inserts-stream`, or of a Postgres message.
 pub(crate) const MAX_BODY_BYTES: usize = 10 << 20;
@@ -60,46 +61,35 @@ pub(crate) struct SelectStatement<'a> {
     pub(crate) script: &'a str,
 }
 
-/// The error of a request. Each variant lists its ksqlDB `error_code`.
+/// The error of a request.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RequestError {
-    /// 40000
     #[error("{0}")]
     BadRequest(String),
-    /// 40000. The client has canceled the statement or has left, and nothing was executed.
+    /// The client has canceled the statement or has left, and nothing was executed.
     #[error("canceling statement due to user request")]
     Canceled,
-    /// 40001
     #[error("{message}")]
     Statement { message: String, text: String },
-    /// 40002
     #[error("{message}")]
     Endpoint { message: String, text: String },
-    /// 40003
     #[error("Maximum number of push queries exceeded")]
     TooManyQueries,
-    /// 40300
     #[error("{0}")]
     Forbidden(String),
-    /// 40301
     #[error("{0}")]
     ForbiddenTopic(String),
-    /// 40400
     #[error("{0}")]
     NotFound(String),
-    /// 41700
     #[error("{message}")]
     Assertion { message: String, text: String },
-    /// 42801
     #[error("ASSERT SCHEMA cannot run because there is no schema registry; set ksql.schema.registry.url")]
     NoRegistry { text: String },
-    /// The HTTP status of the Connect worker, times 100.
+    /// `status` is the HTTP status of the Connect worker.
     #[error("{message}")]
     Connect { status: u16, message: String },
-    /// 50000
     #[error("{0}")]
     Failed(String),
-    /// 50301
     #[error("{0}")]
     Behind(String),
 }
@@ -108,6 +98,37 @@ impl RequestError {
     /// Creates the error of an invalid statement.
     pub(crate) fn statement(error: SqlError, text: &str) -> Self {
         Self::Statement { message: error.0, text: text.to_owned() }
+    }
+
+    /// Returns ksqlDB's `error_code`, whose first three digits are the HTTP status.
+    pub(crate) fn code(&self) -> u32 {
+        match self {
+            Self::BadRequest(_) | Self::Canceled => 40_000,
+            Self::Statement { .. } => 40_001,
+            Self::Endpoint { .. } => 40_002,
+            Self::TooManyQueries => 40_003,
+            Self::Forbidden(_) => 40_300,
+            Self::ForbiddenTopic(_) => 40_301,
+            Self::NotFound(_) => 40_400,
+            Self::Assertion { .. } => 41_700,
+            Self::NoRegistry { .. } => 42_801,
+            Self::Connect { status, .. } => u32::from(*status) * 100,
+            Self::Failed(_) => 50_000,
+            Self::Behind(_) => 50_301,
+        }
+    }
+
+    pub(crate) fn body(&self) -> ErrorBody {
+        let kind = match self {
+            Self::Statement { text, .. }
+            | Self::Endpoint { text, .. }
+            | Self::Assertion { text, .. }
+            | Self::NoRegistry { text } => {
+                ErrorKind::StatementError { statement_text: text.clone(), entities: [] }
+            }
+            _ => ErrorKind::GenericError,
+        };
+        ErrorBody { kind: Some(kind), error_code: self.code(), message: Some(self.to_string()) }
     }
 
     /// Appends a line to the message of a statement error.
@@ -128,6 +149,13 @@ impl RequestError {
             Self::Statement { message, .. } => Self::statement(placed(message), statement),
             other => other,
         }
+    }
+}
+
+impl From<&ResultFailure> for RequestError {
+    fn from(failure: &ResultFailure) -> Self {
+        let message = failure.message.clone();
+        if failure.is_denial { Self::Forbidden(message) } else { Self::Failed(message) }
     }
 }
 

@@ -24,7 +24,7 @@ pub fn values(row: AnswerRow, kinds: &[SqlType]) -> Result<Option<Row>, QueryErr
         AnswerRow::Written(text) => written(&text, kinds)
             .map(Some)
             .map_err(|error| QueryError::InvalidRemoteRow { text: text.clone(), error }),
-        AnswerRow::Failed(entity) => Err(AnswerRow::error_in(entity)),
+        AnswerRow::Failed(failure) => Err(failure.into()),
     }
 }
 

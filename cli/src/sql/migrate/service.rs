@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::Context;
 use serde_json::{Value as Json, json};
 use tidemill_http::{Client, Method, Timeouts};
+use tidemill_sql::responses::{ErrorBody, InfoResponse, QueryFrame, from_json};
 
 use super::project::Project;
 use crate::arguments::Pair;
@@ -51,8 +52,9 @@ impl MigrationClient {
     /// As [`execute`](Self::execute).
     pub(super) fn rows(&self, query: &str) -> anyhow::Result<Vec<Json>> {
         let answer = self.send(Method::POST, "/query", &json!({ "ksql": query }).to_string())?;
-        let parts = answer.as_array().into_iter().flatten();
-        Ok(parts.filter_map(|part| part.pointer("/row/columns").cloned()).collect())
+        let frames = answer.as_array().into_iter().flatten().map(from_json::<QueryFrame>);
+        let rows = frames.filter_map(|frame| frame.row);
+        Ok(rows.map(|row| serde_json::to_value(row.columns)).collect::<Result<_, _>>()?)
     }
 
     /// Returns the server's `ksql.service.id`, which prefixes the names of the metadata topics.
@@ -60,9 +62,8 @@ impl MigrationClient {
     /// # Errors
     /// Fails if no SQL server responds.
     pub(super) fn service_id(&self) -> anyhow::Result<String> {
-        let answer = self.send(Method::GET, "/info", "")?;
-        let id = answer.pointer("/KsqlServerInfo/ksqlServiceId").and_then(Json::as_str);
-        id.map(str::to_owned).with_context(|| self.unreachable())
+        let info: InfoResponse = from_json(&self.send(Method::GET, "/info", "")?);
+        info.server.map(|server| server.ksql_service_id).with_context(|| self.unreachable())
     }
 
     fn send(&self, method: Method, path: &str, body: &str) -> anyhow::Result<Json> {
@@ -73,12 +74,11 @@ impl MigrationClient {
         }
         let mut answer = request.send().with_context(|| self.unreachable())?;
         let text = answer.text().with_context(|| self.unreachable())?;
-        let json: Json = serde_json::from_str(&text).unwrap_or_default();
         if answer.status.is_success() {
             header_warnings(&answer).for_each(|warning| crate::output::warn(&warning));
-            return Ok(json);
+            return Ok(serde_json::from_str(&text).unwrap_or_default());
         }
-        let message = json["message"].as_str().map(str::to_owned);
+        let message = ErrorBody::message_in(&text);
         Err(StatementError::new(
             message.unwrap_or_else(|| format!("{} responded with {}", self.url, answer.status)),
         )

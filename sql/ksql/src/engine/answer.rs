@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use serde_json::json;
 use tidemill_sql_core::value::{Row, Value};
 use tidemill_streams::Topology;
 use tokio::sync::mpsc;
@@ -13,11 +12,6 @@ use super::problems::Problems;
 use super::{LoweringError, QueryError};
 use crate::analyzer::{KeyPart, SelectedColumn, TransientQuery};
 
-/// ksqlDB's `error_code` of a denial.
-const FORBIDDEN_CODE: u32 = 40_300;
-/// ksqlDB's `error_code` of any other failure after the start of a result.
-const SERVER_ERROR_CODE: u32 = 50_000;
-
 /// A row of a query result.
 #[derive(Debug, Clone, PartialEq)]
 pub enum AnswerRow {
@@ -26,8 +20,23 @@ pub enum AnswerRow {
     Tombstone(Row),
     /// A row from a server of release 0.2 or earlier, already serialized as a JSON array.
     Written(String),
-    /// The query failed and no more rows follow. Holds the error as a JSON object.
-    Failed(String),
+    /// The query failed and no more rows follow.
+    Failed(ResultFailure),
+}
+
+/// The error that ends a partially sent result.
+#[derive(Debug, Clone, PartialEq)]
+pub struct ResultFailure {
+    pub message: String,
+    /// Whether the caller may not read the schema of a record.
+    pub is_denial: bool,
+}
+
+impl From<ResultFailure> for QueryError {
+    fn from(failure: ResultFailure) -> Self {
+        let message = failure.message;
+        if failure.is_denial { Self::ForbiddenSchema { message } } else { Self::Upstream { message } }
+    }
 }
 
 /// Result rows, read lazily in pages. Fetching the next page blocks.
@@ -36,28 +45,12 @@ pub type Pages = Box<dyn Iterator<Item = Result<Vec<AnswerRow>, QueryError>> + S
 impl AnswerRow {
     /// Creates the error row that ends a partially sent result.
     pub fn failed(message: &str) -> Self {
-        Self::failed_with(SERVER_ERROR_CODE, message)
+        Self::Failed(ResultFailure { message: message.to_owned(), is_denial: false })
     }
 
-    /// Like [`failed`](Self::failed), with the error code of a denial if the error is one.
+    /// Like [`failed`](Self::failed), but keeps whether the error is a denial.
     pub fn of_error(error: &QueryError) -> Self {
-        let code = if error.is_denial() { FORBIDDEN_CODE } else { SERVER_ERROR_CODE };
-        Self::failed_with(code, &error.to_string())
-    }
-
-    fn failed_with(code: u32, message: &str) -> Self {
-        Self::Failed(json!({ "@type": "generic_error", "error_code": code, "message": message }).to_string())
-    }
-
-    /// Returns the error that the JSON object of a [`Failed`](Self::Failed) row describes.
-    pub fn error_in(entity: String) -> QueryError {
-        let error: serde_json::Value = serde_json::from_str(&entity).unwrap_or_default();
-        let message = error["message"].as_str().map_or(entity, str::to_owned);
-        if error["error_code"] == FORBIDDEN_CODE {
-            QueryError::ForbiddenSchema { message }
-        } else {
-            QueryError::Upstream { message }
-        }
+        Self::Failed(ResultFailure { message: error.to_string(), is_denial: error.is_denial() })
     }
 
     /// Converts an output record to a result row. Returns `None` for a null value in a stream.

@@ -45,7 +45,7 @@ mod unchanged_columns;
 mod value_serde;
 
 pub use aggregate::closes_at_ms;
-pub use answer::{AnswerRow, Pages, push_topology};
+pub use answer::{AnswerRow, Pages, ResultFailure, push_topology};
 pub use codec::ValueCodec;
 pub use error::SqlError;
 pub use error::{LoweringError, QueryError};

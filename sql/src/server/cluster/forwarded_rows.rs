@@ -13,11 +13,11 @@ use std::sync::Arc;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 use tidemill_sql_core::row_encoding::{decode_row, encode_row};
 use tidemill_sql_ksql::engine::{AnswerRow, Tally, TallySummary};
 
-use crate::server::request::Request;
+use crate::responses::to_text;
+use crate::server::request::{Request, RequestError};
 
 /// The media type of the format.
 pub(crate) const MEDIA_TYPE: &str = "application/vnd.tidemill.rows.v1";
@@ -27,12 +27,13 @@ pub(crate) const MEDIA_TYPE: &str = "application/vnd.tidemill.rows.v1";
 enum ResponseLine {
     Row(String),
     End { own: TallySummary, inherited: Vec<String> },
+    /// A message, or the JSON text of an error body. The receiver quotes either in its own error.
     Failure(String),
 }
 
 impl ResponseLine {
     fn write(&self, text: &mut String) {
-        text.push_str(&json!(self).to_string());
+        text.push_str(&to_text(self));
         text.push('\n');
     }
 }
@@ -52,7 +53,7 @@ impl ForwardedRows {
     pub(crate) fn write_row(row: &AnswerRow, text: &mut String) {
         let line = match row {
             AnswerRow::Values(values) => ResponseLine::Row(STANDARD.encode(encode_row(values))),
-            AnswerRow::Failed(error) => ResponseLine::Failure(error.clone()),
+            AnswerRow::Failed(failure) => ResponseLine::Failure(to_text(&RequestError::from(failure).body())),
             AnswerRow::Tombstone(_) | AnswerRow::Written(_) => {
                 ResponseLine::Failure(format!("{MEDIA_TYPE} is only for the local rows of a pull query"))
             }

@@ -15,6 +15,7 @@ use tidemill_sql_ksql::analyzer::SelectedColumn;
 use tidemill_sql_ksql::engine::{AnswerRow, Pages, QueryError};
 
 use super::forwarded_rows::{ForwardedRows, MEDIA_TYPE};
+use crate::responses::{Heartbeat, HostStoreLags, PeerResponse, QueryFrame, from_json, to_text};
 use crate::server::access::Caller;
 use crate::server::request::Request;
 
@@ -158,9 +159,8 @@ fn text_row(line: &str, is_protobuf: bool) -> Option<AnswerRow> {
         return line.starts_with('[').then(|| AnswerRow::Written(line.to_owned()));
     }
     // The line is an element of a JSON array.
-    let part = serde_json::from_str::<Json>(line.trim_end_matches([',', ']']));
-    let message = part.as_ref().ok().and_then(|part| part.pointer("/row/protobufBytes"));
-    message.map(|message| AnswerRow::Written(message.to_string()))
+    let frame: QueryFrame = serde_json::from_str(line.trim_end_matches([',', ']'])).ok()?;
+    Some(AnswerRow::Written(frame.row?.protobuf_bytes?.get().to_owned()))
 }
 
 /// Sends a heartbeat and returns the store lags of `host`, or `None` if it does not respond.
@@ -170,12 +170,11 @@ pub(super) fn heartbeat(
     own: &str,
     caller: &Caller,
     now_ms: i64,
-) -> Option<Json> {
-    let body = json!({ "hostInfo": own, "timestamp": now_ms });
+) -> Option<HostStoreLags> {
+    let body = to_text(&Heartbeat { host_info: own, timestamp_ms: now_ms });
     let client = caller.client(http, Timeouts::total(HEARTBEAT_TIMEOUT));
-    let request = client
-        .request(Method::POST, &(http.url(host) + "/heartbeat"))
-        .body("application/json", body.to_string());
+    let request =
+        client.request(Method::POST, &(http.url(host) + "/heartbeat")).body("application/json", body);
     let answer = request.send().ok()?.text().ok()?;
-    serde_json::from_str::<Json>(&answer).ok()?.get("hostStoreLags").cloned()
+    from_json::<PeerResponse>(&serde_json::from_str(&answer).ok()?).host_store_lags
 }

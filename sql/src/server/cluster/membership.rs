@@ -7,17 +7,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use fancy_regex::Regex;
-use serde_json::{Map, Value as Json, json};
 use tidemill_access::{Operation, Resource};
 use tidemill_client::Properties;
 use tidemill_environment::{Clock, SystemClock};
 use tidemill_streams::{StateHost, TaskId};
 
 use super::forwarding;
+use crate::responses::{
+    ClusterStatus, CommandStatus, CurrentStatus, Entity, HostStatus, HostStoreLags, PartitionLag,
+    QueryAssignment, StatementResponse, StoreLags, TopicPartitionInfo,
+};
 use crate::server::access::Caller;
 use crate::server::commands::log::Command;
 use crate::server::commands::runner::CommandRunner;
-use crate::server::commands::status::CommandStatus;
 use crate::server::context::ServerContext;
 use crate::server::persistent::registry::PersistentQueries;
 use crate::server::persistent::running_query::RunningQuery;
@@ -30,18 +32,23 @@ const TERMINATE_ID: &str = "cluster/TerminateCluster/terminate";
 
 /// Describes a host's assignment for a query: its partitions of the first source topic, and the table's
 /// store.
-fn assignment(query: &RunningQuery, host: &StateHost) -> Json {
+fn assignment(query: &RunningQuery, host: &StateHost) -> QueryAssignment {
     let topic = query.started.query.plan.topics().first().copied();
-    let partitions = |tasks: &[TaskId]| -> Json {
+    let partitions = |tasks: &[TaskId]| {
         let partitions: BTreeSet<i32> = tasks.iter().map(|task| task.partition).collect();
-        partitions.iter().map(|partition| json!({ "topic": topic, "partition": partition })).collect()
+        partitions
+            .into_iter()
+            .map(|partition| TopicPartitionInfo { topic: topic.map(str::to_owned), partition })
+            .collect()
     };
     let has_table = matches!(query.kept(), Ok(Some(_)));
-    let stores = |tasks: &[TaskId]| if has_table && !tasks.is_empty() { json!(["rows"]) } else { json!([]) };
-    json!({
-        "activeStores": stores(&host.active), "activePartitions": partitions(&host.active),
-        "standByStores": stores(&host.standby), "standByPartitions": partitions(&host.standby),
-    })
+    let stores = |tasks: &[TaskId]| if has_table && !tasks.is_empty() { vec!["rows"] } else { Vec::new() };
+    QueryAssignment {
+        active_stores: stores(&host.active),
+        active_partitions: partitions(&host.active),
+        stand_by_stores: stores(&host.standby),
+        stand_by_partitions: partitions(&host.standby),
+    }
 }
 
 /// Operations on all servers of the service.
@@ -53,10 +60,10 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     /// Returns the status of every server of the service, by address.
-    pub(crate) fn cluster_status(&self, caller: &Caller) -> Json {
+    pub(crate) fn cluster_status(&self, caller: &Caller) -> ClusterStatus {
         let own = self.context.advertised_address();
         let now_ms = SystemClock::new().now().wall_ms;
-        let mut hosts: BTreeMap<String, Map<String, Json>> = BTreeMap::from([(own.to_owned(), Map::new())]);
+        let mut hosts = BTreeMap::from([(own.to_owned(), BTreeMap::new())]);
         for (id, query) in self.persistent.running() {
             for host in query.hosts() {
                 let share = assignment(&query, &host);
@@ -70,27 +77,28 @@ impl Cluster {
             }
             forwarding::heartbeat(&self.context.config.http, host, own, caller, now_ms)
         };
-        let lags: Vec<Option<Json>> = std::thread::scope(|scope| {
+        let lags: Vec<Option<HostStoreLags>> = std::thread::scope(|scope| {
             let asked: Vec<_> = hosts.keys().map(|host| scope.spawn(move || lags(host))).collect();
             asked.into_iter().map(|asked| asked.join().unwrap_or_default()).collect()
         });
         let described = hosts.into_iter().zip(lags).map(|((host, queries), lags)| {
             let is_alive = lags.is_some();
-            let lags = lags.unwrap_or_else(|| json!({ "stateStoreLags": {}, "updateTimeMs": 0 }));
-            let status = json!({
-                "hostAlive": is_alive, "lastStatusUpdateMs": if is_alive { now_ms } else { 0 },
-                "activeStandbyPerQuery": queries, "hostStoreLags": lags,
-            });
+            let status = HostStatus {
+                host_alive: is_alive,
+                last_status_update_ms: if is_alive { now_ms } else { 0 },
+                active_standby_per_query: queries,
+                host_store_lags: lags.unwrap_or_default(),
+            };
             (host, status)
         });
-        described.collect()
+        ClusterStatus { cluster_status: described.collect() }
     }
 
     /// Returns the lag of this server's stores, in records. Only a partition that is being restored has positions,
     /// which are the sums over the query's stores.
-    pub(crate) fn store_lags(&self) -> Json {
+    pub(crate) fn store_lags(&self) -> HostStoreLags {
         let own = self.context.advertised_address();
-        let mut stores = Map::new();
+        let mut stores = BTreeMap::new();
         for (id, query) in self.persistent.running() {
             let Ok(Some((_, application))) = query.kept() else { continue };
             let restoring = application.restoring_stores();
@@ -98,15 +106,18 @@ impl Cluster {
                 let stores = || restoring.iter().filter(|store| store.partition == partition);
                 let offset: i64 = stores().map(|store| store.offset).sum();
                 let end_offset: i64 = stores().map(|store| store.end_offset).sum();
-                json!({ "currentOffsetPosition": offset, "endOffsetPosition": end_offset, "offsetLag": end_offset - offset })
+                PartitionLag {
+                    current_offset_position: offset,
+                    end_offset_position: end_offset,
+                    offset_lag: end_offset - offset,
+                }
             };
             let hosts = application.hosts();
             let tasks = hosts.iter().filter(|host| host.endpoint == own).flat_map(|host| &host.active);
-            let partitions: Map<String, Json> =
-                tasks.map(|task| (task.partition.to_string(), lag_of(task.partition))).collect();
-            stores.insert(format!("{id}#rows"), json!({ "lagByPartition": partitions }));
+            let lag_by_partition = tasks.map(|task| (task.partition, lag_of(task.partition))).collect();
+            stores.insert(format!("{id}#rows"), StoreLags { lag_by_partition });
         }
-        json!({ "stateStoreLags": stores, "updateTimeMs": SystemClock::new().now().wall_ms })
+        HostStoreLags { state_store_lags: stores, update_time_ms: SystemClock::new().now().wall_ms }
     }
 
     /// Terminates all queries and drops all streams and tables, on every server. Deletes the sink topics
@@ -118,7 +129,7 @@ impl Cluster {
         &self,
         caller: &Caller,
         patterns: &[String],
-    ) -> Result<Json, RequestError> {
+    ) -> Result<StatementResponse, RequestError> {
         self.context.access.authorize(caller, Operation::Alter, Resource::Server)?;
         let pattern = |pattern: &String| {
             let read = Regex::new(&tidemill_text::whole_pattern(pattern));
@@ -140,9 +151,11 @@ impl Cluster {
                 deleted?;
             }
         }
-        Ok(json!({
-            "@type": "currentStatus", "statementText": TERMINATE, "commandId": TERMINATE_ID, "commandSequenceNumber": offset,
-            "commandStatus": CommandStatus::done(TERMINATED, None).json(), "warnings": [],
-        }))
+        let status = CurrentStatus {
+            command_id: TERMINATE_ID.to_owned(),
+            command_status: CommandStatus::done(TERMINATED, None),
+            command_sequence_number: Some(offset),
+        };
+        Ok(StatementResponse::new(TERMINATE, Entity::CurrentStatus(status)))
     }
 }

@@ -6,13 +6,13 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
-use serde_json::Value as Json;
 use tidemill_client::Properties;
 use tidemill_sql_ksql::catalog::Source;
 use tidemill_sql_ksql::engine::SqlError;
 
 use super::log::{Command, CommandLogError, CommandReader, CommandWriter, LoggedCommand};
-use super::status::CommandStatus;
+use super::status::status_of;
+use crate::responses::CommandStatus;
 use crate::server::cluster::membership::{TERMINATE, TERMINATED};
 use crate::server::context::ServerContext;
 use crate::server::keys::full_name;
@@ -164,7 +164,7 @@ impl CommandRunner {
             let executed = match command.statement.strip_prefix(CUTOVER_COMMAND) {
                 _ if let Some(transition) = transition => {
                     session.advance(&command.statement, transition);
-                    Ok(CommandStatus::done("The replacement has advanced.", Some(command.statement.into())))
+                    Ok(CommandStatus::done("The replacement has advanced.", Some(command.statement)))
                 }
                 _ if is_end => Ok(CommandStatus::done(TERMINATED, None)),
                 Some(id) => {
@@ -174,11 +174,11 @@ impl CommandRunner {
                 }
                 None => session
                     .execute_again(&command.statement)
-                    .map(|statement| CommandStatus::of(&statement, &session, offset)),
+                    .map(|statement| status_of(&statement, &session, offset)),
             };
             let status = executed.unwrap_or_else(|error| {
                 tracing::warn!(offset, %error, "a command conflicts with an earlier one and has no effect");
-                let status = CommandStatus::failed(&error);
+                let status = CommandStatus::failed(error.to_string());
                 failures.push((offset, error));
                 status
             });
@@ -272,13 +272,13 @@ impl CommandRunner {
     }
 
     /// Returns the status name of the latest command with each id.
-    pub(crate) fn statuses(&self) -> BTreeMap<String, &'static str> {
-        self.progress.lock().statuses.iter().map(|(id, status)| (id.clone(), status.status)).collect()
+    pub(crate) fn statuses(&self) -> BTreeMap<String, String> {
+        self.progress.lock().statuses.iter().map(|(id, status)| (id.clone(), status.status.clone())).collect()
     }
 
     /// Returns the full status of the latest command with this id.
-    pub(crate) fn command_status(&self, id: &str) -> Option<Json> {
-        self.progress.lock().statuses.get(id).map(CommandStatus::json)
+    pub(crate) fn command_status(&self, id: &str) -> Option<CommandStatus> {
+        self.progress.lock().statuses.get(id).cloned()
     }
 
     /// Applies the commands that are already in the log.

@@ -1,23 +1,14 @@
-//! The result of a command in ksqlDB's `commandStatus` format, for `/ksql` responses and `/status`.
+//! Builds the status of a statement that has been executed.
 
 use std::sync::Arc;
 
-use serde_json::{Value as Json, json};
 use tidemill_sql_ksql::ast::{SourceKind, Statement};
-use tidemill_sql_ksql::engine::SqlError;
 
+use crate::responses::CommandStatus;
 use crate::session::{Session, StartedQuery};
 
-/// The outcome of one command.
-pub(crate) struct CommandStatus {
-    pub(crate) status: &'static str,
-    message: String,
-    /// The id of the query that the command started.
-    query: Option<Arc<str>>,
-}
-
 /// Returns the id of the query that the statement at `offset` started.
-fn started(statement: &Statement, session: &Session, offset: i64) -> Option<Arc<str>> {
+fn started(statement: &Statement, session: &Session, offset: i64) -> Option<String> {
     let queries = session.started();
     let ends = format!("_{offset}");
     let is_new = |(id, query): &(&Arc<str>, &StartedQuery)| id.ends_with(&ends) && !query.only_materializes;
@@ -28,59 +19,43 @@ fn started(statement: &Statement, session: &Session, offset: i64) -> Option<Arc<
         }
         _ => None,
     });
-    found.map(|(id, _)| Arc::clone(id))
+    found.map(|(id, _)| id.to_string())
 }
 
-impl CommandStatus {
-    /// Creates a `SUCCESS` status.
-    pub(crate) fn done(message: impl Into<String>, query: Option<Arc<str>>) -> Self {
-        Self { status: "SUCCESS", message: message.into(), query }
-    }
-
-    /// Creates an `ERROR` status for a command that has no effect.
-    pub(crate) fn failed(error: &SqlError) -> Self {
-        Self { status: "ERROR", message: error.to_string(), query: None }
-    }
-
-    /// Creates the status of the statement at `offset`, which `session` has already executed.
-    pub(crate) fn of(statement: &Statement, session: &Session, offset: i64) -> Self {
-        let query = started(statement, session, offset);
-        let message = match (statement, &query) {
-            (
-                Statement::CreateSourceAs(_)
-                | Statement::CreateView(_)
-                | Statement::RefreshView(_)
-                | Statement::InsertInto { .. },
-                Some(query),
-            ) => {
-                format!("Created query with ID {query}")
-            }
-            (Statement::CreateSource(create), _) => {
-                format!("{} created", if create.kind == SourceKind::Stream { "Stream" } else { "Table" })
-            }
-            (Statement::CreateView(create), None) => format!("View {} is unchanged.", create.name),
-            (Statement::RefreshTable(name), _) => format!("Table {name} refreshed."),
-            (Statement::DropSource { name, .. }, _) => format!("Source `{name}` was dropped."),
-            (Statement::AlterSource { kind, name, .. }, _) => {
-                format!("{} {name} altered.", if *kind == SourceKind::Stream { "Stream" } else { "Table" })
-            }
-            (Statement::AlterSystem { name, value }, _) => {
-                format!("System property {name} was set to {value} for statements from now on.")
-            }
-            (Statement::Terminate(_), _) => "Query terminated.".to_owned(),
-            (Statement::Pause(pause), _) => {
-                format!("Query {}.", if pause.resumes { "resumed" } else { "paused" })
-            }
-            (Statement::CreateType { name, kind, .. }, _) => {
-                format!("Registered custom type with name '{name}' and SQL type {kind}")
-            }
-            (Statement::DropType { name, .. }, _) => format!("Dropped type '{name}'"),
-            _ => "Statement executed".to_owned(),
-        };
-        Self::done(message, query)
-    }
-
-    pub(crate) fn json(&self) -> Json {
-        json!({ "status": self.status, "message": self.message, "queryId": self.query.as_deref() })
-    }
+/// Returns the status of the statement at `offset`, which `session` has already executed.
+pub(crate) fn status_of(statement: &Statement, session: &Session, offset: i64) -> CommandStatus {
+    let query = started(statement, session, offset);
+    let message = match (statement, &query) {
+        (
+            Statement::CreateSourceAs(_)
+            | Statement::CreateView(_)
+            | Statement::RefreshView(_)
+            | Statement::InsertInto { .. },
+            Some(query),
+        ) => {
+            format!("Created query with ID {query}")
+        }
+        (Statement::CreateSource(create), _) => {
+            format!("{} created", if create.kind == SourceKind::Stream { "Stream" } else { "Table" })
+        }
+        (Statement::CreateView(create), None) => format!("View {} is unchanged.", create.name),
+        (Statement::RefreshTable(name), _) => format!("Table {name} refreshed."),
+        (Statement::DropSource { name, .. }, _) => format!("Source `{name}` was dropped."),
+        (Statement::AlterSource { kind, name, .. }, _) => {
+            format!("{} {name} altered.", if *kind == SourceKind::Stream { "Stream" } else { "Table" })
+        }
+        (Statement::AlterSystem { name, value }, _) => {
+            format!("System property {name} was set to {value} for statements from now on.")
+        }
+        (Statement::Terminate(_), _) => "Query terminated.".to_owned(),
+        (Statement::Pause(pause), _) => {
+            format!("Query {}.", if pause.resumes { "resumed" } else { "paused" })
+        }
+        (Statement::CreateType { name, kind, .. }, _) => {
+            format!("Registered custom type with name '{name}' and SQL type {kind}")
+        }
+        (Statement::DropType { name, .. }, _) => format!("Dropped type '{name}'"),
+        _ => "Statement executed".to_owned(),
+    };
+    CommandStatus::done(message, query)
 }

@@ -1,11 +1,7 @@
 //! Dispatches `SHOW`, `DESCRIBE`, `EXPLAIN`, `ASSERT` and connector statements, which bypass the command log.
-//!
-//! It also has the helpers that build ksqlDB's JSON response entities.
 
 use std::sync::Arc;
 
-use serde_json::{Value as Json, json};
-use tidemill_sql_core::schema::{Column, Namespace, SqlType};
 use tidemill_sql_ksql::ast::Statement;
 use tidemill_sql_ksql::engine::{LoweringError, SqlError};
 use tidemill_sql_ksql::expressions::{AnalysisError, unknown_function};
@@ -14,8 +10,9 @@ use tidemill_sql_ksql::parser::ParsedStatement;
 use super::diagnostics::Diagnostics;
 use super::functions;
 use super::listings::Listings;
-use super::queries::QueryDescriber;
+use super::queries::{QueryDescriber, explanation};
 use super::sources::SourceDescriber;
+use crate::responses::{Entity, StatementResponse};
 use crate::server::Caller;
 use crate::server::disclosure::Disclosure;
 use crate::server::persistent::rebuilds::Rebuilds;
@@ -24,67 +21,15 @@ use crate::server::statements::assertions::Assertions;
 use crate::server::statements::connectors::ConnectorStatements;
 use crate::session::{Session, Stage, StartedQuery};
 
-/// Returns a type in ksqlDB's JSON schema format.
-pub(crate) fn kind_json(kind: &SqlType) -> Json {
-    let plain = |name: &str| json!({ "type": name, "fields": null, "memberSchema": null });
-    match kind {
-        SqlType::Array(element) => {
-            json!({ "type": "ARRAY", "fields": null, "memberSchema": kind_json(element) })
-        }
-        SqlType::Map(_, value) => json!({ "type": "MAP", "fields": null, "memberSchema": kind_json(value) }),
-        SqlType::Struct(fields) => {
-            let fields: Vec<Json> = fields
-                .iter()
-                .map(|field| json!({ "name": field.name, "schema": kind_json(&field.kind) }))
-                .collect();
-            json!({ "type": "STRUCT", "fields": fields, "memberSchema": null })
-        }
-        SqlType::Decimal { precision, scale } => {
-            let mut described = plain("DECIMAL");
-            described["parameters"] = json!({ "precision": precision, "scale": scale });
-            described
-        }
-        other => plain(other.base_name()),
-    }
-}
-
-pub(super) fn field(column: &Column) -> Json {
-    let mut field = json!({ "name": column.name, "schema": kind_json(&column.kind) });
-    match &column.namespace {
-        Namespace::Key => field["type"] = "KEY".into(),
-        Namespace::Value => {}
-        Namespace::Headers(header) => {
-            field["type"] = "HEADER".into();
-            field["headerKey"] = header.as_deref().into();
-        }
-    }
-    field
-}
-
-/// Builds the `warnings` array of an entity.
-pub(crate) fn warnings(messages: impl IntoIterator<Item = String>) -> Json {
-    messages.into_iter().map(|message| json!({ "message": message })).collect()
-}
-
-/// Builds a response entity of type `kind` from the common fields and `fields`.
-pub(crate) fn entity(kind: &str, text: &str, fields: Json) -> Json {
-    let mut entity = json!({ "@type": kind, "statementText": text, "warnings": [] });
-    if let (Some(entity), Json::Object(fields)) = (entity.as_object_mut(), fields) {
-        entity.extend(fields);
-    }
-    entity
-}
-
 /// Returns the result of `SHOW CREATE`, if the name exists.
-fn show_create(name: &str, session: &Session, text: &str) -> Option<Json> {
+fn show_create(name: &str, session: &Session, text: &str) -> Option<StatementResponse> {
     let statement = session.definition(name)?.statement();
     let pending = session.newest_query(name).filter(|(_, started)| started.stage() == Some(Stage::Building));
     let pending = pending.map(|(_, started)| format!("{name} is being replaced by: {}", started.text));
-    Some(entity(
-        "show_create",
-        text,
-        json!({ "name": name, "statement": statement, "warnings": warnings(pending) }),
-    ))
+    Some(
+        StatementResponse::new(text, Entity::ShowCreate { name: name.to_owned(), statement })
+            .with_warnings(pending),
+    )
 }
 
 /// Dispatches the statements that bypass the command log.
@@ -110,7 +55,7 @@ impl Describer {
         parsed: &ParsedStatement,
         all: &str,
         session: &Session,
-    ) -> Result<Json, RequestError> {
+    ) -> Result<StatementResponse, RequestError> {
         let text = &*parsed.text;
         let refused = |error: AnalysisError| {
             RequestError::statement(SqlError::in_text(&error.or_at(parsed.subject), all, text), text)
@@ -126,22 +71,20 @@ impl Describer {
                 })?;
                 let described = self.source_describer.source_description(found, session, *is_extended)?;
                 let notices = self.rebuilds.persistent.notices(source);
-                let progress = warnings(
-                    self.rebuilds.rebuild_progress(session, Some(source)).into_iter().chain(notices),
-                );
-                let described = json!({ "sourceDescription": described, "warnings": progress });
-                Ok(entity("sourceDescription", text, described))
+                let progress = self.rebuilds.rebuild_progress(session, Some(source));
+                let entity = Entity::SourceDescription { source_description: Box::new(described) };
+                Ok(StatementResponse::new(text, entity).with_warnings(progress).with_warnings(notices))
             }
             Statement::ShowCreate(name) => show_create(name, session, text).ok_or_else(|| {
                 failed(format!("{name} does not exist.{}", session.catalog().suggestion(name)))
             }),
-            Statement::DescribeAll { kind, is_extended } => self
-                .source_describer
-                .sources(*kind, *is_extended, session)
-                .map(|found| entity("source_descriptions", text, json!({ "sourceDescriptions": found }))),
+            Statement::DescribeAll { kind, is_extended } => {
+                let source_descriptions = self.source_describer.sources(*kind, *is_extended, session)?;
+                Ok(StatementResponse::new(text, Entity::SourceDescriptions { source_descriptions }))
+            }
             Statement::DescribeFunction(name) => {
                 let described = functions::describe(name).ok_or_else(|| failed(unknown_function(name)))?;
-                Ok(entity("describe_function", text, described))
+                Ok(StatementResponse::new(text, Entity::DescribeFunction(described)))
             }
             Statement::ExplainQuery(id) => {
                 if let Some(explained) = self.query_describer.explain_open(caller, id, session, text)? {
@@ -176,14 +119,12 @@ impl Describer {
         id: &str,
         started: &StartedQuery,
         text: &str,
-    ) -> Result<Json, LoweringError> {
+    ) -> Result<StatementResponse, LoweringError> {
         let described = self.query_describer.query_description(caller, id, started)?;
         // A failure to collect diagnostics, for example because a topic was deleted, is itself a diagnostic.
         let reasons = self.diagnostics.diagnose_persistent(id, started);
         let reasons = reasons.unwrap_or_else(|error| vec![error.to_string()]);
         let disclosure = Disclosure::of(&self.query_describer.context, caller, &started.query.plan);
-        let explained =
-            json!({ "queryDescription": described, "warnings": warnings(disclosure.warnings(reasons)) });
-        Ok(entity("queryDescription", text, explained))
+        Ok(explanation(text, described).with_warnings(disclosure.warnings(reasons)))
     }
 }

@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Value as Json, json};
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::Value;
 use tidemill_sql_ksql::aggregates::{self, AggregateOverload};
 use tidemill_sql_ksql::functions::{self, Overload, Parameter, ParameterKind, Returned};
 
+use crate::responses::{ArgumentInfo, FunctionDescription, FunctionSummary, OverloadInfo};
+
 /// Lists all functions by name.
-pub(crate) fn list() -> Vec<Json> {
+pub(crate) fn list() -> Vec<FunctionSummary> {
     let functions = functions::all().map(|(category, function)| {
         let kind = if category == "TABLE" { "TABLE" } else { "SCALAR" };
         (function.name, kind, category)
@@ -18,15 +19,21 @@ pub(crate) fn list() -> Vec<Json> {
     let mut all: Vec<_> = functions.chain(aggregates).collect();
     all.sort_unstable();
     all.into_iter()
-        .map(|(name, kind, category)| json!({ "name": name, "type": kind, "category": category }))
+        .map(|(name, kind, category)| FunctionSummary {
+            name: name.to_owned(),
+            kind: kind.to_owned(),
+            category: category.to_owned(),
+        })
         .collect()
 }
 
-fn arguments(parameters: &[Parameter], is_variadic: bool) -> Vec<Json> {
+fn arguments(parameters: &[Parameter], is_variadic: bool) -> Vec<ArgumentInfo> {
     let last = parameters.len().saturating_sub(1);
-    let argument = |(index, parameter): (usize, &Parameter)| {
-        let is_variadic = is_variadic && index == last;
-        json!({ "name": parameter.name, "type": parameter.kind.to_string(), "description": "", "isVariadic": is_variadic })
+    let argument = |(index, parameter): (usize, &Parameter)| ArgumentInfo {
+        name: parameter.name.to_owned(),
+        kind: parameter.kind.to_string(),
+        description: String::new(),
+        is_variadic: is_variadic && index == last,
     };
     parameters.iter().enumerate().map(argument).collect()
 }
@@ -78,29 +85,32 @@ fn aggregated(overload: &AggregateOverload) -> String {
 }
 
 /// Describes a function, or returns `None` if it does not exist.
-pub(crate) fn describe(name: &str) -> Option<Json> {
-    let described = |name: &str, description: &str, kind: &str, overloads: Vec<Json>| {
-        json!({
-            "name": name, "description": description, "author": "Tidemill", "version": env!("CARGO_PKG_VERSION"), "path": "internal",
-            "functions": overloads, "type": kind,
-        })
-    };
+pub(crate) fn describe(name: &str) -> Option<FunctionDescription> {
+    let described =
+        |name: &str, description: &str, kind: &str, overloads: Vec<OverloadInfo>| FunctionDescription {
+            name: name.to_owned(),
+            kind: kind.to_owned(),
+            description: description.to_owned(),
+            author: "Tidemill".to_owned(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            path: "internal".to_owned(),
+            overloads,
+        };
     if let Some(function) = functions::find(name) {
-        let overload = |overload: &Overload| {
-            json!({
-                "arguments": arguments(overload.parameters, overload.is_variadic),
-                "returnType": returned(overload), "description": overload.description,
-            })
+        let overload = |overload: &Overload| OverloadInfo {
+            arguments: arguments(overload.parameters, overload.is_variadic),
+            return_type: returned(overload),
+            description: overload.description.to_owned(),
         };
         let kind = if functions::find_table(name).is_some() { "TABLE" } else { "SCALAR" };
         let overloads = function.overloads.iter().map(overload).collect();
         return Some(described(function.name, function.description, kind, overloads));
     }
     let function = aggregates::find(name)?;
-    let overload = |overload: &AggregateOverload| {
-        json!({
-            "arguments": arguments(overload.parameters, overload.is_variadic), "returnType": aggregated(overload), "description": "",
-        })
+    let overload = |overload: &AggregateOverload| OverloadInfo {
+        arguments: arguments(overload.parameters, overload.is_variadic),
+        return_type: aggregated(overload),
+        description: String::new(),
     };
     Some(described(
         function.name,
@@ -117,9 +127,7 @@ mod tests {
     #[test]
     fn return_types_use_the_notation_of_parameter_types() {
         let returned = |name: &str| -> Vec<String> {
-            let described = describe(name).unwrap();
-            let overloads = described["functions"].as_array().unwrap().iter();
-            overloads.map(|overload| overload["returnType"].as_str().unwrap().to_owned()).collect()
+            describe(name).unwrap().overloads.into_iter().map(|overload| overload.return_type).collect()
         };
         for (name, expected) in [
             ("ENTRIES", &["ARRAY<STRUCT<K VARCHAR, V T>>"][..]),
@@ -132,7 +140,7 @@ mod tests {
         ] {
             assert_eq!(returned(name), expected, "{name}");
         }
-        let names = list().into_iter().map(|function| function["name"].as_str().unwrap().to_owned());
+        let names = list().into_iter().map(|function| function.name);
         let unknown: Vec<String> = names.filter(|name| returned(name).contains(&String::new())).collect();
         assert!(unknown.is_empty(), "{unknown:?}");
     }

@@ -4,15 +4,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde_json::{Map, Value as Json, json};
 use tidemill_sql_ksql::ast::{Shown, SourceKind, Statement};
-use tidemill_sql_ksql::catalog::Source;
 use tidemill_sql_ksql::parser::ParsedStatement;
 
-use super::describer::{entity, kind_json, warnings};
 use super::queries::QueryDescriber;
-use super::sources::SourceDescriber;
+use super::sources::{SourceDescriber, source_summary};
 use super::{functions, offsets};
+use crate::responses::{
+    Entity, PropertyInfo, PropertyList, SchemaInfo, StatementResponse, TopicInfo, TypeList, VariableInfo,
+};
 use crate::server::Caller;
 use crate::server::context::ServerContext;
 use crate::server::keys::{is_per_query, is_secret};
@@ -20,7 +20,7 @@ use crate::server::persistent::rebuilds::Rebuilds;
 use crate::server::request::RequestError;
 use crate::server::statements::connectors::ConnectorStatements;
 use crate::server::statements::topics::replicas;
-use crate::session::{Session, describe};
+use crate::session::Session;
 
 /// Connect's internal topics. Like names that start with an underscore, only `SHOW ALL TOPICS` lists them.
 const HIDDEN: [&str; 4] = ["connect-configs", "connect-offsets", "connect-status", "connect-statuses"];
@@ -55,99 +55,83 @@ impl Listings {
         caller: &Caller,
         parsed: &ParsedStatement,
         session: &Session,
-    ) -> Result<Json, RequestError> {
+    ) -> Result<StatementResponse, RequestError> {
         let (&Statement::Show { what, is_extended }, text) = (&parsed.statement, &*parsed.text) else {
             return Err(RequestError::Failed("expected a SHOW statement".to_owned()));
         };
-        Ok(match what {
-            Shown::Streams => return self.show_sources(SourceKind::Stream, is_extended, session, text),
-            Shown::Tables => return self.show_sources(SourceKind::Table, is_extended, session, text),
+        let entity = match what {
+            Shown::Streams => self.sources(SourceKind::Stream, is_extended, session)?,
+            Shown::Tables => self.sources(SourceKind::Table, is_extended, session)?,
+            Shown::Topics | Shown::AllTopics => self.topics(caller, what == Shown::AllTopics, is_extended)?,
+            Shown::Functions => Entity::FunctionNames { functions: functions::list() },
+            Shown::Properties => Entity::Properties(self.properties(session)),
+            Shown::Types => Entity::TypeList(types(session)),
+            Shown::Variables => Entity::Variables { variables: variables(session) },
             Shown::Views => return self.views.show(caller, session, text),
-            Shown::Topics | Shown::AllTopics => {
-                return self.show_topics(caller, what == Shown::AllTopics, is_extended, text);
-            }
             Shown::Queries => {
-                let progress = warnings(self.rebuilds.rebuild_progress(session, None));
-                if is_extended {
-                    let described = self
-                        .query_describer
-                        .query_descriptions(caller, session)
-                        .map_err(|error| RequestError::Failed(error.to_string()))?;
-                    let described = json!({ "queryDescriptions": described, "warnings": progress });
-                    return Ok(entity("query_descriptions", text, described));
-                }
-                let queries =
-                    json!({ "queries": self.query_describer.query_summaries(session), "warnings": progress });
-                entity("queries", text, queries)
-            }
-            Shown::Functions => entity("function_names", text, json!({ "functions": functions::list() })),
-            Shown::Properties => entity("properties", text, self.shown_properties(session)),
-            Shown::Types => {
-                let types: Map<String, Json> = session
-                    .catalog()
-                    .types()
-                    .map(|(name, kind)| (name.to_string(), kind_json(kind)))
-                    .collect();
-                entity("type_list", text, json!({ "types": types }))
-            }
-            Shown::Variables => {
-                let variables: BTreeMap<_, _> = session.variables().iter().collect();
-                let variables =
-                    variables.into_iter().map(|(name, value)| json!({ "name": name, "value": value }));
-                entity("variables", text, json!({ "variables": variables.collect::<Vec<_>>() }))
+                let progress = self.rebuilds.rebuild_progress(session, None);
+                let entity = self.queries(caller, is_extended, session)?;
+                return Ok(StatementResponse::new(text, entity).with_warnings(progress));
             }
             Shown::Connectors | Shown::SourceConnectors | Shown::SinkConnectors | Shown::ConnectorPlugins => {
                 return self.connectors.show_connectors(caller, what, text);
             }
-        })
+        };
+        Ok(StatementResponse::new(text, entity))
     }
 
-    fn show_sources(
+    fn sources(
         &self,
         kind: SourceKind,
         is_extended: bool,
         session: &Session,
-        text: &str,
-    ) -> Result<Json, RequestError> {
+    ) -> Result<Entity, RequestError> {
         if is_extended {
-            let found = self.source_describer.sources(kind, true, session)?;
-            return Ok(entity("source_descriptions", text, json!({ "sourceDescriptions": found })));
+            let source_descriptions = self.source_describer.sources(kind, true, session)?;
+            return Ok(Entity::SourceDescriptions { source_descriptions });
         }
         let found = session.catalog().sources().filter(|source| source.kind == kind);
-        let name = if kind == SourceKind::Stream { "streams" } else { "tables" };
-        Ok(entity(name, text, json!({ name: found.map(|source| listed(source)).collect::<Vec<_>>() })))
+        let summaries = found.map(|source| source_summary(source)).collect();
+        Ok(match kind {
+            SourceKind::Stream => Entity::Streams { streams: summaries },
+            SourceKind::Table => Entity::Tables { tables: summaries },
+        })
     }
 
-    fn show_topics(
-        &self,
-        caller: &Caller,
-        shows_all: bool,
-        is_extended: bool,
-        text: &str,
-    ) -> Result<Json, RequestError> {
+    fn queries(&self, caller: &Caller, is_extended: bool, session: &Session) -> Result<Entity, RequestError> {
+        if !is_extended {
+            return Ok(Entity::Queries { queries: self.query_describer.query_summaries(session) });
+        }
+        let query_descriptions = self
+            .query_describer
+            .query_descriptions(caller, session)
+            .map_err(|error| RequestError::Failed(error.to_string()))?;
+        Ok(Entity::QueryDescriptions { query_descriptions })
+    }
+
+    fn topics(&self, caller: &Caller, shows_all: bool, is_extended: bool) -> Result<Entity, RequestError> {
         let readers = if is_extended { offsets::readers(&self.context.admin)? } else { BTreeMap::new() };
         let is_shown = |name: &str| shows_all || !(name.starts_with('_') || HIDDEN.contains(&name));
         let topics = self.context.admin.list_topics()?;
-        let described = topics
+        let topics = topics
             .iter()
             .filter(|topic| is_shown(&topic.name) && caller.may_describe(&topic.name))
             .map(|topic| {
-                let replicas = vec![replicas(topic); topic.partitions.len()];
-                let mut described = json!({ "name": topic.name, "replicaInfo": replicas });
-                if is_extended {
-                    let readers = readers.get(&*topic.name);
-                    described["consumerCount"] = readers.map_or(0, |readers| readers.consumers).into();
-                    described["consumerGroupCount"] =
-                        readers.map_or(0, |readers| readers.groups.len()).into();
+                let readers = readers.get(&*topic.name);
+                TopicInfo {
+                    name: topic.name.to_string(),
+                    replica_info: vec![replicas(topic); topic.partitions.len()],
+                    consumer_count: is_extended.then(|| readers.map_or(0, |readers| readers.consumers)),
+                    consumer_group_count: is_extended
+                        .then(|| readers.map_or(0, |readers| readers.groups.len())),
                 }
-                described
-            });
-        let kind = if is_extended { "kafka_topics_extended" } else { "kafka_topics" };
-        Ok(entity(kind, text, json!({ "topics": described.collect::<Vec<_>>() })))
+            })
+            .collect();
+        Ok(if is_extended { Entity::KafkaTopicsExtended { topics } } else { Entity::KafkaTopics { topics } })
     }
 
     /// Lists the effective properties of a request, with secret values hidden.
-    fn shown_properties(&self, session: &Session) -> Json {
+    fn properties(&self, session: &Session) -> PropertyList {
         let own = self.context.config.effective();
         let mut all = own.clone();
         all.extend(session.properties().clone());
@@ -158,24 +142,35 @@ impl Listings {
                 value.as_str()
             };
             let level = if OF_QUERIES.contains(&name.as_str()) { "QUERY" } else { "SERVER" };
-            json!({ "name": name, "scope": "KSQL", "value": value, "editable": is_per_query(name), "level": level })
+            PropertyInfo {
+                name: name.clone(),
+                value: Some(value.to_owned()),
+                scope: "KSQL".to_owned(),
+                level: level.to_owned(),
+                editable: is_per_query(name),
+            }
         };
         let overwritten = all.iter().filter(|(name, value)| own.get(*name) != Some(*value));
-        let overwritten: Vec<&String> = overwritten.map(|(name, _)| name).collect();
-        let properties: Vec<Json> = all.iter().map(property).collect();
-        let defaults: Vec<&String> = all
-            .keys()
-            .filter(|name| !self.context.config.is_set(name) && !overwritten.contains(name))
-            .collect();
-        json!({ "properties": properties, "overwrittenProperties": overwritten, "defaultProperties": defaults })
+        let overwritten: Vec<String> = overwritten.map(|(name, _)| name.clone()).collect();
+        let is_default = |name: &&String| !self.context.config.is_set(name) && !overwritten.contains(name);
+        PropertyList {
+            properties: all.iter().map(property).collect(),
+            default_properties: all.keys().filter(is_default).cloned().collect(),
+            overwritten_properties: overwritten,
+        }
     }
 }
 
-fn listed(source: &Source) -> Json {
-    let described = describe(source);
-    json!({
-        "type": if described.is_table { "TABLE" } else { "STREAM" },
-        "name": described.name, "topic": described.topic, "keyFormat": described.key_format,
-        "valueFormat": described.value_format, "isWindowed": described.window.is_some(),
-    })
+fn types(session: &Session) -> TypeList {
+    let types = session.catalog().types().map(|(name, kind)| (name.to_string(), SchemaInfo::of(kind)));
+    TypeList { types: types.collect() }
+}
+
+/// Lists the variables in the order of their names.
+fn variables(session: &Session) -> Vec<VariableInfo> {
+    let variables: BTreeMap<_, _> = session.variables().iter().collect();
+    variables
+        .into_iter()
+        .map(|(name, value)| VariableInfo { name: name.clone(), value: value.clone() })
+        .collect()
 }

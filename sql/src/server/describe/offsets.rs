@@ -3,32 +3,31 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use serde_json::{Value as Json, json};
 use tidemill_client::{AdminError, BlockingAdmin, OffsetSpec, TopicPartition};
 
+use crate::responses::{GroupOffsets, PartitionOffsets, TopicOffsets};
+
 /// Returns a group's committed offsets together with the start and end offsets of their partitions.
-pub(super) fn summary(admin: &BlockingAdmin, group: &str) -> Result<Json, AdminError> {
+pub(super) fn summary(admin: &BlockingAdmin, group: &str) -> Result<GroupOffsets, AdminError> {
     let committed = admin.list_group_offsets(group, None)?;
     let topics: BTreeSet<&str> = committed.keys().map(|partition| &*partition.topic).collect();
     let topics: Vec<&str> = topics.into_iter().collect();
     if topics.is_empty() {
-        return Ok(json!({ "groupId": group, "topicSummaries": [] }));
+        return Ok(GroupOffsets { group_id: group.to_owned(), topic_summaries: Vec::new() });
     }
     let starts = admin.topic_offsets(&topics, OffsetSpec::Earliest)?;
     let ends = admin.topic_offsets(&topics, OffsetSpec::Latest)?;
-    let partition = |(partition, end): (&TopicPartition, &i64)| {
-        let committed = committed.get(partition).map_or(0, |committed| committed.offset);
-        json!({
-            "partition": partition.partition, "logStartOffset": starts.get(partition), "logEndOffset": end,
-            "consumerOffset": committed,
-        })
+    let partition = |(partition, end): (&TopicPartition, &i64)| PartitionOffsets {
+        partition: partition.partition,
+        log_start_offset: starts.get(partition).copied(),
+        log_end_offset: *end,
+        consumer_offset: committed.get(partition).map_or(0, |committed| committed.offset),
     };
     let topic = |topic: &&str| {
         let own = ends.iter().filter(|(partition, _)| &*partition.topic == *topic);
-        json!({ "kafkaTopic": topic, "offsets": own.map(&partition).collect::<Vec<_>>() })
+        TopicOffsets { kafka_topic: (*topic).to_owned(), offsets: own.map(&partition).collect() }
     };
-    let summaries: Vec<Json> = topics.iter().map(topic).collect();
-    Ok(json!({ "groupId": group, "topicSummaries": summaries }))
+    Ok(GroupOffsets { group_id: group.to_owned(), topic_summaries: topics.iter().map(topic).collect() })
 }
 
 /// The consumers of a topic.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 use tidemill_sql_ksql::analyzer::{TransientQuery, transient_query};
 use tidemill_sql_ksql::ast::{Query, Statement};
 use tidemill_sql_ksql::engine::{LoweringError, Problems, push_topology, queryable_topology};
@@ -11,8 +11,10 @@ use tidemill_sql_ksql::expressions::AnalysisError;
 use tidemill_sql_ksql::parser::ParsedStatement;
 use tidemill_sql_ksql::plan::explain;
 
-use super::describer::{entity, field, kind_json, warnings};
 use super::diagnostics::Diagnostics;
+use crate::responses::{
+    Entity, FieldInfo, PersistentQueryDetails, QueryDescription, QuerySummary, StatementResponse,
+};
 use crate::server::Caller;
 use crate::server::context::ServerContext;
 use crate::server::disclosure::Disclosure;
@@ -33,31 +35,34 @@ pub(crate) struct QueryDescriber {
 
 impl QueryDescriber {
     /// Returns the summary of a persistent query.
-    pub(crate) fn query_summary(&self, id: &str, started: &StartedQuery) -> Json {
+    pub(crate) fn query_summary(&self, id: &str, started: &StartedQuery) -> QuerySummary {
         let state = self.persistent.query_state(id);
-        let sink = &started.query.sink;
-        let (sinks, topics) = if started.only_materializes {
-            (vec![], vec![])
-        } else {
-            (vec![&sink.name], vec![&sink.topic.name])
-        };
-        json!({
-            "queryString": started.text, "sinks": sinks, "sinkKafkaTopics": topics, "id": id,
-            "statusCount": { state: 1 }, "queryType": "PERSISTENT", "state": state,
-        })
+        let sink = (!started.only_materializes).then_some(&started.query.sink);
+        QuerySummary {
+            id: id.to_owned(),
+            query_string: started.text.to_string(),
+            query_type: "PERSISTENT".to_owned(),
+            state: state.to_owned(),
+            status_count: BTreeMap::from([(state.to_owned(), 1)]),
+            sinks: sink.iter().map(|sink| sink.name.to_string()).collect(),
+            sink_kafka_topics: sink.iter().map(|sink| sink.topic.name.to_string()).collect(),
+        }
     }
 
     /// Returns the summaries of all persistent queries in start order, followed by the push queries.
-    pub(crate) fn query_summaries(&self, session: &Session) -> Vec<Json> {
+    pub(crate) fn query_summaries(&self, session: &Session) -> Vec<QuerySummary> {
         let mut queries: Vec<_> = session.started().iter().collect();
         queries.sort_by_key(|(_, started)| started.order);
         let persistent = queries.into_iter().map(|(id, started)| self.query_summary(id, started));
         let open = self.open_queries.all();
-        let open = open.iter().filter(|(_, query)| !query.text.is_empty()).map(|(id, query)| {
-            json!({
-                "queryString": query.text, "sinks": [], "sinkKafkaTopics": [], "id": id,
-                "statusCount": { "RUNNING": 1 }, "queryType": "PUSH", "state": "RUNNING",
-            })
+        let open = open.iter().filter(|(_, query)| !query.text.is_empty()).map(|(id, query)| QuerySummary {
+            id: id.to_string(),
+            query_string: query.text.clone(),
+            query_type: "PUSH".to_owned(),
+            state: "RUNNING".to_owned(),
+            status_count: BTreeMap::from([("RUNNING".to_owned(), 1)]),
+            sinks: Vec::new(),
+            sink_kafka_topics: Vec::new(),
         });
         persistent.chain(open).collect()
     }
@@ -70,7 +75,7 @@ impl QueryDescriber {
         &self,
         caller: &Caller,
         session: &Session,
-    ) -> Result<Vec<Json>, LoweringError> {
+    ) -> Result<Vec<QueryDescription>, LoweringError> {
         session.started().iter().map(|(id, started)| self.query_description(caller, id, started)).collect()
     }
 
@@ -83,7 +88,7 @@ impl QueryDescriber {
         caller: &Caller,
         id: &str,
         started: &StartedQuery,
-    ) -> Result<Json, LoweringError> {
+    ) -> Result<QueryDescription, LoweringError> {
         let query = &started.query;
         let (topology, _) = queryable_topology(Problems::of(id), query, started.only_materializes, None)?;
         let sink = (!started.only_materializes).then_some(&query.sink);
@@ -94,18 +99,29 @@ impl QueryDescriber {
         let errors =
             Disclosure::of(&self.context, caller, &query.plan).query_errors(self.persistent.query_errors(id));
         let properties = started.properties.iter();
-        let overridden: BTreeMap<&String, &String> =
-            properties.filter(|(name, value)| shared.get(*name) != Some(*value)).collect();
-        Ok(json!({
-            "id": id, "statementText": started.text,
-            "windowType": describe(&query.sink).window.map(|(kind, _)| kind),
-            "fields": query.sink.schema.columns.iter().map(field).collect::<Vec<_>>(),
-            "sources": query.sources, "sinks": sink.iter().map(|sink| &sink.name).collect::<Vec<_>>(),
-            "topology": topology.describe(), "executionPlan": explain(id, &query.plan, sink),
-            "overriddenProperties": overridden, "ksqlHostQueryStatus": { address: state },
-            "queryType": "PERSISTENT", "queryErrors": errors, "tasksMetadata": [],
-            "state": state, "rowCounts": self.persistent.get(id).filter(is_running).and_then(|running| row_counts(&running)),
-        }))
+        let overridden = properties.filter(|(name, value)| shared.get(*name) != Some(*value));
+        let details = PersistentQueryDetails {
+            state: state.to_owned(),
+            window_type: describe(&query.sink).window.map(|(kind, _)| kind.to_owned()),
+            query_errors: errors,
+            row_counts: self.persistent.get(id).filter(is_running).and_then(|running| row_counts(&running)),
+            tasks_metadata: Vec::new(),
+        };
+        Ok(QueryDescription {
+            id: id.to_owned(),
+            statement_text: started.text.to_string(),
+            query_type: "PERSISTENT".to_owned(),
+            fields: query.sink.schema.columns.iter().map(FieldInfo::of).collect(),
+            sources: query.sources.iter().map(ToString::to_string).collect(),
+            sinks: sink.iter().map(|sink| sink.name.to_string()).collect(),
+            execution_plan: explain(id, &query.plan, sink),
+            topology: topology.describe(),
+            overridden_properties: overridden
+                .map(|(name, value)| (name.clone(), Json::from(value.as_str())))
+                .collect(),
+            ksql_host_query_status: BTreeMap::from([(address.to_owned(), state.to_owned())]),
+            persistent: Some(details),
+        })
     }
 
     /// Describes the query of a statement without executing it, with a warning about what it would replace.
@@ -118,7 +134,7 @@ impl QueryDescriber {
         statement: &Statement,
         session: &Session,
         parsed: &ParsedStatement,
-    ) -> Result<Json, AnalysisError> {
+    ) -> Result<StatementResponse, AnalysisError> {
         let text = &*parsed.text;
         let (described, consequence) = match statement {
             Statement::Query(query) => {
@@ -146,8 +162,7 @@ impl QueryDescriber {
             }
             _ => return Err(AnalysisError::new("The provided statement does not run a ksql query")),
         };
-        let explained = json!({ "queryDescription": described, "warnings": warnings(consequence) });
-        Ok(entity("queryDescription", text, explained))
+        Ok(explanation(text, described).with_warnings(consequence))
     }
 
     /// Describes a running push query with its diagnostics, or returns `None` if no push query has this id.
@@ -160,7 +175,7 @@ impl QueryDescriber {
         id: &str,
         session: &Session,
         text: &str,
-    ) -> Result<Option<Json>, RequestError> {
+    ) -> Result<Option<StatementResponse>, RequestError> {
         let open = self.open_queries.get(id);
         let Some((open, watch)) = open.as_ref().and_then(|open| Some((open, open.watch.as_ref()?))) else {
             return Ok(None);
@@ -168,13 +183,21 @@ impl QueryDescriber {
         let described = describe_transient(&watch.query, session, &open.text)
             .map_err(|error| RequestError::Failed(error.to_string()))?;
         let disclosure = Disclosure::of(&self.context, caller, &watch.query.plan);
-        let reasons = warnings(disclosure.warnings(self.diagnostics.diagnose_push(open, watch)?));
-        let explained = json!({ "queryDescription": described, "warnings": reasons });
-        Ok(Some(entity("queryDescription", text, explained)))
+        let reasons = disclosure.warnings(self.diagnostics.diagnose_push(open, watch)?);
+        Ok(Some(explanation(text, described).with_warnings(reasons)))
     }
 }
 
-fn explain_transient(query: &Query, session: &Session, text: &str) -> Result<Json, AnalysisError> {
+/// Returns the response to `EXPLAIN`.
+pub(super) fn explanation(text: &str, description: QueryDescription) -> StatementResponse {
+    StatementResponse::new(text, Entity::QueryDescription { query_description: Box::new(description) })
+}
+
+fn explain_transient(
+    query: &Query,
+    session: &Session,
+    text: &str,
+) -> Result<QueryDescription, AnalysisError> {
     let planned = transient_query(query, session.catalog())?;
     describe_transient(&Arc::new(planned), session, text)
         .map_err(|error| AnalysisError::new(error.to_string()))
@@ -185,17 +208,17 @@ fn describe_transient(
     planned: &Arc<TransientQuery>,
     session: &Session,
     text: &str,
-) -> Result<Json, LoweringError> {
+) -> Result<QueryDescription, LoweringError> {
     const ID: &str = "transient";
     let (rows, _) = tokio::sync::mpsc::channel(1);
     let topology = push_topology(Problems::of(ID), planned, &session.defaults().for_queries, rows)?;
-    let fields = planned.columns.iter();
-    let fields = fields.map(|column| json!({ "name": column.name, "schema": kind_json(&column.kind) }));
-    let sources = planned.plan.sources();
-    Ok(json!({
-        "id": "", "statementText": text, "fields": fields.collect::<Vec<_>>(),
-        "sources": sources.iter().map(|source| &source.name).collect::<Vec<_>>(), "sinks": [],
-        "topology": topology.describe(), "executionPlan": explain(ID, &planned.plan, None),
-        "overriddenProperties": {}, "ksqlHostQueryStatus": {}, "queryType": "PUSH",
-    }))
+    Ok(QueryDescription {
+        statement_text: text.to_owned(),
+        query_type: "PUSH".to_owned(),
+        fields: planned.columns.iter().map(|column| FieldInfo::value(&column.name, &column.kind)).collect(),
+        sources: planned.plan.sources().iter().map(|source| source.name.to_string()).collect(),
+        execution_plan: explain(ID, &planned.plan, None),
+        topology: topology.describe(),
+        ..QueryDescription::default()
+    })
 }

@@ -1,14 +1,13 @@
-//! Builds ksqlDB's `sourceDescription` entity for streams and tables.
+//! Builds the summaries and descriptions of streams and tables.
 
 use std::sync::Arc;
 
-use serde_json::{Value as Json, json};
 use tidemill_sql_ksql::ast::SourceKind;
 use tidemill_sql_ksql::catalog::Source;
 
-use super::describer::field;
 use super::offsets;
 use super::queries::QueryDescriber;
+use crate::responses::{FieldInfo, SourceDescription, SourceSummary};
 use crate::server::context::ServerContext;
 use crate::server::persistent::query_config::application_id;
 use crate::server::persistent::registry::PersistentQueries;
@@ -21,6 +20,22 @@ type NamedQuery<'a> = (&'a Arc<str>, &'a StartedQuery);
 /// Returns the queries that write to a sink topic and match the predicate.
 fn queries(session: &Session, is_meant: impl Fn(&StartedQuery) -> bool) -> Vec<NamedQuery<'_>> {
     session.started().iter().filter(|(_, started)| !started.only_materializes && is_meant(started)).collect()
+}
+
+fn kind_name(source: &Source) -> &'static str {
+    if source.kind == SourceKind::Table { "TABLE" } else { "STREAM" }
+}
+
+pub(super) fn source_summary(source: &Source) -> SourceSummary {
+    let described = describe(source);
+    SourceSummary {
+        kind: kind_name(source).to_owned(),
+        name: described.name,
+        topic: described.topic,
+        key_format: described.key_format,
+        value_format: described.value_format,
+        is_windowed: Some(described.window.is_some()),
+    }
 }
 
 /// Builds the source descriptions of `DESCRIBE` and `SHOW .. EXTENDED`.
@@ -36,7 +51,7 @@ impl SourceDescriber {
         kind: SourceKind,
         is_extended: bool,
         session: &Session,
-    ) -> Result<Vec<Json>, RequestError> {
+    ) -> Result<Vec<SourceDescription>, RequestError> {
         let found = session.catalog().sources().filter(|source| source.kind == kind);
         found.map(|source| self.source_description(source, session, is_extended)).collect()
     }
@@ -48,7 +63,7 @@ impl SourceDescriber {
         source: &Source,
         session: &Session,
         is_extended: bool,
-    ) -> Result<Json, RequestError> {
+    ) -> Result<SourceDescription, RequestError> {
         let described = describe(source);
         let readers = queries(session, |started| started.query.sources.contains(&source.name));
         let writers = queries(session, |started| started.query.sink.name == source.name);
@@ -74,23 +89,27 @@ impl SourceDescriber {
             }
         }
         let summary = |(id, started): &NamedQuery<'_>| self.query_describer.query_summary(id, started);
-        Ok(json!({
-            "name": source.name,
-            "windowType": described.window.map(|(kind, _)| kind),
-            "readQueries": readers.iter().map(summary).collect::<Vec<_>>(),
-            "writeQueries": writers.iter().map(summary).collect::<Vec<_>>(),
-            "fields": source.schema.columns.iter().map(field).collect::<Vec<_>>(),
-            "type": if described.is_table { "TABLE" } else { "STREAM" },
-            "timestamp": source.timestamp.as_ref().map_or("", |timestamp| &*timestamp.name),
-            "statistics": statistics, "errorStats": errors, "clusterStatistics": [], "clusterErrorStats": [],
-            "extended": is_extended,
-            "keyFormat": described.key_format,
-            "valueFormat": described.value_format,
-            "topic": described.topic,
-            "partitions": topic.as_ref().map_or(0, partitions),
-            "replication": topic.as_ref().map_or(0, replicas),
-            "statement": session.definition(&source.name).map_or("", |definition| &*definition.text),
-            "queryOffsetSummaries": summaries, "sourceConstraints": made_of_it.collect::<Vec<_>>(),
-        }))
+        Ok(SourceDescription {
+            kind: kind_name(source).to_owned(),
+            name: described.name,
+            statement: session.definition(&source.name).map_or("", |definition| &*definition.text).to_owned(),
+            fields: source.schema.columns.iter().map(FieldInfo::of).collect(),
+            window_type: described.window.map(|(kind, _)| kind.to_owned()),
+            timestamp: source.timestamp.as_ref().map_or("", |timestamp| &*timestamp.name).to_owned(),
+            topic: described.topic,
+            partitions: topic.as_ref().map_or(0, partitions),
+            replication: topic.as_ref().map_or(0, replicas),
+            key_format: described.key_format,
+            value_format: described.value_format,
+            read_queries: readers.iter().map(summary).collect(),
+            write_queries: writers.iter().map(summary).collect(),
+            source_constraints: made_of_it.map(ToString::to_string).collect(),
+            extended: is_extended,
+            statistics,
+            error_stats: errors,
+            query_offset_summaries: summaries,
+            cluster_statistics: Vec::new(),
+            cluster_error_stats: Vec::new(),
+        })
     }
 }

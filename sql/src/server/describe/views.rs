@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use serde_json::{Value as Json, json};
 use tidemill_client::OffsetSpec;
 
-use super::describer::{entity, warnings};
+use crate::responses::{Entity, StatementResponse, ViewInfo};
 use crate::server::Caller;
 use crate::server::context::ServerContext;
 use crate::server::disclosure::Disclosure;
@@ -34,7 +33,12 @@ struct OffsetProgress {
 }
 
 impl ViewListing {
-    pub(crate) fn show(&self, caller: &Caller, session: &Session, text: &str) -> Result<Json, RequestError> {
+    pub(crate) fn show(
+        &self,
+        caller: &Caller,
+        session: &Session,
+        text: &str,
+    ) -> Result<StatementResponse, RequestError> {
         let mut views = Vec::new();
         let mut notes = Vec::new();
         for (id, started) in session.started().iter().filter(|(id, started)| {
@@ -72,22 +76,27 @@ impl ViewListing {
                 .query_errors(self.persistent.query_errors(id))
                 .pop()
                 .filter(|_| state == "ERROR")
-                .map(|error| error["errorMessage"].clone());
+                .map(|error| error.error_message);
             let counted = self.persistent.get(id).map(|running| running.warnings()).unwrap_or_default();
             notes.extend(
                 disclosure
                     .warnings(counted)
                     .into_iter()
                     .chain(self.persistent.notices(&sink.name))
-                    .chain(error.and_then(|error| error.as_str().map(str::to_owned)))
+                    .chain(error)
                     .map(|note| format!("{}: {note}", sink.name)),
             );
-            views.push(json!({
-                "name": sink.name, "queryId": id, "state": state, "topic": topic,
-                "progress": format!("{percent}%"), "sourceLag": sources.left, "internalLag": in_flight.left,
-            }));
+            views.push(ViewInfo {
+                name: sink.name.to_string(),
+                query_id: id.to_string(),
+                state: state.to_owned(),
+                topic: topic.to_string(),
+                progress: format!("{percent}%"),
+                source_lag: sources.left,
+                internal_lag: in_flight.left,
+            });
         }
-        Ok(entity("materialized_views", text, json!({ "views": views, "warnings": warnings(notes) })))
+        Ok(StatementResponse::new(text, Entity::MaterializedViews { views }).with_warnings(notes))
     }
 
     fn replacement_notes(

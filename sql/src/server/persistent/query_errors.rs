@@ -9,7 +9,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
-use serde_json::{Value as Json, json};
 use tidemill_environment::{Clock, SystemClock};
 use tidemill_recovery::{Recoverable, Recovery};
 use tidemill_sql_ksql::engine::{ProblemKind, Problems};
@@ -18,19 +17,21 @@ use tidemill_streams::{
     ThreadFailureHandler, ThreadFailureResponse,
 };
 
+use crate::responses::{QueryErrorInfo, QueryErrorKind};
+
 /// The number of errors kept per query, as in ksqlDB.
 const MAX_ERRORS: usize = 10;
 
-/// The latest errors of a query, oldest first, in ksqlDB's JSON format.
+/// The latest errors of a query, oldest first.
 #[derive(Clone, Default)]
 pub(crate) struct QueryErrors {
-    last: Arc<Mutex<VecDeque<Json>>>,
+    last: Arc<Mutex<VecDeque<QueryErrorInfo>>>,
     /// Whether the latest thread failure was at a record that cannot be decoded.
     is_at_record: Arc<AtomicBool>,
 }
 
 impl QueryErrors {
-    pub(crate) fn list(&self) -> Vec<Json> {
+    pub(crate) fn list(&self) -> Vec<QueryErrorInfo> {
         self.last.lock().iter().cloned().collect()
     }
 
@@ -39,8 +40,8 @@ impl QueryErrors {
         self.is_at_record.load(Ordering::Relaxed)
     }
 
-    /// Records an error. `kind` is `USER`, `SYSTEM` or `UNKNOWN`.
-    pub(crate) fn add(&self, message: &str, kind: &str) {
+    /// Records an error that occurs now.
+    pub(crate) fn add(&self, message: &str, kind: QueryErrorKind) {
         let mut last = self.last.lock();
         if last.len() == MAX_ERRORS {
             last.pop_front();
@@ -51,7 +52,7 @@ impl QueryErrors {
     /// Records the thread failure of a query that writes to `topic`, here and in the processing log.
     fn note(&self, error: &ThreadError, topic: &str, kind: ProblemKind, log: &Problems) {
         let message = describe(error, topic);
-        self.add(&message, type_of(error));
+        self.add(&message, kind_of(error));
         self.is_at_record
             .store(matches!(error, ThreadError::Task(TaskError::Deserialize { .. })), Ordering::Relaxed);
         log.add_of_query(kind, message);
@@ -95,9 +96,9 @@ fn problem_kind(error: &ThreadError, thread: &str, fails_on_production_error: bo
     if is_of_row { ProblemKind::Refused } else { ProblemKind::Thread(thread.to_owned()) }
 }
 
-/// Returns an error that occurs now, in ksqlDB's format.
-pub(super) fn entry(message: &str, kind: &str) -> Json {
-    json!({ "timestamp": SystemClock::new().now().wall_ms, "errorMessage": message, "type": kind })
+/// Returns an error that occurs now.
+pub(super) fn entry(message: &str, kind: QueryErrorKind) -> QueryErrorInfo {
+    QueryErrorInfo { timestamp_ms: SystemClock::new().now().wall_ms, error_message: message.to_owned(), kind }
 }
 
 /// Formats an error. It adds the topic to errors that the producer raises before sending, which do not name
@@ -115,21 +116,19 @@ fn describe(error: &ThreadError, topic: &str) -> String {
 
 /// Returns whether a restarted query would hit the same error.
 pub(crate) fn is_permanent(error: &ThreadError) -> bool {
-    type_of(error) == "USER"
+    kind_of(error) == QueryErrorKind::User
 }
 
-/// Returns ksqlDB's error type: `USER` for permanent errors, `SYSTEM` for transient ones, otherwise
-/// `UNKNOWN`.
-fn type_of(error: &ThreadError) -> &'static str {
+fn kind_of(error: &ThreadError) -> QueryErrorKind {
     match error {
-        _ if error.is_refused_record() => "USER",
+        _ if error.is_refused_record() => QueryErrorKind::User,
         ThreadError::Task(TaskError::Process {
             source: ProcessError::User(_) | ProcessError::Serialize { .. },
             ..
-        }) => "USER",
+        }) => QueryErrorKind::User,
         _ => match error.recovery() {
-            Recovery::Retry | Recovery::Refresh => "SYSTEM",
-            _ => "UNKNOWN",
+            Recovery::Retry | Recovery::Refresh => QueryErrorKind::System,
+            _ => QueryErrorKind::Unknown,
         },
     }
 }
@@ -149,13 +148,14 @@ mod tests {
         let log = Problems::logged("Q", QueryLog::new(queue, Arc::new(SystemClock::new())));
         let errors = QueryErrors::default();
         let passing = CommitError::Rebalancing { group_id: "copies".to_owned() };
-        for (error, expected) in
-            [(ThreadError::Commit(passing), "SYSTEM"), (ThreadError::Panicked, "UNKNOWN")]
-        {
+        for (error, expected) in [
+            (ThreadError::Commit(passing), QueryErrorKind::System),
+            (ThreadError::Panicked, QueryErrorKind::Unknown),
+        ] {
             errors.note(&error, "o", problem_kind(&error, "copies", true), &log);
             let noted = errors.list().pop().unwrap();
-            assert_eq!(noted["type"], expected);
-            assert_eq!(noted["errorMessage"], error.to_string());
+            assert_eq!(noted.kind, expected);
+            assert_eq!(noted.error_message, error.to_string());
             assert_eq!(logged.try_recv().unwrap().kind, ProblemKind::Thread("copies".to_owned()));
         }
     }

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::RwLock;
-use serde_json::Value as Json;
 use tidemill_sql_ksql::catalog::Source;
 use tidemill_sql_ksql::engine::Problems;
 use tidemill_sql_ksql::plan::Node;
@@ -12,6 +11,7 @@ use tidemill_sql_ksql::plan::Node;
 use super::query_topics::used_sources;
 use super::running_query::{QueryHost, RunningQuery};
 use super::topic_offsets::topic_ids;
+use crate::responses::QueryErrorInfo;
 use crate::server::context::ServerContext;
 use crate::server::request::Request;
 use crate::session::{Session, Stage, StartedQuery};
@@ -180,8 +180,8 @@ impl PersistentQueries {
         running.map_or("RUNNING", |running| running.state())
     }
 
-    /// Returns the recent errors of a query on this server, in ksqlDB's format.
-    pub(crate) fn query_errors(&self, id: &str) -> Vec<Json> {
+    /// Returns the recent errors of a query on this server.
+    pub(crate) fn query_errors(&self, id: &str) -> Vec<QueryErrorInfo> {
         let running = self.get(id);
         running.map(|running| running.errors()).unwrap_or_default()
     }

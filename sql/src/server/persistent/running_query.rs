@@ -4,7 +4,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde_json::Value as Json;
 use tidemill_client::BlockingAdmin;
 use tidemill_client::retention::BlockingLogInspector;
 use tidemill_sql_ksql::engine::{MaterializedTable, Problems, QueryError, Tally, queryable_topology};
@@ -23,6 +22,7 @@ use super::query_history::QueryHistory;
 use super::query_topics::QueryTopics;
 use super::topic_offsets::{internal_topics, skip_to_end, topic_ids};
 use super::withheld_rows::{self, RemoteReason};
+use crate::responses::{QueryErrorInfo, QueryErrorKind};
 use crate::server::Caller;
 use crate::server::config::SqlServerConfig;
 use crate::server::context::SharedResources;
@@ -137,7 +137,8 @@ impl RunningQuery {
             Err(error) => {
                 tracing::warn!(query = id, %error, "cannot start a query");
                 let is_permanent = matches!(error, QueryError::UnusableState { .. });
-                errors.add(&error.to_string(), if is_permanent { "USER" } else { "UNKNOWN" });
+                let kind = if is_permanent { QueryErrorKind::User } else { QueryErrorKind::Unknown };
+                errors.add(&error.to_string(), kind);
             }
         }
         Self {
@@ -159,7 +160,7 @@ impl RunningQuery {
         error: QueryError,
     ) -> Self {
         let errors = QueryErrors::default();
-        errors.add(&error.to_string(), "UNKNOWN");
+        errors.add(&error.to_string(), QueryErrorKind::Unknown);
         Self {
             started,
             config: None,
@@ -275,22 +276,23 @@ impl RunningQuery {
         self.topics.warnings()
     }
 
-    /// Returns the recent errors in ksqlDB's format, oldest first.
-    pub(crate) fn errors(&self) -> Vec<Json> {
+    /// Returns the recent errors, oldest first.
+    pub(crate) fn errors(&self) -> Vec<QueryErrorInfo> {
         let mut errors = self.errors.list();
         let failures = self.withheld().into_iter().chain(self.topics.failure());
         // A start error can be the same as the failure of a topic.
-        let is_new = |failure: &String| errors.iter().all(|error| error["errorMessage"] != **failure);
+        let is_new = |failure: &String| errors.iter().all(|error| error.error_message != **failure);
         let failures: Vec<String> = failures.filter(is_new).collect();
-        errors.extend(failures.iter().map(|failure| query_errors::entry(failure, "USER")));
+        errors.extend(failures.iter().map(|failure| query_errors::entry(failure, QueryErrorKind::User)));
         errors
     }
 
     /// Returns the latest error while the query is failing with a permanent error, or at a record that it cannot decode.
     pub(crate) fn permanent_error(&self) -> Option<String> {
-        let is_lasting = |error: &Json| error["type"] == "USER" || self.errors.is_at_record();
+        let is_lasting =
+            |error: &QueryErrorInfo| error.kind == QueryErrorKind::User || self.errors.is_at_record();
         let last = self.errors().pop().filter(|error| is_lasting(error) && self.state() == "ERROR")?;
-        last["errorMessage"].as_str().map(str::to_owned)
+        Some(last.error_message)
     }
 
     /// Returns the servers that run the query's tasks.

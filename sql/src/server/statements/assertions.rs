@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde_json::{Value as Json, json};
 use tidemill_registry_client::{RegistryClient, RegistryError, found};
 use tidemill_sql_ksql::ast::{AssertSchema, AssertTopic, Expression, ExpressionKind, Properties};
 use tokio::sync::Semaphore;
 
 use super::topics::{find, partitions, replicas};
+use crate::responses::{Entity, SchemaAssertion, StatementResponse, TopicAssertion};
 use crate::server::context::ServerContext;
 use crate::server::request::RequestError;
 
@@ -27,14 +27,21 @@ impl Assertions {
         Self { context, waiting: Semaphore::new(MAX_WAITING) }
     }
 
-    pub(crate) fn assert_topic(&self, assert: &AssertTopic, text: &str) -> Result<Json, RequestError> {
+    pub(crate) fn assert_topic(
+        &self,
+        assert: &AssertTopic,
+        text: &str,
+    ) -> Result<StatementResponse, RequestError> {
         self.poll(assert.timeout, text, || self.topic_problem(assert))?;
-        Ok(json!({
-            "@type": "assert_topic", "statementText": text, "topicName": assert.topic, "exists": assert.exists, "warnings": [],
-        }))
+        let assertion = TopicAssertion { topic_name: assert.topic.to_string(), exists: assert.exists };
+        Ok(StatementResponse::new(text, Entity::AssertTopic(assertion)))
     }
 
-    pub(crate) fn assert_schema(&self, assert: &AssertSchema, text: &str) -> Result<Json, RequestError> {
+    pub(crate) fn assert_schema(
+        &self,
+        assert: &AssertSchema,
+        text: &str,
+    ) -> Result<StatementResponse, RequestError> {
         let registry = self
             .context
             .config
@@ -44,10 +51,12 @@ impl Assertions {
         self.poll(assert.timeout, text, || {
             schema_problem(registry, assert).map_err(|error| RequestError::Behind(error.to_string()))
         })?;
-        Ok(json!({
-            "@type": "assert_schema", "statementText": text, "subject": assert.subject, "id": assert.id, "exists": assert.exists,
-            "warnings": [],
-        }))
+        let assertion = SchemaAssertion {
+            subject: assert.subject.as_deref().map(str::to_owned),
+            id: assert.id,
+            exists: assert.exists,
+        };
+        Ok(StatementResponse::new(text, Entity::AssertSchema(assertion)))
     }
 
     /// Polls until `check` finds no problem or the timeout expires.

@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use serde_json::{Value as Json, json};
 use tidemill_access::AclOperation;
 use tidemill_sql_ksql::analyzer::admit_statement;
 use tidemill_sql_ksql::ast::Statement;
@@ -25,12 +24,12 @@ use super::step::{
 };
 use super::table_logs::QueryLogs;
 use super::topics::{NeededTopic, find, needed_topic, partition_counts, partitions};
+use crate::responses::{CurrentStatus, Entity, StatementResponse};
 use crate::server::access::Caller;
 use crate::server::commands::runner::CommandRunner;
-use crate::server::commands::status::CommandStatus;
+use crate::server::commands::status::status_of;
 use crate::server::context::ServerContext;
 use crate::server::describe::describer::Describer;
-use crate::server::describe::describer::warnings;
 use crate::server::disclosure::Disclosure;
 use crate::server::keys::full_name;
 use crate::server::persistent::registry::PersistentQueries;
@@ -39,8 +38,8 @@ use crate::session::{ExecutedStatement, Session, StartedQuery};
 
 /// The result of a request.
 pub(crate) struct ExecutedRequest {
-    /// ksqlDB's entity for each statement that has one.
-    pub(crate) entities: Vec<Json>,
+    /// `SET`, `DEFINE` and `INSERT .. VALUES` have no response.
+    pub(crate) responses: Vec<StatementResponse>,
     /// A warning for each property that has no effect.
     pub(crate) warnings: Vec<String>,
 }
@@ -130,7 +129,7 @@ impl StatementExecutor {
         for (parsed, step) in steps {
             answers.extend(self.execute_step(&request.caller, &parsed, step, &text)?);
         }
-        Ok(ExecutedRequest { entities: answers, warnings })
+        Ok(ExecutedRequest { responses: answers, warnings })
     }
 
     /// Validates a statement on a copy of the session, and returns its step.
@@ -151,7 +150,7 @@ impl StatementExecutor {
         let placed = |error: RequestError| error.at(parsed.subject, text, &parsed.text);
         check_property(statement).map_err(placed)?;
         if let Some(answer) = no_op_response(parsed, session) {
-            return Ok(StatementStep::Respond(answer));
+            return Ok(StatementStep::Respond(Box::new(answer)));
         }
         let deleted = topic_to_delete(parsed, session).map_err(placed)?;
         let id = command_id(statement);
@@ -253,10 +252,10 @@ impl StatementExecutor {
         parsed: &ParsedStatement,
         step: StatementStep,
         text: &str,
-    ) -> Result<Option<Json>, RequestError> {
+    ) -> Result<Option<StatementResponse>, RequestError> {
         match step {
             StatementStep::Nothing => Ok(None),
-            StatementStep::Respond(answer) => Ok(Some(answer)),
+            StatementStep::Respond(answer) => Ok(Some(*answer)),
             StatementStep::Insert(record) => self.inserts.insert(record).map(|()| None),
             StatementStep::Describe(session) => {
                 self.describer.describe(caller, parsed, text, &session).map(Some)
@@ -272,7 +271,7 @@ impl StatementExecutor {
         parsed: &ParsedStatement,
         step: LogStep,
         text: &str,
-    ) -> Result<Json, RequestError> {
+    ) -> Result<StatementResponse, RequestError> {
         let LogStep { id, mut command, topic, schemas, deleted, new_query, consequence } = step;
         // A caller who may only read a topic does not choose its schema.
         let may_write = |topic: &NeededTopic| caller.allows_acl(AclOperation::Write, topic.name());
@@ -297,17 +296,13 @@ impl StatementExecutor {
             }
         }
         let consequence = consequence.or(schemas.delete(self.context.config.registry.as_ref()));
-        let status =
-            CommandStatus::of(&parsed.statement, &self.commands.session(&Request::default()), offset).json();
-        let failure = status["queryId"].as_str().and_then(|query| self.failure_warning(caller, query));
-        Ok(json!({
-            "@type": "currentStatus",
-            "statementText": parsed.text,
-            "commandId": id,
-            "commandStatus": status,
-            "commandSequenceNumber": offset,
-            "warnings": warnings(consequence.into_iter().chain(notes).chain(failure)),
-        }))
+        let command_status =
+            status_of(&parsed.statement, &self.commands.session(&Request::default()), offset);
+        let failure =
+            command_status.query_id.as_deref().and_then(|query| self.failure_warning(caller, query));
+        let status = CurrentStatus { command_id: id, command_status, command_sequence_number: Some(offset) };
+        let warnings = consequence.into_iter().chain(notes).chain(failure);
+        Ok(StatementResponse::new(&parsed.text, Entity::CurrentStatus(status)).with_warnings(warnings))
     }
 
     /// Returns a warning if a query is in `ERROR`.
@@ -315,10 +310,7 @@ impl StatementExecutor {
         let running = self.persistent.get(query).filter(|running| running.state() == "ERROR")?;
         let disclosure = Disclosure::of(&self.context, caller, &running.started.query.plan);
         let error = disclosure.query_errors(running.errors()).pop()?;
-        Some(format!(
-            "The query failed and will be retried: {}",
-            error["errorMessage"].as_str().unwrap_or_default()
-        ))
+        Some(format!("The query failed and will be retried: {}", error.error_message))
     }
 }
 

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Value as Json, json};
 use tidemill_client::Properties;
 use tidemill_sql_core::schema::quoted;
 use tidemill_sql_ksql::ast::CreateView;
@@ -15,8 +14,8 @@ use super::guarantee::with_default_guarantee;
 use super::schemas::SchemaChanges;
 use super::settings;
 use super::topics::NeededTopic;
+use crate::responses::{CommandStatus, CurrentStatus, Entity, StatementResponse, Warning};
 use crate::server::commands::log::Command;
-use crate::server::describe::describer::entity;
 use crate::server::request::RequestError;
 use crate::session::{Session, StartedQuery};
 
@@ -27,7 +26,7 @@ pub(super) enum StatementStep {
     /// Runs a statement that bypasses the command log, against this session.
     Describe(Box<Session>),
     /// Returns a prepared response for a statement that has no effect.
-    Respond(Json),
+    Respond(Box<StatementResponse>),
     Nothing,
 }
 
@@ -85,7 +84,7 @@ pub(super) fn command_id(statement: &Statement) -> Option<String> {
 }
 
 /// Returns the response to a statement that `IF EXISTS` or `IF NOT EXISTS` turns into a no-op.
-pub(super) fn no_op_response(parsed: &ParsedStatement, session: &Session) -> Option<Json> {
+pub(super) fn no_op_response(parsed: &ParsedStatement, session: &Session) -> Option<StatementResponse> {
     let is_defined = |name: &str| session.catalog().source(name).is_some();
     let (kind, name) = match &parsed.statement {
         Statement::CreateSource(create) if create.if_not_exists => (create.kind, &create.name),
@@ -93,11 +92,12 @@ pub(super) fn no_op_response(parsed: &ParsedStatement, session: &Session) -> Opt
         Statement::CreateView(create) if create.if_not_exists => (SourceKind::Table, &create.name),
         Statement::DropSource { name, if_exists: true, .. } if !is_defined(name) => {
             let message = format!("Source {} does not exist.", quoted(name));
-            return Some(json!({
-                "@type": "currentStatus", "statementText": parsed.text, "commandId": command_id(&parsed.statement),
-                "commandStatus": { "status": "SUCCESS", "message": message, "queryId": null },
-                "commandSequenceNumber": null, "warnings": [],
-            }));
+            let status = CurrentStatus {
+                command_id: command_id(&parsed.statement)?,
+                command_status: CommandStatus::done(message, None),
+                command_sequence_number: None,
+            };
+            return Some(StatementResponse::new(&parsed.text, Entity::CurrentStatus(status)));
         }
         _ => return None,
     };
@@ -106,7 +106,7 @@ pub(super) fn no_op_response(parsed: &ParsedStatement, session: &Session) -> Opt
     }
     let kind = word(kind);
     let message = format!("Cannot add {kind} {}: A {kind} with the same name already exists.", quoted(name));
-    Some(entity("warning_entity", &parsed.text, json!({ "message": message })))
+    Some(StatementResponse::new(&parsed.text, Entity::Warning(Warning { message })))
 }
 
 /// Rejects an `ALTER SYSTEM` that would have no effect.

@@ -1,0 +1,34 @@
+//! Converts responses to and from JSON.
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value as Json;
+
+/// Converts a response to JSON. The members of each object are sorted by name, whatever the order of the fields.
+pub(crate) fn to_json(response: &impl Serialize) -> Json {
+    serde_json::to_value(response).expect("the map keys of a response are strings or integers")
+}
+
+/// Returns the text of [`to_json`].
+pub(crate) fn to_text(response: &impl Serialize) -> String {
+    to_json(response).to_string()
+}
+
+/// Reads a response, or returns the default value if the JSON has another shape.
+///
+/// A null member counts as missing, because ksqlDB and Connect write null for any value that is not set.
+pub fn from_json<T: DeserializeOwned + Default>(json: &Json) -> T {
+    serde_json::from_value(without_null_members(json)).unwrap_or_default()
+}
+
+fn without_null_members(json: &Json) -> Json {
+    match json {
+        Json::Object(members) => members
+            .iter()
+            .filter(|(_, value)| !value.is_null())
+            .map(|(name, value)| (name.clone(), without_null_members(value)))
+            .collect(),
+        Json::Array(elements) => elements.iter().map(without_null_members).collect(),
+        scalar => scalar.clone(),
+    }
+}
