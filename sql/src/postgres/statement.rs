@@ -1,9 +1,10 @@
-//! Classifies a statement, and rewrites it for the SQL engine: parameters, Postgres's case folding and the schema `public`.
+//! Recognizes the statements that the listener executes itself. It rewrites the others for the SQL server: parameters, Postgres's
+//! case folding and the schema `public`.
 
 use tidemill_sql_ksql::parser::token_texts;
 
 use super::error::{Error, LIMIT_EXCEEDED, Result, SYNTAX, UNSUPPORTED};
-use crate::server::MAX_BODY_BYTES;
+use crate::server::{MAX_BODY_BYTES, begins_query};
 
 /// A statement by the component that executes it. Text for the engine ends with a semicolon.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -86,7 +87,7 @@ impl Statement {
             {
                 Self::Catalog(text.to_owned())
             }
-            ["SELECT" | "WITH" | "VALUES" | "(", ..] => Self::Query(rewritten(&tokens)?),
+            [first, ..] if begins_query(first) => Self::Query(rewritten(&tokens)?),
             ["COPY", "(", _, .., ")", "TO", "STDOUT"] => Self::Copy(rewritten(&tokens[2..tokens.len() - 3])?),
             ["COPY", ..] => {
                 return unsupported("the only supported form of COPY is COPY (SELECT ..) TO STDOUT");

@@ -147,6 +147,55 @@ fn map_entries(value: &Value) -> &[(Value, Value)] {
     }
 }
 
+fn rescaled(value: &Value, scale: i8) -> Option<Decimal> {
+    value.as_decimal()?.with_scale(scale.unsigned_abs().into(), Rounding::HalfUp).ok()
+}
+
+/// Returns a value as an array of type `kind` would hold it: numbers are widened, decimals get the scale of their type, and a
+/// value of another type is null.
+///
+/// # Errors
+/// [`ArrowError`] if a map has a null key.
+pub fn conform(value: &Value, kind: &SqlType) -> Result<Value, ArrowError> {
+    Ok(match (kind, value) {
+        (_, Value::Null) => Value::Null,
+        (SqlType::Boolean, Value::Boolean(_))
+        | (SqlType::Integer, Value::Integer(_))
+        | (SqlType::String, Value::String(_))
+        | (SqlType::Bytes, Value::Bytes(_))
+        | (SqlType::Time, Value::Time(_))
+        | (SqlType::Date, Value::Date(_))
+        | (SqlType::Timestamp, Value::Timestamp(_)) => value.clone(),
+        (SqlType::Bigint, _) => value.as_bigint().map_or(Value::Null, Value::Bigint),
+        (SqlType::Double, _) => value.as_double().map_or(Value::Null, Value::Double),
+        (SqlType::Decimal { precision, scale }, _) => {
+            let (_, scale) = digits(*precision, *scale);
+            rescaled(value, scale).map_or(Value::Null, Value::Decimal)
+        }
+        (SqlType::Array(kind), _) => {
+            let elements = value.elements().iter().map(|element| conform(element, kind));
+            Value::array(elements.collect::<Result<_, _>>()?)
+        }
+        (SqlType::Map(key_kind, mapped_kind), _) => {
+            let mut entries = Vec::new();
+            for (key, mapped) in map_entries(value) {
+                let key = conform(key, key_kind)?;
+                if key.is_null() {
+                    return Err(ArrowError::InvalidArgumentError("a map key cannot be null".to_owned()));
+                }
+                entries.push((key, conform(mapped, mapped_kind)?));
+            }
+            Value::map(entries)
+        }
+        (SqlType::Struct(fields), _) => {
+            let members = value.elements().iter().chain(std::iter::repeat(&Value::Null));
+            let members = members.zip(fields).map(|(member, field)| conform(member, &field.kind));
+            Value::structure(members.collect::<Result<_, _>>()?)
+        }
+        _ => Value::Null,
+    })
+}
+
 /// Builds an array from values that are null or of type `kind`.
 ///
 /// # Errors
@@ -165,10 +214,7 @@ pub fn array(values: &[&Value], kind: &SqlType) -> Result<ArrayRef, ArrowError> 
         SqlType::Double => primitive::<Float64Type>(values, Value::as_double),
         SqlType::Decimal { precision, scale } => {
             let (precision, scale) = digits(*precision, *scale);
-            let fitted = |value: &&Value| {
-                let fitted = value.as_decimal()?.with_scale(scale.unsigned_abs().into(), Rounding::HalfUp);
-                fitted.ok().map(Decimal::unscaled)
-            };
+            let fitted = |value: &&Value| rescaled(value, scale).map(Decimal::unscaled);
             let decimals = values.iter().map(fitted).collect::<Decimal128Array>();
             Arc::new(decimals.with_precision_and_scale(precision, scale)?)
         }
@@ -306,12 +352,11 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn values_of_all_types_round_trip() {
+    fn examples() -> Vec<(SqlType, Value)> {
         let field = |name: &str, kind| StructField { name: name.into(), kind };
         let decimal = |text: &str| Value::Decimal(text.parse().unwrap());
         let list = |values: &[i32]| Value::array(values.iter().copied().map(Value::Integer).collect());
-        let cases = [
+        vec![
             (SqlType::Boolean, Value::Boolean(true)),
             (SqlType::Integer, Value::Integer(-1)),
             (SqlType::Bigint, Value::Bigint(i64::MAX)),
@@ -332,7 +377,31 @@ mod tests {
                 SqlType::Struct(vec![field("A", SqlType::Integer), field("b", SqlType::String)]),
                 Value::structure(vec![Value::Null, Value::text("x")]),
             ),
-        ];
+        ]
+    }
+
+    #[test]
+    fn conforming_a_value_equals_a_round_trip_through_arrow() {
+        let mut kinds: Vec<SqlType> = examples().into_iter().map(|(kind, _)| kind).collect();
+        kinds.extend([0, 38, 50].map(|scale| SqlType::Decimal { precision: 60, scale }));
+        kinds.push(SqlType::Array(Box::new(SqlType::Decimal { precision: 4, scale: 1 })));
+        kinds.push(SqlType::Map(Box::new(SqlType::Integer), Box::new(SqlType::Integer)));
+        for kind in &kinds {
+            for value in examples().into_iter().map(|(_, value)| value).chain([Value::Null]) {
+                let expected = array(&[&value], kind).map(|array| values(&array, kind).remove(0));
+                let conformed = conform(&value, kind);
+                assert_eq!(
+                    format!("{:?}", conformed.ok()),
+                    format!("{:?}", expected.ok()),
+                    "{value:?} as {kind}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn values_of_all_types_round_trip() {
+        let cases = examples();
         let kinds: Vec<SqlType> = cases.iter().map(|(kind, _)| kind.clone()).collect();
         let full: Row = cases.iter().map(|(_, value)| value.clone()).collect();
         let empty: Row = cases.iter().map(|_| Value::Null).collect();

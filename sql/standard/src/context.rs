@@ -42,13 +42,12 @@ pub fn session_context(
     if let Some(budget) = budget {
         state = state.with_physical_optimizer_rules(budget.physical_rules());
     }
-    let mut context = SessionContext::new_with_state(state.build());
+    let context = SessionContext::new_with_state(state.build());
     ksql_aggregates::register(&context);
     released_results::register(&context)?;
     bounded::register(&context, &resources.pool)?;
     time_windows::register(&context);
     user.register(&context, &resources.tally);
-    shared::register(&mut context, resources.clone())?;
     Ok(context)
 }
 
@@ -57,6 +56,7 @@ pub async fn logical_plan(
     context: &SessionContext,
     query: StandardQuery,
     catalog: &Catalog,
+    resources: &QueryResources,
 ) -> Result<LogicalPlan> {
     let mut hidden = BTreeMap::new();
     for source in query.sources.iter().filter_map(|name| catalog.source(name)) {
@@ -67,7 +67,9 @@ pub async fn logical_plan(
     if let Statement::Statement(statement) = &mut statement {
         syntax_pass::apply(&mut StarRewriter { hidden }, statement).map_err(DataFusionError::Plan)?;
     }
-    let plan = context.state().statement_to_plan(statement).await?;
+    let mut state = context.state();
+    shared::register(&mut state, query.templates, resources.clone())?;
+    let plan = state.statement_to_plan(statement).await?;
     SQLOptions::new()
         .with_allow_ddl(false)
         .with_allow_dml(false)

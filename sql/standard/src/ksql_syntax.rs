@@ -18,7 +18,6 @@ use tidemill_sql_core::value::{Value, parse_time_text};
 use tidemill_sql_ksql::functions::{self, Overload, ParameterKind};
 use tidemill_sql_ksql::parser::interval_unit;
 
-use super::shared::CARRIER;
 use super::syntax_pass::SyntaxPass;
 
 /// The pass that applies [`standardize`], innermost expressions first.
@@ -62,24 +61,6 @@ fn standardize(expression: &mut Expr) -> ControlFlow<String> {
             {
                 *text = text.replace('\\', "\\\\");
             }
-        }
-        Expr::Like { expr, pattern, escape_char: Some(escape), negated, .. } => {
-            let Expr::Value(escape) = &**escape else {
-                return ControlFlow::Break(format!(
-                    "ESCAPE takes a string literal, such as '!', not {escape}"
-                ));
-            };
-            let escape = escape.value.clone().into_string().unwrap_or_default().replace('\'', "''");
-            let operands =
-                [expr, pattern].map(|operand| mem::replace(&mut **operand, Expr::value(Written::Null)));
-            let negation = if *negated { "NOT " } else { "" };
-            let template = format!(
-                "CASE WHEN `0` IS NOT NULL AND `1` IS NOT NULL THEN `0` {negation}LIKE `1` ESCAPE '{escape}' END"
-            );
-            *expression = call(
-                CARRIER,
-                [Expr::value(Written::SingleQuotedString(template))].into_iter().chain(operands),
-            );
         }
         _ => {}
     }

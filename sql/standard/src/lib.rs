@@ -10,8 +10,8 @@
 //!
 //! Queries that ksqlDB supports as pull queries bypass this crate and take a path optimized for key lookups.
 //!
-//! * Parsing: `syntax_check` tells standard SQL from a typo, and `statement` parses it with ksqlDB's
-//!   identifier rules. `ksql_syntax`, `postgres_syntax`, `pitfalls` and `sort_columns` rewrite it, `foreign_syntax`
+//! * Parsing: `statement` parses standard SQL with ksqlDB's identifier rules, and `size_check` limits its depth.
+//!   `ksql_syntax`, `postgres_syntax`, `pitfalls` and `sort_columns` rewrite it, `foreign_syntax`
 //!   rejects other systems' constructs, and `provenance` keeps pseudocolumns out of `*`. `syntax_pass` walks the tree for them.
 //! * Sources: `source_table` is the `TableProvider`, `pushdown` passes filters to it, and `reader` is the
 //!   interface that the server implements. `columns` converts rows to and from Arrow.
@@ -47,10 +47,10 @@ mod reader;
 mod released_results;
 mod set_operations;
 mod shared;
+mod size_check;
 mod sort_columns;
 mod source_table;
 mod statement;
-mod syntax_check;
 mod syntax_pass;
 mod table_state;
 mod time_windows;
@@ -59,16 +59,15 @@ mod user_functions;
 mod window_syntax;
 mod wrapped_function;
 
-pub use columns::{array, arrow_type, sql_type, values_as};
+pub use columns::{array, arrow_type, conform, sql_type, values_as};
 pub use context::{logical_plan, session_context};
 pub use ksql_aggregates::needs_order;
 pub use planning_budget::PlanningBudget;
 pub use query::{BatchEngine, BatchLimits, Requester, selected};
 pub use reader::{Offsets, Ranges, SourceReader};
-pub use shared::{QueryResources, Template};
+pub use shared::{QueryResources, RowFunction, Template};
 pub use source_table::{schema as source_schema, source_columns};
 pub use statement::{ParseError, StandardQuery};
-pub use syntax_check::Dialect;
 pub use table_state::values as row_values;
 pub use time_windows::{SESSION_END, SESSION_START, WINDOW_START, WINDOW_STARTS, interval_ms};
 pub use user_functions::UserFunction;

@@ -6,15 +6,17 @@
 //! ```
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use datafusion::logical_expr::expr::InList;
 use datafusion::logical_expr::{BinaryExpr, Expr, Operator};
 use datafusion::scalar::ScalarValue;
-use tidemill_sql_core::schema::{Column, quoted};
+use tidemill_sql_core::schema::Column;
+use tidemill_sql_ksql::ast::{ComparisonOperator, Expression, ExpressionKind, Query};
 
 /// The longest `IN` list that is pushed down. For longer ones the table is scanned.
 const MAX_VALUES: usize = 1_000;
-/// The maximum number of pushed conditions, because the ksqlDB parser limits expression size.
+/// The maximum number of pushed conditions, because the parser of a server that receives the query limits expression size.
 const MAX_BOUNDS: usize = 100;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,13 +25,29 @@ enum Constant {
     Text(String),
 }
 
-/// A comparison of a column with constants. `=` may have several values, the other operators one. A `LIKE`
-/// pattern is a prefix followed by `%`.
+impl Constant {
+    fn literal(&self) -> Expression {
+        match self {
+            Self::Number(number) => Expression::integer(*number),
+            Self::Text(text) => Expression::new(ExpressionKind::String(text.as_str().into())),
+        }
+    }
+}
+
+/// A condition on one column.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct ColumnPredicate {
     column: String,
-    operator: Operator,
-    values: Vec<Constant>,
+    test: ValueTest,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum ValueTest {
+    OneOf(Vec<Constant>),
+    /// The operator is `<`, `<=`, `>` or `>=`.
+    Bound(ComparisonOperator, Constant),
+    /// The prefix has no wildcard and no backslash.
+    Prefix(String),
 }
 
 fn constant(expression: &Expr) -> Option<Constant> {
@@ -41,18 +59,26 @@ fn constant(expression: &Expr) -> Option<Constant> {
     }
 }
 
+impl ValueTest {
+    fn comparison(operator: Operator, value: Constant) -> Option<Self> {
+        let operator = match operator {
+            Operator::Eq => return Some(Self::OneOf(vec![value])),
+            Operator::Lt => ComparisonOperator::Less,
+            Operator::LtEq => ComparisonOperator::LessOrEqual,
+            Operator::Gt => ComparisonOperator::Greater,
+            Operator::GtEq => ComparisonOperator::GreaterOrEqual,
+            _ => return None,
+        };
+        Some(Self::Bound(operator, value))
+    }
+}
+
 impl ColumnPredicate {
     /// Converts a filter, or returns `None` if it cannot be pushed down.
     pub(super) fn of(condition: &Expr) -> Option<Self> {
         match condition {
             Expr::BinaryExpr(BinaryExpr { left, op: Operator::Or, right }) => {
-                let mut one = Self::of(left)?;
-                let other = Self::of(right)?;
-                let is_list = one.column == other.column
-                    && [one.operator, other.operator] == [Operator::Eq; 2]
-                    && one.values.len() + other.values.len() <= MAX_VALUES;
-                one.values.extend(other.values);
-                is_list.then_some(one)
+                Self::of(left)?.or(Self::of(right)?)
             }
             Expr::BinaryExpr(BinaryExpr { left, op, right }) => {
                 let (column, operator, value) = match (&**left, &**right) {
@@ -60,40 +86,51 @@ impl ColumnPredicate {
                     (value, Expr::Column(column)) => (column, op.swap()?, value),
                     _ => return None,
                 };
-                let known = [Operator::Eq, Operator::Lt, Operator::LtEq, Operator::Gt, Operator::GtEq];
-                let values = vec![constant(value)?];
-                known.contains(&operator).then(|| Self { column: column.name.clone(), operator, values })
+                let test = ValueTest::comparison(operator, constant(value)?)?;
+                Some(Self { column: column.name.clone(), test })
             }
             Expr::InList(InList { expr, list, negated: false }) if list.len() <= MAX_VALUES => {
                 let Expr::Column(column) = &**expr else { return None };
                 let values = list.iter().map(constant).collect::<Option<Vec<_>>>()?;
-                Some(Self { column: column.name.clone(), operator: Operator::Eq, values })
+                Some(Self { column: column.name.clone(), test: ValueTest::OneOf(values) })
             }
             Expr::Like(like) if !(like.negated || like.case_insensitive) && like.escape_char.is_none() => {
                 let Expr::Column(column) = &*like.expr else { return None };
                 let Constant::Text(pattern) = constant(&like.pattern)? else { return None };
                 // Only the literal prefix is used, because the two engines treat wildcards and escapes
                 // differently.
-                let beginning = pattern.split(['%', '_', '\\']).next().filter(|text| !text.is_empty())?;
-                let values = vec![Constant::Text(format!("{beginning}%"))];
-                Some(Self { column: column.name.clone(), operator: Operator::LikeMatch, values })
+                let prefix = pattern.split(['%', '_', '\\']).next().filter(|text| !text.is_empty())?;
+                Some(Self { column: column.name.clone(), test: ValueTest::Prefix(prefix.to_owned()) })
             }
             _ => None,
         }
     }
 
-    /// Formats the comparison in ksqlDB syntax.
-    fn text(&self) -> String {
-        let value = |value: &Constant| match value {
-            Constant::Number(number) => number.to_string(),
-            Constant::Text(text) => format!("'{}'", text.replace('\'', "''")),
-        };
-        let values = self.values.iter().map(value).collect::<Vec<_>>().join(", ");
-        match self.operator {
-            Operator::Eq => format!("{} IN ({values})", quoted(&self.column)),
-            Operator::LikeMatch => format!("{} LIKE {values}", quoted(&self.column)),
-            operator => format!("{} {operator} {values}", quoted(&self.column)),
-        }
+    /// Merges two lists of values of one column.
+    fn or(mut self, other: Self) -> Option<Self> {
+        let ValueTest::OneOf(values) = &mut self.test else { return None };
+        let ValueTest::OneOf(other_values) = other.test else { return None };
+        values.extend(other_values);
+        (values.len() <= MAX_VALUES && self.column == other.column).then_some(self)
+    }
+
+    /// Returns the condition for a pull query.
+    fn expression(&self) -> Expression {
+        let operand = Box::new(Expression::column(self.column.as_str()));
+        Expression::new(match &self.test {
+            ValueTest::OneOf(values) => {
+                ExpressionKind::In { operand, list: values.iter().map(Constant::literal).collect() }
+            }
+            ValueTest::Bound(operator, value) => ExpressionKind::Comparison {
+                operator: *operator,
+                left: operand,
+                right: Box::new(value.literal()),
+            },
+            ValueTest::Prefix(prefix) => {
+                let pattern = Box::new(Constant::Text(format!("{prefix}%")).literal());
+                ExpressionKind::Like { operand, pattern, escape: None }
+            }
+        })
     }
 
     /// Returns the smallest range that contains all matching integers, or `None` for strings.
@@ -102,16 +139,23 @@ impl ColumnPredicate {
             Constant::Number(number) => Some(*number),
             Constant::Text(_) => None,
         };
-        let numbers = self.values.iter().map(number).collect::<Option<Vec<i64>>>()?;
-        let min = *numbers.iter().min()?;
-        let max = *numbers.iter().max()?;
-        Some(match self.operator {
-            Operator::Lt => i64::MIN..min,
-            Operator::LtEq => i64::MIN..min.saturating_add(1),
-            Operator::Gt => min.saturating_add(1)..i64::MAX,
-            Operator::GtEq => min..i64::MAX,
-            _ => min..max.saturating_add(1),
-        })
+        match &self.test {
+            ValueTest::OneOf(values) => {
+                let numbers = values.iter().map(number).collect::<Option<Vec<i64>>>()?;
+                Some(*numbers.iter().min()?..numbers.iter().max()?.saturating_add(1))
+            }
+            ValueTest::Bound(operator, value) => {
+                let bound = number(value)?;
+                match operator {
+                    ComparisonOperator::Less => Some(i64::MIN..bound),
+                    ComparisonOperator::LessOrEqual => Some(i64::MIN..bound.saturating_add(1)),
+                    ComparisonOperator::Greater => Some(bound.saturating_add(1)..i64::MAX),
+                    ComparisonOperator::GreaterOrEqual => Some(bound..i64::MAX),
+                    _ => None,
+                }
+            }
+            ValueTest::Prefix(_) => None,
+        }
     }
 }
 
@@ -123,25 +167,44 @@ pub(super) fn range(bounds: &[ColumnPredicate], column: &str) -> Range<i64> {
 
 /// Builds the pull query that reads a source.
 pub(super) fn pull_query(
-    source: &str,
+    source: &Arc<str>,
     columns: &[Column],
     bounds: &[ColumnPredicate],
     limit: Option<usize>,
-) -> String {
-    let columns = columns.iter().map(|column| quoted(&column.name)).collect::<Vec<_>>().join(", ");
-    let conditions: Vec<String> = bounds.iter().take(MAX_BOUNDS).map(ColumnPredicate::text).collect();
-    let filter =
-        if conditions.is_empty() { String::new() } else { format!(" WHERE {}", conditions.join(" AND ")) };
-    let limit = limit.map(|limit| format!(" LIMIT {limit}")).unwrap_or_default();
-    format!("SELECT {columns} FROM {}{filter}{limit};", quoted(source))
+) -> Query {
+    let mut query = Query::pull(source, columns.iter().map(|column| Arc::clone(&column.name)));
+    query.filter = bounds.iter().take(MAX_BOUNDS).map(ColumnPredicate::expression).reduce(Expression::and);
+    // ksqlDB's LIMIT is an INTEGER. DataFusion applies a larger one alone.
+    query.limit = limit.and_then(|limit| i32::try_from(limit).ok()).map(i32::unsigned_abs);
+    query
 }
 
 #[cfg(test)]
 mod tests {
     use datafusion::prelude::lit;
     use tidemill_sql_core::schema::SqlType;
+    use tidemill_sql_ksql::ast::Statement;
+    use tidemill_sql_ksql::parser::parse;
 
     use super::*;
+
+    fn parsed(text: &str) -> Query {
+        let Statement::Query(query) = parse(text, &|_| None).unwrap().remove(0).statement else {
+            panic!("expected a query")
+        };
+        query
+    }
+
+    /// Also checks the text that other servers receive.
+    fn assert_is_query(query: &Query, expected: &str) {
+        let expected = parsed(expected);
+        for query in [query, &parsed(&format!("{query};"))] {
+            assert_eq!(query.select, expected.select);
+            assert_eq!(query.from.name, expected.from.name);
+            assert_eq!(query.filter, expected.filter);
+            assert_eq!(query.limit, expected.limit);
+        }
+    }
 
     fn column(name: &str) -> Expr {
         Expr::Column(datafusion::common::Column::new_unqualified(name))
@@ -157,11 +220,14 @@ mod tests {
             column("ID").like(lit("i_'s%")),
         ];
         let bounds: Vec<ColumnPredicate> = conditions.iter().filter_map(ColumnPredicate::of).collect();
-        assert_eq!(
-            pull_query("ORDERS", &columns, &bounds, None),
-            "SELECT `ID`, `it``s` FROM `ORDERS` WHERE `ID` IN ('a', 'it''s') AND `it``s` > 5 AND `it``s` IN (7, 8) AND `ID` LIKE 'i%';"
+        assert_is_query(
+            &pull_query(&"ORDERS".into(), &columns, &bounds, None),
+            "SELECT `ID`, `it``s` FROM `ORDERS` WHERE `ID` IN ('a', 'it''s') AND `it``s` > 5 AND `it``s` IN (7, 8) AND `ID` LIKE 'i%';",
         );
-        assert_eq!(pull_query("T", &columns[..1], &[], Some(3)), "SELECT `ID` FROM `T` LIMIT 3;");
+        assert_is_query(
+            &pull_query(&"T".into(), &columns[..1], &[], Some(3)),
+            "SELECT `ID` FROM `T` LIMIT 3;",
+        );
         for unclear in [
             column("ID").not_eq(lit("a")),
             column("ID").eq(column("OTHER")),
@@ -174,6 +240,15 @@ mod tests {
         ] {
             assert_eq!(ColumnPredicate::of(&unclear), None, "{unclear}");
         }
+    }
+
+    #[test]
+    fn another_server_can_parse_the_largest_pull_query() {
+        let columns = [Column::key("FROM", SqlType::Bigint)];
+        let bound = ColumnPredicate::of(&column("FROM").gt(lit(i64::MIN))).unwrap();
+        let query = pull_query(&"t".into(), &columns, &vec![bound; 2 * MAX_BOUNDS], Some(1 << 31));
+        let conditions = vec![format!("`FROM` > {}", i64::MIN); MAX_BOUNDS].join(" AND ");
+        assert_is_query(&query, &format!("SELECT `FROM` FROM `t` WHERE {conditions};"));
     }
 
     #[test]

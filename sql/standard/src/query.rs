@@ -136,7 +136,7 @@ impl BatchEngine {
         let deadline = Instant::now() + limits.timeout;
         let begun = self.threads.block_on(async {
             tokio::select! {
-                begun = timeout_at(deadline, begin(&context, query, catalog, &budget)) => {
+                begun = timeout_at(deadline, begin(&context, query, catalog, &resources, &budget)) => {
                     begun.map_err(|_| limits.exceeded())?.map_err(|error| limits.explain(&error))
                 }
                 () = abandoned(&budget) => Err(QueryError::Abandoned),
@@ -186,9 +186,10 @@ async fn begin(
     context: &SessionContext,
     query: StandardQuery,
     catalog: &Catalog,
+    resources: &QueryResources,
     budget: &PlanningBudget,
 ) -> Result<StartedExecution> {
-    let plan = logical_plan(context, query, catalog).await?;
+    let plan = logical_plan(context, query, catalog, resources).await?;
     let columns = selected(plan.schema().fields())?;
     let state = context.state();
     let optimized = budget.optimize(plan, &state)?;

@@ -5,6 +5,7 @@ use std::fmt;
 use std::ops::Range;
 
 use tidemill_client::{OffsetSpec, TopicPartition};
+use tidemill_sql_ksql::ast::Query;
 use tidemill_sql_ksql::engine::{AnswerRow, QueryError};
 use tokio::sync::mpsc;
 
@@ -19,13 +20,13 @@ pub trait SourceReader: fmt::Debug + Send + Sync {
     ///
     /// # Errors
     /// [`QueryError`] if the source cannot be read.
-    fn table_rows(&self, query: &str) -> Result<mpsc::Receiver<AnswerRow>, QueryError>;
+    fn table_rows(&self, query: &Query) -> Result<mpsc::Receiver<AnswerRow>, QueryError>;
 
     /// Returns the rows of a stream in these offset ranges. Partitions without a range are not read.
     ///
     /// # Errors
     /// As [`table_rows`](Self::table_rows).
-    fn stream_rows(&self, query: &str, ranges: Ranges) -> Result<mpsc::Receiver<AnswerRow>, QueryError>;
+    fn stream_rows(&self, query: &Query, ranges: Ranges) -> Result<mpsc::Receiver<AnswerRow>, QueryError>;
 
     /// Returns the current end offsets of a topic.
     ///

@@ -14,7 +14,7 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
 use futures_util::{TryFutureExt, stream};
 use tidemill_sql_core::schema::{Column, ROWOFFSET, SqlType, extended, starred};
-use tidemill_sql_ksql::ast::SourceKind;
+use tidemill_sql_ksql::ast::{Query, SourceKind};
 use tidemill_sql_ksql::catalog::Source;
 use tidemill_sql_ksql::engine::{AnswerRow, QueryError};
 use tokio::sync::mpsc;
@@ -133,7 +133,7 @@ impl TableProvider for SourceTable {
 /// One scan of a source.
 #[derive(Debug, Clone)]
 struct SourceScan {
-    query: String,
+    query: Query,
     /// The types of the columns that `query` selects. `schema` may have fewer columns.
     kinds: Vec<SqlType>,
     schema: SchemaRef,

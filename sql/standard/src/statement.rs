@@ -17,9 +17,9 @@ use super::ksql_aggregates::needs_order;
 use super::ksql_syntax::KsqlSyntax;
 use super::pitfalls::Pitfalls;
 use super::postgres_syntax::PostgresSyntax;
-use super::shared::{Templates, with_templates};
+use super::shared::{TemplateTable, Templates, with_templates};
+use super::size_check::SizeCheck;
 use super::sort_columns::SortColumns;
-use super::syntax_check::SizeCheck;
 use super::syntax_pass::{SyntaxPass, apply};
 
 /// Bounds the depth of the syntax tree, so that dropping it cannot overflow any thread's stack.
@@ -29,6 +29,7 @@ pub(super) const MAX_TOKENS: usize = 5_000;
 #[derive(Debug, Clone, PartialEq)]
 pub struct StandardQuery {
     pub(super) statement: Statement,
+    pub(super) templates: TemplateTable,
     /// The names of the streams and tables that it reads.
     pub sources: Vec<String>,
     /// The pseudocolumns (`ROWTIME`, `ROWPARTITION`, `ROWOFFSET`) that the query mentions.
@@ -77,7 +78,10 @@ impl StandardQuery {
         }
         super::foreign_syntax::check(&tokens).map_err(ParseError::Invalid)?;
         let tokens = super::window_syntax::with_windows(&tokens).map_err(ParseError::Invalid)?;
-        let tokens = named(with_templates(&tokens).map_err(|error| ParseError::Syntax(error.message))?);
+        let mut templates = TemplateTable::default();
+        let tokens =
+            with_templates(&tokens, &mut templates).map_err(|error| ParseError::Syntax(error.message))?;
+        let tokens = named(tokens);
         let provenance = tokens.iter().filter_map(|token| match &token.token {
             Token::Word(word) if is_pseudo(&word.value) => Some(word.value.clone()),
             _ => None,
@@ -97,7 +101,7 @@ impl StandardQuery {
             &mut PostgresSyntax,
             &mut Pitfalls,
             &mut KsqlSyntax,
-            &mut Templates,
+            &mut Templates(&mut templates),
             &mut SortColumns,
         ];
         for pass in passes {
@@ -107,7 +111,7 @@ impl StandardQuery {
         let named = resolve_table_references(&statement, false);
         let (named, _) = named.map_err(|error| ParseError::Invalid(error.message().into_owned()))?;
         let sources = named.iter().map(TableReference::table).map(str::to_owned).collect();
-        Ok(Self { statement, sources, provenance, is_ordered })
+        Ok(Self { statement, templates, sources, provenance, is_ordered })
     }
 }
 

@@ -7,9 +7,11 @@ use datafusion::common::{Column, DFSchema, Result, internal_datafusion_err, plan
 use datafusion::execution::SessionState;
 use datafusion::execution::memory_pool::GreedyMemoryPool;
 use datafusion::logical_expr::expr::{Case, Like};
+use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext;
 use datafusion::logical_expr::{
     AggregateUDF, Expr, ExprSchemable, Operator, WindowUDF, binary_expr, cast, lit, try_cast,
 };
+use datafusion::physical_expr::{PhysicalExpr, create_physical_expr};
 use tidemill_sql_ksql::engine::Tally;
 use tidemill_sql_standard::{QueryResources, UserFunctions, arrow_type, session_context};
 
@@ -61,7 +63,7 @@ const OPERATORS: [Operator; 31] = {
 /// The functions of batch queries, for one view.
 pub struct Functions {
     pub(super) state: SessionState,
-    resources: QueryResources,
+    pub(super) resources: QueryResources,
     /// Whether the plan needs the results of `earlier_plans`.
     pub(super) has_earlier_results: bool,
 }
@@ -92,6 +94,11 @@ impl Functions {
 
     pub(super) fn type_of(&self, scalar: &Scalar, fields: &[Field]) -> Result<DataType> {
         self.expression(scalar)?.get_type(&schema(fields, scalar.used_columns())?)
+    }
+
+    pub(super) fn physical(&self, expression: &Expr, schema: &DFSchema) -> Result<Arc<dyn PhysicalExpr>> {
+        let properties = self.state.execution_props();
+        create_physical_expr(expression, schema, properties, &PhysicalPlanningContext::default())
     }
 
     /// Returns the expression, for a [`schema`].

@@ -19,6 +19,33 @@ pub struct Expression {
     pub span: Span,
 }
 
+impl Expression {
+    /// Creates an expression that stands in no SQL text.
+    pub fn new(kind: ExpressionKind) -> Self {
+        Self { kind, span: Span::default() }
+    }
+
+    pub fn column(name: impl Into<Arc<str>>) -> Self {
+        Self::new(ExpressionKind::Column { source: None, name: name.into() })
+    }
+
+    /// Returns a literal with the type that the parser gives to its digits.
+    pub fn integer(number: i64) -> Self {
+        Self::new(i32::try_from(number).map_or(ExpressionKind::Bigint(number), ExpressionKind::Integer))
+    }
+
+    #[must_use]
+    pub fn and(self, right: Self) -> Self {
+        let operator = LogicalOperator::And;
+        Self::new(ExpressionKind::Logical { operator, left: Box::new(self), right: Box::new(right) })
+    }
+
+    #[must_use]
+    pub fn cast(self, target: SqlType) -> Self {
+        Self::new(ExpressionKind::Cast { operand: Box::new(self), target })
+    }
+}
+
 impl PartialEq for Expression {
     fn eq(&self, other: &Self) -> bool {
         match (&self.kind, &other.kind) {

@@ -13,9 +13,9 @@ mod statement;
 mod text;
 
 pub use expression::{
-    ArithmeticOperator, ComparisonOperator, Expression, ExpressionKind, IntervalUnit, Span,
+    ArithmeticOperator, ComparisonOperator, Expression, ExpressionKind, IntervalUnit, LogicalOperator, Span,
+    WhenClause,
 };
-pub(crate) use expression::{LogicalOperator, WhenClause};
 pub(crate) use names::is_reserved;
 pub use names::name_suggestion;
 pub(crate) use query::{AliasedSource, JoinWithin, JoinedSource, WindowClause, WindowKind};

@@ -25,6 +25,29 @@ pub struct Query {
 }
 
 impl Query {
+    /// Creates a pull query for some columns of all rows.
+    pub fn pull(source: &Arc<str>, columns: impl IntoIterator<Item = Arc<str>>) -> Self {
+        let item = |name| SelectItem::Expression { expression: Expression::column(name), alias: None };
+        Self {
+            select: columns.into_iter().map(item).collect(),
+            from: AliasedSource {
+                name: Arc::clone(source),
+                alias: Arc::clone(source),
+                span: Span::default(),
+            },
+            joins: Vec::new(),
+            window: None,
+            window_span: Span::default(),
+            filter: None,
+            group_by: Vec::new(),
+            partition_by: Vec::new(),
+            having: None,
+            emit: None,
+            emit_span: Span::default(),
+            limit: None,
+        }
+    }
+
     /// Returns the streams and tables in `FROM` and `JOIN`.
     pub fn sources(&self) -> impl Iterator<Item = &AliasedSource> {
         std::iter::once(&self.from).chain(self.joins.iter().map(|joined| &joined.source))

@@ -1,26 +1,16 @@
-//! Hands queries that exceed ksqlDB's pull queries to the batch engine, which reads streams and tables
-//! through pull queries.
-//!
-//! ```text
-//! ORDER BY, WITH, subqueries; JOIN, GROUP BY, HAVING or aggregates without EMIT  ->  batch query, batch errors
-//! other standard syntax that ksqlDB's grammar lacks, such as `a::INT`            ->  batch query, both errors
-//! anything else, including typos such as `==`                                    ->  ksqlDB query, ksqlDB errors
-//! ```
+//! Runs a query on the batch engine, and reads its streams and tables through pull queries.
 
 use std::fmt;
 use std::sync::Arc;
 
-use tidemill_access::Operation;
 use tidemill_client::{Consumer, OffsetSpec, Properties};
-use tidemill_sql_ksql::analyzer::{TransientQuery, has_aggregate, has_table_function, transient_query};
-use tidemill_sql_ksql::ast::{ExpressionKind, Query, SelectItem, Statement};
-use tidemill_sql_ksql::catalog::Catalog;
+use tidemill_sql_ksql::analyzer::{TransientQuery, transient_query};
+use tidemill_sql_ksql::ast::Query;
 use tidemill_sql_ksql::engine::{AnswerRow, LoweringError, QueryError, TopicScan};
-use tidemill_sql_ksql::parser::substitute;
-use tidemill_sql_standard::BatchEngine;
-use tidemill_sql_standard::{Dialect, Offsets, ParseError, Ranges, Requester, SourceReader, StandardQuery};
+use tidemill_sql_standard::{BatchEngine, Offsets, Ranges, Requester, SourceReader, StandardQuery};
 use tokio::sync::mpsc;
 
+use super::classifier::{BatchStatement, batch_message};
 use super::open_queries::OpenQueries;
 use super::open_queries::{OpenQuery, QueryOutput, ROWS, ResponseEnd};
 use crate::server::commands::runner::CommandRunner;
@@ -30,25 +20,6 @@ use crate::server::persistent::topic_offsets::ends;
 use crate::server::pull::table_rows::PullQueries;
 use crate::server::request::{Request, RequestError};
 use crate::session::Session;
-
-/// Returns whether a query without `EMIT` uses a clause or function that pull queries do not support.
-pub(super) fn is_beyond_pull(query: &Query) -> bool {
-    let is_beyond = |item: &SelectItem| match item {
-        SelectItem::Expression { expression, .. } => {
-            has_aggregate(expression) || has_table_function(expression)
-        }
-        _ => false,
-    };
-    let has_clause = !query.joins.is_empty() || !query.group_by.is_empty() || query.having.is_some();
-    query.emit.is_none() && (has_clause || query.select.iter().any(is_beyond))
-}
-
-/// Returns whether a query without `EMIT` has an expression over a view. Like the view, it must have standard null logic.
-pub(super) fn computes_over_view(query: &Query, catalog: &Catalog) -> bool {
-    let is_computed = |item: &SelectItem| matches!(item, SelectItem::Expression { expression, .. } if !matches!(expression.kind, ExpressionKind::Column { .. }));
-    let is_view = catalog.source(&query.from.name).is_some_and(|source| source.is_view());
-    is_view && query.emit.is_none() && (query.filter.is_some() || query.select.iter().any(is_computed))
-}
 
 /// Runs the queries that need DataFusion.
 pub(crate) struct BatchQueries {
@@ -61,43 +32,24 @@ pub(crate) struct BatchQueries {
 }
 
 impl BatchQueries {
-    /// Retries as a batch query a query that failed as a ksqlDB query with the error `refused`.
+    /// Starts a query whose sources the caller may read. `text` is the statement, for errors.
     ///
     /// # Errors
-    /// The original error, the batch engine's error, or both; see the table in the module documentation.
-    pub(crate) fn run_as_batch(
+    /// [`RequestError`] if the query is invalid, or fails before its first rows.
+    pub(super) fn start(
         self: &Arc<Self>,
+        statement: BatchStatement,
+        text: &str,
         session: Arc<Session>,
         request: &Request,
-        refused: RequestError,
-        is_beyond_pull: bool,
     ) -> Result<QueryOutput, RequestError> {
-        let text = substitute(&request.text, session.variables());
-        let (Ok(text), true) = (text, self.context.config.batch_enabled) else { return Err(refused) };
-        let dialect = Dialect::of(&text);
-        let answered = match (dialect != Dialect::Ksql).then(|| StandardQuery::read(&text)) {
-            None => return Err(refused),
-            Some(Err(ParseError::Syntax(_))) if dialect == Dialect::Unknown => return Err(refused),
-            Some(Err(error)) => Err(error.to_string()),
-            Some(Ok(query)) => {
-                let sources = query.sources.iter().map(String::as_str);
-                self.context.access.authorize_topics(&request.caller, Operation::Read, sources, &session)?;
-                match self.execute(query, session, request) {
-                    Err(error) if error.is_denial() => {
-                        return Err(RequestError::Forbidden(error.to_string()));
-                    }
-                    executed => executed.map_err(|error| error.to_string()),
-                }
+        let BatchStatement { query, ksql_error } = statement;
+        self.execute(query, session, request).map_err(|error| {
+            if error.is_denial() {
+                return RequestError::Forbidden(error.to_string());
             }
-        };
-        answered.map_err(|reason| match refused {
-            RequestError::Statement { text, .. } if is_beyond_pull || dialect == Dialect::Standard => {
-                RequestError::Statement { message: reason, text }
-            }
-            RequestError::Statement { message, text } => {
-                RequestError::Statement { message: format!("{message}\nAs a batch query: {reason}"), text }
-            }
-            refused => refused,
+            let message = batch_message(ksql_error.as_deref(), error.to_string());
+            RequestError::Statement { message, text: text.to_owned() }
         })
     }
 
@@ -142,31 +94,26 @@ struct BatchSourceReader {
 
 impl fmt::Debug for BatchSourceReader {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_struct("Reader").finish_non_exhaustive()
+        formatter.debug_struct("BatchSourceReader").finish_non_exhaustive()
     }
 }
 
 impl BatchSourceReader {
-    fn planned(&self, query: &str) -> Result<Arc<TransientQuery>, QueryError> {
-        let (_, statements) = self.session.parsed(query)?;
-        match statements.first().map(|parsed| &parsed.statement) {
-            Some(Statement::Query(query)) => {
-                transient_query(query, self.session.catalog()).map(Arc::new).map_err(QueryError::from)
-            }
-            _ => Err(LoweringError::InvalidPlan("a batch query reads its sources with SELECT").into()),
-        }
+    fn planned(&self, query: &Query) -> Result<Arc<TransientQuery>, QueryError> {
+        Ok(Arc::new(transient_query(query, self.session.catalog())?))
     }
 }
 
 impl SourceReader for BatchSourceReader {
-    fn table_rows(&self, query: &str) -> Result<mpsc::Receiver<AnswerRow>, QueryError> {
+    fn table_rows(&self, query: &Query) -> Result<mpsc::Receiver<AnswerRow>, QueryError> {
         let planned = self.planned(query)?;
-        let request = Request { text: query.to_owned(), ..self.request.clone() };
+        // Other servers receive the query as text, like a client's.
+        let request = Request { text: format!("{query};"), ..self.request.clone() };
         let properties = self.queries.commands.properties(&request.properties);
         self.queries.pull.table_rows(&planned, planned.plan.sources()[0], &properties, &request)
     }
 
-    fn stream_rows(&self, query: &str, ranges: Ranges) -> Result<mpsc::Receiver<AnswerRow>, QueryError> {
+    fn stream_rows(&self, query: &Query, ranges: Ranges) -> Result<mpsc::Receiver<AnswerRow>, QueryError> {
         let (sender, rows) = mpsc::channel(ROWS);
         if ranges.is_empty() {
             return Ok(rows);

@@ -1,4 +1,4 @@
-//! Routes a client's query to the pull, push or batch path, or to `PRINT`.
+//! Authorizes a client's query, and starts it on the pull, push or batch path, or as `PRINT`.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use tidemill_sql_ksql::engine::{QueryError, SqlError, check_pull};
 use tidemill_sql_ksql::expressions::AnalysisError;
 
 use super::batch::BatchQueries;
-use super::batch::{computes_over_view, is_beyond_pull};
+use super::classifier::{ClassifiedStatement, QueryKind, classify};
 use super::lookups::{MAX_TEXT_BYTES, is_lookup};
 use super::open_queries::OpenQueries;
 use super::open_queries::{OpenQuery, QueryOutput, ResponseEnd, RowStream};
@@ -84,55 +84,35 @@ impl QueryExecutor {
 
     fn query_now(&self, request: &Request) -> Result<QueryOutput, RequestError> {
         let session = self.commands.session(request);
-        let (text, statements) = match session.parsed(&request.text) {
-            Ok(parsed) => parsed,
-            Err(error) => {
-                let refused = RequestError::statement(error, &request.text);
-                return self.batch.run_as_batch(session, request, refused, false);
+        let ClassifiedStatement { kind, text, script } =
+            classify(request, &session, self.context.config.batch_enabled)?;
+        let access = &self.context.access;
+        let caller = &request.caller;
+        match kind {
+            QueryKind::Ksql(query) => {
+                access.authorize_topics(caller, Operation::Read, sources(&query), &session)?;
+                let select = SelectStatement { query: &query, text: &text, script: &script };
+                self.answer(select, &session, request).map(|rows| QueryOutput::Rows(Box::new(rows)))
             }
-        };
-        let [parsed] = &statements[..] else {
-            let message = format!("Expected exactly one KSQL statement; found {} instead", statements.len());
-            return Err(RequestError::BadRequest(message));
-        };
-        match &parsed.statement {
-            Statement::Query(query) => {
-                self.context.access.authorize_topics(
-                    &request.caller,
+            QueryKind::Batch(statement) => {
+                let sources = statement.query.sources.iter().map(String::as_str);
+                access.authorize_topics(caller, Operation::Read, sources, &session)?;
+                self.batch.start(*statement, &text, session, request)
+            }
+            QueryKind::Print { print, topic_span } => {
+                access.authorize(caller, Operation::Read, Resource::Topic(&print.topic))?;
+                let lines = print_topic(&self.context, caller, &print, &text, session.properties());
+                lines.map(QueryOutput::Lines).map_err(|error| error.at(topic_span, &script, &text))
+            }
+            QueryKind::Rejected { sources, message } => {
+                access.authorize_topics(
+                    caller,
                     Operation::Read,
-                    sources(query),
+                    sources.iter().map(String::as_str),
                     &session,
                 )?;
-                let is_standard = self.context.config.batch_enabled && !request.is_forwarded();
-                if is_standard && computes_over_view(query, session.catalog()) {
-                    let message = "this query is not supported on a materialized view".to_owned();
-                    let refused = RequestError::Statement { message, text: parsed.text.to_string() };
-                    return self.batch.run_as_batch(session, request, refused, true);
-                }
-                let select = SelectStatement { query, text: &parsed.text, script: &text };
-                match self.answer(select, &session, request) {
-                    Err(refused) if is_beyond_pull(query) => {
-                        self.batch.run_as_batch(session, request, refused, true)
-                    }
-                    answered => answered.map(|answer| QueryOutput::Rows(Box::new(answer))),
-                }
+                Err(RequestError::Statement { message, text: text.to_string() })
             }
-            Statement::Print(print) => {
-                self.context.access.authorize(
-                    &request.caller,
-                    Operation::Read,
-                    Resource::Topic(&print.topic),
-                )?;
-                let printed =
-                    print_topic(&self.context, &request.caller, print, &parsed.text, session.properties())
-                        .map(QueryOutput::Lines);
-                printed.map_err(|error| error.at(parsed.subject, &text, &parsed.text))
-            }
-            _ => Err(RequestError::Endpoint {
-                message: "this endpoint accepts only SELECT and PRINT; send other statements to /ksql"
-                    .to_owned(),
-                text: parsed.text.to_string(),
-            }),
         }
     }
 

@@ -12,7 +12,7 @@ use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_ksql::ast::{ComparisonOperator, ExpressionKind, Query, SelectItem, SourceKind};
 use tidemill_sql_ksql::catalog::Source;
 
-use super::batch::is_beyond_pull;
+use super::classifier::joins_or_groups;
 
 /// Longer requests are parsed on the blocking pool.
 pub(super) const MAX_TEXT_BYTES: usize = 4 << 10;
@@ -40,7 +40,7 @@ pub(super) fn is_lookup(query: &Query, source: &Source) -> bool {
     );
     let is_of_key = matches!(&left.kind, ExpressionKind::Column { name, .. } if *name == key.name);
     let is_table = source.kind == SourceKind::Table && source.topic.key.window.is_none();
-    let is_pull = query.emit.is_none() && !is_beyond_pull(query);
+    let is_pull = query.emit.is_none() && !joins_or_groups(query);
     is_constant && is_of_key && is_table && is_pull && query.select.iter().all(is_plain)
 }
 

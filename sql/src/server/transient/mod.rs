@@ -1,9 +1,10 @@
 //! Transient queries, which stream their rows to a client.
 //!
-//! `executor` routes a request to a pull query, a `push` query, a `batch` query or `print`. `lookups`
+//! `classifier` chooses a pull query, a `push` query, a `batch` query or `print`, and `executor` starts it. `lookups`
 //! recognizes key lookups, which take a fast path. `open_queries` tracks the queries in progress, and `rows` reads their results.
 
 pub(super) mod batch;
+pub(super) mod classifier;
 pub(super) mod executor;
 pub(super) mod lookups;
 pub(super) mod open_queries;

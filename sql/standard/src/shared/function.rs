@@ -1,5 +1,4 @@
-//! Wraps a template as a DataFusion scalar function. It converts the Arrow arguments and evaluates row by
-//! row; a row that fails yields null and is reported.
+//! Wraps a template as a DataFusion scalar function, and fuses nested ones.
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -8,18 +7,16 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::DFSchema;
 use datafusion::error::{DataFusionError, Result};
-use datafusion::execution::memory_pool::{MemoryConsumer, MemoryPool};
 use datafusion::logical_expr::simplify::{ExprSimplifyResult, SimplifyContext};
 use datafusion::logical_expr::{
     ColumnarValue, Expr, ExprSchemable, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use tidemill_sql_core::value::{MAX_ROW_BYTES, Value};
 use tidemill_sql_ksql::ast::{Expression, ExpressionKind};
-use tidemill_sql_ksql::engine::{Tally, TallyKind};
-use tidemill_sql_ksql::functions::EvaluationError;
+use tidemill_sql_ksql::parser::parse_expression;
 
+use super::row_function::{QueryResources, RowFunction};
 use super::template::{CompiledTemplate, placeholder, substituted, typed};
 use crate::columns::{array, arrow_type, values_as};
 
@@ -29,13 +26,6 @@ const MAX_FUSED_NODES: usize = 64;
 const MAX_DEPTH: usize = 32;
 /// The precision that the divisor of a [`Mode::Quotient`] counts as.
 const DIVISOR_PRECISION: u8 = 11;
-
-/// The resources of the query that a function runs in.
-#[derive(Debug, Clone)]
-pub struct QueryResources {
-    pub pool: Arc<dyn MemoryPool>,
-    pub tally: Arc<Tally>,
-}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -72,7 +62,9 @@ impl Template {
     }
 
     pub fn call(&self, arguments: Vec<Expr>, resources: &QueryResources) -> Result<Expr> {
-        Ok(TemplateFunction::call(super::planner::parsed(&self.text)?, self.mode, arguments, resources))
+        let template =
+            parse_expression(&self.text).map_err(|error| DataFusionError::Plan(error.to_string()))?;
+        Ok(TemplateFunction::call(template, self.mode, arguments, resources))
     }
 
     /// Returns the expression with the text of its arguments.
@@ -139,16 +131,9 @@ impl TemplateFunction {
         Ok(typed)
     }
 
-    fn evaluate(&self, typed: &CompiledTemplate, row: &[Value]) -> Result<Value> {
-        if self.mode == Mode::Strict && row.iter().any(Value::is_null) {
-            return Ok(Value::Null);
-        }
-        let report =
-            |error: &EvaluationError| self.resources.tally.add(TallyKind::Failed, || error.to_string());
-        match typed.compiled.evaluate_watched(row, &report) {
-            Err(error) if error.is_too_large() => Err(DataFusionError::Execution(error.to_string())),
-            outcome => Ok(outcome.inspect_err(report).unwrap_or(Value::Null)),
-        }
+    pub(super) fn on_rows(&self, types: &[DataType]) -> Result<RowFunction> {
+        let is_strict = self.mode == Mode::Strict;
+        Ok(RowFunction { template: self.typed(types)?, is_strict, resources: self.resources.clone() })
     }
 }
 
@@ -248,28 +233,14 @@ impl ScalarUDFImpl for TemplateFunction {
     }
 
     fn invoke_with_args(&self, given: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        let typed = self.typed(&given.args.iter().map(ColumnarValue::data_type).collect::<Vec<_>>())?;
+        let function = self.on_rows(&given.args.iter().map(ColumnarValue::data_type).collect::<Vec<_>>())?;
         let mut columns = Vec::with_capacity(given.args.len());
-        for (argument, kind) in given.args.iter().zip(&typed.arguments) {
+        for (argument, kind) in given.args.iter().zip(function.argument_types()) {
             let rows = if matches!(argument, ColumnarValue::Scalar(_)) { 1 } else { given.number_rows };
             columns.push(values_as(&argument.to_array(rows)?, kind)?);
         }
-        let reservation = MemoryConsumer::new("computed values").register(&self.resources.pool);
-        let mut row = Vec::with_capacity(columns.len());
-        let mut results = Vec::with_capacity(given.number_rows);
-        let mut bytes = 0;
-        for index in 0..given.number_rows {
-            row.clear();
-            row.extend(columns.iter().map(|column| column[index.min(column.len() - 1)].clone()));
-            let result = self.evaluate(&typed, &row)?;
-            // As a value, then in an array that grows by doubling.
-            bytes += 3 * result.size_up_to(MAX_ROW_BYTES);
-            if bytes > reservation.size() {
-                reservation.try_resize(bytes + bytes / 8)?;
-            }
-            results.push(result);
-        }
-        Ok(ColumnarValue::Array(array(&results.iter().collect::<Vec<_>>(), &typed.returned)?))
+        let results = function.evaluate(&columns, given.number_rows)?;
+        Ok(ColumnarValue::Array(array(&results.iter().collect::<Vec<_>>(), &function.template.returned)?))
     }
 }
 

@@ -6,74 +6,104 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::DFSchema;
 use datafusion::error::{DataFusionError, Result};
-use datafusion::execution::FunctionRegistry;
+use datafusion::execution::{FunctionRegistry, SessionState};
 use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr};
 use datafusion::logical_expr::{Expr, ExprSchemable, ScalarUDF, Volatility, cast, create_udf};
-use datafusion::prelude::SessionContext;
 use datafusion::scalar::ScalarValue;
 use datafusion::sql::sqlparser::ast::BinaryOperator;
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::Decimal;
 use tidemill_sql_ksql::analyzer::admit_expression;
-use tidemill_sql_ksql::ast::{Expression, ExpressionKind};
+use tidemill_sql_ksql::ast::{ArithmeticOperator, ComparisonOperator, Expression, ExpressionKind};
 use tidemill_sql_ksql::expressions::AnalysisError;
-use tidemill_sql_ksql::parser::{interval_unit, parse_expression};
-use tidemill_sql_ksql::{expressions, functions};
+use tidemill_sql_ksql::functions;
+use tidemill_sql_ksql::parser::interval_unit;
 
-use super::CARRIER;
-use super::function::{Mode, QueryResources, TemplateFunction, shallow};
-use super::template::{expression, placeholder, substituted, typed};
+use super::function::{Mode, TemplateFunction, shallow};
+use super::template::{placeholder, substituted, typed};
+use super::{CARRIER, QueryResources, TemplateTable};
 use crate::columns::arrow_type;
 use crate::ksql_syntax::takes_unit;
 
-/// Registers the template planner with a session.
+/// Registers the planner for the templates of one query.
 ///
 /// # Errors
 /// [`DataFusionError`] if the session does not accept expression planners.
-pub(crate) fn register(context: &mut SessionContext, resources: QueryResources) -> Result<()> {
+pub(crate) fn register(
+    state: &mut SessionState,
+    templates: TemplateTable,
+    resources: QueryResources,
+) -> Result<()> {
+    let fallbacks = state.scalar_functions().clone();
     let unplanned =
         Arc::new(|_: &[_]| Err(DataFusionError::Internal("a template was not planned".to_owned())));
-    SessionContext::register_udf(
-        context,
-        create_udf(&CARRIER.to_lowercase(), Vec::new(), DataType::Null, Volatility::Immutable, unplanned),
-    );
-    let fallbacks = context.state().scalar_functions().clone();
-    context.register_expr_planner(Arc::new(Planner { fallbacks, resources }))
+    let carrier =
+        create_udf(&CARRIER.to_lowercase(), Vec::new(), DataType::Null, Volatility::Immutable, unplanned);
+    state.register_udf(Arc::new(carrier))?;
+    state.register_expr_planner(Arc::new(TemplatePlanner { templates, fallbacks, resources }))
 }
 
 #[derive(Debug)]
-struct Planner {
+struct TemplatePlanner {
+    templates: TemplateTable,
     /// DataFusion's functions, by lower-case name.
     fallbacks: HashMap<String, Arc<ScalarUDF>>,
     resources: QueryResources,
 }
 
-impl ExprPlanner for Planner {
+impl ExprPlanner for TemplatePlanner {
     fn plan_binary_op(&self, raw: RawBinaryExpr, schema: &DFSchema) -> Result<PlannerResult<RawBinaryExpr>> {
-        use BinaryOperator::{
-            Custom, Divide, Eq, Gt, GtEq, Lt, LtEq, Minus, Modulo, Multiply, NotEq, Plus, StringConcat,
-        };
-        let mode = match (&raw.op, &raw.left) {
-            (Custom(name), Expr::ScalarFunction(call)) if name == CARRIER => {
-                return self.carried(&call.args, schema).map(PlannerResult::Planned);
+        if let BinaryOperator::Custom(name) = &raw.op
+            && name == CARRIER
+            && let Expr::ScalarFunction(carrier) = &raw.left
+        {
+            return self.carried(&carrier.args, schema).map(PlannerResult::Planned);
+        }
+        let Some(template) = operator_template(&raw.op) else { return Ok(PlannerResult::Original(raw)) };
+        let mode = match template.kind {
+            ExpressionKind::Arithmetic { operator: ArithmeticOperator::Divide, .. }
+                if is_wide_decimal(&raw.right, schema) =>
+            {
+                Mode::Quotient
             }
-            (Divide, _) if is_wide_decimal(&raw.right, schema) => Mode::Quotient,
-            (Plus | Minus | Multiply | Divide | Modulo, _) => Mode::Plain,
-            (StringConcat, _) => Mode::Strict,
-            (Eq | NotEq | Lt | LtEq | Gt | GtEq, _) if compares_differently(&raw, schema) => Mode::Strict,
-            _ => return Ok(PlannerResult::Original(raw)),
+            ExpressionKind::Arithmetic { .. } => Mode::Plain,
+            ExpressionKind::Comparison { .. } if !compares_differently(&raw, schema) => {
+                return Ok(PlannerResult::Original(raw));
+            }
+            _ => Mode::Strict,
         };
-        let planned = self.planned(
-            &parsed(&format!("`0` {} `1`", raw.op))?,
-            mode,
-            &[raw.left.clone(), raw.right.clone()],
-            schema,
-        )?;
+        let planned = self.planned(&template, mode, &[raw.left.clone(), raw.right.clone()], schema)?;
         Ok(planned.map_or(PlannerResult::Original(raw), PlannerResult::Planned))
     }
 }
 
-impl Planner {
+/// Returns ksqlDB's form of an arithmetic operator, a comparison or `||`.
+fn operator_template(operator: &BinaryOperator) -> Option<Expression> {
+    let left = || Box::new(placeholder(0));
+    let right = || Box::new(placeholder(1));
+    let arithmetic = |operator| ExpressionKind::Arithmetic { operator, left: left(), right: right() };
+    let comparison = |operator| ExpressionKind::Comparison { operator, left: left(), right: right() };
+    Some(Expression::new(match operator {
+        BinaryOperator::Plus => arithmetic(ArithmeticOperator::Add),
+        BinaryOperator::Minus => arithmetic(ArithmeticOperator::Subtract),
+        BinaryOperator::Multiply => arithmetic(ArithmeticOperator::Multiply),
+        BinaryOperator::Divide => arithmetic(ArithmeticOperator::Divide),
+        BinaryOperator::Modulo => arithmetic(ArithmeticOperator::Modulus),
+        BinaryOperator::Eq => comparison(ComparisonOperator::Equal),
+        BinaryOperator::NotEq => comparison(ComparisonOperator::NotEqual),
+        BinaryOperator::Lt => comparison(ComparisonOperator::Less),
+        BinaryOperator::LtEq => comparison(ComparisonOperator::LessOrEqual),
+        BinaryOperator::Gt => comparison(ComparisonOperator::Greater),
+        BinaryOperator::GtEq => comparison(ComparisonOperator::GreaterOrEqual),
+        BinaryOperator::StringConcat => ExpressionKind::Call {
+            function: "CONCAT".into(),
+            arguments: vec![placeholder(0), placeholder(1)],
+        },
+        _ => return None,
+    }))
+}
+
+impl TemplatePlanner {
     /// Returns the call of a template, or why continuous queries do not accept its arguments.
     fn planned(
         &self,
@@ -88,7 +118,7 @@ impl Planner {
         for argument in arguments {
             let data_type = argument.get_type(schema)?;
             let constant = if data_type == DataType::Null {
-                Some(expression(ExpressionKind::Null))
+                Some(Expression::new(ExpressionKind::Null))
             } else {
                 constant(argument)
             };
@@ -119,11 +149,12 @@ impl Planner {
     }
 
     fn carried(&self, arguments: &[Expr], schema: &DFSchema) -> Result<Expr> {
-        let [Expr::Literal(ScalarValue::Utf8(Some(text)), _), arguments @ ..] = arguments else {
-            return Err(DataFusionError::Plan(expressions::unknown_function(CARRIER)));
+        let unknown = || DataFusionError::Internal("a carrier has no template".to_owned());
+        let [Expr::Literal(ScalarValue::Int64(Some(number)), _), arguments @ ..] = arguments else {
+            return Err(unknown());
         };
-        let template = parsed(text)?;
-        let refusal = match self.planned(&template, Mode::Plain, arguments, schema)? {
+        let template = self.templates.get(*number).ok_or_else(unknown)?;
+        let refusal = match self.planned(template, Mode::Plain, arguments, schema)? {
             Ok(planned) => return Ok(planned),
             Err(refusal) => refusal,
         };
@@ -143,10 +174,6 @@ impl Planner {
             .filter(|fallback| fallback.get_type(schema).is_ok())
             .ok_or(DataFusionError::Plan(refusal.message))
     }
-}
-
-pub(super) fn parsed(template: &str) -> Result<Expression> {
-    parse_expression(template).map_err(|error| DataFusionError::Plan(error.to_string()))
 }
 
 /// Says whether DataFusion would compare the operands in another way: it orders NaN and negative zero, and parses times differently.
@@ -171,11 +198,9 @@ fn is_wide_decimal(operand: &Expr, schema: &DFSchema) -> bool {
 /// Returns a literal as continuous queries type it.
 fn constant(argument: &Expr) -> Option<Expression> {
     let Expr::Literal(value, _) = argument else { return None };
-    Some(expression(match value {
+    Some(Expression::new(match value {
         ScalarValue::Boolean(Some(value)) => ExpressionKind::Boolean(*value),
-        ScalarValue::Int64(Some(number)) => {
-            i32::try_from(*number).map_or(ExpressionKind::Bigint(*number), ExpressionKind::Integer)
-        }
+        ScalarValue::Int64(Some(number)) => Expression::integer(*number).kind,
         ScalarValue::Decimal128(Some(unscaled), _, scale) => {
             ExpressionKind::Decimal(Decimal::new(*unscaled, u32::try_from(*scale).ok()?))
         }

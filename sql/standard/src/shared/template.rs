@@ -2,7 +2,7 @@
 
 use datafusion::arrow::datatypes::DataType;
 use tidemill_sql_core::schema::{Column, SqlType};
-use tidemill_sql_ksql::ast::{ArithmeticOperator, Expression, ExpressionKind, Span};
+use tidemill_sql_ksql::ast::{ArithmeticOperator, Expression, ExpressionKind};
 use tidemill_sql_ksql::expressions::{AnalysisError, Compiled, Scope, compile};
 
 use crate::columns::sql_type;
@@ -16,12 +16,8 @@ pub(super) struct CompiledTemplate {
     pub(super) returned: SqlType,
 }
 
-pub(super) fn expression(kind: ExpressionKind) -> Expression {
-    Expression { kind, span: Span::default() }
-}
-
 pub(super) fn placeholder(position: usize) -> Expression {
-    expression(ExpressionKind::Column { source: None, name: position.to_string().into() })
+    Expression::column(position.to_string())
 }
 
 /// Replaces each placeholder by the result of `replace` for its position.
@@ -36,10 +32,6 @@ pub(super) fn substituted(
         _ => Ok(None),
     });
     replaced.unwrap_or_else(|never| match never {})
-}
-
-fn cast(operand: Expression, target: SqlType) -> Expression {
-    expression(ExpressionKind::Cast { operand: Box::new(operand), target })
 }
 
 /// Compiles a template. Unless it `is_final`, integer arithmetic is widened and `BIGINT` arguments may be narrowed.
@@ -83,9 +75,13 @@ pub(super) fn typed(
             Ok(CompiledTemplate { returned: SqlType::Integer, .. }),
             ExpressionKind::Arithmetic { operator, left, right },
         ) if !matches!(operator, ArithmeticOperator::Divide | ArithmeticOperator::Modulus) => {
-            let left = Box::new(cast((**left).clone(), SqlType::Bigint));
+            let left = Box::new(Expression::clone(left).cast(SqlType::Bigint));
             typed(
-                expression(ExpressionKind::Arithmetic { operator: *operator, left, right: right.clone() }),
+                Expression::new(ExpressionKind::Arithmetic {
+                    operator: *operator,
+                    left,
+                    right: right.clone(),
+                }),
                 &arguments,
             )
         }
@@ -110,12 +106,12 @@ fn adapted(template: &Expression, arguments: &[SqlType]) -> Vec<Expression> {
             }
             kind => matches!(kind, ExpressionKind::Integer(_)),
         };
-        Ok::<_, ()>(is_integer.then(|| cast(part.clone(), SqlType::Bigint)))
+        Ok::<_, ()>(is_integer.then(|| part.clone().cast(SqlType::Bigint)))
     });
     // Through DOUBLE, which saturates where a direct cast would wrap around.
     let narrowed = substituted(template, |position| {
         (arguments.get(position) == Some(&SqlType::Bigint))
-            .then(|| cast(cast(placeholder(position), SqlType::Double), SqlType::Integer))
+            .then(|| placeholder(position).cast(SqlType::Double).cast(SqlType::Integer))
     });
     let takes_positions = !matches!(&template.kind, ExpressionKind::Call { function, .. } if ["COALESCE", "IFNULL", "NULLIF"].contains(&&**function));
     widened.into_iter().chain(takes_positions.then_some(narrowed)).collect()

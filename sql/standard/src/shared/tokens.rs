@@ -1,64 +1,77 @@
-//! Writes templates for the syntax that the standard parser does not know: lambdas, `STRUCT(a := 1)`, `MAP('a' := 1)` and the types of
+//! Builds templates for the syntax that only ksqlDB's parser knows: lambdas, `STRUCT(a := 1)`, `MAP('a' := 1)` and the types of
 //! `CAST`.
 
-use datafusion::sql::sqlparser::dialect::GenericDialect;
-use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
+use std::convert::Infallible;
+
+use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
 use tidemill_sql_ksql::ast::{Expression, ExpressionKind, Span};
-use tidemill_sql_ksql::expressions::AnalysisError;
+use tidemill_sql_ksql::expressions::{AnalysisError, unknown_function};
 use tidemill_sql_ksql::functions;
-use tidemill_sql_ksql::parser::parse_expression;
+use tidemill_sql_ksql::parser::{parse_expression, parse_type};
 
-use super::CARRIER;
+use super::template::placeholder;
+use super::{CARRIER, TemplateTable};
 
-/// Rewrites tokens that contain no white space.
+/// Replaces such calls by carriers, in tokens that contain no white space.
 ///
 /// # Errors
 /// The syntax error of a lambda or a constructor.
-pub(crate) fn with_templates(tokens: &[TokenWithSpan]) -> Result<Vec<TokenWithSpan>, AnalysisError> {
+pub(crate) fn with_templates(
+    tokens: &[TokenWithSpan],
+    table: &mut TemplateTable,
+) -> Result<Vec<TokenWithSpan>, AnalysisError> {
     let mut result = Vec::with_capacity(tokens.len());
     let mut rest = tokens;
     while let [first, after @ ..] = rest {
-        let Some((length, template, arguments)) = call(rest)? else {
+        let Some(call) = template_call(rest)? else {
             result.push(first.clone());
             rest = after;
             continue;
         };
         let placed = |token| TokenWithSpan::new(token, first.span);
-        result.extend(
-            [Token::make_word(CARRIER, None), Token::LParen, Token::SingleQuotedString(template)].map(placed),
-        );
-        for argument in arguments {
+        let number = Token::Number(table.add(call.template).to_string(), false);
+        result.extend([Token::make_word(CARRIER, None), Token::LParen, number].map(placed));
+        for argument in call.arguments {
             result.push(placed(Token::Comma));
-            result.extend(with_templates(&argument)?);
+            result.extend(with_templates(argument, table)?);
         }
         result.push(placed(Token::RParen));
-        rest = &rest[length..];
+        rest = &rest[call.token_count..];
     }
     Ok(result)
 }
 
-/// The number of tokens of a call, its template, and the tokens of each argument.
-type Call = (usize, String, Vec<Vec<TokenWithSpan>>);
+struct TemplateCall<'a> {
+    template: Expression,
+    arguments: Vec<&'a [TokenWithSpan]>,
+    token_count: usize,
+}
 
 /// Returns the call that the tokens begin with, if it needs a template.
-fn call(tokens: &[TokenWithSpan]) -> Result<Option<Call>, AnalysisError> {
+fn template_call(tokens: &[TokenWithSpan]) -> Result<Option<TemplateCall<'_>>, AnalysisError> {
     let [TokenWithSpan { token: Token::Word(word), .. }, TokenWithSpan { token: Token::LParen, .. }, ..] =
         tokens
     else {
         return Ok(None);
     };
+    let name = word.value.to_uppercase();
+    if name == CARRIER {
+        return Err(AnalysisError::new(unknown_function(CARRIER)));
+    }
     let Some((end, outer)) = bracketed(tokens) else { return Ok(None) };
     let find = |is_meant: &dyn Fn(&Token) -> bool| {
         outer.iter().copied().find(|position| is_meant(&tokens[*position].token))
     };
-    let name = word.value.to_uppercase();
     if name == "CAST" {
         let is_as = |token: &Token| matches!(token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case("AS"));
         let Some(keyword) = find(&is_as) else { return Ok(None) };
-        let template = format!("CAST(`0` AS {})", text(&tokens[keyword + 1..end]));
-        return Ok(parse_expression(&template)
-            .is_ok()
-            .then(|| (end + 1, template, vec![tokens[2..keyword].to_vec()])));
+        let Ok(target) = parse_type(&TokenText::of(&tokens[keyword + 1..end]).text) else { return Ok(None) };
+        let template = placeholder(0).cast(target);
+        return Ok(Some(TemplateCall {
+            template,
+            arguments: vec![&tokens[2..keyword]],
+            token_count: end + 1,
+        }));
     }
     let is_constructor =
         ["STRUCT", "MAP"].contains(&&*name) && find(&|token| *token == Token::Assignment).is_some();
@@ -66,16 +79,27 @@ fn call(tokens: &[TokenWithSpan]) -> Result<Option<Call>, AnalysisError> {
     if !is_constructor && !has_lambda {
         return Ok(None);
     }
-    let mut template = text(&tokens[..=end]);
-    let mut spans = Vec::new();
-    inputs(&parse_expression(&template).map_err(|error| AnalysisError::new(error.to_string()))?, &mut spans);
-    spans.sort_unstable_by_key(|span| span.start);
-    let arguments =
-        spans.iter().map(|span| tokenized(&template[span.start..span.end])).collect::<Result<_, _>>()?;
-    for (position, span) in spans.iter().enumerate().rev() {
-        template.replace_range(span.start..span.end, &format!("`{position}`"));
-    }
-    Ok(Some((end + 1, template, arguments)))
+    parse_call(&tokens[..=end]).map(Some)
+}
+
+/// Parses a whole call. Its arguments are the parts that DataFusion must compute: columns, aggregates and its own functions.
+fn parse_call(tokens: &[TokenWithSpan]) -> Result<TemplateCall<'_>, AnalysisError> {
+    let source = TokenText::of(tokens);
+    let call = parse_expression(&source.text).map_err(|error| AnalysisError::new(error.to_string()))?;
+    let mut arguments = Vec::new();
+    let Ok(template) = call.rewritten(&mut |part| {
+        let is_argument = match &part.kind {
+            ExpressionKind::Column { .. } => true,
+            ExpressionKind::Call { function, .. } => functions::find(function).is_none(),
+            _ => false,
+        };
+        if !is_argument {
+            return Ok::<_, Infallible>(None);
+        }
+        arguments.push(source.tokens_in(part.span));
+        Ok(Some(placeholder(arguments.len() - 1)))
+    });
+    Ok(TemplateCall { template, arguments, token_count: tokens.len() })
 }
 
 /// Returns the position of the bracket that closes a call, and those of the tokens directly inside.
@@ -94,29 +118,34 @@ fn bracketed(tokens: &[TokenWithSpan]) -> Option<(usize, Vec<usize>)> {
     None
 }
 
-/// Collects the parts that DataFusion must compute: columns, aggregates and its own functions.
-fn inputs(expression: &Expression, spans: &mut Vec<Span>) {
-    match &expression.kind {
-        ExpressionKind::Column { .. } => spans.push(expression.span),
-        ExpressionKind::Call { function, .. } if functions::find(function).is_none() => {
-            spans.push(expression.span)
+/// Tokens as the input of ksqlDB's parser, which has a lexer of its own.
+struct TokenText<'a> {
+    tokens: &'a [TokenWithSpan],
+    text: String,
+    /// The offset of each token in `text`.
+    offsets: Vec<usize>,
+}
+
+impl<'a> TokenText<'a> {
+    fn of(tokens: &'a [TokenWithSpan]) -> Self {
+        let mut text = String::new();
+        let mut offsets = Vec::with_capacity(tokens.len());
+        for token in tokens {
+            if !text.is_empty() {
+                text.push(' ');
+            }
+            offsets.push(text.len());
+            text += &match &token.token {
+                Token::SingleQuotedString(string) => format!("'{}'", string.replace('\'', "''")),
+                token => token.to_string(),
+            };
         }
-        _ => expression.parts().into_iter().for_each(|part| inputs(part, spans)),
+        Self { tokens, text, offsets }
     }
-}
 
-fn text(tokens: &[TokenWithSpan]) -> String {
-    let text = |token: &TokenWithSpan| match &token.token {
-        Token::SingleQuotedString(text) => format!("'{}'", text.replace('\'', "''")),
-        token => token.to_string(),
-    };
-    tokens.iter().map(text).collect::<Vec<_>>().join(" ")
-}
-
-fn tokenized(text: &str) -> Result<Vec<TokenWithSpan>, AnalysisError> {
-    let mut tokens = Tokenizer::new(&GenericDialect {}, text)
-        .tokenize_with_location()
-        .map_err(|error| AnalysisError::new(error.to_string()))?;
-    tokens.retain(|token| !matches!(token.token, Token::Whitespace(_)));
-    Ok(tokens)
+    fn tokens_in(&self, span: Span) -> &'a [TokenWithSpan] {
+        let first = self.offsets.partition_point(|offset| *offset < span.start);
+        let end = self.offsets.partition_point(|offset| *offset < span.end);
+        &self.tokens[first..end]
+    }
 }

@@ -1,4 +1,4 @@
-//! Writes templates for calls and literals, and names unnamed columns as continuous queries do.
+//! Builds templates for calls and literals, and names unnamed columns as continuous queries do.
 
 use std::mem;
 use std::ops::ControlFlow;
@@ -7,31 +7,55 @@ use datafusion::sql::sqlparser::ast::{
     AccessExpr, BinaryOperator, CastKind, CeilFloorKind, DateTimeField, Expr, Function, FunctionArg,
     FunctionArgExpr, FunctionArguments, Ident, Select, SelectItem, Subscript, UnaryOperator, Value,
 };
+use tidemill_sql_ksql::ast::{Expression, ExpressionKind, WhenClause};
 use tidemill_sql_ksql::functions;
-use tidemill_sql_ksql::parser::parse_expression;
+use tidemill_sql_ksql::parser::{parse_expression, parse_type};
 
-use super::CARRIER;
+use super::template::placeholder;
+use super::{CARRIER, TemplateTable};
 use crate::ksql_syntax::call;
 use crate::syntax_pass::SyntaxPass;
 
-/// The visitor that writes templates, innermost expressions first.
-pub(crate) struct Templates;
+/// The pass that replaces expressions by carriers, innermost expressions first.
+pub(crate) struct Templates<'a>(pub(crate) &'a mut TemplateTable);
 
-impl SyntaxPass for Templates {
+struct TemplateCall<'a> {
+    template: Expression,
+    arguments: Vec<&'a mut Expr>,
+}
+
+impl Templates<'_> {
+    fn carrier(&mut self, call_of_template: TemplateCall<'_>) -> Expr {
+        let TemplateCall { template, arguments } = call_of_template;
+        let number = Expr::value(Value::Number(self.0.add(template).to_string(), false));
+        with_operator(call(CARRIER, std::iter::once(number).chain(arguments.into_iter().map(take))))
+    }
+
+    /// Gives a numeric literal in a result position the type that it has in continuous queries.
+    fn type_literal(&mut self, expression: &mut Expr) {
+        if let Some(template) = number(expression).and_then(|number| parse_expression(&number).ok()) {
+            *expression = self.carrier(TemplateCall { template, arguments: Vec::new() });
+        }
+    }
+}
+
+impl SyntaxPass for Templates<'_> {
     fn post_visit_expr(&mut self, expression: &mut Expr) -> ControlFlow<String> {
-        if let Expr::Case { conditions, else_result, .. } = expression {
-            conditions
+        match expression {
+            Expr::Case { conditions, else_result, .. } => conditions
                 .iter_mut()
                 .map(|when| &mut when.result)
                 .chain(else_result.as_deref_mut())
-                .for_each(type_literal);
-        }
-        if let Some((template, arguments)) = template(expression) {
-            let arguments = arguments
-                .into_iter()
-                .map(|argument| mem::replace(argument, Expr::value(Value::Null)))
-                .collect();
-            *expression = carried(template, arguments);
+                .for_each(|result| self.type_literal(result)),
+            // A carrier from `tokens`.
+            Expr::Function(function) if function.name.to_string() == CARRIER => {
+                *expression = with_operator(take(expression));
+            }
+            _ => match template_call(expression) {
+                Ok(Some(found)) => *expression = self.carrier(found),
+                Ok(None) => {}
+                Err(message) => return ControlFlow::Break(message),
+            },
         }
         ControlFlow::Continue(())
     }
@@ -44,26 +68,25 @@ impl SyntaxPass for Templates {
             {
                 let alias = Ident::with_quote('`', unused_name(expression, &names));
                 names.push(alias.value.clone());
-                *item = SelectItem::ExprWithAlias {
-                    expr: mem::replace(expression, Expr::value(Value::Null)),
-                    alias,
-                };
+                *item = SelectItem::ExprWithAlias { expr: take(expression), alias };
             }
             if let SelectItem::ExprWithAlias { expr, .. } = item {
-                type_literal(expr);
+                self.type_literal(expr);
             }
         }
         ControlFlow::Continue(())
     }
 }
 
-/// Wraps a template in a custom operator, the only planning hook that receives the types of its operands.
-fn carried(template: String, arguments: Vec<Expr>) -> Expr {
-    let left =
-        call(CARRIER, std::iter::once(Expr::value(Value::SingleQuotedString(template))).chain(arguments));
+fn take(expression: &mut Expr) -> Expr {
+    mem::replace(expression, Expr::value(Value::Null))
+}
+
+/// Wraps a carrier in a custom operator, the only planning hook that receives the types of its operands.
+fn with_operator(carrier: Expr) -> Expr {
     let op = BinaryOperator::Custom(CARRIER.to_owned());
     Expr::Nested(Box::new(Expr::BinaryOp {
-        left: Box::new(left),
+        left: Box::new(carrier),
         op,
         right: Box::new(Expr::value(Value::Null)),
     }))
@@ -85,22 +108,61 @@ fn number(expression: &Expr) -> Option<String> {
     }
 }
 
-/// Gives a numeric literal in a result position the type that it has in continuous queries.
-fn type_literal(expression: &mut Expr) {
-    if let Some(number) = number(expression).filter(|number| parse_expression(number).is_ok()) {
-        *expression = carried(number, Vec::new());
-    }
-}
-
-fn placeholders(count: usize) -> String {
-    (0..count).map(|position| format!("`{position}`")).collect::<Vec<_>>().join(", ")
+fn placeholders(count: usize) -> Vec<Expression> {
+    (0..count).map(placeholder).collect()
 }
 
 /// Returns the template of an expression and its arguments, if it has one.
-fn template(expression: &mut Expr) -> Option<(String, Vec<&mut Expr>)> {
+fn template_call(expression: &mut Expr) -> Result<Option<TemplateCall<'_>>, String> {
     if let Some(double) = number(expression).filter(|number| number.contains(['e', 'E'])) {
-        return Some((double, Vec::new()));
+        let template = parse_expression(&double).map_err(|error| error.to_string())?;
+        return Ok(Some(TemplateCall { template, arguments: Vec::new() }));
     }
+    Ok(match expression {
+        Expr::Like { expr, pattern, escape_char: Some(escape), negated, .. } => {
+            let template = like_template(escape_character(escape)?, *negated);
+            Some(TemplateCall { template, arguments: vec![expr, pattern] })
+        }
+        Expr::Array(array) => (!array.elem.is_empty()).then(|| TemplateCall {
+            template: Expression::new(ExpressionKind::Array(placeholders(array.elem.len()))),
+            arguments: array.elem.iter_mut().collect(),
+        }),
+        Expr::Cast { kind: CastKind::DoubleColon, expr, data_type, .. } => {
+            let target = parse_type(&data_type.to_string()).ok();
+            target.map(|target| TemplateCall { template: placeholder(0).cast(target), arguments: vec![expr] })
+        }
+        _ => function_call(expression),
+    })
+}
+
+fn escape_character(escape: &Expr) -> Result<char, String> {
+    let Expr::Value(escape) = escape else {
+        return Err(format!("ESCAPE takes a string literal, such as '!', not {escape}"));
+    };
+    let text = escape.value.clone().into_string().unwrap_or_default();
+    text.parse().map_err(|_| format!("Expected single character escape but got: {text}"))
+}
+
+/// Returns ksqlDB's `LIKE`, which accepts any escape character. Unlike ksqlDB's, it is null if an operand is null.
+fn like_template(escape: char, is_negated: bool) -> Expression {
+    let operand = || Box::new(placeholder(0));
+    let pattern = || Box::new(placeholder(1));
+    let is_not_null = |operand| Expression::new(ExpressionKind::IsNull { operand, is_negated: true });
+    let mut result = Expression::new(ExpressionKind::Like {
+        operand: operand(),
+        pattern: pattern(),
+        escape: Some(escape),
+    });
+    if is_negated {
+        result = Expression::new(ExpressionKind::Not(Box::new(result)));
+    }
+    let condition = is_not_null(operand()).and(is_not_null(pattern()));
+    let whens = vec![WhenClause { condition, result }];
+    Expression::new(ExpressionKind::Case { operand: None, whens, default: None })
+}
+
+/// Returns the template of a call of one of ksqlDB's scalar functions.
+fn function_call(expression: &mut Expr) -> Option<TemplateCall<'_>> {
     let (name, arguments): (String, Vec<&mut Expr>) = match expression {
         Expr::Function(function) => (function.name.to_string(), plain_arguments(function)?),
         Expr::Substring { expr, substring_from, substring_for, special: true, shorthand: false } => (
@@ -120,25 +182,12 @@ fn template(expression: &mut Expr) -> Option<(String, Vec<&mut Expr>)> {
         Expr::Floor { expr, field: CeilFloorKind::DateTimeField(DateTimeField::NoDateTime) } => {
             ("FLOOR".to_owned(), vec![expr])
         }
-        Expr::Array(array) if !array.elem.is_empty() => {
-            return Some((
-                format!("ARRAY[{}]", placeholders(array.elem.len())),
-                array.elem.iter_mut().collect(),
-            ));
-        }
-        Expr::Cast { kind: CastKind::DoubleColon, expr, data_type, .. } => {
-            let template = format!("CAST(`0` AS {data_type})");
-            return parse_expression(&template).is_ok().then(|| (template, vec![&mut **expr]));
-        }
         _ => return None,
     };
-    if name == CARRIER {
-        let mut arguments = arguments.into_iter();
-        let Expr::Value(first) = arguments.next()? else { return None };
-        return Some((first.value.clone().into_string()?, arguments.collect()));
-    }
-    functions::find(&name)
-        .map(|function| (format!("{}({})", function.name, placeholders(arguments.len())), arguments))
+    let function = functions::find(&name)?.name.into();
+    let template =
+        Expression::new(ExpressionKind::Call { function, arguments: placeholders(arguments.len()) });
+    Some(TemplateCall { template, arguments })
 }
 
 /// Returns the arguments of a call that has neither names nor clauses.

@@ -1,19 +1,20 @@
-//! Computes expressions over many rows at once, with DataFusion's vectorised implementations.
+//! Computes expressions over many rows at once. Those that DataFusion evaluates alone share one Arrow batch of their input
+//! columns; the others are a `row_expression`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, RecordBatch, RecordBatchOptions};
-use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::arrow::datatypes::{DataType, SchemaRef};
 use datafusion::common::{DFSchema, Result, plan_datafusion_err, plan_err};
-use datafusion::logical_expr::Expr;
-use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext;
-use datafusion::physical_expr::{PhysicalExpr, create_physical_expr};
+use datafusion::logical_expr::{Expr, ExprSchemable};
+use datafusion::physical_expr::PhysicalExpr;
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::{Row, Value};
 use tidemill_sql_standard::{array, sql_type, values_as};
 
 use super::interface::{ReportKind, Reporter};
+use super::row_expression::{RowCompiler, RowExpression, has_template};
 use crate::functions::schema;
 use crate::plan::Field;
 use crate::scalar::Scalar;
@@ -46,7 +47,14 @@ pub(super) struct Evaluator {
 #[derive(Clone)]
 enum OutputColumn {
     Column(usize),
-    Computed(Arc<dyn PhysicalExpr>, SqlType),
+    Computed(Computation, SqlType),
+}
+
+#[derive(Clone)]
+enum Computation {
+    /// Reads the batch of the evaluator.
+    Vectorized(Arc<dyn PhysicalExpr>),
+    OnRows(RowExpression),
 }
 
 impl ExpressionCompiler<'_> {
@@ -64,33 +72,44 @@ impl ExpressionCompiler<'_> {
     }
 
     pub(super) fn physical(&self, scalar: &Scalar, batcher: &ArrowBatcher) -> Result<Arc<dyn PhysicalExpr>> {
-        let properties = self.functions.state.execution_props();
-        create_physical_expr(
-            &self.expression(scalar)?,
-            &batcher.logical,
-            properties,
-            &PhysicalPlanningContext::default(),
-        )
+        self.functions.physical(&self.expression(scalar)?, &batcher.logical)
     }
 
     pub(super) fn evaluator(&self, scalars: &[Scalar]) -> Result<Evaluator> {
-        let computed = scalars.iter().filter(|scalar| scalar.as_column().is_none());
-        let batcher = self.batcher(computed.flat_map(Scalar::used_columns).collect())?;
-        let output = |scalar: &Scalar| {
-            if let Some(column) = scalar.as_column() {
-                return Ok(OutputColumn::Column(column));
+        let expressions = scalars.iter().map(|scalar| self.expression(scalar)).collect::<Result<Vec<_>>>()?;
+        let mut batched_columns = BTreeSet::new();
+        for (scalar, expression) in scalars.iter().zip(&expressions) {
+            if scalar.as_column().is_none() && !has_template(expression) {
+                batched_columns.extend(scalar.used_columns());
             }
-            let physical = self.physical(scalar, &batcher)?;
-            let data_type = physical.data_type(&batcher.schema)?;
-            let kind = sql_type(&data_type)
-                .ok_or_else(|| plan_datafusion_err!("the type {data_type} is not supported"))?;
-            Ok(OutputColumn::Computed(physical, kind))
-        };
+        }
+        let batcher = self.batcher(batched_columns)?;
+        let outputs = scalars.iter().zip(&expressions);
+        let outputs = outputs.map(|(scalar, expression)| self.output(scalar, expression, &batcher));
         Ok(Evaluator {
-            outputs: scalars.iter().map(output).collect::<Result<_>>()?,
+            outputs: outputs.collect::<Result<_>>()?,
             batcher,
             reporter: Arc::clone(self.reporter),
         })
+    }
+
+    fn output(&self, scalar: &Scalar, expression: &Expr, batcher: &ArrowBatcher) -> Result<OutputColumn> {
+        if let Some(column) = scalar.as_column() {
+            return Ok(OutputColumn::Column(column));
+        }
+        let result_type = |data_type: DataType| {
+            sql_type(&data_type).ok_or_else(|| plan_datafusion_err!("the type {data_type} is not supported"))
+        };
+        if has_template(expression) {
+            let schema = schema(self.fields, scalar.used_columns())?;
+            let kind = result_type(expression.get_type(&schema)?)?;
+            let compiled =
+                RowCompiler { functions: self.functions, schema: &schema }.compile(expression, &kind)?;
+            return Ok(OutputColumn::Computed(Computation::OnRows(compiled), kind));
+        }
+        let physical = self.functions.physical(expression, &batcher.logical)?;
+        let kind = result_type(physical.data_type(&batcher.schema)?)?;
+        Ok(OutputColumn::Computed(Computation::Vectorized(physical), kind))
     }
 }
 
@@ -155,18 +174,22 @@ impl Evaluator {
     }
 
     fn computed(&self, output: &OutputColumn, rows: &[&[Value]], batch: Option<&RecordBatch>) -> Vec<Value> {
-        let OutputColumn::Computed(expression, kind) = output else { return Vec::new() };
-        let evaluate = |batch: &RecordBatch| -> Result<Vec<Value>> {
-            Ok(values_as(&expression.evaluate(batch)?.into_array(batch.num_rows())?, kind)?)
+        let OutputColumn::Computed(computation, kind) = output else { return Vec::new() };
+        let evaluate = |rows: &[&[Value]], batch: Option<&RecordBatch>| -> Result<Vec<Value>> {
+            match computation {
+                Computation::OnRows(expression) => expression.evaluate(rows),
+                Computation::Vectorized(expression) => {
+                    let batch = batch.map_or_else(|| self.batcher.batch(rows), |batch| Ok(batch.clone()))?;
+                    Ok(values_as(&expression.evaluate(&batch)?.into_array(rows.len())?, kind)?)
+                }
+            }
         };
         let evaluate_row = |row: &&[Value]| {
-            let values = self.batcher.batch(&[row]).and_then(|batch| evaluate(&batch));
+            let values = evaluate(&[row], None);
             let values =
                 values.inspect_err(|error| (self.reporter)(ReportKind::Failed, error.message().into_owned()));
             values.ok().and_then(|mut values| values.pop()).unwrap_or(Value::Null)
         };
-        batch
-            .and_then(|batch| evaluate(batch).ok())
-            .unwrap_or_else(|| rows.iter().map(evaluate_row).collect())
+        evaluate(rows, batch).unwrap_or_else(|_| rows.iter().map(evaluate_row).collect())
     }
 }

@@ -1,7 +1,7 @@
 //! The operators of views. Each runs in one task, with the changes of one partition.
 //!
-//! `interface` has their trait, `changes` their input, `state` their store, and `evaluator` computes expressions. `host` runs
-//! one as a Streams processor. The others are in `stateless`, `latest`, `time` (with `time_queue`), `join`, `aggregate`,
+//! `interface` has their trait, `changes` their input, `state` their store, and `evaluator` (with `row_expression`) computes
+//! expressions. `host` runs one as a Streams processor. The others are in `stateless`, `latest`, `time` (with `time_queue`), `join`, `aggregate`,
 //! `final_aggregate` and `sessions` (with `accumulator` and `exact_sum`), and `top_n`, `small_top_n` and `over` (with `sorted`).
 //! `held_output` delays the output of groups. This file registers them.
 
@@ -17,6 +17,7 @@ mod interface;
 mod join;
 mod latest;
 mod over;
+mod row_expression;
 mod sessions;
 mod small_top_n;
 mod sorted;

@@ -40,7 +40,7 @@ pub(super) fn plan(
         let table = EmptyTable::new(source_schema(&source_columns(source, &query)));
         context.register_table(TableReference::bare(&*source.name), Arc::new(table))?;
     }
-    let planned = logical_plan(&context, query, catalog).now_or_never();
+    let planned = logical_plan(&context, query, catalog, &functions.resources).now_or_never();
     let plan = planned.ok_or_else(|| internal_datafusion_err!("planning does no I/O"))??;
     plan.apply_with_subqueries(|node| {
         node.apply_expressions(|expression| expression.apply(check_deterministic))

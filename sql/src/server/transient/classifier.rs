@@ -1,0 +1,282 @@
+//! Chooses the engine of a query, before any engine starts.
+//!
+//! ```text
+//! statement                                                        engine   errors
+//! ORDER BY, WITH, subqueries and other clauses of standard SQL     batch    batch
+//! JOIN, GROUP BY, HAVING or aggregates without EMIT                batch    batch
+//! a filter or an expression over a view, without EMIT              batch    batch
+//! other standard syntax that ksqlDB's grammar lacks, as `a::INT`   batch    both
+//! anything else, including typos such as `==`                      ksqlDB   ksqlDB
+//! ```
+
+use std::sync::Arc;
+
+use datafusion::sql::sqlparser::dialect::GenericDialect;
+use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
+use tidemill_sql_ksql::analyzer::{has_aggregate, has_table_function, transient_query};
+use tidemill_sql_ksql::ast::{Expression, ExpressionKind, PrintTopic, Query, SelectItem, Span, Statement};
+use tidemill_sql_ksql::catalog::Catalog;
+use tidemill_sql_ksql::parser::{ParsedStatement, substitute};
+use tidemill_sql_standard::{ParseError, StandardQuery};
+
+use crate::server::request::{Request, RequestError};
+use crate::session::Session;
+
+/// The statement of a request to a query endpoint.
+pub(super) struct ClassifiedStatement {
+    pub(super) kind: QueryKind,
+    /// The text of the statement.
+    pub(super) text: Arc<str>,
+    /// The text of the request with its variables substituted, to which spans refer.
+    pub(super) script: String,
+}
+
+pub(super) enum QueryKind {
+    Print {
+        print: PrintTopic,
+        topic_span: Span,
+    },
+    /// A pull or push query.
+    Ksql(Box<Query>),
+    Batch(Box<BatchStatement>),
+    /// The query cannot run. A caller who may read its `sources` gets the message.
+    Rejected {
+        sources: Vec<String>,
+        message: String,
+    },
+}
+
+pub(super) struct BatchStatement {
+    pub(super) query: StandardQuery,
+    /// The error of ksqlDB's parser, if the user may have meant a pull query.
+    pub(super) ksql_error: Option<String>,
+}
+
+/// Returns the message for an error of the batch engine.
+pub(super) fn batch_message(ksql_error: Option<&str>, reason: String) -> String {
+    match ksql_error {
+        Some(ksql_error) => format!("{ksql_error}\nAs a batch query: {reason}"),
+        None => reason,
+    }
+}
+
+/// Returns whether a statement with this first token, in upper case, is a query.
+pub(crate) fn begins_query(word: &str) -> bool {
+    matches!(word, "SELECT" | "WITH" | "(" | "VALUES" | "FROM")
+}
+
+/// Classifies the statement of a request by the table above.
+///
+/// # Errors
+/// [`RequestError`] if the request is not exactly one query or `PRINT`.
+pub(super) fn classify(
+    request: &Request,
+    session: &Session,
+    batch_enabled: bool,
+) -> Result<ClassifiedStatement, RequestError> {
+    let (script, statements) = match session.parsed(&request.text) {
+        Ok(parsed) => parsed,
+        Err(error) => {
+            let script = substitute(&request.text, session.variables()).ok().filter(|_| batch_enabled);
+            let kind = match &script {
+                Some(script) => classify_unparsed(script, error.0),
+                None => QueryKind::Rejected { sources: Vec::new(), message: error.0 },
+            };
+            let text = request.text.as_str().into();
+            return Ok(ClassifiedStatement { kind, text, script: script.unwrap_or_default() });
+        }
+    };
+    let [ParsedStatement { statement, text, subject }] =
+        statements.try_into().map_err(|statements: Vec<_>| {
+            let count = statements.len();
+            RequestError::BadRequest(format!("Expected exactly one KSQL statement; found {count} instead"))
+        })?;
+    let kind = match statement {
+        Statement::Query(query) if batch_enabled => {
+            classify_parsed(Box::new(query), &script, request, session.catalog())
+        }
+        Statement::Query(query) => QueryKind::Ksql(Box::new(query)),
+        Statement::Print(print) => QueryKind::Print { print, topic_span: subject },
+        _ => {
+            let message = "this endpoint accepts only SELECT and PRINT; send other statements to /ksql";
+            return Err(RequestError::Endpoint { message: message.to_owned(), text: text.to_string() });
+        }
+    };
+    Ok(ClassifiedStatement { kind, text, script })
+}
+
+/// Classifies a text for which ksqlDB's parser has reported an error.
+fn classify_unparsed(script: &str, ksql_error: String) -> QueryKind {
+    let dialect = Dialect::of(script);
+    let Some(parsed) = dialect.parse_standard(script) else {
+        return QueryKind::Rejected { sources: Vec::new(), message: ksql_error };
+    };
+    let ksql_error = (dialect == Dialect::Unknown).then_some(ksql_error);
+    match parsed {
+        Ok(query) => QueryKind::Batch(Box::new(BatchStatement { query, ksql_error })),
+        Err(error) => {
+            let message = batch_message(ksql_error.as_deref(), error.to_string());
+            QueryKind::Rejected { sources: Vec::new(), message }
+        }
+    }
+}
+
+/// Classifies a query in ksqlDB's grammar.
+fn classify_parsed(query: Box<Query>, script: &str, request: &Request, catalog: &Catalog) -> QueryKind {
+    // A forwarded query is the scan of another server's batch query, or one of its pull queries.
+    let needs_view_logic = !request.is_forwarded() && computes_over_view(&query, catalog);
+    if !needs_view_logic && !exceeds_pull_query(&query, catalog) {
+        return QueryKind::Ksql(query);
+    }
+    let message = match Dialect::of(script).parse_standard(script) {
+        Some(Ok(query)) => return QueryKind::Batch(Box::new(BatchStatement { query, ksql_error: None })),
+        Some(Err(error)) => error.to_string(),
+        None if needs_view_logic => "this query is not supported on a materialized view".to_owned(),
+        // The analysis of the pull query names what is not supported.
+        None => return QueryKind::Ksql(query),
+    };
+    QueryKind::Rejected { sources: query.sources().map(|source| source.name.to_string()).collect(), message }
+}
+
+/// Returns whether a query without `EMIT` has a clause or function that pull queries do not support.
+fn exceeds_pull_query(query: &Query, catalog: &Catalog) -> bool {
+    let selects = |is_meant: fn(&Expression) -> bool| {
+        let has = |item: &SelectItem| matches!(item, SelectItem::Expression { expression, .. } if is_meant(expression));
+        query.select.iter().any(has)
+    };
+    // ksqlDB has table functions for streams alone, and only with its own scalar functions.
+    let has_standard_table_function =
+        || selects(has_table_function) && transient_query(query, catalog).is_err();
+    query.emit.is_none()
+        && (joins_or_groups(query) || selects(has_aggregate) || has_standard_table_function())
+}
+
+pub(super) fn joins_or_groups(query: &Query) -> bool {
+    !query.joins.is_empty() || !query.group_by.is_empty() || query.having.is_some()
+}
+
+/// Returns whether a query without `EMIT` has an expression over a view. Like the view, it must have standard null logic.
+fn computes_over_view(query: &Query, catalog: &Catalog) -> bool {
+    let is_computed = |item: &SelectItem| matches!(item, SelectItem::Expression { expression, .. } if !matches!(expression.kind, ExpressionKind::Column { .. }));
+    let is_view = catalog.source(&query.from.name).is_some_and(|source| source.is_view());
+    is_view && query.emit.is_none() && (query.filter.is_some() || query.select.iter().any(is_computed))
+}
+
+/// The dialect that the tokens of a text indicate.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Dialect {
+    /// A query with a clause that only standard SQL has.
+    Standard,
+    /// A statement other than a query, a push query, or a typo that the standard parser would tolerate.
+    Ksql,
+    Unknown,
+}
+
+impl Dialect {
+    fn of(text: &str) -> Self {
+        let mut tokens = Vec::new();
+        // The tokens before an error are enough.
+        let _ = Tokenizer::new(&GenericDialect {}, text).tokenize_with_location_into_buf(&mut tokens);
+        let spelled = |token: TokenWithSpan| match token.token {
+            Token::Whitespace(_) => None,
+            Token::Word(word) if word.quote_style.is_some() => Some(String::new()),
+            Token::Number(..) => Some("0".to_owned()),
+            token => Some(token.to_string().to_uppercase()),
+        };
+        let words: Vec<String> = tokens.into_iter().filter_map(spelled).collect();
+        let words: Vec<&str> = words.iter().map(String::as_str).collect();
+        let has = |is_meant: fn(&[&str]) -> bool| (0..words.len()).any(|start| is_meant(&words[start..]));
+        let is_query = words.first().is_some_and(|word| begins_query(word));
+        if !is_query || has(|rest| matches!(rest, ["EMIT", "CHANGES" | "FINAL", ..] | [";", _, ..])) {
+            return Self::Ksql;
+        }
+        let has_clause = has(|rest| {
+            matches!(
+                rest,
+                ["ORDER", "BY", ..]
+                    | ["OFFSET", "0", ..]
+                    | ["UNION" | "INTERSECT" | "EXCEPT", ..]
+                    | ["SELECT" | "(", "DISTINCT", ..]
+                    | ["(", "SELECT", ..]
+                    | [")", "OVER", ..]
+                    | ["CROSS" | "NATURAL", "JOIN", ..]
+                    | ["USING", "(", ..]
+            )
+        });
+        if has_clause || words[0] == "WITH" {
+            Self::Standard
+        } else if has(|rest| {
+            matches!(
+                rest,
+                ["==" | "&&", ..] | ["," | "SELECT", "FROM", ..] | [",", "WHERE" | "LIMIT" | ";", ..]
+            )
+        }) {
+            Self::Ksql
+        } else {
+            Self::Unknown
+        }
+    }
+
+    /// Parses a text of this dialect, unless it is not meant as standard SQL.
+    fn parse_standard(self, text: &str) -> Option<Result<StandardQuery, ParseError>> {
+        if self == Self::Ksql {
+            return None;
+        }
+        let parsed = StandardQuery::read(text);
+        let is_typo = self == Self::Unknown && matches!(parsed, Err(ParseError::Syntax(_)));
+        (!is_typo).then_some(parsed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+
+    fn engine(text: &str, batch_enabled: bool) -> &'static str {
+        let mut session = Session::new(&BTreeMap::new());
+        session
+            .execute(
+                "CREATE TABLE t (id INT PRIMARY KEY, a ARRAY<INT>) WITH (kafka_topic='t', value_format='JSON');
+                 CREATE STREAM s (id INT KEY, a ARRAY<INT>) WITH (kafka_topic='s', value_format='JSON');
+                 CREATE MATERIALIZED VIEW v AS SELECT id FROM t;",
+            )
+            .unwrap();
+        let request = Request { text: text.to_owned(), ..Request::default() };
+        match classify(&request, &session, batch_enabled).map(|classified| classified.kind) {
+            Ok(QueryKind::Print { .. }) => "print",
+            Ok(QueryKind::Ksql(_)) => "ksql",
+            Ok(QueryKind::Batch(batch)) if batch.ksql_error.is_none() => "batch",
+            Ok(QueryKind::Batch(_)) => "batch with both errors",
+            Ok(QueryKind::Rejected { .. }) => "rejected",
+            Err(_) => "no query",
+        }
+    }
+
+    #[test]
+    fn a_statement_has_one_engine() {
+        for (text, expected, without_batch) in [
+            ("PRINT t;", "print", "print"),
+            ("DROP TABLE t;", "no query", "no query"),
+            ("SELECT * FROM t; SELECT * FROM s;", "no query", "no query"),
+            ("SELECT id + 1 FROM t WHERE id > 1;", "ksql", "ksql"),
+            ("SELECT nothing FROM t;", "ksql", "ksql"),
+            ("SELECT id, COUNT(*) FROM s GROUP BY id EMIT CHANGES;", "ksql", "ksql"),
+            ("SELECT id, COUNT(*) FROM s WINDOW TUMBLING (SIZE 1 DAY) GROUP BY id;", "ksql", "ksql"),
+            ("SELECT EXPLODE(a) FROM s;", "ksql", "ksql"),
+            ("SELECT id FROM v;", "ksql", "ksql"),
+            ("SELECT EXPLODE(a) FROM t;", "batch", "ksql"),
+            ("SELECT COUNT(*) FROM s;", "batch", "ksql"),
+            ("SELECT s.id FROM s JOIN t ON s.id = t.id;", "batch", "ksql"),
+            ("SELECT id FROM v WHERE id > 1;", "batch", "ksql"),
+            ("SELECT id FROM t ORDER BY id;", "batch", "rejected"),
+            ("SELECT id::STRING FROM t;", "batch with both errors", "rejected"),
+            ("SELECT id FROM t WHERE id == 1;", "rejected", "rejected"),
+            ("SELECT id FROM t ORDER BY;", "rejected", "rejected"),
+        ] {
+            assert_eq!(engine(text, true), expected, "{text}");
+            assert_eq!(engine(text, false), without_batch, "{text}");
+        }
+    }
+}
