@@ -68,7 +68,9 @@ pub fn decimal_text(bytes: &[u8], scale: i32) -> String {
     }
     let places = scale.unsigned_abs() as usize;
     if scale <= 0 {
-        return format!("{number}{}", "0".repeat(places));
+        // JSON has no number 000.
+        let zeros = if number.sign() == Sign::NoSign { 0 } else { places };
+        return format!("{number}{}", "0".repeat(zeros));
     }
     let sign = if number.sign() == Sign::Minus { "-" } else { "" };
     let digits = format!("{:0>width$}", number.magnitude().to_string(), width = places + 1);

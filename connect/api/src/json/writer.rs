@@ -42,7 +42,7 @@ pub enum FloatNotation {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum MapNotation {
-    /// An object. A key that is not a string is named by its JSON text.
+    /// An object. A key whose JSON is not a string is named by its JSON text.
     Object,
     /// An object if the key schema is a required string, or if there is no schema and all keys are strings.
     /// Otherwise `[[KEY,VALUE],..]`.
@@ -213,7 +213,11 @@ impl JsonWriter {
             _ if self.maps == MapNotation::Object => {
                 let mut name = Vec::new();
                 self.write_value(&mut name, key, key_type);
-                write_text(json, &String::from_utf8_lossy(&name));
+                if name.starts_with(b"\"") {
+                    json.extend_from_slice(&name);
+                } else {
+                    write_text(json, &String::from_utf8_lossy(&name));
+                }
             }
             // A required string can be null if it has a default, which the plan supplies.
             _ => self.write_value(json, key, key_type),

@@ -56,4 +56,24 @@ mod tests {
         let map = Value::Map(vec![(Value::Int32(7), Value::Array(vec![Value::from("\"")]))]);
         assert_eq!(text(&map, None), r#"{"7":["\""]}"#);
     }
+
+    #[test]
+    fn a_zero_decimal_with_a_negative_scale_is_valid_json() {
+        let hundreds = Schema::new(SchemaKind::Bytes).named(DECIMAL).parameter("scale", -2);
+        assert_eq!(text(&Value::Bytes(Bytes::from_static(&[0])), Some(&hundreds)), "0");
+        assert_eq!(text(&Value::Bytes(Bytes::from_static(&[3])), Some(&hundreds)), "300");
+    }
+
+    #[test]
+    fn a_map_key_that_is_written_as_a_string_is_quoted_once() {
+        for (key_schema, key, expected) in [
+            (Schema::new(SchemaKind::Int32).named(DATE), Value::Int32(1), r#"{"1970-01-02":true}"#),
+            (Schema::new(SchemaKind::Bytes), Value::Bytes(Bytes::from_static(&[0, 255])), r#"{"AP8=":true}"#),
+            (Schema::new(SchemaKind::Float64), Value::Float64(f64::NAN), r#"{"NaN":true}"#),
+        ] {
+            let schema =
+                Schema::new(SchemaKind::Map(key_schema.into(), Schema::new(SchemaKind::Boolean).into()));
+            assert_eq!(text(&Value::Map(vec![(key, Value::Boolean(true))]), Some(&schema)), expected);
+        }
+    }
 }
