@@ -71,6 +71,7 @@ mod schemas;
 mod search_faults;
 mod secrets;
 mod sink_defaults;
+mod stuck_tasks;
 mod takeover;
 mod topics;
 mod unique_collisions;

@@ -91,6 +91,10 @@ impl SinkDelivery {
         consumer: &BlockingConsumer,
         offsets: BTreeMap<TopicPartition, i64>,
     ) -> Result<(), TaskError> {
+        // The task may have been abandoned during the call that produced the offsets.
+        if self.calls.is_abandoned() {
+            return Ok(());
+        }
         let offsets =
             offsets.into_iter().map(|(partition, offset)| (partition, OffsetAndMetadata::new(offset)));
         let began = self.job.shared.clock.now().monotonic;
