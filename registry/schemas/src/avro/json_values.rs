@@ -92,7 +92,10 @@ pub(super) fn decimal_text(unscaled: &[u8], scale: i16) -> Result<String, Invali
     if unscaled.len() > MAX_DECIMAL_DIGITS {
         return Err(InvalidData::new("a decimal has too many digits"));
     }
-    Ok(BigDecimal::new(BigInt::from_signed_bytes_be(unscaled), scale.into()).to_plain_string())
+    let unscaled = BigInt::from_signed_bytes_be(unscaled);
+    // Zero with a negative scale would be printed with leading zeros, which JSON forbids.
+    let scale = if unscaled == BigInt::ZERO { scale.max(0) } else { scale };
+    Ok(BigDecimal::new(unscaled, scale.into()).to_plain_string())
 }
 
 fn json_to_bytes(node: &Node, value: &Json) -> Result<Vec<u8>, InvalidData> {

@@ -162,6 +162,13 @@ fn json_input_is_validated() {
 }
 
 #[test]
+fn zero_with_a_negative_scale_is_a_valid_json_number() {
+    let schema = parse(r#"{"type":"bytes","logicalType":"decimal","precision":4,"scale":-2}"#);
+    assert_eq!(schema.payload_to_json(&[0]).unwrap().to_string(), "0");
+    assert_eq!(schema.payload_to_json(&[7]).unwrap().to_string(), "700");
+}
+
+#[test]
 fn a_short_payload_cannot_expand_without_bound() {
     let nulls = parse(r#"{"type":"array","items":"null"}"#);
     assert!(
