@@ -15,10 +15,17 @@ pub(crate) fn to_text(response: &impl Serialize) -> String {
 }
 
 /// Reads a response, or returns the default value if the JSON has another shape.
-///
-/// A null member counts as missing, because ksqlDB and Connect write null for any value that is not set.
 pub fn from_json<T: DeserializeOwned + Default>(json: &Json) -> T {
-    serde_json::from_value(without_null_members(json)).unwrap_or_default()
+    try_from_json(json).unwrap_or_default()
+}
+
+/// Reads a response. A null body or member counts as missing, because ksqlDB and Connect write null for any value that is
+/// not set.
+///
+/// # Errors
+/// If the JSON has another shape.
+pub(crate) fn try_from_json<T: DeserializeOwned + Default>(json: &Json) -> serde_json::Result<T> {
+    serde_json::from_value::<Option<T>>(without_null_members(json)).map(Option::unwrap_or_default)
 }
 
 fn without_null_members(json: &Json) -> Json {

@@ -117,6 +117,12 @@ fn connector_statements_are_executed_by_the_worker() {
     assert_eq!((status, &error["error_code"]), (409, &json!(40_900)));
     let (status, error) = server.refused("CREATE SINK CONNECTOR D WITH ('connector.class'='X');");
     assert_eq!((status, &error["message"]), (400, &json!("Validation error: topics - no topics")));
+    let (status, error) = server.refused("CREATE SINK CONNECTOR D WITH ('connector.class'='Garbled');");
+    assert_eq!(status, 500);
+    assert!(
+        error["message"].as_str().unwrap().contains("invalid response from the Connect worker"),
+        "{error}"
+    );
     let dropped = server.execute("DROP CONNECTOR C; DROP CONNECTOR IF EXISTS C;");
     assert_eq!((&dropped[0]["connectorName"], &dropped[1]["@type"]), (&json!("C"), &json!("warning_entity")));
     assert_eq!(server.refused("DESCRIBE CONNECTOR C;").0, 404);

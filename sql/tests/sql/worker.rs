@@ -52,8 +52,10 @@ async fn answer(
             connectors.insert(name.to_owned(), body["config"].clone());
             info(name, &body["config"])
         }
+        ("PUT", ["connector-plugins", "Garbled", "config", "validate"]) => json!({ "configs": 7 }),
         ("PUT", ["connector-plugins", _, "config", "validate"]) => {
-            let errors = if body["topics"].is_null() { json!(["no topics"]) } else { json!([]) };
+            // A Java plugin reports an exception without a message as null.
+            let errors = if body["topics"].is_null() { json!([null, "no topics"]) } else { json!([]) };
             json!({ "configs": [{ "value": { "name": "topics", "errors": errors } }] })
         }
         ("GET", ["connector-plugins"]) => json!([{ "class": "X", "type": "source", "version": "1" }]),

@@ -4,18 +4,19 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Value as Json, json};
 use tidemill_http::{Client, Method, Timeouts, path_segment};
 
-use crate::responses::{ErrorBody, from_json, to_json};
+use crate::responses::{ErrorBody, from_json, to_json, try_from_json};
 use crate::server::Caller;
 use crate::server::config::SqlServerConfig;
 use crate::server::request::RequestError;
 
 /// Generous, because a worker contacts external systems to validate a connector.
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// The HTTP status reported for an unreachable worker.
-const UNREACHABLE: u16 = 500;
+/// The HTTP status reported if the worker is unreachable or its response is invalid.
+const INTERNAL_SERVER_ERROR: u16 = 500;
 
 pub(super) type ConnectorConfig = BTreeMap<String, String>;
 
@@ -84,8 +85,17 @@ struct ValidatedKey {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(super) struct ValidatedValue {
-    pub(super) name: String,
-    pub(super) errors: Vec<String>,
+    name: String,
+    /// A Java plugin reports an exception without a message as null.
+    errors: Vec<Option<String>>,
+}
+
+impl ValidatedValue {
+    /// Returns the key and its error messages, or `None` if the value is valid.
+    pub(super) fn problem(&self) -> Option<String> {
+        let messages: Vec<&str> = self.errors.iter().flatten().map(String::as_str).collect();
+        (!self.errors.is_empty()).then(|| format!("{} - {}", self.name, messages.join(". ")))
+    }
 }
 
 /// The response to the creation of a connector.
@@ -124,7 +134,7 @@ impl<'a> ConnectWorker<'a> {
     /// Sends a request and returns the response body, or null if it is empty.
     fn request(&self, method: Method, path: &str, body: Option<&Json>) -> Result<Json, WorkerError> {
         let unreachable = |reason: &dyn std::fmt::Display| WorkerError {
-            status: UNREACHABLE,
+            status: INTERNAL_SERVER_ERROR,
             message: format!("cannot reach the Connect worker at {} (ksql.connect.url): {reason}", self.url),
         };
         let url = format!("{}{path}", self.url.trim_end_matches('/'));
@@ -139,23 +149,33 @@ impl<'a> ConnectWorker<'a> {
         Err(WorkerError { status: answer.status.as_u16(), message })
     }
 
-    fn get(&self, path: &str) -> Result<Json, WorkerError> {
-        self.request(Method::GET, path, None)
+    fn decode<T: DeserializeOwned + Default>(&self, response: &Json) -> Result<T, WorkerError> {
+        try_from_json(response).map_err(|error| WorkerError {
+            status: INTERNAL_SERVER_ERROR,
+            message: format!(
+                "invalid response from the Connect worker at {} (ksql.connect.url): {error}",
+                self.url
+            ),
+        })
+    }
+
+    fn get<T: DeserializeOwned + Default>(&self, path: &str) -> Result<T, WorkerError> {
+        self.decode(&self.request(Method::GET, path, None)?)
     }
 
     /// Returns whether a connector with this name exists, ignoring case.
     pub(super) fn has(&self, name: &str) -> Result<bool, RequestError> {
         let failed = |error: WorkerError| error.of("Failed to check for existing connector");
-        let names: Vec<String> = from_json(&self.get("/connectors").map_err(failed)?);
+        let names: Vec<String> = self.get("/connectors").map_err(failed)?;
         Ok(names.iter().any(|known| known.eq_ignore_ascii_case(name)))
     }
 
     pub(super) fn connectors(&self) -> Result<BTreeMap<String, ExpandedConnector>, WorkerError> {
-        Ok(from_json(&self.get("/connectors?expand=info&expand=status")?))
+        self.get("/connectors?expand=info&expand=status")
     }
 
     pub(super) fn plugins(&self) -> Result<Vec<PluginInfo>, WorkerError> {
-        Ok(from_json(&self.get("/connector-plugins")?))
+        self.get("/connector-plugins")
     }
 
     pub(super) fn validate(
@@ -164,7 +184,8 @@ impl<'a> ConnectWorker<'a> {
         config: &ConnectorConfig,
     ) -> Result<Vec<ValidatedValue>, WorkerError> {
         let path = format!("/connector-plugins/{}/config/validate", path_segment(class));
-        let validation: Validation = from_json(&self.request(Method::PUT, &path, Some(&to_json(config)))?);
+        let validation: Validation =
+            self.decode(&self.request(Method::PUT, &path, Some(&to_json(config)))?)?;
         Ok(validation.configs.into_iter().map(|key| key.value).collect())
     }
 
@@ -180,18 +201,18 @@ impl<'a> ConnectWorker<'a> {
     }
 
     pub(super) fn info(&self, name: &str) -> Result<ConnectorInfo, WorkerError> {
-        Ok(from_json(&self.get(&connector_path(name))?))
+        self.get(&connector_path(name))
     }
 
     /// Returns the status unchanged, for the client of `DESCRIBE CONNECTOR`.
     pub(super) fn status(&self, name: &str) -> Result<Json, WorkerError> {
-        self.get(&(connector_path(name) + "/status"))
+        self.request(Method::GET, &(connector_path(name) + "/status"), None)
     }
 
     /// Returns the topics that a connector has used.
     pub(super) fn topics(&self, name: &str) -> Result<Vec<String>, WorkerError> {
-        let response = self.get(&(connector_path(name) + "/topics"))?;
-        let mut by_connector: BTreeMap<String, ActiveTopics> = from_json(&response);
+        let mut by_connector: BTreeMap<String, ActiveTopics> =
+            self.get(&(connector_path(name) + "/topics"))?;
         Ok(by_connector.remove(name).unwrap_or_default().topics)
     }
 }

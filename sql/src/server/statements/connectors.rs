@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use tidemill_sql_ksql::ast::{ExpressionKind, Properties, Shown, Statement};
 
-use super::connect_worker::{ConnectWorker, ConnectorConfig, ConnectorStatus, WorkerError};
+use super::connect_worker::{ConnectWorker, ConnectorConfig, ConnectorStatus, ValidatedValue, WorkerError};
 use crate::responses::{
     ConnectorDescription, ConnectorPlugin, ConnectorSummary, CreatedConnector, DroppedConnector, Entity,
     StatementResponse, Warning,
@@ -98,9 +98,7 @@ impl ConnectorStatements {
         let class = class.ok_or_else(|| invalid("Connector config contains no connector type"))?;
         let values =
             worker.validate(class, &config).map_err(|error| error.of("Failed to validate connector"))?;
-        let invalid_values = values.iter().filter(|value| !value.errors.is_empty());
-        let problems: Vec<String> =
-            invalid_values.map(|value| format!("{} - {}", value.name, value.errors.join(". "))).collect();
+        let problems: Vec<String> = values.iter().filter_map(ValidatedValue::problem).collect();
         if problems.is_empty() { Ok(()) } else { Err(invalid(&problems.join("\n"))) }
     }
 
