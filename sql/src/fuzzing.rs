@@ -102,7 +102,8 @@ fn optimize_without_data(query: StandardQuery, session: &Session) -> datafusion:
         context.register_table(TableReference::bare(&*source.name), Arc::new(table))?;
     }
     let budget = PlanningBudget::start(None);
-    let plan = logical_plan(&context, query, catalog, &resources).now_or_never().expect("planning does no I/O")?;
+    let plan =
+        logical_plan(&context, query, catalog, &resources).now_or_never().expect("planning does no I/O")?;
     budget.optimize(plan, &context.state())
 }
 

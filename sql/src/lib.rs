@@ -28,6 +28,8 @@ mod server;
 mod session;
 
 pub use reference::{function_reference, sql_reference, statement_help};
+#[doc(hidden)]
+pub use server::begins_query;
 pub use server::{CONFIG_KEYS, SqlServer, SqlServerBuilder, SqlServerConfig, StartError};
 pub use session::{ColumnDescription, ExecutedStatement, Query, Session, SourceDescription};
 pub use tidemill_access::{Access, Operation, Resource};

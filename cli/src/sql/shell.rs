@@ -13,6 +13,7 @@ use clap::ValueEnum;
 use crossterm::cursor::MoveTo;
 use crossterm::execute;
 use crossterm::terminal::{Clear, ClearType};
+use tidemill_sql::begins_query;
 use tidemill_sql::responses::{Entity, Warning};
 
 use super::completion::NameCache;
@@ -141,7 +142,7 @@ impl Shell {
         let verb = words.first().map_or("", String::as_str);
         let operand = script::operand(statement);
         match verb {
-            "SELECT" | "WITH" => self.query(statement, words.iter().any(|word| word == "EMIT")),
+            _ if begins_query(verb) => self.query(statement, words.iter().any(|word| word == "EMIT")),
             "PRINT" => self.query(statement, true),
             "SET" | "DEFINE" => {
                 let (name, value) = script::assignment(operand)

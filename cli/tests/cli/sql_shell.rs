@@ -41,6 +41,14 @@ fn a_script_prints_tables() {
 }
 
 #[test]
+fn a_query_can_begin_with_values_or_from() {
+    let folder = tempfile::tempdir().unwrap();
+    let script = format!("{ORDERS} VALUES ('seven'); FROM orders SELECT *;");
+    let output = shell(folder.path(), &["-e", &script], "").succeeded();
+    assert!(output.contains("\nseven\n") && output.contains("tea; green"), "{output}");
+}
+
+#[test]
 fn a_script_stops_at_its_first_error_and_shows_the_position() {
     let folder = tempfile::tempdir().unwrap();
     let script =

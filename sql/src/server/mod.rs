@@ -39,6 +39,6 @@ pub(crate) use keys::full_name;
 pub(crate) use request::{MAX_BODY_BYTES, Request, RequestError, blocking};
 pub use service::{SqlServer, SqlServerBuilder, StartError};
 pub(crate) use statements::settings::{check_name, set as set_property};
-pub(crate) use transient::classifier::begins_query;
+pub use transient::classifier::begins_query;
 pub(crate) use transient::open_queries::{QueryOutput, ResponseEnd, RowStream};
 pub(crate) use transient::rows::Rows;

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use tidemill_sql_core::row_encoding::{decode_row, encode_row};
 use tidemill_sql_ksql::engine::{AnswerRow, Tally, TallySummary};
 
-use crate::responses::to_text;
+use crate::responses::{ErrorBody, to_text};
 use crate::server::request::{Request, RequestError};
 
 /// The media type of the format.
@@ -26,8 +26,11 @@ pub(crate) const MEDIA_TYPE: &str = "application/vnd.tidemill.rows.v1";
 #[serde(rename_all = "camelCase")]
 enum ResponseLine {
     Row(String),
-    End { own: TallySummary, inherited: Vec<String> },
-    /// A message, or the JSON text of an error body. The receiver quotes either in its own error.
+    End {
+        own: TallySummary,
+        inherited: Vec<String>,
+    },
+    /// A message, or the JSON text of an error body. The receiver quotes the message in its own error.
     Failure(String),
 }
 
@@ -90,7 +93,7 @@ impl ForwardedRows {
                 }
                 Ok(None)
             }
-            ResponseLine::Failure(error) => Err(error),
+            ResponseLine::Failure(error) => Err(ErrorBody::message_in(&error).unwrap_or(error)),
         }
     }
 }
@@ -116,8 +119,6 @@ mod tests {
 
     #[test]
     fn a_failure_after_rows_is_an_error() {
-        assert!(
-            round_trip(&AnswerRow::failed("the store closed"), 1).unwrap_err().contains("the store closed")
-        );
+        assert_eq!(round_trip(&AnswerRow::failed("the store closed"), 1).unwrap_err(), "the store closed");
     }
 }

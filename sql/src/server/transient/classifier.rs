@@ -8,14 +8,18 @@
 //! other standard syntax that ksqlDB's grammar lacks, as `a::INT`   batch    both
 //! anything else, including typos such as `==`                      ksqlDB   ksqlDB
 //! ```
+//!
+//! A key lookup of plain columns is a pull query of ksqlDB's engine, also over a view. `lookups` recognizes it earlier,
+//! on the thread that read the request.
 
 use std::sync::Arc;
 
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
-use tidemill_sql_ksql::analyzer::{has_aggregate, has_table_function, transient_query};
+use tidemill_sql_ksql::analyzer::{admit_query, has_aggregate, has_table_function, transient_query};
 use tidemill_sql_ksql::ast::{Expression, ExpressionKind, PrintTopic, Query, SelectItem, Span, Statement};
 use tidemill_sql_ksql::catalog::Catalog;
+use tidemill_sql_ksql::engine::{PullRules, check_pull};
 use tidemill_sql_ksql::parser::{ParsedStatement, substitute};
 use tidemill_sql_standard::{ParseError, StandardQuery};
 
@@ -61,7 +65,8 @@ pub(super) fn batch_message(ksql_error: Option<&str>, reason: String) -> String 
 }
 
 /// Returns whether a statement with this first token, in upper case, is a query.
-pub(crate) fn begins_query(word: &str) -> bool {
+#[must_use]
+pub fn begins_query(word: &str) -> bool {
     matches!(word, "SELECT" | "WITH" | "(" | "VALUES" | "FROM")
 }
 
@@ -73,6 +78,7 @@ pub(super) fn classify(
     request: &Request,
     session: &Session,
     batch_enabled: bool,
+    rules: PullRules,
 ) -> Result<ClassifiedStatement, RequestError> {
     let (script, statements) = match session.parsed(&request.text) {
         Ok(parsed) => parsed,
@@ -93,7 +99,7 @@ pub(super) fn classify(
         })?;
     let kind = match statement {
         Statement::Query(query) if batch_enabled => {
-            classify_parsed(Box::new(query), &script, request, session.catalog())
+            classify_parsed(Box::new(query), &script, request, session.catalog(), rules)
         }
         Statement::Query(query) => QueryKind::Ksql(Box::new(query)),
         Statement::Print(print) => QueryKind::Print { print, topic_span: subject },
@@ -122,10 +128,16 @@ fn classify_unparsed(script: &str, ksql_error: String) -> QueryKind {
 }
 
 /// Classifies a query in ksqlDB's grammar.
-fn classify_parsed(query: Box<Query>, script: &str, request: &Request, catalog: &Catalog) -> QueryKind {
+fn classify_parsed(
+    query: Box<Query>,
+    script: &str,
+    request: &Request,
+    catalog: &Catalog,
+    rules: PullRules,
+) -> QueryKind {
     // A forwarded query is the scan of another server's batch query, or one of its pull queries.
     let needs_view_logic = !request.is_forwarded() && computes_over_view(&query, catalog);
-    if !needs_view_logic && !exceeds_pull_query(&query, catalog) {
+    if !needs_view_logic && !exceeds_pull_query(&query, catalog, rules) {
         return QueryKind::Ksql(query);
     }
     let message = match Dialect::of(script).parse_standard(script) {
@@ -139,14 +151,18 @@ fn classify_parsed(query: Box<Query>, script: &str, request: &Request, catalog: 
 }
 
 /// Returns whether a query without `EMIT` has a clause or function that pull queries do not support.
-fn exceeds_pull_query(query: &Query, catalog: &Catalog) -> bool {
+fn exceeds_pull_query(query: &Query, catalog: &Catalog, rules: PullRules) -> bool {
     let selects = |is_meant: fn(&Expression) -> bool| {
         let has = |item: &SelectItem| matches!(item, SelectItem::Expression { expression, .. } if is_meant(expression));
         query.select.iter().any(has)
     };
     // ksqlDB has table functions for streams alone, and only with its own scalar functions.
-    let has_standard_table_function =
-        || selects(has_table_function) && transient_query(query, catalog).is_err();
+    let is_valid_pull_query = || {
+        admit_query(query).is_ok()
+            && check_pull(query, catalog.source(&query.from.name).map(Arc::as_ref), rules).is_ok()
+            && transient_query(query, catalog).is_ok()
+    };
+    let has_standard_table_function = || selects(has_table_function) && !is_valid_pull_query();
     query.emit.is_none()
         && (joins_or_groups(query) || selects(has_aggregate) || has_standard_table_function())
 }
@@ -234,6 +250,7 @@ mod tests {
 
     use super::*;
 
+    /// Classifies a statement on a server whose pull queries may not have `LIMIT`.
     fn engine(text: &str, batch_enabled: bool) -> &'static str {
         let mut session = Session::new(&BTreeMap::new());
         session
@@ -244,7 +261,15 @@ mod tests {
             )
             .unwrap();
         let request = Request { text: text.to_owned(), ..Request::default() };
-        match classify(&request, &session, batch_enabled).map(|classified| classified.kind) {
+        let rules = PullRules {
+            allows_scans: true,
+            allows_ranges: true,
+            allows_limits: false,
+            has_partitions: batch_enabled,
+            reads_standbys: false,
+            max_lag: 0,
+        };
+        match classify(&request, &session, batch_enabled, rules).map(|classified| classified.kind) {
             Ok(QueryKind::Print { .. }) => "print",
             Ok(QueryKind::Ksql(_)) => "ksql",
             Ok(QueryKind::Batch(batch)) if batch.ksql_error.is_none() => "batch",
@@ -266,7 +291,9 @@ mod tests {
             ("SELECT id, COUNT(*) FROM s WINDOW TUMBLING (SIZE 1 DAY) GROUP BY id;", "ksql", "ksql"),
             ("SELECT EXPLODE(a) FROM s;", "ksql", "ksql"),
             ("SELECT id FROM v;", "ksql", "ksql"),
+            ("SELECT id FROM s LIMIT 3;", "ksql", "ksql"),
             ("SELECT EXPLODE(a) FROM t;", "batch", "ksql"),
+            ("SELECT EXPLODE(a) FROM s LIMIT 3;", "batch", "ksql"),
             ("SELECT COUNT(*) FROM s;", "batch", "ksql"),
             ("SELECT s.id FROM s JOIN t ON s.id = t.id;", "batch", "ksql"),
             ("SELECT id FROM v WHERE id > 1;", "batch", "ksql"),

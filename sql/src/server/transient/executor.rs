@@ -84,8 +84,9 @@ impl QueryExecutor {
 
     fn query_now(&self, request: &Request) -> Result<QueryOutput, RequestError> {
         let session = self.commands.session(request);
+        let rules = self.pull.rules(session.properties());
         let ClassifiedStatement { kind, text, script } =
-            classify(request, &session, self.context.config.batch_enabled)?;
+            classify(request, &session, self.context.config.batch_enabled, rules)?;
         let access = &self.context.access;
         let caller = &request.caller;
         match kind {
