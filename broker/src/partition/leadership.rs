@@ -1,7 +1,8 @@
 //! A leader's view of its followers: their progress, the high watermark, and the ISR changes to propose. No I/O.
 //!
 //! * The high watermark advances to the lowest log end offset of the leader, the ISR, and any follower that
-//!   is about to join it. It does not advance while the ISR is below `min.insync.replicas` (KIP-966).
+//!   is about to join it. If the partition syncs, the leader counts with its synced offset. The high watermark
+//!   does not advance while the ISR is below `min.insync.replicas`, capped at the replication factor (KIP-966).
 //! * A follower is proposed for the ISR when its broker is active and it has reached both the high watermark
 //!   and the start of the leader epoch. It then has every record that any leader has committed.
 //! * A follower is proposed for removal when it lacks records and has not caught up for

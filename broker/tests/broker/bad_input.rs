@@ -1,6 +1,7 @@
 //! Tests of malformed requests: each has a defined outcome, and the broker keeps serving other clients.
 
 use tidemill_protocol::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
+use tidemill_protocol::messages::find_coordinator::FindCoordinatorRequest;
 use tidemill_protocol::messages::metadata::MetadataRequest;
 use tidemill_protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use tidemill_protocol::records::{BatchOptions, Compression};
@@ -240,6 +241,17 @@ fn null_records_and_null_keys_in_compacted_topics_return_invalid_record() {
     let refused = wire.produce("compacted", builder.build().unwrap(), -1);
     assert_eq!(refused.error_code, ErrorCode::InvalidRecord.code());
     assert_eq!(refused.record_errors.len(), 1, "the record without a key is named");
+}
+
+#[test]
+fn producing_to_an_internal_topic_is_rejected() {
+    let broker = TestBroker::start();
+    let mut wire = broker.connect();
+    // The first search for a group coordinator creates the topic.
+    let request = FindCoordinatorRequest { coordinator_keys: vec!["g".to_owned()], ..Default::default() };
+    assert_eq!(wire.call(&request, 6).coordinators[0].error_code, 0);
+    let rejected = wire.produce("__consumer_offsets", batch(&["a"]), -1);
+    assert_eq!(rejected.error_code, ErrorCode::InvalidTopicException.code());
 }
 
 #[test]

@@ -15,9 +15,9 @@
 //! are dropped.
 //!
 //! JoinGroup is sent only after the owner has released the partitions that the member cannot keep: all of
-//! them under the eager protocol or after a lost membership, and otherwise those of unsubscribed topics. A
-//! cooperative member revokes the partitions that its new assignment lacks, and then rejoins so that they can
-//! be reassigned (KIP-429).
+//! them under the eager protocol or after a lost membership, and otherwise those of the topics that were
+//! unsubscribed before the rejoin began. A cooperative member revokes the partitions that its new assignment
+//! lacks, and then rejoins so that they can be reassigned (KIP-429).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -8,7 +8,8 @@
 //! Invariants:
 //!
 //! * A transaction commits only if its last batch carried offsets, so the committed offsets cover exactly the committed
-//!   records. Any other transaction is aborted when the task ends, and its records are polled again.
+//!   records. Any other transaction is aborted when the task ends, or by its next instance, and its records are polled
+//!   again.
 //! * Each task has a fixed transactional id. A new instance fences the previous one, which ends its open transaction,
 //!   and only then reads the stored offsets.
 //! * Two task generations never write concurrently. The leader fences the old one before the new one starts

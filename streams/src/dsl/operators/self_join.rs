@@ -1,7 +1,8 @@
 //! The optimized self-join of a stream, which needs only one store (Kafka Streams: `single.store.self.join`).
 //!
 //! Each record is joined with the stored records of its key twice, as the left and as the right side, and
-//! once with itself. It is stored afterwards, so each ordered pair is emitted once.
+//! once with itself unless it has reached the retention boundary. It is stored afterwards, so each ordered pair
+//! is emitted once.
 
 use std::any::Any;
 use std::sync::Arc;

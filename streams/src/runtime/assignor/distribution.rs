@@ -3,8 +3,8 @@
 //! The assignment has three steps (KIP-441):
 //!
 //! 1. *Balance.* Each task gets a target member, so that the members' shares of a sub-topology differ by at
-//!    most one task. Where that allows, the target is the current owner, or else the member with the most
-//!    recent state.
+//!    most one task. Up to its even share, a member is preferred if it owns the task, or else if it has the
+//!    most recent state. The remaining tasks go to the members with the fewest tasks.
 //! 2. *Warm up.* A member is caught up on a task if its lag is at most `acceptable.recovery.lag`. If the
 //!    target is not caught up and another member is, the task runs on that member instead. For at most
 //!    `max.warmup.replicas` such tasks, the target gets a warm-up replica.

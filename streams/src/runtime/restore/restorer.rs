@@ -86,7 +86,7 @@ struct RestoringChangelog {
 /// Whether existing state can be restored incrementally.
 pub(crate) enum RestoreStart {
     /// It is being restored, or has nothing to restore.
-    Yes,
+    Started,
     /// It is ahead of its changelog and must be wiped first.
     Ahead(TaskState),
 }
@@ -165,7 +165,7 @@ impl Restorer {
         };
         self.tasks.insert(task, restoring);
         self.read_from(positions)?;
-        Ok(RestoreStart::Yes)
+        Ok(RestoreStart::Started)
     }
 
     /// Returns the stores that have restored or written a part of their changelog, but not the rest.

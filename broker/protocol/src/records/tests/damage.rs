@@ -37,7 +37,7 @@ fn a_truncated_batch_is_incomplete() {
 }
 
 #[test]
-fn truncated_records_are_malformed_with_every_codec() {
+fn a_truncated_payload_fails_or_yields_all_records_with_every_codec() {
     let batch = decode_one(sample(Compression::None));
     let payload = batch.payload();
     for end in 0..payload.len() {
