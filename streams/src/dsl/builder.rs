@@ -3,7 +3,7 @@
 
 use std::any::TypeId;
 use std::cell::RefCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use super::global_ktable::{GlobalKTable, add_global_store, add_global_table};
 use super::kstream::{KStream, KnownSerdes};
 use super::ktable::KTable;
 use super::operators::{TableInput, add_table_source};
-use super::options::{Consumed, Materialized};
+use super::options::{Consumed, DecoderTypes, Materialized};
 use super::processor::Processor;
 use super::roles::{named_or_matching_role, source_role};
 use super::source_changelog::source_changelog;
@@ -43,6 +43,8 @@ pub(super) type GraphHandle = Rc<RefCell<TopologyGraph>>;
 #[derive(Default)]
 pub struct StreamsBuilder {
     pub(crate) graph: GraphHandle,
+    /// How the source node of each stream decodes its records.
+    decoder_types: RefCell<BTreeMap<usize, DecoderTypes>>,
 }
 
 impl StreamsBuilder {
@@ -87,6 +89,8 @@ impl StreamsBuilder {
     ///
     /// Records whose key or value is null are dropped and counted unless their serde is
     /// [`nullable`](crate::serde::nullable). A topic may be read several times, if the types are the same.
+    /// All of its streams then use the serdes and the timestamp extractor of the first call. A later call with
+    /// other ones logs a warning.
     pub fn stream<K: Data, V: Data>(&self, topic: &str, consumed: Consumed<K, V>) -> KStream<K, V> {
         self.stream_of(&[topic], consumed)
     }
@@ -140,12 +144,25 @@ impl StreamsBuilder {
         let serdes =
             KnownSerdes { key: Some(Arc::clone(&consumed.key)), value: Some(Arc::clone(&consumed.value)) };
         let existing = graph.find_source(&topics, pattern.as_ref(), TypeId::of::<(K, V)>());
+        let decoder_types = consumed.decoder_types;
+        if existing
+            .and_then(|node| self.decoder_types.borrow().get(&node).copied())
+            .is_some_and(|first| first != decoder_types)
+        {
+            tracing::warn!(
+                source = %name,
+                ?topics,
+                "another stream already reads these topics, so the serdes and the timestamp extractor of this one are \
+                 ignored; read the topics once, and derive both streams from the result"
+            );
+        }
         let node = existing.unwrap_or_else(|| {
             let Consumed { key, value, extractor, .. } = consumed;
             let role = named_or_matching_role(topics, pattern, SourceSerdes { key, value, extractor });
             graph.add_node(name, role, &[])
         });
         drop(graph);
+        self.decoder_types.borrow_mut().entry(node).or_insert(decoder_types);
         KStream::of_source(Rc::clone(&self.graph), node, serdes)
     }
 

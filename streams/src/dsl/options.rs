@@ -1,6 +1,7 @@
 //! The option types of DSL operators (`Consumed`, `Produced`, `Materialized` and others): serdes, stores and
 //! names.
 
+use std::any::{Any, TypeId};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,7 +19,16 @@ pub struct Consumed<K, V> {
     pub(super) key: Arc<dyn Serde<K>>,
     pub(super) value: Arc<dyn Serde<V>>,
     pub(super) extractor: Option<TimestampExtractor<K, V>>,
+    pub(super) decoder_types: DecoderTypes,
     pub(super) name: Option<String>,
+}
+
+/// The Rust types of the serdes and of the timestamp extractor, whose values cannot be compared.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct DecoderTypes {
+    key: TypeId,
+    value: TypeId,
+    extractor: Option<TypeId>,
 }
 
 impl<V: Data> Consumed<(), V> {
@@ -36,7 +46,8 @@ impl<K: Data, V: Data> Consumed<K, V> {
     ///
     /// A record with a null key or value is dropped with a warning, unless that serde is [`nullable`](crate::serde::nullable).
     pub fn with(key: impl Serde<K>, value: impl Serde<V>) -> Self {
-        Self { key: Arc::new(key), value: Arc::new(value), extractor: None, name: None }
+        let decoder_types = DecoderTypes { key: key.type_id(), value: value.type_id(), extractor: None };
+        Self { key: Arc::new(key), value: Arc::new(value), extractor: None, decoder_types, name: None }
     }
 
     /// Uses the result of `extractor` as event time, in milliseconds since the Unix epoch.
@@ -48,7 +59,8 @@ impl<K: Data, V: Data> Consumed<K, V> {
     where
         F: Fn(&Record<K, V>, i64) -> i64 + Send + Sync + 'static,
     {
-        Self { extractor: Some(Arc::new(extractor)), ..self }
+        let decoder_types = DecoderTypes { extractor: Some(TypeId::of::<F>()), ..self.decoder_types };
+        Self { extractor: Some(Arc::new(extractor)), decoder_types, ..self }
     }
 
     /// Names the source node. For a table, this names the table node, and the source is `<name>-source`.

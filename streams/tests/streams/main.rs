@@ -36,6 +36,7 @@ mod run_sizes;
 mod secured_queries;
 mod self_join;
 mod shared_runtime;
+mod shared_sources;
 mod slow_purge;
 mod source_changelogs;
 mod sources;
