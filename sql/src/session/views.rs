@@ -178,4 +178,28 @@ mod tests {
             assert_eq!(tally.notes().concat().contains("were never deleted"), warns, "{column} {version}");
         }
     }
+
+    #[test]
+    fn a_stored_view_over_two_sources_of_one_topic_warns_if_it_may_be_wrong() {
+        let mut session = Session::new(&BTreeMap::new());
+        session
+            .execute(
+                "CREATE TABLE t (k INT PRIMARY KEY, v INT) WITH (KAFKA_TOPIC='t', FORMAT='JSON');
+                 CREATE STREAM s (k INT KEY, v INT) WITH (KAFKA_TOPIC='t', FORMAT='JSON');
+                 CREATE STREAM other (k INT KEY, w INT) WITH (KAFKA_TOPIC='t', FORMAT='JSON');
+                 CREATE MATERIALIZED VIEW w AS SELECT t.v FROM s JOIN t ON s.k = t.k;",
+            )
+            .unwrap();
+        let warnings = |view: &View| {
+            let tally = Tally::default();
+            view.warn_of_shared_topics(&tally);
+            tally.notes().concat()
+        };
+        let mut view = View::of(&session.started().values().next().unwrap().query.plan).unwrap().clone();
+        assert_eq!(warnings(&view), "");
+        Arc::make_mut(&mut view.plan).version = LAST_EARLIER_VERSION;
+        assert!(warnings(&view).contains("REFRESH MATERIALIZED VIEW"));
+        view.sources.insert("S".into(), Arc::clone(session.catalog().source("OTHER").unwrap()));
+        assert!(warnings(&view).contains("with different columns"));
+    }
 }

@@ -35,6 +35,7 @@ mod restarts;
 mod robustness;
 mod schema_evolution;
 mod schemas;
+mod shared_topics;
 mod slow_clients;
 mod statements;
 mod test_driver;

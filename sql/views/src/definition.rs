@@ -9,14 +9,14 @@ use tidemill_sql_core::schema::{Column, Schema, SqlType, StructField, VIEW_KEY, 
 use tidemill_sql_core::suggestion::word_suggestion;
 use tidemill_sql_ksql::analyzer::{Defaults, PersistentQuery, With, check_formats};
 use tidemill_sql_ksql::ast::{CreateView, ExpressionKind, Properties, SourceKind, Span};
-use tidemill_sql_ksql::catalog::{Catalog, KeyFormat, Source, Topic};
+use tidemill_sql_ksql::catalog::{Catalog, KeyFormat, SharedTopic, Source, Topic};
 use tidemill_sql_ksql::expressions::AnalysisError;
 use tidemill_sql_ksql::parser::{find_word, parse_duration};
 use tidemill_sql_ksql::plan::{Node, Step};
 use tidemill_sql_standard::{PlanningBudget, StandardQuery, UserFunctions};
 
 use crate::plan::ViewPlan;
-use crate::{View, ViewOptions, plan_view};
+use crate::{View, ViewOptions, plan_view, shared_topics};
 
 /// The `WITH` properties that only views have, with their descriptions for the SQL reference.
 pub const PROPERTIES_OF_VIEWS: &[(&str, &str)] = &[
@@ -156,6 +156,11 @@ pub fn view_plan(
             .source(name)
             .ok_or_else(|| at(Some(name), format!("{name} does not exist.{}", catalog.suggestion(name))))?;
         counts.insert(Arc::clone(&source.name), partitions(source));
+    }
+    for shared in SharedTopic::among(counts.keys().filter_map(|name| catalog.source(name))) {
+        if let Some(message) = shared_topics::conflict(&shared) {
+            return Err(at(Some(&shared.second.name), message));
+        }
     }
     let options = ViewOptions {
         column_names: create.columns.clone(),

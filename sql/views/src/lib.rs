@@ -26,6 +26,7 @@ pub(crate) mod operators;
 pub mod plan;
 mod planner;
 mod scalar;
+mod shared_topics;
 mod source_partitions;
 mod topology;
 mod view;

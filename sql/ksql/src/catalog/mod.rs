@@ -1,10 +1,13 @@
-//! The catalog of streams, tables and custom types. `source` describes a stream or table.
+//! The catalog of streams, tables and custom types. `source` describes a stream or table, and `shared_topic` compares two
+//! of them that have one topic.
 
+mod shared_topic;
 mod source;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+pub use shared_topic::SharedTopic;
 pub use source::{KeyFormat, Source, Topic, WindowType};
 pub(crate) use source::{TimestampColumn, ValueFormat, WindowInfo};
 

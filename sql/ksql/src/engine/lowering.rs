@@ -24,7 +24,7 @@ use super::value_serde::ValueSerde;
 use super::{LoweringError, aggregate, join, selection};
 use crate::analyzer::PersistentQuery;
 use crate::ast::{Expression, ExpressionKind, SourceKind};
-use crate::catalog::{Source, Topic};
+use crate::catalog::{SharedTopic, Source, Topic};
 use crate::expressions::{Compiled, Scope, compile};
 use crate::plan::{Node, Step};
 
@@ -176,8 +176,18 @@ impl Lowering {
             Step::SelectKey { input, keys, appended } => self.select_key(node, input, keys, appended),
             Step::FlatMap { input, functions } => self.flat_map(node, input, functions),
             Step::Aggregate(step) => aggregate::aggregate(self, node, step),
-            Step::Join(step) => join::join(self, node, step),
+            Step::Join(step) => {
+                self.warn_of_shared_topics(node);
+                join::join(self, node, step)
+            }
             Step::View(view) => view.lower(self, node),
+        }
+    }
+
+    /// A server rejects a new join with such a conflict, but a stored one still runs.
+    fn warn_of_shared_topics(&self, join: &Node) {
+        for conflict in SharedTopic::among(join.sources()).iter().filter_map(SharedTopic::conflict) {
+            self.problems.warn(None, &format!("the results may be wrong: {conflict}"));
         }
     }
 

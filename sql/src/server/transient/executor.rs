@@ -130,7 +130,7 @@ impl QueryExecutor {
         let SelectStatement { query, text, script } = select;
         let refused =
             |error: &AnalysisError| RequestError::statement(SqlError::in_text(error, script, text), text);
-        admit_query(query).map_err(|error| refused(&error))?;
+        admit_query(query, session.catalog()).map_err(|error| refused(&error))?;
         let properties = session.properties();
         let source = session.catalog().source(&query.from.name).cloned();
         if query.emit.is_none() {

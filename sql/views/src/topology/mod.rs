@@ -51,6 +51,7 @@ pub(super) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flo
     let functions =
         Functions::new(&view.functions, plan.version, lowering.problems.shared_tally()).map_err(rejected)?;
     view.warn_of_skipped_tombstones(lowering.problems.tally());
+    view.warn_of_shared_topics(lowering.problems.tally());
     let add_store =
         |name: &str| builder.add_state_store(StoreBuilder::key_value(name, bytes(), StateEntrySerde));
     let mut outputs: Vec<Messages> = Vec::with_capacity(plan.nodes.len());

@@ -22,7 +22,9 @@ pub(super) fn lower(
     batch: ChangeBatch,
 ) -> Result<Messages, LoweringError> {
     let source = &view.sources[&scan.source];
-    let mut needed = if source.has_change_events() { Needed::Whole } else { Needed::default() };
+    // All scans of a topic get the rows that the first one decodes.
+    let needs_all_columns = source.has_change_events() || view.shares_topic(source);
+    let mut needed = if needs_all_columns { Needed::Whole } else { Needed::default() };
     let names = scan
         .columns
         .iter()
