@@ -89,8 +89,8 @@ impl StreamsBuilder {
     ///
     /// Records whose key or value is null are dropped and counted unless their serde is
     /// [`nullable`](crate::serde::nullable). A topic may be read several times, if the types are the same.
-    /// All of its streams then use the serdes and the timestamp extractor of the first call. A later call with
-    /// other ones logs a warning.
+    /// All of its streams then use the serdes and the timestamp extractor of the first call. A later call logs a
+    /// warning if its own have other Rust types; their settings are not compared.
     pub fn stream<K: Data, V: Data>(&self, topic: &str, consumed: Consumed<K, V>) -> KStream<K, V> {
         self.stream_of(&[topic], consumed)
     }
@@ -145,15 +145,13 @@ impl StreamsBuilder {
             KnownSerdes { key: Some(Arc::clone(&consumed.key)), value: Some(Arc::clone(&consumed.value)) };
         let existing = graph.find_source(&topics, pattern.as_ref(), TypeId::of::<(K, V)>());
         let decoder_types = consumed.decoder_types;
-        if existing
-            .and_then(|node| self.decoder_types.borrow().get(&node).copied())
-            .is_some_and(|first| first != decoder_types)
-        {
+        // The source of a table has no entry, because its serdes are wrapped to accept tombstones.
+        if existing.is_some_and(|node| self.decoder_types.borrow().get(&node) != Some(&decoder_types)) {
             tracing::warn!(
                 source = %name,
                 ?topics,
-                "another stream already reads these topics, so the serdes and the timestamp extractor of this one are \
-                 ignored; read the topics once, and derive both streams from the result"
+                "another stream or table already reads these topics, so the serdes and the timestamp extractor of this one are \
+                 ignored; read the topics once, and derive both from the result"
             );
         }
         let node = existing.unwrap_or_else(|| {
