@@ -10,7 +10,12 @@ use crate::earlier_plans::{LAST_VERSION, warn};
 pub(crate) fn conflict(shared: &SharedTopic<'_>) -> Option<String> {
     // The records of a stream get the time of the TIMESTAMP column, while those of a table keep their own.
     let has_two_times = shared.first.timestamp.is_some() && shared.first.kind != shared.second.kind;
-    shared.conflict().or_else(|| has_two_times.then(|| shared.message("event times")))
+    // Either scan can be the first.
+    let reversed = SharedTopic { first: shared.second, second: shared.first };
+    shared
+        .conflict()
+        .or_else(|| reversed.conflict())
+        .or_else(|| has_two_times.then(|| shared.message("event times")))
 }
 
 impl View {
@@ -23,7 +28,7 @@ impl View {
         for shared in SharedTopic::among(self.sources.values()) {
             if let Some(conflict) = conflict(&shared) {
                 tally.note(&format!("the results may be wrong: {conflict}"));
-            } else if self.plan.version <= LAST_VERSION {
+            } else if self.plan.version <= LAST_VERSION && !shared.first.has_change_events() {
                 let topic = &shared.first.topic.name;
                 warn(tally, &format!("columns could be NULL if two sources had the topic {topic}"));
             }

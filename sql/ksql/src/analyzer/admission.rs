@@ -17,10 +17,10 @@ const MAX_WINDOWS_PER_RECORD: u128 = 100_000;
 /// [`AnalysisError`] if the statement can never produce a useful result.
 pub fn admit_statement(statement: &Statement, catalog: &Catalog) -> Result<(), AnalysisError> {
     let (name, properties) = match statement {
-        Statement::InsertInto { query, .. } => return admit_query(query, catalog),
+        Statement::InsertInto { query, .. } => return admit_query(query),
         Statement::CreateSource(create) => (&create.name, &create.properties),
         Statement::CreateSourceAs(create) => {
-            admit_query(&create.query, catalog)?;
+            admit_query(&create.query)?;
             (&create.name, &create.properties)
         }
         _ => return Ok(()),
@@ -34,17 +34,25 @@ pub fn admit_statement(statement: &Statement, catalog: &Catalog) -> Result<(), A
     }
 }
 
-/// Checks the sources, the constant arguments and the window of a query.
+/// Checks that the sources of a query agree on how to decode a topic that they share.
 ///
 /// # Errors
 /// As [`admit_statement`].
-pub fn admit_query(query: &Query, catalog: &Catalog) -> Result<(), AnalysisError> {
+pub fn admit_sources(query: &Query, catalog: &Catalog) -> Result<(), AnalysisError> {
     for shared in SharedTopic::among(query.sources().filter_map(|source| catalog.source(&source.name))) {
         if let Some(message) = shared.conflict() {
             let second = query.sources().find(|source| source.name == shared.second.name);
             return Err(AnalysisError::at(second.map(|source| source.span).unwrap_or_default(), message));
         }
     }
+    Ok(())
+}
+
+/// Checks the constant arguments and the window of a query.
+///
+/// # Errors
+/// As [`admit_statement`].
+pub fn admit_query(query: &Query) -> Result<(), AnalysisError> {
     if let Some(window) = query.window {
         windows_per_record(window).map_err(|error| error.or_at(query.window_span))?;
     }

@@ -33,7 +33,7 @@ mod transient;
 mod upgrade;
 
 pub(crate) use admission::windows_per_record;
-pub use admission::{admit_expression, admit_query, admit_statement};
+pub use admission::{admit_expression, admit_query, admit_sources, admit_statement};
 pub use aggregation::has_aggregate;
 pub use clauses::has_table_function;
 pub use definition::{declared_formats, define};

@@ -5,10 +5,10 @@
 
 use std::sync::Arc;
 
-use tidemill_sql_core::formats::Wrapping;
+use tidemill_sql_core::formats::{Wrapping, registered};
 use tidemill_sql_core::schema::Column;
 
-use super::{KeyFormat, Source};
+use super::{KeyFormat, Source, TimestampColumn, Topic};
 
 pub struct SharedTopic<'a> {
     pub first: &'a Source,
@@ -16,7 +16,7 @@ pub struct SharedTopic<'a> {
 }
 
 impl<'a> SharedTopic<'a> {
-    /// Returns each pair of `sources` with the same topic.
+    /// Returns each pair of `sources` with the same topic, in their order.
     pub fn among(sources: impl IntoIterator<Item = &'a Arc<Source>>) -> Vec<Self> {
         let sources: Vec<&Source> = sources.into_iter().map(Arc::as_ref).collect();
         let mut pairs = Vec::new();
@@ -27,14 +27,14 @@ impl<'a> SharedTopic<'a> {
         pairs
     }
 
-    /// Returns an error message if the definitions disagree.
+    /// Returns an error message if the records that are decoded for the first source are wrong for the second.
     pub fn conflict(&self) -> Option<String> {
-        if !self.has_same_columns() {
+        if !self.has_same_key() || !self.has_leading_value_columns() {
             Some(self.message("columns"))
-        } else if self.first.topic != self.second.topic {
+        } else if !self.has_same_formats() {
             Some(self.message("formats"))
         } else {
-            (self.first.timestamp != self.second.timestamp).then(|| self.message("event times"))
+            (event_time(self.first) != event_time(self.second)).then(|| self.message("event times"))
         }
     }
 
@@ -47,17 +47,46 @@ impl<'a> SharedTopic<'a> {
         )
     }
 
-    fn has_same_columns(&self) -> bool {
+    fn has_same_key(&self) -> bool {
         let first_key: Vec<&Column> = self.first.schema.key().collect();
         let second_key: Vec<&Column> = self.second.schema.key().collect();
-        let has_same_key = match (&first_key[..], &second_key[..]) {
+        match (&first_key[..], &second_key[..]) {
             ([first], [second]) if has_no_column_names(&self.first.topic.key) => first.kind == second.kind,
             _ => first_key == second_key,
-        };
-        has_same_key && self.first.schema.value().eq(self.second.schema.value())
+        }
+    }
+
+    /// Returns whether the value columns of the first source begin with those of the second.
+    fn has_leading_value_columns(&self) -> bool {
+        let count = self.second.schema.value().count();
+        self.first.schema.value().take(count).eq(self.second.schema.value())
+    }
+
+    fn has_same_formats(&self) -> bool {
+        for_reading(&self.first.topic) == for_reading(&self.second.topic)
     }
 }
 
 fn has_no_column_names(format: &KeyFormat) -> bool {
     format.wrapping == Some(Wrapping::Unwrapped) || ["KAFKA", "DELIMITED"].contains(&&*format.info.name)
+}
+
+/// Removes the settings that affect only the writing of records, or that repeat a default.
+fn for_reading(topic: &Topic) -> Topic {
+    let mut topic = topic.clone();
+    for info in [&mut topic.key.info, &mut topic.value.info] {
+        info.properties.remove(registered::FULL_NAME);
+        info.properties.remove(registered::SCHEMA_ID);
+    }
+    topic.value.wrapping.take_if(|wrapping| *wrapping == Wrapping::Wrapped);
+    topic
+}
+
+/// Returns the `TIMESTAMP` column, without its name if it is the only key column.
+fn event_time(source: &Source) -> Option<TimestampColumn> {
+    let mut column = source.timestamp.clone()?;
+    if source.schema.key().map(|key| &key.name).eq([&column.name]) {
+        column.name = Arc::default();
+    }
+    Some(column)
 }

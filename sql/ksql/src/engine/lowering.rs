@@ -54,6 +54,7 @@ pub struct Lowering {
     pub problems: Problems,
     /// The properties that configure functions and sources.
     pub(super) properties: BTreeMap<String, String>,
+    pub(super) sources: Vec<Arc<Source>>,
     /// The source columns that the plan reads.
     needed: Needed,
     /// The cache of decoded rows shared by the queries of a server.
@@ -135,6 +136,7 @@ impl Lowering {
             builder: StreamsBuilder::new(),
             problems,
             properties: properties.clone(),
+            sources: plan.sources().into_iter().cloned().collect(),
             needed: plan.needed(),
             rows: None,
             pre_aggregates: false,
@@ -184,7 +186,7 @@ impl Lowering {
         }
     }
 
-    /// A server rejects a new join with such a conflict, but a stored one still runs.
+    /// An interactive server rejects a new join with such a conflict, but any other still runs.
     fn warn_of_shared_topics(&self, join: &Node) {
         for conflict in SharedTopic::among(join.sources()).iter().filter_map(SharedTopic::conflict) {
             self.problems.warn(None, &format!("the results may be wrong: {conflict}"));

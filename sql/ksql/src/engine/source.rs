@@ -75,7 +75,9 @@ pub fn read(
     let mut extension = RowExtender::new(source, problems);
     extension.value_format = Some(value.format());
     if spread_warning.is_some() {
-        extension.key_schemas = KeySchemas::of(source, problems).map(Arc::new);
+        // Only the first source of a topic sees the serialized keys, so a stream compares them for a table of its topic.
+        let mut of_topic = lowering.sources.iter().filter(|other| other.topic.name == source.topic.name);
+        extension.key_schemas = of_topic.find_map(|other| KeySchemas::of(other, problems)).map(Arc::new);
     }
     extension.placement = KeyPlacement::of(source, key.clone(), spread_warning, problems);
     let mut consumed = Consumed::with(extension.key_serde(key), value);

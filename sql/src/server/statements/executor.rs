@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tidemill_access::AclOperation;
-use tidemill_sql_ksql::analyzer::admit_statement;
+use tidemill_sql_ksql::analyzer::{admit_sources, admit_statement};
 use tidemill_sql_ksql::ast::Statement;
 use tidemill_sql_ksql::engine::SqlError;
 use tidemill_sql_ksql::expressions::AnalysisError;
@@ -169,8 +169,17 @@ impl StatementExecutor {
         let refused = |error| RequestError::statement(error, &parsed.text);
         let before = session.clone();
         let executed = session.execute_parsed(parsed, text).map_err(refused)?;
-        admit_statement(statement, session.catalog())
-            .map_err(|error| refused(SqlError::in_text(&error, text, &parsed.text)))?;
+        let inadmissible = |error| refused(SqlError::in_text(&error, text, &parsed.text));
+        admit_statement(statement, session.catalog()).map_err(inadmissible)?;
+        let query = match statement {
+            Statement::CreateSourceAs(create) => Some(&create.query),
+            Statement::InsertInto { query, .. } => Some(query),
+            _ => None,
+        };
+        // A headless server executes its file at every start, and a file of an earlier release must still run.
+        if let Some(query) = query.filter(|_| !self.context.is_headless()) {
+            admit_sources(query, session.catalog()).map_err(inadmissible)?;
+        }
         // The co-partitioning check skips topics that cannot be described.
         let count =
             |topic: &str| find(&self.context.admin, topic).ok().flatten().map(|found| partitions(&found));

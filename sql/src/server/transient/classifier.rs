@@ -158,7 +158,7 @@ fn exceeds_pull_query(query: &Query, catalog: &Catalog, rules: PullRules) -> boo
     };
     // ksqlDB has table functions for streams alone, and only with its own scalar functions.
     let is_valid_pull_query = || {
-        admit_query(query, catalog).is_ok()
+        admit_query(query).is_ok()
             && check_pull(query, catalog.source(&query.from.name).map(Arc::as_ref), rules).is_ok()
             && transient_query(query, catalog).is_ok()
     };

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tidemill_access::{Operation, Resource};
 use tidemill_client::Properties;
-use tidemill_sql_ksql::analyzer::{TransientQuery, admit_query, transient_query};
+use tidemill_sql_ksql::analyzer::{TransientQuery, admit_query, admit_sources, transient_query};
 use tidemill_sql_ksql::ast::{SourceKind, Statement};
 use tidemill_sql_ksql::catalog::Source;
 use tidemill_sql_ksql::engine::{QueryError, SqlError, check_pull};
@@ -130,7 +130,8 @@ impl QueryExecutor {
         let SelectStatement { query, text, script } = select;
         let refused =
             |error: &AnalysisError| RequestError::statement(SqlError::in_text(error, script, text), text);
-        admit_query(query, session.catalog()).map_err(|error| refused(&error))?;
+        admit_query(query).map_err(|error| refused(&error))?;
+        admit_sources(query, session.catalog()).map_err(|error| refused(&error))?;
         let properties = session.properties();
         let source = session.catalog().source(&query.from.name).cloned();
         if query.emit.is_none() {
