@@ -157,10 +157,11 @@ impl StreamsBuilder {
         let node = existing.unwrap_or_else(|| {
             let Consumed { key, value, extractor, .. } = consumed;
             let role = named_or_matching_role(topics, pattern, SourceSerdes { key, value, extractor });
-            graph.add_node(name, role, &[])
+            let node = graph.add_node(name, role, &[]);
+            self.decoder_types.borrow_mut().insert(node, decoder_types);
+            node
         });
         drop(graph);
-        self.decoder_types.borrow_mut().entry(node).or_insert(decoder_types);
         KStream::of_source(Rc::clone(&self.graph), node, serdes)
     }
 
