@@ -16,13 +16,10 @@ const MAX_WINDOWS_PER_RECORD: u128 = 100_000;
 /// # Errors
 /// [`AnalysisError`] if the statement can never produce a useful result.
 pub fn admit_statement(statement: &Statement, catalog: &Catalog) -> Result<(), AnalysisError> {
+    statement.persistent_query().map_or(Ok(()), admit_query)?;
     let (name, properties) = match statement {
-        Statement::InsertInto { query, .. } => return admit_query(query),
         Statement::CreateSource(create) => (&create.name, &create.properties),
-        Statement::CreateSourceAs(create) => {
-            admit_query(&create.query)?;
-            (&create.name, &create.properties)
-        }
+        Statement::CreateSourceAs(create) => (&create.name, &create.properties),
         _ => return Ok(()),
     };
     let timestamp = properties.iter().find(|(name, _)| name.eq_ignore_ascii_case("TIMESTAMP"));

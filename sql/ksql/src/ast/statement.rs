@@ -108,6 +108,18 @@ pub enum Statement {
     AssertSchema(AssertSchema),
 }
 
+impl Statement {
+    /// Returns the persistent query that the statement starts.
+    pub fn persistent_query(&self) -> Option<&Query> {
+        match self {
+            Self::CreateSourceAs(CreateSourceAs { query, .. }) | Self::InsertInto { query, .. } => {
+                Some(query)
+            }
+            _ => None,
+        }
+    }
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum SourceKind {
     Stream,

@@ -171,13 +171,8 @@ impl StatementExecutor {
         let executed = session.execute_parsed(parsed, text).map_err(refused)?;
         let inadmissible = |error| refused(SqlError::in_text(&error, text, &parsed.text));
         admit_statement(statement, session.catalog()).map_err(inadmissible)?;
-        let query = match statement {
-            Statement::CreateSourceAs(create) => Some(&create.query),
-            Statement::InsertInto { query, .. } => Some(query),
-            _ => None,
-        };
         // A headless server executes its file at every start, and a file of an earlier release must still run.
-        if let Some(query) = query.filter(|_| !self.context.is_headless()) {
+        if let Some(query) = statement.persistent_query().filter(|_| !self.context.is_headless()) {
             admit_sources(query, session.catalog()).map_err(inadmissible)?;
         }
         // The co-partitioning check skips topics that cannot be described.

@@ -16,13 +16,14 @@ use std::sync::Arc;
 
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
-use tidemill_sql_ksql::analyzer::{admit_query, has_aggregate, has_table_function, transient_query};
+use tidemill_sql_ksql::analyzer::{has_aggregate, has_table_function};
 use tidemill_sql_ksql::ast::{Expression, ExpressionKind, PrintTopic, Query, SelectItem, Span, Statement};
 use tidemill_sql_ksql::catalog::Catalog;
-use tidemill_sql_ksql::engine::{PullRules, check_pull};
+use tidemill_sql_ksql::engine::PullRules;
 use tidemill_sql_ksql::parser::{ParsedStatement, substitute};
 use tidemill_sql_standard::{ParseError, StandardQuery};
 
+use super::analysis::analyze;
 use crate::server::request::{Request, RequestError};
 use crate::session::Session;
 
@@ -157,12 +158,8 @@ fn exceeds_pull_query(query: &Query, catalog: &Catalog, rules: PullRules) -> boo
         query.select.iter().any(has)
     };
     // ksqlDB has table functions for streams alone, and only with its own scalar functions.
-    let is_valid_pull_query = || {
-        admit_query(query).is_ok()
-            && check_pull(query, catalog.source(&query.from.name).map(Arc::as_ref), rules).is_ok()
-            && transient_query(query, catalog).is_ok()
-    };
-    let has_standard_table_function = || selects(has_table_function) && !is_valid_pull_query();
+    let has_standard_table_function =
+        || selects(has_table_function) && analyze(query, catalog, rules).is_err();
     query.emit.is_none()
         && (joins_or_groups(query) || selects(has_aggregate) || has_standard_table_function())
 }

@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use tidemill_access::{Operation, Resource};
 use tidemill_client::Properties;
-use tidemill_sql_ksql::analyzer::{TransientQuery, admit_query, admit_sources, transient_query};
+use tidemill_sql_ksql::analyzer::TransientQuery;
 use tidemill_sql_ksql::ast::{SourceKind, Statement};
 use tidemill_sql_ksql::catalog::Source;
-use tidemill_sql_ksql::engine::{QueryError, SqlError, check_pull};
+use tidemill_sql_ksql::engine::{QueryError, SqlError};
 use tidemill_sql_ksql::expressions::AnalysisError;
 
+use super::analysis::analyze;
 use super::batch::BatchQueries;
 use super::classifier::{ClassifiedStatement, QueryKind, classify};
 use super::lookups::{MAX_TEXT_BYTES, is_lookup};
@@ -130,26 +131,10 @@ impl QueryExecutor {
         let SelectStatement { query, text, script } = select;
         let refused =
             |error: &AnalysisError| RequestError::statement(SqlError::in_text(error, script, text), text);
-        admit_query(query).map_err(|error| refused(&error))?;
-        admit_sources(query, session.catalog()).map_err(|error| refused(&error))?;
         let properties = session.properties();
         let source = session.catalog().source(&query.from.name).cloned();
-        if query.emit.is_none() {
-            check_pull(query, source.as_deref(), self.pull.rules(properties))
-                .map_err(|error| refused(&error))?;
-        }
-        let planned = transient_query(query, session.catalog()).map_err(|error| {
-            // As in ksqlDB, an error in `WHERE` is followed by the condition.
-            let condition =
-                query.filter.as_ref().filter(|_| error.message.starts_with("Error in WHERE expression"));
-            match condition {
-                Some(condition) => {
-                    let message = format!("{}\nStatement: {condition}", error.message);
-                    refused(&AnalysisError { message, ..error })
-                }
-                None => refused(&error),
-            }
-        })?;
+        let planned = analyze(query, session.catalog(), self.pull.rules(properties))
+            .map_err(|error| refused(&error))?;
         let planned = Arc::new(planned);
         let slot = query.emit.is_some().then(|| self.open_queries.reserve_push_slot()).transpose()?;
         let failed = |error: QueryError| {

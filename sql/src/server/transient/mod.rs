@@ -3,6 +3,7 @@
 //! `classifier` chooses a pull query, a `push` query, a `batch` query or `print`, and `executor` starts it. `lookups`
 //! recognizes key lookups, which take a fast path. `open_queries` tracks the queries in progress, and `rows` reads their results.
 
+mod analysis;
 pub(super) mod batch;
 pub(super) mod classifier;
 pub(super) mod executor;
