@@ -60,6 +60,9 @@ pub const KEY_GAINED_HEADER: &str = "tidemill.key.gained";
 /// again whenever their records become wrong.
 pub const TYPE_PARAMETER: &str = "tidemill.type";
 
+/// The schema parameter that names the enum type of a column, or of its elements.
+pub const ENUM_PARAMETER: &str = "tidemill.enum";
+
 /// The schema parameter with the number of a column in its table, which stays when the column is renamed.
 pub const COLUMN_NUMBER_PARAMETER: &str = "tidemill.column";
 

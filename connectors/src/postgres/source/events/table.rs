@@ -7,6 +7,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tidemill_connect_api::AS_TEXT_PARAMETER;
 use tidemill_connect_api::COLUMN_NUMBER_PARAMETER;
+use tidemill_connect_api::ENUM_PARAMETER;
 use tidemill_connect_api::GENERATED_PARAMETER;
 use tidemill_connect_api::TYPE_PARAMETER;
 use tidemill_connect_api::UNIQUE_PARAMETER;
@@ -319,6 +320,9 @@ fn key_schema(column: &Schema, is_exact: bool) -> Schema {
 /// Adds the parameters with which a sink can follow the column.
 fn exactly_typed(schema: Schema, column: &ColumnDefinition, types: &ColumnTypes) -> Schema {
     let mut schema = schema.parameter(TYPE_PARAMETER, types.exact_name(column.type_id, column.type_modifier));
+    if let Some(name) = types.enum_name(column.type_id) {
+        schema = schema.parameter(ENUM_PARAMETER, name);
+    }
     if let Some(number) = column.number {
         schema = schema.parameter(COLUMN_NUMBER_PARAMETER, number.to_string());
     }
