@@ -9,14 +9,15 @@ use datafusion::execution::memory_pool::GreedyMemoryPool;
 use datafusion::logical_expr::LogicalPlan;
 use futures_util::FutureExt as _;
 use serde::de::IgnoredAny;
+use tidemill_sql_core::Dialect;
 use tidemill_sql_core::formats::{self, FormatOptions, RowFormat};
 use tidemill_sql_core::schema::{Column, Needed, SqlType};
 use tidemill_sql_core::value::Value;
 use tidemill_sql_ksql::ast::{Query, Statement};
 use tidemill_sql_ksql::parser::{parse, substitute};
 use tidemill_sql_standard::{
-    PlanningBudget, QueryResources, StandardQuery, logical_plan, session_context, source_columns,
-    source_schema,
+    PlanningBudget, QueryResources, QuerySettings, StandardQuery, plan_query, session_context,
+    source_columns, source_schema,
 };
 use tidemill_streams::THREAD_STACK_BYTES;
 
@@ -82,8 +83,12 @@ pub fn check_planning(query: &str) {
     });
     let plan = || {
         drop(SESSION.clone().execute(&format!("CREATE MATERIALIZED VIEW w AS {query};")));
-        if let Ok(query) = StandardQuery::read(&format!("{query};")) {
-            drop(optimize_without_data(query, &SESSION));
+        for dialect in [Dialect::Ksqldb, Dialect::Postgres] {
+            if let Ok(query) =
+                StandardQuery::read(&format!("{query};"), QuerySettings { dialect, time_zone: None })
+            {
+                drop(optimize_without_data(query, &SESSION));
+            }
         }
     };
     std::thread::scope(|scope| {
@@ -102,9 +107,10 @@ fn optimize_without_data(query: StandardQuery, session: &Session) -> datafusion:
         context.register_table(TableReference::bare(&*source.name), Arc::new(table))?;
     }
     let budget = PlanningBudget::start(None);
-    let plan =
-        logical_plan(&context, query, catalog, &resources).now_or_never().expect("planning does no I/O")?;
-    budget.optimize(plan, &context.state())
+    let plan = plan_query(&context, query, catalog, &resources, Some(0))
+        .now_or_never()
+        .expect("planning does no I/O")?;
+    budget.optimize(plan.into_plan()?, &context.state())
 }
 
 /// Decodes a record value in the `JSON` format.

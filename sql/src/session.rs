@@ -3,10 +3,12 @@
 //!
 //! `definitions` creates, alters, rebuilds and drops streams and tables. `inference` and `subjects` connect them to a
 //! Schema Registry. `views` creates materialized views, `replacements` replaces them and refreshes tables, and
-//! `dependents` finds the queries that a change affects. `started_query` is the state of one query.
+//! `dependents` finds the queries that a change affects. `dialects` checks those that read exact types as ksqlDB's.
+//! `started_query` is the state of one query.
 
 mod definitions;
 mod dependents;
+mod dialects;
 #[cfg(test)]
 mod golden_plans;
 mod inference;

@@ -197,7 +197,8 @@ impl Connection {
         let formats = Formats(bind.parameter_format_codes);
         let values = bind.parameters.iter().zip(types).enumerate();
         let literals = values.map(|(index, (value, oid))| {
-            let literal = parameters::literal(value.as_deref(), *oid, formats.is_binary(index));
+            let literal =
+                parameters::literal(value.as_deref(), *oid, formats.is_binary(index), self.session.dialect());
             literal.ok_or_else(|| parameters::invalid(index, *oid))
         });
         let statement = Statement::read(text, &literals.collect::<Result<Vec<_>>>()?)?;
@@ -218,7 +219,8 @@ impl Connection {
     /// The columns of a query are found by starting it with placeholder values.
     async fn describe_statement(&mut self, describe: &Describe) -> Result {
         let PreparedStatement { text, types } = self.prepared(describe.name.as_ref())?;
-        let literals: Vec<String> = types.iter().map(|oid| parameters::placeholder(*oid)).collect();
+        let literals: Vec<String> =
+            types.iter().map(|oid| parameters::placeholder(*oid, self.session.dialect())).collect();
         let statement = Statement::read(text, &literals)?;
         let types = types.iter().map(|oid| if *oid == 0 { encoding::TEXT } else { *oid }).collect();
         let description = match statement.returns_rows() {

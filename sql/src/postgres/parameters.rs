@@ -1,6 +1,9 @@
 //! Converts the parameters of a prepared statement to literals. Each is either quoted or parsed as a number, so none can change the
 //! statement.
 
+use tidemill_sql_core::Dialect;
+use tidemill_sql_core::exact::timestamp::is_finite;
+use tidemill_sql_core::exact::{Interval, TimeZone, to_text};
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::{Decimal, Value};
 
@@ -28,19 +31,83 @@ fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
 }
 
+/// Returns the name of a type for a cast in the `postgres` dialect. A string has none, and takes the type of its context.
+fn cast_name(oid: u32) -> Option<String> {
+    if let Some((element, _)) = encoding::ARRAYS.iter().find(|(_, array)| *array == oid) {
+        return Some(cast_name(*element).unwrap_or_else(|| "text".to_owned()) + "[]");
+    }
+    let name = match oid {
+        BOOL => "bool",
+        BYTEA => "bytea",
+        INT2 => "int2",
+        INT4 => "int4",
+        INT8 => "int8",
+        FLOAT4 => "float4",
+        FLOAT8 => "float8",
+        NUMERIC => "numeric",
+        DATE => "date",
+        TIME => "time",
+        TIMESTAMP => "timestamp",
+        TIMESTAMPTZ => "timestamptz",
+        encoding::INTERVAL => "interval",
+        encoding::UUID => "uuid",
+        encoding::JSON => "json",
+        encoding::JSONB => "jsonb",
+        _ => return None,
+    };
+    Some(name.to_owned())
+}
+
+/// Converts a binary parameter without the loss that ksqlDB's types have.
+fn exact_text(bytes: &[u8], oid: u32) -> Option<String> {
+    let long = |bytes: &[u8]| bytes.try_into().ok().map(i64::from_be_bytes);
+    let int = |bytes: &[u8]| bytes.try_into().ok().map(i32::from_be_bytes);
+    let output = |value, kind| to_text(&value, &kind, &TimeZone::UTC);
+    match oid {
+        TIME => output(Value::Bigint(long(bytes)?), SqlType::EXACT_TIME),
+        TIMESTAMP | TIMESTAMPTZ => {
+            let micros = long(bytes)?;
+            let micros =
+                if is_finite(micros) { micros.checked_add(encoding::EPOCH_MS * 1_000)? } else { micros };
+            output(Value::Bigint(micros), SqlType::TIMESTAMPTZ)
+        }
+        encoding::INTERVAL => {
+            let interval = Interval {
+                micros: long(bytes.get(..8)?)?,
+                days: int(bytes.get(8..12)?)?,
+                months: int(bytes.get(12..)?)?,
+            };
+            Some(interval.to_string())
+        }
+        encoding::UUID => Some(hex::encode(bytes)),
+        encoding::JSONB => String::from_utf8(bytes.strip_prefix(&[1])?.to_vec()).ok(),
+        _ => binary_to_text(bytes, oid),
+    }
+}
+
 /// Returns a literal of a type, for planning a statement whose parameters are not known yet.
-pub(super) fn placeholder(oid: u32) -> String {
-    let zeros = |count: usize| literal(Some(&[0; 8][..count]), oid, true);
+pub(super) fn placeholder(oid: u32, dialect: Dialect) -> String {
+    if !dialect.is_ksqldb() {
+        return literal(None, oid, false, dialect).unwrap_or_default();
+    }
+    let zeros = |count: usize| literal(Some(&[0; 8][..count]), oid, true, dialect);
     let typed = [1, 2, 4, 8].into_iter().filter(|_| !STRINGS.contains(&oid)).find_map(zeros);
     typed.unwrap_or_else(|| quoted("0"))
 }
 
 /// Returns `None` if the value is invalid or its type is not supported.
-pub(super) fn literal(value: Option<&[u8]>, oid: u32, is_binary: bool) -> Option<String> {
-    let Some(bytes) = value else { return Some("NULL".to_owned()) };
-    let text =
-        if is_binary { binary_to_text(bytes, oid)? } else { String::from_utf8(bytes.to_vec()).ok()? };
+pub(super) fn literal(value: Option<&[u8]>, oid: u32, is_binary: bool, dialect: Dialect) -> Option<String> {
+    let exact = cast_name(oid).filter(|_| !dialect.is_ksqldb());
+    let Some(bytes) = value else {
+        return Some(exact.map_or_else(|| "NULL".to_owned(), |kind| format!("CAST(NULL AS {kind})")));
+    };
+    let decode = if dialect.is_ksqldb() { binary_to_text } else { exact_text };
+    let text = if is_binary { decode(bytes, oid)? } else { String::from_utf8(bytes.to_vec()).ok()? };
     let cast = |text: &str, kind: &str| format!("CAST({} AS {kind})", quoted(text));
+    // An integer stays a plain constant, so that a lookup is still recognized.
+    if let Some(kind) = exact.filter(|_| !matches!(oid, INT2 | INT4 | INT8)) {
+        return Some(cast(&text, &kind));
+    }
     Some(match oid {
         BOOL => match text.to_ascii_lowercase().as_str() {
             "t" | "true" | "1" => "TRUE".to_owned(),
@@ -120,16 +187,16 @@ mod tests {
             "99999999999999999999999999999999999999",
         ] {
             let bytes = encoding::binary(&Value::Decimal(text.parse().unwrap()), &SqlType::String).unwrap();
-            assert_eq!(literal(Some(&bytes), NUMERIC, true).as_deref(), Some(text));
+            assert_eq!(literal(Some(&bytes), NUMERIC, true, Dialect::Ksqldb).as_deref(), Some(text));
         }
     }
 
     #[test]
     fn a_parameter_cannot_change_the_statement() {
         let attack: &[u8] = b"1'; DROP TABLE t; --";
-        assert_eq!(literal(Some(attack), 0, false).unwrap(), "'1''; DROP TABLE t; --'");
+        assert_eq!(literal(Some(attack), 0, false, Dialect::Ksqldb).unwrap(), "'1''; DROP TABLE t; --'");
         for oid in [BOOL, INT4, NUMERIC, BYTEA] {
-            assert_eq!(literal(Some(attack), oid, false), None);
+            assert_eq!(literal(Some(attack), oid, false, Dialect::Ksqldb), None);
         }
     }
 }

@@ -4,19 +4,20 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{BufMut, BytesMut};
+use bytes::BytesMut;
 use pgwire::messages::PgWireBackendMessage as Backend;
 use pgwire::messages::copy::{CopyData, CopyDone, CopyOutResponse};
 use pgwire::messages::data::{DataRow, RowDescription};
 use pgwire::messages::extendedquery::PortalSuspended;
 use pgwire::messages::response::CommandComplete;
+use tidemill_sql_core::exact::row_in_ksqldb;
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::{Row, Value};
 use tidemill_sql_ksql::engine::{AnswerRow, Tally};
 use tidemill_sql_standard::row_values;
 
-use super::encoding;
-use super::error::{Result, warning};
+use super::encoding::{self, Encoding};
+use super::error::{Error, INVALID_VALUE, Result, warning};
 use super::wire::Wire;
 use crate::server::{Request, ResponseEnd, RowStream, Rows};
 
@@ -41,6 +42,8 @@ struct Query {
     rows: Rows,
     is_push: bool,
     marks_deletes: bool,
+    /// The types that the rows arrive in.
+    kinds: Vec<SqlType>,
     tallies: [Arc<Tally>; 2],
 }
 
@@ -49,6 +52,7 @@ struct Query {
 pub(super) struct Portal {
     names: Vec<String>,
     kinds: Vec<SqlType>,
+    encoding: Encoding,
     listed: VecDeque<Row>,
     query: Option<Query>,
     /// The command tag of a statement without rows.
@@ -76,18 +80,22 @@ impl Portal {
         }
     }
 
-    pub(super) fn of_query(stream: RowStream, request: &Request) -> Self {
+    pub(super) fn of_query(stream: RowStream, request: &Request, encoding: Encoding) -> Self {
         let is_push = stream.end == ResponseEnd::FinalMessage;
         let marks_deletes = is_push && stream.is_table;
+        let shown =
+            |kind: &SqlType| if let Encoding::Ksqldb = encoding { kind.in_ksqldb() } else { kind.clone() };
+        let arriving = stream.columns.iter().map(|column| column.kind.clone()).collect();
         let columns =
-            stream.columns.iter().map(|column| (encoding::shown_name(&column.name), column.kind.clone()));
+            stream.columns.iter().map(|column| (encoding::shown_name(&column.name), shown(&column.kind)));
         let (names, kinds) =
             columns.chain(marks_deletes.then(|| (DELETED.to_owned(), SqlType::Boolean))).unzip();
         let tallies = [&request.tally, &request.inherited].map(Arc::clone);
         Self {
             names,
             kinds,
-            query: Some(Query { rows: Rows::of(stream), is_push, marks_deletes, tallies }),
+            encoding,
+            query: Some(Query { rows: Rows::of(stream), is_push, marks_deletes, kinds: arriving, tallies }),
             ..Self::default()
         }
     }
@@ -96,7 +104,7 @@ impl Portal {
         let columns = self.names.iter().zip(&self.kinds).enumerate();
         Backend::RowDescription(RowDescription::new(
             columns
-                .map(|(index, (name, kind))| encoding::field(name, kind, formats.is_binary(index)))
+                .map(|(index, (name, kind))| self.encoding.field(name, kind, formats.is_binary(index)))
                 .collect(),
         ))
     }
@@ -109,8 +117,12 @@ impl Portal {
         let mut rows = Vec::new();
         for row in query.rows.next(most).await {
             let is_deleted = matches!(row, AnswerRow::Tombstone(_));
-            let row =
-                if let AnswerRow::Tombstone(key) = row { Some(key) } else { row_values(row, &self.kinds)? };
+            let mut row =
+                if let AnswerRow::Tombstone(key) = row { Some(key) } else { row_values(row, &query.kinds)? };
+            if !self.kinds.starts_with(&query.kinds) {
+                let converted = row.map(|row| row_in_ksqldb(&row, &query.kinds)).transpose();
+                row = converted.map_err(|error| Error::new(INVALID_VALUE, error.to_string()))?;
+            }
             let marked = |row: Row| row.iter().cloned().chain([Value::Boolean(is_deleted)]).collect();
             rows.extend(if query.marks_deletes { row.map(marked) } else { row });
         }
@@ -188,12 +200,11 @@ impl Portal {
         let mut data = BytesMut::new();
         for (index, (value, kind)) in row.iter().zip(&self.kinds).enumerate() {
             let bytes = if formats.is_binary(index) {
-                encoding::binary(value, kind)
+                self.encoding.binary(value, kind)
             } else {
-                encoding::text(value, kind).map(String::into_bytes)
+                self.encoding.text(value, kind).map(String::into_bytes)
             };
-            data.put_i32(bytes.as_ref().and_then(|bytes| bytes.len().try_into().ok()).unwrap_or(-1));
-            data.extend_from_slice(&bytes.unwrap_or_default());
+            encoding::put_cell(&mut data, bytes);
         }
         Backend::DataRow(DataRow::new(data, self.width()))
     }
@@ -206,7 +217,7 @@ impl Portal {
         let cells = row
             .iter()
             .zip(&self.kinds)
-            .map(|(value, kind)| encoding::text(value, kind).map_or_else(|| "\\N".to_owned(), escaped));
+            .map(|(value, kind)| self.encoding.text(value, kind).map_or_else(|| "\\N".to_owned(), escaped));
         Backend::CopyData(CopyData::new((cells.collect::<Vec<_>>().join("\t") + "\n").into()))
     }
 }

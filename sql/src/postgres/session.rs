@@ -6,7 +6,10 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use tidemill_access::{Operation, Resource};
+use tidemill_sql_core::Dialect;
+use tidemill_sql_core::exact::TimeZone;
 
+use super::encoding::Encoding;
 use super::error::{Error, INTERNAL, INVALID_PASSWORD, INVALID_VALUE, Result, UNSUPPORTED};
 use super::portal::Portal;
 use super::statement::Statement;
@@ -31,11 +34,12 @@ pub(super) fn setting_name(name: &str) -> Option<&'static str> {
 }
 
 /// Accepts the settings that drivers send, with values that make no difference to a result.
-pub(super) fn check_setting(name: &str, value: &str) -> Result {
+fn check_setting(name: &str, value: &str) -> Result {
     let is_harmless =
         match (name.to_ascii_lowercase().as_str(), value.to_ascii_lowercase().replace('-', "").as_str()) {
-            // No column has a time zone, and doubles always have all their digits.
-            ("application_name" | "timezone" | "extra_float_digits", _)
+            // Doubles always have all their digits.
+            ("application_name" | "extra_float_digits", _)
+            | ("intervalstyle", "postgres")
             | ("client_encoding", "utf8" | "unicode" | "sql_ascii")
             | ("standard_conforming_strings", "on")
             | ("search_path", "public") => true,
@@ -47,6 +51,11 @@ pub(super) fn check_setting(name: &str, value: &str) -> Result {
     } else {
         Err(Error::new(INVALID_VALUE, format!("the setting {name} = {value} is not supported")))
     }
+}
+
+fn time_zone(name: &str) -> Result<TimeZone> {
+    let message = || format!("the time zone {name} is unknown; use a name such as UTC or Europe/Paris");
+    TimeZone::of_setting(name).ok_or_else(|| Error::new(INVALID_VALUE, message()))
 }
 
 /// The credentials of a connection.
@@ -69,12 +78,51 @@ pub(super) struct Session {
     server: Arc<Server>,
     login: Login,
     properties: BTreeMap<String, String>,
+    /// The client's `TimeZone`. Only the `postgres` dialect has types that depend on it.
+    time_zone: Option<String>,
     transaction: TransactionState,
 }
 
 impl Session {
     pub(super) fn new(server: Arc<Server>, login: Login) -> Self {
-        Self { server, login, properties: BTreeMap::new(), transaction: TransactionState::Idle }
+        Self {
+            server,
+            login,
+            properties: BTreeMap::new(),
+            time_zone: None,
+            transaction: TransactionState::Idle,
+        }
+    }
+
+    /// Applies a setting of Postgres.
+    pub(super) fn set(&mut self, name: &str, value: &str) -> Result {
+        if !name.eq_ignore_ascii_case("TimeZone") {
+            return check_setting(name, value);
+        }
+        let is_default = ["DEFAULT", "LOCAL"].iter().any(|word| value.eq_ignore_ascii_case(word));
+        if !is_default && !self.dialect().is_ksqldb() {
+            time_zone(value)?;
+        }
+        self.time_zone = (!is_default).then(|| value.to_owned());
+        Ok(())
+    }
+
+    pub(super) fn dialect(&self) -> Dialect {
+        let server = self.server.instance.commands.current();
+        Dialect::of(if self.properties.contains_key(Dialect::PROPERTY) {
+            &self.properties
+        } else {
+            server.properties()
+        })
+    }
+
+    /// Returns the name of the time zone that is in effect.
+    fn zone_name(&self) -> String {
+        let server = self.server.instance.commands.current();
+        let property =
+            self.properties.get(Dialect::TIME_ZONE).or(server.properties().get(Dialect::TIME_ZONE));
+        let name = self.time_zone.as_ref().or(property).filter(|_| !self.dialect().is_ksqldb());
+        name.map_or("UTC", String::as_str).to_owned()
     }
 
     pub(super) fn is_in_transaction(&self) -> bool {
@@ -100,12 +148,11 @@ impl Session {
     }
 
     async fn request(&self, text: &str) -> Result<Request> {
-        Ok(Request {
-            caller: self.caller().await?,
-            text: text.to_owned(),
-            properties: self.properties.clone(),
-            ..Request::default()
-        })
+        let mut properties = self.properties.clone();
+        if !self.dialect().is_ksqldb() {
+            properties.insert(Dialect::TIME_ZONE.to_owned(), self.zone_name());
+        }
+        Ok(Request { caller: self.caller().await?, text: text.to_owned(), properties, ..Request::default() })
     }
 
     /// Starts a statement. `client_token` loses its last strong reference when the client cancels or disconnects.
@@ -117,16 +164,18 @@ impl Session {
                 Ok(Portal::done(if name.is_some() { "DEALLOCATE" } else { "DEALLOCATE ALL" }))
             }
             Statement::Begin | Statement::Commit | Statement::Rollback => self.transact(statement),
-            Statement::SetSetting { name, value } => check_setting(name, value).map(|()| Portal::done("SET")),
+            Statement::SetSetting { name, value } => self.set(name, value).map(|()| Portal::done("SET")),
             Statement::ShowSetting(name) => {
-                let rows = SETTINGS
-                    .iter()
-                    .filter(|(known, _)| known == name)
-                    .map(|(_, value)| vec![Some((*value).to_owned())]);
+                let rows = SETTINGS.iter().filter(|(known, _)| known == name).map(|(_, value)| {
+                    vec![Some(if *name == "TimeZone" { self.zone_name() } else { (*value).to_owned() })]
+                });
                 Ok(Portal::listing(vec![(*name).to_owned()], rows))
             }
             Statement::SetProperty { name, value } => {
                 let mut portal = Portal::done("SET");
+                if name == Dialect::TIME_ZONE {
+                    self.time_zone = None;
+                }
                 match value {
                     Some(value) => portal.warnings.extend(set_property(&mut self.properties, name, value)?),
                     None => drop(self.properties.remove(&full_name(name))),
@@ -181,6 +230,10 @@ impl Session {
     async fn query(&self, text: &str, client_token: Weak<()>) -> Result<Portal> {
         let mut request = Request { client_token: Some(client_token), ..self.request(text).await? };
         let instance = Arc::clone(&self.server.instance);
+        let encoding = match self.dialect() {
+            Dialect::Ksqldb => Encoding::Ksqldb,
+            Dialect::Postgres => Encoding::Postgres(time_zone(&self.zone_name())?),
+        };
         let output = if let Some(output) = instance.queries.look_up(&mut request) {
             output?
         } else {
@@ -188,7 +241,7 @@ impl Session {
             blocking(move || instance.queries.query(&request)).await?
         };
         match output {
-            QueryOutput::Rows(stream) => Ok(Portal::of_query(*stream, &request)),
+            QueryOutput::Rows(stream) => Ok(Portal::of_query(*stream, &request, encoding)),
             QueryOutput::Lines(_) => Err(Error::new(INTERNAL, "the statement is not a query")),
         }
     }

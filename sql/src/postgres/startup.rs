@@ -87,14 +87,14 @@ async fn log_in(
     negotiate_version(wire, &startup)?;
     let user = startup.parameters.get("user").cloned().unwrap_or_default();
     let password = if server.logins.needs_password() { password(wire).await? } else { String::new() };
-    let session = Session::new(Arc::clone(server), Login { user, password, host });
+    let mut session = Session::new(Arc::clone(server), Login { user, password, host });
     session.caller().await?;
     wire.send(&Backend::Authentication(Authentication::Ok))?;
     let settings = startup
         .parameters
         .iter()
         .filter(|(name, value)| !["user", "database"].contains(&name.as_str()) && !value.is_empty());
-    for error in settings.filter_map(|(name, value)| session::check_setting(name, value).err()) {
+    for error in settings.filter_map(|(name, value)| session.set(name, value).err()) {
         wire.send(&warning(&error.to_string()))?;
     }
     wire.max_message_bytes = crate::server::MAX_BODY_BYTES;

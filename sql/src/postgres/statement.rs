@@ -1,6 +1,7 @@
 //! Recognizes the statements that the listener executes itself. It rewrites the others for the SQL server: parameters, Postgres's
 //! case folding and the schema `public`.
 
+use tidemill_sql_core::Dialect;
 use tidemill_sql_ksql::parser::token_texts;
 
 use super::error::{Error, LIMIT_EXCEEDED, Result, SYNTAX, UNSUPPORTED};
@@ -67,6 +68,9 @@ impl Statement {
             ["DEALLOCATE", _] => Self::Deallocate(Some(tokens[1].1.trim_matches('"').to_owned())),
             ["SET", name, "=", _] if name.starts_with('\'') => {
                 Self::SetProperty { name: value(1), value: Some(value(3)) }
+            }
+            ["SET", "TIDEMILL", ".", "DIALECT", "=" | "TO", _] => {
+                Self::SetProperty { name: Dialect::PROPERTY.to_owned(), value: Some(value(5)) }
             }
             ["UNSET", _] => Self::SetProperty { name: value(1), value: None },
             ["SET", "TIME", "ZONE", _] => Self::SetSetting { name: "TimeZone".to_owned(), value: value(3) },

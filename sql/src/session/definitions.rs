@@ -10,6 +10,7 @@ mod rebuilds;
 use std::sync::Arc;
 
 use tidemill_access::Identity;
+use tidemill_sql_core::Dialect;
 
 pub(super) use self::rebuilds::Rebuild;
 use tidemill_sql_core::schema::SqlType;
@@ -186,7 +187,9 @@ impl Session {
         query: &Query,
         target: SinkTarget<'_>,
     ) -> Result<PersistentQuery, AnalysisError> {
-        let planned = persistent_query(query, target, &self.catalog, &self.defaults)?;
+        let planned =
+            persistent_query(query, target, &self.catalog.in_dialect(Dialect::Ksqldb), &self.defaults)?;
+        self.check_exact_types(&planned)?;
         self.check_not_rebuilding(&planned)?;
         self.check_not_replaced(&planned).map(|()| planned)
     }

@@ -24,7 +24,9 @@ impl StartedQuery {
     }
 
     /// Returns why the query cannot read the records of `current`, as a clause.
-    pub(crate) fn difference_from(&self, current: &Source) -> Option<String> {
+    pub(crate) fn difference_from(&self, current: &Arc<Source>) -> Option<String> {
+        let has_exact_types = self.only_materializes || super::dialects::is_postgres_view(&self.query);
+        let current = &if has_exact_types { Arc::clone(current) } else { current.in_ksqldb() };
         let name = &current.name;
         let known = self.query.plan.sources().into_iter().find(|known| known.name == *name)?;
         let mut missing = known.schema.value().filter(|column| current.schema.find(&column.name).is_none());
@@ -62,7 +64,7 @@ impl Session {
             let is_newest = self.newest_query(reader).is_some_and(|(newest, _)| **newest == *id);
             let error = self
                 .view_statement(reader)
-                .and_then(|(create, _)| self.plan(&create))
+                .and_then(|(create, _)| self.plan(&create, self.settings_of(reader)))
                 .err()
                 .filter(|_| is_newest)?;
             Some(format!(

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tidemill_converters::{ADDITIONAL_PROPERTIES, Decoder};
 use tidemill_registry_client::{ParsedSchema, RegistryClient, Side, Version, found};
+use tidemill_sql_core::Dialect;
 use tidemill_sql_core::formats::registered::{self, Inference, format_name, holds_column, infer_columns};
 use tidemill_sql_core::formats::{FormatInfo, debezium};
 use tidemill_sql_core::schema::{Column, Namespace, SqlType, quoted};
@@ -191,7 +192,7 @@ impl Session {
             if value.info.is_registered() { value.info } else { key.info },
         )?;
         if debezium::is_format(&value.info.name) {
-            return of_change_events(registry, &key, &value);
+            return of_change_events(registry, &key, &value, Dialect::of(self.properties()));
         }
         for SchemaLookup { side, info, .. } in [&key, &value] {
             let side = side.to_string().to_uppercase();
@@ -265,6 +266,7 @@ fn of_change_events(
     registry: &RegistryClient,
     key: &SchemaLookup<'_>,
     value: &SchemaLookup<'_>,
+    dialect: Dialect,
 ) -> Result<(Vec<Column>, String), AnalysisError> {
     let imported = |wanted: &SchemaLookup<'_>| -> Result<_, AnalysisError> {
         let decoder = wanted
@@ -278,7 +280,7 @@ fn of_change_events(
     for _ in 0..MAX_WAITS {
         if let Some(of_values) = imported(value)? {
             let of_keys = if key.info.is_registered() { imported(key)? } else { None };
-            let (columns, types) = debezium::infer_avro_columns(of_keys.as_deref(), &of_values);
+            let (columns, types) = debezium::infer_avro_columns(of_keys.as_deref(), &of_values, dialect);
             return Ok((columns, debezium::write_column_types(&types)));
         }
         std::thread::sleep(PAUSE);

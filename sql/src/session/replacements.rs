@@ -130,7 +130,7 @@ impl Session {
     }
 
     /// Returns the catalog as it will be once all replacements are complete.
-    pub(super) fn future_catalog(&self) -> Catalog {
+    pub(crate) fn future_catalog(&self) -> Catalog {
         let mut catalog = self.catalog.clone();
         self.replacements().for_each(|(_, _, replacement)| catalog.put(replacement.view.clone()));
         catalog
@@ -197,7 +197,8 @@ impl Session {
     ) -> Result<(), AnalysisError> {
         let name = &create.name;
         let is_new = stored.is_none();
-        let plan = stored.map_or_else(|| self.plan(create).map(Arc::new), Ok)?;
+        let settings = if is_forced { self.settings_of(name) } else { self.query_settings() };
+        let plan = stored.map_or_else(|| self.plan(create, settings).map(Arc::new), Ok)?;
         let query = self.view_query(create, Arc::new(plan.with_stored_rows()))?;
         let definition = definition_of(text, &plan);
         let is_same = |started: &StartedQuery| {

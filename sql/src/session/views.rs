@@ -7,7 +7,8 @@ use tidemill_sql_ksql::ast::{CreateView, Statement};
 use tidemill_sql_ksql::catalog::Source;
 use tidemill_sql_ksql::expressions::AnalysisError;
 use tidemill_sql_ksql::parser::{continuous_queries, parse};
-use tidemill_sql_standard::{PlanningBudget, StandardQuery};
+use tidemill_sql_standard::{PlanningBudget, QuerySettings, StandardQuery};
+use tidemill_sql_views::PlanningScope;
 use tidemill_sql_views::View;
 use tidemill_sql_views::plan::ViewPlan;
 use tidemill_sql_views::{view_plan, view_query};
@@ -62,13 +63,27 @@ impl Session {
     }
 
     /// Plans a view against the columns that its sources will have once their replacements are complete.
-    pub(super) fn plan(&self, create: &CreateView) -> Result<ViewPlan, AnalysisError> {
+    pub(super) fn plan(
+        &self,
+        create: &CreateView,
+        settings: QuerySettings,
+    ) -> Result<ViewPlan, AnalysisError> {
         let partitions = |source: &Source| {
             let actual = self.partition_counts.as_ref().and_then(|count| count(&source.topic.name));
             actual.or_else(|| self.definitions.get(&source.name)?.partitions).unwrap_or(1)
         };
         let budget = PlanningBudget::start(self.client.clone());
-        view_plan(create, &self.future_catalog(), &self.functions, &partitions, &budget)
+        let scope = PlanningScope { catalog: &self.future_catalog(), functions: &self.functions, settings };
+        view_plan(create, scope, &partitions, &budget)
+    }
+
+    pub(crate) fn query_settings(&self) -> QuerySettings {
+        QuerySettings::of(self.properties())
+    }
+
+    /// Returns the settings that a view was created with. A refresh keeps them.
+    pub(super) fn settings_of(&self, name: &str) -> QuerySettings {
+        self.plan_of(name).map(|plan| plan.settings.clone()).unwrap_or_default()
     }
 
     pub(super) fn create_view(&mut self, create: &CreateView, text: &Arc<str>) -> Result<(), AnalysisError> {
@@ -88,7 +103,7 @@ impl Session {
             None => {}
         }
         let is_new = stored.is_none();
-        let plan = stored.map_or_else(|| self.plan(create).map(Arc::new), Ok)?;
+        let plan = stored.map_or_else(|| self.plan(create, self.query_settings()).map(Arc::new), Ok)?;
         let definition = definition_of(text, &plan);
         let query = self.view_query(create, plan)?;
         let sink = query.sink.clone();
@@ -103,6 +118,7 @@ impl Session {
         plan: Arc<ViewPlan>,
     ) -> Result<PersistentQuery, AnalysisError> {
         let query = view_query(create, plan, &self.future_catalog(), &self.functions, &self.defaults)?;
+        self.check_exact_types(&query)?;
         self.check_not_rebuilding(&query).map(|()| query)
     }
 
@@ -132,7 +148,7 @@ impl Session {
         let statements = continuous_queries(text);
         let unparsed = statements.iter().find(|(statement, _)| parse(statement, &types).is_err());
         let (_, query) = unparsed.or(statements.first().filter(|_| statements.len() == 1))?;
-        let sources = StandardQuery::read(&format!("{query};")).ok()?.sources;
+        let sources = StandardQuery::read(&format!("{query};"), self.query_settings()).ok()?.sources;
         // The script may create the sources first.
         if unparsed.is_some()
             && statements.len() == 1
@@ -146,7 +162,7 @@ impl Session {
         else {
             return None;
         };
-        self.plan(&create).ok().map(|_| HINT)
+        self.plan(&create, self.query_settings()).ok().map(|_| HINT)
     }
 }
 

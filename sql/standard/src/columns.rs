@@ -67,6 +67,7 @@ pub fn arrow_type(kind: &SqlType) -> DataType {
         SqlType::Array(kind) => DataType::List(element(kind)),
         SqlType::Map(key, value) => DataType::Map(entries(entry(key, value)), false),
         SqlType::Struct(fields) => DataType::Struct(members(fields)),
+        SqlType::Exact(exact) => arrow_type(&exact.stored()),
     }
 }
 
@@ -159,6 +160,7 @@ fn rescaled(value: &Value, scale: i8) -> Option<Decimal> {
 pub fn conform(value: &Value, kind: &SqlType) -> Result<Value, ArrowError> {
     Ok(match (kind, value) {
         (_, Value::Null) => Value::Null,
+        (SqlType::Exact(exact), _) => conform(value, &exact.stored())?,
         (SqlType::Boolean, Value::Boolean(_))
         | (SqlType::Integer, Value::Integer(_))
         | (SqlType::String, Value::String(_))
@@ -241,6 +243,7 @@ pub fn array(values: &[&Value], kind: &SqlType) -> Result<ArrayRef, ArrowError> 
             _ => None,
         }),
         SqlType::Array(_) | SqlType::Map(..) | SqlType::Struct(_) => return container(values, kind),
+        SqlType::Exact(exact) => return array(values, &exact.stored()),
     })
 }
 
@@ -312,6 +315,7 @@ fn values(array: &ArrayRef, kind: &SqlType) -> Vec<Value> {
         (0..array.len()).map(|index| if array.is_null(index) { Value::Null } else { value(index) }).collect()
     };
     match kind {
+        SqlType::Exact(exact) => values(array, &exact.stored()),
         SqlType::Boolean => each(&|index| Value::Boolean(array.as_boolean().value(index))),
         SqlType::Integer => natives::<Int32Type>(array, Value::Integer),
         SqlType::Bigint => natives::<Int64Type>(array, Value::Bigint),

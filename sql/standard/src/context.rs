@@ -1,26 +1,32 @@
 //! Sets up DataFusion for a query: its settings, its functions, and the corrections of its logical plan. Batch queries and
 //! materialized views share all of it, so that they agree.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use datafusion::common::{DataFusionError, Result};
+use datafusion::arrow::datatypes::{FieldRef, Fields};
+use datafusion::common::{DataFusionError, Result, TableReference, internal_err, plan_err};
+use datafusion::datasource::provider_as_source;
 use datafusion::execution::SessionStateBuilder;
 use datafusion::execution::runtime_env::RuntimeEnv;
-use datafusion::logical_expr::LogicalPlan;
+use datafusion::logical_expr::{Expr, LogicalPlan, Projection, Sort, SortExpr};
 use datafusion::prelude::{SQLOptions, SessionConfig, SessionContext};
 use datafusion::sql::parser::Statement;
+use datafusion::sql::sqlparser::ast;
 use tidemill_sql_core::schema::is_pseudo;
+use tidemill_sql_ksql::analyzer::SelectedColumn;
 use tidemill_sql_ksql::catalog::Catalog;
 
+use super::columns::sql_type;
 use super::planning_budget::PlanningBudget;
 use super::provenance::StarRewriter;
-use super::shared::{self, QueryResources};
+use super::shared::{self, QueryResources, TemplatePlanner};
 use super::source_table::source_columns;
 use super::statement::StandardQuery;
 use super::user_functions::UserFunctions;
 use super::{
-    bounded, expression_growth, ksql_aggregates, released_results, set_operations, syntax_pass, time_windows,
+    bounded, expression_growth, ksql_aggregates, postgres, released_results, set_operations, syntax_pass,
+    time_windows,
 };
 
 /// Returns a session without tables. `budget` limits its physical planning.
@@ -30,7 +36,7 @@ pub fn session_context(
     user: &UserFunctions,
     budget: Option<&PlanningBudget>,
 ) -> Result<SessionContext> {
-    let mut config = SessionConfig::new();
+    let mut config = SessionConfig::new().with_extension(Arc::new(user.clone()));
     let parser = &mut config.options_mut().sql_parser;
     // `statement` has already normalized the case of identifiers.
     parser.enable_ident_normalization = false;
@@ -47,12 +53,105 @@ pub fn session_context(
     released_results::register(&context)?;
     bounded::register(&context, &resources.pool)?;
     time_windows::register(&context);
+    context.register_udaf(postgres::numeric_sum());
     user.register(&context, &resources.tally);
     Ok(context)
 }
 
-/// Plans a query whose sources are registered.
-pub async fn logical_plan(
+/// The logical plan of a query.
+pub struct PlannedQuery {
+    pub(crate) plan: LogicalPlan,
+    /// The result columns. In the `postgres` dialect their types say more than the plan's, and their names may repeat.
+    pub columns: Vec<SelectedColumn>,
+    /// Selects `columns` from the plan, which also has the columns of `order`. It is empty if the plan has just those.
+    pub(crate) outputs: Vec<Expr>,
+    pub(crate) order: Vec<SortExpr>,
+    /// Whether a batch query must run as a `RowProgram`.
+    pub(crate) needs_operators: bool,
+}
+
+impl PlannedQuery {
+    /// Returns the plan that has the result columns, in the query's order.
+    pub fn into_plan(self) -> Result<LogicalPlan> {
+        if self.outputs.is_empty() {
+            return Ok(self.plan);
+        }
+        let mut input = Arc::new(self.plan);
+        if !self.order.is_empty() {
+            input = Arc::new(LogicalPlan::Sort(Sort { expr: self.order, input, fetch: None }));
+        }
+        let outputs =
+            self.outputs.into_iter().enumerate().map(|(position, value)| value.alias(position.to_string()));
+        Projection::try_new(outputs.collect(), input).map(LogicalPlan::Projection)
+    }
+}
+
+/// Plans a query whose sources are registered. `now` is the start of a batch query, in microseconds.
+pub async fn plan_query(
+    context: &SessionContext,
+    query: StandardQuery,
+    catalog: &Catalog,
+    resources: &QueryResources,
+    now: Option<i64>,
+) -> Result<PlannedQuery> {
+    if query.settings.dialect.is_ksqldb() {
+        let plan = ksqldb_plan(context, query, catalog, resources).await?;
+        let columns = result_columns(plan.schema().fields())?;
+        return Ok(PlannedQuery {
+            plan,
+            columns,
+            outputs: Vec::new(),
+            order: Vec::new(),
+            needs_operators: false,
+        });
+    }
+    let mut tables = HashMap::new();
+    for name in &query.sources {
+        let table = context.table_provider(TableReference::bare(name.as_str())).await?;
+        tables.insert(name.as_str(), provider_as_source(table));
+    }
+    let state = context.state();
+    let user_functions = state.config().get_extension::<UserFunctions>().unwrap_or_default();
+    let environment = postgres::Environment {
+        query: &query,
+        catalog,
+        tables,
+        state: &state,
+        templates: TemplatePlanner::new(&state, query.templates.clone(), resources.clone()),
+        user_functions: &user_functions,
+        resources,
+        now,
+    };
+    let Statement::Statement(statement) = &query.statement else { return internal_err!("not a query") };
+    let ast::Statement::Query(syntax) = &**statement else { return internal_err!("not a query") };
+    let planned = postgres::bind(&environment, syntax)?;
+    expression_growth::check(&planned.plan)?;
+    Ok(planned)
+}
+
+fn result_columns(fields: &Fields) -> Result<Vec<SelectedColumn>> {
+    if fields.is_empty() {
+        return plan_err!("the query selects no columns");
+    }
+    let column = |field: &FieldRef| match sql_type(field.data_type()) {
+        Some(kind) => Ok(SelectedColumn { name: field.name().as_str().into(), kind, key: None }),
+        None => plan_err!("result column {} has the unsupported type {}", field.name(), field.data_type()),
+    };
+    fields.iter().map(column).collect()
+}
+
+/// Checks that result columns have distinct names.
+pub fn check_unique(columns: &[SelectedColumn]) -> Result<()> {
+    let mut names = BTreeSet::new();
+    match columns.iter().find(|column| !names.insert(&column.name)) {
+        Some(column) => {
+            plan_err!("duplicate result column {}; list the columns and rename one with AS", column.name)
+        }
+        None => Ok(()),
+    }
+}
+
+async fn ksqldb_plan(
     context: &SessionContext,
     query: StandardQuery,
     catalog: &Catalog,

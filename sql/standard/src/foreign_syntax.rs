@@ -2,14 +2,17 @@
 //! error or an unknown function.
 
 use datafusion::sql::sqlparser::tokenizer::{Span, Token, TokenWithSpan};
+use tidemill_sql_core::Dialect;
 
 const GROUP_WINDOW: &str =
     "put the window in FROM, as in FROM TUMBLE(source, time, size), and group by WINDOW_START";
-const JSON_AGGREGATE: &str = "use ARRAY_AGG, and TO_JSON_STRING for text";
-const JSON_OBJECT: &str = "use STRUCT(name := value, ..), and TO_JSON_STRING for text";
+const JSON_AGGREGATE: &str =
+    "use ARRAY_AGG, and TO_JSON_STRING for text, or SET 'tidemill.dialect' = 'postgres'";
+const JSON_OBJECT: &str =
+    "use STRUCT(name := value, ..), and TO_JSON_STRING for text, or SET 'tidemill.dialect' = 'postgres'";
 
 /// The first tokens of each construct, and its alternative.
-const CONSTRUCTS: [(&str, &str); 16] = [
+const CONSTRUCTS: [(&str, &str); 11] = [
     ("FOR SYSTEM_TIME", "a plain join uses the current rows of a table"),
     ("CUMULATE (", "use TUMBLE with a running total, as in SUM(..) OVER (ORDER BY WINDOW_START)"),
     ("MATCH_RECOGNIZE (", "use LAG and LEAD, or a self-join"),
@@ -21,6 +24,10 @@ const CONSTRUCTS: [(&str, &str); 16] = [
     ("TUMBLE_START (", GROUP_WINDOW),
     ("TUMBLE_END (", GROUP_WINDOW),
     ("WITH NO DATA", "a view starts to fill when it is created"),
+];
+
+/// The constructs that only the `postgres` dialect has.
+const POSTGRES_CONSTRUCTS: [(&str, &str); 5] = [
     ("ROWS WITH TIES", "filter on RANK() OVER (ORDER BY ..)"),
     ("JSON_AGG (", JSON_AGGREGATE),
     ("JSONB_AGG (", JSON_AGGREGATE),
@@ -42,10 +49,13 @@ fn starts_with(tokens: &[TokenWithSpan], construct: &str) -> bool {
 }
 
 /// Checks tokens that contain no white space.
-pub(super) fn check(tokens: &[TokenWithSpan]) -> Result<(), String> {
+pub(super) fn check(tokens: &[TokenWithSpan], dialect: Dialect) -> Result<(), String> {
+    let missing = POSTGRES_CONSTRUCTS.iter().filter(|_| dialect.is_ksqldb());
     let problem = |start: usize| {
-        let (construct, advice) =
-            CONSTRUCTS.iter().find(|(construct, _)| starts_with(&tokens[start..], construct))?;
+        let (construct, advice) = CONSTRUCTS
+            .iter()
+            .chain(missing.clone())
+            .find(|(construct, _)| starts_with(&tokens[start..], construct))?;
         Some(at(
             tokens[start].span,
             &format!("{} is not supported; {advice}", construct.trim_end_matches(" (")),

@@ -159,9 +159,15 @@ mod tests {
                 "SELECT A FROM S WHERE WINDOWSTART BETWEEN 0 AND 5 AND DUE = '1970-01-01'",
             ),
         ] {
-            assert_eq!(StandardQuery::read(text).unwrap().statement.to_string(), expected);
+            assert_eq!(
+                StandardQuery::read(text, crate::QuerySettings::default()).unwrap().statement.to_string(),
+                expected
+            );
         }
-        let error = StandardQuery::read("SELECT a FROM s WHERE rowtime > 'noon';").unwrap_err().to_string();
+        let error =
+            StandardQuery::read("SELECT a FROM s WHERE rowtime > 'noon';", crate::QuerySettings::default())
+                .unwrap_err()
+                .to_string();
         assert!(error.contains("noon"), "{error}");
     }
 }

@@ -18,6 +18,8 @@
 //! * Functions: `shared` and `ksql_aggregates` evaluate ksqlDB's functions. `bounded` limits the memory of DataFusion's
 //!   own and `released_results` keeps their results, through a `wrapped_function`.
 //!   `time_windows` (with `window_syntax`) and `user_functions` add more.
+//! * `postgres` plans the queries of the `postgres` dialect. The passes and functions above are those of the `ksqldb` dialect.
+//! * `row_program` is the interface through which its batch queries run their subqueries.
 //! * Planning: `context` sets up DataFusion, also for materialized views, and `set_operations` corrects its plans.
 //!   `inlined_size` and `expression_growth` reject a query that would grow too much while it is planned.
 //!
@@ -39,12 +41,14 @@ mod ksql_aggregates;
 mod ksql_syntax;
 mod pitfalls;
 mod planning_budget;
+mod postgres;
 mod postgres_syntax;
 mod provenance;
 mod pushdown;
 mod query;
 mod reader;
 mod released_results;
+mod row_program;
 mod set_operations;
 mod shared;
 mod size_check;
@@ -60,14 +64,16 @@ mod window_syntax;
 mod wrapped_function;
 
 pub use columns::{array, arrow_type, conform, sql_type, values_as};
-pub use context::{logical_plan, session_context};
+pub use context::{PlannedQuery, check_unique, plan_query, session_context};
 pub use ksql_aggregates::needs_order;
 pub use planning_budget::PlanningBudget;
-pub use query::{BatchEngine, BatchLimits, Requester, selected};
+pub use postgres::{NUMERIC_SUM, PostgresFunction};
+pub use query::{BatchEngine, BatchLimits, ProgramPlanner, Requester};
 pub use reader::{Offsets, Ranges, SourceReader};
+pub use row_program::{Checkpoint, ProgramInput, RowProgram};
 pub use shared::{QueryResources, RowFunction, Template};
 pub use source_table::{schema as source_schema, source_columns};
-pub use statement::{ParseError, StandardQuery};
+pub use statement::{ParseError, QuerySettings, StandardQuery};
 pub use table_state::values as row_values;
 pub use time_windows::{SESSION_END, SESSION_START, WINDOW_START, WINDOW_STARTS, interval_ms};
 pub use user_functions::UserFunction;

@@ -133,7 +133,9 @@ mod tests {
 
     fn rewritten(text: &str) -> String {
         let hidden = ["A", "B"].map(|name| (name.to_owned(), vec!["ROWTIME".to_owned()]));
-        let Statement::Statement(mut query) = StandardQuery::read(text).unwrap().statement else {
+        let Statement::Statement(mut query) =
+            StandardQuery::read(text, crate::QuerySettings::default()).unwrap().statement
+        else {
             panic!("{text} is more than standard SQL");
         };
         apply(&mut StarRewriter { hidden: hidden.into() }, &mut query).unwrap();

@@ -3,18 +3,17 @@
 //! The response starts only after the first record batch or the end of the result, because most errors are
 //! known by then. A later failure is sent as the last row.
 
-use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use datafusion::arrow::array::RecordBatch;
-use datafusion::arrow::datatypes::Fields;
-use datafusion::common::{SchemaError, TableReference};
+use datafusion::common::{SchemaError, TableReference, exec_err};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::SendableRecordBatchStream;
 use datafusion::execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
 use datafusion::execution::memory_pool::{GreedyMemoryPool, MemoryConsumer};
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
+use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::execute_stream;
 use datafusion::prelude::SessionContext;
 use futures_util::StreamExt;
@@ -28,10 +27,11 @@ use tokio::sync::mpsc;
 use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::columns::{rows, sql_type};
-use super::context::{logical_plan, session_context};
+use super::columns::rows;
+use super::context::{check_unique, plan_query, session_context};
 use super::planning_budget::PlanningBudget;
 use super::reader::SourceReader;
+use super::row_program::{self, RowProgram};
 use super::shared::QueryResources;
 use super::source_table::SourceTable;
 use super::statement::StandardQuery;
@@ -65,6 +65,20 @@ pub struct Requester {
     pub tally: Arc<Tally>,
     /// Has no strong reference once the client has left.
     pub client: Option<Weak<()>>,
+    pub plan_program: Box<ProgramPlanner>,
+}
+
+/// Plans a query of the `postgres` dialect that has subqueries.
+pub type ProgramPlanner = dyn Fn(LogicalPlan, &PlanningBudget) -> Result<Box<dyn RowProgram>>;
+
+/// A query between its start and its first record batch.
+struct QueryStart<'a> {
+    context: &'a SessionContext,
+    catalog: &'a Catalog,
+    resources: &'a QueryResources,
+    budget: &'a PlanningBudget,
+    plan_program: &'a ProgramPlanner,
+    deadline: Instant,
 }
 
 /// The columns and the row stream of a batch query.
@@ -134,10 +148,20 @@ impl BatchEngine {
             !query.is_ordered;
         register_sources(&query, catalog, &context, reader)?;
         let deadline = Instant::now() + limits.timeout;
+        let plan_program = &*requester.plan_program;
+        let start = QueryStart {
+            context: &context,
+            catalog,
+            resources: &resources,
+            budget: &budget,
+            plan_program,
+            deadline,
+        };
         let begun = self.threads.block_on(async {
             tokio::select! {
-                begun = timeout_at(deadline, begin(&context, query, catalog, &resources, &budget)) => {
-                    begun.map_err(|_| limits.exceeded())?.map_err(|error| limits.explain(&error))
+                begun = timeout_at(deadline, start.begin(query)) => {
+                    let begun = begun.ok().filter(|_| Instant::now() <= deadline);
+                    begun.ok_or_else(|| limits.exceeded())?.map_err(|error| limits.explain(&error))
                 }
                 () = abandoned(&budget) => Err(QueryError::Abandoned),
             }
@@ -182,45 +206,44 @@ async fn abandoned(budget: &PlanningBudget) {
     }
 }
 
-async fn begin(
-    context: &SessionContext,
-    query: StandardQuery,
-    catalog: &Catalog,
-    resources: &QueryResources,
-    budget: &PlanningBudget,
-) -> Result<StartedExecution> {
-    let plan = logical_plan(context, query, catalog, resources).await?;
-    let columns = selected(plan.schema().fields())?;
-    let state = context.state();
-    let optimized = budget.optimize(plan, &state)?;
-    let physical = state.query_planner().create_physical_plan(&optimized, &state).await?;
-    let mut rest = execute_stream(physical, state.task_ctx())?;
-    let first = rest.next().await.transpose()?;
-    Ok(StartedExecution { columns, first, rest })
-}
-
-/// Returns the result columns. As in ksqlDB, their names must be unique.
-pub fn selected(fields: &Fields) -> Result<Vec<SelectedColumn>> {
-    if fields.is_empty() {
-        return Err(DataFusionError::Plan("the query selects no columns".to_owned()));
-    }
-    let mut names = BTreeSet::new();
-    let mut columns = Vec::new();
-    for field in fields {
-        let name = field.name();
-        if !names.insert(name) {
-            let message = format!("duplicate result column {name}; list the columns and rename one with AS");
-            return Err(DataFusionError::Plan(message));
+impl QueryStart<'_> {
+    async fn begin(&self, query: StandardQuery) -> Result<StartedExecution> {
+        let needs_unique_names = query.settings.dialect.is_ksqldb();
+        let now =
+            SystemTime::UNIX_EPOCH.elapsed().ok().and_then(|elapsed| elapsed.as_micros().try_into().ok());
+        let mut planned = plan_query(self.context, query, self.catalog, self.resources, now).await?;
+        let columns = planned.columns.clone();
+        if needs_unique_names {
+            check_unique(&columns)?;
         }
-        let kind = sql_type(field.data_type()).ok_or_else(|| {
-            DataFusionError::Plan(format!(
-                "result column {name} has the unsupported type {}",
-                field.data_type()
-            ))
-        })?;
-        columns.push(SelectedColumn { name: name.as_str().into(), kind, key: None });
+        if planned.needs_operators {
+            planned.plan = self.evaluated(&planned.plan).await?;
+        }
+        let plan = planned.into_plan()?;
+        let state = self.context.state();
+        let optimized = self.budget.optimize(plan, &state)?;
+        let physical = state.query_planner().create_physical_plan(&optimized, &state).await?;
+        let mut rest = execute_stream(physical, state.task_ctx())?;
+        let first = rest.next().await.transpose()?;
+        Ok(StartedExecution { columns, first, rest })
     }
-    Ok(columns)
+
+    /// Returns a plan that holds the result of `plan`.
+    async fn evaluated(&self, plan: &LogicalPlan) -> Result<LogicalPlan> {
+        let program = (self.plan_program)(plan.clone(), self.budget)?;
+        let memory = MemoryConsumer::new("subqueries").register(&self.resources.pool);
+        let mut inputs = Vec::new();
+        for input in program.inputs() {
+            inputs.push(row_program::read(self.context, input, &memory).await?);
+        }
+        let checkpoint = |bytes| {
+            if Instant::now() > self.deadline || self.budget.is_abandoned() {
+                return exec_err!("the query has ended");
+            }
+            memory.try_grow(bytes)
+        };
+        row_program::as_plan(plan, &program.run(inputs, &checkpoint)?)
+    }
 }
 
 /// Sends rows until the result ends or the client disconnects.

@@ -13,6 +13,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
 use futures_util::{TryFutureExt, stream};
+use tidemill_sql_core::exact::row_in_ksqldb;
 use tidemill_sql_core::schema::{Column, ROWOFFSET, SqlType, extended, starred};
 use tidemill_sql_ksql::ast::{Query, SourceKind};
 use tidemill_sql_ksql::catalog::Source;
@@ -40,12 +41,21 @@ pub(super) struct SourceTable {
 
 /// Returns the columns that a query sees: those of `*`, and the pseudocolumns that it names.
 pub fn source_columns(source: &Source, query: &StandardQuery) -> Vec<Column> {
-    let all = extended(&source.schema, source.topic.key.window.is_some());
+    let mut all = extended(&source.schema, source.topic.key.window.is_some());
+    if query.settings.dialect.is_ksqldb() {
+        all.columns.iter_mut().for_each(|column| column.kind = column.kind.in_ksqldb());
+    }
     // Tables do not store the offset of the record that produced a row.
     let provenance =
         query.provenance.iter().filter(|name| source.kind == SourceKind::Stream || **name != ROWOFFSET);
-    let visible = starred(&all).into_iter().filter(|name| !source.is_hidden(name));
+    let mut visible: Vec<_> = starred(&all).into_iter().filter(|name| !source.is_hidden(name)).collect();
+    if !query.settings.dialect.is_ksqldb() && source.topic.key.window.is_none() {
+        visible.sort_by_key(|name| {
+            source.column_order.iter().position(|declared| declared == name).unwrap_or(usize::MAX)
+        });
+    }
     visible
+        .into_iter()
         .chain(provenance.map(|name| name.as_str().into()))
         .filter_map(|name| all.find(&name).cloned())
         .collect()
@@ -77,6 +87,13 @@ impl SourceTable {
             reader: Arc::clone(reader),
         })
     }
+
+    /// A pull query sees a column as the `ksqldb` dialect does, so a filter is pushed down only if that is its stored form.
+    fn predicate(&self, filter: &Expr) -> Option<ColumnPredicate> {
+        let differs = |column: &Column| column.kind.stored() != column.kind.in_ksqldb();
+        let is_read = |column: &&Column| filter.column_refs().iter().any(|read| *read.name == *column.name);
+        ColumnPredicate::of(filter).filter(|_| !self.columns.iter().filter(is_read).any(differs))
+    }
 }
 
 #[async_trait]
@@ -90,7 +107,7 @@ impl TableProvider for SourceTable {
     }
 
     fn supports_filters_pushdown(&self, filters: &[&Expr]) -> Result<Vec<TableProviderFilterPushDown>> {
-        let support = |filter: &&Expr| match ColumnPredicate::of(filter) {
+        let support = |filter: &&Expr| match self.predicate(filter) {
             Some(_) => TableProviderFilterPushDown::Inexact,
             None => TableProviderFilterPushDown::Unsupported,
         };
@@ -113,10 +130,13 @@ impl TableProvider for SourceTable {
             // The query only counts rows, but a pull query must select a column.
             columns.extend(self.columns.first().cloned());
         }
-        let bounds: Vec<ColumnPredicate> = filters.iter().filter_map(ColumnPredicate::of).collect();
+        let bounds: Vec<ColumnPredicate> =
+            filters.iter().filter_map(|filter| self.predicate(filter)).collect();
         // A stream needs no `LIMIT`: its scan stops when the receiver is dropped.
         let pushed = limit.filter(|_| self.source.kind == SourceKind::Table);
+        let declared = |column: &Column| self.source.schema.find(&column.name).unwrap_or(column).kind.clone();
         let scan = SourceScan {
+            declared: columns.iter().map(declared).collect(),
             query: pull_query(&self.source.name, &columns, &bounds, pushed),
             kinds: columns.into_iter().map(|column| column.kind).collect(),
             schema: Arc::clone(&schema),
@@ -136,6 +156,8 @@ struct SourceScan {
     query: Query,
     /// The types of the columns that `query` selects. `schema` may have fewer columns.
     kinds: Vec<SqlType>,
+    /// The types that the rows arrive in. They differ from `kinds` if the `ksqldb` dialect reads exact types.
+    declared: Vec<SqlType>,
     schema: SchemaRef,
     bounds: Vec<ColumnPredicate>,
     source: Arc<Source>,
@@ -154,8 +176,15 @@ impl SourceScan {
     }
 
     fn batch(&self, rows: Vec<AnswerRow>) -> Result<RecordBatch> {
-        let rows = rows.into_iter().filter_map(|row| table_state::values(row, &self.kinds).transpose());
-        let rows = rows.collect::<Result<Vec<_>, QueryError>>().map_err(failed)?;
+        let rows = rows.into_iter().filter_map(|row| table_state::values(row, &self.declared).transpose());
+        let mut rows = rows.collect::<Result<Vec<_>, QueryError>>().map_err(failed)?;
+        if self.declared != self.kinds {
+            rows = rows
+                .iter()
+                .map(|row| row_in_ksqldb(row, &self.declared))
+                .collect::<Result<_, _>>()
+                .map_err(failed)?;
+        }
         Ok(columns::batch(&self.schema, &self.kinds, &rows)?)
     }
 }

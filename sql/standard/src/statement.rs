@@ -1,26 +1,29 @@
 //! Parses standard SQL queries with ksqlDB's identifier rules: unquoted names are upper-cased, and `a->b`
 //! accesses a struct field.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use datafusion::common::TableReference;
 use datafusion::sql::parser::Statement;
 use datafusion::sql::resolve::resolve_table_references;
 use datafusion::sql::sqlparser::ast;
-use datafusion::sql::sqlparser::dialect::GenericDialect;
+use datafusion::sql::sqlparser::dialect::{Dialect as ParserDialect, GenericDialect};
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer, Word};
+use serde::{Deserialize, Serialize};
+use tidemill_sql_core::Dialect;
 use tidemill_sql_core::schema::is_pseudo;
 
 use super::inlined_size::InlinedSize;
 use super::ksql_aggregates::needs_order;
 use super::ksql_syntax::KsqlSyntax;
 use super::pitfalls::Pitfalls;
+use super::postgres::{Grammar, with_postgres_tokens};
 use super::postgres_syntax::PostgresSyntax;
 use super::shared::{TemplateTable, Templates, with_templates};
 use super::size_check::SizeCheck;
 use super::sort_columns::SortColumns;
-use super::syntax_pass::{SyntaxPass, apply};
+use super::syntax_pass::{SyntaxPass, apply, table_names};
 
 /// Bounds the depth of the syntax tree, so that dropping it cannot overflow any thread's stack.
 pub(super) const MAX_TOKENS: usize = 5_000;
@@ -36,6 +39,26 @@ pub struct StandardQuery {
     pub(super) provenance: BTreeSet<String>,
     /// Whether it calls an aggregate that needs its rows in source order.
     pub(super) is_ordered: bool,
+    pub settings: QuerySettings,
+}
+
+/// The settings of a session that decide what a query means. A view keeps them.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QuerySettings {
+    #[serde(default, skip_serializing_if = "Dialect::is_ksqldb")]
+    pub dialect: Dialect,
+    /// Absent for UTC, and in the `ksqldb` dialect.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_zone: Option<String>,
+}
+
+impl QuerySettings {
+    pub fn of(properties: &BTreeMap<String, String>) -> Self {
+        let dialect = Dialect::of(properties);
+        let time_zone =
+            properties.get(Dialect::TIME_ZONE).filter(|name| !dialect.is_ksqldb() && *name != "UTC");
+        Self { dialect, time_zone: time_zone.cloned() }
+    }
 }
 
 /// The error of parsing a batch query.
@@ -69,19 +92,21 @@ impl StandardQuery {
     ///
     /// # Errors
     /// [`ParseError`] if the syntax is invalid or the query exceeds a size limit.
-    pub fn read(text: &str) -> Result<Self, ParseError> {
+    pub fn read(text: &str, settings: QuerySettings) -> Result<Self, ParseError> {
+        let dialect = settings.dialect;
+        let grammar: &dyn ParserDialect = if dialect.is_ksqldb() { &GenericDialect {} } else { &Grammar };
         let mut tokens =
-            Tokenizer::new(&GenericDialect {}, text).tokenize_with_location().map_err(ParseError::syntax)?;
+            Tokenizer::new(grammar, text).tokenize_with_location().map_err(ParseError::syntax)?;
         tokens.retain(|token| !matches!(token.token, Token::Whitespace(_)));
         if tokens.len() > MAX_TOKENS {
             return Err(ParseError::Invalid(format!("the query has more than {MAX_TOKENS} tokens")));
         }
-        super::foreign_syntax::check(&tokens).map_err(ParseError::Invalid)?;
+        super::foreign_syntax::check(&tokens, dialect).map_err(ParseError::Invalid)?;
         let tokens = super::window_syntax::with_windows(&tokens).map_err(ParseError::Invalid)?;
         let mut templates = TemplateTable::default();
-        let tokens =
-            with_templates(&tokens, &mut templates).map_err(|error| ParseError::Syntax(error.message))?;
-        let tokens = named(tokens);
+        let tokens = with_templates(&tokens, &mut templates, dialect)
+            .map_err(|error| ParseError::Syntax(error.message))?;
+        let tokens = if dialect.is_ksqldb() { named(tokens) } else { with_postgres_tokens(tokens) };
         let provenance = tokens.iter().filter_map(|token| match &token.token {
             Token::Word(word) if is_pseudo(&word.value) => Some(word.value.clone()),
             _ => None,
@@ -89,29 +114,31 @@ impl StandardQuery {
         let provenance = provenance.collect();
         let is_ordered =
             tokens.iter().any(|token| matches!(&token.token, Token::Word(word) if needs_order(&word.value)));
-        let mut parser = Parser::new(&GenericDialect {}).with_tokens_with_locations(tokens);
+        let mut parser = Parser::new(grammar).with_tokens_with_locations(tokens);
         let mut query = parser.parse_query().map_err(ParseError::syntax)?;
         parser
             .expect_token(&Token::SemiColon)
             .and_then(|_| parser.expect_token(&Token::EOF))
             .map_err(ParseError::syntax)?;
-        let passes: [&mut dyn SyntaxPass; 7] = [
-            &mut SizeCheck::default(),
-            &mut InlinedSize::default(),
+        let checks: [&mut dyn SyntaxPass; 2] = [&mut SizeCheck::default(), &mut InlinedSize::default()];
+        let rewrites: [&mut dyn SyntaxPass; 5] = [
             &mut PostgresSyntax,
             &mut Pitfalls,
             &mut KsqlSyntax,
             &mut Templates(&mut templates),
             &mut SortColumns,
         ];
-        for pass in passes {
+        for pass in checks.into_iter().chain(rewrites.into_iter().filter(|_| dialect.is_ksqldb())) {
             apply(pass, &mut query).map_err(ParseError::Invalid)?;
         }
+        let tables = table_names(&mut query);
         let statement = Statement::Statement(Box::new(ast::Statement::Query(query)));
         let named = resolve_table_references(&statement, false);
         let (named, _) = named.map_err(|error| ParseError::Invalid(error.message().into_owned()))?;
-        let sources = named.iter().map(TableReference::table).map(str::to_owned).collect();
-        Ok(Self { statement, templates, sources, provenance, is_ordered })
+        let mut sources: Vec<String> = named.iter().map(TableReference::table).map(str::to_owned).collect();
+        // DataFusion lists the functions in `FROM` too.
+        sources.retain(|name| dialect.is_ksqldb() || tables.contains(name));
+        Ok(Self { statement, templates, sources, provenance, is_ordered, settings })
     }
 }
 
@@ -147,7 +174,7 @@ mod tests {
     use super::*;
 
     fn read(text: &str) -> Option<String> {
-        StandardQuery::read(text).ok().map(|read| read.statement.to_string())
+        StandardQuery::read(text, QuerySettings::default()).ok().map(|read| read.statement.to_string())
     }
 
     #[test]
@@ -156,7 +183,9 @@ mod tests {
             read("select id, `Key`, address->city as c from orders o order by id;").as_deref(),
             Some("SELECT ID, `Key`, ADDRESS[\"CITY\"] AS C FROM ORDERS O ORDER BY ID")
         );
-        let provenance = StandardQuery::read("SELECT 1 FROM s WHERE rowtime > 5;").unwrap().provenance;
+        let provenance = StandardQuery::read("SELECT 1 FROM s WHERE rowtime > 5;", QuerySettings::default())
+            .unwrap()
+            .provenance;
         assert_eq!(provenance, BTreeSet::from(["ROWTIME".to_owned()]));
     }
 
@@ -172,6 +201,6 @@ mod tests {
         ] {
             assert_eq!(read(other), None, "{other}");
         }
-        assert!(StandardQuery::read(&format!("SELECT 1{};", " + 1".repeat(100_000))).is_err());
+        assert_eq!(read(&format!("SELECT 1{};", " + 1".repeat(100_000))), None);
     }
 }

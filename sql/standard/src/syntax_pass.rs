@@ -56,6 +56,22 @@ pub(super) fn has_expression(node: &impl Visit, matches: &dyn Fn(&Expr) -> bool)
     visit_expressions(node, visit).is_break()
 }
 
+/// Returns the names in any `FROM` of a query that are not those of functions.
+pub(super) fn table_names(query: &mut Query) -> Vec<String> {
+    struct TableNames(Vec<String>);
+    impl SyntaxPass for TableNames {
+        fn pre_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<String> {
+            if let TableFactor::Table { name, args: None, .. } = factor {
+                self.0.extend(name.0.last().and_then(|part| part.as_ident()).map(|last| last.value.clone()));
+            }
+            ControlFlow::Continue(())
+        }
+    }
+    let mut names = TableNames(Vec::new());
+    apply(&mut names, query).expect("the pass rejects nothing");
+    names.0
+}
+
 struct PassVisitor<'a>(&'a mut dyn SyntaxPass);
 
 impl VisitorMut for PassVisitor<'_> {

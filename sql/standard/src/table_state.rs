@@ -46,6 +46,9 @@ fn value(text: &str, kind: &SqlType) -> Result<Value, FormatError> {
         return Ok(Value::Null);
     }
     Ok(match kind {
+        SqlType::Exact(_) => {
+            return Err(FormatError::Data(format!("an earlier release cannot have sent a {kind}")));
+        }
         SqlType::Boolean => Value::Boolean(json(text)?),
         SqlType::Integer => Value::Integer(json(text)?),
         SqlType::Bigint => Value::Bigint(json(text)?),

@@ -111,6 +111,10 @@ impl UserFunctions {
         Arc::make_mut(&mut self.0).push(function);
     }
 
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.0.iter().any(|function| function.name == name)
+    }
+
     pub(super) fn register(&self, context: &SessionContext, tally: &Arc<Tally>) {
         for function in self.0.iter() {
             let signature =

@@ -13,7 +13,7 @@ use tidemill_sql_ksql::catalog::{Catalog, KeyFormat, SharedTopic, Source, Topic}
 use tidemill_sql_ksql::expressions::AnalysisError;
 use tidemill_sql_ksql::parser::{find_word, parse_duration};
 use tidemill_sql_ksql::plan::{Node, Step};
-use tidemill_sql_standard::{PlanningBudget, StandardQuery, UserFunctions};
+use tidemill_sql_standard::{PlanningBudget, QuerySettings, StandardQuery, UserFunctions};
 
 use crate::plan::ViewPlan;
 use crate::{View, ViewOptions, plan_view, shared_topics};
@@ -99,6 +99,7 @@ impl ViewProperties {
             idle_timeout: duration("IDLE_TIMEOUT")?.unwrap_or(DEFAULT_IDLE_TIMEOUT),
             state_ttl: duration("STATE_TTL")?,
             emits_final: self.get("EMIT", "'CHANGES' or 'FINAL'", emit)? == Some(1),
+            reads_snapshots: false,
         };
         let dependent = self
             .0
@@ -128,11 +129,17 @@ fn split_position<'a>(message: &'a str, query: &str) -> Option<(usize, &'a str)>
     Some((start + before, message))
 }
 
+/// What gives the names in the query of a view their meaning.
+pub struct PlanningScope<'a> {
+    pub catalog: &'a Catalog,
+    pub functions: &'a UserFunctions,
+    pub settings: QuerySettings,
+}
+
 /// Plans a new view. `partitions` returns the partition count of a source.
 pub fn view_plan(
     create: &CreateView,
-    catalog: &Catalog,
-    functions: &UserFunctions,
+    scope: PlanningScope<'_>,
     partitions: &dyn Fn(&Source) -> i32,
     budget: &PlanningBudget,
 ) -> Result<ViewPlan, AnalysisError> {
@@ -140,16 +147,14 @@ pub fn view_plan(
         let start = create.query_span.start + offset.unwrap_or(0);
         AnalysisError::at(Span { start, end: start }, message)
     };
-    let at = |word: Option<&str>, message| {
-        at_offset(word.and_then(|word| find_word(&create.query, word)), message)
+    let at = |word: Option<&str>, message: String| match split_position(&message, &create.query) {
+        Some((offset, message)) => at_offset(Some(offset), message.to_owned()),
+        None => at_offset(word.and_then(|word| find_word(&create.query, word)), message),
     };
-    let query = StandardQuery::read(&format!("{};", create.query)).map_err(|error| {
-        let message = error.to_string();
-        match split_position(&message, &create.query) {
-            Some((offset, message)) => at_offset(Some(offset), message.to_owned()),
-            None => at_offset(None, message),
-        }
-    })?;
+    let PlanningScope { catalog, functions, settings } = scope;
+    let catalog = &catalog.in_dialect(settings.dialect);
+    let query = StandardQuery::read(&format!("{};", create.query), settings)
+        .map_err(|error| at(None, error.to_string()))?;
     let mut counts = BTreeMap::new();
     for name in &query.sources {
         let source = catalog
@@ -193,6 +198,7 @@ pub fn view_query(
     functions: &UserFunctions,
     defaults: &Defaults,
 ) -> Result<PersistentQuery, AnalysisError> {
+    let catalog = catalog.in_dialect(plan.settings.dialect);
     let mut sources = BTreeMap::new();
     for (name, scan) in plan.scans() {
         // Another server may have changed the source between the planning and the command.
@@ -273,5 +279,6 @@ fn table(
         topic: Topic::new(topic.into(), key, value, defaults.registry.as_ref()),
         timestamp: None,
         is_read_only: true,
+        column_order: Vec::new(),
     })
 }

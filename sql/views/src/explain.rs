@@ -2,6 +2,8 @@
 
 use std::fmt::Write as _;
 
+use tidemill_sql_postgres::internal;
+
 use super::operators::TOMBSTONE_RETENTION_DAYS;
 use super::plan::{AggregateFunction, Deadline, Field, Node, Operator, Ordering, Reach, Side, ViewPlan};
 use super::scalar::{Function, Scalar};
@@ -35,6 +37,14 @@ pub(super) fn text(scalar: &Scalar, fields: &[Field]) -> String {
         Function::In => format!("IN({all})"),
         Function::Named(name) => format!("{}({all})", name.to_uppercase()),
         Function::Template(template) => template.text_with(&parts),
+        Function::Postgres(call) => match call.name() {
+            internal::CAST => format!("CAST({all} AS {})", call.result),
+            name if name.contains(char::is_alphabetic) => {
+                format!("{}({all})", name.trim_start_matches('$').to_uppercase())
+            }
+            symbol if parts.len() == 1 => format!("{symbol}{all}"),
+            symbol => format!("({})", parts.join(&format!(" {symbol} "))),
+        },
     }
 }
 

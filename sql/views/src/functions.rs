@@ -13,7 +13,7 @@ use datafusion::logical_expr::{
 };
 use datafusion::physical_expr::{PhysicalExpr, create_physical_expr};
 use tidemill_sql_ksql::engine::Tally;
-use tidemill_sql_standard::{QueryResources, UserFunctions, arrow_type, session_context};
+use tidemill_sql_standard::{PostgresFunction, QueryResources, UserFunctions, arrow_type, session_context};
 
 use super::earlier_plans;
 use super::plan::Field;
@@ -144,6 +144,9 @@ impl Functions {
             Function::In => next()?.in_list(rest.collect(), false),
             Function::Named(name) => {
                 self.state.scalar_functions().get(name).ok_or_else(|| unknown(name))?.call(rest.collect())
+            }
+            Function::Postgres(call) => {
+                PostgresFunction::call(call.clone(), rest.collect(), &self.resources)?
             }
             Function::Template(template) => template.call(rest.collect(), &self.resources)?,
         })

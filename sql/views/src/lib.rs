@@ -31,8 +31,9 @@ mod source_partitions;
 mod topology;
 mod view;
 
-pub use definition::{PROPERTIES_OF_VIEWS, view_plan, view_query};
+pub use definition::{PROPERTIES_OF_VIEWS, PlanningScope, view_plan, view_query};
 pub use earlier_plans::LAST_VERSION as LAST_EARLIER_VERSION;
 pub use functions::Functions;
+pub use planner::plan_program;
 pub(crate) use planner::{ViewOptions, plan_view};
 pub use view::View;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use tidemill_sql_core::schema::SqlType;
+use tidemill_sql_standard::QuerySettings;
 
 use super::earlier_plans;
 use super::scalar::{Literal, Scalar};
@@ -16,6 +17,9 @@ pub(crate) type NodeId = usize;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct ViewPlan {
     pub version: u32,
+    /// A refresh plans the query with the same settings.
+    #[serde(flatten)]
+    pub settings: QuerySettings,
     /// The partition count of every repartition topic.
     pub partitions: i32,
     /// Inputs come before their readers. The last node computes the result.
@@ -28,7 +32,10 @@ pub struct ViewPlan {
 impl ViewPlan {
     /// Version 4 has the fields of version 3, and the corrected results that `earlier_plans` lists. Its `Latest` also
     /// stores tombstones.
-    pub const VERSION: u32 = 4;
+    pub const KSQLDB_VERSION: u32 = 4;
+    /// Version 5 adds the `postgres` dialect: `settings`, exact types and `Function::Postgres`. A plan of the other dialect
+    /// keeps version 4, so that servers of the previous release can run it.
+    pub const VERSION: u32 = 5;
 
     /// Returns whether a `Latest` node stores tombstones. Without an exchange before it, its table has one partition. The
     /// release of an earlier plan would read a stored tombstone as a row.

@@ -11,6 +11,7 @@ use datafusion::arrow::ipc::reader::StreamReader;
 use datafusion::arrow::ipc::writer::StreamWriter;
 use datafusion::common::{Result, ScalarValue, internal_datafusion_err};
 use serde::{Deserialize, Serialize};
+use tidemill_sql_postgres::ResolvedCall;
 use tidemill_sql_standard::Template;
 
 /// An expression over the columns of one row.
@@ -51,6 +52,8 @@ pub enum Function {
     Named(String),
     /// An expression of the function registry.
     Template(Template),
+    /// A function, operator or cast of the `postgres` dialect.
+    Postgres(ResolvedCall),
 }
 
 /// A constant. It has text if that identifies the value, and otherwise an Arrow IPC stream.

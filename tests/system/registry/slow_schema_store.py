@@ -11,28 +11,17 @@ import random
 import re
 import unittest
 from decimal import Decimal
-from pathlib import Path
 
 from system.registry.api import Api, compact, json_schema
 from system.registry.deployment import dev
 from system.registry.sql_api import SqlApi, produce_values, with_schema_id
+from system.support.checkouts import checkout
 from system.support.checks import eventually, require
-from system.support.commands import output_of
-from system.support.files import new_directory
 
 COMMIT = "3b6446ad8a077bac56f4a4796c0b7fd88927fc8e"
 ROUNDS = int(os.environ.get("ROUNDS", "60"))
 SEED = int(os.environ.get("SEED", "1"))
 OTHERS = "_ADDITIONAL_PROPERTIES"
-
-
-def checkout():
-    if given := os.environ.get("SCHEMA_STORE"):
-        return Path(given)
-    directory = new_directory("schemastore")
-    for command in [["init"], ["fetch", "--depth=1", "https://github.com/SchemaStore/schemastore", COMMIT], ["checkout", COMMIT]]:
-        output_of("git", "-C", directory, *command, timeout=600)
-    return directory
 
 
 def candidates(root):
@@ -89,7 +78,7 @@ class SchemaStore(unittest.TestCase):
         return f"lost {sorted(lost)[:5]}" if lost else "whole"
 
     def test_sample_files_pass_through_sql(self):
-        sample = random.Random(SEED).sample(list(candidates(checkout())), ROUNDS)
+        sample = random.Random(SEED).sample(list(candidates(checkout("SCHEMA_STORE", "SchemaStore/schemastore", COMMIT))), ROUNDS)
         outcomes = {file.stem: self.outcome(f"s{number}", file, folder) for number, (file, folder) in enumerate(sample)}
         others = {name: outcome for name, outcome in outcomes.items() if outcome != "whole"}
         report = "\n".join([f"{ROUNDS - len(others)} of {ROUNDS} are whole", *(f"{name}: {outcome}" for name, outcome in others.items())])

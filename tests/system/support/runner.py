@@ -50,6 +50,7 @@ TOOLS: dict[str, list[Callable[[], object]]] = {
     "streams": [tools.psql],
     "streams/slow_outside.py": [tools.streams_and_debezium_classpath],
     "views": [tools.psql],
+    "views/dialect/slow_pagila.py": [tools.elasticsearch],
     "views/slow_jdbc.py": [tools.jdbc_classpath],
 }
 RUST_EXAMPLES = {

@@ -15,16 +15,18 @@ from system.support.servers import Server, ServerGroup, start_postgres
 
 @functools.cache
 def postgres_port():
-    return start_postgres("jit=off").port
+    return start_postgres("jit=off", "timezone=UTC").port
 
 
 @contextmanager
 def postgres():
     """Yields a connection to a new database in the server that all tests share."""
     connect = functools.partial(psycopg.connect, host="127.0.0.1", port=postgres_port(), user="postgres", autocommit=True)
+    # A prepared statement would keep the constants of an earlier time zone.
+    connect = functools.partial(connect, prepare_threshold=None)
     name = f"test_{uuid.uuid4().hex}"
     with connect() as maintenance:
-        maintenance.execute(f"CREATE DATABASE {name}")
+        maintenance.execute(f"CREATE DATABASE {name} TEMPLATE template0 ENCODING 'UTF8' LOCALE 'C.UTF-8'")
     with connect(dbname=name) as connection:
         yield connection
 
@@ -66,7 +68,7 @@ class SqlServer(Server):
 class Deployment(ServerGroup):
     """A broker, SQL servers with default settings, and a producer whose partitioner is not the Java client's."""
 
-    def __init__(self, servers=1, options=(), stored=None):
+    def __init__(self, servers=1, options=(), stored=None, has_registry=False):
         super().__init__("views")
         if stored:
             output_of("tar", "-xzf", stored, "-C", self.directory)
@@ -74,6 +76,9 @@ class Deployment(ServerGroup):
         settings = ["listeners=PLAINTEXT://127.0.0.1:0", "log.dirs=log", "group.initial.rebalance.delay.ms=0"]
         self.broker = self.start("broker", [TIDEMILL, "broker", *(f"-X{setting}" for setting in settings)])
         bootstrap = self.broker.addresses["kafka"]
+        if has_registry:
+            registry = self.start("registry", [TIDEMILL, "registry", "--bootstrap-server", bootstrap, "--listen", "127.0.0.1:0"])
+            options = [*options, f"-Xksql.schema.registry.url=http://{registry.addresses['registry']}"]
         self.servers = [
             self.enter_context(SqlServer(f"sql-{number}", self.directory, bootstrap, options)).start()
             for number in range(servers)

@@ -1,5 +1,6 @@
 //! Looks up formats and creates their row codecs, rejecting unsupported schemas with ksqlDB's messages.
 
+use super::exact_rows;
 use super::{ALL, Format, FormatOptions, RowFormat, SchemaError};
 use crate::formats::{FormatInfo, Wrapping};
 use crate::schema::{Column, Namespace, Schema, SqlType, quoted};
@@ -52,7 +53,7 @@ pub(super) fn create(
     if let Some(Column { name, kind, .. }) = columns.iter().find(|column| is_key && has_map(&column.kind)) {
         return Err(SchemaError::MapKey { column: quoted(name).to_string(), kind: kind.clone() });
     }
-    (format.make)(columns, options).map_err(|reason| {
+    exact_rows::make(format, columns, options).map_err(|reason| {
         let target = if is_key { "Key" } else { "Value" };
         // Report the feature only for formats in which unwrapping is optional.
         let is_chosen = options.is_unwrapped && format.features.wraps_single;

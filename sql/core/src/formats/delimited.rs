@@ -166,7 +166,7 @@ mod tests {
     fn rows(kinds: &[SqlType], delimiter: &str) -> Box<dyn RowFormat> {
         let columns: Vec<Column> = kinds.iter().map(|kind| Column::value("V", kind.clone())).collect();
         let properties = [("delimiter".to_owned(), delimiter.to_owned())].into();
-        create(&FORMAT, &columns, &FormatOptions { properties, is_unwrapped: false, registry: None }).unwrap()
+        create(&FORMAT, &columns, &FormatOptions { properties, ..FormatOptions::default() }).unwrap()
     }
 
     fn texts(delimiter: &str, values: &[&str]) -> String {

@@ -13,7 +13,8 @@ use tidemill_text::NumberText;
 
 use super::FormatError;
 use super::debezium::field_name;
-use crate::schema::SqlType;
+use crate::exact::{iso_text, shortest_double};
+use crate::schema::{ExactType, SqlType};
 use crate::value::{Rounding, Value, simple_text, time_text};
 
 /// The notation of one use of JSON.
@@ -80,6 +81,7 @@ impl JsonWriter {
         let mismatch = || FormatError::WrongValue { kind: kind.clone() };
         match (value, kind) {
             (Value::Null, _) => output.extend_from_slice(b"null"),
+            (_, SqlType::Exact(exact)) => self.write_exact(value, exact, output)?,
             (Value::String(text), _) => write_text(output, text),
             (Value::Boolean(value), _) => write_serialized(value, output),
             (Value::Time(_) | Value::Date(_) | Value::Timestamp(_), _) if self.has_text_times => {
@@ -111,6 +113,21 @@ impl JsonWriter {
                 self.write_struct(fields.iter().map(|field| (&*field.name, &field.kind)), values, output)?;
             }
             _ => return Err(mismatch()),
+        }
+        Ok(())
+    }
+
+    /// A `numeric` is a number, and a time or interval is a string in ISO 8601.
+    fn write_exact(&self, value: &Value, exact: &ExactType, output: &mut Vec<u8>) -> Result<(), FormatError> {
+        match (value, exact, iso_text(value, exact)) {
+            (_, _, Some(text)) => write_text(output, &text),
+            (Value::String(text), ExactType::Numeric, _)
+                if text.ends_with(|last: char| last.is_ascii_digit()) =>
+            {
+                output.extend(text.bytes());
+            }
+            (_, ExactType::Real, _) => self.write(&shortest_double(value), &SqlType::Double, output)?,
+            _ => self.write(value, &exact.stored(), output)?,
         }
         Ok(())
     }

@@ -2,14 +2,15 @@
 //! `protobuf`, and the `registered` ones.
 //!
 //! `info` names a format and its properties, and `creation` looks it up and runs the common checks. `scalar` parses scalar
-//! values for the text formats, `json_writer` writes all JSON, `connect` converts values for the binary formats, and
-//! `error` defines the errors.
+//! values for the text formats, `json_writer` writes all JSON, `connect` converts values for the binary formats,
+//! `exact_rows` adapts every format to Postgres's types, and `error` defines the errors.
 
 mod connect;
 mod creation;
 pub mod debezium;
 mod delimited;
 mod error;
+mod exact_rows;
 mod info;
 mod json;
 mod json_writer;
@@ -69,12 +70,19 @@ pub struct FormatOptions {
     /// Whether a single column is serialized without an enclosing object.
     pub is_unwrapped: bool,
     pub registry: Option<RegistryClient>,
+    /// The declared columns, if `exact_rows` has replaced their types. Change events describe these.
+    pub exact_columns: Option<Vec<Column>>,
 }
 
 impl FormatOptions {
     fn of(info: &FormatInfo, wrapping: Option<Wrapping>) -> Self {
         let is_unwrapped = wrapping == Some(Wrapping::Unwrapped);
-        Self { properties: info.properties.clone(), is_unwrapped, registry: info.registry.clone() }
+        Self {
+            properties: info.properties.clone(),
+            is_unwrapped,
+            registry: info.registry.clone(),
+            exact_columns: None,
+        }
     }
 }
 

@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::ExactType;
+
 /// A SQL type. Displayed as in ksqlDB: `` STRUCT<`A` INTEGER, `B` ARRAY<STRING>> ``.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum SqlType {
@@ -28,6 +30,7 @@ pub enum SqlType {
     Array(Box<Self>),
     Map(Box<Self>, Box<Self>),
     Struct(Vec<StructField>),
+    Exact(ExactType),
 }
 
 /// A field of a struct.
@@ -59,12 +62,14 @@ impl SqlType {
             Self::Array(_) => "ARRAY",
             Self::Map(..) => "MAP",
             Self::Struct(_) => "STRUCT",
+            Self::Exact(exact) => exact.base_name(),
         }
     }
 
     /// Formats the type, using `name` to format struct field names.
     pub fn text(&self, name: fn(&str) -> String) -> String {
         let parts = match self {
+            Self::Exact(exact) => return exact.to_string(),
             Self::Decimal { precision, scale } => format!("({precision}, {scale})"),
             Self::Array(element) => format!("<{}>", element.text(name)),
             Self::Map(key, value) => format!("<{}, {}>", key.text(name), value.text(name)),

@@ -52,7 +52,10 @@ pub fn define(
     let value = with.value_format(value, &schema, defaults.wraps_single)?;
     check_formats(&schema, &key, &value, &with)?;
     let timestamp = with.timestamp(&schema)?;
+    let declared = || statement.columns.iter().map(|column| &column.name);
+    let is_reordered = !declared().eq(schema.columns.iter().map(|column| &column.name));
     Ok(Source {
+        column_order: declared().filter(|_| is_reordered).cloned().collect(),
         origin: statement.origin,
         logical_types: with.column_types(&schema, &value)?,
         name: statement.name.clone(),

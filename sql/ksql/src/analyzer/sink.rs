@@ -163,5 +163,6 @@ pub(super) fn new_sink(
         topic: Topic::new(topic.into(), key, value, defaults.registry.as_ref()),
         timestamp: with.timestamp(&plan.schema)?,
         is_read_only: false,
+        column_order: Vec::new(),
     })
 }

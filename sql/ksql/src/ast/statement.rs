@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use tidemill_sql_core::Dialect;
 use tidemill_sql_core::schema::SqlType;
 
 use super::expression::{Expression, Span};
@@ -150,6 +151,9 @@ pub struct TableOrigin {
     /// Whether a preset source writes the topic. It keeps each key in its partition, and sends all rows again when
     /// the table gains or loses its key.
     pub is_preset: bool,
+    /// The dialect whose types are inferred.
+    #[serde(skip_serializing_if = "Dialect::is_ksqldb")]
+    pub dialect: Dialect,
 }
 
 #[derive(Debug, Clone, PartialEq)]

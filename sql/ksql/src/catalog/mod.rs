@@ -11,6 +11,7 @@ pub use shared_topic::SharedTopic;
 pub use source::{KeyFormat, Source, Topic, WindowType};
 pub(crate) use source::{TimestampColumn, ValueFormat, WindowInfo};
 
+use tidemill_sql_core::Dialect;
 use tidemill_sql_core::schema::SqlType;
 
 use crate::ast::name_suggestion;
@@ -27,6 +28,15 @@ impl Catalog {
     /// Finds a stream or table.
     pub fn source(&self, name: &str) -> Option<&Arc<Source>> {
         self.sources.get(name)
+    }
+
+    /// Returns the catalog that the persistent queries and views of a dialect read.
+    pub fn in_dialect(&self, dialect: Dialect) -> Self {
+        if dialect == Dialect::Postgres || !self.sources().any(|source| source.has_exact_types()) {
+            return self.clone();
+        }
+        let sources = self.sources.iter().map(|(name, source)| (Arc::clone(name), source.in_ksqldb()));
+        Self { sources: Arc::new(sources.collect()), types: self.types.clone() }
     }
 
     /// Returns a "did you mean" suffix for the error about an unknown stream or table.

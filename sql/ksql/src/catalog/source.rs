@@ -8,7 +8,7 @@ use tidemill_connect_api::LogicalType;
 use tidemill_registry_client::{RegistryClient, Side};
 use tidemill_sql_core::formats::{FormatInfo, Wrapping, debezium, registered};
 use tidemill_sql_core::schema::Schema;
-use tidemill_sql_core::schema::{Column, ROW_KEY, VIEW_KEY};
+use tidemill_sql_core::schema::{Column, ExactType, ROW_KEY, SqlType, VIEW_KEY};
 
 use crate::ast::SourceKind;
 use crate::ast::TableOrigin;
@@ -26,6 +26,8 @@ pub struct Source {
     /// The Connect types of the columns whose SQL type does not imply one, such as JSON in a `STRING`.
     pub logical_types: BTreeMap<Arc<str>, LogicalType>,
     pub origin: TableOrigin,
+    /// The declared order of the columns, if it does not start with the key as `schema` does. Otherwise empty.
+    pub column_order: Vec<Arc<str>>,
 }
 
 /// The topic of a stream or table.
@@ -99,6 +101,37 @@ pub struct TimestampColumn {
 }
 
 impl Source {
+    pub fn has_exact_types(&self) -> bool {
+        self.schema.columns.iter().any(|column| column.kind.has_exact_type())
+    }
+
+    /// Returns the source as the `ksqldb` dialect would have declared it. Its persistent queries and views read the topic
+    /// with these types.
+    pub fn in_ksqldb(self: &Arc<Self>) -> Arc<Self> {
+        if !self.has_exact_types() {
+            return Arc::clone(self);
+        }
+        let mut source = Self::clone(self);
+        let ksqldb_type = |exact: &ExactType| match exact {
+            // Only change events are rounded to the scale of their column.
+            ExactType::Numeric if !self.has_change_events() => SqlType::Double,
+            other => other.in_ksqldb(),
+        };
+        for column in &mut source.schema.columns {
+            let logical = match column.kind {
+                SqlType::JSON | SqlType::JSONB => Some(LogicalType::Json),
+                SqlType::UUID => Some(LogicalType::Uuid),
+                SqlType::TIMESTAMPTZ => Some(LogicalType::ZonedTimestamp),
+                _ => None,
+            };
+            if let Some(logical) = logical {
+                source.logical_types.insert(Arc::clone(&column.name), logical);
+            }
+            column.kind = column.kind.replacing_exact(&ksqldb_type);
+        }
+        Arc::new(source)
+    }
+
     /// Returns whether it is a materialized view.
     pub fn is_view(&self) -> bool {
         self.is_read_only && self.schema.view_key().is_some()

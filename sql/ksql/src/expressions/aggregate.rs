@@ -6,7 +6,7 @@ use smallvec::SmallVec;
 use tidemill_sql_core::schema::{Column, SqlType};
 use tidemill_sql_core::value::Value;
 
-use super::compile::compile;
+use super::compile::compile_part;
 use super::scope::{AnalysisError, Compiled, Scope};
 use crate::aggregates::{self, Aggregate, AggregateOverload};
 use crate::ast::{Expression, ExpressionKind};
@@ -55,7 +55,7 @@ fn resolved(call: &Expression, columns: &[Column]) -> Result<ResolvedAggregate, 
     };
     let scope = Scope::new(columns);
     let arguments: Vec<Compiled> =
-        arguments.iter().map(|argument| compile(argument, &scope)).collect::<Result<_, _>>()?;
+        arguments.iter().map(|argument| compile_part(argument, &scope)).collect::<Result<_, _>>()?;
     let kinds: Vec<Argument<'_>> = arguments
         .iter()
         .map(|argument| argument.kind.clone().map_or(Argument::Null, Argument::Type))

@@ -9,7 +9,7 @@ use tidemill_sql_core::value::Value;
 
 use super::aggregate::unknown_function;
 use super::cast::caster;
-use super::compile::compile;
+use super::compile::compile_part;
 use super::decimal_type::common_decimal;
 use super::scope::{AnalysisError, Compiled, FindElement, Frame, Scope};
 use crate::ast::{Expression, ExpressionKind};
@@ -51,7 +51,7 @@ fn value(argument: &Expression, scope: &Scope<'_>) -> Result<Option<Compiled>, A
         ExpressionKind::IntervalUnit(unit) => {
             Ok(Some(Compiled::constant(SqlType::String, Value::text(unit.text()))))
         }
-        _ => compile(argument, scope).map(Some),
+        _ => compile_part(argument, scope).map(Some),
     }
 }
 
@@ -89,7 +89,7 @@ fn lambda_type<'a>(
         let mut inner = scope.clone();
         let kinds = kinds.iter().cloned().map(Some);
         inner.parameters.extend(parameters.iter().map(Arc::clone).zip(kinds));
-        let compiled = compile(body, &inner)?;
+        let compiled = compile_part(body, &inner)?;
         let kind = compiled.kind.clone();
         found.replace(Some(compiled));
         kind.ok_or_else(|| {

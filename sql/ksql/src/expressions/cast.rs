@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use tidemill_sql_core::exact::{TimeZone, ValueError, parse_assigned, to_text};
 use tidemill_sql_core::schema::{SqlType, StructField};
 use tidemill_sql_core::value::{
     Decimal, DecimalError, Rounding, Value, parse_time_text, simple_text, time_text,
@@ -20,6 +21,23 @@ pub(super) fn cast(operand: Compiled, target: &SqlType) -> Result<Compiled, Anal
     let Some(kind) = &operand.kind else { return Ok(Compiled::constant(target.clone(), Value::Null)) };
     let cast = caster(kind, target)?;
     Ok(Compiled::new(target.clone(), move |frame: &Frame<'_>| cast((operand.evaluate)(frame)?)))
+}
+
+/// Converts a value to an exact type through its text.
+fn assigned(value: &Value, from: &SqlType, to: &SqlType) -> Result<Value, ValueError> {
+    let Some(text) = to_text(value, from, &TimeZone::UTC) else { return Ok(Value::Null) };
+    let parsed = parse_assigned(&text, to, &TimeZone::UTC)?;
+    // These statements do not know the session's time zone.
+    let elsewhere = TimeZone::named("Asia/Tokyo").and_then(|zone| parse_assigned(&text, to, &zone).ok());
+    if *from == SqlType::String
+        && *to == SqlType::TIMESTAMPTZ
+        && elsewhere.is_some_and(|other| other != parsed)
+    {
+        return Err(ValueError::undefined(format!(
+            "the TIMESTAMPTZ '{text}' has no time zone; add one, such as +00"
+        )));
+    }
+    Ok(parsed)
 }
 
 /// Returns the conversion from one type to another.
@@ -41,6 +59,14 @@ pub(crate) fn caster(from: &SqlType, to: &SqlType) -> Result<Caster, AnalysisErr
             caster(from_value, to_value).map_err(|_| unsupported())?,
         ),
         (SqlType::Struct(from), SqlType::Struct(to)) => structure(from, to).map_err(|_| unsupported())?,
+        // `INSERT` and key lookups give a constant the type of its column.
+        (_, SqlType::Exact(_)) => {
+            let from = from.clone();
+            let to = to.clone();
+            Arc::new(move |value| {
+                assigned(&value, &from, &to).map_err(|error| EvaluationError(error.to_string()))
+            })
+        }
         (SqlType::Struct(_) | SqlType::Map(..) | SqlType::Array(_), SqlType::String) => {
             let from = from.clone();
             Arc::new(move |value| {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tidemill_sql_core::exact;
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::Value;
 
@@ -11,12 +12,21 @@ use super::operand::compared;
 use super::scope::{AnalysisError, Compiled, Frame, Scope};
 use super::{arithmetic, call, cast, comparison, containers, decimal_type, membership};
 use crate::ast::{ComparisonOperator, Expression, ExpressionKind, LogicalOperator, WhenClause};
+use crate::functions::EvaluationError;
 
-/// Type-checks and compiles an expression.
+/// Type-checks and compiles an expression. A column alone keeps its exact type.
 ///
 /// # Errors
 /// Returns [`AnalysisError`] with ksqlDB's message text.
 pub fn compile(expression: &Expression, scope: &Scope<'_>) -> Result<Compiled, AnalysisError> {
+    match &expression.kind {
+        ExpressionKind::Column { name, .. } if let Some(column) = column(name, scope) => Ok(column),
+        _ => compile_part(expression, scope),
+    }
+}
+
+/// Compiles an operand, which has one of ksqlDB's types.
+pub(super) fn compile_part(expression: &Expression, scope: &Scope<'_>) -> Result<Compiled, AnalysisError> {
     let compiled = kind(expression, scope).map_err(|error| error.or_at(expression.span))?;
     let allocates = match expression.kind {
         ExpressionKind::Call { .. }
@@ -33,7 +43,7 @@ pub fn compile(expression: &Expression, scope: &Scope<'_>) -> Result<Compiled, A
 
 /// Compiles an expression and keeps its source for error messages.
 fn item<'a>(source: &'a Expression, scope: &Scope<'_>) -> Result<Item<'a>, AnalysisError> {
-    Ok(Item { compiled: compile(source, scope)?, source })
+    Ok(Item { compiled: compile_part(source, scope)?, source })
 }
 
 fn items<'a>(
@@ -44,7 +54,7 @@ fn items<'a>(
 }
 
 fn kind(expression: &Expression, scope: &Scope<'_>) -> Result<Compiled, AnalysisError> {
-    let part = |part: &Expression| compile(part, scope);
+    let part = |part: &Expression| compile_part(part, scope);
     Ok(match &expression.kind {
         ExpressionKind::Arithmetic { operator, left, right } => arithmetic::binary(
             *operator,
@@ -118,7 +128,8 @@ fn leaf(expression: &Expression, scope: &Scope<'_>) -> Result<Compiled, Analysis
             Compiled::constant(SqlType::String, Value::String(Arc::clone(value)))
         }
         ExpressionKind::Column { name, .. } => {
-            column(name, scope).ok_or_else(|| AnalysisError::new(format!("Unknown column {expression}.")))?
+            let unknown = || AnalysisError::new(format!("Unknown column {expression}."));
+            in_ksqldb(column(name, scope).ok_or_else(unknown)?)
         }
         ExpressionKind::LambdaParameter(name) => parameter(name, scope)
             .ok_or_else(|| AnalysisError::new(format!("Unknown lambda variable {name}.")))?,
@@ -129,6 +140,13 @@ fn leaf(expression: &Expression, scope: &Scope<'_>) -> Result<Compiled, Analysis
 fn column(name: &str, scope: &Scope<'_>) -> Option<Compiled> {
     let position = *scope.positions.get(name)?;
     Some(Compiled::part(scope.columns[position].kind.clone(), vec![position]))
+}
+
+fn in_ksqldb(column: Compiled) -> Compiled {
+    let Some(kind) = column.kind.clone().filter(SqlType::has_exact_type) else { return column };
+    Compiled::new(kind.in_ksqldb(), move |frame: &Frame<'_>| {
+        exact::in_ksqldb(&*column.look(frame)?, &kind).map_err(|error| EvaluationError(error.to_string()))
+    })
 }
 
 fn parameter(name: &str, scope: &Scope<'_>) -> Option<Compiled> {
@@ -195,10 +213,10 @@ fn branches(
     let branches = whens.iter().map(|source| {
         Ok(Branch {
             condition: condition(&source.condition)?,
-            result: compile(&source.result, scope)?,
+            result: compile_part(&source.result, scope)?,
             source,
         })
     });
     let branches = branches.collect::<Result<_, AnalysisError>>()?;
-    case(branches, default.map(|default| compile(default, scope)).transpose()?)
+    case(branches, default.map(|default| compile_part(default, scope)).transpose()?)
 }

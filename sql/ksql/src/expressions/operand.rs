@@ -3,7 +3,7 @@
 
 use tidemill_sql_core::value::Value;
 
-use super::compile::compile;
+use super::compile::compile_part;
 use super::scope::{AnalysisError, Compiled, Frame, Scope};
 use crate::ast::Expression;
 
@@ -17,10 +17,10 @@ pub(super) fn compared(
     scope: &Scope<'_>,
     compare: impl FnOnce(Operand<'_>, &Scope<'_>) -> Result<Compiled, AnalysisError>,
 ) -> Result<Compiled, AnalysisError> {
-    let compiled = compile(operand, scope)?;
+    let compiled = compile_part(operand, scope)?;
     if operand.parts().is_empty() || compiled.path.is_some() {
         // Columns, fields and literals are no more expensive than a parameter lookup.
-        return compare(&|| compile(operand, scope), scope);
+        return compare(&|| compile_part(operand, scope), scope);
     }
     let kind = compiled.kind.clone();
     let position = scope.parameters.len();

@@ -104,7 +104,7 @@ impl Parser<'_> {
         let columns = self.list(|parser| {
             let start = parser.token().span.start;
             let name = parser.name()?;
-            let kind = parser.sql_type()?;
+            let kind = parser.column_type()?;
             let constraint = parser.constraint()?;
             let span = parser.span_from(start);
             parser.check_headers(&kind, constraint.as_ref(), span)?;
@@ -255,7 +255,7 @@ impl Parser<'_> {
                 parser.advance();
             }
             let span = parser.token().span;
-            Ok((parser.name()?, parser.sql_type()?, span))
+            Ok((parser.name()?, parser.column_type()?, span))
         })?;
         Ok(Statement::AlterSource { kind, name, span, columns })
     }

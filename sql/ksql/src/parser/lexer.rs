@@ -68,6 +68,9 @@ fn scan(text: &str, ends_comment: bool) -> (Option<TokenKind>, usize) {
             // An unterminated quote becomes a symbol, which the parser rejects.
             quoted_length(text, first).map_or((Some(TokenKind::Symbol), 1), |length| (Some(kind), length))
         }
+        b'$' | b'e' | b'E' if let Some(length) = postgres_string_length(text) => {
+            (Some(TokenKind::Symbol), length)
+        }
         b'$' => variable_length(text)
             .map_or((Some(TokenKind::Symbol), 1), |length| (Some(TokenKind::Variable), length)),
         b'0'..=b'9' | b'.' => number(text),
@@ -95,6 +98,25 @@ fn quoted_length(text: &str, quote: u8) -> Option<usize> {
             return Some(end);
         }
         end += 1;
+    }
+}
+
+/// Measures `E'..'` or `$tag$..$tag$`, whose quotes and semicolons must not end the query of a view. One that is not closed
+/// takes the rest of the text.
+fn postgres_string_length(text: &str) -> Option<usize> {
+    if let Some(rest) = text.strip_prefix('$') {
+        let name = count(rest, |byte| byte.is_ascii_alphabetic() || byte == b'_');
+        let tag = text.get(..name + 2).filter(|tag| tag.ends_with('$'))?;
+        return Some(text[tag.len()..].find(tag).map_or(text.len(), |end| end + 2 * tag.len()));
+    }
+    let mut rest = text.as_bytes()[1..].strip_prefix(b"'")?;
+    loop {
+        rest = match rest {
+            [b'\\', _, after @ ..] | [b'\'', b'\'', after @ ..] => after,
+            [b'\'', after @ ..] => return Some(text.len() - after.len()),
+            [_, after @ ..] => after,
+            [] => return Some(text.len()),
+        };
     }
 }
 

@@ -9,6 +9,7 @@
 mod create;
 mod cursor;
 mod error;
+mod exact_type;
 mod expression;
 mod lexer;
 mod primary;
@@ -24,6 +25,6 @@ pub(crate) use error::line_and_column;
 pub use primary::interval_unit;
 pub use script::{continuous_queries, find_word, split_statements, token_texts};
 pub use sql_type::{COMPOSED_TYPES, PLAIN_TYPES};
-pub use statement::{COMMANDS, ParsedStatement, parse, parse_expression, parse_type};
+pub use statement::{COMMANDS, ParsedStatement, parse, parse_column_type, parse_expression, parse_type};
 pub use variables::substitute;
 pub use view::parse_duration;

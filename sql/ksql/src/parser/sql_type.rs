@@ -37,42 +37,59 @@ pub const COMPOSED_TYPES: [(&str, &str, &str); 4] = [
     ("STRUCT", "<name type, ...>", "named fields: `STRUCT(x := 5, y := 'six')`; `s->x` selects a field"),
 ];
 
+/// The names that a type may have.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum TypeNames {
+    Ksqldb,
+    AlsoPostgres,
+}
+
 impl Parser<'_> {
     pub(super) fn sql_type(&mut self) -> Parsed<SqlType> {
-        self.nested_type(0)
+        self.nested_type(0, TypeNames::Ksqldb)
     }
 
-    fn nested_type(&mut self, depth: u32) -> Parsed<SqlType> {
+    pub(super) fn column_type(&mut self) -> Parsed<SqlType> {
+        self.nested_type(0, TypeNames::AlsoPostgres)
+    }
+
+    fn nested_type(&mut self, depth: u32, names: TypeNames) -> Parsed<SqlType> {
         if depth > MAX_DEPTH {
             return Err(self.too_large());
         }
         let is_generic = self.is_after(1, "<");
         let mut kind = if is_generic && self.take("ARRAY") {
             self.expect("<")?;
-            let element = self.nested_type(depth + 1)?;
+            let element = self.nested_type(depth + 1, names)?;
             self.expect(">")?;
             SqlType::Array(Box::new(element))
         } else if is_generic && self.take("MAP") {
             self.expect("<")?;
-            let key = self.nested_type(depth + 1)?;
+            let key = self.nested_type(depth + 1, names)?;
             self.expect(",")?;
-            let value = self.nested_type(depth + 1)?;
+            let value = self.nested_type(depth + 1, names)?;
             self.expect(">")?;
             SqlType::Map(Box::new(key), Box::new(value))
         } else if is_generic && self.take("STRUCT") {
             self.expect("<")?;
-            self.struct_type(depth)?
+            self.struct_type(depth, names)?
         } else if self.is_after(1, "<>") && self.take("STRUCT") {
             self.advance();
             SqlType::Struct(Vec::new())
+        } else if names == TypeNames::AlsoPostgres
+            && let Some(kind) = self.postgres_type()?
+        {
+            kind
         } else if self.take("DECIMAL") {
             self.decimal_type()?
         } else {
             self.named_type()?
         };
-        // `INT ARRAY` is a synonym for `ARRAY<INT>`.
+        // `INT ARRAY` and `INT[]` are synonyms for `ARRAY<INT>`.
         for level in depth.. {
-            if !self.take("ARRAY") {
+            let is_array =
+                self.take("ARRAY") || (names == TypeNames::AlsoPostgres && self.take_all(&["[", "]"]));
+            if !is_array {
                 break;
             }
             if level > MAX_DEPTH {
@@ -83,10 +100,10 @@ impl Parser<'_> {
         Ok(kind)
     }
 
-    fn struct_type(&mut self, depth: u32) -> Parsed<SqlType> {
+    fn struct_type(&mut self, depth: u32, names: TypeNames) -> Parsed<SqlType> {
         let start = self.token().span;
         let fields = self.list_until(">", |parser| {
-            Ok(StructField { name: parser.name()?, kind: parser.nested_type(depth + 1)? })
+            Ok(StructField { name: parser.name()?, kind: parser.nested_type(depth + 1, names)? })
         })?;
         for (index, field) in fields.iter().enumerate() {
             if let Some(first) = fields[..index].iter().find(|first| first.name == field.name) {
@@ -99,7 +116,7 @@ impl Parser<'_> {
         Ok(SqlType::Struct(fields))
     }
 
-    fn decimal_type(&mut self) -> Parsed<SqlType> {
+    pub(super) fn decimal_type(&mut self) -> Parsed<SqlType> {
         let start = self.token().span.start;
         self.expect("(")?;
         let precision = self.count("DECIMAL(PRECISION)")?;

@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use tidemill_sql_core::suggestion::word_suggestion;
 
+use tidemill_sql_core::schema::SqlType;
+
 use super::cursor::{Parsed, Parser, TypeLookup};
 use super::error::ParseError;
 use super::lexer::TokenKind;
@@ -99,9 +101,21 @@ pub fn parse_expression(text: &str) -> Result<Expression, ParseError> {
 ///
 /// # Errors
 /// As [`parse`].
-pub fn parse_type(text: &str) -> Result<tidemill_sql_core::schema::SqlType, ParseError> {
+pub fn parse_type(text: &str) -> Result<SqlType, ParseError> {
+    whole_type(text, |parser| parser.sql_type())
+}
+
+/// Like [`parse_type`], but also accepts the types that only the `postgres` dialect has.
+///
+/// # Errors
+/// As [`parse`].
+pub fn parse_column_type(text: &str) -> Result<SqlType, ParseError> {
+    whole_type(text, |parser| parser.column_type())
+}
+
+fn whole_type(text: &str, read: fn(&mut Parser<'_>) -> Parsed<SqlType>) -> Result<SqlType, ParseError> {
     let mut parser = Parser::new(text, &|_| None);
-    let kind = parser.sql_type()?;
+    let kind = read(&mut parser)?;
     match parser.token().kind {
         TokenKind::End => Ok(kind),
         _ => Err(parser.syntax_error("", &["the end of the type"])),

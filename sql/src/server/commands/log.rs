@@ -30,7 +30,9 @@ use crate::session::{CommandDetails, Transition};
 
 /// The planner version. Since version 2, `CREATE OR REPLACE` may rebuild. Versions 3 to 6 have the plans of materialized
 /// views in their versions 1 to 4. Version 7 adds replacements, refreshes, `CASCADE` and tables without a key.
-const VERSION: u32 = 7;
+/// Version 8 adds the views and types of the `postgres` dialect.
+const VERSION: u32 = 8;
+const VERSION_OF_REPLACEMENTS: u32 = 7;
 /// The version of the other statements about views.
 const VERSION_OF_VIEWS: u32 = 6;
 /// The version of all other statements, which earlier releases can therefore read.
@@ -93,15 +95,20 @@ impl Command {
         Self { version: VERSION_OF_VIEWS, plan, ..self }
     }
 
-    /// Marks a statement that only the newest version can execute.
-    pub(crate) fn of_newest_version(self) -> Self {
+    /// Marks a statement that needs version 7.
+    pub(crate) fn of_replacement(self) -> Self {
+        Self { version: VERSION_OF_REPLACEMENTS, ..self }
+    }
+
+    /// Marks a statement that defines a view or type of the `postgres` dialect.
+    pub(crate) fn of_postgres_dialect(self) -> Self {
         Self { version: VERSION, ..self }
     }
 
     /// Creates a step of the replacement by the query `id`.
     pub(crate) fn transition(id: &str, transition: Transition) -> Self {
         let details = CommandDetails { transition: Some(transition), ..CommandDetails::default() };
-        Self { details, ..Self::new(id, Properties::new()).of_newest_version() }
+        Self { details, ..Self::new(id, Properties::new()).of_replacement() }
     }
 }
 

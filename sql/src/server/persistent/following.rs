@@ -215,6 +215,7 @@ impl<'a> Follower<'a> {
         let Some((declaration, shape)) = declaration.zip(self.shape(session, table)) else {
             return Vec::new();
         };
+        let shape = &shape.in_dialect(table.origin.dialect);
         let origin = TableOrigin { is_preset: shape.is_preset, ..table.origin };
         let retyped = (shape.is_current && origin.is_inferred).then(|| retyped(declaration, shape)).flatten();
         let is_stopped = || {

@@ -188,6 +188,8 @@ impl StatementExecutor {
                 let replaced = replacement_consequence(statement, session)
                     .map_err(|message| placed(refused(SqlError(message))))?;
                 let consequence = replaced.or(session.rebuild_consequence(statement)).or(consequence);
+                let notes = consequence.into_iter().chain(session.dialect_warning(statement, &before));
+                let consequence = notes.reduce(|one, other| format!("{one} {other}"));
                 let schemas = SchemaChanges::checked(parsed, text, session, dropped)?;
                 let new_query = new_query(&before, session);
                 if new_query.is_some() {

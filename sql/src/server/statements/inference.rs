@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tidemill_access::{Identity, Operation, Resource};
 use tidemill_client::AdminError;
+use tidemill_sql_core::Dialect;
 use tidemill_sql_core::formats::FormatError;
 use tidemill_sql_core::formats::debezium;
 use tidemill_sql_core::formats::debezium::RecordShape;
@@ -65,6 +66,22 @@ enum ScriptInferenceError {
     Statement(#[from] SqlError),
 }
 
+/// Returns the dialect of each statement of a script, which may set it.
+fn dialects_of(statements: &[ParsedStatement], session: &Session) -> Vec<Dialect> {
+    let mut properties = session.properties().clone();
+    let dialect = |parsed: &ParsedStatement| {
+        match &parsed.statement {
+            Statement::SetProperty { name, value } => {
+                drop(properties.insert(name.to_string(), value.to_string()))
+            }
+            Statement::UnsetProperty(name) => drop(properties.remove(&**name)),
+            _ => {}
+        }
+        Dialect::of(&properties)
+    };
+    statements.iter().map(dialect).collect()
+}
+
 /// Completes `CREATE` statements that declare no columns.
 pub(crate) struct ColumnInference {
     pub(crate) context: Arc<ServerContext>,
@@ -90,7 +107,8 @@ impl ColumnInference {
         let length = text.len();
         let has_no_columns = |parsed: &ParsedStatement| matches!(&parsed.statement, Statement::CreateSource(create) if create.columns.is_empty());
         let are_inferred: Vec<bool> = statements.iter().map(has_no_columns).collect();
-        for parsed in statements.iter().rev() {
+        let dialects = dialects_of(&statements, session);
+        for (parsed, dialect) in statements.iter().zip(&dialects).rev() {
             let Statement::CreateSource(create) = &parsed.statement else { continue };
             let Some(topic) = &inferred_topic(create, session) else { continue };
             self.context.access.authorize(caller, Operation::Read, Resource::Topic(topic))?;
@@ -98,6 +116,7 @@ impl ColumnInference {
                 message: format!("Cannot infer columns from topic '{topic}': {reason}"),
                 text: parsed.text.to_string(),
             })?;
+            let shape = shape.in_dialect(*dialect);
             declaration(&mut text, create, &shape.columns, &debezium::write_column_types(&shape.types));
         }
         if text.len() > length {
@@ -110,13 +129,17 @@ impl ColumnInference {
                 ScriptInferenceError::Request(error) => error,
                 ScriptInferenceError::Statement(error) => RequestError::statement(error, script),
             })?;
-        for (parsed, is_inferred) in statements.iter_mut().zip(are_inferred) {
+        for (index, parsed) in statements.iter_mut().enumerate() {
+            let is_inferred = are_inferred[index];
             if let Statement::CreateSource(create) = &mut parsed.statement {
                 let origin = self.origin(create, session, caller);
                 let is_preset = origin
                     .map_err(|message| RequestError::Statement { message, text: parsed.text.to_string() })?;
-                create.origin = is_preset
-                    .map_or_else(TableOrigin::default, |is_preset| TableOrigin { is_inferred, is_preset });
+                create.origin = is_preset.map_or_else(TableOrigin::default, |is_preset| TableOrigin {
+                    is_inferred,
+                    is_preset,
+                    dialect: dialects[index],
+                });
             }
         }
         Ok((text, statements))
@@ -176,7 +199,7 @@ impl ColumnInference {
         // The caller and the table's submitter both learn the new columns.
         let submitters = Vec::from_iter(caller.submitter().into_iter().chain(session.submitter_of(name)));
         let shape = match self.newest_shape(topic, &table.topic.value.info.name, &submitters) {
-            Ok(Some(shape)) => shape,
+            Ok(Some(shape)) => shape.in_dialect(table.origin.dialect),
             // The table is loaded again with the columns that it has.
             Ok(None) | Err(InferenceError::Format(FormatError::MissingSchema)) => {
                 return Ok(CommandDetails {
@@ -195,7 +218,7 @@ impl ColumnInference {
             }
         };
         Ok(CommandDetails {
-            origin: TableOrigin { is_inferred: true, is_preset: shape.is_preset },
+            origin: TableOrigin { is_inferred: true, is_preset: shape.is_preset, ..table.origin },
             definition: Some(redeclared(declaration, &shape, |_| true).to_string()),
             ..CommandDetails::default()
         })

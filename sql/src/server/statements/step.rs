@@ -1,11 +1,14 @@
 //! The action that a validated statement takes.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use tidemill_client::Properties;
 use tidemill_sql_core::schema::quoted;
+use tidemill_sql_ksql::ast::CreateSource;
 use tidemill_sql_ksql::ast::CreateView;
 use tidemill_sql_ksql::ast::{SourceKind, Statement};
+use tidemill_sql_ksql::catalog::Source;
 use tidemill_sql_ksql::engine::InsertedRecord;
 use tidemill_sql_ksql::expressions::AnalysisError;
 use tidemill_sql_ksql::parser::ParsedStatement;
@@ -145,28 +148,36 @@ pub(crate) fn command_of(parsed: &ParsedStatement, session: &Session, properties
     let statement = &parsed.statement;
     let mut command = Command::new(&parsed.text, with_default_guarantee(statement, session, properties));
     let is_keyless = |name: &str| session.catalog().source(name).is_some_and(|table| table.is_keyless());
-    match statement {
+    let command = match statement {
         Statement::CreateView(create) if !create.or_replace => {
             command.of_view(session.plan_of(&create.name).cloned())
         }
         Statement::CreateView(CreateView { name, .. }) | Statement::RefreshView(name) => {
-            command.of_view(session.plan_of(name).cloned()).of_newest_version()
+            command.of_view(session.plan_of(name).cloned()).of_replacement()
         }
         Statement::RefreshTable(name) => {
             command.details.definition =
                 session.definition(name).map(|definition| definition.text.to_string());
             command.details.origin =
                 session.catalog().source(name).map(|table| table.origin).unwrap_or_default();
-            command.of_newest_version()
+            command.of_replacement()
         }
         Statement::CreateSource(create) => {
             command.details.origin = create.origin;
-            if is_keyless(&create.name) { command.of_newest_version() } else { command }
+            if is_keyless(&create.name) { command.of_replacement() } else { command }
         }
-        Statement::DropSource { cascades: true, .. } => command.of_newest_version(),
+        Statement::DropSource { cascades: true, .. } => command.of_replacement(),
         Statement::DropSource { is_view: true, .. } => command.of_view(None),
         _ => command,
-    }
+    };
+    let is_exact = |source: &Arc<Source>| source.has_exact_types() || !source.origin.dialect.is_ksqldb();
+    let needs_dialect = match statement {
+        Statement::CreateSource(CreateSource { name, .. })
+        | Statement::AlterSource { name, .. }
+        | Statement::RefreshTable(name) => session.future_catalog().source(name).is_some_and(is_exact),
+        _ => command.plan.as_ref().is_some_and(|plan| !plan.settings.dialect.is_ksqldb()),
+    };
+    if needs_dialect { command.of_postgres_dialect() } else { command }
 }
 
 /// Returns the note about a view or table that `session` has replaced.

@@ -8,6 +8,7 @@ use tidemill_sql_ksql::analyzer::{TransientQuery, transient_query};
 use tidemill_sql_ksql::ast::Query;
 use tidemill_sql_ksql::engine::{AnswerRow, LoweringError, QueryError, TopicScan};
 use tidemill_sql_standard::{BatchEngine, Offsets, Ranges, Requester, SourceReader, StandardQuery};
+use tidemill_sql_views::plan_program;
 use tokio::sync::mpsc;
 
 use super::classifier::{BatchStatement, batch_message};
@@ -61,7 +62,18 @@ impl BatchQueries {
     ) -> Result<QueryOutput, QueryError> {
         let catalog = session.catalog().clone();
         let open = OpenQuery::of(request);
+        let tally = Arc::clone(&request.tally);
+        let planning_session = Arc::clone(&session);
         let requester = Requester {
+            plan_program: Box::new(move |plan, budget| {
+                plan_program(
+                    plan,
+                    planning_session.catalog(),
+                    planning_session.functions(),
+                    Arc::clone(&tally),
+                    budget,
+                )
+            }),
             functions: session.functions().clone(),
             tally: Arc::clone(&request.tally),
             client: request.client_token.clone(),

@@ -6,6 +6,7 @@
 //! JOIN, GROUP BY, HAVING or aggregates without EMIT                batch    batch
 //! a filter or an expression over a view, without EMIT              batch    batch
 //! other standard syntax that ksqlDB's grammar lacks, as `a::INT`   batch    both
+//! in the `postgres` dialect, all but plain columns and lookups      batch    batch
 //! anything else, including typos such as `==`                      ksqlDB   ksqlDB
 //! ```
 //!
@@ -16,14 +17,16 @@ use std::sync::Arc;
 
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
+use tidemill_sql_core::Dialect;
 use tidemill_sql_ksql::analyzer::{has_aggregate, has_table_function};
 use tidemill_sql_ksql::ast::{Expression, ExpressionKind, PrintTopic, Query, SelectItem, Span, Statement};
 use tidemill_sql_ksql::catalog::Catalog;
 use tidemill_sql_ksql::engine::PullRules;
 use tidemill_sql_ksql::parser::{ParsedStatement, substitute};
-use tidemill_sql_standard::{ParseError, StandardQuery};
+use tidemill_sql_standard::{ParseError, QuerySettings, StandardQuery};
 
 use super::analysis::analyze;
+use super::lookups::{is_lookup, is_plain_scan, keeps_column_order};
 use crate::server::request::{Request, RequestError};
 use crate::session::Session;
 
@@ -81,6 +84,13 @@ pub(super) fn classify(
     batch_enabled: bool,
     rules: PullRules,
 ) -> Result<ClassifiedStatement, RequestError> {
+    // A forwarded query is the scan of another server's batch query, or one of its pull queries.
+    if !session.query_settings().dialect.is_ksqldb()
+        && !request.is_forwarded()
+        && let Some(classified) = classify_postgres(request, session, batch_enabled)
+    {
+        return Ok(classified);
+    }
     let (script, statements) = match session.parsed(&request.text) {
         Ok(parsed) => parsed,
         Err(error) => {
@@ -112,13 +122,47 @@ pub(super) fn classify(
     Ok(ClassifiedStatement { kind, text, script })
 }
 
+/// Returns `None` for a statement whose result does not depend on the dialect.
+fn classify_postgres(
+    request: &Request,
+    session: &Session,
+    batch_enabled: bool,
+) -> Option<ClassifiedStatement> {
+    if let Ok((_, statements)) = session.parsed(&request.text) {
+        let [ParsedStatement { statement: Statement::Query(query), .. }] = &statements[..] else {
+            return None;
+        };
+        let source = session.catalog().source(&query.from.name);
+        let source = source.filter(|source| keeps_column_order(query, source, Dialect::Postgres));
+        if query.emit.is_some()
+            || source.is_some_and(|source| is_plain_scan(query) || is_lookup(query, source))
+        {
+            return None;
+        }
+    }
+    let script = substitute(&request.text, session.variables()).ok()?;
+    if !is_one_query_without_emit(&words(&script)) {
+        return None;
+    }
+    let parsed = StandardQuery::read(&script, session.query_settings()).map_err(|error| error.to_string());
+    let kind = match parsed {
+        Ok(query) if batch_enabled => QueryKind::Batch(Box::new(BatchStatement { query, ksql_error: None })),
+        Ok(_) => QueryKind::Rejected { sources: Vec::new(), message: NEEDS_BATCH.to_owned() },
+        Err(message) => QueryKind::Rejected { sources: Vec::new(), message },
+    };
+    Some(ClassifiedStatement { kind, text: request.text.as_str().into(), script })
+}
+
+const NEEDS_BATCH: &str =
+    "in the postgres dialect this is a batch query, and tidemill.batch.enabled is false";
+
 /// Classifies a text for which ksqlDB's parser has reported an error.
 fn classify_unparsed(script: &str, ksql_error: String) -> QueryKind {
-    let dialect = Dialect::of(script);
-    let Some(parsed) = dialect.parse_standard(script) else {
+    let syntax = Syntax::of(script);
+    let Some(parsed) = syntax.parse_standard(script) else {
         return QueryKind::Rejected { sources: Vec::new(), message: ksql_error };
     };
-    let ksql_error = (dialect == Dialect::Unknown).then_some(ksql_error);
+    let ksql_error = (syntax == Syntax::Unknown).then_some(ksql_error);
     match parsed {
         Ok(query) => QueryKind::Batch(Box::new(BatchStatement { query, ksql_error })),
         Err(error) => {
@@ -136,12 +180,11 @@ fn classify_parsed(
     catalog: &Catalog,
     rules: PullRules,
 ) -> QueryKind {
-    // A forwarded query is the scan of another server's batch query, or one of its pull queries.
     let needs_view_logic = !request.is_forwarded() && computes_over_view(&query, catalog);
     if !needs_view_logic && !exceeds_pull_query(&query, catalog, rules) {
         return QueryKind::Ksql(query);
     }
-    let message = match Dialect::of(script).parse_standard(script) {
+    let message = match Syntax::of(script).parse_standard(script) {
         Some(Ok(query)) => return QueryKind::Batch(Box::new(BatchStatement { query, ksql_error: None })),
         Some(Err(error)) => error.to_string(),
         None if needs_view_logic => "this query is not supported on a materialized view".to_owned(),
@@ -175,9 +218,9 @@ fn computes_over_view(query: &Query, catalog: &Catalog) -> bool {
     is_view && query.emit.is_none() && (query.filter.is_some() || query.select.iter().any(is_computed))
 }
 
-/// The dialect that the tokens of a text indicate.
+/// The grammar that the tokens of a text indicate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Dialect {
+enum Syntax {
     /// A query with a clause that only standard SQL has.
     Standard,
     /// A statement other than a query, a push query, or a typo that the standard parser would tolerate.
@@ -185,24 +228,34 @@ enum Dialect {
     Unknown,
 }
 
-impl Dialect {
+/// Returns the tokens of a text in upper case, with a placeholder for each number and quoted name.
+fn words(text: &str) -> Vec<String> {
+    let mut tokens = Vec::new();
+    // The tokens before an error are enough.
+    let _ = Tokenizer::new(&GenericDialect {}, text).tokenize_with_location_into_buf(&mut tokens);
+    let spelled = |token: TokenWithSpan| match token.token {
+        Token::Whitespace(_) => None,
+        Token::Word(word) if word.quote_style.is_some() => Some(String::new()),
+        Token::Number(..) => Some("0".to_owned()),
+        token => Some(token.to_string().to_uppercase()),
+    };
+    tokens.into_iter().filter_map(spelled).collect()
+}
+
+fn is_one_query_without_emit(words: &[String]) -> bool {
+    let ends_query =
+        |pair: &[String]| pair[0] == ";" || (pair[0] == "EMIT" && ["CHANGES", "FINAL"].contains(&&*pair[1]));
+    words.first().is_some_and(|word| begins_query(word)) && !words.windows(2).any(ends_query)
+}
+
+impl Syntax {
     fn of(text: &str) -> Self {
-        let mut tokens = Vec::new();
-        // The tokens before an error are enough.
-        let _ = Tokenizer::new(&GenericDialect {}, text).tokenize_with_location_into_buf(&mut tokens);
-        let spelled = |token: TokenWithSpan| match token.token {
-            Token::Whitespace(_) => None,
-            Token::Word(word) if word.quote_style.is_some() => Some(String::new()),
-            Token::Number(..) => Some("0".to_owned()),
-            token => Some(token.to_string().to_uppercase()),
-        };
-        let words: Vec<String> = tokens.into_iter().filter_map(spelled).collect();
-        let words: Vec<&str> = words.iter().map(String::as_str).collect();
-        let has = |is_meant: fn(&[&str]) -> bool| (0..words.len()).any(|start| is_meant(&words[start..]));
-        let is_query = words.first().is_some_and(|word| begins_query(word));
-        if !is_query || has(|rest| matches!(rest, ["EMIT", "CHANGES" | "FINAL", ..] | [";", _, ..])) {
+        let words = words(text);
+        if !is_one_query_without_emit(&words) {
             return Self::Ksql;
         }
+        let words: Vec<&str> = words.iter().map(String::as_str).collect();
+        let has = |is_meant: fn(&[&str]) -> bool| (0..words.len()).any(|start| is_meant(&words[start..]));
         let has_clause = has(|rest| {
             matches!(
                 rest,
@@ -230,12 +283,12 @@ impl Dialect {
         }
     }
 
-    /// Parses a text of this dialect, unless it is not meant as standard SQL.
+    /// Parses a text of this grammar, unless it is not meant as standard SQL.
     fn parse_standard(self, text: &str) -> Option<Result<StandardQuery, ParseError>> {
         if self == Self::Ksql {
             return None;
         }
-        let parsed = StandardQuery::read(text);
+        let parsed = StandardQuery::read(text, QuerySettings::default());
         let is_typo = self == Self::Unknown && matches!(parsed, Err(ParseError::Syntax(_)));
         (!is_typo).then_some(parsed)
     }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tidemill_access::{Operation, Resource};
 use tidemill_client::Properties;
+use tidemill_sql_core::Dialect;
 use tidemill_sql_ksql::analyzer::TransientQuery;
 use tidemill_sql_ksql::ast::{SourceKind, Statement};
 use tidemill_sql_ksql::catalog::Source;
@@ -13,7 +14,7 @@ use tidemill_sql_ksql::expressions::AnalysisError;
 use super::analysis::analyze;
 use super::batch::BatchQueries;
 use super::classifier::{ClassifiedStatement, QueryKind, classify};
-use super::lookups::{MAX_TEXT_BYTES, is_lookup};
+use super::lookups::{MAX_TEXT_BYTES, is_lookup, is_plain_scan, keeps_column_order};
 use super::open_queries::OpenQueries;
 use super::open_queries::{OpenQuery, QueryOutput, ResponseEnd, RowStream};
 use super::print::print_topic;
@@ -47,7 +48,9 @@ impl QueryExecutor {
         let (text, statements) = session.parsed(&request.text).ok()?;
         let [parsed] = &statements[..] else { return None };
         let Statement::Query(query) = &parsed.statement else { return None };
-        if !is_lookup(query, session.catalog().source(&query.from.name)?) {
+        let source = session.catalog().source(&query.from.name)?;
+        if !is_lookup(query, source) || !keeps_column_order(query, source, Dialect::of(session.properties()))
+        {
             return None;
         }
         if let Err(refused) =
@@ -92,6 +95,12 @@ impl QueryExecutor {
         let caller = &request.caller;
         match kind {
             QueryKind::Ksql(query) => {
+                if query.emit.is_some()
+                    && !is_plain_scan(&query)
+                    && !Dialect::of(session.properties()).is_ksqldb()
+                {
+                    request.tally.note("the expressions of a push query have ksqlDB's types and meaning; for Postgres's, read a materialized view with EMIT CHANGES");
+                }
                 access.authorize_topics(caller, Operation::Read, sources(&query), &session)?;
                 let select = SelectStatement { query: &query, text: &text, script: &script };
                 self.answer(select, &session, request).map(|rows| QueryOutput::Rows(Box::new(rows)))

@@ -8,6 +8,7 @@
 //! SELECT * or columns FROM table WHERE key = constant;     if the row, or the whole table, is on this server
 //! ```
 
+use tidemill_sql_core::Dialect;
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_ksql::ast::{ComparisonOperator, ExpressionKind, Query, SelectItem, SourceKind};
 use tidemill_sql_ksql::catalog::Source;
@@ -17,13 +18,27 @@ use super::classifier::joins_or_groups;
 /// Longer requests are parsed on the blocking pool.
 pub(super) const MAX_TEXT_BYTES: usize = 4 << 10;
 
-/// Returns whether a query selects plain columns of a table's row by its whole key.
-pub(super) fn is_lookup(query: &Query, source: &Source) -> bool {
-    let is_plain = |item: &SelectItem| match item {
+/// Returns whether a query selects columns of all rows of one source, and computes nothing.
+pub(super) fn is_plain_scan(query: &Query) -> bool {
+    query.filter.is_none() && !joins_or_groups(query) && query.select.iter().all(is_plain)
+}
+
+fn is_plain(item: &SelectItem) -> bool {
+    match item {
         SelectItem::All { .. } => true,
         SelectItem::AllFields(_) => false,
         SelectItem::Expression { expression, .. } => matches!(expression.kind, ExpressionKind::Column { .. }),
-    };
+    }
+}
+
+/// Returns whether a pull query has its columns in the order of a dialect. Its `*` starts with the key.
+pub(super) fn keeps_column_order(query: &Query, source: &Source, dialect: Dialect) -> bool {
+    let has_star = query.select.iter().any(|item| matches!(item, SelectItem::All { .. }));
+    dialect.is_ksqldb() || !has_star || source.column_order.is_empty()
+}
+
+/// Returns whether a query selects plain columns of a table's row by its whole key.
+pub(super) fn is_lookup(query: &Query, source: &Source) -> bool {
     let condition = query.filter.as_ref().map(|condition| &condition.kind);
     let Some(ExpressionKind::Comparison { operator: ComparisonOperator::Equal, left, right }) = condition
     else {

@@ -18,7 +18,7 @@ use tidemill_sql_ksql::parser::parse_expression;
 
 use super::row_function::{QueryResources, RowFunction};
 use super::template::{CompiledTemplate, placeholder, substituted, typed};
-use crate::columns::{array, arrow_type, values_as};
+use crate::columns::arrow_type;
 
 /// The most nodes of a fused template, which is compiled again for each part that joins it.
 const MAX_FUSED_NODES: usize = 64;
@@ -132,8 +132,7 @@ impl TemplateFunction {
     }
 
     pub(super) fn on_rows(&self, types: &[DataType]) -> Result<RowFunction> {
-        let is_strict = self.mode == Mode::Strict;
-        Ok(RowFunction { template: self.typed(types)?, is_strict, resources: self.resources.clone() })
+        Ok(RowFunction::of_template(self.typed(types)?, self.mode == Mode::Strict, &self.resources))
     }
 }
 
@@ -233,14 +232,7 @@ impl ScalarUDFImpl for TemplateFunction {
     }
 
     fn invoke_with_args(&self, given: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        let function = self.on_rows(&given.args.iter().map(ColumnarValue::data_type).collect::<Vec<_>>())?;
-        let mut columns = Vec::with_capacity(given.args.len());
-        for (argument, kind) in given.args.iter().zip(function.argument_types()) {
-            let rows = if matches!(argument, ColumnarValue::Scalar(_)) { 1 } else { given.number_rows };
-            columns.push(values_as(&argument.to_array(rows)?, kind)?);
-        }
-        let results = function.evaluate(&columns, given.number_rows)?;
-        Ok(ColumnarValue::Array(array(&results.iter().collect::<Vec<_>>(), &function.template.returned)?))
+        self.on_rows(&given.args.iter().map(ColumnarValue::data_type).collect::<Vec<_>>())?.invoke(&given)
     }
 }
 

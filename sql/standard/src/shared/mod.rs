@@ -21,11 +21,11 @@ mod tokens;
 mod tree;
 
 pub use function::Template;
-pub(super) use planner::register;
+pub(super) use planner::{TemplatePlanner, register};
 pub use row_function::{QueryResources, RowFunction};
 pub(super) use table::TemplateTable;
 pub(super) use tokens::with_templates;
 pub(super) use tree::Templates;
 
 /// The name of the carrier.
-const CARRIER: &str = "KSQL_EXPR";
+pub(super) const CARRIER: &str = "KSQL_EXPR";

@@ -34,17 +34,17 @@ pub(crate) fn register(
     templates: TemplateTable,
     resources: QueryResources,
 ) -> Result<()> {
-    let fallbacks = state.scalar_functions().clone();
+    let planner = TemplatePlanner::new(state, templates, resources);
     let unplanned =
         Arc::new(|_: &[_]| Err(DataFusionError::Internal("a template was not planned".to_owned())));
     let carrier =
         create_udf(&CARRIER.to_lowercase(), Vec::new(), DataType::Null, Volatility::Immutable, unplanned);
     state.register_udf(Arc::new(carrier))?;
-    state.register_expr_planner(Arc::new(TemplatePlanner { templates, fallbacks, resources }))
+    state.register_expr_planner(Arc::new(planner))
 }
 
 #[derive(Debug)]
-struct TemplatePlanner {
+pub(crate) struct TemplatePlanner {
     templates: TemplateTable,
     /// DataFusion's functions, by lower-case name.
     fallbacks: HashMap<String, Arc<ScalarUDF>>,
@@ -104,6 +104,10 @@ fn operator_template(operator: &BinaryOperator) -> Option<Expression> {
 }
 
 impl TemplatePlanner {
+    pub(crate) fn new(state: &SessionState, templates: TemplateTable, resources: QueryResources) -> Self {
+        Self { templates, fallbacks: state.scalar_functions().clone(), resources }
+    }
+
     /// Returns the call of a template, or why continuous queries do not accept its arguments.
     fn planned(
         &self,
@@ -148,12 +152,23 @@ impl TemplatePlanner {
         shallow(call, schema, &self.resources).map(Ok)
     }
 
-    fn carried(&self, arguments: &[Expr], schema: &DFSchema) -> Result<Expr> {
+    pub(crate) fn carried(&self, arguments: &[Expr], schema: &DFSchema) -> Result<Expr> {
         let unknown = || DataFusionError::Internal("a carrier has no template".to_owned());
         let [Expr::Literal(ScalarValue::Int64(Some(number)), _), arguments @ ..] = arguments else {
             return Err(unknown());
         };
-        let template = self.templates.get(*number).ok_or_else(unknown)?;
+        self.with_fallback(self.templates.get(*number).ok_or_else(unknown)?, arguments, schema)
+    }
+
+    /// Plans the call of one of ksqlDB's functions.
+    pub(crate) fn call(&self, name: &str, arguments: &[Expr], schema: &DFSchema) -> Result<Expr> {
+        let placeholders = (0..arguments.len()).map(placeholder).collect();
+        let template =
+            Expression::new(ExpressionKind::Call { function: name.into(), arguments: placeholders });
+        self.with_fallback(&template, arguments, schema)
+    }
+
+    fn with_fallback(&self, template: &Expression, arguments: &[Expr], schema: &DFSchema) -> Result<Expr> {
         let refusal = match self.planned(template, Mode::Plain, arguments, schema)? {
             Ok(planned) => return Ok(planned),
             Err(refusal) => refusal,

@@ -1,19 +1,23 @@
-//! Evaluates a template row by row. A row that fails yields null and is reported.
+//! Evaluates a function row by row. If a template fails, it yields null and is reported. If a function of the `postgres`
+//! dialect fails, so does the whole expression.
 
 use std::sync::Arc;
 
 use datafusion::common::DFSchema;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryPool};
-use datafusion::logical_expr::ExprSchemable;
 use datafusion::logical_expr::expr::ScalarFunction;
+use datafusion::logical_expr::{ColumnarValue, ExprSchemable, ScalarFunctionArgs};
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::{MAX_ROW_BYTES, Value};
 use tidemill_sql_ksql::engine::{Tally, TallyKind};
 use tidemill_sql_ksql::functions::EvaluationError;
+use tidemill_sql_postgres::CompiledCall;
 
 use super::function::TemplateFunction;
 use super::template::CompiledTemplate;
+use crate::columns::{array, values_as};
+use crate::postgres::PostgresFunction;
 
 /// The resources of the query that a function runs in.
 #[derive(Debug, Clone)]
@@ -22,36 +26,80 @@ pub struct QueryResources {
     pub tally: Arc<Tally>,
 }
 
-/// A template that is compiled for the types of its arguments.
+/// A function that is compiled for the types of its arguments.
 #[derive(Clone)]
 pub struct RowFunction {
-    pub(super) template: Arc<CompiledTemplate>,
-    /// Whether the result is null if any argument is null.
-    pub(super) is_strict: bool,
-    pub(super) resources: QueryResources,
+    body: Body,
+    argument_types: Arc<[SqlType]>,
+    resources: QueryResources,
+}
+
+#[derive(Clone)]
+enum Body {
+    Template {
+        template: Arc<CompiledTemplate>,
+        /// Whether the result is null if any argument is null.
+        is_strict: bool,
+    },
+    Postgres(Arc<CompiledCall>),
 }
 
 impl RowFunction {
-    /// Returns whether a call is that of a template.
-    pub fn is_called_by(call: &ScalarFunction) -> bool {
-        call.func.inner().downcast_ref::<TemplateFunction>().is_some()
+    pub(super) fn of_template(
+        template: Arc<CompiledTemplate>,
+        is_strict: bool,
+        resources: &QueryResources,
+    ) -> Self {
+        let argument_types = template.arguments.as_slice().into();
+        Self { body: Body::Template { template, is_strict }, argument_types, resources: resources.clone() }
     }
 
-    /// Compiles the template of a call. Returns `None` for any other function.
+    pub(crate) fn of_postgres(function: &PostgresFunction) -> Self {
+        Self {
+            body: Body::Postgres(Arc::clone(&function.compiled)),
+            argument_types: function.compiled.resolved.arguments.iter().map(SqlType::stored).collect(),
+            resources: function.resources.clone(),
+        }
+    }
+
+    /// Returns whether a call is that of a template, or from the allow list.
+    pub fn is_called_by(call: &ScalarFunction) -> bool {
+        call.func.inner().downcast_ref::<TemplateFunction>().is_some()
+            || PostgresFunction::resolved(&call.func).is_some()
+    }
+
+    /// Compiles the function of a call. Returns `None` for one of DataFusion's.
     pub fn of(call: &ScalarFunction, schema: &DFSchema) -> Result<Option<Self>> {
-        let Some(function) = call.func.inner().downcast_ref::<TemplateFunction>() else { return Ok(None) };
+        let Some(function) = call.func.inner().downcast_ref::<TemplateFunction>() else {
+            return Ok(call.func.inner().downcast_ref().map(Self::of_postgres));
+        };
         let types = call.args.iter().map(|argument| argument.get_type(schema));
         function.on_rows(&types.collect::<Result<Vec<_>>>()?).map(Some)
     }
 
     pub fn argument_types(&self) -> &[SqlType] {
-        &self.template.arguments
+        &self.argument_types
+    }
+
+    /// Evaluates a call of DataFusion.
+    pub(crate) fn invoke(&self, given: &ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let mut columns = Vec::with_capacity(given.args.len());
+        for (argument, kind) in given.args.iter().zip(self.argument_types()) {
+            let rows = if matches!(argument, ColumnarValue::Scalar(_)) { 1 } else { given.number_rows };
+            columns.push(values_as(&argument.to_array(rows)?, kind)?);
+        }
+        let results = self.evaluate(&columns, given.number_rows)?;
+        let returned = match &self.body {
+            Body::Template { template, .. } => &template.returned,
+            Body::Postgres(call) => &call.resolved.result,
+        };
+        Ok(ColumnarValue::Array(array(&results.iter().collect::<Vec<_>>(), returned)?))
     }
 
     /// Returns the result for each row. An argument has a value for each row, or one for all of them.
     ///
     /// # Errors
-    /// [`DataFusionError`] if a result is too large, or all of them exceed the memory pool.
+    /// [`DataFusionError`] if a function of the `postgres` dialect fails, a result is too large, or all of them exceed the memory pool.
     pub fn evaluate(&self, arguments: &[Vec<Value>], row_count: usize) -> Result<Vec<Value>> {
         let reservation = MemoryConsumer::new("computed values").register(&self.resources.pool);
         let mut row = Vec::with_capacity(arguments.len());
@@ -72,12 +120,18 @@ impl RowFunction {
     }
 
     fn evaluate_row(&self, row: &[Value]) -> Result<Value> {
-        if self.is_strict && row.iter().any(Value::is_null) {
+        let (template, is_strict) = match &self.body {
+            Body::Template { template, is_strict } => (template, *is_strict),
+            Body::Postgres(call) => {
+                return call.evaluate(row).map_err(|error| DataFusionError::Execution(error.to_string()));
+            }
+        };
+        if is_strict && row.iter().any(Value::is_null) {
             return Ok(Value::Null);
         }
         let report =
             |error: &EvaluationError| self.resources.tally.add(TallyKind::Failed, || error.to_string());
-        match self.template.compiled.evaluate_watched(row, &report) {
+        match template.compiled.evaluate_watched(row, &report) {
             Err(error) if error.is_too_large() => Err(DataFusionError::Execution(error.to_string())),
             outcome => Ok(outcome.inspect_err(report).unwrap_or(Value::Null)),
         }

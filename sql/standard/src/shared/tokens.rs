@@ -4,6 +4,7 @@
 use std::convert::Infallible;
 
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
+use tidemill_sql_core::Dialect;
 use tidemill_sql_ksql::ast::{Expression, ExpressionKind, Span};
 use tidemill_sql_ksql::expressions::{AnalysisError, unknown_function};
 use tidemill_sql_ksql::functions;
@@ -19,11 +20,12 @@ use super::{CARRIER, TemplateTable};
 pub(crate) fn with_templates(
     tokens: &[TokenWithSpan],
     table: &mut TemplateTable,
+    dialect: Dialect,
 ) -> Result<Vec<TokenWithSpan>, AnalysisError> {
     let mut result = Vec::with_capacity(tokens.len());
     let mut rest = tokens;
     while let [first, after @ ..] = rest {
-        let Some(call) = template_call(rest)? else {
+        let Some(call) = template_call(rest, dialect)? else {
             result.push(first.clone());
             rest = after;
             continue;
@@ -33,7 +35,7 @@ pub(crate) fn with_templates(
         result.extend([Token::make_word(CARRIER, None), Token::LParen, number].map(placed));
         for argument in call.arguments {
             result.push(placed(Token::Comma));
-            result.extend(with_templates(argument, table)?);
+            result.extend(with_templates(argument, table, dialect)?);
         }
         result.push(placed(Token::RParen));
         rest = &rest[call.token_count..];
@@ -48,7 +50,10 @@ struct TemplateCall<'a> {
 }
 
 /// Returns the call that the tokens begin with, if it needs a template.
-fn template_call(tokens: &[TokenWithSpan]) -> Result<Option<TemplateCall<'_>>, AnalysisError> {
+fn template_call(
+    tokens: &[TokenWithSpan],
+    dialect: Dialect,
+) -> Result<Option<TemplateCall<'_>>, AnalysisError> {
     let [TokenWithSpan { token: Token::Word(word), .. }, TokenWithSpan { token: Token::LParen, .. }, ..] =
         tokens
     else {
@@ -65,6 +70,10 @@ fn template_call(tokens: &[TokenWithSpan]) -> Result<Option<TemplateCall<'_>>, A
     if name == "CAST" {
         let is_as = |token: &Token| matches!(token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case("AS"));
         let Some(keyword) = find(&is_as) else { return Ok(None) };
+        // The `postgres` dialect has its own casts, except to types such as `MAP<STRING, INT>`.
+        if !dialect.is_ksqldb() && !tokens[keyword..end].iter().any(|part| part.token == Token::Lt) {
+            return Ok(None);
+        }
         let Ok(target) = parse_type(&TokenText::of(&tokens[keyword + 1..end]).text) else { return Ok(None) };
         let template = placeholder(0).cast(target);
         return Ok(Some(TemplateCall {

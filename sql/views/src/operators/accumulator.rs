@@ -24,6 +24,7 @@ use hashbrown::HashMap;
 use smallvec::SmallVec;
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::{Decimal, Rounding, Value, nulls};
+use tidemill_sql_postgres::NumericSum;
 use tidemill_sql_standard::values_as;
 
 use super::changes::Change;
@@ -119,6 +120,7 @@ impl Accumulator {
             rows = self.store(rows, order, prefix, state)?;
         }
         let result = match self.call.function {
+            Function::Sum if self.adds_numerics() => self.add_numerics(own, &rows),
             Function::Count | Function::Sum | Function::Avg => self.add_up(own, &rows),
             Function::Min | Function::Max => Ok(self.extreme(own, &rows, prefix, state)?),
             Function::Single => self.single(prefix, state)?,
@@ -134,6 +136,11 @@ impl Accumulator {
     pub(super) fn merge(&self, own: &mut Value, other: &Value) {
         *own = match (&self.call.function, own.elements(), other.elements()) {
             _ if own.is_null() => other.clone(),
+            (Function::Sum, ..) if self.adds_numerics() => {
+                let mut sum = NumericSum::of(own);
+                sum.merge(NumericSum::of(other));
+                sum.to_state()
+            }
             (Function::Min | Function::Max, ..) if !other.is_null() && self.compare(other, own).is_lt() => {
                 other.clone()
             }
@@ -262,6 +269,18 @@ impl Accumulator {
             return Ok(Value::Null);
         }
         result.ok_or_else(|| format!("the result is out of range for {}", self.call.result.kind))
+    }
+
+    /// A `numeric` is stored as text.
+    fn adds_numerics(&self) -> bool {
+        self.call.result.kind == SqlType::String
+    }
+
+    fn add_numerics(&self, own: &mut Value, rows: &[(&[Value], i64)]) -> Result<Value, String> {
+        let mut sum = NumericSum::of(own);
+        rows.iter().for_each(|(row, weight)| sum.add(&row[self.columns[0]], *weight));
+        *own = sum.to_state();
+        sum.result().map_err(|error| error.to_string())
     }
 
     /// The state is the result. The stored arguments are read only if it is retracted.

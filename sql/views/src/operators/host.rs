@@ -16,7 +16,7 @@ use bytes::Bytes;
 use tidemill_streams::{Processor, ProcessorContext, PunctuationId, PunctuationType, Record};
 
 use super::interface::{Message, Operator, Outcome, StepContext};
-use super::state::{OperatorState, PrefixCursor};
+use super::state::{OperatorState, PrefixCursor, Store};
 
 /// Each write pays for checking this many entries, which keeps the expired state within a constant factor of the rest.
 const CHECKS_PER_WRITE: usize = 2;
@@ -118,8 +118,11 @@ impl OperatorHost {
         let now_ms = context.current_system_time_ms();
         let partition = context.task_id().partition;
         let is_caught_up = context.is_caught_up();
-        let store =
-            if self.operator.is_stateful() { Some(context.key_value_store(&self.store)?) } else { None };
+        let store = if self.operator.is_stateful() {
+            Some(Store::Streams(context.key_value_store(&self.store)?))
+        } else {
+            None
+        };
         let watermark = self.watermarks.iter().copied().min().unwrap_or(i64::MIN);
         let state = OperatorState { store, now_ms, writes: 0 };
         let mut step = StepContext {

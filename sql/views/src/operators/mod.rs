@@ -19,6 +19,7 @@ mod latest;
 mod over;
 mod row_expression;
 mod sessions;
+mod single_run;
 mod small_top_n;
 mod sorted;
 mod state;
@@ -38,6 +39,7 @@ pub(crate) use host::PortMessage;
 pub(crate) use interface::Message;
 pub(crate) use interface::{ReportKind, Reporter};
 pub(crate) use latest::TOMBSTONE_RETENTION_DAYS;
+pub(crate) use single_run::SingleRun;
 pub(crate) use state::{StateEntry, StateEntrySerde, corrupt};
 
 use self::evaluator::ExpressionCompiler;
@@ -135,8 +137,14 @@ mod tests {
             fields: vec![Field { name: "BYTES".into(), kind }],
             is_append_only: true,
         };
-        let plan =
-            ViewPlan { version: 3, partitions: 1, nodes: vec![project], fields: Vec::new(), key: None };
+        let plan = ViewPlan {
+            version: 3,
+            settings: tidemill_sql_standard::QuerySettings::default(),
+            partitions: 1,
+            nodes: vec![project],
+            fields: Vec::new(),
+            key: None,
+        };
         let functions = Functions::new(&UserFunctions::default(), plan.version, Arc::default())?;
         let reporter: Reporter = Arc::new(|_, _| {});
         compile(&plan, 0, &functions, &reporter)

@@ -7,6 +7,8 @@
 //!
 //! Each operator documents its keys, and the meaning of `count` and `values` in their [`StateEntry`].
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use tidemill_sql_core::value::{Value, memory_bytes};
 use tidemill_streams::serde::{Presence, Serde, SerdeError};
@@ -88,10 +90,16 @@ pub(super) fn check_loaded(bytes: usize, operator: &str) -> Outcome {
     )))
 }
 
+pub(super) enum Store<'a> {
+    Streams(&'a mut KeyValueStore<Bytes, StateEntry>),
+    /// The state of a batch query.
+    Memory(&'a mut BTreeMap<Bytes, StateEntry>),
+}
+
 /// The store of a stateful operator.
 pub(super) struct OperatorState<'a> {
     /// `None` for a stateless operator.
-    pub(super) store: Option<&'a mut KeyValueStore<Bytes, StateEntry>>,
+    pub(super) store: Option<Store<'a>>,
     pub(super) now_ms: i64,
     /// The number of entries written so far.
     pub(super) writes: usize,
@@ -119,25 +127,36 @@ impl PrefixCursor {
     }
 }
 
-impl OperatorState<'_> {
-    fn store(&mut self) -> &mut KeyValueStore<Bytes, StateEntry> {
+impl<'a> OperatorState<'a> {
+    fn store(&mut self) -> &mut Store<'a> {
         self.store.as_mut().expect("only stateful operators use their state")
     }
 
     pub(super) fn get(&mut self, key: &[u8]) -> Outcome<Option<StateEntry>> {
-        Ok(self.store().get(&Bytes::copy_from_slice(key))?)
+        Ok(match self.store() {
+            Store::Streams(store) => store.get(&Bytes::copy_from_slice(key))?,
+            Store::Memory(entries) => entries.get(key).cloned(),
+        })
     }
 
     pub(super) fn put(&mut self, key: &[u8], entry: StateEntry) -> Outcome {
         let now_ms = self.now_ms;
         self.writes += 1;
-        Ok(self.store().put(&Bytes::copy_from_slice(key), entry, now_ms)?)
+        let key = Bytes::copy_from_slice(key);
+        match self.store() {
+            Store::Streams(store) => store.put(&key, entry, now_ms)?,
+            Store::Memory(entries) => drop(entries.insert(key, entry)),
+        }
+        Ok(())
     }
 
     /// Deletes and returns an entry. Unlike [`get`](Self::get), it does not clone it, so an update is cheaper this way.
     pub(super) fn take(&mut self, key: &[u8]) -> Outcome<Option<StateEntry>> {
         let now_ms = self.now_ms;
-        Ok(self.store().delete(&Bytes::copy_from_slice(key), now_ms)?)
+        Ok(match self.store() {
+            Store::Streams(store) => store.delete(&Bytes::copy_from_slice(key), now_ms)?,
+            Store::Memory(entries) => entries.remove(key),
+        })
     }
 
     pub(super) fn delete(&mut self, key: &[u8]) -> Outcome {
@@ -162,17 +181,16 @@ impl OperatorState<'_> {
             return Ok(page);
         }
         cursor.is_done = true;
-        let first = cursor.next.clone();
-        for found in self.store().range(&first, &cursor.last)? {
-            let found = found?;
+        self.scan(cursor.clone(), |key, entry| {
             if page.len() == cursor.page_entries || bytes >= PAGE_BYTES {
-                cursor.next = found.key;
+                cursor.next = key;
                 cursor.is_done = false;
-                break;
+            } else {
+                bytes += key.len();
+                page.push((key, entry));
             }
-            bytes += found.key.len();
-            page.push((found.key, found.value));
-        }
+            Ok(cursor.is_done)
+        })?;
         cursor.page_entries = PAGE_ENTRIES.min(cursor.page_entries * 8);
         Ok(page)
     }
@@ -180,15 +198,25 @@ impl OperatorState<'_> {
     /// Calls `visit` with each entry until it returns false.
     pub(super) fn scan(
         &mut self,
-        mut cursor: PrefixCursor,
+        cursor: PrefixCursor,
         mut visit: impl FnMut(Bytes, StateEntry) -> Outcome<bool>,
     ) -> Outcome {
-        let next = std::mem::take(&mut cursor.next);
-        let last = cursor.last;
-        for found in self.store().range(&next, &last)? {
-            let found = found?;
-            if !visit(found.key, found.value)? {
-                break;
+        let PrefixCursor { next, last, .. } = cursor;
+        match self.store() {
+            Store::Streams(store) => {
+                for found in store.range(&next, &last)? {
+                    let found = found?;
+                    if !visit(found.key, found.value)? {
+                        break;
+                    }
+                }
+            }
+            Store::Memory(entries) => {
+                for (key, entry) in entries.range(next..).take_while(|(key, _)| **key <= last) {
+                    if !visit(key.clone(), entry.clone())? {
+                        break;
+                    }
+                }
             }
         }
         Ok(())

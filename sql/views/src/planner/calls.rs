@@ -7,6 +7,7 @@ use datafusion::logical_expr::{
     Expr, ExprSchemable, SortExpr, WindowFrameBound, WindowFrameUnits, WindowFunctionDefinition,
 };
 use tidemill_sql_core::schema::SqlType;
+use tidemill_sql_standard::NUMERIC_SUM;
 use tidemill_sql_standard::{SESSION_END, SESSION_START, interval_ms, needs_order, sql_type};
 
 use super::scalars::as_type;
@@ -89,6 +90,7 @@ impl OperandColumns<'_> {
         let (function, arguments) = match name {
             "count" => (AggregateFunction::Count, None),
             "sum" if is_number => (AggregateFunction::Sum, None),
+            NUMERIC_SUM => (AggregateFunction::Sum, None),
             "avg" if is_number => (AggregateFunction::Avg, None),
             "min" | "bool_and" => (AggregateFunction::Min, None),
             "max" | "bool_or" => (AggregateFunction::Max, None),

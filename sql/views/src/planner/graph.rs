@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use datafusion::common::{Result, plan_datafusion_err};
 use tidemill_sql_core::schema::SqlType;
+use tidemill_sql_standard::QuerySettings;
 use tidemill_sql_standard::{SESSION_END, sql_type};
 
 use super::properties::{Distribution, Properties};
@@ -312,7 +313,12 @@ impl<'a> Graph<'a> {
     }
 
     /// Partitions the result by its smallest key, and keeps only the nodes that it needs.
-    pub(super) fn into_plan(mut self, mut root: NodeId, fields: Vec<Field>) -> ViewPlan {
+    pub(super) fn into_plan(
+        mut self,
+        mut root: NodeId,
+        fields: Vec<Field>,
+        settings: QuerySettings,
+    ) -> ViewPlan {
         let is_simple = |column: &usize| {
             !matches!(fields[*column].kind, SqlType::Array(_) | SqlType::Map(..) | SqlType::Struct(_))
         };
@@ -334,7 +340,8 @@ impl<'a> Graph<'a> {
             ..self.nodes[*id].clone()
         };
         ViewPlan {
-            version: ViewPlan::VERSION,
+            version: if settings.dialect.is_ksqldb() { ViewPlan::KSQLDB_VERSION } else { ViewPlan::VERSION },
+            settings,
             partitions: self.partitions,
             nodes: needed.iter().map(node).collect(),
             fields,

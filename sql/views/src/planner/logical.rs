@@ -20,8 +20,9 @@ use datafusion::optimizer::simplify_expressions::SimplifyExpressions;
 use datafusion::optimizer::{AnalyzerRule, ApplyOrder, OptimizerContext, OptimizerRule};
 use datafusion::prelude::SessionContext;
 use futures_util::FutureExt as _;
+use tidemill_sql_ksql::analyzer::SelectedColumn;
 use tidemill_sql_ksql::catalog::Catalog;
-use tidemill_sql_standard::{PlanningBudget, StandardQuery, logical_plan, source_columns, source_schema};
+use tidemill_sql_standard::{PlanningBudget, StandardQuery, plan_query, source_columns, source_schema};
 
 use super::{hidden_subquery, unsupported};
 use crate::Functions;
@@ -29,22 +30,34 @@ use crate::Functions;
 /// How often the list of rules is applied. One pass is not enough, because a rule can enable an earlier one.
 const PASSES: usize = 3;
 
+/// Returns the plan and its result columns.
 pub(super) fn plan(
     query: StandardQuery,
     catalog: &Catalog,
     functions: &Functions,
     budget: &PlanningBudget,
-) -> Result<LogicalPlan> {
+) -> Result<(LogicalPlan, Vec<SelectedColumn>)> {
     let context = SessionContext::new_with_state(functions.state.clone());
     for source in query.sources.iter().filter_map(|name| catalog.source(name)) {
         let table = EmptyTable::new(source_schema(&source_columns(source, &query)));
         context.register_table(TableReference::bare(&*source.name), Arc::new(table))?;
     }
-    let planned = logical_plan(&context, query, catalog, &functions.resources).now_or_never();
-    let plan = planned.ok_or_else(|| internal_datafusion_err!("planning does no I/O"))??;
+    let planned = plan_query(&context, query, catalog, &functions.resources, None).now_or_never();
+    let planned = planned.ok_or_else(|| internal_datafusion_err!("planning does no I/O"))??;
+    let columns = planned.columns.clone();
+    let plan = planned.into_plan()?;
     plan.apply_with_subqueries(|node| {
         node.apply_expressions(|expression| expression.apply(check_deterministic))
     })?;
+    Ok((prepare(plan, functions, budget)?, columns))
+}
+
+/// Returns a plan in the form that is translated to operators.
+pub(super) fn prepare(
+    plan: LogicalPlan,
+    functions: &Functions,
+    budget: &PlanningBudget,
+) -> Result<LogicalPlan> {
     let plan = plan.transform_up_with_subqueries(rank_distinct_on)?.data;
     optimize(TypeCoercion::new().analyze(plan, functions.state.config_options())?, budget)
 }

@@ -26,16 +26,21 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use datafusion::common::{DFSchema, DataFusionError, Result, SchemaError, plan_err};
+use datafusion::common::{DataFusionError, Result, SchemaError, plan_err};
+use datafusion::logical_expr::LogicalPlan;
+use tidemill_sql_ksql::analyzer::SelectedColumn;
 use tidemill_sql_ksql::catalog::Catalog;
-use tidemill_sql_standard::{PlanningBudget, StandardQuery, UserFunctions, selected};
+use tidemill_sql_ksql::engine::Tally;
+use tidemill_sql_standard::{
+    PlanningBudget, QuerySettings, RowProgram, StandardQuery, UserFunctions, check_unique,
+};
 
 use self::graph::Graph;
 use self::scans::Scans;
 use self::translate::Translator;
 use super::Functions;
 use super::operators::{self, Reporter};
-use super::plan::{Field, Operator, ViewPlan};
+use super::plan::{Field, NodeId, Operator, ViewPlan};
 
 /// The settings that shape a plan.
 #[derive(Debug, Clone, Default)]
@@ -49,6 +54,8 @@ pub(crate) struct ViewOptions {
     pub(crate) idle_timeout: Duration,
     pub(crate) state_ttl: Option<Duration>,
     pub(crate) emits_final: bool,
+    /// Whether a table arrives as its current rows, as it does in a batch query.
+    pub(crate) reads_snapshots: bool,
 }
 
 /// The reason why a query cannot be a view.
@@ -99,19 +106,45 @@ impl From<DataFusionError> for PlanError {
     }
 }
 
-fn result_fields(schema: &DFSchema, names: &[Arc<str>]) -> Result<Vec<Field>> {
-    if names.len() > schema.fields().len() {
-        return plan_err!(
-            "the view names {} columns, but its query has {}",
-            names.len(),
-            schema.fields().len()
-        );
+fn result_fields(mut columns: Vec<SelectedColumn>, names: &[Arc<str>]) -> Result<Vec<Field>> {
+    if names.len() > columns.len() {
+        return plan_err!("the view names {} columns, but its query has {}", names.len(), columns.len());
     }
-    let renamed = schema.fields().iter().enumerate().map(|(position, field)| {
-        field.as_ref().clone().with_name(names.get(position).map_or(field.name().as_str(), |name| name))
-    });
-    let columns = selected(&renamed.collect())?;
+    columns.iter_mut().zip(names).for_each(|(column, name)| column.name = Arc::clone(name));
+    check_unique(&columns)?;
     Ok(columns.into_iter().map(|column| Field { name: column.name, kind: column.kind }).collect())
+}
+
+/// Returns the operators of a logical plan, and the one that has its result.
+fn translate<'a>(
+    logical: &LogicalPlan,
+    mut scans: Scans<'a>,
+    functions: &'a Functions,
+    budget: &PlanningBudget,
+) -> Result<(Graph<'a>, NodeId)> {
+    // All readers of a source share one scan. The first pass finds its columns.
+    Translator::new(&mut Graph::new(functions, scans.options), &mut scans).relation(logical)?;
+    budget.check()?;
+    let mut graph = Graph::new(functions, scans.options);
+    let root = Translator::new(&mut graph, &mut scans).relation(logical)?.node;
+    Ok((graph, root))
+}
+
+/// Plans the single evaluation of a batch query.
+pub fn plan_program(
+    logical: LogicalPlan,
+    catalog: &Catalog,
+    functions: &UserFunctions,
+    tally: Arc<Tally>,
+    budget: &PlanningBudget,
+) -> Result<Box<dyn RowProgram>> {
+    let functions = Functions::new(functions, ViewPlan::VERSION, tally)?;
+    let options = ViewOptions { partitions: 1, reads_snapshots: true, ..ViewOptions::default() };
+    let logical = logical::prepare(logical, &functions, budget)?;
+    let (graph, root) = translate(&logical, Scans::new(catalog, &options, None), &functions, budget)?;
+    let fields = graph.fields(root).to_vec();
+    let plan = graph.into_plan(root, fields, QuerySettings::default());
+    Ok(Box::new(operators::SingleRun { plan, functions }))
 }
 
 /// Plans a query whose sources exist, and checks that the plan can run.
@@ -129,18 +162,15 @@ pub(crate) fn plan_view(
             word: None,
         });
     };
-    let logical = logical::plan(query, catalog, &functions, budget)?;
-    let fields = result_fields(logical.schema(), &options.column_names)?;
-    let mut scans = Scans::new(catalog, options, first_source);
-    // All readers of a source share one scan. The first pass finds its columns.
-    Translator::new(&mut Graph::new(&functions, options), &mut scans).relation(&logical)?;
-    budget.check()?;
-    let mut graph = Graph::new(&functions, options);
-    let mut root = Translator::new(&mut graph, &mut scans).relation(&logical)?.node;
+    let settings = query.settings.clone();
+    let (logical, columns) = logical::plan(query, catalog, &functions, budget)?;
+    let fields = result_fields(columns, &options.column_names)?;
+    let (mut graph, mut root) =
+        translate(&logical, Scans::new(catalog, options, Some(first_source)), &functions, budget)?;
     if options.emits_final {
         root = graph.finalize(root).map_or_else(|| plan_err!("{FINAL_WITHOUT_TIME}"), Ok)?;
     }
-    let plan = graph.into_plan(root, fields);
+    let plan = graph.into_plan(root, fields, settings);
     let reporter: Reporter = Arc::new(|_, _| {});
     for (id, node) in plan.nodes.iter().enumerate() {
         budget.check()?;

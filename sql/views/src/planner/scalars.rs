@@ -4,7 +4,7 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{Column, DFSchema, Result, ScalarValue};
 use datafusion::logical_expr::expr::Like;
 use datafusion::logical_expr::{Expr, ExprSchemable};
-use tidemill_sql_standard::{Template, arrow_type};
+use tidemill_sql_standard::{PostgresFunction, Template, arrow_type};
 
 use super::hidden_subquery::HiddenSubquery;
 use super::unsupported;
@@ -42,6 +42,14 @@ impl ColumnScope<'_> {
             Expr::Alias(alias) => self.stored(&alias.expr),
             Expr::Column(column) => self.schema.index_of_column(column).map(Scalar::Column),
             Expr::OuterReferenceColumn(_, column) => self.outer_position(column).map(Scalar::Outer),
+            // A rank is unsigned in DataFusion, but already stored as a `BIGINT`.
+            Expr::Cast(cast)
+                if let Expr::Column(column) = &*cast.expr
+                    && cast.expr.get_type(self.schema)? == DataType::UInt64
+                    && *cast.field.data_type() == DataType::Int64 =>
+            {
+                self.schema.index_of_column(column).map(Scalar::Column)
+            }
             other => self.scalar(other),
         }
     }
@@ -129,6 +137,9 @@ impl ColumnScope<'_> {
                     || unsupported("a subquery in this position", "SELECT"),
                     |(_, result)| Ok(result.clone()),
                 )
+            }
+            Expr::ScalarFunction(call) if let Some(resolved) = PostgresFunction::resolved(&call.func) => {
+                self.call(Function::Postgres(resolved.clone()), &call.args)
             }
             Expr::ScalarFunction(call) => {
                 let function = Template::of(&call.func)

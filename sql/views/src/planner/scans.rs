@@ -18,8 +18,9 @@ use crate::scalar::Scalar;
 /// The columns that a view reads from each source.
 pub(super) struct Scans<'a> {
     catalog: &'a Catalog,
-    options: &'a ViewOptions,
-    first_source: String,
+    pub(super) options: &'a ViewOptions,
+    /// The source whose first task emits constant rows. A batch query needs none.
+    first_source: Option<String>,
     columns: BTreeMap<String, BTreeSet<String>>,
 }
 
@@ -34,8 +35,12 @@ fn key_names(source: &Source) -> Vec<&str> {
 }
 
 impl<'a> Scans<'a> {
-    pub(super) fn new(catalog: &'a Catalog, options: &'a ViewOptions, first_source: String) -> Self {
+    pub(super) fn new(catalog: &'a Catalog, options: &'a ViewOptions, first_source: Option<String>) -> Self {
         Self { catalog, options, first_source, columns: BTreeMap::new() }
+    }
+
+    fn has_upserts(&self, source: &Source) -> bool {
+        source.kind == SourceKind::Table && !self.options.reads_snapshots
     }
 
     /// Adds the scan of all columns of a source that were asked for so far.
@@ -43,7 +48,7 @@ impl<'a> Scans<'a> {
         let source =
             self.catalog.source(name).ok_or_else(|| plan_datafusion_err!("'{name}' does not exist"))?;
         let needs_time = self.options.watermark_delay.or(self.options.state_ttl).is_some();
-        let mut names = if source.kind == SourceKind::Table {
+        let mut names = if self.has_upserts(source) {
             key_names(source)
         } else if needs_time {
             vec![ROWTIME]
@@ -65,10 +70,10 @@ impl<'a> Scans<'a> {
             .filter_map(|name| all.find(name))
             .map(|column| Field { name: Arc::clone(&column.name), kind: column.kind.clone() })
             .collect();
-        let upsert = UPSERT_COLUMNS.into_iter().filter(|_| source.kind == SourceKind::Table);
+        let upsert = UPSERT_COLUMNS.into_iter().filter(|_| self.has_upserts(source));
         let fields = columns
             .iter()
-            .cloned()
+            .map(|column| Field { name: Arc::clone(&column.name), kind: column.kind.stored() })
             .chain(upsert.map(|(name, kind)| Field { name: name.into(), kind }))
             .collect();
         let distribution =
@@ -84,7 +89,7 @@ impl<'a> Scans<'a> {
             .or_default()
             .extend(columns.iter().map(|name| (*name).to_owned()));
         let (scan, source) = self.scan(graph, name)?;
-        let node = if source.kind == SourceKind::Table {
+        let node = if self.has_upserts(source) {
             table(graph, scan, source)
         } else {
             self.stream(graph, scan, source)
@@ -96,9 +101,10 @@ impl<'a> Scans<'a> {
     /// Applies the watermark and the TTL to a scan whose first column is `ROWTIME`.
     fn stream(&self, graph: &mut Graph<'_>, mut node: NodeId, source: &Source) -> NodeId {
         if let Some(delay) = self.options.watermark_delay {
+            let declared = source.timestamp.as_ref().and_then(|column| source.schema.find(&column.name));
             let declared =
-                source.timestamp.as_ref().and_then(|column| position(graph.fields(node), &column.name));
-            let declared = declared.filter(|column| graph.fields(node)[*column].kind != SqlType::String);
+                declared.filter(|column| column.kind != SqlType::String && !column.kind.has_exact_type());
+            let declared = declared.and_then(|column| position(graph.fields(node), &column.name));
             let watermark = Operator::Watermark {
                 time: 0,
                 delay_ms: millis(delay),
@@ -124,10 +130,12 @@ impl<'a> Scans<'a> {
         rows: Vec<Vec<Scalar>>,
         fields: Vec<Field>,
     ) -> Result<NodeId> {
-        let (scan, _) = self.scan(graph, &self.first_source)?;
-        let properties = Properties::new(graph.properties(scan).distribution.clone(), true)
-            .with_keys((rows.len() <= 1).then(BTreeSet::new));
-        Ok(graph.add(Operator::Values { rows }, vec![scan], fields, properties))
+        let scan =
+            self.first_source.as_ref().map(|name| self.scan(graph, name)).transpose()?.map(|(scan, _)| scan);
+        let distribution =
+            scan.map_or(Distribution::Source(1), |scan| graph.properties(scan).distribution.clone());
+        let properties = Properties::new(distribution, true).with_keys((rows.len() <= 1).then(BTreeSet::new));
+        Ok(graph.add(Operator::Values { rows }, Vec::from_iter(scan), fields, properties))
     }
 }
 

@@ -14,7 +14,7 @@ const SHARED: [&str; 6] = [
     "tidemill-text",
 ];
 /// All other permitted dependencies.
-const ALLOWED: [(&str, &[&str]); 38] = [
+const ALLOWED: [(&str, &[&str]); 39] = [
     ("tidemill-access", &[]),
     ("tidemill-recovery", &[]),
     ("tidemill-text", &[]),
@@ -88,13 +88,18 @@ const ALLOWED: [(&str, &[&str]); 38] = [
             "tidemill-streams",
         ],
     ),
-    ("tidemill-sql-standard", &["tidemill-client", "tidemill-sql-core", "tidemill-sql-ksql"]),
+    ("tidemill-sql-postgres", &["tidemill-sql-core"]),
+    (
+        "tidemill-sql-standard",
+        &["tidemill-client", "tidemill-sql-core", "tidemill-sql-ksql", "tidemill-sql-postgres"],
+    ),
     (
         "tidemill-sql-views",
         &[
             "tidemill-client",
             "tidemill-sql-core",
             "tidemill-sql-ksql",
+            "tidemill-sql-postgres",
             "tidemill-sql-standard",
             "tidemill-streams",
         ],

@@ -7,6 +7,7 @@ use tidemill_connect_api::{
 };
 use tidemill_converters::{DECIMAL_PRECISION, is_union};
 
+use crate::formats::exact_rows::change_event_schema;
 use crate::schema::{SqlType, StructField, is_system};
 
 /// The precision that Confluent's converters assume for a decimal without one.
@@ -33,6 +34,7 @@ pub(in crate::formats) fn connect_schema(kind: &SqlType, name: Option<&str>) -> 
         SqlType::Date => logical(SchemaKind::Int32, DATE),
         SqlType::Time => logical(SchemaKind::Int32, TIME),
         SqlType::Timestamp => logical(SchemaKind::Int64, TIMESTAMP),
+        SqlType::Exact(exact) => change_event_schema(exact),
         SqlType::Array(element) => Schema::new(SchemaKind::Array(inner(element, ""))),
         SqlType::Map(key, value) => named(SchemaKind::Map(inner(key, "_MapKey"), inner(value, "_MapValue"))),
         SqlType::Struct(fields) => {

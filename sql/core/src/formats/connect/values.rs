@@ -19,6 +19,7 @@ pub(in crate::formats) fn connect_value(
     Ok(match (value, &schema.kind) {
         (Value::Null, _) => ConnectValue::Null,
         (Value::Boolean(value), _) => ConnectValue::Boolean(*value),
+        (Value::Double(value), SchemaKind::Float32) => ConnectValue::Float32(*value as f32),
         (Value::Integer(value) | Value::Date(value), _) => ConnectValue::Int32(*value),
         (Value::Bigint(value), _) => ConnectValue::Int64(*value),
         (Value::Double(value), _) => ConnectValue::Float64(*value),

@@ -7,7 +7,8 @@ use tidemill_converters::Decoder;
 
 use super::read::{PLACEHOLDER, has_more_digits, unavailable};
 use super::schema::{ConnectSchema, columns_of, field_name};
-use super::{COLUMN_TYPES, ColumnTypes, read_column_types};
+use super::{COLUMN_TYPES, ColumnTypes, RecordShape, read_column_types};
+use crate::Dialect;
 use crate::formats::connect::{self, Coercion, Fields, Rules};
 use crate::formats::{FormatError, FormatOptions, SchemaError, row_type};
 use crate::schema::{Column, Namespace, SqlType};
@@ -140,9 +141,16 @@ impl PrecisionCheck {
 }
 
 /// Infers the columns, key columns first, and their logical types from the schemas of keys and values.
-pub fn infer_avro_columns(key: Option<&Schema>, value: &Schema) -> (Vec<Column>, ColumnTypes) {
+pub fn infer_avro_columns(
+    key: Option<&Schema>,
+    value: &Schema,
+    dialect: Dialect,
+) -> (Vec<Column>, ColumnTypes) {
     let key = key.map(|key| ConnectSchema::of("", key)).unwrap_or_default();
-    columns_of(&key, &ConnectSchema::of("", value), |_| false)
+    let value = ConnectSchema::of("", value);
+    let (columns, types) = columns_of(&key, &value, |_| false);
+    let shape = RecordShape::new(columns, types, &value, None).in_dialect(dialect);
+    (shape.columns, shape.types)
 }
 
 /// Returns the schema of the keys or the change events that a query writes. It is that of `DEBEZIUM_JSON`.
@@ -154,7 +162,7 @@ pub(in crate::formats) fn connect_schema(
     let is_key = columns.first().is_some_and(|column| column.namespace == Namespace::Key);
     let name = if is_key { "tidemill.Key" } else { "tidemill.Value" };
     let mut row = with_debezium_names(&connect::connect_schema(
-        &connect::without_dots(&row_type(columns, options)),
+        &connect::without_dots(&row_type(options.exact_columns.as_deref().unwrap_or(columns), options)),
         Some(name),
     ));
     if let SchemaKind::Struct(fields) = &mut row.kind {

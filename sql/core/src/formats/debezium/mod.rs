@@ -8,10 +8,12 @@
 //!
 //! `schema` maps Connect schemas to SQL types and back, `read` and `write` convert values, and `column_types`
 //! handles the `COLUMN_TYPES` property. `avro` applies the same rules to `DEBEZIUM_AVRO`.
-//! `shape` describes the table that a record comes from, and `key_encoding` how its key is written.
+//! `shape` describes the table that a record comes from, `exact_types` its types in Postgres, and
+//! `key_encoding` how its key is written.
 
 mod avro;
 mod column_types;
+mod exact_types;
 mod key_encoding;
 mod read;
 mod schema;
@@ -31,8 +33,7 @@ pub use column_types::{ColumnTypes, fits, read_column_types, write_column_types}
 pub use key_encoding::{ANY_NOTATION, KeyEncoding};
 pub use read::is_unavailable;
 pub(super) use read::{rounded, temporal};
-pub(super) use schema::field_name;
-pub use schema::infer_columns;
+pub use schema::{field_name, infer_columns};
 pub use shape::RecordShape;
 pub(super) use write::zoned_text;
 
@@ -71,7 +72,7 @@ pub(super) const FORMAT: Format = Format {
         columns.iter().try_for_each(|column| (json::FORMAT.check)(&column.kind))?;
         let is_key = columns.first().is_some_and(|column| column.namespace == Namespace::Key);
         let types = read_column_types(options.properties.get(COLUMN_TYPES).map_or("", String::as_str))?;
-        let head = write::head(columns, &types, is_key);
+        let head = write::head(options.exact_columns.as_deref().unwrap_or(columns), &types, is_key);
         let zoned = columns
             .iter()
             .map(|column| types.get(&column.name) == Some(&LogicalType::ZonedTimestamp))

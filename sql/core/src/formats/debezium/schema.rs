@@ -5,17 +5,16 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value as Json, json};
-use tidemill_connect_api::{LogicalType, Schema, SchemaKind, TimeUnit};
+use tidemill_connect_api::{Field, LogicalType, Schema, SchemaKind, TimeUnit};
 
 use super::read::loses_precision;
 use super::{ColumnTypes, Payload, fits, object};
 use crate::formats::FormatError;
-use crate::schema::{Column, SqlType, StructField, is_system};
+use crate::formats::exact_rows::change_event_schema;
+use crate::schema::{Column, SqlType, StructField, UNBOUNDED_DECIMAL, is_system};
 
 /// Maximum precision of a SQL decimal.
 const MAX_DIGITS: u32 = 38;
-/// The type of a `numeric` that declares neither precision nor scale.
-pub(super) const UNBOUNDED_DECIMAL: SqlType = SqlType::Decimal { precision: MAX_DIGITS, scale: 10 };
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
@@ -24,9 +23,9 @@ pub(super) struct ConnectSchema {
     pub(super) kind: String,
     name: Option<String>,
     /// The field name in the enclosing struct.
-    field: String,
-    parameters: BTreeMap<String, String>,
-    fields: Vec<Self>,
+    pub(super) field: String,
+    pub(super) parameters: BTreeMap<String, String>,
+    pub(super) fields: Vec<Self>,
     /// The elements of an array, or the values of a map.
     #[serde(alias = "values")]
     pub(super) items: Option<Box<Self>>,
@@ -72,15 +71,19 @@ impl ConnectSchema {
 
     /// Returns whether a column of the row has a parameter.
     pub(super) fn has_column_with(&self, parameter: &str) -> bool {
-        let row = self.field("after").filter(|_| self.is_envelope()).unwrap_or(self);
-        row.fields.iter().any(|field| field.parameters.contains_key(parameter))
+        self.row().fields.iter().any(|field| field.parameters.contains_key(parameter))
+    }
+
+    /// Returns the schema of the row in a change event.
+    pub(super) fn row(&self) -> &Self {
+        self.field("after").filter(|_| self.is_envelope()).unwrap_or(self)
     }
 
     pub(super) fn is_envelope(&self) -> bool {
         self.name.as_deref().is_some_and(|name| name.ends_with("Envelope"))
     }
 
-    fn sql_type(&self) -> SqlType {
+    pub(super) fn sql_type(&self) -> SqlType {
         let items = || Box::new(self.items.as_ref().map_or(SqlType::String, |items| items.sql_type()));
         match (self.logical(), self.kind.as_str()) {
             (Some(LogicalType::Decimal), _) => self.decimal_type(),
@@ -128,13 +131,13 @@ impl ConnectSchema {
 
 /// Upper-cases names that need no quotes in Postgres, so that they need none in SQL either. Names of system
 /// columns, such as `rowtime`, keep their case.
-fn sql_name(name: &str) -> String {
+pub(super) fn sql_name(name: &str) -> String {
     let folded = name.to_ascii_uppercase();
     if name.chars().any(char::is_uppercase) || is_system(&folded) { name.to_owned() } else { folded }
 }
 
 /// The inverse of [`sql_name`].
-pub(in crate::formats) fn field_name(name: &str) -> String {
+pub fn field_name(name: &str) -> String {
     if name.bytes().any(|byte| byte.is_ascii_lowercase()) {
         name.to_owned()
     } else {
@@ -164,7 +167,7 @@ pub(super) fn columns_of(
     // Milliseconds would merge keys that differ in microseconds.
     let key_type =
         |field: &ConnectSchema| if is_too_precise(field) { SqlType::String } else { field.sql_type() };
-    let row = value.field("after").filter(|_| value.is_envelope()).unwrap_or(value);
+    let row = value.row();
     let keys = key.fields.iter().map(|field| Column::key(sql_name(&field.field), key_type(field)));
     let others = row.fields.iter().filter(|field| key.field(&field.field).is_none());
     let columns = keys.chain(others.map(|field| Column::value(sql_name(&field.field), field.sql_type())));
@@ -204,10 +207,30 @@ fn of_type(kind: &SqlType) -> Json {
         SqlType::Date => logical("int32", LogicalType::Date),
         SqlType::Time => logical("int32", LogicalType::Time(TimeUnit::Millis)),
         SqlType::Timestamp => logical("int64", LogicalType::Timestamp(TimeUnit::Millis)),
+        SqlType::Exact(exact) => written(&change_event_schema(exact)),
         SqlType::Array(element) => json!({ "type": "array", "optional": true, "items": of_type(element) }),
         SqlType::Map(_, value) => {
             json!({ "type": "map", "optional": true, "keys": { "type": "string" }, "values": of_type(value) })
         }
         SqlType::Struct(fields) => of_fields(fields.iter().map(|field| (&*field.name, &field.kind))),
     }
+}
+
+/// Returns the JSON of a scalar's schema, or of a struct of scalars.
+fn written(schema: &Schema) -> Json {
+    let kind = if schema.kind == SchemaKind::Float32 { "float" } else { schema.kind.name() };
+    let mut json = json!({ "type": kind, "optional": schema.is_optional });
+    if let Some(name) = &schema.name {
+        json["name"] = (**name).into();
+        json["version"] = 1.into();
+    }
+    if let SchemaKind::Struct(fields) = &schema.kind {
+        let field = |field: &Field| {
+            let mut json = written(&field.schema);
+            json["field"] = (*field.name).into();
+            json
+        };
+        json["fields"] = fields.iter().map(field).collect();
+    }
+    json
 }

@@ -6,17 +6,21 @@ use tidemill_converters::Decoder;
 use tidemill_registry_client::wire;
 use tidemill_registry_client::{RecordError, RegistryClient, SchemaType, Side};
 
-use super::schema::{ConnectSchema, UNBOUNDED_DECIMAL};
-use super::{ColumnTypes, Payload, infer_avro_columns, infer_columns, object};
+use super::exact_types::exact_columns;
+use super::schema::ConnectSchema;
+use super::{ColumnTypes, Payload, fits, infer_avro_columns, infer_columns, object};
+use crate::Dialect;
 use crate::formats::FormatError;
 use crate::formats::registered::{reading, with_registry};
-use crate::schema::{Column, Namespace, SqlType};
+use crate::schema::{Column, Namespace, SqlType, UNBOUNDED_DECIMAL};
 
 /// What one record says about its table.
 #[derive(Debug, Clone)]
 pub struct RecordShape {
     /// The key columns come first.
     pub columns: Vec<Column>,
+    /// The same columns in the `postgres` dialect.
+    pub exact_columns: Vec<Column>,
     pub types: ColumnTypes,
     pub is_preset: bool,
     /// Whether the table had these columns when the record was written. A repair writes its deletes with the schemas
@@ -48,13 +52,14 @@ impl RecordShape {
         let key =
             key.as_deref().map(|key| avro_decoder(registry, &Side::Key.subject(topic), key)).transpose()?;
         let schema = decoder.schema();
-        let (columns, types) = infer_avro_columns(key.as_ref().map(|(key, _)| &**key.schema()), schema);
+        let (columns, types) =
+            infer_avro_columns(key.as_ref().map(|(key, _)| &**key.schema()), schema, Dialect::Ksqldb);
         let event = tidemill_connect_api::Datum::new(schema.clone(), decoder.decode(payload)?);
         let operation = event.field("op").and_then(|operation| operation.as_text());
         Ok(Self::new(columns, types, &ConnectSchema::of("", schema), operation))
     }
 
-    fn new(
+    pub(super) fn new(
         columns: Vec<Column>,
         types: ColumnTypes,
         schema: &ConnectSchema,
@@ -62,12 +67,26 @@ impl RecordShape {
     ) -> Self {
         let has_row = !schema.is_envelope() || !matches!(operation, Some("d" | "t"));
         Self {
+            exact_columns: exact_columns(&columns, schema),
             columns,
             types,
             timestamp: 0,
             is_preset: schema.has_column_with(TYPE_PARAMETER),
             is_current: has_row && !schema.has_column_with(AS_TEXT_PARAMETER),
         }
+    }
+
+    /// Returns the shape with the types that a dialect infers.
+    pub fn in_dialect(&self, dialect: Dialect) -> Self {
+        let mut shape = self.clone();
+        if dialect == Dialect::Postgres {
+            let columns = &self.exact_columns;
+            shape.columns.clone_from(columns);
+            shape.types.retain(|name, logical| {
+                columns.iter().any(|column| column.name == *name && fits(*logical, &column.kind))
+            });
+        }
+        shape
     }
 
     pub fn has_key(&self) -> bool {

@@ -70,7 +70,8 @@ pub(super) const FORMAT: Format = Format {
 /// Returns [`SchemaError`] if Protobuf cannot represent a column's type.
 pub fn messages(columns: &[Column]) -> Result<(String, Box<dyn RowFormat>), SchemaError> {
     let options = FormatOptions::default();
-    let rows = (FORMAT.make)(columns, &options)?;
+    let rows = super::exact_rows::make(&FORMAT, columns, &options)?;
+    let columns = &super::exact_rows::as_text(columns);
     Ok((
         export(&connect_schema(&row_type(columns, &options), None), SchemaType::Protobuf, writing(&options))?
             .schema,

@@ -23,7 +23,7 @@ fn structure(kinds: &[SqlType]) -> SqlType {
 fn created(kinds: &[SqlType], nulls: &str, is_unwrapped: bool) -> Result<Box<dyn RowFormat>, String> {
     let columns: Vec<Column> = kinds.iter().map(|kind| Column::value("V", kind.clone())).collect();
     let properties = [("nullableRepresentation".to_owned(), nulls.to_owned())].into();
-    create(&FORMAT, &columns, &FormatOptions { properties, is_unwrapped, registry: None })
+    create(&FORMAT, &columns, &FormatOptions { properties, is_unwrapped, ..FormatOptions::default() })
         .map_err(|error| error.to_string())
 }
 

@@ -91,6 +91,8 @@ pub fn definition(
     info: &FormatInfo,
     wrapping: Option<Wrapping>,
 ) -> Result<SchemaDefinition, SchemaError> {
+    let as_text = super::exact_rows::as_text(columns);
+    let columns = if super::debezium::is_format(&info.name) { columns } else { &as_text };
     let definition =
         RegisteredWriter::new(super::find(&info.name)?, columns, &FormatOptions::of(info, wrapping))?
             .definition;

@@ -10,7 +10,7 @@ use futures_util::FutureExt;
 use proptest::prelude::*;
 use proptest::sample::select;
 use tidemill_sql_ksql::catalog::Catalog;
-use tidemill_sql_standard::{StandardQuery, UserFunctions, logical_plan};
+use tidemill_sql_standard::{QuerySettings, StandardQuery, UserFunctions, plan_query};
 
 use super::*;
 use crate::plan::ViewPlan;
@@ -32,10 +32,12 @@ impl PlannedExpression {
         let field = |(position, kind): (usize, _)| Field::new(position.to_string(), arrow_type(kind), true);
         let fields: Vec<Field> = KINDS.iter().enumerate().map(field).collect();
         context.register_table("\"T\"", Arc::new(EmptyTable::new(Arc::new(Schema::new(fields)))))?;
-        let query = StandardQuery::read(&format!("SELECT {text} AS x FROM t;")).unwrap();
-        let plan = logical_plan(&context, query, &Catalog::default(), &functions.resources)
+        let query =
+            StandardQuery::read(&format!("SELECT {text} AS x FROM t;"), QuerySettings::default()).unwrap();
+        let plan = plan_query(&context, query, &Catalog::default(), &functions.resources, None)
             .now_or_never()
-            .unwrap()?;
+            .unwrap()?
+            .into_plan()?;
         let plan = TypeCoercion::new().analyze(plan, functions.state.config_options())?;
         let LogicalPlan::Projection(projection) = plan else { panic!("expected a projection") };
         let expression = projection.expr[0].clone().unalias();

@@ -1,0 +1,68 @@
+//! Finds the Postgres types of captured columns, from their logical types and the parameters that the preset source adds.
+
+use std::sync::Arc;
+
+use tidemill_connect_api::{ENUM_PARAMETER, LogicalType, TYPE_PARAMETER, TimeUnit};
+
+use super::schema::{ConnectSchema, sql_name};
+use crate::schema::{Column, EnumType, ExactType, SqlType};
+
+/// The captured types that compare as text does. `text` also stands for a composite.
+const TEXT_TYPES: [&str; 4] = ["text", "varchar", "name", "bytea"];
+
+/// Gives the columns that ksqlDB's rules infer their exact types. The row describes a key column better than the key does.
+pub(super) fn exact_columns(columns: &[Column], value: &ConnectSchema) -> Vec<Column> {
+    let column = |column: &Column| {
+        let field = value.row().fields.iter().find(|field| sql_name(&field.field) == *column.name);
+        let kind = field.and_then(|field| exact_type(field, field));
+        Column { kind: kind.unwrap_or_else(|| column.kind.clone()), ..column.clone() }
+    };
+    let mut exact: Vec<Column> = columns.iter().map(column).collect();
+    // Unlike in ksqlDB, the key keeps its place among the columns.
+    exact.sort_by_key(|column| {
+        value.row().fields.iter().position(|field| sql_name(&field.field) == *column.name)
+    });
+    exact
+}
+
+/// Returns the type of a column or of its elements, or `None` if ksqlDB's type is exact.
+fn exact_type(schema: &ConnectSchema, column: &ConnectSchema) -> Option<SqlType> {
+    let declared = column.parameters.get(TYPE_PARAMETER).map_or("", |name| name.trim_end_matches("[]"));
+    let (name, modifier) = declared.split_once('(').unwrap_or((declared, ""));
+    Some(SqlType::Exact(match (schema.logical(), schema.kind.as_str()) {
+        (_, "array") => {
+            return exact_type(schema.items.as_ref()?, column)
+                .map(|element| SqlType::Array(Box::new(element)));
+        }
+        (_, "int16") => ExactType::Smallint,
+        (_, "float" | "float32") => ExactType::Real,
+        (Some(LogicalType::VariableDecimal), _) => ExactType::Numeric,
+        (Some(LogicalType::Decimal), _) if schema.sql_type() == SqlType::String => ExactType::Numeric,
+        (
+            Some(
+                LogicalType::Time(TimeUnit::Millis)
+                | LogicalType::Timestamp(TimeUnit::Millis)
+                | LogicalType::IsoDate,
+            ),
+            _,
+        ) => return None,
+        (Some(LogicalType::Time(_) | LogicalType::IsoTime), _) => ExactType::Time,
+        (Some(LogicalType::Timestamp(_) | LogicalType::IsoTimestamp), _) => ExactType::Timestamp,
+        (Some(LogicalType::ZonedTimestamp), _) => ExactType::Timestamptz,
+        (Some(LogicalType::Interval), _) => ExactType::Interval,
+        (Some(LogicalType::Uuid), _) => ExactType::Uuid,
+        (Some(LogicalType::Json), _) if name == "json" => ExactType::Json,
+        (Some(LogicalType::Json), _) => ExactType::Jsonb,
+        (Some(LogicalType::Enum), _) => ExactType::Enum(Arc::new(EnumType {
+            name: column.parameters.get(ENUM_PARAMETER).map_or("enum", String::as_str).into(),
+            labels: schema.parameters.get("allowed")?.split(',').map(Arc::from).collect(),
+        })),
+        (_, "string") => match name {
+            "numeric" => ExactType::Numeric,
+            "bpchar" => ExactType::Char(modifier.trim_end_matches(')').parse().ok()),
+            _ if name.is_empty() || TEXT_TYPES.contains(&name) => return None,
+            _ => ExactType::Opaque(name.into()),
+        },
+        _ => return None,
+    }))
+}

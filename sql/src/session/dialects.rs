@@ -1,0 +1,73 @@
+//! Queries that read exact types as ksqlDB's types, which have fewer digits.
+
+use tidemill_sql_ksql::analyzer::PersistentQuery;
+use tidemill_sql_ksql::ast::Statement;
+use tidemill_sql_ksql::expressions::AnalysisError;
+use tidemill_sql_views::View;
+
+use super::{Session, StartedQuery};
+
+const ADVICE: &str = "a materialized view in the postgres dialect keeps all digits";
+
+/// Returns whether a query reads its sources with their declared types.
+pub(super) fn is_postgres_view(query: &PersistentQuery) -> bool {
+    View::of(&query.plan).is_some_and(|view| !view.plan.settings.dialect.is_ksqldb())
+}
+
+impl Session {
+    /// Rejects a query that would merge the rows of a source, or write rounded values to exact columns.
+    pub(super) fn check_exact_types(&self, query: &PersistentQuery) -> Result<(), AnalysisError> {
+        let sources = query.sources.iter().filter_map(|name| self.catalog.source(name));
+        for source in sources.filter(|_| !is_postgres_view(query)) {
+            if source.schema.key().any(|key| key.kind.is_rounded_in_ksqldb()) {
+                let message = format!(
+                    "ksqlDB's types would round the key of {}, and merge its rows; {ADVICE}",
+                    source.name
+                );
+                return Err(AnalysisError::new(message));
+            }
+        }
+        let sink = self.catalog.source(&query.sink.name).filter(|sink| !sink.is_view());
+        match sink
+            .and_then(|sink| sink.schema.columns.iter().find(|column| column.kind.is_rounded_in_ksqldb()))
+        {
+            Some(column) => Err(AnalysisError::new(format!(
+                "ksqlDB's types would round the values of {}.{}; {ADVICE}",
+                query.sink.name, column.name
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the warning about the query that a statement has started, if its dialect loses digits or has changed.
+    pub(crate) fn dialect_warning(&self, statement: &Statement, before: &Self) -> Option<String> {
+        let name = match statement {
+            Statement::CreateView(create) => &create.name,
+            Statement::CreateSourceAs(create) => &create.name,
+            Statement::InsertInto { target, .. } => target,
+            _ => return None,
+        };
+        let (_, started) = self.newest_query(name)?;
+        let changed = (before.plan_of(name).is_some() && before.settings_of(name) != self.settings_of(name))
+            .then(|| {
+                format!(
+                    "{name} now has this session's dialect and time zone, which differ from its earlier ones."
+                )
+            });
+        let rounded = self.rounded_columns(started);
+        let rounded =
+            (!rounded.is_empty()).then(|| format!("ksqlDB's types round {}; {ADVICE}.", rounded.join(", ")));
+        changed.into_iter().chain(rounded).reduce(|one, other| format!("{one} {other}"))
+    }
+
+    fn rounded_columns(&self, started: &StartedQuery) -> Vec<String> {
+        let sources = started.query.sources.iter().filter_map(|name| self.catalog.source(name));
+        let mut names = Vec::new();
+        for source in sources.filter(|_| !is_postgres_view(&started.query)) {
+            let rounded = source.schema.value().filter(|column| column.kind.is_rounded_in_ksqldb());
+            let read = rounded.filter(|column| started.reads_column(&source.name, &column.name));
+            names.extend(read.map(|column| format!("{}.{}", source.name, column.name)));
+        }
+        names
+    }
+}

@@ -1,0 +1,41 @@
+//! Builds DataFusion's logical plan of a query in the `postgres` dialect (docs/decisions/0034-postgres-dialect.md).
+//!
+//! Names and types are resolved by Postgres's rules. Each operator, function and cast becomes a call from the allow list in
+//! `tidemill-sql-postgres`, and DataFusion only compares, groups and sorts values whose stored form allows that. Whatever
+//! is not handled here is rejected by name and position.
+//!
+//! * `parser` reads the text. `binder` holds the state of one query, and `scope` the names that are visible.
+//! * Relations: `query`, `select`, `grouping`, `from` and `joins`.
+//! * Expressions: `expressions`, `comparisons`, `casts`, `subqueries`, `calls`, `special_calls`, `aggregates`, `sums`
+//!   and `windows`. `typed` converts
+//!   them between types, `column_names` names them, and `foreign` calls the functions that Postgres does not have.
+//! * `function` and `numeric_sum` are the adapters for DataFusion.
+
+mod aggregates;
+mod binder;
+mod calls;
+mod casts;
+mod column_names;
+mod comparisons;
+mod expressions;
+mod foreign;
+mod from;
+mod function;
+mod grouping;
+mod joins;
+mod numeric_sum;
+mod parser;
+mod query;
+mod scope;
+mod select;
+mod special_calls;
+mod subqueries;
+mod sums;
+mod typed;
+mod windows;
+
+pub(crate) use binder::{Environment, bind};
+pub use function::PostgresFunction;
+pub use numeric_sum::NUMERIC_SUM;
+pub(crate) use numeric_sum::numeric_sum;
+pub(crate) use parser::{Grammar, with_postgres_tokens};
