@@ -1,12 +1,15 @@
 """Starts Postgres, a broker and SQL servers, and connects to them."""
 
 import functools
+import os
+import tarfile
 import uuid
 from contextlib import contextmanager
 
 import psycopg
 from confluent_kafka import Producer
 
+from system.support.checks import require
 from system.support.commands import output_of
 from system.support.files import TIDEMILL
 from system.support.ports import free_port
@@ -85,3 +88,19 @@ class Deployment(ServerGroup):
         ]
         self.sql = self.servers[0]
         self.producer = Producer({"bootstrap.servers": bootstrap, "enable.idempotence": True, "log_level": 0})
+
+    def store(self, path):
+        """Stops the servers, and archives the broker's directory."""
+        self.sql.stop()
+        self.broker.stop()
+        with tarfile.open(path, "x:gz") as archive:
+            archive.add(self.directory / "log", "log")
+
+
+def fixtures(folder, write):
+    """Returns the stored directories in a folder, after it has added the one that WRITE_FIXTURE names."""
+    if name := os.environ.get("WRITE_FIXTURE"):
+        write(folder / f"{name}.tar.gz")
+    found = sorted(folder.glob("*.tar.gz"))
+    require(found, f"{folder} has no fixtures")
+    return found

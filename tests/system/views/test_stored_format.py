@@ -3,13 +3,11 @@
 WRITE_FIXTURE=NAME writes stored/NAME.tar.gz with the current binary. An existing file records an earlier version and is never replaced.
 """
 
-import os
-import tarfile
 import unittest
 from pathlib import Path
 
 from system.support.checks import eventually, require
-from system.views.deployment import Deployment, postgres
+from system.views.deployment import Deployment, fixtures, postgres
 from system.views.oracle import Source, differences
 
 STORED = Path(__file__).with_name("stored")
@@ -61,17 +59,10 @@ class StoredFormat(unittest.TestCase):
             for name, query in (QUERIES | STREAM_QUERIES).items():
                 deployment.sql.execute(f"CREATE MATERIALIZED VIEW {name} AS {query}")
             self.assertEqual(differences(deployment, database, QUERIES | STREAM_RESULTS), [])
-            deployment.sql.stop()
-            deployment.broker.stop()
-            with tarfile.open(path, "x:gz") as archive:
-                archive.add(deployment.directory / "log", "log")
+            deployment.store(path)
 
     def test_stored_views_retract_their_stored_rows(self):
-        if name := os.environ.get("WRITE_FIXTURE"):
-            self.write(STORED / f"{name}.tar.gz")
-        fixtures = sorted(STORED.glob("*.tar.gz"))
-        self.assertTrue(fixtures)
-        for fixture in fixtures:
+        for fixture in fixtures(STORED, self.write):
             with self.subTest(fixture.name), postgres() as database, Deployment(stored=fixture) as deployment:
                 source, events = (declare(deployment, database, is_declared=True) for declare in (table, stream))
                 queries = QUERIES if fixture.name == "views-1.tar.gz" else QUERIES | STREAM_RESULTS

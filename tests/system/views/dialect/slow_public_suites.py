@@ -23,7 +23,7 @@ MAX_ROWS = 2_000
 REGRESSION_FILES = ["join", "subselect", "aggregates", "window", "jsonb", "timestamp", "timestamptz"]
 CREATE_TABLE = re.compile(r"create\s+(?:temp(?:orary)?\s+)?table\s+(\w+)(.*?)(?:append only.*)?$", re.IGNORECASE | re.DOTALL)
 CREATE_VIEW = re.compile(r"create\s+(?:materialized\s+|temp\s+)?view\s+(\w+)\s*(\([^)]*\))?\s*as\b(.*)", re.IGNORECASE | re.DOTALL)
-TIE_DEPENDENT = re.compile(r"\b(row_number|lag|lead|first_value|last_value)\(", re.IGNORECASE)
+TIE_DEPENDENT = re.compile(r"\b(row_number|lag|lead|first_value|last_value)\(|array_agg\(\w+\)|from \w+ limit", re.IGNORECASE)
 # The result depends on the time, on Postgres's catalog, or on chance.
 UNREPEATABLE = re.compile(r"\bnow\b|current_|localtime|today|tomorrow|yesterday|random|\bpg_|information_schema|\binto\b|nextval", re.IGNORECASE)
 
@@ -113,7 +113,7 @@ class Suite:
             verdicts = pipeline.verdicts
             print(verdicts.report())
             print(f"{title}: {len(queries)} queries, {len(verdicts.rejected)} rejected, {len(verdicts.different)} differ")
-            # These functions depend on the order of rows that tie, so their differences are only reported.
+            # These constructs depend on an order that the query leaves open, so their differences are only reported.
             different = [query for query in verdicts.different if not TIE_DEPENDENT.search(query)]
             require(not different, f"{len(different)} queries differ")
 

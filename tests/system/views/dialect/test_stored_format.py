@@ -4,13 +4,11 @@ WRITE_FIXTURE=NAME writes stored/NAME.tar.gz with the current binary. An existin
 """
 
 import json
-import os
-import tarfile
 import unittest
 from pathlib import Path
 
 from system.support.checks import eventually
-from system.views.deployment import Deployment, postgres
+from system.views.deployment import Deployment, fixtures, postgres
 from system.views.dialect.comparison import OPTIONS, require_same, result_of
 from system.views.oracle import await_idle
 
@@ -52,17 +50,10 @@ class StoredFormat(unittest.TestCase):
             for name, query in QUERIES.items():
                 deployment.sql.execute(f"CREATE MATERIALIZED VIEW {name} AS {query}")
             check(deployment, database)
-            deployment.sql.stop()
-            deployment.broker.stop()
-            with tarfile.open(path, "x:gz") as archive:
-                archive.add(deployment.directory / "log", "log")
+            deployment.store(path)
 
     def test_stored_views_retract_their_stored_rows(self):
-        if name := os.environ.get("WRITE_FIXTURE"):
-            self.write(STORED / f"{name}.tar.gz")
-        fixtures = sorted(STORED.glob("*.tar.gz"))
-        self.assertTrue(fixtures)
-        for fixture in fixtures:
+        for fixture in fixtures(STORED, self.write):
             with self.subTest(fixture.name), postgres() as database, Deployment(options=OPTIONS, stored=fixture) as deployment:
                 database.execute(f"CREATE TABLE t ({COLUMNS}); {INSERT}")
                 check(deployment, database)
