@@ -110,7 +110,7 @@ pub(crate) fn format(number: &Numeric, template: &str, max_digits: Option<usize>
     let text = rounded.to_string();
     let (whole, fraction) =
         text.trim_start_matches('-').split_once('.').unwrap_or((text.trim_start_matches('-'), ""));
-    if scale == 0 && !fraction_positions.is_empty() {
+    if scale == 0 && !fraction_positions.is_empty() && whole.len() <= whole_positions.len() {
         template.parts.retain(|part| *part != Part::Point);
     }
     let has_point = template.parts.contains(&Part::Point);
