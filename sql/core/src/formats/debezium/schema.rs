@@ -136,7 +136,7 @@ pub(super) fn sql_name(name: &str) -> String {
     if name.chars().any(char::is_uppercase) || is_system(&folded) { name.to_owned() } else { folded }
 }
 
-/// The inverse of [`sql_name`].
+/// The inverse of `sql_name`.
 pub fn field_name(name: &str) -> String {
     if name.bytes().any(|byte| byte.is_ascii_lowercase()) {
         name.to_owned()
