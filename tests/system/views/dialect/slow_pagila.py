@@ -36,7 +36,7 @@ class Pagila(unittest.TestCase):
         with postgres() as database:
             folder = checkout("PAGILA", "devrimgunduz/pagila", "e25101aa4f91744aefa30b5fee59fa4302e26b84")
             files = [f"--file={folder / name}" for name in ["pagila-schema.sql", "pagila-data.sql"]]
-            output_of("psql", "--quiet", "--set=ON_ERROR_STOP=1", database.info.dsn, *files)
+            output_of("psql", "--quiet", "--set=ON_ERROR_STOP=1", f"postgres://postgres@127.0.0.1:{database.info.port}/{database.info.dbname}", *files)
             for (table,) in database.execute("SELECT tablename FROM pg_tables WHERE schemaname = 'public' AND tablename <> ALL(%s)", [TABLES]).fetchall():
                 database.execute(f"DROP TABLE IF EXISTS {table} CASCADE")
             delete_indexes(search_address(), "pagila_")
