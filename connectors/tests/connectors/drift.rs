@@ -95,6 +95,23 @@ fn an_unlogged_table_is_reported_and_copied_once_it_is_logged_again() {
 }
 
 #[test]
+fn the_warning_about_an_uncaptured_table_has_its_current_cause() {
+    let sql = format!("{TABLE}; CREATE PUBLICATION listed FOR TABLE t");
+    let config = json!({ "publication.autocreate.mode": "disabled", "publication.name": "listed" });
+    let copy = DatabaseCopy::start(&sql, "SELECT", &config);
+    copy.wait_until_equal(&["t"]);
+    let Source { server, connect } = &copy.0;
+    server.query("ALTER PUBLICATION listed DROP TABLE t");
+    connect.wait_for_status("db", "RUNNING", "it is no longer in the publication");
+    server.query("ALTER TABLE t SET UNLOGGED");
+    connect.wait_for_status("db", "RUNNING", "it is unlogged");
+    server.query("ALTER TABLE t SET LOGGED");
+    connect.wait_for_status("db", "RUNNING", "it is no longer in the publication");
+    server.query("DELETE FROM t WHERE id < 5; ALTER PUBLICATION listed ADD TABLE t");
+    copy.wait_until_equal(&["t"]);
+}
+
+#[test]
 fn the_presets_follow_changes_that_are_undone_before_the_next_check() {
     let sql = format!(
         "{TABLE}; CREATE TYPE pair AS (x int, y int); CREATE TABLE pairs (id int PRIMARY KEY, p pair); INSERT INTO pairs VALUES (1, (1, 2))"

@@ -57,6 +57,24 @@ pub(super) enum UncapturedReason {
     Partitioning,
 }
 
+impl UncapturedReason {
+    const ALL: [Self; 3] = [Self::Unlogged, Self::Unpublished, Self::Partitioning];
+
+    /// Returns the reason that has the text `cause`.
+    pub(super) fn of_cause(cause: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|reason| reason.cause() == cause)
+    }
+
+    /// Returns the text for the warning about the table.
+    pub(super) fn cause(self) -> &'static str {
+        match self {
+            Self::Unlogged => "it is unlogged, so its changes are not captured",
+            Self::Unpublished => "it is no longer in the publication",
+            Self::Partitioning => "its changes now go to the topic of another table of its partition tree",
+        }
+    }
+}
+
 pub(super) struct ObservedTable {
     pub(super) fingerprint: Arc<Fingerprint>,
     pub(super) verdict: DriftVerdict,

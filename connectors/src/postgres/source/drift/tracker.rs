@@ -256,22 +256,24 @@ impl DriftTracker {
             return self.forget(name);
         }
         let was_captured = table.fingerprint.take().is_some();
-        let cause = match reason {
+        let reported = table.drift.as_ref().and_then(|drift| UncapturedReason::of_cause(&drift.cause));
+        let reason = match reason {
             None if table.is_gone => return,
             None => {
                 table.is_gone = true;
                 return self.note(name, "it was dropped or renamed", RepairMethod::None);
             }
+            // The reason can change. A check that races with DDL can also have a wrong one, because
+            // `pg_publication_tables` does not read the snapshot of its transaction.
+            Some(reason) if reported.is_some_and(|reported| reported != reason) && !table.is_repairing() => {
+                reason
+            }
             Some(_) if !was_captured && table.drift.is_some() => return,
             // Postgres also describes a partition whose changes it publishes through the root.
             Some(UncapturedReason::Partitioning) if !was_captured => return self.forget(name),
-            Some(UncapturedReason::Unlogged) => "it is unlogged, so its changes are not captured",
-            Some(UncapturedReason::Unpublished) => "it is no longer in the publication",
-            Some(UncapturedReason::Partitioning) => {
-                "its changes now go to the topic of another table of its partition tree"
-            }
+            Some(reason) => reason,
         };
-        self.set_drift(name, cause, RepairStage::Reported);
+        self.set_drift(name, reason.cause(), RepairStage::Reported);
     }
 
     pub(super) fn note_loss(&mut self, table: TableName, message: String) {
