@@ -163,7 +163,8 @@ impl Session {
     /// [`SqlError`] for the first statement that fails. Earlier statements stay applied.
     pub fn execute(&mut self, text: &str) -> Result<Vec<ExecutedStatement>, SqlError> {
         let (text, statements) = self.parsed(text)?;
-        let (text, statements) = self.with_inferred_columns(text, statements, &|_| Ok::<_, SqlError>(()))?;
+        let (text, statements) =
+            self.with_inferred_columns(text, statements, &|_| self.properties(), &|_| Ok::<_, SqlError>(()))?;
         statements.iter().map(|parsed| self.execute_checked(parsed, &text)).collect()
     }
 

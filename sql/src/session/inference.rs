@@ -3,6 +3,7 @@
 //! The columns are written into the statement before it is stored, so that replaying it needs no registry and gives
 //! the same source however the schema has evolved.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tidemill_converters::{ADDITIONAL_PROPERTIES, Decoder};
@@ -109,14 +110,16 @@ fn has_additional_properties(name: &str, kind: &SqlType) -> bool {
 }
 
 impl Session {
-    /// Completes the `CREATE` statements of a script. `permit` is asked before the schemas of a statement are read.
+    /// Completes the `CREATE` statements of a script. `properties_at` returns the properties for the statement of an
+    /// index. `permit` is asked before the schemas of a statement are read.
     ///
     /// # Errors
     /// The error of `permit`, or [`SqlError`] if a schema is missing or unusable.
-    pub(crate) fn with_inferred_columns<E: From<SqlError>>(
+    pub(crate) fn with_inferred_columns<'a, E: From<SqlError>>(
         &self,
         mut text: String,
         mut statements: Vec<ParsedStatement>,
+        properties_at: &dyn Fn(usize) -> &'a BTreeMap<String, String>,
         permit: &dyn Fn(&CreateSource) -> Result<(), E>,
     ) -> Result<(String, Vec<ParsedStatement>), E> {
         // A statement may read a topic whose schema an earlier one has yet to register.
@@ -124,9 +127,11 @@ impl Session {
         let mut executed = 0;
         for index in 0..statements.len() {
             let Statement::CreateSource(create) = &statements[index].statement else { continue };
-            for earlier in &statements[executed..index] {
+            for (position, earlier) in statements.iter().enumerate().take(index).skip(executed) {
+                scratch = scratch.with_properties(properties_at(position));
                 scratch.preview(earlier);
             }
+            scratch = scratch.with_properties(properties_at(index));
             executed = index;
             check_additional_properties(create)
                 .map_err(|error| SqlError::in_text(&error, &text, &statements[index].text))?;
@@ -145,19 +150,13 @@ impl Session {
 
     /// Applies a statement that affects later inference. Errors are reported when it is executed.
     fn preview(&mut self, parsed: &ParsedStatement) {
-        match &parsed.statement {
-            Statement::SetProperty { name, value } => {
-                let mut properties = self.properties().clone();
-                properties.insert(name.to_string(), value.to_string());
-                *self = self.clone().with_properties(&properties);
-            }
-            // Without a registry, nothing is inferred.
+        let changes_sources = matches!(
+            parsed.statement,
             Statement::CreateSource(_) | Statement::CreateSourceAs(_) | Statement::DropSource { .. }
-                if self.defaults.registry.is_some() =>
-            {
-                drop(self.statement(parsed));
-            }
-            _ => {}
+        );
+        // Without a registry, nothing is inferred.
+        if changes_sources && self.defaults.registry.is_some() {
+            drop(self.statement(parsed));
         }
     }
 

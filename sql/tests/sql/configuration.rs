@@ -26,6 +26,20 @@ fn exactly_once_without_the_streams_prefix_keeps_aborted_records_out_of_every_ki
 }
 
 #[test]
+fn column_inference_follows_set_and_unset_in_a_script() {
+    const FORMAT: &str = "ksql.persistence.default.format.value";
+    let cluster = Cluster::start();
+    let registry = cluster.registry("127.0.0.1:0");
+    let server = cluster.server_with("a", &[(FORMAT, "AVRO"), ("ksql.schema.registry.url", registry.url())]);
+    server.execute("CREATE STREAM first (x INT) WITH (kafka_topic='t', partitions=1);");
+    server.execute(&format!(
+        "SET '{FORMAT}'='JSON'; UNSET '{FORMAT}'; CREATE STREAM second WITH (kafka_topic='t');"
+    ));
+    server.execute("INSERT INTO first VALUES (1);");
+    server.expect("SELECT x FROM second;", &json!([[1]]));
+}
+
+#[test]
 fn a_property_without_effect_is_named_in_the_response_and_not_shown() {
     let cluster = Cluster::start();
     let properties = json!({ "ksql.query.pull.table.scan.enable": false });

@@ -31,7 +31,6 @@ use crate::server::commands::status::status_of;
 use crate::server::context::ServerContext;
 use crate::server::describe::describer::Describer;
 use crate::server::disclosure::Disclosure;
-use crate::server::keys::full_name;
 use crate::server::persistent::registry::PersistentQueries;
 use crate::server::request::{Request, RequestError};
 use crate::session::{ExecutedStatement, Session, StartedQuery};
@@ -69,23 +68,19 @@ impl StatementExecutor {
             .with_partition_counts(partition_counts(&self.context))
             .with_client(request.client_token.clone());
         let mut properties = self.commands.properties(&request.properties);
+        let server_wide = self.commands.current();
         let (text, statements) = self
             .inference
-            .parsed(&request.text, &session, &request.caller)
+            .parsed(&request.text, &session, server_wide.properties(), &request.caller)
             .map_err(|error| error.with_hint(session.view_hint(&request.text)))?;
         let mut warnings = request.warnings.clone();
         let mut steps = Vec::with_capacity(statements.len());
         for parsed in statements {
             match &parsed.statement {
-                Statement::SetProperty { name, value } => {
-                    let set = settings::set(&mut properties, name, value);
+                Statement::SetProperty { .. } | Statement::UnsetProperty(_) => {
+                    let set = settings::apply(&mut properties, &parsed.statement, server_wide.properties());
                     warnings.extend(set.map_err(|error| error.at(parsed.subject, &text, &parsed.text))?);
-                }
-                Statement::UnsetProperty(name) => {
-                    let name = full_name(name);
-                    properties.remove(&name);
-                    // Restores the server-wide value.
-                    properties.extend(self.commands.properties(&BTreeMap::new()).remove_entry(&name));
+                    session = session.with_properties(&properties);
                 }
                 _ => {
                     for parsed in session.cascade(&parsed).into_iter().chain([parsed]) {
@@ -112,10 +107,8 @@ impl StatementExecutor {
                         warnings.extend(session.insert_warning.take().filter(|new| !warnings.contains(new)));
                         steps.push((parsed, step));
                     }
-                    continue;
                 }
             }
-            session = session.with_properties(&properties);
         }
         if self.context.is_headless() && session.rebuilds().next().is_some() {
             let message = "a headless server (ksql.queries.file) does not support rebuilds, which would rerun at each start";

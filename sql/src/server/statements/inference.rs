@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidemill_access::{Identity, Operation, Resource};
-use tidemill_client::AdminError;
+use tidemill_client::{AdminError, Properties};
 use tidemill_sql_core::Dialect;
 use tidemill_sql_core::formats::FormatError;
 use tidemill_sql_core::formats::debezium;
@@ -18,6 +18,7 @@ use tidemill_sql_ksql::engine::SqlError;
 use tidemill_sql_ksql::parser::ParsedStatement;
 
 use super::schema_access::authorize_schemas;
+use super::settings;
 use crate::server::access::Caller;
 use crate::server::context::ServerContext;
 use crate::server::range_reader::RangeReader;
@@ -66,20 +67,20 @@ enum ScriptInferenceError {
     Statement(#[from] SqlError),
 }
 
-/// Returns the dialect of each statement of a script, which may set it.
-fn dialects_of(statements: &[ParsedStatement], session: &Session) -> Vec<Dialect> {
+/// Returns `session` with the properties of each statement of a script, which may change them.
+fn sessions_of(statements: &[ParsedStatement], session: &Session, server_wide: &Properties) -> Vec<Session> {
     let mut properties = session.properties().clone();
-    let dialect = |parsed: &ParsedStatement| {
-        match &parsed.statement {
-            Statement::SetProperty { name, value } => {
-                drop(properties.insert(name.to_string(), value.to_string()))
-            }
-            Statement::UnsetProperty(name) => drop(properties.remove(&**name)),
-            _ => {}
+    let mut current = session.clone();
+    let mut sessions = Vec::with_capacity(statements.len());
+    for parsed in statements {
+        // An invalid `SET` is reported when it is executed.
+        let is_valid = settings::apply(&mut properties, &parsed.statement, server_wide).is_ok();
+        if is_valid && properties != *current.properties() {
+            current = current.with_properties(&properties);
         }
-        Dialect::of(&properties)
-    };
-    statements.iter().map(dialect).collect()
+        sessions.push(current.clone());
+    }
+    sessions
 }
 
 /// Completes `CREATE` statements that declare no columns.
@@ -97,6 +98,7 @@ impl ColumnInference {
         &self,
         script: &str,
         session: &Session,
+        server_wide: &Properties,
         caller: &Caller,
     ) -> Result<(String, Vec<ParsedStatement>), RequestError> {
         let parse = |text: &str| session.parsed(text).map_err(|error| RequestError::statement(error, text));
@@ -107,8 +109,8 @@ impl ColumnInference {
         let length = text.len();
         let has_no_columns = |parsed: &ParsedStatement| matches!(&parsed.statement, Statement::CreateSource(create) if create.columns.is_empty());
         let are_inferred: Vec<bool> = statements.iter().map(has_no_columns).collect();
-        let dialects = dialects_of(&statements, session);
-        for (parsed, dialect) in statements.iter().zip(&dialects).rev() {
+        let sessions = sessions_of(&statements, session, server_wide);
+        for (parsed, session) in statements.iter().zip(&sessions).rev() {
             let Statement::CreateSource(create) = &parsed.statement else { continue };
             let Some(topic) = &inferred_topic(create, session) else { continue };
             self.context.access.authorize(caller, Operation::Read, Resource::Topic(topic))?;
@@ -116,7 +118,7 @@ impl ColumnInference {
                 message: format!("Cannot infer columns from topic '{topic}': {reason}"),
                 text: parsed.text.to_string(),
             })?;
-            let shape = shape.in_dialect(*dialect);
+            let shape = shape.in_dialect(Dialect::of(session.properties()));
             declaration(&mut text, create, &shape.columns, &debezium::write_column_types(&shape.types));
         }
         if text.len() > length {
@@ -124,13 +126,15 @@ impl ColumnInference {
         }
         let permit =
             |create: &CreateSource| self.permit(create, caller).map_err(ScriptInferenceError::Request);
-        let (text, mut statements) =
-            session.with_inferred_columns(text, statements, &permit).map_err(|refusal| match refusal {
+        let (text, mut statements) = session
+            .with_inferred_columns(text, statements, &|index| sessions[index].properties(), &permit)
+            .map_err(|refusal| match refusal {
                 ScriptInferenceError::Request(error) => error,
                 ScriptInferenceError::Statement(error) => RequestError::statement(error, script),
             })?;
         for (index, parsed) in statements.iter_mut().enumerate() {
             let is_inferred = are_inferred[index];
+            let session = &sessions[index];
             if let Statement::CreateSource(create) = &mut parsed.statement {
                 let origin = self.origin(create, session, caller);
                 let is_preset = origin
@@ -138,7 +142,7 @@ impl ColumnInference {
                 create.origin = is_preset.map_or_else(TableOrigin::default, |is_preset| TableOrigin {
                     is_inferred,
                     is_preset,
-                    dialect: dialects[index],
+                    dialect: Dialect::of(session.properties()),
                 });
             }
         }

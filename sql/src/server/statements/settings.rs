@@ -2,6 +2,7 @@
 
 use tidemill_client::Properties;
 use tidemill_config::Warning;
+use tidemill_sql_ksql::ast::Statement;
 use tidemill_text::nearest;
 
 use crate::server::keys::{KEYS, STREAMS, check_streams_values, full_name, is_per_query, is_prohibited};
@@ -73,6 +74,30 @@ pub(crate) fn set(properties: &mut Properties, name: &str, value: &str) -> Resul
     }
     check_streams_values(settings.values()).map_err(|error| invalid(&error))?;
     properties.extend(settings.values().clone());
+    Ok(Vec::new())
+}
+
+/// Applies `SET` or `UNSET` to the properties of a script, and returns its warnings. `UNSET` restores the value of
+/// `server_wide`. Any other statement has no effect.
+///
+/// # Errors
+/// As [`set`].
+pub(super) fn apply(
+    properties: &mut Properties,
+    statement: &Statement,
+    server_wide: &Properties,
+) -> Result<Vec<String>, RequestError> {
+    match statement {
+        Statement::SetProperty { name, value } => return set(properties, name, value),
+        Statement::UnsetProperty(name) => {
+            let name = full_name(name);
+            match server_wide.get(&name) {
+                Some(value) => properties.insert(name, value.clone()),
+                None => properties.remove(&name),
+            };
+        }
+        _ => {}
+    }
     Ok(Vec::new())
 }
 
