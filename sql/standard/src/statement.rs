@@ -131,13 +131,15 @@ impl StandardQuery {
         for pass in checks.into_iter().chain(rewrites.into_iter().filter(|_| dialect.is_ksqldb())) {
             apply(pass, &mut query).map_err(ParseError::Invalid)?;
         }
-        let tables = table_names(&mut query);
+        // DataFusion lists the functions in `FROM` too, which only the `postgres` dialect has.
+        let tables = (!dialect.is_ksqldb()).then(|| table_names(&mut query));
         let statement = Statement::Statement(Box::new(ast::Statement::Query(query)));
         let named = resolve_table_references(&statement, false);
         let (named, _) = named.map_err(|error| ParseError::Invalid(error.message().into_owned()))?;
         let mut sources: Vec<String> = named.iter().map(TableReference::table).map(str::to_owned).collect();
-        // DataFusion lists the functions in `FROM` too.
-        sources.retain(|name| dialect.is_ksqldb() || tables.contains(name));
+        if let Some(tables) = tables {
+            sources.retain(|name| tables.contains(name));
+        }
         Ok(Self { statement, templates, sources, provenance, is_ordered, settings })
     }
 }

@@ -4,7 +4,7 @@
 //! 2026-03-01T20:30:00.5+01     20260301     3/1/2026 8:30 PM Europe/Berlin     Sun Mar 1 20:30:00 2026 PST
 //! ```
 //!
-//! `now`, `today` and the like are not accepted, because a view would read them anew for each row.
+//! `now`, `today` and the like are not accepted, because a view would evaluate them again for each row.
 
 use super::timestamp::{DAY, DateTime, HOUR, MINUTE, SECOND, checked_date};
 use super::{TimeZone, ValueError};

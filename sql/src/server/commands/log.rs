@@ -95,8 +95,8 @@ impl Command {
         Self { version: VERSION_OF_VIEWS, plan, ..self }
     }
 
-    /// Marks a statement that needs version 7.
-    pub(crate) fn of_replacement(self) -> Self {
+    /// Marks a replacement, a refresh, a `CASCADE` or a table without a key.
+    pub(crate) fn with_version_7(self) -> Self {
         Self { version: VERSION_OF_REPLACEMENTS, ..self }
     }
 
@@ -108,7 +108,7 @@ impl Command {
     /// Creates a step of the replacement by the query `id`.
     pub(crate) fn transition(id: &str, transition: Transition) -> Self {
         let details = CommandDetails { transition: Some(transition), ..CommandDetails::default() };
-        Self { details, ..Self::new(id, Properties::new()).of_replacement() }
+        Self { details, ..Self::new(id, Properties::new()).with_version_7() }
     }
 }
 

@@ -153,20 +153,20 @@ pub(crate) fn command_of(parsed: &ParsedStatement, session: &Session, properties
             command.of_view(session.plan_of(&create.name).cloned())
         }
         Statement::CreateView(CreateView { name, .. }) | Statement::RefreshView(name) => {
-            command.of_view(session.plan_of(name).cloned()).of_replacement()
+            command.of_view(session.plan_of(name).cloned()).with_version_7()
         }
         Statement::RefreshTable(name) => {
             command.details.definition =
                 session.definition(name).map(|definition| definition.text.to_string());
             command.details.origin =
                 session.catalog().source(name).map(|table| table.origin).unwrap_or_default();
-            command.of_replacement()
+            command.with_version_7()
         }
         Statement::CreateSource(create) => {
             command.details.origin = create.origin;
-            if is_keyless(&create.name) { command.of_replacement() } else { command }
+            if is_keyless(&create.name) { command.with_version_7() } else { command }
         }
-        Statement::DropSource { cascades: true, .. } => command.of_replacement(),
+        Statement::DropSource { cascades: true, .. } => command.with_version_7(),
         Statement::DropSource { is_view: true, .. } => command.of_view(None),
         _ => command,
     };

@@ -84,14 +84,16 @@ pub(super) fn classify(
     batch_enabled: bool,
     rules: PullRules,
 ) -> Result<ClassifiedStatement, RequestError> {
+    let parsed = session.parsed(&request.text);
     // A forwarded query is the scan of another server's batch query, or one of its pull queries.
     if !session.query_settings().dialect.is_ksqldb()
         && !request.is_forwarded()
+        && !parsed.as_ref().is_ok_and(|(_, statements)| ignores_dialect(statements, session.catalog()))
         && let Some(classified) = classify_postgres(request, session, batch_enabled)
     {
         return Ok(classified);
     }
-    let (script, statements) = match session.parsed(&request.text) {
+    let (script, statements) = match parsed {
         Ok(parsed) => parsed,
         Err(error) => {
             let script = substitute(&request.text, session.variables()).ok().filter(|_| batch_enabled);
@@ -122,24 +124,22 @@ pub(super) fn classify(
     Ok(ClassifiedStatement { kind, text, script })
 }
 
-/// Returns `None` for a statement whose result does not depend on the dialect.
+/// Returns whether statements in ksqlDB's grammar have the same result in both dialects.
+fn ignores_dialect(statements: &[ParsedStatement], catalog: &Catalog) -> bool {
+    let [ParsedStatement { statement: Statement::Query(query), .. }] = statements else {
+        return true;
+    };
+    let source = catalog.source(&query.from.name);
+    let source = source.filter(|source| keeps_column_order(query, source, Dialect::Postgres));
+    query.emit.is_some() || source.is_some_and(|source| is_plain_scan(query) || is_lookup(query, source))
+}
+
+/// Classifies a query of the `postgres` dialect. Returns `None` for a text that only ksqlDB's grammar can have.
 fn classify_postgres(
     request: &Request,
     session: &Session,
     batch_enabled: bool,
 ) -> Option<ClassifiedStatement> {
-    if let Ok((_, statements)) = session.parsed(&request.text) {
-        let [ParsedStatement { statement: Statement::Query(query), .. }] = &statements[..] else {
-            return None;
-        };
-        let source = session.catalog().source(&query.from.name);
-        let source = source.filter(|source| keeps_column_order(query, source, Dialect::Postgres));
-        if query.emit.is_some()
-            || source.is_some_and(|source| is_plain_scan(query) || is_lookup(query, source))
-        {
-            return None;
-        }
-    }
     let script = substitute(&request.text, session.variables()).ok()?;
     if !is_one_query_without_emit(&words(&script)) {
         return None;

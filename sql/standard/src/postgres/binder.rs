@@ -31,7 +31,7 @@ use crate::user_functions::UserFunctions;
 /// The most terms that the constructs which repeat an operand, such as `BETWEEN`, may add to one query.
 const MAX_COPIED_TERMS: usize = 20_000;
 
-/// What a query is bound against.
+/// The catalog, functions and settings that give the names in a query their meaning.
 pub(crate) struct Environment<'a> {
     pub(crate) query: &'a StandardQuery,
     pub(crate) catalog: &'a Catalog,

@@ -9,7 +9,6 @@ use tidemill_sql_core::value::Value;
 use tidemill_sql_postgres::{Resolution, ResolutionError, internal, is_defined, resolve};
 
 use super::binder::{Binder, Bound, error, unsupported};
-use super::comparisons::Comparison;
 use super::foreign::arrow_interval;
 use super::scope::{Clause, Deferred};
 use super::typed::{Typed, array_of};
@@ -266,7 +265,7 @@ impl<'a> Binder<'a> {
         }
         if name == "nullif" {
             let first = self.copy(&arguments[0])?;
-            let is_equal = self.compare(first, Comparison::Equal, arguments[1].clone())?;
+            let is_equal = self.compare(first, Operator::Eq, arguments[1].clone())?;
             // The result has the type of the comparison's operand. Integers are compared without a conversion.
             let (values, kind) = self.unify(arguments.clone(), "NULLIF")?;
             let is_exact =

@@ -11,65 +11,25 @@ use super::calls::plain_arguments;
 use super::expressions::unnested;
 use super::typed::{Typed, array_of};
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Comparison {
-    Equal,
-    NotEqual,
-    Less,
-    LessOrEqual,
-    Greater,
-    GreaterOrEqual,
-    Distinct,
-    NotDistinct,
+/// Returns the comparison that an operator such as `<=` stands for.
+pub(super) fn comparison_of(symbol: &str) -> Option<Operator> {
+    Some(match symbol {
+        "=" => Operator::Eq,
+        "<>" => Operator::NotEq,
+        "<" => Operator::Lt,
+        "<=" => Operator::LtEq,
+        ">" => Operator::Gt,
+        ">=" => Operator::GtEq,
+        _ => return None,
+    })
 }
 
-impl Comparison {
-    pub(super) fn of(symbol: &str) -> Option<Self> {
-        Some(match symbol {
-            "=" => Self::Equal,
-            "<>" => Self::NotEqual,
-            "<" => Self::Less,
-            "<=" => Self::LessOrEqual,
-            ">" => Self::Greater,
-            ">=" => Self::GreaterOrEqual,
-            _ => return None,
-        })
-    }
-
-    pub(super) fn operator(self) -> Operator {
-        match self {
-            Self::Equal => Operator::Eq,
-            Self::NotEqual => Operator::NotEq,
-            Self::Less => Operator::Lt,
-            Self::LessOrEqual => Operator::LtEq,
-            Self::Greater => Operator::Gt,
-            Self::GreaterOrEqual => Operator::GtEq,
-            Self::Distinct => Operator::IsDistinctFrom,
-            Self::NotDistinct => Operator::IsNotDistinctFrom,
-        }
-    }
-
-    /// Returns the comparison that is true where this one is false.
-    pub(super) fn negated(self) -> Self {
-        match self {
-            Self::Equal => Self::NotEqual,
-            Self::NotEqual => Self::Equal,
-            Self::Less => Self::GreaterOrEqual,
-            Self::LessOrEqual => Self::Greater,
-            Self::Greater => Self::LessOrEqual,
-            Self::GreaterOrEqual => Self::Less,
-            Self::Distinct => Self::NotDistinct,
-            Self::NotDistinct => Self::Distinct,
-        }
-    }
-
-    /// Returns the strict form of a comparison of order.
-    fn strict(self) -> Option<Self> {
-        match self {
-            Self::Less | Self::LessOrEqual => Some(Self::Less),
-            Self::Greater | Self::GreaterOrEqual => Some(Self::Greater),
-            _ => None,
-        }
+/// Returns the strict form of a comparison of order.
+fn strict(comparison: Operator) -> Option<Operator> {
+    match comparison {
+        Operator::Lt | Operator::LtEq => Some(Operator::Lt),
+        Operator::Gt | Operator::GtEq => Some(Operator::Gt),
+        _ => None,
     }
 }
 
@@ -143,12 +103,12 @@ impl<'a> Binder<'a> {
     }
 
     /// Returns two expressions whose stored values compare as the operands do.
-    pub(super) fn keys(&self, left: Typed, comparison: Comparison, right: Typed) -> Bound<[Expr; 2]> {
-        let [left, right] = self.comparable(left, &comparison.operator().to_string(), right)?;
+    pub(super) fn keys(&self, left: Typed, comparison: Operator, right: Typed) -> Bound<[Expr; 2]> {
+        let [left, right] = self.comparable(left, &comparison.to_string(), right)?;
         // DataFusion does not treat the NULL elements of containers as equal everywhere.
         let is_container =
             matches!(left.kind, Some(SqlType::Array(_) | SqlType::Struct(_) | SqlType::Map(..)));
-        let need = if comparison.strict().is_some() || is_container {
+        let need = if strict(comparison).is_some() || is_container {
             KeyNeed::Order
         } else {
             KeyNeed::OrderAndEquality
@@ -156,16 +116,16 @@ impl<'a> Binder<'a> {
         Ok([self.key(left, need)?, self.key(right, need)?])
     }
 
-    pub(super) fn compare(&self, left: Typed, comparison: Comparison, right: Typed) -> Bound<Expr> {
+    pub(super) fn compare(&self, left: Typed, comparison: Operator, right: Typed) -> Bound<Expr> {
         let [left, right] = self.keys(left, comparison, right)?;
-        Ok(binary_expr(left, comparison.operator(), right))
+        Ok(binary_expr(left, comparison, right))
     }
 
     /// Rows are equal if all their items are. Their order is that of the first items that differ.
     pub(super) fn compare_rows(
         &mut self,
         mut left: Vec<Typed>,
-        comparison: Comparison,
+        comparison: Operator,
         mut right: Vec<Typed>,
     ) -> Bound<Expr> {
         if left.len() != right.len() {
@@ -176,13 +136,13 @@ impl<'a> Binder<'a> {
         };
         let mut result = self.compare(last_left, comparison, last_right)?;
         for (left, right) in left.into_iter().zip(right).rev() {
-            result = match (comparison, comparison.strict()) {
+            result = match (comparison, strict(comparison)) {
                 (_, Some(strict)) => {
                     let [same_left, same_right] = [self.copy(&left)?, self.copy(&right)?];
                     self.compare(left, strict, right)?
-                        .or(self.compare(same_left, Comparison::Equal, same_right)?.and(result))
+                        .or(self.compare(same_left, Operator::Eq, same_right)?.and(result))
                 }
-                (Comparison::Equal | Comparison::NotDistinct, _) => {
+                (Operator::Eq | Operator::IsNotDistinctFrom, _) => {
                     self.compare(left, comparison, right)?.and(result)
                 }
                 _ => self.compare(left, comparison, right)?.or(result),
@@ -203,7 +163,7 @@ impl<'a> Binder<'a> {
     fn compare_with(
         &mut self,
         mut left: Vec<Typed>,
-        comparison: Comparison,
+        comparison: Operator,
         right: &'a ast::Expr,
     ) -> Bound<Expr> {
         let mut right = self.counterpart(right, left.len())?;
@@ -219,7 +179,7 @@ impl<'a> Binder<'a> {
     pub(super) fn comparison(
         &mut self,
         left: &'a ast::Expr,
-        comparison: Comparison,
+        comparison: Operator,
         right: &'a ast::Expr,
     ) -> Bound<Typed> {
         let left = self.operands(left)?;
@@ -238,9 +198,9 @@ impl<'a> Binder<'a> {
     ) -> Bound<Expr> {
         let value = self.operands(value)?;
         let copy = self.copies(&value)?;
-        Ok(self.compare_with(copy, Comparison::GreaterOrEqual, low)?.and(self.compare_with(
+        Ok(self.compare_with(copy, Operator::GtEq, low)?.and(self.compare_with(
             value,
-            Comparison::LessOrEqual,
+            Operator::LtEq,
             high,
         )?))
     }
@@ -249,7 +209,7 @@ impl<'a> Binder<'a> {
         let value = self.operands(value)?;
         if value.len() > 1 || list.iter().any(|item| row_items(item).is_some()) {
             let test = |item: &'a ast::Expr| {
-                self.copies(&value).and_then(|copy| self.compare_with(copy, Comparison::Equal, item)).at(item)
+                self.copies(&value).and_then(|copy| self.compare_with(copy, Operator::Eq, item)).at(item)
             };
             return Ok(balanced(list.iter().map(test).collect::<Bound<_>>()?, Expr::or));
         }
@@ -258,7 +218,7 @@ impl<'a> Binder<'a> {
             items.into_iter().partition(|item| item.constant().is_some());
         let mut tests = Vec::new();
         if let [only] = &constants[..] {
-            tests.push(self.compare(value[0].clone(), Comparison::Equal, only.clone())?);
+            tests.push(self.compare(value[0].clone(), Operator::Eq, only.clone())?);
         } else if !constants.is_empty() {
             let constants = constants.into_iter().map(|constant| as_millis(&value[0], constant));
             let (all, _) = self.unify(value.iter().cloned().chain(constants).collect(), "IN")?;
@@ -267,7 +227,7 @@ impl<'a> Binder<'a> {
         }
         for other in others {
             let copy = self.copy(&value[0])?;
-            tests.push(self.compare(copy, Comparison::Equal, other)?);
+            tests.push(self.compare(copy, Operator::Eq, other)?);
         }
         Ok(balanced(tests, Expr::or))
     }
@@ -280,10 +240,10 @@ impl<'a> Binder<'a> {
         source: &'a ast::Expr,
         is_all: bool,
     ) -> Bound<Typed> {
-        let comparison = Comparison::of(operator);
+        let comparison = comparison_of(operator);
         if let (ast::Expr::Subquery(query), Some(comparison)) = (unnested(source), comparison) {
             return Ok(Typed::boolean(if is_all {
-                !self.any_row(value, comparison.negated(), query)?
+                !self.any_row(value, comparison.negate().expect("a comparison has a negation"), query)?
             } else {
                 self.any_row(value, comparison, query)?
             }));

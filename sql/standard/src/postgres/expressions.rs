@@ -1,13 +1,13 @@
 //! Binds an expression: literals, logic, `CASE`, arrays, and the syntax that stands for a function.
 
 use datafusion::logical_expr::expr::Case;
-use datafusion::logical_expr::{Expr, lit};
+use datafusion::logical_expr::{Expr, Operator, lit};
 use datafusion::sql::sqlparser::ast::{self, AccessExpr, BinaryOperator, Subscript, UnaryOperator};
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_postgres::internal;
 
 use super::binder::{Binder, Bound, Positioned, error, unsupported};
-use super::comparisons::{Comparison, row_items};
+use super::comparisons::{comparison_of, row_items};
 use super::scope::Clause;
 use super::typed::{Typed, array_of};
 
@@ -107,14 +107,16 @@ impl<'a> Binder<'a> {
             }
             Syntax::IsNull(operand) => self.null_test(operand, Expr::is_null),
             Syntax::IsNotNull(operand) => self.null_test(operand, Expr::is_not_null),
-            Syntax::IsDistinctFrom(left, right) => self.comparison(left, Comparison::Distinct, right),
-            Syntax::IsNotDistinctFrom(left, right) => self.comparison(left, Comparison::NotDistinct, right),
+            Syntax::IsDistinctFrom(left, right) => self.comparison(left, Operator::IsDistinctFrom, right),
+            Syntax::IsNotDistinctFrom(left, right) => {
+                self.comparison(left, Operator::IsNotDistinctFrom, right)
+            }
             Syntax::Between { expr, negated, low, high } => {
                 Ok(negated_if(*negated, self.between(expr, low, high)?))
             }
             Syntax::InList { expr, list, negated } => Ok(negated_if(*negated, self.in_list(expr, list)?)),
             Syntax::InSubquery { expr, subquery, negated } => {
-                Ok(negated_if(*negated, self.any_row(expr, Comparison::Equal, subquery)?))
+                Ok(negated_if(*negated, self.any_row(expr, Operator::Eq, subquery)?))
             }
             Syntax::AnyOp { left, compare_op, right, .. } => {
                 self.quantified(left, &compare_op.to_string(), right, false)
@@ -192,7 +194,7 @@ impl<'a> Binder<'a> {
         right: &'a ast::Expr,
     ) -> Bound<Typed> {
         let symbol = operator.to_string();
-        if let Some(comparison) = Comparison::of(&symbol) {
+        if let Some(comparison) = comparison_of(&symbol) {
             return self.comparison(left, comparison, right);
         }
         if let ast::Expr::UnaryOp { op, .. } = left
@@ -245,7 +247,7 @@ impl<'a> Binder<'a> {
                 Some(operand) => {
                     let operand = self.copy(operand)?;
                     let value = self.expression(condition)?;
-                    self.compare(operand, Comparison::Equal, value).at(condition)?
+                    self.compare(operand, Operator::Eq, value).at(condition)?
                 }
                 None => self.boolean(condition, "CASE/WHEN")?,
             });

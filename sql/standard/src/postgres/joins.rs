@@ -1,13 +1,12 @@
 //! Binds joins, with the merged columns of `USING` and `NATURAL`.
 
 use super::binder::{Binder, Bound, error, extend, filter, unsupported};
-use super::comparisons::Comparison;
 use super::from::{Relation, TableFunction, last_name};
 use super::scope::{NamedColumn, PRESENCE, Scope, find};
 use super::subqueries::outer_columns;
 use datafusion::common::JoinType;
 use datafusion::functions::core::expr_fn::coalesce;
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, lit};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Operator, lit};
 use datafusion::sql::sqlparser::ast::{self, JoinConstraint, JoinOperator, TableFactor};
 use tidemill_sql_core::formats::debezium::field_name;
 use tidemill_sql_core::schema::SqlType;
@@ -78,7 +77,7 @@ impl<'a> Binder<'a> {
                     field_name(name)
                 ));
             };
-            conditions.push(self.compare(own.column.typed(), Comparison::Equal, other.column.typed())?);
+            conditions.push(self.compare(own.column.typed(), Operator::Eq, other.column.typed())?);
             let (values, common) =
                 self.unify(vec![own.column.typed(), other.column.typed()], "JOIN/USING")?;
             let mut values: Vec<Expr> = values.into_iter().map(|value| value.expr).collect();

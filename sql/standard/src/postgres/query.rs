@@ -57,7 +57,7 @@ impl SortKey {
     }
 }
 
-/// A query of `WITH`. It is bound anew for each reference.
+/// A query of `WITH`. It is bound again for each reference.
 #[derive(Clone, Copy)]
 pub(super) struct CommonTable<'a> {
     pub(super) definition: &'a ast::Cte,

@@ -5,13 +5,12 @@ use std::sync::Arc;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::common::{Column, ScalarValue, Spans};
 use datafusion::logical_expr::expr::{Exists, SetComparison, SetQuantifier};
-use datafusion::logical_expr::{Expr, LogicalPlan, Subquery, lit, when};
+use datafusion::logical_expr::{Expr, LogicalPlan, Operator, Subquery, lit, when};
 use datafusion::sql::sqlparser::ast;
 use tidemill_sql_core::value::Value;
 
 use super::aggregates::Clauses;
 use super::binder::{Binder, Bound, error, filter, project};
-use super::comparisons::Comparison;
 use super::expressions::one_dimensional;
 use super::query::Rows;
 use super::scope::Scope;
@@ -105,7 +104,7 @@ impl<'a> Binder<'a> {
     }
 
     /// Returns the condition that compares a row of the enclosing query with the rows of a subquery.
-    fn row_test(&mut self, row: Vec<Typed>, comparison: Comparison, rows: &Rows) -> Bound<Expr> {
+    fn row_test(&mut self, row: Vec<Typed>, comparison: Operator, rows: &Rows) -> Bound<Expr> {
         let inward =
             |item: Typed| Ok(Typed { expr: self.moved_inward(item.expr, &|_| true)?, kind: item.kind });
         let row = row.into_iter().map(inward).collect::<Bound<_>>()?;
@@ -116,7 +115,7 @@ impl<'a> Binder<'a> {
     pub(super) fn has_matching_row(&mut self, row: &'a ast::Expr, query: &'a ast::Query) -> Bound<Expr> {
         let row = self.operands(row)?;
         let rows = self.query(query)?;
-        let test = self.row_test(row, Comparison::Equal, &rows)?;
+        let test = self.row_test(row, Operator::Eq, &rows)?;
         self.has_rows(filter(rows.plan, test)?)
     }
 
@@ -124,7 +123,7 @@ impl<'a> Binder<'a> {
     pub(super) fn any_row(
         &mut self,
         value: &'a ast::Expr,
-        comparison: Comparison,
+        comparison: Operator,
         query: &'a ast::Query,
     ) -> Bound<Expr> {
         let mut row = self.operands(value)?;
@@ -135,7 +134,7 @@ impl<'a> Binder<'a> {
             return Ok(Expr::SetComparison(SetComparison::new(
                 Box::new(value),
                 subquery,
-                comparison.operator(),
+                comparison,
                 SetQuantifier::Any,
             )));
         }
