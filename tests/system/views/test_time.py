@@ -50,6 +50,29 @@ class Time(unittest.TestCase):
         self.expect("busiest", [(at(0), 3), (at(10), 2)])
         eventually(lambda: require("behind the watermark" in self.sql.view_warnings(), "the late record is not reported"))
 
+    def test_records_from_the_future_do_not_make_others_late(self):
+        day = 86_400
+        self.stream("skewed")
+        self.sql.execute("CREATE MATERIALIZED VIEW seen WITH (WATERMARK_DELAY='1 MINUTE', IDLE_TIMEOUT='1 HOUR') AS SELECT k, COUNT(*) AS n FROM skewed GROUP BY k")
+        self.addCleanup(lambda: self.sql.execute("DROP MATERIALIZED VIEW seen"))
+        self.produce("skewed", 0, ("ahead", day), *[("now", 0)] * 10, start=time.time())
+        self.produce("skewed", 1, ("old", 0), ("ahead", 100 * 365 * day), ("old", 1))
+        eventually(lambda: compare(read(self.sql, "SELECT * FROM seen"), [("ahead", 2), ("now", 10), ("old", 2)]), 60)
+        self.sql.kill()
+        self.sql.start()
+        self.produce("skewed", 0, ("ahead", day), ("ahead", day + 1), ("now", 0), start=time.time() + 30)
+        eventually(lambda: compare(read(self.sql, "SELECT * FROM seen"), [("ahead", 4), ("now", 11), ("old", 2)]), 60)
+        self.assertIn("event times from the future", self.sql.view_warnings())
+
+    def test_a_record_from_the_future_closes_the_windows_of_the_past(self):
+        self.stream("flushed")
+        windows = "SELECT window_start, COUNT(*) AS n FROM TUMBLE(flushed, ts, INTERVAL '10' SECOND) GROUP BY window_start"
+        self.sql.execute(f"CREATE MATERIALIZED VIEW closed WITH ({FINAL}, IDLE_TIMEOUT='1 HOUR') AS {windows}")
+        self.addCleanup(lambda: self.sql.execute("DROP MATERIALIZED VIEW closed"))
+        for partition in (0, 1):
+            self.produce("flushed", partition, ("a", 1), ("a", 3_000_000_000))
+        eventually(lambda: compare(read(self.sql, "SELECT * FROM closed"), [(at(0), 2)]), 60)
+
     def test_final_groups_feed_joins_and_aggregates_as_in_postgres(self):
         calls = "COUNT(*) AS n, COUNT(DISTINCT i) AS kinds, SUM(i) AS total, MAX(i) AS most"
         counts = f"SELECT k, window_start, window_end, {calls} FROM {{}} h GROUP BY k, window_start, window_end"

@@ -20,7 +20,7 @@ pub(crate) enum Message {
     Watermark(i64),
 }
 
-/// A reason why a row is missing from a view or has a null.
+/// A reason why a row is missing from a view, has a null, or is delayed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ReportKind {
     /// An expression failed, and was set to null.
@@ -29,6 +29,8 @@ pub(crate) enum ReportKind {
     Late,
     /// The event time is older than the TTL.
     Expired,
+    /// The event time is from the future. The message is the same for all such rows.
+    Future,
 }
 
 /// Counts and logs a report with its message.

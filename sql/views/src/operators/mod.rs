@@ -1,7 +1,7 @@
 //! The operators of views. Each runs in one task, with the changes of one partition.
 //!
 //! `interface` has their trait, `changes` their input, `state` their store, and `evaluator` (with `row_expression`) computes
-//! expressions. `host` runs one as a Streams processor. The others are in `stateless`, `latest`, `time` (with `time_queue`), `join`, `aggregate`,
+//! expressions. `host` runs one as a Streams processor. The others are in `stateless`, `latest`, `watermark`, `time` (with `time_queue`), `join`, `aggregate`,
 //! `final_aggregate` and `sessions` (with `accumulator` and `exact_sum`), and `top_n`, `small_top_n` and `over` (with `sorted`).
 //! `held_output` delays the output of groups. This file registers them.
 
@@ -27,6 +27,7 @@ mod stateless;
 mod time;
 mod time_queue;
 mod top_n;
+mod watermark;
 
 use std::sync::Arc;
 
@@ -75,7 +76,7 @@ pub(crate) fn compile(
             return internal_err!("the topology reads and writes topics");
         }
         &Operator::Watermark { time, delay_ms, idle_timeout_ms } => {
-            factory(time::Watermark::new(time, delay_ms, idle_timeout_ms, reporter))
+            factory(watermark::Watermark::new(time, delay_ms, idle_timeout_ms, reporter))
         }
         &Operator::Expire { time, ttl_ms } => factory(time::Expire::new(time, ttl_ms, reporter)),
         &Operator::Finalize { deadline } => factory(time::Finalize::new(deadline)),

@@ -1,4 +1,4 @@
-//! The operators that depend on time: the source of watermarks, the TTL, and final results.
+//! The operators that hold rows until a time: the TTL, and final results.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,88 +7,11 @@ use tidemill_sql_core::value::Value;
 
 use super::changes::{Change, consolidate};
 use super::interface::{Operator, Outcome, ReportKind, Reporter, StepContext, needed_until, time_ms};
-use super::state::StateEntry;
 use super::time_queue::TimeQueue;
 use crate::plan::Deadline;
 
-/// The interval between checks for an idle partition and for expired rows.
-const CHECK_INTERVAL: Duration = Duration::from_millis(500);
-
-/// Generates the watermark of one source partition, and drops the rows whose event time is before it.
-///
-/// The watermark is the greatest event time, or the wall clock while the partition is idle, minus the delay.
-/// It never decreases, even after a restart: it is stored as the count of the only entry.
-#[derive(Clone)]
-pub(super) struct Watermark {
-    time: usize,
-    delay_ms: i64,
-    idle_timeout_ms: i64,
-    reporter: Reporter,
-    current: i64,
-    /// The wall-clock time at which the partition last had input or unread records.
-    active_at_ms: i64,
-}
-
-impl Watermark {
-    const KEY: &[u8] = &[1];
-
-    pub(super) fn new(time: usize, delay_ms: i64, idle_timeout_ms: i64, reporter: &Reporter) -> Self {
-        Self {
-            time,
-            delay_ms,
-            idle_timeout_ms,
-            reporter: Arc::clone(reporter),
-            current: i64::MIN,
-            active_at_ms: 0,
-        }
-    }
-
-    fn store(&self, step: &mut StepContext<'_>) -> Outcome {
-        step.watermark = self.current;
-        step.state.put(Self::KEY, StateEntry { count: self.current, ..StateEntry::default() })
-    }
-}
-
-impl Operator for Watermark {
-    fn start(&mut self, step: &mut StepContext<'_>) -> Outcome {
-        self.current = step.state.get(Self::KEY)?.map_or(i64::MIN, |entry| entry.count);
-        self.active_at_ms = step.now_ms;
-        step.watermark = self.current;
-        Ok(())
-    }
-
-    fn process(&mut self, _: usize, changes: &[Change], step: &mut StepContext<'_>) -> Outcome {
-        self.active_at_ms = step.now_ms;
-        for change in changes {
-            let time = time_ms(&change.row[self.time]).unwrap_or(self.current);
-            if time < self.current {
-                let late_ms = self.current - time;
-                let partition = step.partition;
-                (self.reporter)(
-                    ReportKind::Late,
-                    format!(
-                        "its event time {time} is {late_ms} ms behind the watermark of partition {partition}"
-                    ),
-                );
-            } else {
-                self.current = self.current.max(time.saturating_sub(self.delay_ms));
-                step.output.push(change.clone());
-            }
-        }
-        self.store(step)
-    }
-
-    fn wake(&mut self, step: &mut StepContext<'_>) -> Outcome {
-        step.wake_after = Some(CHECK_INTERVAL);
-        if !step.is_caught_up {
-            self.active_at_ms = step.now_ms;
-        } else if step.now_ms - self.active_at_ms >= self.idle_timeout_ms {
-            self.current = self.current.max(step.now_ms.saturating_sub(self.delay_ms));
-            self.store(step)?;
-        }
-        Ok(())
-    }
-}
+/// The interval between checks for an idle partition, and for expired rows.
+pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Emits the rows of a stream, and retracts each when the wall clock passes its event time plus the TTL.
 ///

@@ -36,6 +36,7 @@ fn reporter(problems: &Problems) -> Reporter {
         ReportKind::Late => problems
             .add_dropped(TallyKind::Late, &format!("{message}. A longer WATERMARK_DELAY keeps such records")),
         ReportKind::Expired => problems.add_dropped(TallyKind::Expired, &message),
+        ReportKind::Future => drop(problems.tally().note(&message)),
     })
 }
 
