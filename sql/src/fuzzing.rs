@@ -99,8 +99,7 @@ pub fn check_planning(query: &str) {
 
 fn optimize_without_data(query: StandardQuery, session: &Session) -> datafusion::error::Result<LogicalPlan> {
     let catalog = session.catalog();
-    let resources =
-        QueryResources { pool: Arc::new(GreedyMemoryPool::new(256 << 20)), tally: Arc::default() };
+    let resources = QueryResources::new(Arc::new(GreedyMemoryPool::new(256 << 20)), Arc::default());
     let context = session_context(Arc::default(), &resources, session.functions(), None)?;
     for source in query.sources.iter().filter_map(|name| catalog.source(name)) {
         let table = EmptyTable::new(source_schema(&source_columns(source, &query)));

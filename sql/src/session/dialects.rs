@@ -1,8 +1,9 @@
-//! Queries that read exact types as ksqlDB's types, which have fewer digits.
+//! Checks of the queries that read exact types as ksqlDB's types, and warnings about the dialect of a query.
 
 use tidemill_sql_ksql::analyzer::PersistentQuery;
 use tidemill_sql_ksql::ast::Statement;
 use tidemill_sql_ksql::expressions::AnalysisError;
+use tidemill_sql_standard::differing_constructs;
 use tidemill_sql_views::View;
 
 use super::{Session, StartedQuery};
@@ -12,6 +13,16 @@ const ADVICE: &str = "a materialized view in the postgres dialect keeps all digi
 /// Returns whether a query reads its sources with their declared types.
 pub(super) fn is_postgres_view(query: &PersistentQuery) -> bool {
     View::of(&query.plan).is_some_and(|view| !view.plan.settings.dialect.is_ksqldb())
+}
+
+fn differences_notice(query: &str) -> Option<String> {
+    let constructs = Vec::from_iter(differing_constructs(query)).join(", ");
+    (!constructs.is_empty()).then(|| {
+        format!(
+            "The view has the ksqldb dialect, in which these can differ from Postgres: {constructs}. For Postgres's \
+             results, create it after SET 'tidemill.dialect' = 'postgres'."
+        )
+    })
 }
 
 impl Session {
@@ -39,7 +50,8 @@ impl Session {
         }
     }
 
-    /// Returns the warning about the query that a statement has started, if its dialect loses digits or has changed.
+    /// Returns the warning about the query that a statement has started, if its dialect has changed, loses digits or differs from
+    /// Postgres.
     pub(crate) fn dialect_warning(&self, statement: &Statement, before: &Self) -> Option<String> {
         let name = match statement {
             Statement::CreateView(create) => &create.name,
@@ -57,7 +69,13 @@ impl Session {
         let rounded = self.rounded_columns(started);
         let rounded =
             (!rounded.is_empty()).then(|| format!("ksqlDB's types round {}; {ADVICE}.", rounded.join(", ")));
-        changed.into_iter().chain(rounded).reduce(|one, other| format!("{one} {other}"))
+        let differing = match statement {
+            Statement::CreateView(create) if !is_postgres_view(&started.query) => {
+                differences_notice(&create.query)
+            }
+            _ => None,
+        };
+        changed.into_iter().chain(rounded).chain(differing).reduce(|one, other| format!("{one} {other}"))
     }
 
     fn rounded_columns(&self, started: &StartedQuery) -> Vec<String> {

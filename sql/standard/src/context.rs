@@ -18,6 +18,7 @@ use tidemill_sql_ksql::analyzer::SelectedColumn;
 use tidemill_sql_ksql::catalog::Catalog;
 
 use super::columns::sql_type;
+use super::merged_columns::MergedColumns;
 use super::planning_budget::PlanningBudget;
 use super::provenance::StarRewriter;
 use super::shared::{self, QueryResources, TemplatePlanner};
@@ -25,8 +26,8 @@ use super::source_table::source_columns;
 use super::statement::StandardQuery;
 use super::user_functions::UserFunctions;
 use super::{
-    bounded, expression_growth, ksql_aggregates, postgres, released_results, set_operations, syntax_pass,
-    time_windows,
+    bounded, checked_sum, expression_growth, intervals, ksql_aggregates, postgres, released_results,
+    set_operations, syntax_pass, time_windows,
 };
 
 /// Returns a session without tables. `budget` limits its physical planning.
@@ -51,6 +52,9 @@ pub fn session_context(
     let context = SessionContext::new_with_state(state.build());
     ksql_aggregates::register(&context);
     released_results::register(&context)?;
+    if resources.wrap_warning.is_none() {
+        checked_sum::register(&context)?;
+    }
     bounded::register(&context, &resources.pool)?;
     time_windows::register(&context);
     context.register_udaf(postgres::numeric_sum());
@@ -165,6 +169,7 @@ async fn ksqldb_plan(
     let mut statement = query.statement;
     if let Statement::Statement(statement) = &mut statement {
         syntax_pass::apply(&mut StarRewriter { hidden }, statement).map_err(DataFusionError::Plan)?;
+        syntax_pass::apply(&mut MergedColumns, statement).map_err(DataFusionError::Plan)?;
     }
     let mut state = context.state();
     shared::register(&mut state, query.templates, resources.clone())?;
@@ -176,5 +181,5 @@ async fn ksqldb_plan(
         .verify_plan(&plan)?;
     let plan = set_operations::count_duplicates(plan)?;
     expression_growth::check(&plan)?;
-    Ok(plan)
+    intervals::compare_by_length(plan)
 }

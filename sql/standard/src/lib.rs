@@ -12,15 +12,16 @@
 //!
 //! * Parsing: `statement` parses standard SQL with ksqlDB's identifier rules, and `size_check` limits its depth.
 //!   `ksql_syntax`, `postgres_syntax`, `pitfalls` and `sort_columns` rewrite it, `foreign_syntax`
-//!   rejects other systems' constructs, and `provenance` keeps pseudocolumns out of `*`. `syntax_pass` walks the tree for them.
+//!   rejects other systems' constructs, `merged_columns` some joins with `USING`, and `provenance` keeps pseudocolumns out of `*`. `syntax_pass` walks the tree for them.
 //! * Sources: `source_table` is the `TableProvider`, `pushdown` passes filters to it, and `reader` is the
 //!   interface that the server implements. `columns` converts rows to and from Arrow.
 //! * Functions: `shared` and `ksql_aggregates` evaluate ksqlDB's functions. `bounded` limits the memory of DataFusion's
-//!   own and `released_results` keeps their results, through a `wrapped_function`.
+//!   own and `released_results` keeps their results, through a `wrapped_function`. `checked_sum` detects overflow.
 //!   `time_windows` (with `window_syntax`) and `user_functions` add more.
 //! * `postgres` plans the queries of the `postgres` dialect. The passes and functions above are those of the `ksqldb` dialect.
+//!   `differences` finds the constructs whose meaning depends on the dialect.
 //! * `row_program` is the interface through which its batch queries run their subqueries.
-//! * Planning: `context` sets up DataFusion, also for materialized views, and `set_operations` corrects its plans.
+//! * Planning: `context` sets up DataFusion, also for materialized views, and `set_operations` and `intervals` correct its plans.
 //!   `inlined_size` and `expression_growth` reject a query that would grow too much while it is planned.
 //!
 //! This crate is internal; programs use `tidemill-sql`.
@@ -32,13 +33,17 @@
 )]
 
 mod bounded;
+mod checked_sum;
 mod columns;
 mod context;
+mod differences;
 mod expression_growth;
 mod foreign_syntax;
 mod inlined_size;
+mod intervals;
 mod ksql_aggregates;
 mod ksql_syntax;
+mod merged_columns;
 mod pitfalls;
 mod planning_budget;
 mod postgres;
@@ -65,6 +70,7 @@ mod wrapped_function;
 
 pub use columns::{array, arrow_type, conform, sql_type, values_as};
 pub use context::{PlannedQuery, check_unique, plan_query, session_context};
+pub use differences::differing_constructs;
 pub use ksql_aggregates::needs_order;
 pub use planning_budget::PlanningBudget;
 pub use postgres::{NUMERIC_SUM, PostgresFunction};

@@ -128,8 +128,7 @@ mod tests {
     #[tokio::test]
     async fn physical_planning_ends_when_the_time_is_spent() {
         let plan_with = async |budget: PlanningBudget| {
-            let resources =
-                QueryResources { pool: Arc::new(GreedyMemoryPool::new(1 << 20)), tally: Arc::default() };
+            let resources = QueryResources::new(Arc::new(GreedyMemoryPool::new(1 << 20)), Arc::default());
             let context =
                 session_context(Arc::default(), &resources, &UserFunctions::default(), Some(&budget));
             let state = context.unwrap().state();

@@ -1,5 +1,6 @@
 //! Keeps the pseudocolumns `ROWTIME`, `ROWPARTITION` and `ROWOFFSET` out of `*`, as ksqlDB does. A source
-//! exposes them only to queries that name them, and in those queries `*` is rewritten:
+//! exposes them only to queries that name them, and in those queries `*` is rewritten. So it is over a left join with `USING`, whose
+//! merged columns DataFusion may take from the right input:
 //!
 //! ```text
 //! SELECT * FROM ORDERS O JOIN ITEMS USING (ID)   ->   SELECT O.* EXCLUDE (ROWTIME), ITEMS.* EXCLUDE (ID, ROWTIME) FROM ..
@@ -13,6 +14,7 @@ use datafusion::sql::sqlparser::ast::{
     SelectItemQualifiedWildcardKind, TableFactor, TableWithJoins, WildcardAdditionalOptions,
 };
 
+use super::merged_columns::{is_merging_left_join, merges};
 use super::syntax_pass::SyntaxPass;
 
 /// The visitor that rewrites `*`.
@@ -47,6 +49,17 @@ fn last(name: &ObjectName) -> Option<&Ident> {
     name.0.last()?.as_ident()
 }
 
+/// Returns the name that qualifies the columns of a table or subquery.
+pub(super) fn relation_name(factor: &TableFactor) -> Option<&Ident> {
+    match factor {
+        TableFactor::Table { alias: Some(alias), .. } | TableFactor::Derived { alias: Some(alias), .. } => {
+            Some(&alias.name)
+        }
+        TableFactor::Table { name, .. } => last(name),
+        _ => None,
+    }
+}
+
 /// Returns the `USING` columns of a join, or `None` if its output columns cannot be determined without the
 /// schemas.
 fn joined(operator: &JoinOperator) -> Option<Vec<Ident>> {
@@ -70,13 +83,9 @@ fn joined(operator: &JoinOperator) -> Option<Vec<Ident>> {
 
 impl StarRewriter {
     fn relation(&self, factor: &TableFactor, joined: Vec<Ident>) -> Option<Relation> {
-        let (source, alias) = match factor {
-            TableFactor::Table { name, alias, .. } => (last(name), alias),
-            TableFactor::Derived { alias, .. } => (None, alias),
-            _ => return None,
-        };
+        let source = if let TableFactor::Table { name, .. } = factor { last(name) } else { None };
         let hidden = source.and_then(|source| self.hidden.get(&source.value));
-        let name = alias.as_ref().map(|alias| &alias.name).or(source)?.clone();
+        let name = relation_name(factor)?.clone();
         Some(Relation { name, hidden: hidden.into_iter().flatten().map(Ident::new).collect(), joined })
     }
 
@@ -96,7 +105,16 @@ impl StarRewriter {
 impl SyntaxPass for StarRewriter {
     fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<String> {
         let Some(relations) = self.relations(&select.from) else { return ControlFlow::Continue(()) };
-        if relations.iter().all(|relation| relation.hidden.is_empty()) {
+        let operators = || select.from.iter().flat_map(|item| &item.joins).map(|join| &join.join_operator);
+        // `merged_columns` must see the `*` of a right or full join, to reject it.
+        if operators().any(|operator| merges(operator, None))
+            && select.projection.iter().any(|item| matches!(item, SelectItem::Wildcard(_)))
+        {
+            return ControlFlow::Continue(());
+        }
+        if relations.iter().all(|relation| relation.hidden.is_empty())
+            && !operators().any(is_merging_left_join)
+        {
             return ControlFlow::Continue(());
         }
         let is_plain = |options: &WildcardAdditionalOptions| *options == WildcardAdditionalOptions::default();

@@ -139,8 +139,7 @@ impl BatchEngine {
     ) -> Result<BatchResult, QueryError> {
         let limits = self.limits;
         let budget = PlanningBudget::start(requester.client);
-        let resources =
-            QueryResources { pool: Arc::clone(&self.environment.memory_pool), tally: requester.tally };
+        let resources = QueryResources::new(Arc::clone(&self.environment.memory_pool), requester.tally);
         let context =
             session_context(Arc::clone(&self.environment), &resources, &requester.functions, Some(&budget))
                 .map_err(|error| limits.explain(&error))?;

@@ -189,7 +189,7 @@ pub(super) fn warn(tally: &Tally, fault: &str) {
     tally.note(&warning(fault));
 }
 
-fn warning(fault: &str) -> String {
+pub(super) fn warning(fault: &str) -> String {
     format!(
         "the view was created by an earlier release, in which {fault}; REFRESH MATERIALIZED VIEW corrects that"
     )

@@ -71,9 +71,13 @@ pub struct Functions {
 impl Functions {
     /// Returns the functions for a plan of `plan_version`. Failed calls are counted in `tally`.
     pub fn new(user: &UserFunctions, plan_version: u32, tally: Arc<Tally>) -> Result<Self> {
-        let resources = QueryResources { pool: Arc::new(GreedyMemoryPool::new(COMPUTED_BYTES)), tally };
-        let context = session_context(Arc::default(), &resources, user, None)?;
         let has_earlier_results = plan_version <= earlier_plans::LAST_VERSION;
+        let resources = QueryResources {
+            pool: Arc::new(GreedyMemoryPool::new(COMPUTED_BYTES)),
+            tally,
+            wrap_warning: has_earlier_results.then(|| earlier_plans::warning("integers wrap around").into()),
+        };
+        let context = session_context(Arc::default(), &resources, user, None)?;
         if has_earlier_results {
             earlier_plans::register(&context, &resources.tally)?;
         }

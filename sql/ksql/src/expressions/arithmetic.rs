@@ -6,9 +6,18 @@ use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::{Decimal, DecimalError, Rounding, Value};
 
 use super::decimal_type::{digits, result};
-use super::scope::{AnalysisError, Compiled, Frame};
+use super::scope::{AnalysisError, Compiled, Frame, Scope};
 use crate::ast::ArithmeticOperator;
 use crate::functions::{EvaluationError, Outcome};
+
+const OVERFLOW: &str = "the result is out of range for BIGINT";
+
+impl EvaluationError {
+    /// Returns whether this is the report that `Scope::with_overflow_reports` asks for.
+    pub fn is_overflow(&self) -> bool {
+        self.0 == OVERFLOW
+    }
+}
 
 fn failed(message: &str) -> EvaluationError {
     EvaluationError(message.to_owned())
@@ -19,7 +28,7 @@ pub(super) fn binary(
     operator: ArithmeticOperator,
     left: Compiled,
     right: Compiled,
-    is_in_lambda: bool,
+    scope: &Scope<'_>,
 ) -> Result<Compiled, AnalysisError> {
     let (Some(left_type), Some(right_type)) = (&left.kind, &right.kind) else {
         let message =
@@ -47,10 +56,15 @@ pub(super) fn binary(
         SqlType::Integer
     };
     let calculate = calculation(operator, &kind);
+    let is_in_lambda = scope.is_in_lambda();
+    let reports_overflow = scope.reports_overflow && kind == SqlType::Bigint;
     Ok(Compiled::new(kind, move |frame: &Frame<'_>| {
         let left = left.look(frame)?;
         let right = right.look(frame)?;
         if !left.is_null() && !right.is_null() {
+            if reports_overflow && overflows(operator, &left, &right) {
+                (frame.failures)(&failed(OVERFLOW));
+            }
             return calculate(&left, &right);
         }
         if is_in_lambda { Err(failed("NULL operand in arithmetic inside a lambda")) } else { Ok(Value::Null) }
@@ -110,6 +124,17 @@ fn whole(operator: ArithmeticOperator, left: &Value, right: &Value) -> Result<i6
         ArithmeticOperator::Divide => left.wrapping_div(right),
         ArithmeticOperator::Modulus => left.wrapping_rem(right),
     })
+}
+
+fn overflows(operator: ArithmeticOperator, left: &Value, right: &Value) -> bool {
+    let Some((left, right)) = left.as_bigint().zip(right.as_bigint()) else { return false };
+    match operator {
+        ArithmeticOperator::Add => left.checked_add(right).is_none(),
+        ArithmeticOperator::Subtract => left.checked_sub(right).is_none(),
+        ArithmeticOperator::Multiply => left.checked_mul(right).is_none(),
+        ArithmeticOperator::Divide => left == i64::MIN && right == -1,
+        ArithmeticOperator::Modulus => false,
+    }
 }
 
 fn decimal(

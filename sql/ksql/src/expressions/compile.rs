@@ -56,15 +56,11 @@ fn items<'a>(
 fn kind(expression: &Expression, scope: &Scope<'_>) -> Result<Compiled, AnalysisError> {
     let part = |part: &Expression| compile_part(part, scope);
     Ok(match &expression.kind {
-        ExpressionKind::Arithmetic { operator, left, right } => arithmetic::binary(
-            *operator,
-            part(left)?,
-            part(right)?,
-            scope.is_in_lambda(),
-        )
-        .map_err(|error| {
-            AnalysisError::new(format!("Error processing expression: {expression}. {}", error.message))
-        })?,
+        ExpressionKind::Arithmetic { operator, left, right } => {
+            arithmetic::binary(*operator, part(left)?, part(right)?, scope).map_err(|error| {
+                AnalysisError::new(format!("Error processing expression: {expression}. {}", error.message))
+            })?
+        }
         ExpressionKind::Signed { is_negative, operand } => arithmetic::signed(*is_negative, part(operand)?),
         ExpressionKind::Comparison { operator, left, right } => {
             comparison::comparison(*operator, item(left, scope)?, item(right, scope)?)?

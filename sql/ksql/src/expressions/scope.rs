@@ -54,6 +54,7 @@ pub struct Scope<'a> {
     pub(super) positions: Arc<HashMap<&'a str, usize>>,
     pub(super) parameters: Vec<(Arc<str>, Option<SqlType>)>,
     repeated: Option<&'a RepeatedCalls<'a>>,
+    pub(super) reports_overflow: bool,
 }
 
 impl<'a> Scope<'a> {
@@ -63,7 +64,19 @@ impl<'a> Scope<'a> {
         for (position, column) in columns.iter().enumerate() {
             positions.entry(&*column.name).or_insert(position);
         }
-        Self { columns, positions: Arc::new(positions), parameters: Vec::new(), repeated: None }
+        Self {
+            columns,
+            positions: Arc::new(positions),
+            parameters: Vec::new(),
+            repeated: None,
+            reports_overflow: false,
+        }
+    }
+
+    /// Passes an error to the evaluation's `failures` when `BIGINT` arithmetic wraps around.
+    #[must_use]
+    pub fn with_overflow_reports(self) -> Self {
+        Self { reports_overflow: true, ..self }
     }
 
     /// Evaluates these calls once per row, provided that the caller passes a cache at evaluation time.

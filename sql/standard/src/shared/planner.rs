@@ -23,6 +23,7 @@ use super::function::{Mode, TemplateFunction, shallow};
 use super::template::{placeholder, substituted, typed};
 use super::{CARRIER, QueryResources, TemplateTable};
 use crate::columns::arrow_type;
+use crate::intervals;
 use crate::ksql_syntax::takes_unit;
 
 /// Registers the planner for the templates of one query.
@@ -52,13 +53,18 @@ pub(crate) struct TemplatePlanner {
 }
 
 impl ExprPlanner for TemplatePlanner {
-    fn plan_binary_op(&self, raw: RawBinaryExpr, schema: &DFSchema) -> Result<PlannerResult<RawBinaryExpr>> {
+    fn plan_binary_op(
+        &self,
+        mut raw: RawBinaryExpr,
+        schema: &DFSchema,
+    ) -> Result<PlannerResult<RawBinaryExpr>> {
         if let BinaryOperator::Custom(name) = &raw.op
             && name == CARRIER
             && let Expr::ScalarFunction(carrier) = &raw.left
         {
             return self.carried(&carrier.args, schema).map(PlannerResult::Planned);
         }
+        intervals::keep_time_of_day(&mut raw, schema);
         let Some(template) = operator_template(&raw.op) else { return Ok(PlannerResult::Original(raw)) };
         let mode = match template.kind {
             ExpressionKind::Arithmetic { operator: ArithmeticOperator::Divide, .. }

@@ -1,6 +1,7 @@
 //! Evaluates a function row by row. If a template fails, it yields null and is reported. If a function of the `postgres`
 //! dialect fails, so does the whole expression.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use datafusion::common::DFSchema;
@@ -24,6 +25,14 @@ use crate::postgres::PostgresFunction;
 pub struct QueryResources {
     pub pool: Arc<dyn MemoryPool>,
     pub tally: Arc<Tally>,
+    /// Set for a stored plan in which `BIGINT` arithmetic and sums wrap around: the warning for a value that does.
+    pub wrap_warning: Option<Arc<str>>,
+}
+
+impl QueryResources {
+    pub fn new(pool: Arc<dyn MemoryPool>, tally: Arc<Tally>) -> Self {
+        Self { pool, tally, wrap_warning: None }
+    }
 }
 
 /// A function that is compiled for the types of its arguments.
@@ -129,10 +138,18 @@ impl RowFunction {
         if is_strict && row.iter().any(Value::is_null) {
             return Ok(Value::Null);
         }
-        let report =
-            |error: &EvaluationError| self.resources.tally.add(TallyKind::Failed, || error.to_string());
+        let has_overflowed = Cell::new(false);
+        let tally = &self.resources.tally;
+        let report = |error: &EvaluationError| match &self.resources.wrap_warning {
+            Some(warning) if error.is_overflow() => drop(tally.note(warning)),
+            _ => {
+                has_overflowed.set(has_overflowed.get() || error.is_overflow());
+                tally.add(TallyKind::Failed, || error.to_string());
+            }
+        };
         match template.compiled.evaluate_watched(row, &report) {
             Err(error) if error.is_too_large() => Err(DataFusionError::Execution(error.to_string())),
+            Ok(_) if has_overflowed.get() => Ok(Value::Null),
             outcome => Ok(outcome.inspect_err(report).unwrap_or(Value::Null)),
         }
     }

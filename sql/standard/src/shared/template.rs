@@ -56,7 +56,7 @@ pub(super) fn typed(
             .enumerate()
             .map(|(position, kind)| Column::value(position.to_string(), kind.clone()))
             .collect();
-        let compiled = compile(&expression, &Scope::new(&columns))?;
+        let compiled = compile(&expression, &Scope::new(&columns).with_overflow_reports())?;
         let returned = compiled.kind.clone().unwrap_or(SqlType::String);
         Ok::<_, AnalysisError>(CompiledTemplate {
             expression,

@@ -28,6 +28,7 @@ use tidemill_sql_postgres::NumericSum;
 use tidemill_sql_standard::values_as;
 
 use super::changes::Change;
+use super::decimal_sum::DecimalSum;
 use super::evaluator::{ArrowBatcher, ExpressionCompiler};
 use super::exact_sum::ExactSum;
 use super::interface::{Outcome, ReportKind, Reporter};
@@ -146,23 +147,25 @@ impl Accumulator {
             }
             (
                 Function::Count | Function::Sum | Function::Avg,
-                [Value::Bigint(count), sum],
-                [Value::Bigint(more), added],
+                [Value::Bigint(count), sum @ ..],
+                [Value::Bigint(more), added @ ..],
             ) => {
-                let sum = if let (Value::Decimal(sum), Value::Decimal(added)) = (sum, added) {
-                    // The sum of no values is a zero without a scale.
-                    Value::Decimal(Decimal::new(
-                        sum.unscaled().wrapping_add(added.unscaled()),
-                        sum.scale().max(added.scale()),
-                    ))
-                } else if sum.is_null() {
-                    Value::Null
-                } else {
-                    let mut exact = ExactSum::of(sum);
-                    exact.merge(ExactSum::of(added));
-                    exact.into_value()
-                };
-                Value::structure(vec![Value::Bigint(count + more), sum])
+                let mut state = vec![Value::Bigint(count + more)];
+                match (sum, added) {
+                    ([Value::Decimal(_), ..], _) => {
+                        let mut exact = DecimalSum::of(sum);
+                        exact.merge(DecimalSum::of(added));
+                        state.push(exact.low());
+                        state.extend(exact.carry());
+                    }
+                    ([sum], [added]) if !sum.is_null() => {
+                        let mut exact = ExactSum::of(sum);
+                        exact.merge(ExactSum::of(added));
+                        state.push(exact.into_value());
+                    }
+                    _ => state.push(Value::Null),
+                }
+                Value::structure(state)
             }
             _ => return,
         };
@@ -227,11 +230,12 @@ impl Accumulator {
         })
     }
 
-    /// The state is the number of values and their sum. Integer sums wrap around, so retractions undo an overflow.
+    /// The state is the number of values, followed by their sum.
     fn add_up(&self, own: &mut Value, rows: &[(&[Value], i64)]) -> Result<Value, String> {
         let count = own.elements().first().and_then(Value::as_bigint).unwrap_or(0)
             + rows.iter().map(|(_, weight)| weight).sum::<i64>();
         let mut sum = own.elements().get(1).cloned().unwrap_or(Value::Null);
+        let mut carry = None;
         let values = || rows.iter().map(|(row, weight)| (&row[self.columns[0]], *weight));
         let is_average = self.call.function == Function::Avg;
         let result = match self.call.result.kind {
@@ -244,26 +248,25 @@ impl Accumulator {
                 Some(Value::Double(if is_average { total / count as f64 } else { total }))
             }
             ref kind => {
-                let add = |sum: Decimal, (value, weight): (Decimal, i64)| {
-                    Decimal::new(
-                        sum.unscaled().wrapping_add(value.unscaled().wrapping_mul(weight.into())),
-                        value.scale(),
-                    )
-                };
-                let total = values()
-                    .filter_map(|(value, weight)| Some((value.as_decimal()?, weight)))
-                    .fold(sum.as_decimal().unwrap_or(Decimal::new(0, 0)), add);
-                sum = Value::Decimal(total);
-                exact_result(total, if is_average { count } else { 1 }, kind)
+                let mut exact = DecimalSum::of(own.elements().get(1..).unwrap_or_default());
+                for (value, weight) in values() {
+                    if let Some(value) = value.as_decimal() {
+                        exact.add(value, weight);
+                    }
+                }
+                sum = exact.low();
+                carry = exact.carry();
+                exact.total().and_then(|total| exact_result(total, if is_average { count } else { 1 }, kind))
             }
         };
-        if let Value::Struct(parts) = own
+        if carry.is_none()
+            && let Value::Struct(parts) = own
             && let Some([own_count, own_sum]) = Arc::get_mut(parts)
         {
             *own_count = Value::Bigint(count);
             *own_sum = sum;
         } else {
-            *own = Value::Struct([Value::Bigint(count), sum].into());
+            *own = Value::Struct([Value::Bigint(count), sum].into_iter().chain(carry).collect());
         }
         if count <= 0 && self.call.function != Function::Count {
             return Ok(Value::Null);

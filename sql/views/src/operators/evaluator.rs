@@ -142,6 +142,18 @@ impl Evaluator {
         Ok(())
     }
 
+    /// Evaluates each expression without rows. One that fails then would fail for any data.
+    pub(super) fn check_evaluation(&self) -> Result<()> {
+        let batch = self.batcher.batch(&[])?;
+        self.outputs.iter().try_for_each(|output| match output {
+            OutputColumn::Column(_) => Ok(()),
+            OutputColumn::Computed(Computation::Vectorized(expression), _) => {
+                expression.evaluate(&batch).map(drop)
+            }
+            OutputColumn::Computed(Computation::OnRows(expression), _) => expression.check_evaluation(),
+        })
+    }
+
     /// Returns the results for each row. An expression that fails is null in that row, as in a retraction of the row.
     pub(super) fn rows(&self, rows: &[&[Value]]) -> Vec<Row> {
         let batch = self.batcher.batch(rows);

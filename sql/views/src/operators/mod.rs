@@ -2,12 +2,13 @@
 //!
 //! `interface` has their trait, `changes` their input, `state` their store, and `evaluator` (with `row_expression`) computes
 //! expressions. `host` runs one as a Streams processor. The others are in `stateless`, `latest`, `watermark`, `time` (with `time_queue`), `join`, `aggregate`,
-//! `final_aggregate` and `sessions` (with `accumulator` and `exact_sum`), and `top_n`, `small_top_n` and `over` (with `sorted`).
+//! `final_aggregate` and `sessions` (with `accumulator`, `decimal_sum` and `exact_sum`), and `top_n`, `small_top_n` and `over` (with `sorted`).
 //! `held_output` delays the output of groups. This file registers them.
 
 mod accumulator;
 mod aggregate;
 mod changes;
+mod decimal_sum;
 mod evaluator;
 mod exact_sum;
 mod final_aggregate;
@@ -46,7 +47,7 @@ pub(crate) use state::{StateEntry, StateEntrySerde, corrupt};
 use self::evaluator::ExpressionCompiler;
 use self::held_output::HeldOutput;
 use super::Functions;
-use super::plan::{AggregateCall, NodeId, Operator, ViewPlan};
+use super::plan::{AggregateCall, Field, Node, NodeId, Operator, ViewPlan};
 
 /// Creates the instance of an operator for one task.
 pub(crate) type OperatorFactory = Arc<dyn Fn() -> Box<dyn interface::Operator> + Send + Sync>;
@@ -64,7 +65,7 @@ pub(crate) fn compile(
 ) -> Result<OperatorFactory> {
     let node = &plan.nodes[id];
     let inputs: Vec<_> = node.inputs.iter().map(|input| &plan.nodes[*input]).collect();
-    let fields: Vec<_> = inputs.iter().flat_map(|input| input.fields.clone()).collect();
+    let fields = input_fields(plan, node);
     let compiler = ExpressionCompiler { functions, fields: &fields, reporter };
     let is_append_only = inputs.iter().all(|input| input.is_append_only);
     let accumulators = |calls: &[AggregateCall]| -> Result<Vec<_>> {
@@ -121,13 +122,38 @@ pub(crate) fn compile(
     })
 }
 
+/// Checks that a node of a new plan compiles, and that none of its expressions fails whatever the data.
+pub(crate) fn check(plan: &ViewPlan, id: NodeId, functions: &Functions) -> Result<()> {
+    let reporter: Reporter = Arc::new(|_, _| {});
+    let node = &plan.nodes[id];
+    let expressions = match &node.operator {
+        Operator::Scan(_) | Operator::Exchange { .. } => return Ok(()),
+        Operator::Filter { condition } => std::slice::from_ref(condition),
+        Operator::Project { values } => values,
+        Operator::Join(join) => join.condition.as_slice(),
+        _ => &[],
+    };
+    compile(plan, id, functions, &reporter)?;
+    // The allow list of the other dialect has no such expressions.
+    if !plan.settings.dialect.is_ksqldb() {
+        return Ok(());
+    }
+    let fields = input_fields(plan, node);
+    ExpressionCompiler { functions, fields: &fields, reporter: &reporter }
+        .evaluator(expressions)?
+        .check_evaluation()
+}
+
+fn input_fields(plan: &ViewPlan, node: &Node) -> Vec<Field> {
+    node.inputs.iter().flat_map(|input| plan.nodes[*input].fields.clone()).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use tidemill_sql_core::schema::SqlType;
     use tidemill_sql_standard::UserFunctions;
 
     use super::*;
-    use crate::plan::{Field, Node};
     use crate::scalar::{Function, Scalar};
 
     fn compile_call_stored_as(kind: SqlType) -> Result<OperatorFactory> {

@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
+use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::common::{Result, TableReference, internal_datafusion_err};
 use datafusion::datasource::empty::EmptyTable;
 use datafusion::functions_window::expr_fn::row_number;
 use datafusion::logical_expr::{
-    Distinct, Expr, ExprFunctionExt as _, LogicalPlan, LogicalPlanBuilder, Volatility, ident, lit,
+    Distinct, Expr, ExprFunctionExt as _, ExprSchemable as _, LogicalPlan, LogicalPlanBuilder, Volatility,
+    ident, lit,
 };
 use datafusion::optimizer::analyzer::type_coercion::TypeCoercion;
 use datafusion::optimizer::eliminate_cross_join::EliminateCrossJoin;
@@ -47,6 +49,7 @@ pub(super) fn plan(
     let columns = planned.columns.clone();
     let plan = planned.into_plan()?;
     plan.apply_with_subqueries(|node| {
+        check_interval_order(node)?;
         node.apply_expressions(|expression| expression.apply(check_deterministic))
     })?;
     Ok((prepare(plan, functions, budget)?, columns))
@@ -85,6 +88,55 @@ fn check_deterministic(expression: &Expr) -> Result<TreeNodeRecursion> {
             unsupported(format!("{name}, {advice}"), &name)
         }
         _ => Ok(TreeNodeRecursion::Continue),
+    }
+}
+
+/// Rejects the sorting of intervals in the `ksqldb` dialect, where operators receive them as text.
+fn check_interval_order(node: &LogicalPlan) -> Result<()> {
+    let mut sorted: Vec<Expr> = Vec::new();
+    let mut reader = node;
+    match node {
+        LogicalPlan::Limit(limit) => {
+            reader = &limit.input;
+            while let LogicalPlan::Projection(projection) = reader {
+                reader = &projection.input;
+            }
+            if let LogicalPlan::Sort(sort) = reader {
+                sorted.extend(sort.expr.iter().map(|key| key.expr.clone()));
+            }
+        }
+        LogicalPlan::Distinct(Distinct::On(on)) => {
+            sorted.extend(on.sort_expr.iter().flatten().map(|key| key.expr.clone()));
+        }
+        _ => {
+            node.apply_expressions(|expression| {
+                expression.apply(|part| {
+                    sorted.extend(sorted_arguments(part).into_iter().cloned());
+                    Ok(TreeNodeRecursion::Continue)
+                })
+            })?;
+        }
+    }
+    let Some(input) = reader.inputs().first().copied() else { return Ok(()) };
+    let is_interval = |key: &Expr| {
+        matches!(key.get_type(input.schema()), Ok(DataType::Duration(_) | DataType::Interval(_)))
+    };
+    if sorted.iter().any(is_interval) {
+        let construct = "ORDER BY, MIN or MAX of an interval in the ksqldb dialect; use EXTRACT(EPOCH FROM ..) or the postgres dialect";
+        return unsupported(construct, "SELECT");
+    }
+    Ok(())
+}
+
+/// Returns the values by whose order an aggregate or window function computes its result.
+fn sorted_arguments(call: &Expr) -> Vec<&Expr> {
+    match call {
+        Expr::AggregateFunction(call) if ["min", "max"].contains(&call.func.name()) => {
+            call.params.args.iter().collect()
+        }
+        Expr::AggregateFunction(call) => call.params.order_by.iter().map(|key| &key.expr).collect(),
+        Expr::WindowFunction(call) => call.params.order_by.iter().map(|key| &key.expr).collect(),
+        _ => Vec::new(),
     }
 }
 

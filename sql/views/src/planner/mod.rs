@@ -39,8 +39,8 @@ use self::graph::Graph;
 use self::scans::Scans;
 use self::translate::Translator;
 use super::Functions;
-use super::operators::{self, Reporter};
-use super::plan::{Field, NodeId, Operator, ViewPlan};
+use super::operators;
+use super::plan::{Field, NodeId, ViewPlan};
 
 /// The settings that shape a plan.
 #[derive(Debug, Clone, Default)]
@@ -171,12 +171,9 @@ pub(crate) fn plan_view(
         root = graph.finalize(root).map_or_else(|| plan_err!("{FINAL_WITHOUT_TIME}"), Ok)?;
     }
     let plan = graph.into_plan(root, fields, settings);
-    let reporter: Reporter = Arc::new(|_, _| {});
-    for (id, node) in plan.nodes.iter().enumerate() {
+    for id in 0..plan.nodes.len() {
         budget.check()?;
-        if !matches!(node.operator, Operator::Scan(_) | Operator::Exchange { .. }) {
-            operators::compile(&plan, id, &functions, &reporter)?;
-        }
+        operators::check(&plan, id, &functions)?;
     }
     Ok(plan)
 }
