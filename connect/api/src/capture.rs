@@ -63,6 +63,10 @@ pub const TYPE_PARAMETER: &str = "tidemill.type";
 /// The schema parameter that names the enum type of a column, or of its elements.
 pub const ENUM_PARAMETER: &str = "tidemill.enum";
 
+/// The schema parameter with the labels of that enum as a JSON array. It is set only if a label has a comma, which makes
+/// Debezium's `allowed` ambiguous.
+pub const ENUM_LABELS_PARAMETER: &str = "tidemill.enum.labels";
+
 /// The schema parameter with the number of a column in its table, which stays when the column is renamed.
 pub const COLUMN_NUMBER_PARAMETER: &str = "tidemill.column";
 

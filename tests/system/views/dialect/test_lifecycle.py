@@ -89,7 +89,7 @@ class Lifecycle(unittest.TestCase):
     def test_a_view_keeps_its_settings_and_follows_its_tables(self):
         for connection in (self.database, self.sql):
             connection.execute("SET TIME ZONE 'Asia/Tokyo'")
-        self.pipeline.create_view("SELECT moment::date AS day, max(feeling) AS feeling, sum(amount / 3) AS third FROM t GROUP BY 1")
+        self.pipeline.create_view("SELECT moment::date AS day, min(feeling) AS least, max(feeling) AS feeling, sum(amount / 3) AS third FROM t GROUP BY 1")
         self.pipeline.compare_views()
         # The new connection of the restarted server has UTC.
         self.sql.kill()
@@ -100,8 +100,8 @@ class Lifecycle(unittest.TestCase):
             server.execute("SET TIME ZONE 'Asia/Tokyo'")
         self.database.execute("UPDATE t SET moment = '2026-03-08 16:00Z' WHERE small = 7")
         self.check_views()
-        self.database.execute("ALTER TYPE mood ADD VALUE 'fine' BEFORE 'ok'")
-        self.database.execute("UPDATE t SET feeling = 'fine' WHERE small = 7")
+        self.database.execute("ALTER TYPE mood ADD VALUE 'fine, ''mostly''' BEFORE 'ok'")
+        self.database.execute("UPDATE t SET feeling = 'fine, ''mostly''' WHERE small = 7")
         self.check_views()
         self.database.execute("ALTER TABLE t ALTER amount TYPE numeric(20, 2)")
         self.check_views()

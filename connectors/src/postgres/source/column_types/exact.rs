@@ -28,13 +28,13 @@ impl ColumnTypes {
         }
     }
 
-    /// Returns the name of the enum that a type is, or is a domain or array of.
-    pub(crate) fn enum_name(&self, id: u32) -> Option<&str> {
+    /// Returns the name and the labels of the enum that a type is, or is a domain or array of.
+    pub(crate) fn enum_of(&self, id: u32) -> Option<(&str, &[String])> {
         let PostgresType { name, kind } = self.known.get(&id)?;
         match kind {
-            TypeKind::Enum(_) => Some(name),
+            TypeKind::Enum(labels) => Some((name, labels)),
             TypeKind::Domain { base: inner, .. } | TypeKind::Array { element: inner, .. } => {
-                self.enum_name(*inner)
+                self.enum_of(*inner)
             }
             TypeKind::Base | TypeKind::Other => None,
         }

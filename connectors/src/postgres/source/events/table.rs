@@ -7,10 +7,10 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tidemill_connect_api::AS_TEXT_PARAMETER;
 use tidemill_connect_api::COLUMN_NUMBER_PARAMETER;
-use tidemill_connect_api::ENUM_PARAMETER;
 use tidemill_connect_api::GENERATED_PARAMETER;
 use tidemill_connect_api::TYPE_PARAMETER;
 use tidemill_connect_api::UNIQUE_PARAMETER;
+use tidemill_connect_api::{ENUM_LABELS_PARAMETER, ENUM_PARAMETER};
 use tidemill_connect_api::{Field, Placeholder, Schema, SchemaKind, Value};
 
 use super::envelope;
@@ -320,8 +320,11 @@ fn key_schema(column: &Schema, is_exact: bool) -> Schema {
 /// Adds the parameters with which a sink can follow the column.
 fn exactly_typed(schema: Schema, column: &ColumnDefinition, types: &ColumnTypes) -> Schema {
     let mut schema = schema.parameter(TYPE_PARAMETER, types.exact_name(column.type_id, column.type_modifier));
-    if let Some(name) = types.enum_name(column.type_id) {
+    if let Some((name, labels)) = types.enum_of(column.type_id) {
         schema = schema.parameter(ENUM_PARAMETER, name);
+        if labels.iter().any(|label| label.contains(',')) {
+            schema = schema.parameter(ENUM_LABELS_PARAMETER, serde_json::Value::from(labels).to_string());
+        }
     }
     if let Some(number) = column.number {
         schema = schema.parameter(COLUMN_NUMBER_PARAMETER, number.to_string());

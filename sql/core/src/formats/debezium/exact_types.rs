@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tidemill_connect_api::{ENUM_PARAMETER, LogicalType, TYPE_PARAMETER, TimeUnit};
+use tidemill_connect_api::{ENUM_LABELS_PARAMETER, ENUM_PARAMETER, LogicalType, TYPE_PARAMETER, TimeUnit};
 
 use super::schema::{ConnectSchema, sql_name};
 use crate::schema::{Column, EnumType, ExactType, SqlType};
@@ -55,7 +55,7 @@ fn exact_type(schema: &ConnectSchema, column: &ConnectSchema) -> Option<SqlType>
         (Some(LogicalType::Json), _) => ExactType::Jsonb,
         (Some(LogicalType::Enum), _) => ExactType::Enum(Arc::new(EnumType {
             name: column.parameters.get(ENUM_PARAMETER).map_or("enum", String::as_str).into(),
-            labels: schema.parameters.get("allowed")?.split(',').map(Arc::from).collect(),
+            labels: enum_labels(schema, column)?.into_iter().map(Arc::from).collect(),
         })),
         (_, "string") => match name {
             "numeric" => ExactType::Numeric,
@@ -65,4 +65,11 @@ fn exact_type(schema: &ConnectSchema, column: &ConnectSchema) -> Option<SqlType>
         },
         _ => return None,
     }))
+}
+
+fn enum_labels(schema: &ConnectSchema, column: &ConnectSchema) -> Option<Vec<String>> {
+    match column.parameters.get(ENUM_LABELS_PARAMETER) {
+        Some(array) => serde_json::from_str(array).ok(),
+        None => Some(schema.parameters.get("allowed")?.split(',').map(str::to_owned).collect()),
+    }
 }
