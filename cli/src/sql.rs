@@ -64,6 +64,9 @@ pub(crate) struct SqlArguments {
     /// Execute the statements in this file
     #[arg(short, long, value_name = "FILE")]
     file: Option<PathBuf>,
+    /// The SQL dialect of the shell, or the default of a server (tidemill.dialect)
+    #[arg(long, value_parser = ["ksqldb", "postgres"])]
+    dialect: Option<String>,
     #[command(flatten)]
     output: Output,
     /// URL of a Tidemill or ksqlDB server to connect to
@@ -89,6 +92,16 @@ impl SqlArguments {
     pub(crate) fn is_server(&self) -> bool {
         self.options.listen.is_some() || self.config.is_some()
     }
+
+    /// Returns the property that `--dialect` stands for.
+    fn dialect_property(&self) -> Option<(String, String)> {
+        self.dialect.clone().map(|dialect| ("tidemill.dialect".to_owned(), dialect))
+    }
+
+    /// Returns the properties of `-X`, followed by that of `--dialect`.
+    fn properties(&self) -> impl Iterator<Item = (String, String)> {
+        self.options.properties.iter().cloned().chain(self.dialect_property())
+    }
 }
 
 pub(crate) fn run(arguments: &SqlArguments) -> anyhow::Result<ExitCode> {
@@ -106,7 +119,7 @@ pub(crate) fn run(arguments: &SqlArguments) -> anyhow::Result<ExitCode> {
     // All stop when this function returns, the SQL server first.
     let mut properties = arguments.access.files.properties(&keys::CONNECTION)?;
     let from_file = properties.remove("bootstrap.servers");
-    properties.extend(arguments.options.properties.iter().cloned());
+    properties.extend(arguments.properties());
     let (broker, bootstrap_servers) = match arguments.options.bootstrap_server.clone().or(from_file) {
         Some(servers) => (None, servers),
         None => {
@@ -141,7 +154,7 @@ fn run_shell(
         interrupt,
     );
     // An embedded server has already received the properties as its configuration.
-    for (name, value) in arguments.options.properties.iter().filter(|_| arguments.server.is_some()) {
+    for (name, value) in arguments.properties().filter(|_| arguments.server.is_some()) {
         let [name, value] = [name, value].map(|text| text.replace('\'', "''"));
         let _ = shell.run(&format!("SET '{name}'='{value}';"))?;
     }

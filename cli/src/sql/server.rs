@@ -11,7 +11,8 @@ use crate::interrupt::Termination;
 use crate::output;
 
 pub(super) fn run(arguments: &SqlArguments) -> anyhow::Result<ExitCode> {
-    let properties = arguments.options.merged_with(arguments.config.as_deref())?;
+    let mut properties = arguments.options.merged_with(arguments.config.as_deref())?;
+    properties.extend(arguments.dialect_property());
     check_image_variables("KSQL_", std::env::vars_os(), &properties)?;
     let config = SqlServerConfig::from_properties(&properties)?;
     let termination = Termination::watch()?;

@@ -20,9 +20,19 @@ impl Dialect {
     pub const TIME_ZONE: &str = "tidemill.time.zone";
 
     pub fn of(properties: &BTreeMap<String, String>) -> Self {
-        let is_postgres =
-            properties.get(Self::PROPERTY).is_some_and(|name| name.eq_ignore_ascii_case("postgres"));
-        if is_postgres { Self::Postgres } else { Self::Ksqldb }
+        properties.get(Self::PROPERTY).map(|name| Self::named(name)).unwrap_or_default()
+    }
+
+    /// Returns the dialect of a name that the configuration has accepted.
+    pub fn named(name: &str) -> Self {
+        if name.eq_ignore_ascii_case(Self::Postgres.name()) { Self::Postgres } else { Self::Ksqldb }
+    }
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Ksqldb => "ksqldb",
+            Self::Postgres => "postgres",
+        }
     }
 
     pub fn is_ksqldb(&self) -> bool {

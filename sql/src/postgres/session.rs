@@ -108,12 +108,10 @@ impl Session {
     }
 
     pub(super) fn dialect(&self) -> Dialect {
-        let server = self.server.instance.commands.current();
-        Dialect::of(if self.properties.contains_key(Dialect::PROPERTY) {
-            &self.properties
-        } else {
-            server.properties()
-        })
+        let instance = &self.server.instance;
+        let own = self.properties.get(Dialect::PROPERTY).map(|name| Dialect::named(name));
+        own.or(instance.context.config.postgres_dialect)
+            .unwrap_or_else(|| Dialect::of(instance.commands.current().properties()))
     }
 
     /// Returns the name of the time zone that is in effect.
@@ -149,6 +147,9 @@ impl Session {
 
     async fn request(&self, text: &str) -> Result<Request> {
         let mut properties = self.properties.clone();
+        if let Some(dialect) = self.server.instance.context.config.postgres_dialect {
+            properties.entry(Dialect::PROPERTY.to_owned()).or_insert_with(|| dialect.name().to_owned());
+        }
         if !self.dialect().is_ksqldb() {
             properties.insert(Dialect::TIME_ZONE.to_owned(), self.zone_name());
         }

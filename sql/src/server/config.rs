@@ -10,6 +10,7 @@ use tidemill_client::{AdminConfig, ConfigError, ConsumerConfig, IsolationLevel, 
 use tidemill_config::{InvalidSetting, Warning, resolve_references};
 use tidemill_http_server::{Endpoint, ServerConfig};
 use tidemill_registry_client::RegistryClient;
+use tidemill_sql_core::Dialect;
 use tidemill_sql_standard::BatchLimits;
 
 use super::keys::{self, FAIL_ON_PRODUCTION_ERROR, KEYS, full_name, is_per_query};
@@ -25,6 +26,7 @@ pub struct SqlServerConfig {
     /// `ksql.service.id`: servers with the same id share their statements. Default `default_`.
     pub service_id: String,
     pub(crate) postgres_listen: Option<String>,
+    pub(crate) postgres_dialect: Option<Dialect>,
     pub(crate) advertised: Option<String>,
     /// The replication factor of the command topic.
     pub(crate) replicas: i16,
@@ -117,6 +119,7 @@ impl SqlServerConfig {
         Ok(Self {
             listen: listener.address,
             postgres_listen: postgres.map(|postgres| postgres.address),
+            postgres_dialect: settings.optional("tidemill.postgres.dialect").map(Dialect::named),
             http,
             registry,
             advertised: advertised.map(|advertised| advertised.address),
