@@ -75,7 +75,7 @@ impl Session {
             }
             _ => None,
         };
-        changed.into_iter().chain(rounded).chain(differing).reduce(|one, other| format!("{one} {other}"))
+        [changed, rounded, differing].into_iter().flatten().reduce(|one, other| format!("{one} {other}"))
     }
 
     fn rounded_columns(&self, started: &StartedQuery) -> Vec<String> {

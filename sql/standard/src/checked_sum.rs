@@ -2,12 +2,15 @@
 //!
 //! Values that can overflow are summed in a wider type, which no realistic number of rows can fill. The result is cast back.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{ArrayRef, BooleanArray};
+use datafusion::arrow::array::{ArrayRef, AsArray, BooleanArray};
 use datafusion::arrow::compute::{CastOptions, cast, cast_with_options};
-use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DECIMAL256_MAX_PRECISION, DataType, FieldRef};
-use datafusion::common::{Result, ScalarValue, exec_datafusion_err};
+use datafusion::arrow::datatypes::{
+    DECIMAL128_MAX_PRECISION, DECIMAL256_MAX_PRECISION, DataType, Decimal128Type, FieldRef,
+};
+use datafusion::common::{Result, ScalarValue, exec_datafusion_err, internal_err};
 use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::function::{AccumulatorArgs, StateFieldsArgs};
 use datafusion::logical_expr::utils::AggregateOrderSensitivity;
@@ -34,7 +37,7 @@ struct Widening {
 }
 
 impl Widening {
-    fn of(arguments: &[FieldRef], result: &FieldRef) -> Option<Self> {
+    fn needed_for(arguments: &[FieldRef], result: &FieldRef) -> Option<Self> {
         let wide = match *arguments.first()?.data_type() {
             DataType::Int64 => DataType::Decimal128(DECIMAL128_MAX_PRECISION, 0),
             DataType::Decimal128(precision, scale) if precision > MAX_SAFE_PRECISION => {
@@ -73,7 +76,9 @@ fn checked(
     call: AccumulatorArgs<'_>,
     create: impl FnOnce(AccumulatorArgs<'_>) -> Result<Box<dyn Accumulator>>,
 ) -> Result<Box<dyn Accumulator>> {
-    let Some(widening) = Widening::of(call.expr_fields, &call.return_field) else { return create(call) };
+    let Some(widening) = Widening::needed_for(call.expr_fields, &call.return_field) else {
+        return create(call);
+    };
     let sum = create(AccumulatorArgs { return_field: widening.field(&call.return_field), ..call })?;
     Ok(Box::new(WideSum { sum, widening }))
 }
@@ -92,7 +97,7 @@ impl AggregateUDFImpl for CheckedSum {
     }
 
     fn state_fields(&self, mut call: StateFieldsArgs<'_>) -> Result<Vec<FieldRef>> {
-        if let Some(widening) = Widening::of(call.input_fields, &call.return_field) {
+        if let Some(widening) = Widening::needed_for(call.input_fields, &call.return_field) {
             call.return_field = widening.field(&call.return_field);
         }
         self.original.state_fields(call)
@@ -104,8 +109,8 @@ impl AggregateUDFImpl for CheckedSum {
 
     fn create_sliding_accumulator(&self, call: AccumulatorArgs<'_>) -> Result<Box<dyn Accumulator>> {
         // DataFusion has a sliding sum of distinct values for no wider type.
-        if call.is_distinct {
-            return self.original.create_sliding_accumulator(call);
+        if call.is_distinct && *call.return_type() == DataType::Int64 {
+            return checked(call, |_| Ok(Box::<SlidingDistinctSum>::default()));
         }
         checked(call, |call| self.original.create_sliding_accumulator(call))
     }
@@ -115,7 +120,7 @@ impl AggregateUDFImpl for CheckedSum {
     }
 
     fn create_groups_accumulator(&self, call: AccumulatorArgs<'_>) -> Result<Box<dyn GroupsAccumulator>> {
-        let Some(widening) = Widening::of(call.expr_fields, &call.return_field) else {
+        let Some(widening) = Widening::needed_for(call.expr_fields, &call.return_field) else {
             return self.original.create_groups_accumulator(call);
         };
         let call = AccumulatorArgs { return_field: widening.field(&call.return_field), ..call };
@@ -201,5 +206,59 @@ impl GroupsAccumulator for WideGroupSums {
 
     fn size(&self) -> usize {
         self.sums.size()
+    }
+}
+
+/// The sum of the distinct widened integers in a window frame.
+#[derive(Debug, Default)]
+struct SlidingDistinctSum {
+    counts: HashMap<i128, usize>,
+    sum: i128,
+}
+
+impl Accumulator for SlidingDistinctSum {
+    fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
+        for value in values[0].as_primitive::<Decimal128Type>().iter().flatten() {
+            let count = self.counts.entry(value).or_default();
+            *count += 1;
+            if *count == 1 {
+                self.sum += value;
+            }
+        }
+        Ok(())
+    }
+
+    fn retract_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
+        for value in values[0].as_primitive::<Decimal128Type>().iter().flatten() {
+            match self.counts.remove(&value) {
+                Some(count @ 2..) => drop(self.counts.insert(value, count - 1)),
+                _ => self.sum -= value,
+            }
+        }
+        Ok(())
+    }
+
+    fn supports_retract_batch(&self) -> bool {
+        true
+    }
+
+    fn evaluate(&mut self) -> Result<ScalarValue> {
+        Ok(ScalarValue::Decimal128(
+            (!self.counts.is_empty()).then_some(self.sum),
+            DECIMAL128_MAX_PRECISION,
+            0,
+        ))
+    }
+
+    fn state(&mut self) -> Result<Vec<ScalarValue>> {
+        internal_err!("a window frame has no partial sums")
+    }
+
+    fn merge_batch(&mut self, _: &[ArrayRef]) -> Result<()> {
+        internal_err!("a window frame has no partial sums")
+    }
+
+    fn size(&self) -> usize {
+        size_of_val(self) + self.counts.capacity() * size_of::<(i128, usize)>()
     }
 }

@@ -57,6 +57,7 @@ pub fn session_context(
     }
     bounded::register(&context, &resources.pool)?;
     time_windows::register(&context);
+    context.register_udf(intervals::length_function());
     context.register_udaf(postgres::numeric_sum());
     user.register(&context, &resources.tally);
     Ok(context)
@@ -167,9 +168,10 @@ async fn ksqldb_plan(
         hidden.insert(source.name.to_string(), names.filter(|name| is_pseudo(name)).collect());
     }
     let mut statement = query.statement;
+    let mut merged = MergedColumns::default();
     if let Statement::Statement(statement) = &mut statement {
         syntax_pass::apply(&mut StarRewriter { hidden }, statement).map_err(DataFusionError::Plan)?;
-        syntax_pass::apply(&mut MergedColumns, statement).map_err(DataFusionError::Plan)?;
+        syntax_pass::apply(&mut merged, statement).map_err(DataFusionError::Plan)?;
     }
     let mut state = context.state();
     shared::register(&mut state, query.templates, resources.clone())?;
@@ -179,6 +181,7 @@ async fn ksqldb_plan(
         .with_allow_dml(false)
         .with_allow_statements(false)
         .verify_plan(&plan)?;
+    merged.check_plan(&plan)?;
     let plan = set_operations::count_duplicates(plan)?;
     expression_growth::check(&plan)?;
     intervals::compare_by_length(plan)

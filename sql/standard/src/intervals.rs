@@ -1,54 +1,99 @@
 //! Corrects the intervals of the `ksqldb` dialect, which have no SQL type.
 //!
-//! A difference of timestamps is a duration, and an `INTERVAL` is months, days and nanoseconds. DataFusion compares the two field
-//! by field, so that 200 hours are less than one day. Here an interval counts by its length, with 30 days to a month, as in
-//! Postgres.
+//! A difference of timestamps is a duration, and an `INTERVAL` is months, days and nanoseconds. DataFusion compares intervals
+//! field by field, so that 200 hours are less than one day. Here they are compared by length, with 30 days to a month, as in
+//! Postgres. A comparison that cannot be rewritten is rejected if its intervals may have days.
 
-use datafusion::arrow::datatypes::{DataType, IntervalMonthDayNano, TimeUnit};
+use std::sync::Arc;
+
+use datafusion::arrow::array::{AsArray, Decimal128Array};
+use datafusion::arrow::compute::cast as cast_array;
+use datafusion::arrow::datatypes::{
+    DECIMAL128_MAX_PRECISION, DataType, IntervalMonthDayNano, IntervalMonthDayNanoType, IntervalUnit,
+    TimeUnit,
+};
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{DFSchema, Result, ScalarValue, plan_err};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::planner::RawBinaryExpr;
 use datafusion::logical_expr::utils::merge_schema;
-use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, cast, lit};
+use datafusion::logical_expr::{
+    ColumnarValue, Expr, ExprSchemable, LogicalPlan, ScalarUDF, Volatility, cast, create_udf,
+};
 use datafusion::sql::sqlparser::ast::BinaryOperator;
 
-const NANOSECONDS_PER_DAY: i128 = 86_400_000_000_000;
+const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
+const NANOSECONDS_PER_DAY: i64 = 86_400_000_000_000;
 const DAYS_PER_MONTH: i128 = 30;
+/// The functions that compare their arguments.
+const COMPARING_FUNCTIONS: [&str; 5] = ["greatest", "least", "max", "min", "nullif"];
 
+/// Returns the function that gives the length of an interval in nanoseconds. No query can name it, because names are looked up
+/// in lower case.
+pub(super) fn length_function() -> ScalarUDF {
+    let length = |interval: IntervalMonthDayNano| {
+        let days = i128::from(interval.months) * DAYS_PER_MONTH + i128::from(interval.days);
+        days * i128::from(NANOSECONDS_PER_DAY) + i128::from(interval.nanoseconds)
+    };
+    let invoke = move |arguments: &[ColumnarValue]| {
+        let intervals = cast_array(&ColumnarValue::values_to_arrays(arguments)?[0], &INTERVAL)?;
+        let lengths: Decimal128Array = intervals.as_primitive::<IntervalMonthDayNanoType>().unary(length);
+        Ok(ColumnarValue::Array(Arc::new(lengths.with_precision_and_scale(DECIMAL128_MAX_PRECISION, 0)?)))
+    };
+    let result = DataType::Decimal128(DECIMAL128_MAX_PRECISION, 0);
+    create_udf("INTERVAL_LENGTH", vec![INTERVAL], result, Volatility::Immutable, Arc::new(invoke))
+}
+
+fn length_of(interval: &Expr) -> Expr {
+    length_function().call(vec![cast(interval.clone(), INTERVAL)])
+}
+
+/// Returns the value of an interval literal, or of a string that is cast to an interval.
 fn constant(expression: &Expr) -> Option<IntervalMonthDayNano> {
-    match expression {
-        Expr::Literal(ScalarValue::IntervalMonthDayNano(interval), _) => *interval,
-        Expr::Negative(operand) => constant(operand)?.checked_neg(),
-        _ => None,
-    }
+    let value = match expression {
+        Expr::Cast(cast) => cast.expr.as_literal()?.cast_to(cast.field.data_type()).ok()?,
+        other => other.as_literal()?.clone(),
+    };
+    if let ScalarValue::IntervalMonthDayNano(interval) = value { interval } else { None }
+}
+
+fn is_interval(expression: &Expr, schema: &DFSchema) -> bool {
+    matches!(expression.get_type(schema), Ok(DataType::Interval(_)))
 }
 
 /// Makes a date a timestamp if an interval with hours is added to it. DataFusion would cut the result to a date.
-pub(super) fn keep_time_of_day(raw: &mut RawBinaryExpr, schema: &DFSchema) {
-    let has_hours = |operand| {
-        constant(operand).is_some_and(|interval| i128::from(interval.nanoseconds) % NANOSECONDS_PER_DAY != 0)
-    };
-    if !matches!(raw.op, BinaryOperator::Plus | BinaryOperator::Minus)
-        || !(has_hours(&raw.left) || has_hours(&raw.right))
-    {
-        return;
-    }
-    for operand in [&mut raw.left, &mut raw.right] {
-        if operand.get_type(schema).is_ok_and(|kind| kind == DataType::Date32) {
-            *operand = cast(operand.clone(), DataType::Timestamp(TimeUnit::Millisecond, None));
+pub(super) fn keep_time_of_day(raw: &mut RawBinaryExpr, schema: &DFSchema) -> Result<()> {
+    let (date, interval) = match raw.op {
+        BinaryOperator::Plus | BinaryOperator::Minus if is_date(&raw.left, schema) => {
+            (&mut raw.left, &raw.right)
         }
+        BinaryOperator::Plus if is_date(&raw.right, schema) => (&mut raw.right, &raw.left),
+        _ => return Ok(()),
+    };
+    let has_hours =
+        |part: &Expr| Ok(constant(part).is_some_and(|known| known.nanoseconds % NANOSECONDS_PER_DAY != 0));
+    if is_interval(interval, schema) && interval.exists(has_hours)? {
+        *date = cast(date.clone(), DataType::Timestamp(TimeUnit::Millisecond, None));
     }
+    Ok(())
 }
 
-/// Rewrites the comparisons of durations with intervals.
+fn is_date(expression: &Expr, schema: &DFSchema) -> bool {
+    matches!(expression.get_type(schema), Ok(DataType::Date32))
+}
+
+/// Rewrites the comparisons and sort keys of intervals.
 pub(super) fn compare_by_length(plan: LogicalPlan) -> Result<LogicalPlan> {
     let rewritten = plan.transform_up_with_subqueries(|node| {
         let schema = merge_schema(&node.inputs());
         let names = NamePreserver::new(&node);
+        let is_sort = matches!(node, LogicalPlan::Sort(_));
         node.map_expressions(|expression| {
             let name = names.save(&expression);
-            let rewritten = expression.transform_up(|part| with_durations(part, &schema))?;
+            let rewritten = expression.transform_up(|part| with_lengths(part, &schema))?;
+            if is_sort && is_interval(&rewritten.data, &schema) {
+                return Ok(Transformed::yes(length_of(&rewritten.data)));
+            }
             Ok(rewritten.update_data(|expression| name.restore(expression)))
         })
     });
@@ -69,38 +114,56 @@ fn compared(expression: &mut Expr) -> Vec<&mut Expr> {
     }
 }
 
-fn with_durations(mut expression: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+fn with_lengths(mut expression: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+    if compares_fields(&expression, schema)? {
+        return plan_err!(
+            "in the ksqldb dialect, an INTERVAL with days or months can be compared only by an operator, BETWEEN or an IN \
+             list; write it in hours, or use the postgres dialect"
+        );
+    }
     let operands = compared(&mut expression);
-    let types: Vec<_> = operands.iter().map(|operand| operand.get_type(schema).ok()).collect();
-    let is_interval = |kind: &Option<DataType>| matches!(kind, Some(DataType::Interval(_)));
-    let unit = types
-        .iter()
-        .find_map(|kind| if let Some(DataType::Duration(unit)) = kind { Some(*unit) } else { None });
-    let Some(unit) = unit.filter(|_| types.iter().any(is_interval)) else {
+    if !operands.iter().any(|operand| is_interval(operand, schema)) {
         return Ok(Transformed::no(expression));
-    };
-    for (operand, _) in operands.into_iter().zip(&types).filter(|(_, kind)| is_interval(kind)) {
-        let Some(duration) = constant(operand).and_then(|interval| duration(interval, unit)) else {
-            return plan_err!(
-                "a difference of timestamps can be compared only with a constant INTERVAL of whole milliseconds; \
-                 compare the timestamps, as in later > earlier + interval, or use the postgres dialect"
-            );
-        };
-        *operand = lit(duration);
+    }
+    for operand in operands {
+        *operand = length_of(operand);
     }
     Ok(Transformed::yes(expression))
 }
 
-/// Returns `None` if the unit cannot hold the length exactly.
-fn duration(interval: IntervalMonthDayNano, unit: TimeUnit) -> Option<ScalarValue> {
-    let days = i128::from(interval.months) * DAYS_PER_MONTH + i128::from(interval.days);
-    let nanoseconds = days * NANOSECONDS_PER_DAY + i128::from(interval.nanoseconds);
-    let count =
-        |per_unit: i128| i64::try_from(nanoseconds / per_unit).ok().filter(|_| nanoseconds % per_unit == 0);
-    Some(match unit {
-        TimeUnit::Second => ScalarValue::DurationSecond(Some(count(1_000_000_000)?)),
-        TimeUnit::Millisecond => ScalarValue::DurationMillisecond(Some(count(1_000_000)?)),
-        TimeUnit::Microsecond => ScalarValue::DurationMicrosecond(Some(count(1_000)?)),
-        TimeUnit::Nanosecond => ScalarValue::DurationNanosecond(Some(count(1)?)),
-    })
+/// Returns whether a function or a subquery test would compare intervals that may have days.
+fn compares_fields(expression: &Expr, schema: &DFSchema) -> Result<bool> {
+    let (operands, subquery) = match expression {
+        Expr::ScalarFunction(call) if COMPARING_FUNCTIONS.contains(&call.name()) => (&call.args[..], None),
+        Expr::AggregateFunction(call) if COMPARING_FUNCTIONS.contains(&call.func.name()) => {
+            (&call.params.args[..], None)
+        }
+        Expr::WindowFunction(call) if COMPARING_FUNCTIONS.contains(&call.fun.name()) => {
+            (&call.params.args[..], None)
+        }
+        Expr::InSubquery(test) => (std::slice::from_ref(&*test.expr), Some(&test.subquery.subquery)),
+        Expr::SetComparison(test) => (std::slice::from_ref(&*test.expr), Some(&test.subquery.subquery)),
+        _ => return Ok(false),
+    };
+    if let Some(LogicalPlan::Projection(result)) = subquery.map(|plan| &**plan)
+        && any_may_have_days(&result.expr, result.input.schema())?
+    {
+        return Ok(true);
+    }
+    any_may_have_days(operands, schema)
+}
+
+fn any_may_have_days(operands: &[Expr], schema: &DFSchema) -> Result<bool> {
+    let may_have_days = |part: &Expr| {
+        Ok(match constant(part) {
+            Some(known) => known.months != 0 || known.days != 0,
+            None => matches!(part, Expr::Column(_) | Expr::Cast(_)) && is_interval(part, schema),
+        })
+    };
+    for operand in operands {
+        if is_interval(operand, schema) && operand.exists(may_have_days)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }

@@ -6,83 +6,119 @@
 
 use std::ops::ControlFlow;
 
+use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::common::{JoinConstraint as PlannedConstraint, JoinType, Result, plan_err};
+use datafusion::logical_expr::LogicalPlan;
 use datafusion::sql::sqlparser::ast::{
-    Expr, Join, JoinConstraint, JoinOperator, Select, SelectItem, Spanned as _, TableFactor, TableWithJoins,
+    Expr, Join, JoinConstraint, JoinOperator, Select, SelectItem, SetExpr, Spanned as _, TableFactor,
+    TableWithJoins, Value,
 };
+use datafusion::sql::sqlparser::tokenizer::Span;
 
 use super::foreign_syntax::at;
 use super::syntax_pass::{SyntaxPass, has_expression};
 
 const ADVICE: &str = "join with ON, and select COALESCE(a.column, b.column), or use the postgres dialect";
 
-pub(super) struct MergedColumns;
+#[derive(Default)]
+pub(super) struct MergedColumns {
+    /// The position of a left join whose merged columns a `*` reads.
+    left_join: Option<Span>,
+}
 
-/// Returns whether a join has merged columns that its left input may pad with nulls, and `name` is one of them.
-pub(super) fn merges(operator: &JoinOperator, name: Option<&str>) -> bool {
-    let (JoinOperator::Right(constraint)
-    | JoinOperator::RightOuter(constraint)
-    | JoinOperator::FullOuter(constraint)) = operator
-    else {
-        return false;
-    };
-    match constraint {
-        JoinConstraint::Using(columns) => name.is_none_or(|name| {
-            columns.iter().any(|column| column.to_string().trim_matches(['"', '`']) == name)
-        }),
-        JoinConstraint::Natural => true,
-        JoinConstraint::On(_) | JoinConstraint::None => false,
+fn is_merging(constraint: &JoinConstraint) -> bool {
+    matches!(constraint, JoinConstraint::Using(_) | JoinConstraint::Natural)
+}
+
+pub(super) fn is_merging_left_join(operator: &JoinOperator) -> bool {
+    matches!(operator, JoinOperator::Left(constraint) | JoinOperator::LeftOuter(constraint) if is_merging(constraint))
+}
+
+/// Returns the constraint of a right or full join that has merged columns.
+pub(super) fn merging_right_join(operator: &JoinOperator) -> Option<&JoinConstraint> {
+    match operator {
+        JoinOperator::Right(constraint)
+        | JoinOperator::RightOuter(constraint)
+        | JoinOperator::FullOuter(constraint) => Some(constraint).filter(|constraint| is_merging(constraint)),
+        _ => None,
     }
 }
 
-/// Appends the joins of an item of `FROM`, also those in parentheses, and the names of its relations.
-/// A join comes with the number of names before its right input.
-fn flatten<'a>(item: &'a TableWithJoins, names: &mut Vec<&'a str>, joins: &mut Vec<(&'a Join, usize)>) {
-    let factors = [(&item.relation, None)]
-        .into_iter()
-        .chain(item.joins.iter().map(|join| (&join.relation, Some(join))));
-    for (factor, join) in factors {
-        joins.extend(join.map(|join| (join, names.len())));
-        match factor {
-            TableFactor::NestedJoin { table_with_joins, alias: None } => {
-                flatten(table_with_joins, names, joins)
-            }
-            _ => names.push(super::provenance::relation_name(factor).map_or("", |name| &name.value)),
+/// Any column may be a merged one of a natural join.
+fn may_merge(constraint: &JoinConstraint, name: &str) -> bool {
+    let JoinConstraint::Using(columns) = constraint else { return true };
+    columns.iter().any(|column| column.to_string().trim_matches(['"', '`']) == name)
+}
+
+pub(super) fn has_star(select: &Select) -> bool {
+    select.projection.iter().any(|item| matches!(item, SelectItem::Wildcard(_)))
+}
+
+/// Returns the joins of an item of `FROM`, also those in parentheses.
+fn joins(item: &TableWithJoins) -> Vec<&Join> {
+    let mut all = Vec::from_iter(&item.joins);
+    for factor in [&item.relation].into_iter().chain(item.joins.iter().map(|join| &join.relation)) {
+        if let TableFactor::NestedJoin { table_with_joins, .. } = factor {
+            all.extend(joins(table_with_joins));
         }
     }
+    all
 }
 
 impl SyntaxPass for MergedColumns {
+    /// `EXISTS` does not read the columns of its `*`.
+    fn pre_visit_expr(&mut self, expression: &mut Expr) -> ControlFlow<String> {
+        if let Expr::Exists { subquery, .. } = expression
+            && subquery.order_by.is_none()
+            && let SetExpr::Select(select) = &mut *subquery.body
+            && let [SelectItem::Wildcard(_)] = select.projection[..]
+            && select.distinct.is_none()
+            && select.from.iter().flat_map(joins).any(|join| is_merging_left_join(&join.join_operator))
+        {
+            select.projection = vec![SelectItem::UnnamedExpr(Expr::value(Value::Boolean(true)))];
+        }
+        ControlFlow::Continue(())
+    }
+
     fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<String> {
-        let has_star = select.projection.iter().any(|item| matches!(item, SelectItem::Wildcard(_)));
-        for item in &select.from {
-            let mut names = Vec::new();
-            let mut joins = Vec::new();
-            flatten(item, &mut names, &mut joins);
-            for (join, position) in joins {
-                let operator = &join.join_operator;
-                let reads_merged = |expression: &Expr| matches!(expression, Expr::Identifier(name) if merges(operator, Some(&name.value)));
-                if merges(operator, None) && (has_star || has_expression(&*select, &reads_merged)) {
-                    let message = format!(
-                        "the merged columns of a RIGHT or FULL JOIN with USING or NATURAL are not supported; {ADVICE}"
-                    );
-                    return ControlFlow::Break(at(join.relation.span(), &message));
-                }
-                let sorts_first = names[..position].iter().any(|earlier| names[position] <= *earlier);
-                if has_star && is_merging_left_join(operator) && sorts_first {
-                    let message =
-                        format!("* over the merged columns of this LEFT JOIN is not supported; {ADVICE}");
-                    return ControlFlow::Break(at(join.relation.span(), &message));
-                }
+        for join in select.from.iter().flat_map(joins) {
+            if has_star(select) && is_merging_left_join(&join.join_operator) {
+                self.left_join.get_or_insert(join.relation.span());
+            }
+            let Some(constraint) = merging_right_join(&join.join_operator) else { continue };
+            let reads_merged = |expression: &Expr| matches!(expression, Expr::Identifier(name) if may_merge(constraint, &name.value));
+            if has_star(select) || has_expression(&*select, &reads_merged) {
+                let construct = "the merged columns of a RIGHT or FULL JOIN with USING or NATURAL";
+                return ControlFlow::Break(at(
+                    join.relation.span(),
+                    &format!("{construct} are not supported; {ADVICE}"),
+                ));
             }
         }
         ControlFlow::Continue(())
     }
 }
 
-pub(super) fn is_merging_left_join(operator: &JoinOperator) -> bool {
-    matches!(
-        operator,
-        JoinOperator::Left(JoinConstraint::Using(_) | JoinConstraint::Natural)
-            | JoinOperator::LeftOuter(JoinConstraint::Using(_) | JoinConstraint::Natural)
-    )
+impl MergedColumns {
+    /// Rejects the plan of the visited query if a `*` may have taken a merged column from the right input of a left join.
+    pub(super) fn check_plan(&self, plan: &LogicalPlan) -> Result<()> {
+        let Some(span) = self.left_join else { return Ok(()) };
+        plan.apply_with_subqueries(|node| {
+            if let LogicalPlan::Join(join) = node
+                && join.join_type == JoinType::Left
+                && join.join_constraint == PlannedConstraint::Using
+                && join.on.iter().any(|(left, right)| right.try_as_col() < left.try_as_col())
+            {
+                return plan_err!(
+                    "{}",
+                    at(
+                        span,
+                        &format!("* over the merged columns of this LEFT JOIN is not supported; {ADVICE}")
+                    )
+                );
+            }
+            Ok(TreeNodeRecursion::Continue)
+        })?;
+        Ok(())
+    }
 }

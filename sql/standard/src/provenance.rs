@@ -1,6 +1,6 @@
 //! Keeps the pseudocolumns `ROWTIME`, `ROWPARTITION` and `ROWOFFSET` out of `*`, as ksqlDB does. A source
-//! exposes them only to queries that name them, and in those queries `*` is rewritten. So it is over a left join with `USING`, whose
-//! merged columns DataFusion may take from the right input:
+//! exposes them only to queries that name them, and in those queries `*` is rewritten. It is also rewritten over a left join
+//! with `USING`, whose merged columns DataFusion may take from the right input:
 //!
 //! ```text
 //! SELECT * FROM ORDERS O JOIN ITEMS USING (ID)   ->   SELECT O.* EXCLUDE (ROWTIME), ITEMS.* EXCLUDE (ID, ROWTIME) FROM ..
@@ -14,7 +14,7 @@ use datafusion::sql::sqlparser::ast::{
     SelectItemQualifiedWildcardKind, TableFactor, TableWithJoins, WildcardAdditionalOptions,
 };
 
-use super::merged_columns::{is_merging_left_join, merges};
+use super::merged_columns::{has_star, is_merging_left_join, merging_right_join};
 use super::syntax_pass::SyntaxPass;
 
 /// The visitor that rewrites `*`.
@@ -50,7 +50,7 @@ fn last(name: &ObjectName) -> Option<&Ident> {
 }
 
 /// Returns the name that qualifies the columns of a table or subquery.
-pub(super) fn relation_name(factor: &TableFactor) -> Option<&Ident> {
+fn relation_name(factor: &TableFactor) -> Option<&Ident> {
     match factor {
         TableFactor::Table { alias: Some(alias), .. } | TableFactor::Derived { alias: Some(alias), .. } => {
             Some(&alias.name)
@@ -107,9 +107,7 @@ impl SyntaxPass for StarRewriter {
         let Some(relations) = self.relations(&select.from) else { return ControlFlow::Continue(()) };
         let operators = || select.from.iter().flat_map(|item| &item.joins).map(|join| &join.join_operator);
         // `merged_columns` must see the `*` of a right or full join, to reject it.
-        if operators().any(|operator| merges(operator, None))
-            && select.projection.iter().any(|item| matches!(item, SelectItem::Wildcard(_)))
-        {
+        if has_star(select) && operators().any(|operator| merging_right_join(operator).is_some()) {
             return ControlFlow::Continue(());
         }
         if relations.iter().all(|relation| relation.hidden.is_empty())

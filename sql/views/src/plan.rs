@@ -60,6 +60,11 @@ impl ViewPlan {
         plan
     }
 
+    /// Returns the columns of all inputs of a node.
+    pub(crate) fn input_fields(&self, id: NodeId) -> Vec<Field> {
+        self.nodes[id].inputs.iter().flat_map(|input| self.nodes[*input].fields.clone()).collect()
+    }
+
     /// Returns the scans.
     pub fn scans(&self) -> impl Iterator<Item = (&Arc<str>, &Scan)> {
         self.nodes.iter().filter_map(|node| match &node.operator {

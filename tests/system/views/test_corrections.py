@@ -6,7 +6,7 @@ from decimal import Decimal
 
 import psycopg
 
-from system.support.checks import eventually, require
+from system.support.checks import eventually, require, require_equal
 from system.views.deployment import Deployment, postgres
 from system.views.oracle import Source, compare, differences, read
 
@@ -19,15 +19,24 @@ EQUAL = [
     "SELECT paid - sent > INTERVAL '7 days' AS is_slow, COUNT(*) AS n FROM shipment GROUP BY paid - sent > INTERVAL '7 days'",
     "SELECT id FROM shipment s WHERE EXISTS (SELECT 1 FROM shipment o WHERE o.id = s.id AND o.paid - o.sent > INTERVAL '7 days')",
     "SELECT id, CAST(sent AS DATE) + INTERVAL '36 hours' AS due FROM shipment",
+    "SELECT id, CAST(sent AS DATE) + (INTERVAL '1 day' + CAST('12 hours' AS INTERVAL)) AS due FROM shipment",
+    "SELECT id FROM shipment WHERE COALESCE(paid - sent, INTERVAL '0 days') > INTERVAL '7 days' AND INTERVAL '200 hours' > INTERVAL '1 day'",
+    "SELECT id FROM shipment WHERE paid - sent > CAST(CAST(id * 30 AS VARCHAR) || ' days' AS INTERVAL)",
+    "SELECT id FROM shipment WHERE GREATEST(paid - sent, INTERVAL '12 hours') < INTERVAL '1 day'",
+    "SELECT id, CASE WHEN id > 100 THEN date_trunc(note, TIMESTAMP '2026-03-01') END IS NULL AS is_null FROM bill",
+    "SELECT id FROM bill WHERE EXISTS (SELECT * FROM shipment NATURAL LEFT JOIN bill)",
     "SELECT * FROM shipment LEFT JOIN bill USING (id)",
     "SELECT * FROM bill LEFT JOIN shipment USING (id)",
     "SELECT * FROM bill NATURAL LEFT JOIN shipment",
 ]
 REJECTED = [
-    ("SELECT id FROM shipment ORDER BY paid - sent DESC LIMIT 1", "ORDER BY, MIN or MAX of an interval"),
-    ("SELECT MAX(paid - sent) AS longest FROM shipment", "ORDER BY, MIN or MAX of an interval"),
-    ("SELECT DISTINCT ON (sent) id FROM shipment ORDER BY sent, paid - sent", "ORDER BY, MIN or MAX of an interval"),
-    ("SELECT id FROM shipment WHERE paid - sent > CAST(CAST(id AS STRING) || ' days' AS INTERVAL)", "only with a constant INTERVAL"),
+    ("SELECT id FROM shipment ORDER BY paid - sent DESC LIMIT 1", "MAX or a subquery test of an interval"),
+    ("SELECT MAX(paid - sent) AS longest FROM shipment", "MAX or a subquery test of an interval"),
+    ("SELECT DISTINCT ON (sent) id FROM shipment ORDER BY sent, paid - sent", "MAX or a subquery test of an interval"),
+    ("SELECT id, MAX(paid - sent) OVER () AS longest FROM shipment", "MAX or a subquery test of an interval"),
+    ("SELECT id FROM shipment WHERE paid - sent > ANY (SELECT paid - sent FROM shipment)", "MAX or a subquery test of an interval"),
+    ("SELECT GREATEST(paid - sent, INTERVAL '1 day') AS longer FROM shipment", "an INTERVAL with days or months"),
+    ("SELECT id FROM shipment WHERE paid - sent IN (SELECT INTERVAL '20 days')", "an INTERVAL with days or months"),
     ("SELECT * FROM shipment NATURAL LEFT JOIN bill", "Line: 1, Col: 74: . over the merged columns"),
     ("SELECT * FROM (shipment LEFT JOIN bill USING (id))", "over the merged columns"),
     ("SELECT id FROM (bill FULL JOIN shipment USING (id))", "merged columns of a RIGHT or FULL JOIN"),
@@ -70,6 +79,10 @@ class Corrections(unittest.TestCase):
             with self.subTest(query):
                 compare(read(self.sql, f"{query} ORDER BY 1"), self.database.execute(query).fetchall())
 
+    def test_a_batch_query_sorts_intervals_by_length(self):
+        query = "SELECT id FROM shipment ORDER BY CASE WHEN id = 0 THEN INTERVAL '1 month' ELSE paid - sent END"
+        eventually(lambda: require_equal(read(self.sql, query), self.database.execute(query).fetchall()), 60)
+
     def test_a_view_that_cannot_be_right_is_rejected(self):
         for query, message in REJECTED:
             with self.subTest(query), self.assertRaisesRegex(psycopg.Error, message):
@@ -88,7 +101,7 @@ class Corrections(unittest.TestCase):
         for query in ("SELECT * FROM arithmetic", f"{arithmetic} ORDER BY 1"):
             self.expect(query, [(None, None, None, large - 1)])
             eventually(lambda query=query: require("out of range for BIGINT" in self.notices(query), "no warning"), 60)
-        calls = ["SUM(n)", "SUM(d)", "SUM(DISTINCT n - id)", "SUM(n) OVER (ORDER BY id ROWS 1 PRECEDING)"]
+        calls = ["SUM(n)", "SUM(d)", "SUM(DISTINCT n - id)", "SUM(n) OVER (ORDER BY id ROWS 1 PRECEDING)", "SUM(DISTINCT n - id) OVER (ORDER BY id ROWS 1 PRECEDING)"]
         for query in [*(f"SELECT {call} FROM big" for call in calls), "SELECT SUM(d) FROM big GROUP BY n"]:
             with self.subTest(query), self.assertRaisesRegex(psycopg.Error, "SUM is out of range"):
                 self.sql.execute(query)
@@ -97,6 +110,7 @@ class Corrections(unittest.TestCase):
         totals = [(4, large + 3, Decimal(large * 10**9 + 3))]
         self.expect("SELECT * FROM sums", totals)
         self.expect("SELECT COUNT(*), SUM(n), SUM(d) FROM big", totals)
+        self.expect("SELECT id, SUM(DISTINCT n) OVER (ORDER BY id ROWS 1 PRECEDING) FROM big", [(0, large), (1, large + 1), (2, 1), (3, 1)])
         self.expect("SELECT * FROM running", [(key, large + 3) for key in range(4)])
 
     def test_a_new_view_names_the_constructs_that_differ_from_postgres(self):

@@ -64,6 +64,14 @@ class Time(unittest.TestCase):
         eventually(lambda: compare(read(self.sql, "SELECT * FROM seen"), [("ahead", 4), ("now", 11), ("old", 2)]), 60)
         self.assertIn("event times from the future", self.sql.view_warnings())
 
+    def test_a_partition_that_starts_in_the_future_follows_its_clock_and_warns(self):
+        self.stream("generated")
+        self.sql.execute("CREATE MATERIALIZED VIEW ahead WITH (WATERMARK_DELAY='5 SECONDS') AS SELECT k, COUNT(*) AS n FROM generated GROUP BY k")
+        self.addCleanup(lambda: self.sql.execute("DROP MATERIALIZED VIEW ahead"))
+        self.produce("generated", 0, ("ahead", 86_400), ("late", 86_000), ("now", 0), start=time.time())
+        eventually(lambda: require("the first records of a partition had" in self.sql.view_warnings(), "no warning"), 60)
+        eventually(lambda: compare(read(self.sql, "SELECT * FROM ahead"), [("ahead", 1)]), 60)
+
     def test_a_record_from_the_future_closes_the_windows_of_the_past(self):
         self.stream("flushed")
         windows = "SELECT window_start, COUNT(*) AS n FROM TUMBLE(flushed, ts, INTERVAL '10' SECOND) GROUP BY window_start"

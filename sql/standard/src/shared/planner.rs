@@ -64,7 +64,7 @@ impl ExprPlanner for TemplatePlanner {
         {
             return self.carried(&carrier.args, schema).map(PlannerResult::Planned);
         }
-        intervals::keep_time_of_day(&mut raw, schema);
+        intervals::keep_time_of_day(&mut raw, schema)?;
         let Some(template) = operator_template(&raw.op) else { return Ok(PlannerResult::Original(raw)) };
         let mode = match template.kind {
             ExpressionKind::Arithmetic { operator: ArithmeticOperator::Divide, .. }

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use datafusion::common::Result;
 use datafusion::physical_expr::aggregate::{AggregateExprBuilder, AggregateFunctionExpr};
 use hashbrown::HashMap;
-use smallvec::SmallVec;
+use smallvec::{SmallVec, smallvec};
 use tidemill_sql_core::schema::SqlType;
 use tidemill_sql_core::value::{Decimal, Rounding, Value, nulls};
 use tidemill_sql_postgres::NumericSum;
@@ -150,22 +150,20 @@ impl Accumulator {
                 [Value::Bigint(count), sum @ ..],
                 [Value::Bigint(more), added @ ..],
             ) => {
-                let mut state = vec![Value::Bigint(count + more)];
-                match (sum, added) {
+                let count = count + more;
+                Value::structure(match (sum, added) {
                     ([Value::Decimal(_), ..], _) => {
                         let mut exact = DecimalSum::of(sum);
                         exact.merge(DecimalSum::of(added));
-                        state.push(exact.low());
-                        state.extend(exact.carry());
+                        exact.to_state(count).into_vec()
                     }
                     ([sum], [added]) if !sum.is_null() => {
                         let mut exact = ExactSum::of(sum);
                         exact.merge(ExactSum::of(added));
-                        state.push(exact.into_value());
+                        vec![Value::Bigint(count), exact.into_value()]
                     }
-                    _ => state.push(Value::Null),
-                }
-                Value::structure(state)
+                    _ => vec![Value::Bigint(count), Value::Null],
+                })
             }
             _ => return,
         };
@@ -234,39 +232,36 @@ impl Accumulator {
     fn add_up(&self, own: &mut Value, rows: &[(&[Value], i64)]) -> Result<Value, String> {
         let count = own.elements().first().and_then(Value::as_bigint).unwrap_or(0)
             + rows.iter().map(|(_, weight)| weight).sum::<i64>();
-        let mut sum = own.elements().get(1).cloned().unwrap_or(Value::Null);
-        let mut carry = None;
+        let sum = own.elements().get(1..).unwrap_or_default();
         let values = || rows.iter().map(|(row, weight)| (&row[self.columns[0]], *weight));
         let is_average = self.call.function == Function::Avg;
+        let mut state: SmallVec<[Value; 3]> = smallvec![Value::Bigint(count), Value::Null];
         let result = match self.call.result.kind {
             _ if self.call.function == Function::Count => Some(Value::Bigint(count)),
             SqlType::Double => {
-                let mut exact = ExactSum::of(&sum);
+                let mut exact = ExactSum::of(sum.first().unwrap_or(&Value::Null));
                 values().for_each(|(value, weight)| exact.add(value.as_double().unwrap_or(0.0), weight));
                 let total = exact.total();
-                sum = exact.into_value();
+                state[1] = exact.into_value();
                 Some(Value::Double(if is_average { total / count as f64 } else { total }))
             }
             ref kind => {
-                let mut exact = DecimalSum::of(own.elements().get(1..).unwrap_or_default());
+                let mut exact = DecimalSum::of(sum);
                 for (value, weight) in values() {
                     if let Some(value) = value.as_decimal() {
                         exact.add(value, weight);
                     }
                 }
-                sum = exact.low();
-                carry = exact.carry();
+                state = exact.to_state(count);
                 exact.total().and_then(|total| exact_result(total, if is_average { count } else { 1 }, kind))
             }
         };
-        if carry.is_none()
-            && let Value::Struct(parts) = own
-            && let Some([own_count, own_sum]) = Arc::get_mut(parts)
+        if let Value::Struct(parts) = own
+            && let Some(parts) = Arc::get_mut(parts).filter(|parts| parts.len() == state.len())
         {
-            *own_count = Value::Bigint(count);
-            *own_sum = sum;
+            parts.swap_with_slice(&mut state);
         } else {
-            *own = Value::Struct([Value::Bigint(count), sum].into_iter().chain(carry).collect());
+            *own = Value::Struct(state.into_iter().collect());
         }
         if count <= 0 && self.call.function != Function::Count {
             return Ok(Value::Null);

@@ -4,6 +4,7 @@
 //! that the decimal lacks.
 
 use datafusion::arrow::datatypes::i256;
+use smallvec::{SmallVec, smallvec};
 use tidemill_sql_core::value::{Decimal, Value};
 
 #[derive(Debug, Clone, Copy)]
@@ -36,14 +37,14 @@ impl DecimalSum {
         Some(Decimal::new(self.unscaled.to_i128()?, self.scale))
     }
 
-    /// Returns the first stored value.
-    pub(super) fn low(self) -> Value {
-        Value::Decimal(Decimal::new(self.unscaled.as_i128(), self.scale))
-    }
-
-    /// Returns the second stored value, if there is one.
-    pub(super) fn carry(self) -> Option<Value> {
-        let (_, carry) = self.unscaled.wrapping_sub(i256::from_i128(self.unscaled.as_i128())).to_parts();
-        (carry != 0).then(|| Value::Bigint(i64::try_from(carry).unwrap_or(i64::MAX)))
+    /// Returns the state of an aggregate call: the number of values, followed by the stored form of the sum.
+    pub(super) fn to_state(self, count: i64) -> SmallVec<[Value; 3]> {
+        let low = self.unscaled.as_i128();
+        let mut state = smallvec![Value::Bigint(count), Value::Decimal(Decimal::new(low, self.scale))];
+        let (_, carry) = self.unscaled.wrapping_sub(i256::from_i128(low)).to_parts();
+        if carry != 0 {
+            state.push(Value::Bigint(i64::try_from(carry).unwrap_or(i64::MAX)));
+        }
+        state
     }
 }

@@ -3,11 +3,12 @@
 //! `interface` has their trait, `changes` their input, `state` their store, and `evaluator` (with `row_expression`) computes
 //! expressions. `host` runs one as a Streams processor. The others are in `stateless`, `latest`, `watermark`, `time` (with `time_queue`), `join`, `aggregate`,
 //! `final_aggregate` and `sessions` (with `accumulator`, `decimal_sum` and `exact_sum`), and `top_n`, `small_top_n` and `over` (with `sorted`).
-//! `held_output` delays the output of groups. This file registers them.
+//! `held_output` delays the output of groups. This file registers them, and `check` validates those of a new plan.
 
 mod accumulator;
 mod aggregate;
 mod changes;
+mod check;
 mod decimal_sum;
 mod evaluator;
 mod exact_sum;
@@ -36,6 +37,7 @@ use datafusion::common::{Result, internal_err};
 
 pub(crate) use changes::Change;
 pub(crate) use changes::{grouped, sums};
+pub(crate) use check::check;
 pub(crate) use host::OperatorHost;
 pub(crate) use host::PortMessage;
 pub(crate) use interface::Message;
@@ -47,7 +49,7 @@ pub(crate) use state::{StateEntry, StateEntrySerde, corrupt};
 use self::evaluator::ExpressionCompiler;
 use self::held_output::HeldOutput;
 use super::Functions;
-use super::plan::{AggregateCall, Field, Node, NodeId, Operator, ViewPlan};
+use super::plan::{AggregateCall, NodeId, Operator, ViewPlan};
 
 /// Creates the instance of an operator for one task.
 pub(crate) type OperatorFactory = Arc<dyn Fn() -> Box<dyn interface::Operator> + Send + Sync>;
@@ -65,7 +67,7 @@ pub(crate) fn compile(
 ) -> Result<OperatorFactory> {
     let node = &plan.nodes[id];
     let inputs: Vec<_> = node.inputs.iter().map(|input| &plan.nodes[*input]).collect();
-    let fields = input_fields(plan, node);
+    let fields = plan.input_fields(id);
     let compiler = ExpressionCompiler { functions, fields: &fields, reporter };
     let is_append_only = inputs.iter().all(|input| input.is_append_only);
     let accumulators = |calls: &[AggregateCall]| -> Result<Vec<_>> {
@@ -122,38 +124,13 @@ pub(crate) fn compile(
     })
 }
 
-/// Checks that a node of a new plan compiles, and that none of its expressions fails whatever the data.
-pub(crate) fn check(plan: &ViewPlan, id: NodeId, functions: &Functions) -> Result<()> {
-    let reporter: Reporter = Arc::new(|_, _| {});
-    let node = &plan.nodes[id];
-    let expressions = match &node.operator {
-        Operator::Scan(_) | Operator::Exchange { .. } => return Ok(()),
-        Operator::Filter { condition } => std::slice::from_ref(condition),
-        Operator::Project { values } => values,
-        Operator::Join(join) => join.condition.as_slice(),
-        _ => &[],
-    };
-    compile(plan, id, functions, &reporter)?;
-    // The allow list of the other dialect has no such expressions.
-    if !plan.settings.dialect.is_ksqldb() {
-        return Ok(());
-    }
-    let fields = input_fields(plan, node);
-    ExpressionCompiler { functions, fields: &fields, reporter: &reporter }
-        .evaluator(expressions)?
-        .check_evaluation()
-}
-
-fn input_fields(plan: &ViewPlan, node: &Node) -> Vec<Field> {
-    node.inputs.iter().flat_map(|input| plan.nodes[*input].fields.clone()).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use tidemill_sql_core::schema::SqlType;
     use tidemill_sql_standard::UserFunctions;
 
     use super::*;
+    use crate::plan::{Field, Node};
     use crate::scalar::{Function, Scalar};
 
     fn compile_call_stored_as(kind: SqlType) -> Result<OperatorFactory> {

@@ -186,15 +186,12 @@ enum Operands {
 }
 
 impl RowExpression {
-    /// Evaluates each of DataFusion's operations without rows.
+    /// Evaluates each of DataFusion's operations without rows, except in a `CASE`.
     pub(super) fn check_evaluation(&self) -> Result<()> {
         let parts: Vec<&Self> = match &self.operation {
-            RowOperation::Column(_) | RowOperation::Constant(_) => Vec::new(),
+            RowOperation::Column(_) | RowOperation::Constant(_) | RowOperation::Case(_) => Vec::new(),
             RowOperation::Template { arguments, .. } => arguments.iter().collect(),
             RowOperation::Logical { left, right, .. } => vec![left, right],
-            RowOperation::Case(branches) => {
-                branches.iter().flat_map(|branch| [&branch.condition, &branch.result]).collect()
-            }
             RowOperation::Vectorized { physical, schema, inputs } => {
                 physical.evaluate(&RecordBatch::new_empty(Arc::clone(schema)))?;
                 inputs.iter().collect()

@@ -7,7 +7,8 @@
 //! late. Such a row is kept, but does not move the watermark. The exception is a partition that has had two such times and
 //! no other, as with generated data: its clock is taken to be right.
 //!
-//! The state is one entry. Its count is the watermark, and it has a value once the partition has had an ordinary time.
+//! The state is one entry. Its count is the watermark, and its value tells whether the partition has had an ordinary time.
+//! The entry of a released version has no value.
 
 use std::sync::Arc;
 
@@ -31,7 +32,7 @@ pub(super) struct Watermark {
     reporter: Reporter,
     current: i64,
     has_ordinary_times: bool,
-    /// The watermark that the last row has proposed in vain, because its time is from the future.
+    /// The watermark that the last row would have set, if its time is from the future and was ignored.
     ignored: Option<i64>,
     /// The wall-clock time at which the partition last had unread records, or a row that is not ignored.
     active_at_ms: i64,
@@ -55,7 +56,7 @@ impl Watermark {
 
     fn store(&self, step: &mut StepContext<'_>) -> Outcome {
         step.watermark = self.current;
-        let values = if self.has_ordinary_times { vec![Value::Boolean(true)] } else { Vec::new() };
+        let values = vec![Value::Boolean(self.has_ordinary_times)];
         step.state.put(Self::KEY, StateEntry { count: self.current, values, needed_until: None })
     }
 
@@ -75,6 +76,11 @@ impl Watermark {
         } else {
             self.ignored = Some(proposed);
         }
+        if !is_future && self.current.saturating_sub(now_ms) > TOLERATED_SKEW_MS {
+            let message = "the first records of a partition had event times from the future, so its current records are \
+                dropped as late. Delete those records, and create the view again";
+            (self.reporter)(ReportKind::Future, message.to_owned());
+        }
         let lead_ms = self.ignored.or(previous).map_or(0, |ignored| ignored - now_ms);
         if self.has_ordinary_times && lead_ms > TOLERATED_SKEW_MS {
             let message = "some records have event times from the future. They are kept, but do not move the watermark; \
@@ -88,7 +94,10 @@ impl Operator for Watermark {
     fn start(&mut self, step: &mut StepContext<'_>) -> Outcome {
         if let Some(entry) = step.state.get(Self::KEY)? {
             self.current = entry.count;
-            self.has_ordinary_times = !entry.values.is_empty();
+            self.has_ordinary_times = match entry.values.first() {
+                Some(Value::Boolean(stored)) => *stored,
+                _ => self.current != i64::MIN && self.current <= step.now_ms,
+            };
         }
         self.active_at_ms = step.now_ms;
         step.watermark = self.current;

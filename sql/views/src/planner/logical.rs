@@ -111,7 +111,7 @@ fn check_interval_order(node: &LogicalPlan) -> Result<()> {
         _ => {
             node.apply_expressions(|expression| {
                 expression.apply(|part| {
-                    sorted.extend(sorted_arguments(part).into_iter().cloned());
+                    sorted.extend(compared_arguments(part).into_iter().cloned());
                     Ok(TreeNodeRecursion::Continue)
                 })
             })?;
@@ -122,19 +122,24 @@ fn check_interval_order(node: &LogicalPlan) -> Result<()> {
         matches!(key.get_type(input.schema()), Ok(DataType::Duration(_) | DataType::Interval(_)))
     };
     if sorted.iter().any(is_interval) {
-        let construct = "ORDER BY, MIN or MAX of an interval in the ksqldb dialect; use EXTRACT(EPOCH FROM ..) or the postgres dialect";
+        let construct = "ORDER BY, MIN, MAX or a subquery test of an interval in the ksqldb dialect; use EXTRACT(EPOCH FROM ..) or the postgres dialect";
         return unsupported(construct, "SELECT");
     }
     Ok(())
 }
 
-/// Returns the values by whose order an aggregate or window function computes its result.
-fn sorted_arguments(call: &Expr) -> Vec<&Expr> {
+/// Returns the values that an aggregate, a window function or a subquery test compares in their stored form.
+fn compared_arguments(call: &Expr) -> Vec<&Expr> {
     match call {
         Expr::AggregateFunction(call) if ["min", "max"].contains(&call.func.name()) => {
             call.params.args.iter().collect()
         }
         Expr::AggregateFunction(call) => call.params.order_by.iter().map(|key| &key.expr).collect(),
+        Expr::WindowFunction(call) if ["min", "max"].contains(&call.fun.name()) => {
+            call.params.args.iter().collect()
+        }
+        Expr::InSubquery(test) => vec![&test.expr],
+        Expr::SetComparison(test) => vec![&test.expr],
         Expr::WindowFunction(call) => call.params.order_by.iter().map(|key| &key.expr).collect(),
         _ => Vec::new(),
     }
