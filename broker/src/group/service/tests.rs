@@ -293,7 +293,9 @@ async fn a_failed_append_fails_requests_and_reloads_the_shard() {
     service.ask("group", commit(1)).await.unwrap();
     log.stored.lock().fails = true;
     assert_eq!(service.ask("group", commit(2)).await, Err(ErrorCode::CoordinatorNotAvailable));
-    assert_eq!(service.ask("group", commit(3)).await, Err(ErrorCode::CoordinatorNotAvailable));
+    // The reload may have begun by now.
+    let error = service.ask("group", commit(3)).await.unwrap_err();
+    assert!(matches!(error, ErrorCode::CoordinatorNotAvailable | ErrorCode::CoordinatorLoadInProgress));
     log.stored.lock().fails = false;
     tokio::time::sleep(Duration::from_secs(2)).await;
     loaded(&service).await;
