@@ -1,7 +1,7 @@
 //! Tables whose rows change without change events are repaired by the presets, and reported by Debezium's class.
 
 use serde_json::{Value as Json, json};
-use tidemill_testkit::eventually;
+use tidemill_testkit::{eventually, wait_until};
 
 use crate::drift_events::{EVENTS, setup};
 use crate::postgres_copy::with_schemas;
@@ -258,6 +258,48 @@ fn the_presets_follow_changes_under_another_name_and_report_a_narrowed_publicati
     server.query("ALTER PUBLICATION tidemill_db SET (publish = 'insert')");
     connect.wait_for_status("db", "RUNNING", "its publication omits");
     server.query("DELETE FROM t WHERE id < 5; COMMIT; ALTER PUBLICATION tidemill_db SET (publish = 'insert, update, delete, truncate')");
+    copy.wait_until_equal(&["t"]);
+}
+
+#[test]
+fn a_chunk_that_is_older_than_a_repair_does_not_restore_deleted_rows() {
+    let sql = format!(
+        "{TABLE}; CREATE TABLE signals (id serial PRIMARY KEY, type text, data text); CREATE SEQUENCE gate;
+         CREATE FUNCTION is_open() RETURNS bool LANGUAGE plpgsql AS $$ BEGIN
+           WHILE NOT (SELECT is_called FROM gate) LOOP PERFORM pg_sleep(0.05); END LOOP; RETURN true;
+         END $$"
+    );
+    let signals = json!({ "signal.data.collection": "public.signals" });
+    let copy = DatabaseCopy::start_with_keys(Source::start(&sql), "SELECT", signals, json!({}));
+    copy.wait_until_equal(&["t"]);
+    let Source { server, connect } = &copy.0;
+    let request = json!({
+        "data-collections": ["public.t"],
+        "additional-conditions": [{ "data-collection": "public.t", "filter": "public.is_open()" }],
+    });
+    server.query(&format!("INSERT INTO signals (type, data) VALUES ('execute-snapshot', '{request}')"));
+    wait_until("a chunk is at the gate", || {
+        !server.query("SELECT pid FROM pg_stat_activity WHERE wait_event = 'PgSleep'").trim().is_empty()
+    });
+
+    server.query("ALTER PUBLICATION tidemill_db SET (publish = 'insert')");
+    server.query("DELETE FROM t WHERE id < 5; COMMIT; ALTER PUBLICATION tidemill_db SET (publish = 'insert, update, delete, truncate')");
+    connect.wait_for_status("db", "RUNNING", "repairing topic db.public.t");
+    // The chunk must arrive after the last marks of the topic, which no status shows.
+    server.query("SELECT pg_sleep(3); SELECT nextval('gate')");
+    copy.wait_until_equal(&["t"]);
+}
+
+#[test]
+fn a_change_under_another_name_is_repaired_after_a_restart() {
+    let keys = json!({ "table.include.list": "public.t", "status.update.interval.ms": "5000" });
+    let copy = DatabaseCopy::start(TABLE, "SELECT", &keys);
+    copy.wait_until_equal(&["t"]);
+    let Source { server, connect } = &copy.0;
+    server.query("ALTER TABLE t RENAME TO hidden; UPDATE hidden SET v = 0; ALTER TABLE hidden RENAME TO t");
+    server.query("INSERT INTO t VALUES (11, 11)");
+    copy.wait_for_rows("SELECT v FROM t WHERE id = 11", "11\n");
+    connect.while_stopped("db", || ());
     copy.wait_until_equal(&["t"]);
 }
 

@@ -50,7 +50,10 @@ impl TableSource for StartedSource {
                 self.changes.records.deletes_truncated_keys =
                     self.options.repairs_drift && self.options.records.emits("d");
             }
-            RepairEvent::Marked { topic, marks, is_empty } => self.drift.marked(&topic, marks, is_empty),
+            RepairEvent::Marked { topic, marks, is_empty } => {
+                self.discard_chunk_of(&topic);
+                self.drift.marked(&topic, marks, is_empty);
+            }
             RepairEvent::Swept { topic, marks, must_repeat } => self.drift.swept(&topic, &marks, must_repeat),
             RepairEvent::Requested { id, topics } => self.drift.request(id, &topics),
             RepairEvent::OffsetsWanted => self.is_offset_due = true,
@@ -73,6 +76,15 @@ impl TableSource for StartedSource {
 }
 
 impl StartedSource {
+    /// Has the pending chunk of a topic's table read again. A sweep keeps the keys that are written after its marks, so no
+    /// row that was read before them may follow them.
+    fn discard_chunk_of(&mut self, topic: &str) {
+        if self.incremental.current_table().is_some_and(|table| self.options.topics.of(table) == topic) {
+            self.incremental.discard_chunk();
+            self.changes.drop_window();
+        }
+    }
+
     /// Passes on what the changes so far have revealed.
     pub(crate) fn note_incidents(&mut self) {
         let incidents = std::mem::take(&mut self.changes.incidents);

@@ -35,10 +35,7 @@ pub(crate) enum Incident {
 impl DriftTracker {
     pub(super) fn note_incident(&mut self, incident: Incident, lsn: u64) {
         match incident {
-            Incident::Ignored { id } if self.ignored.len() < MAX_IGNORED => {
-                self.ignored.insert(id.into());
-            }
-            Incident::Ignored { .. } => {}
+            Incident::Ignored { id } => self.note_ignored(id.into()),
             Incident::Defined { table, .. } if self.options.selection.is_signal_table(&table) => {}
             Incident::Defined { table, description } if !self.tables.contains_key(&table) => {
                 self.note_redefinition(&table, &description, lsn);
@@ -78,6 +75,19 @@ impl DriftTracker {
                 }
             }
             Incident::Drifted { table, cause } => self.note(&table, cause, RepairMethod::Own),
+        }
+    }
+
+    /// Notes a change under a name that is not captured. If the table is known by another name, the note is stored, so that
+    /// a check after a restart has it too.
+    fn note_ignored(&mut self, id: i64) {
+        if self.ignored.len() < MAX_IGNORED {
+            self.ignored.insert(id);
+        }
+        let has_id = |table: &&mut TableState| table.fingerprint.as_ref().is_some_and(|known| known.id == id);
+        if let Some(table) = self.tables.values_mut().find(has_id) {
+            table.has_ignored_changes = true;
+            self.changed.insert(table.name.clone());
         }
     }
 

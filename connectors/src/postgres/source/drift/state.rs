@@ -41,6 +41,9 @@ pub(super) struct TableState {
     pub(super) truncated_lsn: Option<u64>,
     /// The commit LSN of a change that contradicts the fingerprint, if no check has followed it yet.
     pub(super) redefined_lsn: Option<u64>,
+    /// Whether the table has changed under a name that is not captured, and no check has followed yet.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_ignored_changes: bool,
     /// Why some records lack a value, and the remedy.
     pub(super) loss: Option<String>,
     pub(super) drift: Option<Drift>,
@@ -149,6 +152,7 @@ impl TableState {
             is_gone: false,
             truncated_lsn: None,
             redefined_lsn: None,
+            has_ignored_changes: false,
             loss: None,
             drift: None,
             generation: 0,

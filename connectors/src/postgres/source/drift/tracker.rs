@@ -212,9 +212,10 @@ impl DriftTracker {
 
     fn apply_table(&mut self, name: &TableName, observed: ObservedTable, lsn: u64) {
         let ObservedTable { fingerprint, verdict } = observed;
-        let was_ignored = self.ignored.remove(&fingerprint.id);
         let earlier = self.tables.get(name).cloned();
         let mut table = earlier.clone().unwrap_or_else(|| TableState::new(name, &self.options, false));
+        let was_ignored = self.ignored.remove(&fingerprint.id) || table.has_ignored_changes;
+        table.has_ignored_changes = false;
         let was_truncated = table.truncated_lsn.is_some();
         let is_new = table.fingerprint.is_none();
         // The topic has the rows of an earlier table, or of an earlier capture.

@@ -19,7 +19,7 @@ use super::chunks::{Chunk, ChunkReader, ChunkRequest};
 use super::signals::{Signal, SnapshotCondition};
 use crate::postgres::source::catalog::{PublishedTable, SourceCatalog};
 use crate::postgres::source::config::options::SourceOptions;
-use crate::postgres::source::config::selection::patterns;
+use crate::postgres::source::config::selection::{TableName, patterns};
 use crate::postgres::source::position::{IncrementalPosition, KeyRange, RequestedTable};
 use crate::postgres::source::replication::pgoutput::changes_rows;
 
@@ -65,6 +65,11 @@ impl IncrementalSnapshots {
     /// Returns the progress, counting only chunks that were completely emitted.
     pub(crate) fn position(&self) -> &IncrementalPosition {
         &self.position
+    }
+
+    /// Returns the table whose chunks are being read.
+    pub(crate) fn current_table(&self) -> Option<&TableName> {
+        self.table.as_ref().map(|table| &table.name)
     }
 
     /// Returns whether a chunk is being read.
@@ -162,6 +167,9 @@ impl IncrementalSnapshots {
 
     /// Discards the current chunk, which will be read again.
     pub(crate) fn discard_chunk(&mut self) {
+        if let ChunkState::Reading(reading) = &self.chunk {
+            reading.abort();
+        }
         self.chunk = ChunkState::None;
     }
 
