@@ -17,7 +17,9 @@ from .stages import Stage, StagePool, StageResult
 
 INTERRUPTED_STATUS = 130
 # The summary repeats this many lines of each failed stage, because a CI log is often read from its end.
-REPEATED_LINES = 12
+REPEATED_LINES = 20
+# Blank lines and backtraces would displace the message of a failure.
+OMITTED_LINE = re.compile(r"$|\s+\d+: (<|\S+::)|\s+at \S+:\d+|stack backtrace:|note: .*RUST_BACKTRACE")
 
 
 def main() -> int:
@@ -88,7 +90,8 @@ def matching(stages: Iterable[Stage], only: re.Pattern[str]) -> Iterable[Stage]:
 def summarise(results: Sequence[StageResult], seconds: float) -> int:
     failed = [result for result in results if not result.passed]
     for result in failed:
-        print(f"=== the end of {result.name}:", *result.output.splitlines()[-REPEATED_LINES:], sep="\n", flush=True)
+        lines = [line for line in result.output.splitlines() if not OMITTED_LINE.match(line)]
+        print(f"=== the end of {result.name}:", *lines[-REPEATED_LINES:], sep="\n", flush=True)
     if failed:
         names = ", ".join(result.name for result in failed)
         print(f"=== FAILED after {seconds:.0f} s: {names}", file=sys.stderr)
