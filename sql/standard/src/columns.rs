@@ -157,8 +157,8 @@ fn rescaled(value: &Value, scale: i8) -> Option<Decimal> {
 ///
 /// # Errors
 /// [`ArrowError`] if a map has a null key.
-pub fn conform(value: &Value, kind: &SqlType) -> Result<Value, ArrowError> {
-    Ok(match (kind, value) {
+pub fn conform(value: Value, kind: &SqlType) -> Result<Value, ArrowError> {
+    Ok(match (kind, &value) {
         (_, Value::Null) => Value::Null,
         (SqlType::Exact(exact), _) => conform(value, &exact.stored())?,
         (SqlType::Boolean, Value::Boolean(_))
@@ -167,31 +167,31 @@ pub fn conform(value: &Value, kind: &SqlType) -> Result<Value, ArrowError> {
         | (SqlType::Bytes, Value::Bytes(_))
         | (SqlType::Time, Value::Time(_))
         | (SqlType::Date, Value::Date(_))
-        | (SqlType::Timestamp, Value::Timestamp(_)) => value.clone(),
+        | (SqlType::Timestamp, Value::Timestamp(_)) => value,
         (SqlType::Bigint, _) => value.as_bigint().map_or(Value::Null, Value::Bigint),
         (SqlType::Double, _) => value.as_double().map_or(Value::Null, Value::Double),
         (SqlType::Decimal { precision, scale }, _) => {
             let (_, scale) = digits(*precision, *scale);
-            rescaled(value, scale).map_or(Value::Null, Value::Decimal)
+            rescaled(&value, scale).map_or(Value::Null, Value::Decimal)
         }
         (SqlType::Array(kind), _) => {
-            let elements = value.elements().iter().map(|element| conform(element, kind));
+            let elements = value.elements().iter().map(|element| conform(element.clone(), kind));
             Value::array(elements.collect::<Result<_, _>>()?)
         }
         (SqlType::Map(key_kind, mapped_kind), _) => {
             let mut entries = Vec::new();
-            for (key, mapped) in map_entries(value) {
-                let key = conform(key, key_kind)?;
+            for (key, mapped) in map_entries(&value) {
+                let key = conform(key.clone(), key_kind)?;
                 if key.is_null() {
                     return Err(ArrowError::InvalidArgumentError("a map key cannot be null".to_owned()));
                 }
-                entries.push((key, conform(mapped, mapped_kind)?));
+                entries.push((key, conform(mapped.clone(), mapped_kind)?));
             }
             Value::map(entries)
         }
         (SqlType::Struct(fields), _) => {
             let members = value.elements().iter().chain(std::iter::repeat(&Value::Null));
-            let members = members.zip(fields).map(|(member, field)| conform(member, &field.kind));
+            let members = members.zip(fields).map(|(member, field)| conform(member.clone(), &field.kind));
             Value::structure(members.collect::<Result<_, _>>()?)
         }
         _ => Value::Null,
@@ -221,9 +221,9 @@ pub fn array(values: &[&Value], kind: &SqlType) -> Result<ArrayRef, ArrowError> 
             Arc::new(decimals.with_precision_and_scale(precision, scale)?)
         }
         SqlType::String => {
-            let text =
-                |value: &&Value| if let Value::String(text) = value { Some(Arc::clone(text)) } else { None };
-            Arc::new(values.iter().map(text).collect::<StringArray>())
+            let texts =
+                values.iter().map(|value| if let Value::String(text) = value { Some(text) } else { None });
+            Arc::new(texts.collect::<StringArray>())
         }
         SqlType::Bytes => {
             let bytes =
@@ -393,7 +393,7 @@ mod tests {
         for kind in &kinds {
             for value in examples().into_iter().map(|(_, value)| value).chain([Value::Null]) {
                 let expected = array(&[&value], kind).map(|array| values(&array, kind).remove(0));
-                let conformed = conform(&value, kind);
+                let conformed = conform(value.clone(), kind);
                 assert_eq!(
                     format!("{:?}", conformed.ok()),
                     format!("{:?}", expected.ok()),

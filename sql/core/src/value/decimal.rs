@@ -75,8 +75,11 @@ impl Decimal {
 
     /// Rescales the number.
     pub fn with_scale(self, scale: u32, rounding: Rounding) -> Result<Self, DecimalError> {
+        if scale == self.scale {
+            return Ok(self);
+        }
         let difference = scale.abs_diff(self.scale);
-        if scale >= self.scale {
+        if scale > self.scale {
             let factor = power_of_ten(difference);
             let unscaled = factor.and_then(|factor| self.unscaled().checked_mul(factor));
             return unscaled.map(|unscaled| Self::new(unscaled, scale)).ok_or(DecimalError::Overflow);

@@ -55,17 +55,13 @@ pub(super) fn binary(
     } else {
         SqlType::Integer
     };
-    let calculate = calculation(operator, &kind);
+    let calculate = calculation(operator, &kind, scope.reports_overflow);
     let is_in_lambda = scope.is_in_lambda();
-    let reports_overflow = scope.reports_overflow && kind == SqlType::Bigint;
     Ok(Compiled::new(kind, move |frame: &Frame<'_>| {
         let left = left.look(frame)?;
         let right = right.look(frame)?;
         if !left.is_null() && !right.is_null() {
-            if reports_overflow && overflows(operator, &left, &right) {
-                (frame.failures)(&failed(OVERFLOW));
-            }
-            return calculate(&left, &right);
+            return calculate(&left, &right, frame);
         }
         if is_in_lambda { Err(failed("NULL operand in arithmetic inside a lambda")) } else { Ok(Value::Null) }
     }))
@@ -81,24 +77,30 @@ pub(super) fn concatenation(left: Compiled, right: Compiled) -> Compiled {
     })
 }
 
-type Calculation = Box<dyn Fn(&Value, &Value) -> Outcome + Send + Sync>;
+type Calculation = Box<dyn Fn(&Value, &Value, &Frame<'_>) -> Outcome + Send + Sync>;
 
-fn calculation(operator: ArithmeticOperator, kind: &SqlType) -> Calculation {
+fn calculation(operator: ArithmeticOperator, kind: &SqlType, reports_overflow: bool) -> Calculation {
     match *kind {
-        SqlType::Integer => Box::new(move |left, right| {
-            let whole = whole(operator, left, right)?;
+        SqlType::Integer => Box::new(move |left, right, _| {
+            let (whole, _) = whole(operator, left, right)?;
             // Both operands are 32-bit; overflow wraps, as in Java.
             Ok(Value::Integer(whole as i32))
         }),
-        SqlType::Bigint => Box::new(move |left, right| Ok(Value::Bigint(whole(operator, left, right)?))),
-        SqlType::Decimal { precision, scale } => Box::new(move |left, right| {
+        SqlType::Bigint => Box::new(move |left, right, frame| {
+            let (whole, has_wrapped) = whole(operator, left, right)?;
+            if has_wrapped && reports_overflow {
+                (frame.failures)(&failed(OVERFLOW));
+            }
+            Ok(Value::Bigint(whole))
+        }),
+        SqlType::Decimal { precision, scale } => Box::new(move |left, right, _| {
             let (left, right) =
                 left.as_decimal().zip(right.as_decimal()).ok_or_else(|| failed("expected decimals"))?;
             let exact = decimal(operator, left, right, scale)
                 .and_then(|value| value.fit(precision, scale, Rounding::Unnecessary));
             exact.map(Value::Decimal).map_err(|error| EvaluationError(error.to_string()))
         }),
-        _ => Box::new(move |left, right| {
+        _ => Box::new(move |left, right, _| {
             let (left, right) =
                 left.as_double().zip(right.as_double()).ok_or_else(|| failed("expected numbers"))?;
             Ok(Value::Double(match operator {
@@ -112,29 +114,19 @@ fn calculation(operator: ArithmeticOperator, kind: &SqlType) -> Calculation {
     }
 }
 
-fn whole(operator: ArithmeticOperator, left: &Value, right: &Value) -> Result<i64, EvaluationError> {
+/// Returns the result of integer arithmetic, and whether it has wrapped around.
+fn whole(operator: ArithmeticOperator, left: &Value, right: &Value) -> Result<(i64, bool), EvaluationError> {
     let (left, right) = left.as_bigint().zip(right.as_bigint()).ok_or_else(|| failed("expected integers"))?;
     Ok(match operator {
-        ArithmeticOperator::Add => left.wrapping_add(right),
-        ArithmeticOperator::Subtract => left.wrapping_sub(right),
-        ArithmeticOperator::Multiply => left.wrapping_mul(right),
+        ArithmeticOperator::Add => left.overflowing_add(right),
+        ArithmeticOperator::Subtract => left.overflowing_sub(right),
+        ArithmeticOperator::Multiply => left.overflowing_mul(right),
         ArithmeticOperator::Divide | ArithmeticOperator::Modulus if right == 0 => {
             return Err(failed("/ by zero"));
         }
-        ArithmeticOperator::Divide => left.wrapping_div(right),
-        ArithmeticOperator::Modulus => left.wrapping_rem(right),
+        ArithmeticOperator::Divide => left.overflowing_div(right),
+        ArithmeticOperator::Modulus => (left.wrapping_rem(right), false),
     })
-}
-
-fn overflows(operator: ArithmeticOperator, left: &Value, right: &Value) -> bool {
-    let Some((left, right)) = left.as_bigint().zip(right.as_bigint()) else { return false };
-    match operator {
-        ArithmeticOperator::Add => left.checked_add(right).is_none(),
-        ArithmeticOperator::Subtract => left.checked_sub(right).is_none(),
-        ArithmeticOperator::Multiply => left.checked_mul(right).is_none(),
-        ArithmeticOperator::Divide => left == i64::MIN && right == -1,
-        ArithmeticOperator::Modulus => false,
-    }
 }
 
 fn decimal(

@@ -97,7 +97,7 @@ impl RowFunction {
             let rows = if matches!(argument, ColumnarValue::Scalar(_)) { 1 } else { given.number_rows };
             columns.push(values_as(&argument.to_array(rows)?, kind)?);
         }
-        let results = self.evaluate(&columns, given.number_rows)?;
+        let results = self.evaluate(columns, given.number_rows)?;
         let returned = match &self.body {
             Body::Template { template, .. } => &template.returned,
             Body::Postgres(call) => &call.resolved.result,
@@ -109,14 +109,17 @@ impl RowFunction {
     ///
     /// # Errors
     /// [`DataFusionError`] if a function of the `postgres` dialect fails, a result is too large, or all of them exceed the memory pool.
-    pub fn evaluate(&self, arguments: &[Vec<Value>], row_count: usize) -> Result<Vec<Value>> {
+    pub fn evaluate(&self, mut arguments: Vec<Vec<Value>>, row_count: usize) -> Result<Vec<Value>> {
         let reservation = MemoryConsumer::new("computed values").register(&self.resources.pool);
         let mut row = Vec::with_capacity(arguments.len());
         let mut results = Vec::with_capacity(row_count);
         let mut bytes = 0;
         for index in 0..row_count {
             row.clear();
-            row.extend(arguments.iter().map(|values| values[index.min(values.len() - 1)].clone()));
+            row.extend(arguments.iter_mut().map(|values| match values.as_mut_slice() {
+                [constant] => constant.clone(),
+                values => std::mem::replace(&mut values[index], Value::Null),
+            }));
             let result = self.evaluate_row(&row)?;
             // As a value, then in an array that grows by doubling.
             bytes += 3 * result.size_up_to(MAX_ROW_BYTES);

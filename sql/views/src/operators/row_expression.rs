@@ -186,7 +186,7 @@ enum Operands {
 }
 
 impl RowExpression {
-    /// Evaluates each of DataFusion's operations without rows, except in a `CASE`.
+    /// Evaluates without rows each of DataFusion's operations that a `CASE` does not guard.
     pub(super) fn check_evaluation(&self) -> Result<()> {
         let parts: Vec<&Self> = match &self.operation {
             RowOperation::Column(_) | RowOperation::Constant(_) | RowOperation::Case(_) => Vec::new(),
@@ -209,12 +209,12 @@ impl RowExpression {
             return Ok(Vec::new());
         }
         match &self.operation {
-            RowOperation::Column(position) => self.conformed(rows.iter().map(|row| &row[*position])),
+            RowOperation::Column(position) => self.conformed(rows.iter().map(|row| row[*position].clone())),
             RowOperation::Constant(value) => Ok(vec![value.clone(); rows.len()]),
             RowOperation::Template { function, arguments } => {
                 let arguments = arguments.iter().map(|argument| argument.evaluate(rows));
-                let results = function.evaluate(&arguments.collect::<Result<Vec<_>>>()?, rows.len())?;
-                self.conformed(results.iter())
+                let results = function.evaluate(arguments.collect::<Result<_>>()?, rows.len())?;
+                self.conformed(results.into_iter())
             }
             RowOperation::Logical { deciding, left, right } => logical(*deciding, left, right, rows),
             RowOperation::Case(branches) => case(branches, rows),
@@ -236,7 +236,7 @@ impl RowExpression {
     }
 
     /// A retraction must match the stored row, so a value does not depend on whether it has passed through Arrow.
-    fn conformed<'a>(&self, values: impl ExactSizeIterator<Item = &'a Value>) -> Result<Vec<Value>> {
+    fn conformed(&self, values: impl ExactSizeIterator<Item = Value>) -> Result<Vec<Value>> {
         let mut conformed = Vec::with_capacity(values.len());
         for value in values {
             conformed.push(conform(value, &self.kind)?);

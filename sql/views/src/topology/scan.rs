@@ -95,8 +95,9 @@ impl Processor<Key, Option<Row>, (), Message> for ScanProcessor {
             return Ok(());
         };
         let values = self.columns.iter().map(|(position, kind)| normalized(&row[*position], kind));
-        self.batch
-            .push(Change { row: values.chain(upsert.into_iter().filter(|_| is_table)).collect(), weight: 1 });
+        // An iterator of known length is collected with one allocation.
+        let row = if is_table { values.chain(upsert).collect() } else { values.collect() };
+        self.batch.push(Change { row, weight: 1 });
         self.batch.forward_if_full(context);
         Ok(())
     }

@@ -63,5 +63,9 @@ pub(super) fn replace(values: &[Value]) -> Outcome {
     if check_size(text.len() + 1, new.len()).is_err() {
         check_size(text.matches(&**old).count(), new.len())?;
     }
-    Ok(Value::text(text.replace(&**old, new)))
+    // A search for a character needs no preparation, unlike one for a string.
+    Ok(Value::text(match old.parse::<char>() {
+        Ok(character) => text.replace(character, new),
+        Err(_) => text.replace(&**old, new),
+    }))
 }
