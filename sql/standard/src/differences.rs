@@ -28,10 +28,20 @@ pub fn differing_constructs(query: &str) -> BTreeSet<&'static str> {
         ["CAST", "(", ..] | [":", ":", ..] | ["::", ..] => Some("CAST"),
         ["AT", "TIME", "ZONE", ..] => Some("AT TIME ZONE"),
         ["^", ..] => Some("^"),
+        ["/", ..] => Some("a division of decimals"),
+        [literal, ..] if is_time_with_offset(literal) => Some("a timestamp with an offset"),
         ["[", "-", ..] => Some("a negative subscript"),
         ["LIKE", pattern, ..] if pattern.contains('\\') => Some("a backslash in LIKE"),
         [name, "(", ..] => FUNCTIONS.into_iter().find(|known| *known == name),
         _ => None,
     };
     (0..words.len()).filter_map(construct).collect()
+}
+
+/// Returns whether a token is a string such as `'2026-03-01 10:00+02'`.
+fn is_time_with_offset(token: &str) -> bool {
+    let Some((date, time)) = token.strip_prefix('\'').and_then(|text| text.split_once(':')) else {
+        return false;
+    };
+    date.starts_with(|first: char| first.is_ascii_digit()) && date.contains('-') && time.contains(['+', '-'])
 }

@@ -18,9 +18,14 @@ use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::planner::RawBinaryExpr;
 use datafusion::logical_expr::utils::merge_schema;
 use datafusion::logical_expr::{
-    ColumnarValue, Expr, ExprSchemable, LogicalPlan, ScalarUDF, Volatility, cast, create_udf,
+    ColumnarValue, Expr, ExprSchemable, LogicalPlan, ScalarUDF, Volatility, WindowFrame, WindowFrameUnits,
+    cast, create_udf,
 };
 use datafusion::sql::sqlparser::ast::BinaryOperator;
+
+/// The name of the function that gives the length of an interval. No query can call it, because names are looked up in lower
+/// case.
+pub const INTERVAL_LENGTH: &str = "INTERVAL_LENGTH";
 
 const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
 const NANOSECONDS_PER_DAY: i64 = 86_400_000_000_000;
@@ -28,8 +33,7 @@ const DAYS_PER_MONTH: i128 = 30;
 /// The functions that compare their arguments.
 const COMPARING_FUNCTIONS: [&str; 5] = ["greatest", "least", "max", "min", "nullif"];
 
-/// Returns the function that gives the length of an interval in nanoseconds. No query can name it, because names are looked up
-/// in lower case.
+/// Returns the function that gives the length of an interval in nanoseconds.
 pub(super) fn length_function() -> ScalarUDF {
     let length = |interval: IntervalMonthDayNano| {
         let days = i128::from(interval.months) * DAYS_PER_MONTH + i128::from(interval.days);
@@ -41,7 +45,7 @@ pub(super) fn length_function() -> ScalarUDF {
         Ok(ColumnarValue::Array(Arc::new(lengths.with_precision_and_scale(DECIMAL128_MAX_PRECISION, 0)?)))
     };
     let result = DataType::Decimal128(DECIMAL128_MAX_PRECISION, 0);
-    create_udf("INTERVAL_LENGTH", vec![INTERVAL], result, Volatility::Immutable, Arc::new(invoke))
+    create_udf(INTERVAL_LENGTH, vec![INTERVAL], result, Volatility::Immutable, Arc::new(invoke))
 }
 
 fn length_of(interval: &Expr) -> Expr {
@@ -100,6 +104,28 @@ pub(super) fn compare_by_length(plan: LogicalPlan) -> Result<LogicalPlan> {
     Ok(rewritten?.data)
 }
 
+/// Returns the sort keys of a call that lengths cannot replace: `DISTINCT` needs them to be arguments, and the offsets of a
+/// `RANGE` frame have their type.
+fn fixed_sort_keys(expression: &Expr) -> Vec<Expr> {
+    let has_offsets = |frame: &WindowFrame| frame.units == WindowFrameUnits::Range && !frame.free_range();
+    let order = match expression {
+        Expr::WindowFunction(call) if has_offsets(&call.params.window_frame) => &call.params.order_by,
+        Expr::AggregateFunction(call) if call.params.distinct => &call.params.order_by,
+        _ => return Vec::new(),
+    };
+    order.iter().map(|sort| sort.expr.clone()).collect()
+}
+
+/// Returns the intervals by which a window or aggregate function sorts its rows.
+fn sorted_intervals<'a>(expression: &'a mut Expr, schema: &DFSchema) -> Vec<&'a mut Expr> {
+    let order = match expression {
+        Expr::WindowFunction(call) => &mut call.params.order_by,
+        Expr::AggregateFunction(call) => &mut call.params.order_by,
+        _ => return Vec::new(),
+    };
+    order.iter_mut().map(|sort| &mut sort.expr).filter(|key| is_interval(key, schema)).collect()
+}
+
 /// Returns the operands that an expression compares with each other.
 fn compared(expression: &mut Expr) -> Vec<&mut Expr> {
     match expression {
@@ -115,13 +141,19 @@ fn compared(expression: &mut Expr) -> Vec<&mut Expr> {
 }
 
 fn with_lengths(mut expression: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
-    if compares_fields(&expression, schema)? {
+    let fixed_keys = fixed_sort_keys(&expression);
+    if compares_fields(&expression, schema)? || any_may_have_days(&fixed_keys, schema)? {
         return plan_err!(
             "in the ksqldb dialect, an INTERVAL with days or months can be compared only by an operator, BETWEEN or an IN \
              list; write it in hours, or use the postgres dialect"
         );
     }
-    let operands = compared(&mut expression);
+    let operands = match expression {
+        Expr::WindowFunction(_) | Expr::AggregateFunction(_) if fixed_keys.is_empty() => {
+            sorted_intervals(&mut expression, schema)
+        }
+        _ => compared(&mut expression),
+    };
     if !operands.iter().any(|operand| is_interval(operand, schema)) {
         return Ok(Transformed::no(expression));
     }

@@ -71,6 +71,7 @@ mod wrapped_function;
 pub use columns::{array, arrow_type, conform, sql_type, values_as};
 pub use context::{PlannedQuery, check_unique, plan_query, session_context};
 pub use differences::differing_constructs;
+pub use intervals::INTERVAL_LENGTH;
 pub use ksql_aggregates::needs_order;
 pub use planning_budget::PlanningBudget;
 pub use postgres::{NUMERIC_SUM, PostgresFunction};

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use tidemill_sql_core::schema::SqlType;
-use tidemill_sql_standard::QuerySettings;
+use tidemill_sql_standard::{INTERVAL_LENGTH, QuerySettings};
 
 use super::earlier_plans;
-use super::scalar::{Literal, Scalar};
+use super::scalar::{Function, Literal, Scalar};
 
 /// The position of a node in its plan. It names the node's store or repartition topic.
 pub(crate) type NodeId = usize;
@@ -33,9 +33,20 @@ impl ViewPlan {
     /// Version 4 has the fields of version 3, and the corrected results that `earlier_plans` lists. Its `Latest` also
     /// stores tombstones.
     pub const KSQLDB_VERSION: u32 = 4;
-    /// Version 5 adds the `postgres` dialect: `settings`, exact types and `Function::Postgres`. A plan of the other dialect
-    /// keeps version 4, so that servers of the previous release can run it.
+    /// Version 5 adds the `postgres` dialect (`settings`, exact types and `Function::Postgres`), and the function that
+    /// compares the intervals of the other dialect.
     pub const VERSION: u32 = 5;
+
+    /// Returns the version of a new plan: the lowest that has its features, so that older servers can run most plans.
+    pub(crate) fn required_version(settings: &QuerySettings, nodes: &[Node]) -> u32 {
+        let interval_length = Function::Named(INTERVAL_LENGTH.to_owned());
+        let mut expressions = nodes.iter().flat_map(|node| node.operator.expressions());
+        if settings.dialect.is_ksqldb() && !expressions.any(|scalar| scalar.calls(&interval_length)) {
+            Self::KSQLDB_VERSION
+        } else {
+            Self::VERSION
+        }
+    }
 
     /// Returns whether a `Latest` node stores tombstones. Without an exchange before it, its table has one partition. The
     /// release of an earlier plan would read a stored tombstone as a row.
@@ -169,6 +180,20 @@ pub enum Operator {
     Finalize {
         deadline: Deadline,
     },
+}
+
+impl Operator {
+    /// Returns the conditions and computed values of the operator. The arguments of aggregate and window calls are not among
+    /// them.
+    pub(crate) fn expressions(&self) -> Vec<&Scalar> {
+        match self {
+            Self::Values { rows } => rows.iter().flatten().collect(),
+            Self::Filter { condition } => vec![condition],
+            Self::Project { values } => values.iter().collect(),
+            Self::Join(join) => join.condition.iter().collect(),
+            _ => Vec::new(),
+        }
+    }
 }
 
 /// Reads columns of a stream or table. For a table they start with its key, and are followed by `UPSERT_COLUMNS`.

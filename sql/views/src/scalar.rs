@@ -143,6 +143,12 @@ impl Scalar {
         }
     }
 
+    /// Returns whether any part of the expression is a call of `function`.
+    pub(crate) fn calls(&self, function: &Function) -> bool {
+        let Self::Call(called, arguments) = self else { return false };
+        called == function || arguments.iter().any(|argument| argument.calls(function))
+    }
+
     fn leaves(&self) -> Vec<&Self> {
         match self {
             Self::Call(_, arguments) => arguments.iter().flat_map(Self::leaves).collect(),

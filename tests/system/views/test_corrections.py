@@ -28,6 +28,10 @@ EQUAL = [
     "SELECT * FROM shipment LEFT JOIN bill USING (id)",
     "SELECT * FROM bill LEFT JOIN shipment USING (id)",
     "SELECT * FROM bill NATURAL LEFT JOIN shipment",
+    "SELECT id, sent, note FROM (SELECT * FROM shipment NATURAL LEFT JOIN bill) j",
+    "SELECT id, sent, note FROM (SELECT DISTINCT * FROM (shipment LEFT JOIN bill USING (id)) WHERE paid > sent) j",
+    "SELECT id, note, n FROM (SELECT *, COUNT(*) OVER () AS n FROM shipment NATURAL LEFT JOIN bill) j",
+    "SELECT id, RANK() OVER (ORDER BY CASE WHEN id = 0 THEN INTERVAL '1 month' ELSE paid - sent END) AS n FROM shipment",
 ]
 REJECTED = [
     ("SELECT id FROM shipment ORDER BY paid - sent DESC LIMIT 1", "MAX or a subquery test of an interval"),
@@ -37,8 +41,12 @@ REJECTED = [
     ("SELECT id FROM shipment WHERE paid - sent > ANY (SELECT paid - sent FROM shipment)", "MAX or a subquery test of an interval"),
     ("SELECT GREATEST(paid - sent, INTERVAL '1 day') AS longer FROM shipment", "an INTERVAL with days or months"),
     ("SELECT id FROM shipment WHERE paid - sent IN (SELECT INTERVAL '20 days')", "an INTERVAL with days or months"),
-    ("SELECT * FROM shipment NATURAL LEFT JOIN bill", "Line: 1, Col: 74: . over the merged columns"),
-    ("SELECT * FROM (shipment LEFT JOIN bill USING (id))", "over the merged columns"),
+    ("SELECT * FROM shipment NATURAL LEFT JOIN bill WHERE bill.id > 0", "Line: 1, Col: 74: . over the merged columns"),
+    ("SELECT *, bill.id AS paid_id FROM (shipment LEFT JOIN bill USING (id))", "over the merged columns"),
+    ("SELECT DISTINCT ON (sent) * FROM shipment NATURAL LEFT JOIN bill ORDER BY sent", "over the merged columns"),
+    ("SELECT * FROM shipment LEFT JOIN (bill JOIN (SELECT id FROM bill) account USING (id)) USING (id)", "over the merged columns"),
+    ("SELECT * FROM shipment NATURAL LEFT JOIN (SELECT id + 1 AS id FROM bill) following", "over the merged columns"),
+    ("SELECT COUNT(*) OVER (ORDER BY COALESCE(paid - sent, INTERVAL '1 day') RANGE 5 PRECEDING) AS n FROM shipment", "an INTERVAL with days"),
     ("SELECT id FROM (bill FULL JOIN shipment USING (id))", "merged columns of a RIGHT or FULL JOIN"),
     ("SELECT id FROM bill WHERE note @> 'a'", "not supported"),
     ("SELECT date_trunc(note, TIMESTAMP '2026-03-01') AS day FROM bill", "date_trunc"),
@@ -116,4 +124,7 @@ class Corrections(unittest.TestCase):
     def test_a_new_view_names_the_constructs_that_differ_from_postgres(self):
         query = r"SELECT id::BIGINT AS n, log(id) AS l, id ^ 2 AS x, 'round(' AS t FROM bill WHERE note LIKE 'a\_%'"
         self.assertIn("differ from Postgres: CAST, LOG, ^, a backslash in LIKE.", self.notices(f"CREATE MATERIALIZED VIEW differing AS {query}"))
+        query = "SELECT id / 3.0 AS third FROM shipment WHERE sent > '2026-03-01T10:00:00+02:00'"
+        notice = self.notices(f"CREATE MATERIALIZED VIEW thirds AS {query}")
+        self.assertIn("differ from Postgres: a division of decimals, a timestamp with an offset.", notice)
         self.assertEqual(self.notices("CREATE MATERIALIZED VIEW same AS SELECT id + 1 AS n FROM bill"), "")

@@ -30,7 +30,7 @@ use crate::session::{CommandDetails, Transition};
 
 /// The planner version. Since version 2, `CREATE OR REPLACE` may rebuild. Versions 3 to 6 have the plans of materialized
 /// views in their versions 1 to 4. Version 7 adds replacements, refreshes, `CASCADE` and tables without a key.
-/// Version 8 adds the views and types of the `postgres` dialect.
+/// Version 8 adds the view plans of version 5, and the types of the `postgres` dialect.
 const VERSION: u32 = 8;
 const VERSION_OF_REPLACEMENTS: u32 = 7;
 /// The version of the other statements about views.
@@ -96,19 +96,19 @@ impl Command {
     }
 
     /// Marks a replacement, a refresh, a `CASCADE` or a table without a key.
-    pub(crate) fn with_version_7(self) -> Self {
+    pub(crate) fn with_replacement_version(self) -> Self {
         Self { version: VERSION_OF_REPLACEMENTS, ..self }
     }
 
-    /// Marks a statement that defines a view or type of the `postgres` dialect.
-    pub(crate) fn of_postgres_dialect(self) -> Self {
+    /// Marks a statement with a view plan of version 5, or with a type of the `postgres` dialect.
+    pub(crate) fn with_latest_version(self) -> Self {
         Self { version: VERSION, ..self }
     }
 
     /// Creates a step of the replacement by the query `id`.
     pub(crate) fn transition(id: &str, transition: Transition) -> Self {
         let details = CommandDetails { transition: Some(transition), ..CommandDetails::default() };
-        Self { details, ..Self::new(id, Properties::new()).with_version_7() }
+        Self { details, ..Self::new(id, Properties::new()).with_replacement_version() }
     }
 }
 

@@ -12,6 +12,7 @@ use tidemill_sql_ksql::catalog::Source;
 use tidemill_sql_ksql::engine::InsertedRecord;
 use tidemill_sql_ksql::expressions::AnalysisError;
 use tidemill_sql_ksql::parser::ParsedStatement;
+use tidemill_sql_views::plan::ViewPlan;
 
 use super::guarantee::with_default_guarantee;
 use super::schemas::SchemaChanges;
@@ -153,31 +154,31 @@ pub(crate) fn command_of(parsed: &ParsedStatement, session: &Session, properties
             command.of_view(session.plan_of(&create.name).cloned())
         }
         Statement::CreateView(CreateView { name, .. }) | Statement::RefreshView(name) => {
-            command.of_view(session.plan_of(name).cloned()).with_version_7()
+            command.of_view(session.plan_of(name).cloned()).with_replacement_version()
         }
         Statement::RefreshTable(name) => {
             command.details.definition =
                 session.definition(name).map(|definition| definition.text.to_string());
             command.details.origin =
                 session.catalog().source(name).map(|table| table.origin).unwrap_or_default();
-            command.with_version_7()
+            command.with_replacement_version()
         }
         Statement::CreateSource(create) => {
             command.details.origin = create.origin;
-            if is_keyless(&create.name) { command.with_version_7() } else { command }
+            if is_keyless(&create.name) { command.with_replacement_version() } else { command }
         }
-        Statement::DropSource { cascades: true, .. } => command.with_version_7(),
+        Statement::DropSource { cascades: true, .. } => command.with_replacement_version(),
         Statement::DropSource { is_view: true, .. } => command.of_view(None),
         _ => command,
     };
     let is_exact = |source: &Arc<Source>| source.has_exact_types() || !source.origin.dialect.is_ksqldb();
-    let needs_dialect = match statement {
+    let needs_latest_version = match statement {
         Statement::CreateSource(CreateSource { name, .. })
         | Statement::AlterSource { name, .. }
         | Statement::RefreshTable(name) => session.future_catalog().source(name).is_some_and(is_exact),
-        _ => command.plan.as_ref().is_some_and(|plan| !plan.settings.dialect.is_ksqldb()),
+        _ => command.plan.as_ref().is_some_and(|plan| plan.version > ViewPlan::KSQLDB_VERSION),
     };
-    if needs_dialect { command.of_postgres_dialect() } else { command }
+    if needs_latest_version { command.with_latest_version() } else { command }
 }
 
 /// Returns the note about a view or table that `session` has replaced.

@@ -13,24 +13,18 @@ use crate::scalar::{Function, Scalar};
 /// Checks that a node compiles, and that none of its expressions fails whatever the data.
 pub(crate) fn check(plan: &ViewPlan, id: NodeId, functions: &Functions) -> Result<()> {
     let reporter: Reporter = Arc::new(|_, _| {});
-    let expressions = match &plan.nodes[id].operator {
-        Operator::Scan(_) | Operator::Exchange { .. } => return Ok(()),
-        Operator::Filter { condition } => std::slice::from_ref(condition),
-        Operator::Project { values } => values,
-        Operator::Join(join) => join.condition.as_slice(),
-        _ => &[],
-    };
+    let operator = &plan.nodes[id].operator;
+    if matches!(operator, Operator::Scan(_) | Operator::Exchange { .. }) {
+        return Ok(());
+    }
     compile(plan, id, functions, &reporter)?;
     // The allow list of the other dialect has no such expressions.
     if !plan.settings.dialect.is_ksqldb() {
         return Ok(());
     }
-    let unconditional: Vec<Scalar> = expressions.iter().filter(|scalar| !has_case(scalar)).cloned().collect();
+    // A branch that fails does no harm if no row takes it.
+    let unconditional = operator.expressions().into_iter().filter(|scalar| !scalar.calls(&Function::Case));
+    let unconditional: Vec<Scalar> = unconditional.cloned().collect();
     let compiler = ExpressionCompiler { functions, fields: &plan.input_fields(id), reporter: &reporter };
     compiler.evaluator(&unconditional)?.check_evaluation()
-}
-
-/// A branch that fails does no harm if no row takes it.
-fn has_case(scalar: &Scalar) -> bool {
-    matches!(scalar, Scalar::Call(function, arguments) if *function == Function::Case || arguments.iter().any(has_case))
 }

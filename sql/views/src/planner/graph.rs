@@ -339,11 +339,12 @@ impl<'a> Graph<'a> {
             inputs: self.nodes[*id].inputs.iter().map(|input| renumbered[input]).collect(),
             ..self.nodes[*id].clone()
         };
+        let nodes: Vec<Node> = needed.iter().map(node).collect();
         ViewPlan {
-            version: if settings.dialect.is_ksqldb() { ViewPlan::KSQLDB_VERSION } else { ViewPlan::VERSION },
+            version: ViewPlan::required_version(&settings, &nodes),
             settings,
             partitions: self.partitions,
-            nodes: needed.iter().map(node).collect(),
+            nodes,
             fields,
             key,
         }
