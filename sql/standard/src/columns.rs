@@ -152,46 +152,65 @@ fn rescaled(value: &Value, scale: i8) -> Option<Decimal> {
     value.as_decimal()?.with_scale(scale.unsigned_abs().into(), Rounding::HalfUp).ok()
 }
 
-/// Returns a value as an array of type `kind` would hold it: numbers are widened, decimals get the scale of their type, and a
+/// Makes a value what an array of type `kind` would hold: numbers are widened, decimals get the scale of their type, and a
 /// value of another type is null.
 ///
 /// # Errors
 /// [`ArrowError`] if a map has a null key.
-pub fn conform(value: Value, kind: &SqlType) -> Result<Value, ArrowError> {
-    Ok(match (kind, &value) {
-        (_, Value::Null) => Value::Null,
-        (SqlType::Exact(exact), _) => conform(value, &exact.stored())?,
-        (SqlType::Boolean, Value::Boolean(_))
+#[inline]
+pub fn conform(value: &mut Value, kind: &SqlType) -> Result<(), ArrowError> {
+    match (kind, &*value) {
+        (_, Value::Null)
+        | (SqlType::Boolean, Value::Boolean(_))
         | (SqlType::Integer, Value::Integer(_))
+        | (SqlType::Bigint, Value::Bigint(_))
+        | (SqlType::Double, Value::Double(_))
         | (SqlType::String, Value::String(_))
         | (SqlType::Bytes, Value::Bytes(_))
         | (SqlType::Time, Value::Time(_))
         | (SqlType::Date, Value::Date(_))
-        | (SqlType::Timestamp, Value::Timestamp(_)) => value,
-        (SqlType::Bigint, _) => value.as_bigint().map_or(Value::Null, Value::Bigint),
-        (SqlType::Double, _) => value.as_double().map_or(Value::Null, Value::Double),
-        (SqlType::Decimal { precision, scale }, _) => {
+        | (SqlType::Timestamp, Value::Timestamp(_)) => {}
+        (SqlType::Decimal { scale, .. }, Value::Decimal(number))
+            if number.scale() == (*scale).min(MAX_DIGITS.into()) => {}
+        _ => *value = converted(value, kind)?,
+    }
+    Ok(())
+}
+
+fn conformed(value: &Value, kind: &SqlType) -> Result<Value, ArrowError> {
+    let mut value = value.clone();
+    conform(&mut value, kind)?;
+    Ok(value)
+}
+
+/// The part of [`conform`] for a container, or a value that does not have the type.
+fn converted(value: &Value, kind: &SqlType) -> Result<Value, ArrowError> {
+    Ok(match kind {
+        SqlType::Exact(exact) => conformed(value, &exact.stored())?,
+        SqlType::Bigint => value.as_bigint().map_or(Value::Null, Value::Bigint),
+        SqlType::Double => value.as_double().map_or(Value::Null, Value::Double),
+        SqlType::Decimal { precision, scale } => {
             let (_, scale) = digits(*precision, *scale);
-            rescaled(&value, scale).map_or(Value::Null, Value::Decimal)
+            rescaled(value, scale).map_or(Value::Null, Value::Decimal)
         }
-        (SqlType::Array(kind), _) => {
-            let elements = value.elements().iter().map(|element| conform(element.clone(), kind));
+        SqlType::Array(kind) => {
+            let elements = value.elements().iter().map(|element| conformed(element, kind));
             Value::array(elements.collect::<Result<_, _>>()?)
         }
-        (SqlType::Map(key_kind, mapped_kind), _) => {
+        SqlType::Map(key_kind, mapped_kind) => {
             let mut entries = Vec::new();
-            for (key, mapped) in map_entries(&value) {
-                let key = conform(key.clone(), key_kind)?;
+            for (key, mapped) in map_entries(value) {
+                let key = conformed(key, key_kind)?;
                 if key.is_null() {
                     return Err(ArrowError::InvalidArgumentError("a map key cannot be null".to_owned()));
                 }
-                entries.push((key, conform(mapped.clone(), mapped_kind)?));
+                entries.push((key, conformed(mapped, mapped_kind)?));
             }
             Value::map(entries)
         }
-        (SqlType::Struct(fields), _) => {
+        SqlType::Struct(fields) => {
             let members = value.elements().iter().chain(std::iter::repeat(&Value::Null));
-            let members = members.zip(fields).map(|(member, field)| conform(member.clone(), &field.kind));
+            let members = members.zip(fields).map(|(member, field)| conformed(member, &field.kind));
             Value::structure(members.collect::<Result<_, _>>()?)
         }
         _ => Value::Null,
@@ -393,7 +412,7 @@ mod tests {
         for kind in &kinds {
             for value in examples().into_iter().map(|(_, value)| value).chain([Value::Null]) {
                 let expected = array(&[&value], kind).map(|array| values(&array, kind).remove(0));
-                let conformed = conform(value.clone(), kind);
+                let conformed = conformed(&value, kind);
                 assert_eq!(
                     format!("{:?}", conformed.ok()),
                     format!("{:?}", expected.ok()),

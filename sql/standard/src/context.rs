@@ -181,7 +181,7 @@ async fn ksqldb_plan(
         .with_allow_dml(false)
         .with_allow_statements(false)
         .verify_plan(&plan)?;
-    let plan = merged.correct_plan(plan)?;
+    merged.check_plan(&plan)?;
     let plan = set_operations::count_duplicates(plan)?;
     expression_growth::check(&plan)?;
     intervals::compare_by_length(plan)

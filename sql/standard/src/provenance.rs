@@ -45,7 +45,7 @@ impl Relation {
     }
 }
 
-pub(super) fn last(name: &ObjectName) -> Option<&Ident> {
+fn last(name: &ObjectName) -> Option<&Ident> {
     name.0.last()?.as_ident()
 }
 

@@ -69,11 +69,13 @@ impl Decimal {
     }
 
     /// Returns the number of significant digits; 1 for zero.
+    #[inline]
     pub fn precision(self) -> u32 {
         self.unsigned().checked_ilog10().map_or(1, |digits| digits + 1)
     }
 
     /// Rescales the number.
+    #[inline]
     pub fn with_scale(self, scale: u32, rounding: Rounding) -> Result<Self, DecimalError> {
         if scale == self.scale {
             return Ok(self);
@@ -93,6 +95,7 @@ impl Decimal {
     }
 
     /// Converts the number to `DECIMAL(precision, scale)`.
+    #[inline]
     pub fn fit(self, precision: u32, scale: u32, rounding: Rounding) -> Result<Self, DecimalError> {
         let fitted = self.with_scale(scale, rounding)?;
         if fitted.precision() > precision && fitted.unscaled() != 0 {
@@ -117,6 +120,7 @@ impl Decimal {
         self.checked_add(other.negated())
     }
 
+    #[inline]
     pub fn checked_mul(self, other: Self) -> Result<Self, DecimalError> {
         let unscaled = self.unscaled().checked_mul(other.unscaled()).ok_or(DecimalError::Overflow)?;
         let scale = self.scale + other.scale;

@@ -188,6 +188,7 @@ impl Value {
     }
 
     /// Returns an integer or decimal as a decimal.
+    #[inline]
     pub fn as_decimal(&self) -> Option<Decimal> {
         match self {
             Self::Decimal(value) => Some(*value),

@@ -209,12 +209,14 @@ impl RowExpression {
             return Ok(Vec::new());
         }
         match &self.operation {
-            RowOperation::Column(position) => self.conformed(rows.iter().map(|row| row[*position].clone())),
+            RowOperation::Column(position) => {
+                self.conformed(rows.iter().map(|row| row[*position].clone()).collect())
+            }
             RowOperation::Constant(value) => Ok(vec![value.clone(); rows.len()]),
             RowOperation::Template { function, arguments } => {
                 let arguments = arguments.iter().map(|argument| argument.evaluate(rows));
                 let results = function.evaluate(arguments.collect::<Result<_>>()?, rows.len())?;
-                self.conformed(results.into_iter())
+                self.conformed(results)
             }
             RowOperation::Logical { deciding, left, right } => logical(*deciding, left, right, rows),
             RowOperation::Case(branches) => case(branches, rows),
@@ -236,12 +238,9 @@ impl RowExpression {
     }
 
     /// A retraction must match the stored row, so a value does not depend on whether it has passed through Arrow.
-    fn conformed(&self, values: impl ExactSizeIterator<Item = Value>) -> Result<Vec<Value>> {
-        let mut conformed = Vec::with_capacity(values.len());
-        for value in values {
-            conformed.push(conform(value, &self.kind)?);
-        }
-        Ok(conformed)
+    fn conformed(&self, mut values: Vec<Value>) -> Result<Vec<Value>> {
+        values.iter_mut().try_for_each(|value| conform(value, &self.kind))?;
+        Ok(values)
     }
 }
 

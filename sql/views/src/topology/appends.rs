@@ -1,5 +1,7 @@
 //! Emits the rows of a view that only appends. Each gets the id `partition-number`, and only the next number is stored.
 
+use std::fmt::Write as _;
+
 use bytes::Bytes;
 use tidemill_sql_core::value::Row;
 use tidemill_sql_ksql::engine::Key;
@@ -24,10 +26,13 @@ impl Processor<(), Message, Key, Option<Row>> for AppendProcessor {
         let now_ms = context.current_system_time_ms();
         let mut next = context.key_value_store::<Bytes, StateEntry>(NUMBERS)?.get(&key)?.unwrap_or_default();
         let partition = context.task_id().partition;
+        let mut id = format!("{partition}-");
+        let prefix_length = id.len();
         for Change { row, weight } in changes.iter() {
             for _ in 0..u64::try_from(*weight).map_err(|_| corrupt())? {
-                let id = generated_key(format!("{partition}-{}", next.count));
-                context.forward(Record::new(id, Some(row.clone()), now_ms));
+                id.truncate(prefix_length);
+                write!(id, "{}", next.count).expect("a string accepts any text");
+                context.forward(Record::new(generated_key(&id), Some(row.clone()), now_ms));
                 next.count += 1;
             }
         }

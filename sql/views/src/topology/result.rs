@@ -24,8 +24,8 @@ pub(super) struct UpsertProcessor {
     contested_keys: usize,
 }
 
-pub(super) fn generated_key(id: String) -> Key {
-    Key::new([Value::structure(vec![Value::text(id)])])
+pub(super) fn generated_key(id: &str) -> Key {
+    Key::new([Value::Struct([Value::text(id)].into())])
 }
 
 fn write(key: Key, row: Option<Row>, context: &mut Context<'_, '_>) -> Result<(), ProcessError> {
@@ -51,7 +51,7 @@ fn apply_copies(row: &Row, weight: i64, context: &mut Context<'_, '_>) -> Result
         count => store.put(&digest, StateEntry { count, ..StateEntry::default() }, now_ms)?,
     }
     (before.min(after)..before.max(after)).try_for_each(|number| {
-        write(generated_key(format!("{prefix}-{number}")), (weight > 0).then(|| row.clone()), context)
+        write(generated_key(&format!("{prefix}-{number}")), (weight > 0).then(|| row.clone()), context)
     })
 }
 
@@ -83,7 +83,7 @@ impl UpsertProcessor {
     ) -> Result<(), ProcessError> {
         // A result with at most one row needs no key column, but its record needs a key.
         let key = match self.key.as_deref().unwrap_or_default() {
-            [] => generated_key("0".to_owned()),
+            [] => generated_key("0"),
             columns => Key::new([Value::Struct(
                 columns.iter().map(|column| changes[0].row[*column].clone()).collect(),
             )]),

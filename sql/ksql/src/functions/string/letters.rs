@@ -63,9 +63,5 @@ pub(super) fn replace(values: &[Value]) -> Outcome {
     if check_size(text.len() + 1, new.len()).is_err() {
         check_size(text.matches(&**old).count(), new.len())?;
     }
-    // A search for a character needs no preparation, unlike one for a string.
-    Ok(Value::text(match old.parse::<char>() {
-        Ok(character) => text.replace(character, new),
-        Err(_) => text.replace(&**old, new),
-    }))
+    Ok(Value::text(text.replace(&**old, new)))
 }
