@@ -26,8 +26,8 @@ use super::source_table::source_columns;
 use super::statement::StandardQuery;
 use super::user_functions::UserFunctions;
 use super::{
-    bounded, checked_sum, expression_growth, intervals, ksql_aggregates, postgres, released_results,
-    set_operations, syntax_pass, time_windows,
+    bounded, checked_sum, expression_growth, intervals, join_aliases, ksql_aggregates, postgres,
+    released_results, set_operations, syntax_pass, time_windows,
 };
 
 /// Returns a session without tables. `budget` limits its physical planning.
@@ -171,6 +171,7 @@ async fn ksqldb_plan(
     let mut merged = MergedColumns::default();
     if let Statement::Statement(statement) = &mut statement {
         syntax_pass::apply(&mut StarRewriter { hidden }, statement).map_err(DataFusionError::Plan)?;
+        join_aliases::rename_right_inputs(statement).map_err(DataFusionError::Plan)?;
         syntax_pass::apply(&mut merged, statement).map_err(DataFusionError::Plan)?;
     }
     let mut state = context.state();

@@ -27,6 +27,7 @@ pub fn differing_constructs(query: &str) -> BTreeSet<&'static str> {
     let construct = |start: usize| match words[start..] {
         ["CAST", "(", ..] | [":", ":", ..] | ["::", ..] => Some("CAST"),
         ["AT", "TIME", "ZONE", ..] => Some("AT TIME ZONE"),
+        ["NATURAL", ..] | ["USING", "(", ..] if words.contains(&"*") => Some("the order of merged columns"),
         ["^", ..] => Some("^"),
         ["/", ..] => Some("a division of decimals"),
         [literal, ..] if is_time_with_offset(literal) => Some("a timestamp with an offset"),

@@ -1,14 +1,17 @@
 //! Rejects the uses of merged columns, of `USING` and `NATURAL`, that DataFusion would take from an input without a row.
 //!
 //! DataFusion resolves the name of a merged column to the left input, which is wrong for a right or full join. For `*` it takes
-//! the input whose name sorts first, which can be wrong for a left join too. `provenance` expands `*` where it can, so this
-//! pass runs after it.
+//! the input whose name sorts first, which can be wrong for a left join too. `provenance` and `join_aliases` correct most of
+//! those, so this pass runs after them. In a condition, DataFusion finds the name ambiguous, and a subquery then takes it from the
+//! enclosing query.
 
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use datafusion::common::tree_node::TreeNodeRecursion;
-use datafusion::common::{JoinConstraint as PlannedConstraint, JoinType, Result, plan_err};
-use datafusion::logical_expr::LogicalPlan;
+use datafusion::common::{Column, JoinConstraint as PlannedConstraint, JoinType, Result, plan_err};
+use datafusion::logical_expr::utils::find_out_reference_exprs;
+use datafusion::logical_expr::{Expr as PlannedExpr, Filter, Join as PlannedJoin, LogicalPlan};
 use datafusion::sql::sqlparser::ast::{
     Expr, Join, JoinConstraint, JoinOperator, Select, SelectItem, SetExpr, Spanned as _, TableFactor,
     TableWithJoins, Value,
@@ -16,7 +19,8 @@ use datafusion::sql::sqlparser::ast::{
 use datafusion::sql::sqlparser::tokenizer::Span;
 
 use super::foreign_syntax::at;
-use super::syntax_pass::{SyntaxPass, has_expression};
+use super::provenance::join_constraint;
+use super::syntax_pass::{SyntaxPass, for_each_expression, has_expression};
 
 const ADVICE: &str = "join with ON, and select COALESCE(a.column, b.column), or use the postgres dialect";
 
@@ -24,6 +28,8 @@ const ADVICE: &str = "join with ON, and select COALESCE(a.column, b.column), or 
 pub(super) struct MergedColumns {
     /// The position of a left join whose merged columns a `*` reads.
     left_join: Option<Span>,
+    /// The unqualified names in the `WHERE` clauses over merging joins, with their positions.
+    filtered_names: BTreeMap<String, Span>,
 }
 
 fn is_merging(constraint: &JoinConstraint) -> bool {
@@ -81,6 +87,7 @@ impl SyntaxPass for MergedColumns {
     }
 
     fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<String> {
+        self.note_filtered_names(select);
         for join in select.from.iter().flat_map(joins) {
             if has_star(select) && is_merging_left_join(&join.join_operator) {
                 self.left_join.get_or_insert(join.relation.span());
@@ -100,25 +107,56 @@ impl SyntaxPass for MergedColumns {
 }
 
 impl MergedColumns {
-    /// Rejects the plan of the visited query if a `*` may have taken a merged column from the right input of a left join.
+    fn note_filtered_names(&mut self, select: &Select) {
+        let is_merging_join = |join: &Join| join_constraint(&join.join_operator).is_some_and(is_merging);
+        if !select.from.iter().flat_map(joins).any(is_merging_join) {
+            return;
+        }
+        for_each_expression(&select.selection, &mut |expression| {
+            if let Expr::Identifier(name) = expression {
+                self.filtered_names.insert(name.value.clone(), name.span);
+            }
+        });
+    }
+
+    /// Rejects the plan of the visited query if it may have taken a merged column from the wrong relation.
     pub(super) fn check_plan(&self, plan: &LogicalPlan) -> Result<()> {
-        let Some(span) = self.left_join else { return Ok(()) };
         plan.apply_with_subqueries(|node| {
-            if let LogicalPlan::Join(join) = node
-                && join.join_type == JoinType::Left
-                && join.join_constraint == PlannedConstraint::Using
-                && join.on.iter().any(|(left, right)| right.try_as_col() < left.try_as_col())
-            {
-                return plan_err!(
-                    "{}",
-                    at(
-                        span,
-                        &format!("* over the merged columns of this LEFT JOIN is not supported; {ADVICE}")
-                    )
-                );
+            match node {
+                LogicalPlan::Join(join) => self.check_star(join)?,
+                LogicalPlan::Filter(filter) => self.check_condition(filter)?,
+                _ => {}
             }
             Ok(TreeNodeRecursion::Continue)
         })?;
+        Ok(())
+    }
+
+    fn check_star(&self, join: &PlannedJoin) -> Result<()> {
+        if let Some(span) = self.left_join
+            && join.join_type == JoinType::Left
+            && join.join_constraint == PlannedConstraint::Using
+            && join.on.iter().any(|(left, right)| right.try_as_col() < left.try_as_col())
+        {
+            let construct = "* over the merged columns of this LEFT JOIN";
+            return plan_err!("{}", at(span, &format!("{construct} is not supported; {ADVICE}")));
+        }
+        Ok(())
+    }
+
+    /// Rejects an outer reference that the text may have written without a qualifier, if the input has such columns too.
+    fn check_condition(&self, filter: &Filter) -> Result<()> {
+        for reference in find_out_reference_exprs(&filter.predicate) {
+            if let PlannedExpr::OuterReferenceColumn(_, Column { name, .. }) = &reference
+                && let Some(span) = self.filtered_names.get(name)
+                && filter.input.schema().fields_with_unqualified_name(name).len() > 1
+            {
+                let message = format!(
+                    "the merged column {name} needs the name of its table in WHERE; qualify it, or use the postgres dialect"
+                );
+                return plan_err!("{}", at(*span, &message));
+            }
+        }
         Ok(())
     }
 }

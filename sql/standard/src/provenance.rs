@@ -45,12 +45,12 @@ impl Relation {
     }
 }
 
-fn last(name: &ObjectName) -> Option<&Ident> {
+pub(super) fn last(name: &ObjectName) -> Option<&Ident> {
     name.0.last()?.as_ident()
 }
 
 /// Returns the name that qualifies the columns of a table or subquery.
-fn relation_name(factor: &TableFactor) -> Option<&Ident> {
+pub(super) fn relation_name(factor: &TableFactor) -> Option<&Ident> {
     match factor {
         TableFactor::Table { alias: Some(alias), .. } | TableFactor::Derived { alias: Some(alias), .. } => {
             Some(&alias.name)
@@ -60,21 +60,25 @@ fn relation_name(factor: &TableFactor) -> Option<&Ident> {
     }
 }
 
+/// Returns the constraint of an inner, outer or cross join.
+pub(super) fn join_constraint(operator: &JoinOperator) -> Option<&JoinConstraint> {
+    match operator {
+        JoinOperator::Join(constraint)
+        | JoinOperator::Inner(constraint)
+        | JoinOperator::Left(constraint)
+        | JoinOperator::LeftOuter(constraint)
+        | JoinOperator::Right(constraint)
+        | JoinOperator::RightOuter(constraint)
+        | JoinOperator::FullOuter(constraint)
+        | JoinOperator::CrossJoin(constraint) => Some(constraint),
+        _ => None,
+    }
+}
+
 /// Returns the `USING` columns of a join, or `None` if its output columns cannot be determined without the
 /// schemas.
 fn joined(operator: &JoinOperator) -> Option<Vec<Ident>> {
-    let (JoinOperator::Join(constraint)
-    | JoinOperator::Inner(constraint)
-    | JoinOperator::Left(constraint)
-    | JoinOperator::LeftOuter(constraint)
-    | JoinOperator::Right(constraint)
-    | JoinOperator::RightOuter(constraint)
-    | JoinOperator::FullOuter(constraint)
-    | JoinOperator::CrossJoin(constraint)) = operator
-    else {
-        return None;
-    };
-    match constraint {
+    match join_constraint(operator)? {
         JoinConstraint::Using(names) => names.iter().map(|name| last(name).cloned()).collect(),
         JoinConstraint::Natural => None,
         JoinConstraint::On(_) | JoinConstraint::None => Some(Vec::new()),

@@ -28,9 +28,11 @@ EQUAL = [
     "SELECT * FROM shipment LEFT JOIN bill USING (id)",
     "SELECT * FROM bill LEFT JOIN shipment USING (id)",
     "SELECT * FROM bill NATURAL LEFT JOIN shipment",
-    "SELECT id, sent, note FROM (SELECT * FROM shipment NATURAL LEFT JOIN bill) j",
-    "SELECT id, sent, note FROM (SELECT DISTINCT * FROM (shipment LEFT JOIN bill USING (id)) WHERE paid > sent) j",
-    "SELECT id, note, n FROM (SELECT *, COUNT(*) OVER () AS n FROM shipment NATURAL LEFT JOIN bill) j",
+    "SELECT * FROM shipment NATURAL LEFT JOIN bill",
+    "SELECT * FROM (SELECT DISTINCT ON (paid) * FROM (shipment LEFT JOIN bill USING (id)) ORDER BY paid) j",
+    "SELECT *, COUNT(*) OVER () AS n FROM shipment NATURAL LEFT JOIN (SELECT id + 1 AS id FROM bill) following",
+    "SELECT * FROM shipment NATURAL LEFT JOIN bill NATURAL LEFT JOIN (SELECT id, id AS copy FROM bill) account",
+    "SELECT note FROM bill b WHERE EXISTS (SELECT 1 FROM bill JOIN shipment USING (id) WHERE bill.id = b.id AND paid > sent)",
     "SELECT id, RANK() OVER (ORDER BY CASE WHEN id = 0 THEN INTERVAL '1 month' ELSE paid - sent END) AS n FROM shipment",
 ]
 REJECTED = [
@@ -43,9 +45,9 @@ REJECTED = [
     ("SELECT id FROM shipment WHERE paid - sent IN (SELECT INTERVAL '20 days')", "an INTERVAL with days or months"),
     ("SELECT * FROM shipment NATURAL LEFT JOIN bill WHERE bill.id > 0", "Line: 1, Col: 74: . over the merged columns"),
     ("SELECT *, bill.id AS paid_id FROM (shipment LEFT JOIN bill USING (id))", "over the merged columns"),
-    ("SELECT DISTINCT ON (sent) * FROM shipment NATURAL LEFT JOIN bill ORDER BY sent", "over the merged columns"),
     ("SELECT * FROM shipment LEFT JOIN (bill JOIN (SELECT id FROM bill) account USING (id)) USING (id)", "over the merged columns"),
-    ("SELECT * FROM shipment NATURAL LEFT JOIN (SELECT id + 1 AS id FROM bill) following", "over the merged columns"),
+    ("SELECT note FROM bill b WHERE EXISTS (SELECT 1 FROM bill JOIN shipment USING (id) WHERE id = b.id)", "merged column ID needs"),
+    ("SELECT note FROM bill b WHERE id IN (SELECT id FROM shipment NATURAL LEFT JOIN bill WHERE id > 1)", "merged column ID needs"),
     ("SELECT COUNT(*) OVER (ORDER BY COALESCE(paid - sent, INTERVAL '1 day') RANGE 5 PRECEDING) AS n FROM shipment", "an INTERVAL with days"),
     ("SELECT id FROM (bill FULL JOIN shipment USING (id))", "merged columns of a RIGHT or FULL JOIN"),
     ("SELECT id FROM bill WHERE note @> 'a'", "not supported"),
@@ -127,4 +129,6 @@ class Corrections(unittest.TestCase):
         query = "SELECT id / 3.0 AS third FROM shipment WHERE sent > '2026-03-01T10:00:00+02:00'"
         notice = self.notices(f"CREATE MATERIALIZED VIEW thirds AS {query}")
         self.assertIn("differ from Postgres: a division of decimals, a timestamp with an offset.", notice)
+        notice = self.notices("CREATE MATERIALIZED VIEW merged AS SELECT * FROM shipment JOIN bill USING (id)")
+        self.assertIn("differ from Postgres: the order of merged columns.", notice)
         self.assertEqual(self.notices("CREATE MATERIALIZED VIEW same AS SELECT id + 1 AS n FROM bill"), "")
