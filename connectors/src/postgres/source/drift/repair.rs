@@ -14,6 +14,7 @@ impl DriftTracker {
             return;
         }
         self.shared.request = id;
+        self.shared.is_request_running = true;
         self.is_shared_changed = true;
         for table in self.tables.clone().into_values() {
             let is_wanted = topics.contains(&table.topic) || table.drift.is_some() || table.loss.is_some();
@@ -106,5 +107,44 @@ impl DriftTracker {
     /// Returns whether a repair is running.
     pub(crate) fn is_busy(&self) -> bool {
         self.is_enabled && !self.repairing.is_empty()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use tidemill_connect_api::{OffsetMap, SourceOffset, StoredOffsets};
+
+    use super::*;
+    use crate::postgres::source::config::options::SourceOptions;
+    use crate::postgres::source::drift::StoredTables;
+    use crate::postgres::source::fixtures::settings;
+
+    struct VisibleCheckpoints(Vec<SourceOffset>);
+
+    impl StoredOffsets for VisibleCheckpoints {
+        fn get(&self, partition: &OffsetMap) -> Option<OffsetMap> {
+            self.0.iter().find(|stored| *stored.partition == *partition).map(|stored| stored.offset.clone())
+        }
+    }
+
+    #[test]
+    fn a_request_is_not_finished_while_the_checkpoint_of_its_table_is_still_being_written() {
+        let options = Arc::new(SourceOptions::read(&settings(&[])).unwrap());
+        let mut tracker = DriftTracker::load(&options, &VisibleCheckpoints(Vec::new()), None);
+        tracker.is_enabled = true;
+        let name = TableName { schema: "public".to_owned(), table: "t".to_owned() };
+        let table = TableState { is_gone: true, ..TableState::new(&name, &options, true) };
+        let topics = [table.topic.clone()];
+        tracker.tables.insert(name.clone(), table);
+        // Without `checkpoint_names`, a reader finds only the shared checkpoint.
+        let is_repaired =
+            |checkpoints| StoredTables::load(&options, &VisibleCheckpoints(checkpoints)).is_repaired(7);
+
+        tracker.request(7, &topics);
+        assert!(!is_repaired(tracker.take_checkpoints(1)));
+        tracker.advance(&name, None);
+        assert!(is_repaired(tracker.take_checkpoints(2)));
     }
 }

@@ -111,6 +111,10 @@ pub(super) struct SharedState {
     pub(super) server: Option<ServerState>,
     /// The last request for a repair that was accepted.
     pub(super) request: i64,
+    /// Whether a repair has been running since that request. The checkpoints of its tables can become visible later than
+    /// this one, because they are in other partitions.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_request_running: bool,
 }
 
 /// The committed checkpoints of a connector.
@@ -137,7 +141,9 @@ impl StoredTables {
 
     /// Returns whether a request has been accepted, and no repair is running.
     pub(crate) fn is_repaired(&self, request: i64) -> bool {
-        self.shared.request >= request && !self.tables.values().any(TableState::is_repairing)
+        self.shared.request >= request
+            && !self.shared.is_request_running
+            && !self.tables.values().any(TableState::is_repairing)
     }
 }
 

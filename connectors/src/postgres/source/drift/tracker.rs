@@ -354,6 +354,10 @@ impl DriftTracker {
 
     /// Returns the checkpoints that have changed, for an offset at `lsn`.
     pub(crate) fn take_checkpoints(&mut self, lsn: u64) -> Vec<SourceOffset> {
+        if self.shared.is_request_running && self.repairing.is_empty() {
+            self.shared.is_request_running = false;
+            self.is_shared_changed = true;
+        }
         if !self.has_changed() {
             return Vec::new();
         }
