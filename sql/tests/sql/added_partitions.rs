@@ -1,11 +1,13 @@
 //! Queries whose source topics have other partitions than when they were planned.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Barrier};
 use std::time::Duration;
 
 use serde_json::json;
 use tidemill_client::{ProducerRecord, murmur2_partition};
 use tidemill_environment::{Clock, SystemClock};
-use tidemill_testkit::wait_until;
+use tidemill_testkit::{ApiKey, delaying_broker, wait_until};
 
 use crate::cluster::Cluster;
 
@@ -166,6 +168,48 @@ fn a_view_with_watermarks_adapts_to_a_topic_with_fewer_partitions() {
     cluster.broker.create_topic("t", 1);
     server.wait_for_views();
     server.wait_for("SHOW MATERIALIZED VIEWS;", |shown| shown[0]["views"][0]["queryId"] != *outdated_id);
+}
+
+/// Runs a statement about a view, whose source topic is deleted during the statement's first request for offsets.
+fn execute_during_deletion(statement: &str) -> serde_json::Value {
+    let is_armed = Arc::new(AtomicBool::new(false));
+    let deletion = Arc::new(Barrier::new(2));
+    let (broker, _) = delaying_broker({
+        let is_armed = Arc::clone(&is_armed);
+        let deletion = Arc::clone(&deletion);
+        move |api_key| {
+            if api_key == ApiKey::ListOffsets && is_armed.swap(false, Ordering::SeqCst) {
+                deletion.wait();
+                deletion.wait();
+            }
+        }
+    });
+    let cluster = Cluster { broker };
+    let server = cluster.plain_server("a");
+    server.execute(&format!("{STREAM} {TOTALS}"));
+    write_rows(&cluster, 10, 1);
+    server.wait_for_views();
+    is_armed.store(true, Ordering::SeqCst);
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            deletion.wait();
+            cluster.broker.delete_topic("t");
+            deletion.wait();
+        });
+        server.execute(statement)
+    })
+}
+
+#[test]
+fn views_are_listed_while_a_topic_is_deleted() {
+    let shown = execute_during_deletion("SHOW MATERIALIZED VIEWS;");
+    assert_eq!(shown[0]["views"][0]["name"], "V");
+}
+
+#[test]
+fn a_view_is_described_while_a_topic_is_deleted() {
+    let described = execute_during_deletion("DESCRIBE v EXTENDED;");
+    assert_eq!(described[0]["sourceDescription"]["name"], "V");
 }
 
 #[test]

@@ -1,11 +1,13 @@
 //! Consumer group offsets for `DESCRIBE .. EXTENDED`, and consumer counts for `SHOW TOPICS EXTENDED`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 
-use tidemill_client::{AdminError, BlockingAdmin, OffsetSpec, TopicPartition};
+use tidemill_client::{AdminError, BlockingAdmin, TopicPartition};
 
 use crate::responses::{GroupOffsets, PartitionOffsets, TopicOffsets};
+use crate::server::persistent::topic_offsets::existing_ranges;
 
 /// Returns a group's committed offsets together with the start and end offsets of their partitions.
 pub(super) fn summary(admin: &BlockingAdmin, group: &str) -> Result<GroupOffsets, AdminError> {
@@ -15,16 +17,15 @@ pub(super) fn summary(admin: &BlockingAdmin, group: &str) -> Result<GroupOffsets
     if topics.is_empty() {
         return Ok(GroupOffsets { group_id: group.to_owned(), topic_summaries: Vec::new() });
     }
-    let starts = admin.topic_offsets(&topics, OffsetSpec::Earliest)?;
-    let ends = admin.topic_offsets(&topics, OffsetSpec::Latest)?;
-    let partition = |(partition, end): (&TopicPartition, &i64)| PartitionOffsets {
+    let ranges = existing_ranges(admin, &topics)?;
+    let partition = |(partition, range): (&TopicPartition, &Range<i64>)| PartitionOffsets {
         partition: partition.partition,
-        log_start_offset: starts.get(partition).copied(),
-        log_end_offset: *end,
+        log_start_offset: Some(range.start),
+        log_end_offset: range.end,
         consumer_offset: committed.get(partition).map_or(0, |committed| committed.offset),
     };
     let topic = |topic: &&str| {
-        let own = ends.iter().filter(|(partition, _)| &*partition.topic == *topic);
+        let own = ranges.iter().filter(|(partition, _)| &*partition.topic == *topic);
         TopicOffsets { kafka_topic: (*topic).to_owned(), offsets: own.map(&partition).collect() }
     };
     Ok(GroupOffsets { group_id: group.to_owned(), topic_summaries: topics.iter().map(topic).collect() })

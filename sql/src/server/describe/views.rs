@@ -1,8 +1,7 @@
 //! `SHOW MATERIALIZED VIEWS`: the state of each view, its progress through its input, and its warnings.
 
+use std::ops::Range;
 use std::sync::Arc;
-
-use tidemill_client::OffsetSpec;
 
 use crate::responses::{Entity, StatementResponse, ViewInfo};
 use crate::server::Caller;
@@ -10,7 +9,7 @@ use crate::server::context::ServerContext;
 use crate::server::disclosure::Disclosure;
 use crate::server::persistent::query_config::application_id;
 use crate::server::persistent::registry::PersistentQueries;
-use crate::server::persistent::topic_offsets::{ends, internal_topics};
+use crate::server::persistent::topic_offsets::{existing_ranges, internal_topics};
 use crate::server::request::RequestError;
 use crate::session::{Replacement, Session, Stage};
 
@@ -135,9 +134,7 @@ impl ViewListing {
             return Ok(OffsetProgress::default());
         }
         let committed = admin.list_group_offsets(group, None)?;
-        let starts = admin.topic_offsets(topics, OffsetSpec::Earliest)?;
-        for (partition, end) in ends(admin, topics)? {
-            let start = starts.get(&partition).copied().unwrap_or(0);
+        for (partition, Range { start, end }) in existing_ranges(admin, topics)? {
             let position = committed.get(&partition).map_or(start, |committed| committed.offset.max(start));
             total += end - start;
             left.insert(partition, position..end);

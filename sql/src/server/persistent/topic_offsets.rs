@@ -6,6 +6,8 @@ use std::sync::Arc;
 use tidemill_client::{AdminError, BlockingAdmin, ErrorCode, OffsetAndMetadata, OffsetSpec, TopicPartition};
 use tidemill_streams::offset_backup_topic;
 
+use super::unread::Ranges;
+
 /// Commits the current end offsets of the topics for a group that has no offsets yet.
 pub(crate) fn skip_to_end(admin: &BlockingAdmin, group: &str, topics: &[&str]) -> Result<(), AdminError> {
     // Another server may have just done so.
@@ -56,6 +58,32 @@ pub(crate) fn ends(
     topics: &[&str],
 ) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
     admin.topic_offsets(topics, OffsetSpec::Latest)
+}
+
+/// Returns the offsets that each partition of these topics holds. A topic that is deleted meanwhile is omitted, as the
+/// internal topics of a replaced query can be at any time.
+pub(crate) fn existing_ranges(admin: &BlockingAdmin, topics: &[&str]) -> Result<Ranges, AdminError> {
+    match ranges(admin, topics) {
+        Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {}
+        outcome => return outcome,
+    }
+    let mut found = Ranges::new();
+    if topics.len() > 1 {
+        for topic in topics {
+            found.extend(existing_ranges(admin, &[topic])?);
+        }
+    }
+    Ok(found)
+}
+
+fn ranges(admin: &BlockingAdmin, topics: &[&str]) -> Result<Ranges, AdminError> {
+    let starts = admin.topic_offsets(topics, OffsetSpec::Earliest)?;
+    let mut ranges = Ranges::new();
+    for (partition, end) in ends(admin, topics)? {
+        let start = starts.get(&partition).copied().unwrap_or(0);
+        ranges.insert(partition, start..end);
+    }
+    Ok(ranges)
 }
 
 /// Returns the internal topics of an application.
