@@ -24,10 +24,11 @@ pub fn differing_constructs(query: &str) -> BTreeSet<&'static str> {
     let upper: Vec<String> =
         token_texts(query).into_iter().map(|(_, token)| token.to_ascii_uppercase()).collect();
     let words: Vec<&str> = upper.iter().map(String::as_str).collect();
+    let has_star = words.windows(2).any(|pair| matches!(pair, ["*", "FROM" | ","]));
     let construct = |start: usize| match words[start..] {
         ["CAST", "(", ..] | [":", ":", ..] | ["::", ..] => Some("CAST"),
         ["AT", "TIME", "ZONE", ..] => Some("AT TIME ZONE"),
-        ["NATURAL", ..] | ["USING", "(", ..] if words.contains(&"*") => Some("the order of merged columns"),
+        ["NATURAL", ..] | ["USING", "(", ..] if has_star => Some("the order of merged columns"),
         ["^", ..] => Some("^"),
         ["/", ..] => Some("a division of decimals"),
         [literal, ..] if is_time_with_offset(literal) => Some("a timestamp with an offset"),

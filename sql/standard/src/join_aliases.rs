@@ -4,10 +4,11 @@
 //! which it cannot do for a natural join, or for an input that is in parentheses or has no name.
 //!
 //! ```text
-//! SELECT * FROM ORDERS NATURAL LEFT JOIN ITEMS   ->   SELECT * FROM ORDERS NATURAL LEFT JOIN ITEMS AS "~ITEMS"
+//! SELECT * FROM ORDERS NATURAL LEFT JOIN ITEMS   ->   SELECT * FROM ORDERS NATURAL LEFT JOIN ITEMS AS "ORDERS ITEMS"
 //! ```
 //!
-//! An input keeps its name if the statement uses that as a qualifier. `merged_columns` rejects the joins that remain wrong.
+//! The new name sorts directly after those of the preceding inputs, because a space sorts before the characters of names. An
+//! input keeps its name if that sorts after them already, or if the statement uses it as a qualifier. `merged_columns` rejects the joins that remain wrong.
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -20,9 +21,6 @@ use datafusion::sql::sqlparser::ast::{
 use super::merged_columns::{has_star, is_merging_left_join};
 use super::provenance::{last, relation_name};
 use super::syntax_pass::{SyntaxPass, apply};
-
-/// Sorts after all letters, digits and underscores.
-const PREFIX: char = '~';
 
 /// Renames the inputs in a statement.
 pub(super) fn rename_right_inputs(statement: &mut Statement) -> Result<(), String> {
@@ -64,28 +62,45 @@ struct RightInputRenamer {
 impl SyntaxPass for RightInputRenamer {
     fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<String> {
         if has_star(select) {
-            select.from.iter_mut().for_each(|item| self.rename_in(item));
+            for item in &mut select.from {
+                self.rename_in(item);
+            }
         }
         ControlFlow::Continue(())
     }
 }
 
 impl RightInputRenamer {
-    fn rename_in(&self, item: &mut TableWithJoins) {
-        if let TableFactor::NestedJoin { table_with_joins, .. } = &mut item.relation {
-            self.rename_in(table_with_joins);
-        }
-        for join in item.joins.iter_mut().filter(|join| is_merging_left_join(&join.join_operator)) {
-            let name = relation_name(&join.relation).map(|name| name.value.clone()).unwrap_or_default();
+    /// Returns the greatest name of the inputs, after the renaming.
+    fn rename_in(&self, item: &mut TableWithJoins) -> String {
+        let mut greatest = self.greatest_name(&mut item.relation);
+        for join in &mut item.joins {
+            let mut name = self.greatest_name(&mut join.relation);
             if let TableFactor::Table { alias, .. } | TableFactor::Derived { alias, .. } = &mut join.relation
+                && is_merging_left_join(&join.join_operator)
+                && name <= greatest
                 && !self.qualifiers.contains(&name)
             {
-                let name = Ident::with_quote('"', format!("{PREFIX}{name}"));
+                name = format!("{greatest} {name}");
+                let name = Ident::with_quote('"', &name);
                 match alias {
                     Some(alias) => alias.name.value = name.value,
                     None => *alias = Some(TableAlias { explicit: true, name, columns: Vec::new(), at: None }),
                 }
             }
+            greatest = greatest.max(name);
+        }
+        greatest
+    }
+
+    /// Returns the name of an input, or the greatest name in a parenthesized join, whose inputs it renames.
+    fn greatest_name(&self, input: &mut TableFactor) -> String {
+        match input {
+            TableFactor::NestedJoin { table_with_joins, alias } => {
+                let greatest = self.rename_in(table_with_joins);
+                alias.as_ref().map_or(greatest, |alias| alias.name.value.clone())
+            }
+            _ => relation_name(input).map(|name| name.value.clone()).unwrap_or_default(),
         }
     }
 }

@@ -2,8 +2,8 @@
 //!
 //! DataFusion resolves the name of a merged column to the left input, which is wrong for a right or full join. For `*` it takes
 //! the input whose name sorts first, which can be wrong for a left join too. `provenance` and `join_aliases` correct most of
-//! those, so this pass runs after them. In a condition, DataFusion finds the name ambiguous, and a subquery then takes it from the
-//! enclosing query.
+//! those, so this pass runs after them. A subquery takes the name of a merged column from the enclosing query, if that has such a
+//! column.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -11,16 +11,16 @@ use std::ops::ControlFlow;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Column, JoinConstraint as PlannedConstraint, JoinType, Result, plan_err};
 use datafusion::logical_expr::utils::find_out_reference_exprs;
-use datafusion::logical_expr::{Expr as PlannedExpr, Filter, Join as PlannedJoin, LogicalPlan};
+use datafusion::logical_expr::{Expr as PlannedExpr, Join as PlannedJoin, LogicalPlan};
 use datafusion::sql::sqlparser::ast::{
-    Expr, Join, JoinConstraint, JoinOperator, Select, SelectItem, SetExpr, Spanned as _, TableFactor,
-    TableWithJoins, Value,
+    Expr, GroupByExpr, Join, JoinConstraint, JoinOperator, Query, Select, SelectItem, SetExpr, Spanned as _,
+    TableFactor, TableWithJoins, Value,
 };
 use datafusion::sql::sqlparser::tokenizer::Span;
 
 use super::foreign_syntax::at;
 use super::provenance::join_constraint;
-use super::syntax_pass::{SyntaxPass, for_each_expression, has_expression};
+use super::syntax_pass::{SyntaxPass, has_expression};
 
 const ADVICE: &str = "join with ON, and select COALESCE(a.column, b.column), or use the postgres dialect";
 
@@ -28,8 +28,10 @@ const ADVICE: &str = "join with ON, and select COALESCE(a.column, b.column), or 
 pub(super) struct MergedColumns {
     /// The position of a left join whose merged columns a `*` reads.
     left_join: Option<Span>,
-    /// The unqualified names in the `WHERE` clauses over merging joins, with their positions.
-    filtered_names: BTreeMap<String, Span>,
+    /// The unqualified names in the queries over merging joins, with their positions.
+    unqualified_names: BTreeMap<String, Span>,
+    /// For each enclosing query, whether its latest `SELECT` has a merging join.
+    are_merging: Vec<bool>,
 }
 
 fn is_merging(constraint: &JoinConstraint) -> bool {
@@ -71,23 +73,50 @@ fn joins(item: &TableWithJoins) -> Vec<&Join> {
     all
 }
 
+/// Replaces the select list of an `EXISTS` query if it is only merged columns, whose values `EXISTS` does not read.
+fn omit_merged_columns(query: &mut Query) {
+    let SetExpr::Select(select) = &mut *query.body else { return };
+    let is_merged = |join: &Join| match (&select.projection[..], join_constraint(&join.join_operator)) {
+        ([SelectItem::Wildcard(_)], _) => is_merging_left_join(&join.join_operator),
+        ([SelectItem::UnnamedExpr(Expr::Identifier(name))], Some(constraint @ JoinConstraint::Using(_))) => {
+            may_merge(constraint, &name.value)
+        }
+        _ => false,
+    };
+    let is_grouped = !matches!(&select.group_by, GroupByExpr::Expressions(keys, _) if keys.is_empty());
+    let reads_select_list = query.order_by.is_some() || select.distinct.is_some() || is_grouped;
+    if !reads_select_list && select.from.iter().flat_map(joins).any(is_merged) {
+        select.projection = vec![SelectItem::UnnamedExpr(Expr::value(Value::Boolean(true)))];
+    }
+}
+
 impl SyntaxPass for MergedColumns {
-    /// `EXISTS` does not read the columns of its `*`.
+    fn pre_visit_query(&mut self, _: &mut Query) -> ControlFlow<String> {
+        self.are_merging.push(false);
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_query(&mut self, _: &mut Query) -> ControlFlow<String> {
+        self.are_merging.pop();
+        ControlFlow::Continue(())
+    }
+
     fn pre_visit_expr(&mut self, expression: &mut Expr) -> ControlFlow<String> {
-        if let Expr::Exists { subquery, .. } = expression
-            && subquery.order_by.is_none()
-            && let SetExpr::Select(select) = &mut *subquery.body
-            && let [SelectItem::Wildcard(_)] = select.projection[..]
-            && select.distinct.is_none()
-            && select.from.iter().flat_map(joins).any(|join| is_merging_left_join(&join.join_operator))
-        {
-            select.projection = vec![SelectItem::UnnamedExpr(Expr::value(Value::Boolean(true)))];
+        match expression {
+            Expr::Exists { subquery, .. } => omit_merged_columns(subquery),
+            Expr::Identifier(name) if self.are_merging.last() == Some(&true) => {
+                self.unqualified_names.insert(name.value.clone(), name.span);
+            }
+            _ => {}
         }
         ControlFlow::Continue(())
     }
 
     fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<String> {
-        self.note_filtered_names(select);
+        if let Some(has_merging_join) = self.are_merging.last_mut() {
+            let is_merging_join = |join: &Join| join_constraint(&join.join_operator).is_some_and(is_merging);
+            *has_merging_join = select.from.iter().flat_map(joins).any(is_merging_join);
+        }
         for join in select.from.iter().flat_map(joins) {
             if has_star(select) && is_merging_left_join(&join.join_operator) {
                 self.left_join.get_or_insert(join.relation.span());
@@ -107,26 +136,13 @@ impl SyntaxPass for MergedColumns {
 }
 
 impl MergedColumns {
-    fn note_filtered_names(&mut self, select: &Select) {
-        let is_merging_join = |join: &Join| join_constraint(&join.join_operator).is_some_and(is_merging);
-        if !select.from.iter().flat_map(joins).any(is_merging_join) {
-            return;
-        }
-        for_each_expression(&select.selection, &mut |expression| {
-            if let Expr::Identifier(name) = expression {
-                self.filtered_names.insert(name.value.clone(), name.span);
-            }
-        });
-    }
-
     /// Rejects the plan of the visited query if it may have taken a merged column from the wrong relation.
     pub(super) fn check_plan(&self, plan: &LogicalPlan) -> Result<()> {
         plan.apply_with_subqueries(|node| {
-            match node {
-                LogicalPlan::Join(join) => self.check_star(join)?,
-                LogicalPlan::Filter(filter) => self.check_condition(filter)?,
-                _ => {}
+            if let LogicalPlan::Join(join) = node {
+                self.check_star(join)?;
             }
+            self.check_outer_references(node)?;
             Ok(TreeNodeRecursion::Continue)
         })?;
         Ok(())
@@ -145,14 +161,20 @@ impl MergedColumns {
     }
 
     /// Rejects an outer reference that the text may have written without a qualifier, if the input has such columns too.
-    fn check_condition(&self, filter: &Filter) -> Result<()> {
-        for reference in find_out_reference_exprs(&filter.predicate) {
+    fn check_outer_references(&self, node: &LogicalPlan) -> Result<()> {
+        if self.unqualified_names.is_empty() {
+            return Ok(());
+        }
+        let columns_named = |name: &str| -> usize {
+            node.inputs().iter().map(|input| input.schema().fields_with_unqualified_name(name).len()).sum()
+        };
+        for reference in node.expressions().iter().flat_map(find_out_reference_exprs) {
             if let PlannedExpr::OuterReferenceColumn(_, Column { name, .. }) = &reference
-                && let Some(span) = self.filtered_names.get(name)
-                && filter.input.schema().fields_with_unqualified_name(name).len() > 1
+                && let Some(span) = self.unqualified_names.get(name)
+                && columns_named(name) > 1
             {
                 let message = format!(
-                    "the merged column {name} needs the name of its table in WHERE; qualify it, or use the postgres dialect"
+                    "the merged column {name} needs the name of its table in a subquery; qualify it, or use the postgres dialect"
                 );
                 return plan_err!("{}", at(*span, &message));
             }

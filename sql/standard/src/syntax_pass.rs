@@ -56,15 +56,6 @@ pub(super) fn has_expression(node: &impl Visit, matches: &dyn Fn(&Expr) -> bool)
     visit_expressions(node, visit).is_break()
 }
 
-/// Passes each expression of a node to `visit`.
-pub(super) fn for_each_expression(node: &impl Visit, visit: &mut dyn FnMut(&Expr)) {
-    let visit: &mut dyn FnMut(&Expr) -> ControlFlow<()> = &mut |expression| {
-        visit(expression);
-        ControlFlow::Continue(())
-    };
-    let _ = visit_expressions(node, visit);
-}
-
 /// Returns the names in any `FROM` of a query that are not those of functions.
 pub(super) fn table_names(query: &mut Query) -> Vec<String> {
     struct TableNames(Vec<String>);

@@ -33,6 +33,19 @@ EQUAL = [
     "SELECT *, COUNT(*) OVER () AS n FROM shipment NATURAL LEFT JOIN (SELECT id + 1 AS id FROM bill) following",
     "SELECT * FROM shipment NATURAL LEFT JOIN bill NATURAL LEFT JOIN (SELECT id, id AS copy FROM bill) account",
     "SELECT note FROM bill b WHERE EXISTS (SELECT 1 FROM bill JOIN shipment USING (id) WHERE bill.id = b.id AND paid > sent)",
+    (
+        "SELECT id, k, note FROM (SELECT * FROM shipment NATURAL LEFT JOIN (SELECT id, id + 1 AS k FROM bill) m"
+        " NATURAL LEFT JOIN (SELECT id AS k, note FROM bill) c) j"
+    ),
+    (
+        "SELECT id, note, n FROM (SELECT * FROM (SELECT id FROM shipment) a NATURAL LEFT JOIN bill"
+        " NATURAL LEFT JOIN (SELECT note, id AS n FROM bill) c WHERE c.n > 0) j"
+    ),
+    "SELECT note FROM bill b WHERE EXISTS (SELECT id FROM bill JOIN shipment USING (id) WHERE bill.id = b.id)",
+    (
+        "SELECT note FROM bill b WHERE EXISTS (SELECT 1 FROM bill JOIN shipment USING (id)"
+        " WHERE bill.id = b.id AND paid IN (SELECT paid FROM shipment WHERE id > 0))"
+    ),
     "SELECT id, RANK() OVER (ORDER BY CASE WHEN id = 0 THEN INTERVAL '1 month' ELSE paid - sent END) AS n FROM shipment",
 ]
 REJECTED = [
@@ -48,6 +61,8 @@ REJECTED = [
     ("SELECT * FROM shipment LEFT JOIN (bill JOIN (SELECT id FROM bill) account USING (id)) USING (id)", "over the merged columns"),
     ("SELECT note FROM bill b WHERE EXISTS (SELECT 1 FROM bill JOIN shipment USING (id) WHERE id = b.id)", "merged column ID needs"),
     ("SELECT note FROM bill b WHERE id IN (SELECT id FROM shipment NATURAL LEFT JOIN bill WHERE id > 1)", "merged column ID needs"),
+    ("SELECT id FROM bill b WHERE id IN (SELECT id FROM shipment JOIN bill USING (id))", "merged column ID needs"),
+    ("SELECT (SELECT MAX(id) FROM shipment JOIN bill USING (id)) AS highest FROM bill", "merged column ID needs"),
     ("SELECT COUNT(*) OVER (ORDER BY COALESCE(paid - sent, INTERVAL '1 day') RANGE 5 PRECEDING) AS n FROM shipment", "an INTERVAL with days"),
     ("SELECT id FROM (bill FULL JOIN shipment USING (id))", "merged columns of a RIGHT or FULL JOIN"),
     ("SELECT id FROM bill WHERE note @> 'a'", "not supported"),
@@ -132,3 +147,4 @@ class Corrections(unittest.TestCase):
         notice = self.notices("CREATE MATERIALIZED VIEW merged AS SELECT * FROM shipment JOIN bill USING (id)")
         self.assertIn("differ from Postgres: the order of merged columns.", notice)
         self.assertEqual(self.notices("CREATE MATERIALIZED VIEW same AS SELECT id + 1 AS n FROM bill"), "")
+        self.assertEqual(self.notices("CREATE MATERIALIZED VIEW counted AS SELECT COUNT(*) AS n FROM shipment JOIN bill USING (id)"), "")
