@@ -16,12 +16,12 @@ use std::sync::atomic::Ordering;
 use std::thread::ScopedJoinHandle;
 use std::time::Duration;
 
-use tidemill_client::{AdminError, OffsetSpec, Properties, TopicPartition};
+use tidemill_client::{AdminError, Properties, TopicPartition};
 
 use super::publisher::Publisher;
 use super::query_config::application_id;
 use super::registry::PersistentQueries;
-use super::topic_offsets::{ends, internal_topics};
+use super::topic_offsets::{ends, internal_topics, ranges};
 use super::unread::retain_unread;
 use crate::server::commands::log::Command;
 use crate::server::commands::runner::CommandRunner;
@@ -187,17 +187,14 @@ impl Rebuilds {
     }
 
     fn left(&self, id: &str, started: &StartedQuery) -> Result<String, AdminError> {
-        let topics = started.query.plan.topics();
-        let starts = self.context.admin.topic_offsets(&topics, OffsetSpec::Earliest)?;
-        let ends = ends(&self.context.admin, &topics)?;
+        let ranges = ranges(&self.context.admin, &started.query.plan.topics())?;
         let committed =
             self.context.admin.list_group_offsets(&application_id(&self.context.config, id), None)?;
-        let left = ends.iter().map(|(partition, end)| {
-            let start = starts.get(partition).copied().unwrap_or_default();
-            let next = committed.get(partition).map_or(start, |next| next.offset.max(start));
-            (end - next).max(0)
+        let left = ranges.iter().map(|(partition, range)| {
+            let next = committed.get(partition).map_or(range.start, |next| next.offset.max(range.start));
+            (range.end - next).max(0)
         });
-        let all = ends.values().sum::<i64>() - starts.values().sum::<i64>();
+        let all: i64 = ranges.values().map(|range| range.end - range.start).sum();
         Ok(format!("{} of {all} records are left to read", left.sum::<i64>()))
     }
 }

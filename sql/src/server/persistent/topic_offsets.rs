@@ -60,7 +60,7 @@ pub(crate) fn ends(
     admin.topic_offsets(topics, OffsetSpec::Latest)
 }
 
-/// Returns the offsets that each partition of these topics holds. A topic that is deleted meanwhile is omitted, as the
+/// Like [`ranges`], but omits a topic that is deleted meanwhile, as the
 /// internal topics of a replaced query can be at any time.
 pub(crate) fn existing_ranges(admin: &BlockingAdmin, topics: &[&str]) -> Result<Ranges, AdminError> {
     match ranges(admin, topics) {
@@ -76,7 +76,8 @@ pub(crate) fn existing_ranges(admin: &BlockingAdmin, topics: &[&str]) -> Result<
     Ok(found)
 }
 
-fn ranges(admin: &BlockingAdmin, topics: &[&str]) -> Result<Ranges, AdminError> {
+/// Returns the offsets that each partition of these topics holds.
+pub(crate) fn ranges(admin: &BlockingAdmin, topics: &[&str]) -> Result<Ranges, AdminError> {
     let starts = admin.topic_offsets(topics, OffsetSpec::Earliest)?;
     let mut ranges = Ranges::new();
     for (partition, end) in ends(admin, topics)? {
