@@ -1,5 +1,7 @@
 //! An Avro schema as a graph of types, in which a named type exists once.
 
+use std::sync::OnceLock;
+
 use super::{names, parser, printer, resolution};
 use crate::{Dependency, Incompatibility, InvalidSchema, Json};
 
@@ -10,7 +12,10 @@ pub type NodeId = usize;
 #[derive(Debug)]
 pub struct AvroSchema {
     pub(super) graph: Graph,
+    /// Without defaults, because `apache-avro` expands them while it parses, and nested ones grow exponentially.
     native: apache_avro::Schema,
+    /// `None` if a default is invalid.
+    native_with_defaults: OnceLock<Option<apache_avro::Schema>>,
 }
 
 #[derive(Debug, Clone)]
@@ -125,6 +130,11 @@ pub(super) fn split_name(full_name: &str) -> (&str, &str) {
     full_name.rsplit_once('.').unwrap_or(("", full_name))
 }
 
+fn native_schema(graph: &Graph, has_defaults: bool) -> Result<apache_avro::Schema, InvalidSchema> {
+    let standalone = printer::standalone(&names::with_valid_names(graph), has_defaults)?;
+    apache_avro::Schema::parse(standalone.to_serde()).map_err(InvalidSchema::new)
+}
+
 impl AvroSchema {
     /// Parses a schema.
     ///
@@ -144,13 +154,8 @@ impl AvroSchema {
     /// [`InvalidSchema`] if the schema violates the specification in another way.
     pub fn parse_stored(text: &str, dependencies: &[Dependency]) -> Result<Self, InvalidSchema> {
         let graph = parser::parse(text, dependencies)?;
-        let escaped = names::with_valid_names(&graph);
-        let native = |has_defaults| -> Result<_, InvalidSchema> {
-            let standalone = printer::standalone(&escaped, has_defaults)?;
-            apache_avro::Schema::parse(standalone.to_serde()).map_err(InvalidSchema::new)
-        };
-        let native = native(true).or_else(|_| native(false))?;
-        Ok(Self { graph, native })
+        let native = native_schema(&graph, false)?;
+        Ok(Self { graph, native, native_with_defaults: OnceLock::new() })
     }
 
     /// Returns the type of a whole payload.
@@ -182,10 +187,12 @@ impl AvroSchema {
     }
 
     /// Returns the schema for `apache-avro`, with the referenced types inlined. A name that the specification forbids
-    /// is replaced with `_x` and its bytes in hexadecimal.
+    /// is replaced with `_x` and its bytes in hexadecimal. The first call expands the defaults without a limit, so
+    /// call it only for a trusted schema.
     #[must_use]
     pub fn native(&self) -> &apache_avro::Schema {
-        &self.native
+        let with_defaults = self.native_with_defaults.get_or_init(|| native_schema(&self.graph, true).ok());
+        with_defaults.as_ref().unwrap_or(&self.native)
     }
 
     /// Returns the schema with each referenced type defined at its first use.

@@ -24,6 +24,19 @@ const EVERY_TYPE: &str = r#"{"name":"b","type":"boolean"},{"name":"i","type":"in
     {"name":"a","type":{"type":"array","items":"R"}},{"name":"m","type":{"type":"map","values":"long"}}"#;
 
 #[test]
+fn nested_defaults_are_expanded_only_within_the_limit_of_a_record() {
+    let level = |inner: String, depth| {
+        let objects = ["{}"; 10].join(",");
+        let field =
+            format!(r#"{{"name":"a","type":{{"type":"array","items":{inner}}},"default":[{objects}]}}"#);
+        format!(r#"{{"type":"record","name":"R{depth}","fields":[{field}]}}"#)
+    };
+    let schema = parse(&(1..=10).fold(r#"{"type":"record","name":"R0","fields":[]}"#.to_owned(), level));
+    let error = payload(&schema, "{}").unwrap_err();
+    assert!(error.contains("the record decodes to more than 1000000 values"), "{error}");
+}
+
+#[test]
 fn comments_are_ignored_outside_strings() {
     let schema = parse("// A link.\n{\"type\": \"string\", /* see */ \"see\": \"http://a/*\"} // end");
     assert_eq!(schema.canonical_text(false), r#"{"type":"string","see":"http://a/*"}"#);
