@@ -5,6 +5,8 @@ use std::sync::Arc;
 use tidemill_connect_api::{Schema, Value};
 #[cfg(feature = "avro")]
 use tidemill_schemas::avro::{AvroSchema, Kind, Reader};
+#[cfg(feature = "json-schema")]
+use tidemill_schemas::limits::Budget;
 #[cfg(feature = "protobuf")]
 use tidemill_schemas::protobuf::prost_reflect::MessageDescriptor;
 #[cfg(feature = "protobuf")]
@@ -51,6 +53,8 @@ pub struct Options {
     pub keeps_undeclared_properties: bool,
     /// Gives the schema of an Avro field a parameter with its aliases.
     pub lists_aliases: bool,
+    /// Gives the schema of a JSON value a parameter with the JSON of its default. A Connect default exists only beside a `type`.
+    pub lists_defaults: bool,
 }
 
 /// Derives a registry schema from a Connect schema.
@@ -153,7 +157,7 @@ impl Decoder {
             CodecSchema::Json(_) => {
                 let json = Json::parse(payload)
                     .map_err(|error| InvalidData::new(format!("invalid JSON: {error}")))?;
-                json_schema::decode(&json, &self.schema, &self.options)
+                json_schema::decode(&json, &self.schema, &self.options, &mut Budget::new(payload.len()))
             }
             #[cfg(feature = "protobuf")]
             CodecSchema::Protobuf(message) => {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tidemill_connect_api::{
     DECIMAL, Field, LogicalType, Schema, SchemaKind, Value, decimal_from_text, decimal_scale, decimal_text,
 };
-use tidemill_schemas::limits::{MAX_DEPTH, too_deep};
+use tidemill_schemas::limits::{Budget, MAX_DEPTH, MAX_VALUES, too_deep};
 use tidemill_schemas::{InvalidData, InvalidSchema, Json};
 
 use crate::Options;
@@ -22,6 +22,8 @@ pub(crate) const JSON_UNION: &str = "io.confluent.connect.json.OneOf";
 pub(crate) const PROTOBUF_UNION: &str = "io.confluent.connect.protobuf.Union.";
 /// The number of types in an imported schema, in which each use of a named type counts.
 const MAX_TYPES: usize = 100_000;
+/// The size of the names, descriptions and parameters of those types.
+const MAX_TEXT_MEBIBYTES: usize = 128;
 
 /// Returns whether a struct stands for a union, of whose fields one is set.
 #[must_use]
@@ -46,12 +48,15 @@ pub(crate) fn parse_json(text: &str) -> Result<Json, InvalidData> {
 pub(crate) struct Expansion<T> {
     /// The named types that enclose the current one.
     pub(crate) open: Vec<T>,
+    /// The values that the defaults of all types may still expand to.
+    pub(crate) defaults: Budget,
     types: usize,
+    text_bytes: usize,
 }
 
 impl<T> Expansion<T> {
     pub(crate) fn new() -> Self {
-        Self { open: Vec::new(), types: 0 }
+        Self { open: Vec::new(), defaults: Budget::new(0), types: 0, text_bytes: 0 }
     }
 
     /// Accounts for one more type.
@@ -64,6 +69,30 @@ impl<T> Expansion<T> {
             (_, true) => Err(InvalidSchema::new(too_deep("schema"))),
             _ => Ok(()),
         }
+    }
+
+    /// Accounts for the text and the default of an imported type, which each use of a named type copies.
+    pub(crate) fn count_content(&mut self, schema: &Schema) -> Result<(), InvalidSchema> {
+        self.defaults.check().map_err(|_| {
+            InvalidSchema::new(format!("the defaults of the schema expand to more than {MAX_VALUES} values"))
+        })?;
+        self.text_bytes += schema.parameters.len() * size_of::<[String; 2]>();
+        for (name, value) in &schema.parameters {
+            self.count_text(name)?;
+            self.count_text(value)?;
+        }
+        self.count_text(schema.name.as_deref().unwrap_or_default())?;
+        self.count_text(schema.doc.as_deref().unwrap_or_default())
+    }
+
+    /// Accounts for a copy of a text of the schema.
+    pub(crate) fn count_text(&mut self, text: &str) -> Result<(), InvalidSchema> {
+        self.text_bytes += text.len();
+        if self.text_bytes > MAX_TEXT_MEBIBYTES << 20 {
+            let message = format!("the schema expands to more than {MAX_TEXT_MEBIBYTES} MiB of text");
+            return Err(InvalidSchema::new(message));
+        }
+        Ok(())
     }
 }
 

@@ -145,6 +145,69 @@ fn a_schema_that_expands_exponentially_is_rejected() {
     assert_eq!(error.to_string(), "the schema expands to more than 100000 types");
 }
 
+fn decoder(schema_type: SchemaType, text: &str) -> Result<Decoder, String> {
+    let parsed = ParsedSchema::parse(schema_type, text, &[]).unwrap();
+    Decoder::new(&parsed, None, Options::default()).map_err(|error| error.to_string())
+}
+
+/// Returns the schema of a JSON array whose default has ten objects, each of which omits the property `inner`.
+fn array_of_defaults(inner: &str) -> String {
+    let objects = ["{}"; 10].join(",");
+    format!(r#"{{"type":"array","default":[{objects}],"items":{{"properties":{{"a":{inner}}}}}}}"#)
+}
+
+#[test]
+fn a_schema_whose_defaults_expand_exponentially_is_rejected() {
+    let expected = Some("the defaults of the schema expand to more than 1000000 values".to_owned());
+    let json = (0..6).fold(r#"{"type":"integer"}"#.to_owned(), |inner, _| array_of_defaults(&inner));
+    assert_eq!(decoder(SchemaType::Json, &json).err(), expected);
+
+    let level = |inner: String, depth| {
+        let objects = ["{}"; 10].join(",");
+        let field =
+            format!(r#"{{"name":"a","type":{{"type":"array","items":{inner}}},"default":[{objects}]}}"#);
+        format!(r#"{{"type":"record","name":"R{depth}","fields":[{field}]}}"#)
+    };
+    let avro = (1..7).fold(r#"{"type":"record","name":"R0","fields":[]}"#.to_owned(), level);
+    assert_eq!(decoder(SchemaType::Avro, &avro).err(), expected);
+}
+
+#[test]
+fn a_json_record_that_defaults_expand_too_far_is_invalid() {
+    let inner = (0..3).fold(r#"{"type":"integer"}"#.to_owned(), |inner, _| array_of_defaults(&inner));
+    let union = format!(r#"{{"oneOf":[{},{{}}]}}"#, array_of_defaults(&inner));
+    let decoder = decoder(SchemaType::Json, &union).unwrap();
+    let record = |objects: usize| format!("[{}]", vec!["{}"; objects].join(","));
+    assert!(decoder.decode(record(100).as_bytes()).is_ok());
+    let error = decoder.decode(record(1_000).as_bytes()).err().map(|error| error.to_string());
+    assert_eq!(error.as_deref(), Some("the record decodes to more than 1000000 values beyond its length"));
+}
+
+#[test]
+fn a_schema_that_repeats_a_long_text_too_often_is_rejected() {
+    let text = "x".repeat(200_000);
+    let uses = |format: fn(usize) -> String| (1..=700).map(format).collect::<Vec<_>>();
+    let properties = uses(|number| format!(r##""p{number}":{{"$ref":"#/definitions/long"}}"##)).join(",");
+    let json = format!(
+        r#"{{"definitions":{{"long":{{"type":"string","description":"{text}"}}}},"properties":{{{properties}}}}}"#
+    );
+    let fields = uses(|number| format!(r#"{{"name":"f{number}","type":"E"}}"#)).join(",");
+    let first = format!(r#"{{"name":"f0","type":{{"type":"enum","name":"E","symbols":["{text}"]}}}}"#);
+    let avro = format!(r#"{{"type":"record","name":"R","fields":[{first},{fields}]}}"#);
+    let fields = uses(|number| format!("E f{number} = {number};")).concat();
+    let protobuf = format!(r#"syntax = "proto3"; message M {{ {fields} }} enum E {{ {text} = 0; }}"#);
+    for (schema_type, schema) in
+        [(SchemaType::Json, json), (SchemaType::Avro, avro), (SchemaType::Protobuf, protobuf)]
+    {
+        let error = decoder(schema_type, &schema).err();
+        assert_eq!(
+            error.as_deref(),
+            Some("the schema expands to more than 128 MiB of text"),
+            "{schema_type:?}"
+        );
+    }
+}
+
 #[test]
 fn invalid_names_can_be_scrubbed() {
     let schema = scrubbed(&Schema::of_fields([("1 a$", of(SchemaKind::Int32))]).named("my-db.T"));

@@ -14,6 +14,8 @@ pub const MAX_DEPTH: usize = 128;
 pub const MAX_COMPARISONS: usize = 1_000_000;
 /// A record may decode to this many values, plus one for each of its bytes.
 pub const MAX_VALUES: usize = 1_000_000;
+/// The length of a text that counts as one more value.
+const BYTES_PER_VALUE: usize = 32;
 
 /// Counts the values and the depth of one record. Avro's nulls take no bytes, so the length alone is no bound.
 #[derive(Debug)]
@@ -29,17 +31,34 @@ impl Budget {
         Self { values: MAX_VALUES.saturating_add(payload_bytes), depth: MAX_DEPTH }
     }
 
-    /// Accounts for a container of `count` values.
+    /// Accounts for a container of `count` values. A failure exhausts the budget.
     ///
     /// # Errors
     /// [`InvalidData`] if the record exceeds [`MAX_VALUES`].
     #[inline]
     pub fn spend(&mut self, count: usize) -> Result<(), InvalidData> {
-        let left = self.values.checked_sub(count);
-        self.values = left.ok_or_else(|| {
-            InvalidData::new(format!("the record decodes to more than {MAX_VALUES} values beyond its length"))
-        })?;
+        let Some(left) = self.values.checked_sub(count) else {
+            self.values = 0;
+            return Err(too_many_values());
+        };
+        self.values = left;
         Ok(())
+    }
+
+    /// Accounts for a copy of a text, which may come from the schema and not from the record.
+    ///
+    /// # Errors
+    /// [`InvalidData`] if the record exceeds [`MAX_VALUES`].
+    pub fn spend_text(&mut self, text: &str) -> Result<(), InvalidData> {
+        self.spend(text.len() / BYTES_PER_VALUE)
+    }
+
+    /// Checks that values are left. A decoder that tries several branches calls it last, because it ignores their errors.
+    ///
+    /// # Errors
+    /// [`InvalidData`] if the budget is exhausted.
+    pub fn check(&self) -> Result<(), InvalidData> {
+        if self.values == 0 { Err(too_many_values()) } else { Ok(()) }
     }
 
     /// Descends one level. Call [`leave`](Self::leave) afterwards.
@@ -58,6 +77,10 @@ impl Budget {
     pub fn leave(&mut self) {
         self.depth += 1;
     }
+}
+
+fn too_many_values() -> InvalidData {
+    InvalidData::new(format!("the record decodes to more than {MAX_VALUES} values beyond its length"))
 }
 
 /// Returns the message for a schema or record that exceeds [`MAX_DEPTH`].

@@ -6,8 +6,8 @@ use tidemill_registry_client::{SchemaDefinition, SchemaType, SerdeConfig, wire};
 
 use crate::schemas::{Fixture, start};
 
-/// Creates a stream with these `columns`, or with inferred ones, and returns the row of one record.
-fn row(fixture: &Fixture, topic: &str, schema: &Json, record: &Json, columns: &str) -> Json {
+/// Creates a stream with these `columns`, or with inferred ones, and writes one record.
+fn write_record(fixture: &Fixture, topic: &str, schema: &Json, record: &Json, columns: &str) {
     let client = SerdeConfig::for_url(fixture.registry.url()).unwrap().client;
     let definition = SchemaDefinition::new(SchemaType::Json, schema.to_string());
     let id = client.register(&format!("{topic}-value"), &definition, false).unwrap();
@@ -16,6 +16,11 @@ fn row(fixture: &Fixture, topic: &str, schema: &Json, record: &Json, columns: &s
     ));
     let value = [&wire::header(id), record.to_string().as_bytes()].concat();
     fixture.cluster.write_all([ProducerRecord::new(topic).value(value)]);
+}
+
+/// Returns the row that [`write_record`] gives.
+fn row(fixture: &Fixture, topic: &str, schema: &Json, record: &Json, columns: &str) -> Json {
+    write_record(fixture, topic, schema, record, columns);
     let query = format!("SELECT * FROM {topic};");
     fixture
         .server
@@ -251,4 +256,64 @@ fn text_for_a_recursive_property_that_may_be_a_string_has_a_warning() {
     let link = "STRUCT(`IO.CONFLUENT.CONNECT.JSON.ONEOF.FIELD.1` := STRUCT(next := '{}'))";
     let entities = fixture.server.execute(&format!("INSERT INTO chain VALUES ({link}); SHOW TYPES;"));
     assert!(entities[0]["warnings"].to_string().contains("is valid JSON"), "{entities}");
+}
+
+#[test]
+fn an_absent_property_gets_its_default_whatever_the_shape_of_its_schema() {
+    let fixture = start();
+    let nullable = json!({ "anyOf": [typed("integer"), typed("null")], "default": 7 });
+    let point = json!({ "type": "object", "properties": { "x": nullable }, "default": {} });
+    let cases = [
+        (nullable.clone(), "INT", json!(7)),
+        (json!({ "oneOf": [typed("integer"), typed("string")], "default": "auto" }), "STRING", json!("auto")),
+        (json!({ "$ref": "#/definitions/color", "default": "red" }), "STRING", json!("red")),
+        (json!({ "$ref": "#/definitions/color" }), "STRING", json!("blue")),
+        (json!({ "allOf": [{ "default": 3 }, typed("integer")] }), "INT", json!(3)),
+        (json!({ "default": ["x"] }), "ARRAY<STRING>", json!(["x"])),
+        (point, "STRUCT<x INT>", json!({ "X": 7 })),
+        (json!({ "type": "integer", "default": "many" }), "INT", json!(null)),
+    ];
+    for (number, (property, kind, expected)) in cases.iter().enumerate() {
+        let mut schema = object(json!({ "id": typed("integer"), "a": property }));
+        schema["definitions"] = json!({ "color": { "enum": ["red", "blue"], "default": "blue" } });
+        let columns = format!("(id INT, a {kind})");
+        let found = row(&fixture, &format!("t{number}"), &schema, &json!({ "id": 1 }), &columns);
+        assert_eq!(found, json!([1, expected]), "{property}");
+    }
+    let schema = object(json!({ "a": nullable, "b": { "default": 3 } }));
+    let nulls = row(&fixture, "nulls", &schema, &json!({ "a": null, "b": null }), "(a INT, b INT)");
+    assert_eq!(nulls, json!([null, null]));
+}
+
+#[test]
+fn the_default_of_a_merged_property_comes_from_the_subschemas_that_always_apply() {
+    let fixture = start();
+    let with = |name: &str, default: i32| json!({ "properties": { name: { "type": "integer", "default": default } } });
+    let schema = json!({
+        "allOf": [with("a", 1), with("b", 1)],
+        "properties": { "a": { "default": 2 }, "b": { "default": "many" } },
+        "anyOf": [with("a", 3), with("c", 4)],
+    });
+    assert_eq!(row(&fixture, "merged", &schema, &json!({}), "(a INT, b INT, c INT)"), json!([2, 1, null]));
+}
+
+#[test]
+fn a_record_that_defaults_expand_too_far_is_skipped_with_a_warning() {
+    let fixture = start();
+    let numbers = json!({ "type": "array", "items": typed("integer"), "default": vec![0; 2_000] });
+    let schema = object(json!({ "a": { "type": "array", "items": object(json!({ "n": numbers })) } }));
+    let record = json!({ "a": vec![json!({}); 1_000] });
+    write_record(&fixture, "expanding", &schema, &record, "");
+    let warnings = fixture.server.warnings("SELECT ARRAY_LENGTH(a) FROM expanding;");
+    assert!(warnings.contains("the record decodes to more than 1000000 values"), "{warnings}");
+}
+
+#[test]
+fn a_record_whose_schema_is_too_large_is_read_with_a_warning() {
+    let fixture = start();
+    let level = |inner, _| json!({ "type": "array", "items": object(json!({ "a": inner })), "default": vec![json!({}); 10] });
+    let schema = object(json!({ "id": typed("integer"), "a": (0..10).fold(typed("integer"), level) }));
+    assert_eq!(row(&fixture, "large", &schema, &json!({ "id": 1 }), "(id INT)"), json!([1]));
+    let warnings = fixture.server.warnings("SELECT * FROM large;");
+    assert!(warnings.contains("without the defaults and logical types of its schema"), "{warnings}");
 }

@@ -92,6 +92,7 @@ impl AvroImporter<'_> {
         };
         let mut schema = self.annotated(Schema::new(kind), node);
         schema.default = self.default(id, &schema, node.attributes.get("connect.default"));
+        self.expansion.count_content(&schema)?;
         Ok(schema)
     }
 
@@ -104,6 +105,7 @@ impl AvroImporter<'_> {
     }
 
     fn field(&mut self, record: NodeId, field: &avro::Field) -> Result<Field, InvalidSchema> {
+        self.expansion.count_text(&field.name)?;
         let mut schema = self.within(Some(record), field.node)?;
         let is_union = matches!(self.avro.node(field.node).kind, Kind::Union(_));
         if let Some(default) =
@@ -112,15 +114,17 @@ impl AvroImporter<'_> {
             Arc::make_mut(&mut schema).default = Some(default);
         }
         if self.options.lists_aliases && !field.aliases.is_empty() {
-            Arc::make_mut(&mut schema).parameters.insert(crate::ALIASES.to_owned(), field.aliases.join("\n"));
+            let aliases = field.aliases.join("\n");
+            self.expansion.count_text(&aliases)?;
+            Arc::make_mut(&mut schema).parameters.insert(crate::ALIASES.to_owned(), aliases);
         }
         Ok(Field { name: field.name.as_str().into(), schema })
     }
 
     /// Converts a default. An invalid one is ignored, as it is by Confluent's converter.
-    fn default(&self, id: NodeId, schema: &Schema, json: Option<&Json>) -> Option<Value> {
+    fn default(&mut self, id: NodeId, schema: &Schema, json: Option<&Json>) -> Option<Value> {
         let mut bytes = Vec::new();
-        self.avro.write_json(id, json?, &mut bytes).ok()?;
+        self.avro.write_json_within(id, json?, &mut bytes, &mut self.expansion.defaults).ok()?;
         decode(self.avro, id, schema, &mut Reader::new(&bytes)).ok().filter(|value| !value.is_null())
     }
 

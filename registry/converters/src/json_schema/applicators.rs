@@ -2,6 +2,7 @@
 
 use tidemill_schemas::Json;
 use tidemill_schemas::json_schema::Subschema;
+use tidemill_schemas::limits::MAX_DEPTH;
 
 /// The levels of subschemas that [`any_part`] searches.
 const SEARCH_DEPTH: usize = 4;
@@ -13,6 +14,12 @@ fn members<'a>(schema: Subschema<'a>, keyword: &str) -> impl Iterator<Item = Sub
 /// Returns the subschemas that always apply: the target of `$ref` and the members of `allOf`.
 pub(super) fn certain_parts(schema: Subschema<'_>) -> Vec<Subschema<'_>> {
     schema.referenced().into_iter().chain(members(schema, "allOf")).collect()
+}
+
+/// Returns the defaults of a value, the most specific first: the schema's own, those of its `$ref`s, and those in `allOf`.
+pub(super) fn defaults(schema: Subschema<'_>) -> impl Iterator<Item = &Json> {
+    let references = std::iter::successors(Some(schema), |schema| schema.referenced()).take(MAX_DEPTH);
+    references.chain(members(schema, "allOf")).filter_map(|part| part.json.get("default"))
 }
 
 /// Returns the members of `oneOf` and `anyOf`.

@@ -38,7 +38,11 @@ pub fn ranked_branches(json: &Json, members: &[Field]) -> Vec<usize> {
 /// Returns whether a property has another type than a conditional subschema declares, which therefore does not apply.
 #[must_use]
 pub fn is_inapplicable(json: &Json, schema: &Schema) -> bool {
-    schema.parameters.contains_key(CONDITIONAL) && misfit(json, schema).violations > 0
+    schema.parameters.contains_key(CONDITIONAL) && !has_type(json, schema)
+}
+
+pub(super) fn has_type(json: &Json, schema: &Schema) -> bool {
+    misfit(json, schema).violations == 0
 }
 
 fn misfit(json: &Json, schema: &Schema) -> Misfit {

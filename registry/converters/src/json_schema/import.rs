@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use tidemill_connect_api::{Field, Schema, SchemaKind};
+use tidemill_connect_api::{Field, Schema, SchemaKind, Value};
 use tidemill_schemas::json_schema::Subschema;
 use tidemill_schemas::{InvalidSchema, Json};
 
 use super::applicators::{
-    any_part, certain_parts, choices, conditional_parts, declares_other_properties, has_properties,
+    any_part, certain_parts, choices, conditional_parts, declares_other_properties, defaults, has_properties,
 };
 use super::merging::{SubschemaRelation, is_opaque, merge_fields, merged, opaque};
-use super::{ADDITIONAL_PROPERTIES, EMBEDDED, ENUM, decode, embedded};
+use super::{ADDITIONAL_PROPERTIES, EMBEDDED, ENUM, JSON_DEFAULT, decode, embedded};
 use crate::Options;
 use crate::mapping::{Expansion, JSON_UNION, parameters_of};
 
@@ -100,6 +100,22 @@ fn is_null(alternative: &Alternative<'_>) -> bool {
 impl JsonSchemaImporter {
     fn schema(&mut self, schema: Subschema<'_>, role: SubschemaRole) -> Result<Schema, InvalidSchema> {
         self.expansion.count()?;
+        let mut imported = self.type_of(schema, role)?;
+        if self.options.lists_defaults
+            && let Some(default) = defaults(schema).find(|default| self.default(default, &imported).is_some())
+        {
+            imported.parameters.insert(JSON_DEFAULT.to_owned(), default.to_string());
+        }
+        self.expansion.count_content(&imported)?;
+        Ok(imported)
+    }
+
+    /// Converts a default. An invalid one is ignored.
+    fn default(&mut self, json: &Json, schema: &Schema) -> Option<Value> {
+        decode(json, schema, &self.options, &mut self.expansion.defaults).ok()
+    }
+
+    fn type_of(&mut self, schema: Subschema<'_>, role: SubschemaRole) -> Result<Schema, InvalidSchema> {
         let is_open = |schema: &Subschema<'_>| self.expansion.open.contains(&std::ptr::from_ref(schema.json));
         let Some(schema) = resolved(schema).filter(|schema| !is_open(schema)) else { return Ok(opaque()) };
         self.expansion.open.push(schema.json);
@@ -193,7 +209,7 @@ impl JsonSchemaImporter {
         }
         imported.default = json
             .get("default")
-            .and_then(|value| decode(value, &imported, &self.options).ok())
+            .and_then(|value| self.default(value, &imported))
             .filter(|value| !value.is_null());
         Ok(imported)
     }
@@ -317,6 +333,7 @@ impl JsonSchemaImporter {
         let required = schema.json.get("required").map_or(&[][..], Json::elements);
         let mut fields = Vec::new();
         for (name, json) in properties {
+            self.expansion.count_text(name)?;
             let mut imported = self.schema(schema.child(json), SubschemaRole::Value)?;
             imported.is_optional |=
                 self.options.optional_for_nonrequired && !required.contains(&name.as_str().into());

@@ -7,8 +7,9 @@ use std::sync::Arc;
 
 use tidemill_connect_api::{Field, Schema, SchemaKind};
 
-use super::{CONDITIONAL, EMBEDDED, ENUM, embedded};
-use crate::mapping::{JSON_UNION, json_text};
+use super::branches::has_type;
+use super::{CONDITIONAL, EMBEDDED, ENUM, JSON_DEFAULT, embedded};
+use crate::mapping::{JSON_UNION, json_text, parse_json};
 
 /// The value of [`EMBEDDED`] for JSON text that stands for a known type, and not for a missing one.
 const OPAQUE: &str = "opaque";
@@ -55,13 +56,34 @@ pub(super) fn merge_fields(fields: &mut Vec<Field>, others: &[Field], relation: 
 
 /// Returns the schema of a property that may be absent, in which case its default does not apply.
 fn conditional(schema: &Schema) -> Schema {
-    Schema { default: None, ..schema.clone().optional().parameter(CONDITIONAL, true) }
+    let mut schema = schema.clone().optional().parameter(CONDITIONAL, true);
+    schema.default = None;
+    schema.parameters.remove(JSON_DEFAULT);
+    schema
 }
 
 pub(super) fn merged(first: &Schema, second: &Schema, relation: SubschemaRelation) -> Schema {
     if first == second {
         return first.clone();
     }
+    let mut schema = merged_type(first, second, relation);
+    // A default applies only if its subschema always does. The later of two such subschemas is the more specific.
+    let own = first.parameters.get(JSON_DEFAULT);
+    let other = second.parameters.get(JSON_DEFAULT);
+    let defaults = match relation {
+        SubschemaRelation::Both => [other, own],
+        SubschemaRelation::Sometimes => [own, None],
+        SubschemaRelation::Either => [own.filter(|_| own == other), None],
+    };
+    let is_valid = |text: &&String| parse_json(text).is_ok_and(|json| has_type(&json, &schema));
+    match defaults.into_iter().flatten().find(is_valid) {
+        Some(default) => schema.parameters.insert(JSON_DEFAULT.to_owned(), default.clone()),
+        None => schema.parameters.remove(JSON_DEFAULT),
+    };
+    schema
+}
+
+fn merged_type(first: &Schema, second: &Schema, relation: SubschemaRelation) -> Schema {
     let inner = |first: &Schema, second: &Schema| Arc::new(merged(first, second, relation));
     let kind = match (&first.kind, &second.kind) {
         _ if first.is_named(JSON_UNION) || second.is_named(JSON_UNION) => None,

@@ -32,6 +32,11 @@ const EMBEDDED: &str = "io.confluent.connect.json.embedded";
 /// [`Options::keeps_other_properties`]: crate::Options::keeps_other_properties
 pub const ADDITIONAL_PROPERTIES: &str = "_ADDITIONAL_PROPERTIES";
 
+/// The parameter with the JSON of a default; see [`Options::lists_defaults`].
+///
+/// [`Options::lists_defaults`]: crate::Options::lists_defaults
+pub const JSON_DEFAULT: &str = "tidemill.json.default";
+
 /// Returns the schema of a value without a type.
 fn embedded() -> tidemill_connect_api::Schema {
     crate::mapping::json_text().parameter(EMBEDDED, true)

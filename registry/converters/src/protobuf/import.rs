@@ -108,8 +108,9 @@ impl ProtobufImporter {
     /// Imports the type of a field without its label.
     fn element(&mut self, field: &FieldDescriptor) -> Result<Schema, InvalidSchema> {
         self.expansion.count()?;
+        self.expansion.count_text(field.name())?;
         let other_integer = |kind| Schema::new(kind).parameter(TYPE, format!("{:?}", field.kind()));
-        Ok(match field.kind() {
+        let schema = match field.kind() {
             Kind::Bool => Schema::new(SchemaKind::Boolean),
             Kind::Int32 => Schema::new(match meta(field, "connect.type").as_deref() {
                 Some("int8") => SchemaKind::Int8,
@@ -140,6 +141,8 @@ impl ProtobufImporter {
                 }
                 schema
             }
-        })
+        };
+        self.expansion.count_content(&schema)?;
+        Ok(schema)
     }
 }

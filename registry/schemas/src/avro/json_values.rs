@@ -49,7 +49,20 @@ impl AvroSchema {
     /// # Errors
     /// [`InvalidData`] if the value does not have the type.
     pub fn write_json(&self, id: NodeId, value: &Json, output: &mut Vec<u8>) -> Result<(), InvalidData> {
-        let budget = Budget::new(value.to_string().len());
+        self.write_json_within(id, value, output, &mut Budget::new(value.to_string().len()))
+    }
+
+    /// Like [`write_json`](Self::write_json), with a budget that several values share.
+    ///
+    /// # Errors
+    /// [`InvalidData`] if the value does not have the type, or exceeds the budget.
+    pub fn write_json_within(
+        &self,
+        id: NodeId,
+        value: &Json,
+        output: &mut Vec<u8>,
+        budget: &mut Budget,
+    ) -> Result<(), InvalidData> {
         JsonValueEncoder { schema: self, output, budget }.write(id, value)
     }
 }
@@ -130,12 +143,13 @@ fn mismatch(node: &Node, value: &Json) -> InvalidData {
 struct JsonValueEncoder<'a> {
     schema: &'a AvroSchema,
     output: &'a mut Vec<u8>,
-    budget: Budget,
+    budget: &'a mut Budget,
 }
 
 impl JsonValueEncoder<'_> {
     fn write(&mut self, id: NodeId, value: &Json) -> Result<(), InvalidData> {
         self.budget.spend(1)?;
+        self.budget.spend_text(value.as_str().unwrap_or_default())?;
         self.budget.enter()?;
         let written = self.write_value(self.schema.node(id), value);
         self.budget.leave();

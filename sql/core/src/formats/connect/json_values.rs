@@ -6,9 +6,10 @@
 
 use tidemill_connect_api::{Field, LogicalType, Schema, SchemaKind};
 use tidemill_converters::{
-    ADDITIONAL_PROPERTIES, Options, decode_json, is_inapplicable, is_union, ranked_branches,
+    ADDITIONAL_PROPERTIES, JSON_DEFAULT, Options, decode_json, is_inapplicable, is_union, ranked_branches,
 };
 use tidemill_schemas::Json;
+use tidemill_schemas::limits::Budget;
 
 use super::coercion::{Coercion, Rules};
 use crate::formats::FormatError;
@@ -22,9 +23,15 @@ const UNION_FIELD: &str = "io.confluent.connect.json.OneOf.field.";
 /// Reads one value, and counts what its type does not hold exactly.
 pub(in crate::formats) struct JsonReader {
     options: Options,
+    budget: Budget,
+    losses: Losses,
+}
+
+#[derive(Default)]
+struct Losses {
     misfit: Misfit,
     /// A property that is ignored because the schema does not declare it, although all the declared ones have columns.
-    pub(in crate::formats) undeclared: Option<String>,
+    undeclared: Option<String>,
 }
 
 /// The fields are in the order of their weight.
@@ -37,7 +44,7 @@ struct Misfit {
 
 /// A value that was read into one field of a union's `STRUCT`.
 struct Candidate {
-    reader: JsonReader,
+    losses: Losses,
     position: usize,
     value: Value,
 }
@@ -120,8 +127,14 @@ fn mismatch(json: &Json, kind: &SqlType) -> FormatError {
 }
 
 impl JsonReader {
-    pub(in crate::formats) fn new(options: Options) -> Self {
-        Self { options, misfit: Misfit::default(), undeclared: None }
+    pub(in crate::formats) fn new(options: Options, payload_bytes: usize) -> Self {
+        Self { options, budget: Budget::new(payload_bytes), losses: Losses::default() }
+    }
+
+    /// Ends a record, and returns an undeclared property that it has lost.
+    pub(in crate::formats) fn finish(self) -> Result<Option<String>, FormatError> {
+        self.budget.check()?;
+        Ok(self.losses.undeclared)
     }
 
     /// Reads a value. `schema` is the import of its subschema.
@@ -133,10 +146,34 @@ impl JsonReader {
     ) -> Result<Value, FormatError> {
         if *json == Json::Null {
             return schema
-                .filter(|schema| !schema.is_optional)
-                .map_or(Ok(Value::Null), |schema| default(schema, kind));
+                .filter(|schema| !schema.is_optional && schema.default.is_some())
+                .map_or(Ok(Value::Null), |schema| self.default(schema, kind));
         }
         self.read_declared(json, Declaration::of(json, schema), kind)
+    }
+
+    /// Reads the default of a property as if the record had it, or returns NULL if there is none.
+    fn default(&mut self, schema: &Schema, kind: &SqlType) -> Result<Value, FormatError> {
+        let Some(text) = schema.parameters.get(JSON_DEFAULT) else { return Ok(Value::Null) };
+        self.budget.spend_text(text)?;
+        let json = Json::parse(text.as_bytes()).expect("the import has printed the default");
+        if json == Json::Null {
+            return Ok(Value::Null);
+        }
+        let (value, _) = self.read_apart(&json, Declaration::of(&json, Some(schema)), kind);
+        value
+    }
+
+    /// Reads a value, and returns its losses instead of adding them to those of the record.
+    fn read_apart(
+        &mut self,
+        json: &Json,
+        declared: Declaration<'_>,
+        kind: &SqlType,
+    ) -> (Result<Value, FormatError>, Losses) {
+        let earlier = std::mem::take(&mut self.losses);
+        let value = self.read_declared(json, declared, kind);
+        (value, std::mem::replace(&mut self.losses, earlier))
     }
 
     fn read_declared(
@@ -145,6 +182,7 @@ impl JsonReader {
         declared: Declaration<'_>,
         kind: &SqlType,
     ) -> Result<Value, FormatError> {
+        self.budget.spend(if let SqlType::Struct(fields) = kind { fields.len() } else { 1 })?;
         match (json, kind) {
             (_, SqlType::Struct(fields)) if is_alternative(json, fields) => {
                 self.alternative(json, declared, fields)
@@ -161,7 +199,7 @@ impl JsonReader {
                     }
                     (_, kind) => self.read(json, None, kind)?,
                 };
-                self.misfit.conversions += 1;
+                self.losses.misfit.conversions += 1;
                 Ok(Value::structure(row))
             }
             (Json::Array(elements), SqlType::Array(kind)) => {
@@ -216,7 +254,7 @@ impl JsonReader {
             } else if let Some(position) =
                 position_of(field, fields, schema_fields.iter().map(|known| &*known.name))
             {
-                row[index] = default(&schema_fields[position].schema, &field.kind).map_err(in_column)?;
+                row[index] = self.default(&schema_fields[position].schema, &field.kind).map_err(in_column)?;
             }
         }
         let others = properties.iter().zip(are_read).filter(|(_, is_read)| !is_read).map(|(other, _)| other);
@@ -229,7 +267,7 @@ impl JsonReader {
             }
             None => {
                 others.for_each(|(name, json)| self.note_unread(name, json, declared, fields));
-                self.undeclared = self.undeclared.take().or(inapplicable.cloned());
+                self.losses.undeclared = self.losses.undeclared.take().or(inapplicable.cloned());
             }
         }
         Ok(Value::structure(row))
@@ -237,14 +275,14 @@ impl JsonReader {
 
     fn note_unread(&mut self, name: &str, json: &Json, declared: Declaration<'_>, fields: &[StructField]) {
         let Some(schema) = declared.schema.filter(|_| declared.property(name).is_none()) else {
-            self.misfit.lost_values += json.scalar_count();
+            self.losses.misfit.lost_values += json.scalar_count();
             return;
         };
         // A statement that omits declared properties does not expect the others.
         let has_column =
             |known: &Field| fields.iter().any(|field| field.name.eq_ignore_ascii_case(&known.name));
-        if self.undeclared.is_none() && *json != Json::Null && schema.fields().iter().all(has_column) {
-            self.undeclared = Some(name.to_owned());
+        if self.losses.undeclared.is_none() && *json != Json::Null && schema.fields().iter().all(has_column) {
+            self.losses.undeclared = Some(name.to_owned());
         }
     }
 
@@ -263,21 +301,20 @@ impl JsonReader {
             preferred.into_iter().chain((0..fields.len()).filter(|index| Some(*index) != preferred));
         let mut best: Option<Candidate> = None;
         for position in positions {
-            let mut reader = Self::new(self.options);
-            let Ok(value) = reader.read_declared(json, inner, &fields[position].kind) else { continue };
-            let is_exact = reader.misfit == Misfit::default();
-            if best.as_ref().is_none_or(|best| reader.misfit < best.reader.misfit) {
-                best = Some(Candidate { reader, position, value });
+            let (Ok(value), losses) = self.read_apart(json, inner, &fields[position].kind) else { continue };
+            let is_exact = losses.misfit == Misfit::default();
+            if best.as_ref().is_none_or(|best| losses.misfit < best.losses.misfit) {
+                best = Some(Candidate { losses, position, value });
             }
             if is_exact {
                 break;
             }
         }
-        let Candidate { reader, position, value } =
+        let Candidate { losses, position, value } =
             best.ok_or_else(|| mismatch(json, &SqlType::Struct(fields.to_vec())))?;
-        self.misfit.lost_values += reader.misfit.lost_values;
-        self.misfit.conversions += reader.misfit.conversions;
-        self.undeclared = self.undeclared.take().or(reader.undeclared);
+        self.losses.misfit.lost_values += losses.misfit.lost_values;
+        self.losses.misfit.conversions += losses.misfit.conversions;
+        self.losses.undeclared = self.losses.undeclared.take().or(losses.undeclared);
         let mut row: Vec<Value> = nulls(fields.len());
         row[position] = value;
         Ok(Value::structure(row))
@@ -294,14 +331,14 @@ impl JsonReader {
         let is_text =
             matches!(json, Json::String(_)) && schema.is_none_or(|schema| schema.kind == SchemaKind::String);
         let is_untyped_container = schema.is_none() && matches!(json, Json::Object(_) | Json::Array(_));
-        self.misfit.conversions +=
+        self.losses.misfit.conversions +=
             usize::from(!is_untyped_container && is_text != (*kind == SqlType::String));
         if schema.is_some() && *kind == SqlType::String {
             // The text of a typed object is better only than a `STRUCT` that has none of its values.
-            self.misfit.lost_values += json.scalar_count().saturating_sub(1);
+            self.losses.misfit.lost_values += json.scalar_count().saturating_sub(1);
         }
         if let Some(schema) = schema.filter(is_encoded)
-            && let Ok(value) = decode_json(json, schema, &self.options)
+            && let Ok(value) = decode_json(json, schema, &self.options, &mut self.budget)
         {
             return Coercion::new(schema, kind, Rules::Plain).apply(value);
         }
@@ -315,14 +352,6 @@ impl JsonReader {
             _ => Err(mismatch(json, kind)),
         }
     }
-}
-
-/// Returns the default of a property, or NULL if it has none.
-fn default(schema: &Schema, kind: &SqlType) -> Result<Value, FormatError> {
-    schema
-        .default
-        .clone()
-        .map_or(Ok(Value::Null), |value| Coercion::new(schema, kind, Rules::Plain).apply(value))
 }
 
 /// Returns whether `inferred` is the type `declared`, apart from further fields of its structs.

@@ -6,7 +6,7 @@ use tidemill_connect_api::json::shortened;
 use tidemill_connect_api::{Schema, SchemaKind};
 use tidemill_converters::{ADDITIONAL_PROPERTIES, Decoder};
 use tidemill_registry_client::ParsedSchema;
-use tidemill_schemas::Json;
+use tidemill_schemas::{InvalidSchema, Json};
 
 use super::reading;
 use crate::formats::FormatError;
@@ -16,8 +16,8 @@ use crate::value::Value;
 
 /// Reads the records of one schema.
 pub(super) struct JsonRows {
-    /// `None` if the schema is too large to import. Its records are readable without it.
-    schema: Option<Arc<Schema>>,
+    /// An error if the schema is too large to import. Its records are readable without it.
+    schema: Result<Arc<Schema>, InvalidSchema>,
     /// A `STRUCT` of the columns that are read.
     row: SqlType,
     /// For each field of `row`, the position of its column.
@@ -34,7 +34,9 @@ impl JsonRows {
         needed: &Needed,
         is_unwrapped: bool,
     ) -> Self {
-        let schema = Decoder::new(writer, None, reading()).ok().map(|decoder| Arc::clone(decoder.schema()));
+        let mut options = reading();
+        options.lists_defaults = true;
+        let schema = Decoder::new(writer, None, options).map(|decoder| Arc::clone(decoder.schema()));
         // These columns depend on the others: the rest of an object, an alternative, and names that differ only in case.
         let is_dependent = |column: &Column| {
             *column.name == *ADDITIONAL_PROPERTIES
@@ -51,7 +53,7 @@ impl JsonRows {
         };
         let only_column = if let [only] = columns { Some(only.kind.clone()) } else { None };
         let is_map = matches!(only_column, Some(SqlType::Map(..)))
-            && schema.as_ref().is_some_and(|schema| matches!(schema.kind, SchemaKind::Map(..)));
+            && schema.as_ref().is_ok_and(|schema| matches!(schema.kind, SchemaKind::Map(..)));
         Self {
             schema,
             row: SqlType::Struct(positions.iter().map(field).collect()),
@@ -61,7 +63,7 @@ impl JsonRows {
         }
     }
 
-    /// Decodes a payload into the leading `places`. Returns false if it is null. Sets `warning` if a property is lost.
+    /// Decodes a payload into the leading `places`. Returns false if it is null. Sets `warning` if a value may be lost.
     pub(super) fn read(
         &self,
         payload: &[u8],
@@ -70,17 +72,26 @@ impl JsonRows {
     ) -> Result<bool, FormatError> {
         let json =
             Json::parse(payload).map_err(|error| FormatError::InvalidJson { error: error.to_string() })?;
-        let mut reader = JsonReader::new(reading());
-        let has_row = self.read_row(&json, &mut reader, places)?;
-        if let Some(name) = reader.undeclared {
+        let mut reader = JsonReader::new(reading(), payload.len());
+        let has_row = self.read_row(&json, &mut reader, places);
+        let undeclared = reader.finish()?;
+        let has_row = has_row?;
+        if let Some(name) = undeclared {
             warning.get_or_init(|| format!(
-                "the property {} is ignored, because the record's schema does not declare it; to keep such properties, declare \
+                "the property {} is ignored, like all that the record's schema does not declare; to keep them, declare \
                  a column or field {ADDITIONAL_PROPERTIES} STRING, or infer the value columns with ADDITIONAL_PROPERTIES=true",
                 shortened(&name)
             ));
         }
+        if let Err(reason) = &self.schema {
+            warning.get_or_init(|| {
+                format!(
+                    "a record is read without the defaults and logical types of its schema, because {reason}"
+                )
+            });
+        }
         // Release 0.2 gave such a column the whole record.
-        let is_untyped = self.schema.as_ref().is_some_and(|schema| schema.kind == SchemaKind::String);
+        let is_untyped = self.schema.as_ref().is_ok_and(|schema| schema.kind == SchemaKind::String);
         if is_untyped
             && self.only_column == Some(SqlType::String)
             && has_row
@@ -103,10 +114,10 @@ impl JsonRows {
     ) -> Result<bool, FormatError> {
         let is_single = self.is_unwrapped || !matches!(json, Json::Object(_) | Json::Null);
         if let Some(kind) = self.only_column.as_ref().filter(|_| is_single) {
-            places[0] = reader.read(json, self.schema.as_deref(), kind)?;
+            places[0] = reader.read(json, self.schema.as_deref().ok(), kind)?;
             return Ok(true);
         }
-        let Value::Struct(row) = reader.read(json, self.schema.as_deref(), &self.row)? else {
+        let Value::Struct(row) = reader.read(json, self.schema.as_deref().ok(), &self.row)? else {
             return Ok(false);
         };
         for (position, value) in self.positions.iter().zip(row.iter()) {
